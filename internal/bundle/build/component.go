@@ -97,6 +97,12 @@ func readComponent(distro, name string, r Release) (Component, error) {
 	if err := c.check(); err != nil {
 		return c, invalid("%s: %w", file, err)
 	}
+	for i, p := range c.Programs {
+		if without := c.version.Without; len(without) > 0 && p.Package != "" { // commands are copied without imports
+			c.Programs[i].Package, c.Programs[i].Version = "", nil
+			c.Programs[i].Commands = []Command{{Name: p.Name, Package: p.Package, Without: without, Version: p.Version}}
+		}
+	}
 	var err error
 	c.pin, err = findPin(distro, c, r)
 	return c, err

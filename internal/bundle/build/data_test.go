@@ -231,3 +231,21 @@ func TestAddMade(t *testing.T) {
 		t.Errorf("made: %+v", entries)
 	}
 }
+
+// An older version builds from the same main, without the plugins that it lacks.
+func TestVersionWithoutAnImport(t *testing.T) {
+	u, distro := newUpstream(t), t.TempDir()
+	u.thing("v1.0.0")
+	u.distro(distro, "v1.0.0")
+	write(t, filepath.Join(distro, "one", "main.go"),
+		strings.Replace(say("v1.0.0"), "import (", "import (\n\t_ \"example.com/thing/later\"", 1))
+	recipe, release := filepath.Join(distro, "one", "component.yaml"), filepath.Join(distro, "v1.2.yaml")
+	write(t, recipe, strings.Replace(read(t, recipe), "package: example.com/thing/one", "package: .", 1))
+	if _, err := Build(t.Context(), testStore(t), Options{Distro: distro, Platform: platform()}); err == nil {
+		t.Fatal("it builds with a package that upstream lacks")
+	}
+	write(t, release, strings.Replace(read(t, release), "one: {", "one: {without: [example.com/thing/later], ", 1))
+	if built, _ := build(t, t.TempDir(), distro); !slices.Contains(built, "one") {
+		t.Errorf("only %q were built", built)
+	}
+}

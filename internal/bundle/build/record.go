@@ -99,6 +99,9 @@ func (c Component) key(t toolchain, pinned string) (string, error) {
 	sum := sha256.New()
 	fmt.Fprintln(sum, layoutVersion, compressor(), c.name, t.goos, t.goarch, t.version, compileFlags, linkFlags)
 	fmt.Fprintf(sum, "%s %s %s\n", c.version.Version, c.version.commit(), c.version.Date.UTC())
+	for _, pkg := range c.version.Without {
+		fmt.Fprintln(sum, "without", pkg)
+	}
 	if len(c.Requires.Programs) > 0 {
 		fmt.Fprintln(sum, t.cc, libraryVersions(c.Requires.Packages))
 	}

@@ -40,6 +40,8 @@ type Version struct {
 	Commit  string    `json:"commit"`  // of upstream's tag, where the module proxy states it
 	Source  string    `json:"source"`  // why this one
 	Kubeadm string    `json:"kubeadm"` // the image tag that kubeadm of the release names, where it is another
+	// Without are blank imports of the component's mains that this version lacks: plugins that came later.
+	Without []string `json:"without"`
 }
 
 // commit is what programs report as theirs where the commit is not known.

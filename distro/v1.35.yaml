@@ -1,0 +1,57 @@
+# What a bundle of Kubernetes 1.35 is made of, in its newest patch. v1.37.yaml explains the keys.
+kubernetes: v1.35.12
+platforms: [linux/amd64]
+distributions: [debian-12]
+components:
+  kubernetes:
+    version: v1.35.12
+    date: 2026-12-08T22:10:19Z
+    source: the newest patch of the minor
+  etcd:
+    version: v3.6.17
+    date: 2026-11-18T22:39:16Z
+    kubeadm: 3.6.6-0
+    source: a newer patch of the minor that kubeadm names (DefaultEtcdVersion in cmd/kubeadm/app/constants/constants.go of v1.35.12)
+  coredns:
+    version: v1.13.1
+    date: 2025-10-08T15:26:37Z
+    commit: 1db4568df6aaacda6ebbce87717156bd855f8103
+    without: [github.com/coredns/coredns/plugin/https]
+    source: >-
+      CoreDNSVersion in cmd/kubeadm/app/constants/constants.go of v1.35.12. There are newer patches, but "kubeadm upgrade plan" refuses what
+      its corefile-migration v1.0.29 does not know
+  pause:
+    version: 3.10.1
+    date: 2026-12-08T22:10:19Z
+    source: PauseVersion in cmd/kubeadm/app/constants/constants.go of v1.35.12
+  containerd:
+    version: v2.4.3
+    date: 2026-12-03T05:27:44Z
+    source: the newest patch; Kubernetes 1.36 and later need 2.0 (KEP-4033), the kubelet's CRI is v1
+  runc:
+    version: v1.5.3
+    date: 2026-11-12T07:34:35Z
+    source: the patch that containerd v2.4.3 names in script/setup/runc-version
+  crictl:
+    version: v1.36.0
+    date: 2026-04-24T15:40:48Z
+    commit: 88d8ad9d40f82726fda53c2d271e6172b4c619c9
+    source: that of the next minor, since v1.35.0 cannot be had as a module; both speak CRI v1
+  cni:
+    version: v1.9.1
+    date: 2026-02-19T11:31:52Z
+    commit: adc3e6b5b581638afbd194cf2e9319ecbb0151a1
+    source: the newest patch of the line; v1.10.0 begins another
+  flannel:
+    version: v0.28.11
+    date: 2026-11-19T17:07:32Z
+    source: the newest patch
+  metrics-server:
+    version: v0.9.0
+    date: 2026-07-13T09:28:19Z
+    commit: 2a7c4b2c7d46552ff47f4aeaa3a735c582587ecd
+    source: the newest but v0.9.1, which asks for Go 1.26.10; its README names Kubernetes 1.34 and later
+  approver:
+    version: v0.1.0
+    date: 2026-11-27T00:00:00Z
+    source: Kubewright's own, whose version and date change with its program
