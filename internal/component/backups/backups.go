@@ -130,7 +130,8 @@ func before(in component.Context) plan.Step {
 		Provides: []plan.Goal{component.Saved},
 		Requires: []plan.Condition{plan.After(plan.StepID{Host: in.Executor, Name: Step})},
 		Resources: []resource.Resource{etcdmember.BackupBefore{
-			What: "Kubernetes " + semver.MajorMinor(in.Bundle.Kubernetes), Directory: in.Cluster.Backup.Directory,
+			What: "Kubernetes " + semver.MajorMinor(in.Bundle.Kubernetes), Of: in.Leaves.Kubernetes,
+			Directory: in.Cluster.Backup.Directory,
 		}},
 	}
 }

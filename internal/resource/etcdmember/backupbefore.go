@@ -13,15 +13,20 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/files"
 )
 
-// recent is how old a backup may be that something relies on which nothing else undoes. Who goes on after an
-// interruption needs no other.
-const recent = time.Hour
+// A restore loses all that was written since the backup, so only one that was just taken and tested will do: that of an
+// interrupted run. Taking and testing a large one is given an hour.
+const (
+	testedWithin = 5 * time.Minute
+	takenWithin  = time.Hour
+)
 
 // BackupBefore is that a control plane has a recent backup which was tested: of the cluster as it is before something
 // that nothing else undoes.
 type BackupBefore struct {
 	// What that is: "Kubernetes 1.37".
 	What string `json:"what"`
+	// Of is the version of Kubernetes that it leads back to: "v1.36.8".
+	Of string `json:"of"`
 	// Directory has its backups.
 	Directory string `json:"directory"`
 }
@@ -45,8 +50,9 @@ func (b BackupBefore) Observe(ctx context.Context, env *resource.Env) (resource.
 		return resource.Observed{}, err
 	}
 	now := env.Kernel.Now()
-	if slices.ContainsFunc(found.(BackupsFound).Backups,
-		func(i backup.Info) bool { return i.Good() && now.Sub(i.Time) < recent }) {
+	if slices.ContainsFunc(found.(BackupsFound).Backups, func(i backup.Info) bool {
+		return i.Good() && i.Kubernetes == b.Of && now.Sub(i.Test.Time) < testedWithin && now.Sub(i.Time) < takenWithin
+	}) {
 		return resource.Observed{State: resource.Present}, nil
 	}
 	return resource.Observed{State: resource.Absent}, nil
