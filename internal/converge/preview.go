@@ -2,10 +2,7 @@ package converge
 
 import (
 	"context"
-	"fmt"
-	"maps"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -15,93 +12,76 @@ import (
 	"github.com/kubewright/kubewright/internal/facts"
 	"github.com/kubewright/kubewright/internal/plan"
 	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/kernel"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
 )
 
-// previewTime is how long a control plane may take to say what an upgrade will meet. Audit logs have 100 MB as a rule.
+// previewTime is how long a host may take to say what an upgrade will meet. Audit logs have 100 MB as a rule.
 const previewTime = 20 * time.Second
 
-// upgradeProblems are what an upgrade to another minor version will meet: who uses APIs that end by it, and what keeps
-// nodes from being drained.
+// preview is what hosts say before an upgrade.
+type preview struct {
+	Wish
+	to    string                    // "v1.37.3"
+	found map[string]resource.Found // by host
+	lost  map[string]string         // why a host said nothing
+}
+
+// upgradeProblems are what an upgrade will meet. Where there is none, nobody is asked.
 func (s *Session) upgradeProblems(ctx context.Context, c *cluster.Cluster, hosts map[string]facts.Host) ([]plan.Finding,
 	error) {
-	to := minor(s.o.Kubernetes)
-	if !slices.ContainsFunc(Wish{Cluster: c, Hosts: hosts}.servers(), func(s server) bool { return s.behaves < to }) {
+	v := preview{Wish: Wish{Cluster: c, Hosts: hosts, Bundles: s.o.Bundles}, to: s.o.Kubernetes,
+		found: map[string]resource.Found{}, lost: map[string]string{}}
+	reports := v.reports()
+	if len(reports) == 0 {
 		return nil, nil
 	}
-	first := executor(c, hosts)
 	var mu sync.Mutex
-	ending, others := map[string]kubeapi.EndingAPI{}, []plan.Finding{}
 	err := s.fleet.each(ctx, func(m *member) {
-		h := c.Host(m.host.Name)
-		if h == nil || !slices.Contains(h.Roles, v1alpha1.ControlPlane) || !hosts[h.Name].Kubernetes.API {
+		name := m.host.Name
+		if len(reports[name]) == 0 {
 			return
-		}
-		apis := kubeapi.EndingAPIsReport{API: kubeapi.API{Servers: []string{c.APIServer(*h)}}}
-		if !c.Audit.Disabled {
-			apis.AuditLog = controlplane.AuditLog
-		}
-		drains := kubeapi.DrainsReport{API: apis.API}
-		reports := []resource.Report{apis}
-		if h.Name == first {
-			reports = append(reports, drains)
 		}
 		limited, cancel := context.WithTimeout(ctx, previewTime)
 		defer cancel()
 		var found resource.Found
-		client, err := s.fleet.connected(limited, h.Name)
+		client, err := s.fleet.connected(limited, name)
 		if err == nil {
-			found, err = client.Look(limited, reports)
+			found, err = client.Look(limited, reports[name])
 		}
 		mu.Lock()
 		defer mu.Unlock()
-		if err != nil {
-			others = append(others, unforeseen(h.Name, err.Error()))
-			return
-		}
-		var list []kubeapi.EndingAPI
-		if why := found.Get(apis.ID(), &list); why != "" {
-			others = append(others, unforeseen(h.Name, why))
-		}
-		for _, a := range list {
-			a.By = slices.Compact(slices.Sorted(slices.Values(append(a.By, ending[a.Name].By...))))
-			ending[a.Name] = a
-		}
-		var hindrances []string
-		if h.Name != first {
-			return
-		}
-		if why := found.Get(drains.ID(), &hindrances); why != "" {
-			others = append(others, unforeseen(h.Name, why))
-		}
-		for _, why := range hindrances {
-			others = append(others, plan.Finding{Careful: true, Message: why})
+		if v.found[name] = found; err != nil {
+			v.lost[name] = err.Error()
 		}
 	})
-	return append(endingProblems(ending, to), others...), err
+	return v.findings(), err
 }
 
-// unforeseen says that a control plane could not tell what an upgrade will meet.
-func unforeseen(host, why string) plan.Finding {
-	return plan.Finding{Host: host, Careful: true, Message: "what the upgrade will meet could not be found out: " + why}
-}
-
-// endingProblems says who uses APIs that a minor version does not serve any more.
-func endingProblems(ending map[string]kubeapi.EndingAPI, to int) []plan.Finding {
-	var problems []plan.Finding
-	for _, name := range slices.Sorted(maps.Keys(ending)) {
-		a := ending[name]
-		if minor("v"+a.Removed) > to {
+// reports are what each host is asked: for its disk space before any other version, and for what the API knows before
+// another minor version.
+func (v preview) reports() map[string][]resource.Report {
+	c, all := v.Cluster, map[string][]resource.Report{}
+	for name, f := range v.Hosts {
+		if is := f.Kubernetes.KubeletVersion; is != "" && v.to != "" && is != v.to {
+			all[name] = append(all[name], kernel.RoomReport{Dirs: []string{c.Runtime.Root}})
+		}
+	}
+	if !slices.ContainsFunc(v.servers(), func(s server) bool { return s.behaves < minor(v.to) }) {
+		return all
+	}
+	for _, h := range c.With(v1alpha1.ControlPlane) {
+		if !v.Hosts[h.Name].Kubernetes.API {
 			continue
 		}
-		by := "the audit log does not say by whom"
-		if len(a.By) > 0 {
-			by = "by " + strings.Join(a.By, ", ")
+		apis := kubeapi.EndingAPIsReport{API: kubeapi.API{Servers: []string{c.APIServer(h)}}}
+		if !c.Audit.Disabled {
+			apis.AuditLog = controlplane.AuditLog
 		}
-		problems = append(problems,
-			plan.Finding{Careful: true,
-				Message: fmt.Sprintf("%s is in use, which Kubernetes %s does not serve any more: %s", a.Name, a.Removed,
-					by)})
+		all[h.Name] = append(all[h.Name], apis) // each counts its own requests
+		if h.Name == executor(c, v.Hosts) {
+			all[h.Name] = append(all[h.Name], kubeapi.DrainsReport{API: apis.API}, kubeapi.NodesReport{API: apis.API})
+		}
 	}
-	return problems
+	return all
 }

@@ -12,10 +12,24 @@ import (
 	"github.com/kubewright/kubewright/internal/plan"
 )
 
+// settingsOnTheWay checks the cluster file against each version that will run by it, the wanted one first.
+func (w Wish) settingsOnTheWay(c component.Context, wanted *bundle.Bundle) []plan.Finding {
+	list := settings(c, wanted)
+	others, _ := w.via(wanted) // the stage says which is missing
+	if c.Ahead != nil {        // all but control planes is of the older version for a while, and these behave as it
+		others = append(others, c.Bundle)
+	}
+	for _, b := range others {
+		list = append(list, settings(c, b)...)
+	}
+	return list
+}
+
 // settings says which flags, feature gates and fields of the cluster file the programs of the bundle do not take: they
 // do not start by them, or ignore them. Nothing is said of programs that nobody asked when the bundle was built.
 func settings(c component.Context, wanted *bundle.Bundle) []plan.Finding {
-	s := settingsCheck{bundle: wanted, unchanged: c.Running && !c.Upgrades()}
+	s := settingsCheck{bundle: wanted, unchanged: c.Running && !c.Upgrades(),
+		emulated: c.Ahead != nil && wanted == c.Bundle}
 	f := c.Cluster.Cluster
 	s.flags("etcd", "etcd", "etcd.extraArgs", f.Etcd.ExtraArgs)
 	s.flags("kubernetes", "kube-apiserver", "apiServer.extraArgs", f.APIServer.ExtraArgs)
@@ -31,6 +45,7 @@ func settings(c component.Context, wanted *bundle.Bundle) []plan.Finding {
 type settingsCheck struct {
 	bundle    *bundle.Bundle
 	unchanged bool // the cluster runs, and stays with the version that it has
+	emulated  bool // newer control planes are to behave as this version
 	problems  []plan.Finding
 }
 
@@ -68,8 +83,14 @@ func (s *settingsCheck) flags(of, program, field string, args map[string]string)
 		for gate := range strings.SplitSeq(args[name], ",") {
 			gate, value, _ := strings.Cut(strings.TrimSpace(gate), "=")
 			on, err := strconv.ParseBool(strings.TrimSpace(value))
-			if err == nil { // otherwise the program says what is wrong with it
-				s.gate(known, who, at, strings.TrimPrefix(gate, "kube:"), on)
+			if err != nil {
+				continue // the program says what is wrong with it
+			}
+			gate = strings.TrimPrefix(gate, "kube:")
+			s.gate(known, who, at, gate, on)
+			if s.emulated && of == "kubernetes" && on && known.Gates[gate].Stage == "ALPHA" {
+				s.warn(at, "Kubernetes does not support the alpha feature %s while it emulates %s: what that stores "+
+					"during the upgrade may not survive the way back", gate, version)
 			}
 		}
 	}

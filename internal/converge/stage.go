@@ -91,7 +91,38 @@ func (w Wish) stage(wanted *bundle.Bundle) (stage, []plan.Finding) {
 					"cluster file again, apply goes back",
 				servers[0].version, wanted.Kubernetes, servers[0].version)}}
 	}
-	return w.minorStage(wanted, servers, reached.behaves, minor(programs.version) > reached.behaves)
+	now, problems := w.minorStage(wanted, servers, reached.behaves, minor(programs.version) > reached.behaves)
+	via, lacks := w.via(wanted)
+	if lacks != nil {
+		return last, lacks
+	}
+	if len(via) > 0 {
+		way := fmt.Sprintf("1.%d", reached.behaves)
+		for _, b := range append(via, wanted) {
+			way += " → " + b.Kubernetes
+		}
+		problems = slices.Insert(problems, 0, plan.Finding{Careful: true, Message: "no minor version can be skipped, so " +
+			"apply goes " + way + ", with all stages and drains for each"})
+	}
+	return now, problems
+}
+
+// via are the bundles of the minor versions between what API servers behave as and the wanted one, or which of them is
+// missing. That is known before the first of them is begun.
+func (w Wish) via(wanted *bundle.Bundle) (list []*bundle.Bundle, lacks []plan.Finding) {
+	servers, to := w.servers(), minor(wanted.Kubernetes)
+	reached := to
+	for _, s := range servers {
+		reached = min(reached, s.behaves)
+	}
+	for version := reached + 1; version < to; version++ {
+		b, lacks := w.bundleOf(version, wanted, servers)
+		if lacks != nil {
+			return nil, lacks
+		}
+		list = append(list, b)
+	}
+	return list, nil
 }
 
 // minorStage is that of an upgrade to another minor version: the next one after what API servers behave as. ahead says

@@ -48,6 +48,8 @@ func TestStages(t *testing.T) {
 		{"an older minor", "v1.38.0 v1.38.0 v1.38.0", "v1.37.3", "v1.37.3", "!may not be able to read"},
 		{"two minors", "v1.36.4 v1.36.4 v1.36.4", "v1.38.0", "v1.36.4, ahead v1.37.3",
 			"v1.36.4 becomes v1.37.3 in two stages"},
+		{"two minors, the way", "v1.36.4 v1.36.4 v1.36.4", "v1.38.0", "v1.36.4, ahead v1.37.3",
+			"goes 1.36 → v1.37.3 → v1.38.0"},
 		{"two minors, after the first", "v1.37.3 v1.37.3 v1.37.3", "v1.38.0", "v1.37.3, ahead v1.38.0",
 			"v1.37.3 becomes v1.38.0"},
 		{"a patch without a bundle", "v1.36.2 v1.36.2 v1.36.2", "v1.37.3", "v1.36.8, ahead v1.37.3",

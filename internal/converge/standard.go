@@ -46,11 +46,7 @@ func (w Wish) build(b *bundle.Bundle, contents []component.Component) ([]plan.St
 	c, onTheWay := w.context(b)
 	steps, problems := all(c, ofHosts())
 	keys, unknown := w.Keys()
-	var before []plan.Finding
-	if c.Ahead != nil { // all but control planes is of the older version for a while, and these behave as it
-		before = settings(c, c.Bundle)
-	}
-	problems = slices.Concat(problems, w.guards(c), onTheWay, settings(c, b), before, unknown)
+	problems = slices.Concat(problems, w.guards(c), onTheWay, w.settingsOnTheWay(c, b), unknown)
 	if c.Executor == "" {
 		return steps, problems // no control plane answered; the problems say so
 	}

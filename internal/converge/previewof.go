@@ -1,0 +1,137 @@
+package converge
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/docker/go-units"
+	"golang.org/x/mod/semver"
+
+	"github.com/kubewright/kubewright/internal/bundle"
+	"github.com/kubewright/kubewright/internal/measure"
+	"github.com/kubewright/kubewright/internal/plan"
+	"github.com/kubewright/kubewright/internal/resource/kernel"
+	"github.com/kubewright/kubewright/internal/resource/kubeapi"
+)
+
+// findings are the warnings that follow from what hosts said, in the order of the cluster file.
+func (v preview) findings() []plan.Finding {
+	var list []plan.Finding
+	ending, reports := map[string]kubeapi.EndingAPI{}, v.reports()
+	for _, h := range v.Cluster.Hosts {
+		if why := v.lost[h.Name]; why != "" {
+			list = append(list, unforeseen(h.Name, why))
+			continue
+		}
+		var (
+			rooms      []measure.Room
+			apis       []kubeapi.EndingAPI
+			hindrances []string
+			nodes      []kubeapi.NodeFound
+		)
+		into := map[string]any{
+			kernel.RoomReport{}.ID().Kind: &rooms, kubeapi.EndingAPIsReport{}.ID().Kind: &apis,
+			kubeapi.DrainsReport{}.ID().Kind: &hindrances, kubeapi.NodesReport{}.ID().Kind: &nodes,
+		}
+		for _, r := range reports[h.Name] {
+			if why := v.found[h.Name].Get(r.ID(), into[r.ID().Kind]); why != "" {
+				list = append(list, unforeseen(h.Name, why))
+			}
+		}
+		for _, a := range apis {
+			a.By = slices.Compact(slices.Sorted(slices.Values(append(a.By, ending[a.Name].By...))))
+			ending[a.Name] = a
+		}
+		for _, why := range hindrances {
+			list = append(list, plan.Finding{Careful: true, Message: why})
+		}
+		list = append(append(list, v.diskSpace(h.Name, rooms)...), v.skew(nodes)...)
+	}
+	return append(endingProblems(ending, minor(v.to)), list...)
+}
+
+// diskSpace warns of a host whose disk the new images would fill so far that its kubelet acts on it. It does not say
+// how much is free: that changes all the time, and would make a saved plan stale.
+func (v preview) diskSpace(host string, rooms []measure.Room) []plan.Finding {
+	var list []plan.Finding
+	for _, r := range rooms {
+		needs := float64(v.imageSize(v.Hosts[host].Kubernetes.KubeletVersion))
+		if float64(r.Free)-needs < imageFree*float64(r.Size) {
+			list = append(list, plan.Finding{Host: host, Careful: true,
+				Message: fmt.Sprintf("the images of %s take up to %s in %s, which leaves less than %.0f %% of that disk "+
+					"free: by default kubelets evict Pods then", v.to, units.BytesSize(needs), r.Dir, imageFree*100),
+				Remedy: "Free disk space first: old logs, unused images (\"crictl rmi --prune\")"})
+		}
+	}
+	return list
+}
+
+// onDisk is how many times its compressed size a layer takes on a host, which keeps it both compressed and unpacked.
+const onDisk = 5
+
+// imageSize is the disk space of the target's layers that the bundle of another version does not have.
+func (v preview) imageSize(from string) (size int64) {
+	has := map[string]bool{}
+	for _, version := range []string{from, v.to} {
+		size = 0
+		i := slices.IndexFunc(v.Bundles, func(b *bundle.Bundle) bool { return b.Kubernetes == version })
+		if i < 0 {
+			continue
+		}
+		for _, p := range v.Bundles[i].Parts {
+			for _, blob := range p.Blobs {
+				if p.Kind == bundle.Image && !has[blob.Digest.Hex] {
+					has[blob.Digest.Hex] = true
+					size += onDisk * blob.Size
+				}
+			}
+		}
+	}
+	return size
+}
+
+// skew warns of nodes that the upgrade leaves behind, further than Kubernetes supports.
+func (v preview) skew(nodes []kubeapi.NodeFound) []plan.Finding {
+	var list []plan.Finding
+	for _, n := range nodes {
+		if _, upgraded := v.Hosts[n.Name]; upgraded || !semver.IsValid(n.Kubelet) ||
+			minor(v.to)-minor(n.Kubelet) <= maxOlder {
+			continue
+		}
+		why, remedy := "is not in the cluster file", "Upgrade it first, or delete its node"
+		if v.Cluster.Host(n.Name) != nil {
+			why, remedy = "is unreachable", "Bring it back first, or take it out of the cluster file"
+		}
+		list = append(list, plan.Finding{Careful: true, Remedy: remedy,
+			Message: fmt.Sprintf("unsupported version skew: the node %s %s, so its kubelet stays at %s, more than %d "+
+				"minor versions behind %s", n.Name, why, n.Kubelet, maxOlder, v.to)})
+	}
+	return list
+}
+
+// unforeseen says that a host could not tell what an upgrade will meet.
+func unforeseen(host, why string) plan.Finding {
+	return plan.Finding{Host: host, Careful: true, Message: "what the upgrade will meet could not be found out: " + why}
+}
+
+// endingProblems says who uses APIs that a minor version does not serve any more.
+func endingProblems(ending map[string]kubeapi.EndingAPI, to int) []plan.Finding {
+	var problems []plan.Finding
+	for _, name := range slices.Sorted(maps.Keys(ending)) {
+		a := ending[name]
+		if minor("v"+a.Removed) > to {
+			continue
+		}
+		by := "the audit log does not say by whom"
+		if len(a.By) > 0 {
+			by = "by " + strings.Join(a.By, ", ")
+		}
+		problems = append(problems,
+			plan.Finding{Careful: true,
+				Message: fmt.Sprintf("%s is in use, which Kubernetes %s does not serve any more: %s", a.Name, a.Removed,
+					by)})
+	}
+	return problems
+}
