@@ -98,7 +98,7 @@ func (g *gathering) kubernetes() facts.Kubernetes {
 	k.Events = g.etcd(facts.EventsEtcd, of[facts.EventsEtcd])
 	k.Joined = g.there("/etc/kubernetes/kubelet.conf") &&
 		validAt(g.content("/var/lib/kubelet/pki/kubelet-client-current.pem"), g.env.Kernel.Now())
-	if k.Joined {
+	if k.Joined || len(k.Manifests) > 0 {
 		k.KubeletVersion = g.kubeletVersion()
 	}
 	if len(k.Manifests) > 0 {

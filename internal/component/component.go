@@ -146,9 +146,7 @@ func (c Context) Upgrades() bool {
 
 // Outdated says whether the kubelet of a node is to be of a newer minor version.
 func (c Context) Outdated(h v1alpha1.Host) bool {
-	k := c.Hosts[h.Name].Kubernetes
-	return c.Restore == nil && k.Joined && c.Cluster.IsNode(h) && k.KubeletVersion != "" &&
-		semver.Compare(semver.MajorMinor(k.KubeletVersion), semver.MajorMinor(c.Bundle.Kubernetes)) < 0
+	return c.olderKubelet(h) && c.Hosts[h.Name].Kubernetes.Joined && c.Cluster.IsNode(h)
 }
 
 // Drains says whether the node of a host is drained for that. It is not where Pods could go to no other node, or where
@@ -181,13 +179,11 @@ func (c Context) UnreachableControlPlanes() []plan.Condition {
 // ManagesPods says whether the kubelet of a control plane is healthy, and its API server, too: it stops and starts
 // static Pods as their manifests say. It is restarted last then, since after a restart it does that no more until an
 // API server lets it in, at the address and by the certificate that it is to have. A newer kubelet must not come before
-// its API server either. So it is on other hosts with static Pods where it becomes of another minor version.
+// its API server either. One that becomes of another minor version comes last whatever its static Pods do: they may be
+// restarting, after an interrupted upgrade.
 func (c Context) ManagesPods(h v1alpha1.Host) bool {
 	k := c.Hosts[h.Name].Kubernetes
-	if slices.Contains(h.Roles, v1alpha1.ControlPlane) {
-		return k.Kubelet && k.API
-	}
-	return k.Kubelet && c.Outdated(h)
+	return k.Kubelet && (c.olderKubelet(h) || k.API && slices.Contains(h.Roles, v1alpha1.ControlPlane))
 }
 
 // ControlPlanePods are the static Pods of a control plane; etcd stays until it has left its cluster.

@@ -49,7 +49,12 @@ var (
 	CanJoin         = plan.Goal{Name: "kubelets can join"}    // clusterobjects
 	// node, of those that become nodes
 	PlanesAreNodes = plan.Goal{Name: "nodes of the control planes"}
+	// kubeproxy, network, dns: what has to follow Pods that move
+	Networked = plan.Goal{Name: "kube-proxy, Pod network and DNS"}
 )
+
+// PodsRestarted is provided by the kubelets of a group that restart their static Pods in an upgrade.
+func PodsRestarted(group string) plan.Goal { return plan.Goal{Name: "new kubelets of the " + group} }
 
 // Quorum is provided by each member of an etcd cluster.
 func Quorum(e cluster.EtcdCluster) plan.Goal {

@@ -8,6 +8,7 @@ import (
 	"github.com/kubewright/kubewright/internal/bundle"
 	"github.com/kubewright/kubewright/internal/facts"
 	"github.com/kubewright/kubewright/internal/plan"
+	"github.com/kubewright/kubewright/internal/resource/systemd"
 )
 
 // upgrading are the steps of a cluster whose API servers and kubelets are of some versions ("v1.37.1/1.36" behaves as
@@ -102,5 +103,29 @@ func TestBackupComesFirst(t *testing.T) {
 	if on := steps[i].Host; !waitsFor(steps, steps[i].StepID, plan.StepID{Host: on, Name: "backups"}) ||
 		!waitsFor(steps, plan.StepID{Host: "cp2", Name: "control plane"}, steps[i].StepID) {
 		t.Errorf("it is taken too early, or too late: %+v", steps[i].Requires)
+	}
+}
+
+// A kubelet of another minor version restarts static Pods: they end in order, and are back before its step is done.
+func TestNewKubeletRestartsStaticPods(t *testing.T) {
+	for kubelet, want := range map[string]string{"v1.36.8": "kube-apiserver etcd", "v1.37.0": ""} {
+		steps := upgrading(t, planesFile+workerFile+"kubernetesVersion: v1.37.1\n", "v1.37.1", kubelet)
+		s := steps[slices.IndexFunc(steps, func(s plan.Step) bool { return s.String() == "cp2 kubelet" })]
+		var ends, asks []string
+		for _, r := range s.Resources {
+			unit, _ := r.(systemd.Unit)
+			for _, p := range unit.EndFirst {
+				ends = append(ends, p.Name)
+			}
+		}
+		for _, p := range s.Ensures {
+			asks = append(asks, p.ID().Name)
+		}
+		for what, names := range map[string][]string{"ends": ends, "ensures": asks} {
+			names = slices.DeleteFunc(names, func(n string) bool { return n != "kube-apiserver" && n != "etcd" })
+			if got := strings.Join(names, " "); got != want {
+				t.Errorf("after a kubelet %s, the step %s %q; want %q", kubelet, what, got, want)
+			}
+		}
 	}
 }

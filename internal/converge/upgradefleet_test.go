@@ -6,6 +6,7 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"slices"
 	"strings"
@@ -137,6 +138,8 @@ func (f *upgradeFleet) steps() ([]plan.Step, []plan.Group) {
 			k.KubeletVersion, k.Settings = f.kubelet(name, before), map[string]string{facts.Emulated: as}
 			k.Manifests = map[string]string{"kube-apiserver.yaml": "registry.k8s.io/kube-apiserver:" + version}
 			is[name] = k
+		default:
+			is[name] = facts.Kubernetes{Kubelet: true, KubeletVersion: f.kubelet(name, before)}
 		}
 	})
 	with(is, f.members)
@@ -314,6 +317,7 @@ func (f *upgradeFleet) allowedInMinor(s plan.Step) {
 			f.t.Errorf("%s begins while the API server of %s behaves as 1.36", s.StepID, name)
 		}
 	}
+	f.undisturbed(s)
 	workers := 0
 	for _, name := range f.names {
 		if strings.HasPrefix(name, "w") {
@@ -327,6 +331,27 @@ func (f *upgradeFleet) allowedInMinor(s plan.Step) {
 		f.t.Errorf("%s begins, and its node is not drained", s.StepID)
 	case s.Until != plan.StepID{} && drained > max(0, workers/10-1) && !f.cordoned[s.Member()]:
 		f.t.Errorf("%s begins while %v are drained", s.StepID, f.cordoned)
+	}
+}
+
+// undisturbed holds that no two hosts restart static Pods by their kubelets at once, and that nothing which Services
+// depend on restarts during a drain.
+func (f *upgradeFleet) undisturbed(s plan.Step) {
+	var drains, kubelets, others []string
+	for _, step := range append(slices.Collect(maps.Keys(f.busy)), s.String()) {
+		switch host, name, _ := strings.Cut(step, " "); {
+		case strings.HasPrefix(name, "drain "):
+			drains = append(drains, step)
+		case name == "kubelet" && !strings.HasPrefix(host, "w"):
+			kubelets = append(kubelets, step)
+		case name == "etcd", name == controlplane.Step:
+			others = append(others, step)
+		}
+	}
+	network := s.Name == "kube-proxy" || s.Name == "pod network" || f.busy["cp1 kube-proxy"] || f.busy["cp1 pod network"]
+	if restarts := len(kubelets) + len(others); len(kubelets) > 0 && restarts > 1 ||
+		len(drains) > 0 && (restarts > 0 || network) {
+		f.t.Errorf("%s begins beside %v", s.StepID, f.busy)
 	}
 }
 

@@ -78,7 +78,7 @@ func needs(in component.Context, h v1alpha1.Host) []plan.Goal {
 	}
 	// In an upgrade both change at once: a kubelet that replaces the member asks the API server beside it first, and
 	// that one hangs for half a minute while its etcd is away, unless it is away itself.
-	if !beside || !in.Upgrades() {
+	if !beside || !in.Upgrades() && !in.ReplacesMember(in.Hosts[h.Name]) {
 		list = append(list, component.Member(main, h.Name))
 	}
 	asked := main.Hosts

@@ -182,10 +182,12 @@ func member(in Input, h v1alpha1.Host, f facts.Host, image bundle.Part) (plan.St
 		// What a member leaves that could not begin, or whose log is gone: a new one would take it for its own.
 		s.Resources = append(s.Resources, files.SetAside{Path: in.Etcd.DataDir + "/member", Unless: "wal"})
 	}
-	// Where the API server is replaced, too, its step sees to it that it is back before the next host's turn. A member
-	// that begins with nothing must not wait for it: the one before it would leave data again.
-	if !in.Etcd.Events() && !in.Members.learner[h.Name] && in.ReplacesAPIServer(f) {
+	// A member with an empty data directory must not wait for the API server: the one before it would leave data again.
+	if !in.Etcd.Events() && !in.Members.learner[h.Name] && (in.ReplacesAPIServer(f) || in.ReplacesMember(f)) {
 		manifest.EndsFirst = resource.StaticPod{Name: "kube-apiserver", Socket: in.RuntimeEndpoint}
+		if !in.ReplacesAPIServer(f) { // otherwise its own step sees to it that it is back before the next host's turn
+			s.Restarts = []plan.Goal{component.APIServer(h.Name)}
+		}
 	}
 	// last: the kubelet starts it at once
 	s.Resources = append(s.Resources, manifest, container.ManifestCopies{Manifest: manifest.Path})

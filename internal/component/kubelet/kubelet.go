@@ -91,6 +91,11 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 		if in.Outdated(h) {
 			s.Requires = in.UnreachableControlPlanes()
 		}
+		if in.RestartsPods(h) {
+			s.Restarts = staticPods(in, h)
+			s.Needs = append(s.Needs, in.Settled(h)...)
+			s.Provides = append(s.Provides, component.PodsRestarted(s.Group))
+		}
 		if !in.ManagesPods(h) {
 			s.Provides = append(s.Provides, component.StaticPods(h.Name))
 		}
@@ -110,8 +115,7 @@ func needs(in component.Context, h v1alpha1.Host) []plan.Goal {
 	}
 	switch {
 	case in.ManagesPods(h):
-		list = append(list, component.APIServer(h.Name), component.Member(in.Cluster.MainEtcd(), h.Name),
-			component.Member(in.Cluster.EventsEtcd(), h.Name))
+		list = append(list, staticPods(in, h)...)
 		if !slices.Contains(h.Roles, v1alpha1.ControlPlane) { // it asks the API servers of others
 			list = append(list, component.Upgraded)
 		}
@@ -121,6 +125,27 @@ func needs(in component.Context, h v1alpha1.Host) []plan.Goal {
 		return append(list, component.APIReady, component.CanJoin, component.Upgraded)
 	case in.Cluster.IsNode(h), slices.Contains(h.Roles, v1alpha1.ControlPlane):
 		return append(list, component.KeysPlaced) // the API may need its static Pods first, so we sign its certificate
+	}
+	return list
+}
+
+// staticPods are the goals that those of a host provide.
+func staticPods(in component.Context, h v1alpha1.Host) []plan.Goal {
+	return []plan.Goal{component.APIServer(h.Name), component.Member(in.Cluster.MainEtcd(), h.Name),
+		component.Member(in.Cluster.EventsEtcd(), h.Name)}
+}
+
+// endFirst are the static Pods that a new kubelet would kill all at once, each before what it depends on.
+func endFirst(in component.Context, h v1alpha1.Host) []resource.StaticPod {
+	if !in.RestartsPods(h) {
+		return nil
+	}
+	names := append([]string{facts.MainEtcd, facts.EventsEtcd}, component.ControlPlanePods()...)
+	var list []resource.StaticPod
+	for _, name := range slices.Backward(names) {
+		if _, there := in.Hosts[h.Name].Kubernetes.Manifests[name+".yaml"]; there {
+			list = append(list, resource.StaticPod{Name: name, Socket: in.RuntimeEndpoint})
+		}
 	}
 	return list
 }
@@ -154,7 +179,8 @@ func resources(in component.Context, h v1alpha1.Host, f facts.Host, program file
 	if credentials != nil {
 		list, restart = append(list, credentials), append(restart, credentials.ID())
 	}
-	list = append(list, systemd.Unit{Name: unit, Active: true, Enabled: true, RestartOn: restart},
+	list = append(list,
+		systemd.Unit{Name: unit, Active: true, Enabled: true, RestartOn: restart, EndFirst: endFirst(in, h)},
 		files.NewFile(facts.KubeletVersionFile, in.Bundle.Kubernetes+"\n"))
 	if joined != nil {
 		list = append(list, joined)

@@ -25,8 +25,9 @@ var manifest string
 // Steps are one step, and what stands in its way.
 func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 	step := plan.Step{
-		StepID: plan.StepID{Host: in.Executor, Name: Step},
-		Needs:  []plan.Goal{component.Access, component.NodeImages, component.Upgraded},
+		StepID:   plan.StepID{Host: in.Executor, Name: Step},
+		Needs:    []plan.Goal{component.Access, component.NodeImages, component.Upgraded},
+		Provides: []plan.Goal{component.Networked},
 	}
 	if in.Cluster.KubeProxy.Disabled {
 		step.Resources = kubeapi.OnlyObjects(in.API, Component, nil)

@@ -85,7 +85,7 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 	steps := []plan.Step{{
 		StepID:    plan.StepID{Host: in.Executor, Name: Step},
 		Resources: kubeapi.OnlyObjects(in.API, Component, objects), Ensures: ensures,
-		Needs: []plan.Goal{component.Access, component.NodeImages},
+		Needs: []plan.Goal{component.Access, component.NodeImages}, Provides: []plan.Goal{component.Networked},
 	}}
 	if p.files == nil {
 		return steps, nil

@@ -9,13 +9,14 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
 )
 
-// drain has Pods leave a node whose kubelet is to be of another minor version, when all that it needs is there. The
-// node counts as disrupted until its new kubelet has brought it back.
+// drain empties a node whose kubelet is to be of another minor version. Nothing else restarts meanwhile: without a
+// controller manager or kube-proxy, Services go on sending requests to Pods that are gone. The node counts as
+// disrupted until its new kubelet has brought it back.
 func drain(in component.Context, h v1alpha1.Host) plan.Step {
 	s := plan.Step{
 		StepID: plan.StepID{Host: in.Executor, Name: "drain " + h.Name}, Group: cluster.GroupOf(h),
 		Resources: []resource.Resource{kubeapi.Drain{API: in.API, Node: h.Name, Returns: true}},
-		Needs:     []plan.Goal{component.Access, component.Upgraded, component.Images(h.Name)},
+		Needs:     append(in.Settled(h), component.Access, component.Networked, component.Images(h.Name)),
 		Requires:  in.UnreachableControlPlanes(),
 		Provides:  []plan.Goal{component.Drained(h.Name)},
 		Until:     plan.StepID{Host: in.Executor, Name: StepOf(h.Name)},

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/kubewright/kubewright/internal/resource"
@@ -161,5 +162,29 @@ func (d Drain) Apply(ctx context.Context, env *resource.Env, _ resource.Observed
 	if err := changeNode(ctx, c, node, cordonToLeave); err != nil {
 		return err
 	}
+	if d.Returns {
+		if err := d.controlled(ctx, env); err != nil {
+			return err
+		}
+	}
 	return (&emptying{Drain: d}).wait(ctx, env)
+}
+
+// controlled waits until a controller manager has answered the cordon with its taint. One that is healthy may not lead
+// yet: for 15 s after the leader's restart nobody does, and evicted Pods would stay in their Services.
+func (d Drain) controlled(ctx context.Context, env *resource.Env) error {
+	limit := min(d.timeout(), registerTime)
+	why, err := resource.Patiently(ctx, env, registerPause, limit, func(ctx context.Context) (string, error) {
+		_, node, err := d.API.node(ctx, env, d.Node)
+		if err != nil || node == nil || slices.ContainsFunc(taintItems(node),
+			func(t any) bool { return taintOf(t).Key == corev1.TaintNodeUnschedulable }) {
+			return "", err
+		}
+		return "waiting for a controller manager to notice the cordon", nil
+	})
+	if err == nil && why != "" {
+		err = fmt.Errorf("no controller manager noticed within %s that %s is cordoned, so none would replace its Pods "+
+			"and none was evicted; \"kubewright status\" shows how the control planes are", limit, d.Node)
+	}
+	return err
 }

@@ -347,3 +347,23 @@ func TestDrainThatIsInterrupted(t *testing.T) {
 		t.Errorf("it says %v", err)
 	}
 }
+
+// Without a leading controller manager, evicted Pods are not replaced and stay in their Services.
+func TestDrainWaitsForAControllerManager(t *testing.T) {
+	a, env, api := withAPI(t)
+	a.Put(readyNode)
+	a.Put(podOf("a", "ReplicaSet", "", ""))
+	d := kubeapi.Drain{API: api, Node: "m1", Returns: true, Timeout: 50 * time.Millisecond}
+	if err := d.Apply(t.Context(), env, resource.Observed{}); err == nil ||
+		!strings.Contains(err.Error(), "no controller manager") || a.Object(podRef("a")) == nil {
+		t.Fatalf("without one: %v; the Pod is %v", err, a.Object(podRef("a")))
+	}
+	env.Progress = func(string) {
+		a.Put(strings.Replace(readyNode, "status:",
+			"spec: {unschedulable: true, taints: [{key: node.kubernetes.io/unschedulable}]}, status:", 1))
+	}
+	d.Timeout = 0
+	if err := d.Apply(t.Context(), env, resource.Observed{}); err != nil || a.Object(podRef("a")) != nil {
+		t.Errorf("with one: %v; the Pod is %v", err, a.Object(podRef("a")))
+	}
+}

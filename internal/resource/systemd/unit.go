@@ -5,6 +5,7 @@ package systemd
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -25,6 +26,9 @@ type Unit struct {
 	RestartOn []resource.ID `json:"restartOn,omitempty"`
 	// ReloadOn are resources of the same step that it reads again when it is told to, without disturbing anybody.
 	ReloadOn []resource.ID `json:"reloadOn,omitempty"`
+	// EndFirst are static Pods that a kubelet would kill after its restart. They end gracefully instead, in this order,
+	// while it is stopped and cannot start them again.
+	EndFirst []resource.StaticPod `json:"endFirst,omitempty"`
 }
 
 // ID is its name.
@@ -142,6 +146,13 @@ func (u Unit) Trigger(o resource.Observed, by []resource.ID) resource.Change {
 	if !u.restarts(by) {
 		return resource.Change{What: "reload", Why: strings.Join(why, ", and ")}
 	}
+	var pods []string
+	for _, p := range u.EndFirst {
+		pods = append(pods, p.Name)
+	}
+	if len(pods) > 0 {
+		why = append(why, "it restarts "+strings.Join(pods, ", "))
+	}
 	return resource.Change{What: "restart", Why: strings.Join(why, ", and "), Disturbs: o.State == "" || running(o)}
 }
 
@@ -153,9 +164,24 @@ func (u Unit) Apply(ctx context.Context, env *resource.Env, _ resource.Observed)
 // Fire makes it so, and if it shall run restarts it, or has it read again where that is enough.
 func (u Unit) Fire(ctx context.Context, env *resource.Env, by []resource.ID) error {
 	if u.restarts(by) {
-		return u.set(ctx, env, env.Systemd.Restart)
+		return u.set(ctx, env, func(ctx context.Context, _ string) error { return u.restart(ctx, env) })
 	}
 	return u.set(ctx, env, env.Systemd.Reload)
+}
+
+// restart never leaves the unit stopped, whatever becomes of the Pods or of the run.
+func (u Unit) restart(ctx context.Context, env *resource.Env) error {
+	if len(u.EndFirst) == 0 {
+		return env.Systemd.Restart(ctx, u.Name)
+	}
+	err := env.Systemd.Stop(ctx, u.Name)
+	for _, p := range u.EndFirst {
+		if err == nil {
+			env.Tell("stopping " + p.Name)
+			err = resource.EndStaticPod(ctx, env, p)
+		}
+	}
+	return errors.Join(err, env.Systemd.Start(context.WithoutCancel(ctx), u.Name))
 }
 
 // Ran says whether it was active.

@@ -1,11 +1,14 @@
 package systemd_test
 
 import (
+	"errors"
 	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
+
+	cri "k8s.io/cri-api/pkg/apis/runtime/v1"
 
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/fake"
@@ -265,5 +268,46 @@ func TestTimerGoes(t *testing.T) {
 	}
 	if s, err := env.Systemd.Unit(t.Context(), "a.service"); err != nil || s.Active != "inactive" {
 		t.Errorf("what it started is %s, %v", s.Active, err)
+	}
+}
+
+func TestPodsEndWhileTheUnitIsStopped(t *testing.T) {
+	const socket = "unix:///run/containerd/containerd.sock"
+	for fails, want := range map[string]string{
+		"":                   "stop a.service, stop container api, stop container etcd, start a.service",
+		"stop container api": "stop a.service, stop container api, start a.service",
+	} {
+		m, runtime := fake.New("m", nil), &fake.Runtime{}
+		env := m.Env(nil)
+		u := systemd.Unit{Name: "a.service", Active: true, RestartOn: []resource.ID{{Kind: "file", Name: "/a"}}}
+		for _, name := range []string{"api", "etcd"} {
+			u.EndFirst = append(u.EndFirst, resource.StaticPod{Name: name, Socket: socket})
+			runtime.Pods = append(runtime.Pods, &cri.PodSandbox{
+				Id: name, Metadata: &cri.PodSandboxMetadata{Name: name + "-m"},
+				Labels:      map[string]string{"io.kubernetes.pod.namespace": "kube-system"},
+				Annotations: map[string]string{"kubernetes.io/config.source": "file"},
+			})
+			runtime.Containers = append(runtime.Containers,
+				&cri.Container{Id: name, PodSandboxId: name, State: cri.ContainerState_CONTAINER_RUNNING})
+		}
+		m.SetRuntime(socket, runtime)
+		resourcetest.Write("/etc/systemd/system/a.service", resourcetest.UnitText)(t, m, env)
+		if err := resource.Ensure(t.Context(), env, u); err != nil {
+			t.Fatal(err)
+		}
+		var did []string
+		m.Before = func(op string) error {
+			if strings.HasPrefix(op, "stop ") || strings.HasPrefix(op, "start ") {
+				did = append(did, op)
+			}
+			if op == fails {
+				return errors.New("it hangs")
+			}
+			return nil
+		}
+		err := u.Fire(t.Context(), env, u.RestartOn)
+		if got := strings.Join(did, ", "); got != want || (err == nil) != (fails == "") {
+			t.Errorf("where %q fails, it does %q and says %v", fails, got, err)
+		}
 	}
 }

@@ -29,7 +29,7 @@ const serviceAddress = 10
 // Steps are one step, and what stands in its way.
 func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 	step := plan.Step{StepID: plan.StepID{Host: in.Executor, Name: Step}, Needs: []plan.Goal{component.Access,
-		component.NodeImages}}
+		component.NodeImages}, Provides: []plan.Goal{component.Networked}}
 	if in.Cluster.Addons.CoreDNS.Disabled {
 		step.Resources = kubeapi.OnlyObjects(in.API, Component, nil)
 		return []plan.Step{step}, nil
