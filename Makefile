@@ -20,16 +20,17 @@ BENCH_PACKAGES = ansible-core skopeo
 # The directories in distro that hold Go of our own; etcd's main is but a call of it, and of all of etcd.
 OWN_MODULES = approver cni etcd/diskpriority
 
-# The versions of Kubernetes that the tests use, a patch apart; the older minor has a group of its own.
+# The versions of Kubernetes that the tests use, a patch apart; the older minors have groups of their own.
 VERSIONS = v1.37.1 v1.37.3
 OLDER_VERSION = v1.36.8
+OLDEST_VERSION = v1.35.12
 
 # The end-to-end tests of "make test": hosts without a cluster, and the life of a cluster.
 e2e-test = TestApply TestCluster
 
 # What takes long, in groups of at most 45 minutes each on two cores. CONTRIBUTING says which packages each covers;
 # groups_test.go holds that every end-to-end test is in one.
-GROUPS = race simulation fuzz machines ssh bundles kills members memberskilled endpoint topologies etcdmoves backups restore trouble settings upgrades released older demo chaos vm
+GROUPS = race simulation fuzz machines ssh bundles kills members memberskilled endpoint topologies etcdmoves backups restore trouble settings upgrades released older oldest demo chaos vm
 e2e-machines = TestMachines TestNothingLeaves TestTwoSets TestDiskIsFull TestKilled TestKilledSupervisor TestKilledBuild TestRefusals
 e2e-ssh = TestSSH TestLaunch TestPackagesReplace
 e2e-bundles = TestBundles TestBundleIsReadByOthers TestImagesRunAsUpstreams TestExportedBundle TestBuildFailsWell TestKilledBundle \
@@ -47,6 +48,7 @@ e2e-settings = TestBadSettings
 e2e-upgrades = TestUpgrade TestUpgradeKilled TestBrokenBundle
 e2e-released = TestReleased
 e2e-older = TestOlderKubernetes TestMinorUpgrade
+e2e-oldest = TestTwoMinors
 e2e-demo = TestDemo
 e2e-chaos = TestChaos
 e2e-vm = TestOtherControlGroups
@@ -101,6 +103,11 @@ group-older:
 	bin/kubewright bundle build --kubernetes $(OLDER_VERSION)
 	$(call e2e,$(e2e-older))
 
+group-oldest:
+	bin/kubewright bundle build --kubernetes $(OLDER_VERSION)
+	bin/kubewright bundle build --kubernetes $(OLDEST_VERSION)
+	$(call e2e,$(e2e-oldest))
+
 group-%:
 	@test -n "$(e2e-$*)" || { echo "there is no group $*; there are: $(GROUPS)" >&2; exit 1; }
 	$(call e2e,$(e2e-$*))
@@ -108,7 +115,8 @@ group-%:
 .PHONY: bench
 bench: bench-packages bundles ## measure (root): 1,000 and 5,000 hosts; machines to SSH, back to fresh, down; host preparation, also by Ansible; clusters, also by kubeadm
 	$(GO) test -run='^$$' -bench=. -benchtime=1x -count=1 -timeout 60m ./internal/converge
-	$(GO) test -run='^$$' -bench=. -benchtime=5x -count=1 -timeout 300m ./test/e2e
+	bin/kubewright bundle build --kubernetes $(OLDER_VERSION)
+	$(GO) test -run='^$$' -bench=. -benchtime=5x -count=1 -timeout 480m ./test/e2e
 
 .PHONY: pictures
 pictures: build ## draw docs/pictures/{plan,apply,status}.svg anew, of what they show of a running cluster: make pictures CLUSTER=DIR/cluster.yaml applies it

@@ -13,7 +13,7 @@ import (
 )
 
 // copyTo copies what is in a directory of this computer to one of a machine.
-func (f fixture) copyTo(t *testing.T, machine, from, to string) {
+func (f fixture) copyTo(t testing.TB, machine, from, to string) {
 	t.Helper()
 	must(t, "sh", "-c", `tar -C "$2" -c . | ssh -F "$1" root@"$3" "mkdir -p '$4' && tar -C '$4' -x --no-same-owner"`,
 		"sh", f.SSHConfig(), from, machine, to)

@@ -56,10 +56,12 @@ func (o operator) containers(t testing.TB, machine string) string {
 	return o.on(t, machine, "crictl ps -q --no-trunc | sort; crictl pods -q --no-trunc --state ready | sort")
 }
 
+// testImage is that of test/testserver.
+const testImage = "kubewright.dev/testserver:1"
+
 // testserver puts the image of test/testserver on machines.
-func (o operator) testserver(t *testing.T, machines ...string) string {
+func (o operator) testserver(t testing.TB, machines ...string) string {
 	t.Helper()
-	const name = "kubewright.dev/testserver:1"
 	program, dir := filepath.Join(t.TempDir(), "testserver"), t.TempDir()
 	build := exec.Command("go", "build", "-trimpath", "-ldflags=-s -w", "-o", program, "../testserver")
 	build.Env = append(os.Environ(), "CGO_ENABLED=0")
@@ -71,9 +73,10 @@ func (o operator) testserver(t *testing.T, machines ...string) string {
 		o.copyTo(t, m, dir, "/root/image")
 		o.on(t, m, "ctr --namespace k8s.io images import /root/image/testserver.tar >/dev/null && rm -r /root/image")
 		// The part of containerd that speaks CRI hears of it by an event.
-		o.eventuallyOn(t, m, "the image to be known", "crictl inspecti -q "+name+" >/dev/null && echo known", "known")
+		o.eventuallyOn(t, m, "the image to be known",
+			"crictl inspecti -q "+testImage+" >/dev/null && echo known", "known")
 	}
-	return name
+	return testImage
 }
 
 // TestCluster is the life of a cluster: made of five fresh machines, used, left alone, cut off from power, changed by

@@ -333,7 +333,7 @@ func (o operator) leader(t *testing.T, planes ...string) string {
 }
 
 // served puts a Service of two replicas on the workers, which end only when nobody is sent to them any more.
-func (o operator) served(t *testing.T, on string) {
+func (o operator) served(t testing.TB, on string) {
 	t.Helper()
 	image := o.testserver(t, "m4", "m5")
 	o.on(t, on, "cat <<'EOF' | "+kubectl+"apply -f -\n"+strings.ReplaceAll(served, "IMAGE", image)+"EOF\n"+kubectl+
@@ -416,7 +416,9 @@ func (c *client) note(n int, took time.Duration, err error) {
 	defer c.mu.Unlock()
 	if err != nil {
 		c.failed++
-		c.why = err.Error()
+		if c.failed <= 8 {
+			c.why += fmt.Sprintf("\n    %s after %.1f s: %v", time.Now().Format(clock), took.Seconds(), err)
+		}
 		return
 	}
 	c.done++
@@ -445,12 +447,8 @@ func (c *client) counts() (done, failed int) {
 func (c *client) end() string {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	s := fmt.Sprintf("longest gap %.1f s, the slowest request %.1f s, %d of %d failed",
-		max(c.gap, time.Since(c.last)).Seconds(), c.slowest.Seconds(), c.failed, c.done+c.failed)
-	if c.why != "" {
-		s += " (the last: " + c.why + ")"
-	}
-	return s
+	return fmt.Sprintf("longest gap %.1f s, the slowest request %.1f s, %d of %d failed%s",
+		max(c.gap, time.Since(c.last)).Seconds(), c.slowest.Seconds(), c.failed, c.done+c.failed, c.why)
 }
 
 func (c *client) stop() {
@@ -464,13 +462,13 @@ type writer struct {
 	maps dynamic.ResourceInterface
 }
 
-func (o operator) writes(t *testing.T, by string) *writer {
+func (o operator) writes(t testing.TB, by string) *writer {
 	t.Helper()
 	return o.writesTo(t, by, "127.0.0.1:6443")
 }
 
 // writesTo writes by what a machine knows the API as.
-func (o operator) writesTo(t *testing.T, by, api string) *writer {
+func (o operator) writesTo(t testing.TB, by, api string) *writer {
 	t.Helper()
 	config, err := clientcmd.RESTConfigFromKubeConfig([]byte(o.must(t, "kubeconfig", "--user", "writer", "--ttl",
 		"4h")))
@@ -501,7 +499,7 @@ func (o operator) writesTo(t *testing.T, by, api string) *writer {
 }
 
 // missing are the writes that were acknowledged and are not there.
-func (w *writer) missing(t *testing.T) []string {
+func (w *writer) missing(t testing.TB) []string {
 	t.Helper()
 	w.mu.Lock()
 	names := slices.Clone(w.names) // before it is asked what is there: the writer may go on
@@ -530,7 +528,7 @@ func (w *writer) more(t *testing.T, n int) {
 }
 
 // asks asks the Service by a node, with a new connection each time.
-func (o operator) asks(t *testing.T, by string) *client {
+func (o operator) asks(t testing.TB, by string) *client {
 	t.Helper()
 	at := "http://" + net.JoinHostPort(o.address(t, by), "30080") + "/hostname"
 	plain := &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}
@@ -555,7 +553,7 @@ func (o operator) asks(t *testing.T, by string) *client {
 }
 
 // tunnel is a port of this computer behind which an address is as a machine sees it.
-func (o operator) tunnel(t *testing.T, machine, to string) string {
+func (o operator) tunnel(t testing.TB, machine, to string) string {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {

@@ -6,104 +6,61 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"golang.org/x/mod/semver"
 
 	"github.com/kubewright/kubewright/internal/backup"
+	"github.com/kubewright/kubewright/internal/event"
 )
 
-// minors are the newest version of Kubernetes that there is a bundle of, and the newest of the minor version before.
-func minors(t *testing.T) (older, newer string) {
+// minors are the newest version of Kubernetes that there is a bundle of, and the newest of some minor versions before.
+func minors(t testing.TB, apart int) (older, newer string) {
 	t.Helper()
-	all := versions(t)
-	for _, v := range all[1:] {
-		if semver.MajorMinor(v) != semver.MajorMinor(all[0]) {
-			return v, all[0]
-		}
+	all := slices.CompactFunc(versions(t), func(a, b string) bool { return semver.MajorMinor(a) == semver.MajorMinor(b) })
+	if len(all) <= apart {
+		t.Fatalf("there are bundles of %q, and %d minor versions are needed; \"kubewright bundle build --kubernetes "+
+			"VERSION\" builds one", all, apart+1)
 	}
-	t.Fatalf(
-		"there are bundles of %q, and none of the minor version before; \"kubewright bundle build --kubernetes "+
-			"VERSION\" builds one", all)
-	return "", ""
+	return all[apart], all[0]
 }
 
-// budget has at most one Pod of the Service be away at a time.
-const budget = `apiVersion: policy/v1
-kind: PodDisruptionBudget
-metadata: {name: served, namespace: default}
-spec: {maxUnavailable: 1, selector: {matchLabels: {app: served}}}
-`
-
-// TestMinorUpgrade upgrades a cluster of three control planes and two workers to the next minor version, while a client
-// writes to its API and another asks a Service whose budget lets one of its two Pods go. The first time it waits when
-// control planes have the new programs, and goes back. No request to the Service fails, and no write is missing. Then
-// only the backup of before leads back, and the program says so.
+// TestMinorUpgrade upgrades a cluster under load to the next minor version. The first time it waits when control planes
+// have the new binaries, and goes back. No request fails, and no write is missing. Then only the backup of before leads
+// back, and the program says so.
 func TestMinorUpgrade(t *testing.T) {
 	f := newFixture(t, "minor")
 	f.machines(t, "up", "--count", "5")
 	o := newOperator(t, f, "")
-	older, newer := minors(t)
+	older, newer := minors(t, 1)
 	o.write(t, filepath.Join(o.dir, "cluster.yaml"), o.file(t, "kubernetesVersion: "+older+"\n"))
 	o.must(t, "apply", "--yes")
 	o.ready(t)
-	o.served(t, "m1")
-	o.on(t, "m1", "cat <<'EOF' | "+kubectl+"apply -f -\n"+budget+"EOF")
-	kubelets := func(version string) {
-		t.Helper()
-		want := strings.TrimSpace(strings.Repeat(version+" ", 5))
-		if got := o.kube(t, "get nodes -o jsonpath={.items[*].status.nodeInfo.kubeletVersion}"); got != want {
-			t.Errorf("kubelets are of %s; want %s", got, want)
-		}
-	}
 	if said := o.must(t, "plan", "--to", newer); !strings.Contains(said, older+" becomes "+newer+" in two stages") {
 		t.Errorf("plan --to %s says:\n%s", newer, said)
 	}
-	writer, asker := o.writes(t, "m4"), o.asks(t, "m4")
-	clients := func(what string, start time.Time) {
-		t.Helper()
-		t.Logf("%s: %.0f s; API: %s; Service: %s", what, time.Since(start).Seconds(), writer.end(), asker.end())
-		if _, failed := asker.counts(); failed > 0 {
-			t.Errorf("%s, %d requests to the Service failed", what, failed)
-		}
-		// A kubelet of another minor version restarts static Pods at once, the leader of etcd among them: writes that
-		// wait for it may fail.
-		if _, failed := writer.counts(); failed > 0 && !strings.HasPrefix(what, "to ") {
-			t.Errorf("%s, %d requests to the API failed", what, failed)
-		}
-		writer.begin()
-		asker.begin()
-	}
+	l := o.loaded(t)
 
-	start := time.Now()
 	o.wants(t, older, newer+"\nupgrade: {soak: 1h}")
-	o.must(t, "apply", "--yes")
+	o.staged(t)
 	if r := o.run(t, "plan", "--detailed-exitcode"); r.code != 0 || !strings.Contains(r.stdout, "waits for another") {
 		t.Errorf("while it waits, plan exits with %d and says:\n%s%s", r.code, r.stdout, r.stderr)
 	}
-	clients("control planes ahead", start)
-	kubelets(older)
+	l.unnoticed(t, "control planes ahead")
+	o.upgradedTo(t, older)
 
-	start = time.Now()
 	o.wants(t, newer+"\nupgrade: {soak: 1h}", older)
-	o.must(t, "apply", "--yes")
+	o.staged(t)
 	o.planEmpty(t)
-	clients("back", start)
+	l.unnoticed(t, "back")
 
-	start = time.Now()
 	o.wants(t, older, newer)
-	o.must(t, "apply", "--yes")
-	clients("to "+newer, start)
-	kubelets(newer)
+	o.staged(t)
+	l.unnoticed(t, "to "+newer)
+	o.upgradedTo(t, newer)
 	o.ready(t)
 	o.planEmpty(t)
 	o.judged(t)
-	writer.stop()
-	asker.stop()
-	if lost := writer.missing(t); len(lost) > 0 {
-		t.Errorf("%d of %d acknowledged writes are missing: %s", len(lost), writer.acknowledged,
-			strings.Join(lost, " "))
-	}
+	l.end(t)
 	if r := o.run(t, "plan", "--to", older); r.code == 0 ||
 		!strings.Contains(r.stdout+r.stderr, "may not be able to read") {
 		t.Errorf("plan --to %s exits with %d and says:\n%s%s", older, r.code, r.stdout, r.stderr)
@@ -119,7 +76,55 @@ func TestMinorUpgrade(t *testing.T) {
 	}
 	o.wants(t, newer, older)
 	o.must(t, "restore", saved[i].Name, "--yes", "--cluster", "e2e")
-	kubelets(older)
+	o.upgradedTo(t, older)
 	o.ready(t)
 	o.planEmpty(t)
+}
+
+// TestTwoMinors upgrades a cluster under load by two minor versions in one request. In the first of them apply is
+// killed at each boundary between stages, and in the middle of each; the last run goes on from there to the end. No
+// request fails, and no write is missing.
+func TestTwoMinors(t *testing.T) {
+	f := newFixture(t, "twominors")
+	f.machines(t, "up", "--count", "5")
+	o := newOperator(t, f, "")
+	oldest, newest := minors(t, 2)
+	between, _ := minors(t, 1)
+	o.write(t, filepath.Join(o.dir, "cluster.yaml"), o.file(t, "kubernetesVersion: "+oldest+"\n"))
+	o.must(t, "apply", "--yes")
+	o.ready(t)
+	o.planEmpty(t)
+	if said := o.must(t, "plan", "--to", newest); !strings.Contains(said, "→ "+between+" → "+newest) {
+		t.Errorf("plan --to %s says:\n%s", newest, said)
+	}
+	l := o.loaded(t)
+	o.wants(t, oldest, newest)
+	for _, at := range []struct {
+		kind event.Kind
+		what string // is in "step: resource"
+	}{
+		{event.ResourceDone, "control plane: file /etc/kubernetes/manifests/kube-apiserver.yaml"},
+		{event.StepStarted, "backup before the upgrade"},
+		{event.StepDone, "backup before the upgrade"},
+		{event.ResourceDone, "control plane: file /etc/kubernetes/manifests/kube-apiserver.yaml"},
+		{event.StepStarted, "kube-proxy"},
+		{event.StepDone, "drain "},
+		{event.ResourceProgress, "kubelet: unit kubelet.service"}, // it is stopped, and static Pods are ending
+		{event.ResourceProgress, "drain m4"},
+	} {
+		if ended := o.killedAt(t, func(v event.Event) bool {
+			timeline(t, v)
+			return v.Kind == at.kind && strings.Contains(v.Step+": "+v.Resource, at.what)
+		}); ended != nil {
+			t.Fatalf("apply exits with %d before %v:\n%s", ended.code, at, ended.stderr)
+		}
+		l.unnoticed(t, "killed at "+at.what)
+	}
+	o.staged(t)
+	l.unnoticed(t, "on to "+newest)
+	o.upgradedTo(t, newest)
+	o.ready(t)
+	o.planEmpty(t)
+	l.end(t)
+	o.judged(t)
 }

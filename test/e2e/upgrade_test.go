@@ -5,7 +5,6 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
 	"golang.org/x/mod/semver"
 
@@ -27,7 +26,7 @@ func patches(t testing.TB) (older, newer string) {
 }
 
 // wants has the cluster file name another version of Kubernetes.
-func (o operator) wants(t *testing.T, from, to string) {
+func (o operator) wants(t testing.TB, from, to string) {
 	t.Helper()
 	file := filepath.Join(o.dir, "cluster.yaml")
 	content, err := os.ReadFile(file)
@@ -61,9 +60,8 @@ func (o operator) upgraded(t *testing.T, from, to string) {
 	}
 }
 
-// TestUpgrade upgrades a cluster of three control planes and two workers to another patch, and back, while a client
-// writes to its API by a worker's load balancer and another asks a Service of two replicas. What they saw is printed.
-// No Pod is moved, no request fails, and no write is missing.
+// TestUpgrade upgrades a cluster under load to another patch, and back. No Pod is moved, no request fails, and no write
+// is missing.
 func TestUpgrade(t *testing.T) {
 	f := newFixture(t, "upgrade")
 	f.machines(t, "up", "--count", "5")
@@ -72,30 +70,16 @@ func TestUpgrade(t *testing.T) {
 	o.write(t, filepath.Join(o.dir, "cluster.yaml"), o.file(t, "kubernetesVersion: "+older+"\n"))
 	o.must(t, "apply", "--yes")
 	o.ready(t)
-	o.served(t, "m1")
-	writer, asker := o.writes(t, "m4"), o.asks(t, "m4")
+	l := o.loaded(t)
 	for _, way := range [][2]string{{older, newer}, {newer, older}} {
 		from, to := way[0], way[1]
 		if said := o.must(t, "plan", "--to", to); !strings.Contains(said, from+" becomes "+to) {
 			t.Errorf("plan --to %s says:\n%s", to, said)
 		}
-		writer.begin()
-		asker.begin()
-		start := time.Now()
 		o.upgraded(t, from, to)
-		t.Logf("to %s: %.0f s; API: %s; Service: %s", to, time.Since(start).Seconds(), writer.end(), asker.end())
-		for who, c := range map[string]*client{"the API": &writer.client, "the Service": asker} {
-			if _, failed := c.counts(); failed > 0 {
-				t.Errorf("on the way to %s, %d requests to %s failed", to, failed, who)
-			}
-		}
+		l.unnoticed(t, "to "+to)
 	}
-	writer.stop()
-	asker.stop()
-	if lost := writer.missing(t); len(lost) > 0 {
-		t.Errorf("%d of %d acknowledged writes are missing: %s", len(lost), writer.acknowledged,
-			strings.Join(lost, " "))
-	}
+	l.end(t)
 }
 
 // TestUpgradeKilled upgrades a cluster while the operator's program is killed over and over, each run going on where
@@ -112,8 +96,7 @@ func TestUpgradeKilled(t *testing.T) {
 	of := func(version string) {
 		t.Helper()
 		o.planEmpty(t)
-		o.eventually(t, "all nodes to be of "+version,
-			kubectl+"get nodes --no-headers | awk '$2 == \"Ready\" {print $5}' | sort | uniq -c", "5 "+version)
+		o.upgradedTo(t, version)
 	}
 
 	o.wants(t, older, newer)

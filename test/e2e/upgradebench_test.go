@@ -50,14 +50,62 @@ func BenchmarkUpgrade(b *testing.B) {
 	b.ReportMetric(mine/other, "kubewright/kubeadm")
 }
 
-func (o operator) upgradedTo(b *testing.B, version string) {
-	b.Helper()
-	o.eventually(b, "all nodes to be of "+version,
-		kubectl+"get nodes --no-headers | awk '$2 == \"Ready\" {print $5}' | sort | uniq -c", "5 "+version)
+// BenchmarkMinorUpgrade counts the requests that fail while a cluster under load goes to the next minor version, by
+// Kubewright and by kubeadm as its documentation has it. Kubewright makes the cluster for both, so kubeadm has the same
+// load balancers, and the same flags for API servers to end gracefully.
+func BenchmarkMinorUpgrade(b *testing.B) {
+	f := newFixture(b, "minor-bench")
+	f.machines(b, "up", "--count", "5")
+	o := newOperator(b, f, "")
+	older, newer := minors(b, 1)
+	script := newKubeadmScript(b, o, newer)
+	for _, by := range []struct {
+		name    string
+		upgrade func(*testing.B)
+	}{
+		{"kubeadm", script.upgradeMinor},
+		{"kubewright", func(b *testing.B) { o.must(b, "apply", "--yes", "--kubernetes", newer) }},
+	} {
+		b.Run(by.name, func(b *testing.B) {
+			failed := 0
+			for b.Loop() {
+				b.StopTimer()
+				f.machines(b, "reset", "--all")
+				o.must(b, "apply", "--yes", "--kubernetes", older)
+				l := o.loaded(b)
+				b.StartTimer()
+				by.upgrade(b)
+				o.upgradedTo(b, newer)
+				failed += l.failed(b, by.name)
+				l.end(b)
+			}
+			b.ReportMetric(float64(failed)/float64(b.N), "failed-requests/op")
+		})
+	}
 }
 
-// upgrade goes on from a cluster of an older patch.
-func (k *kubeadmScript) upgrade(b *testing.B) {
+// upgradeMinor goes on from a cluster of the minor version before, a node at a time.
+func (k *kubeadmScript) upgradeMinor(b *testing.B) {
+	b.Helper()
+	k.carry(b)
+	k.do(b, "m1", kubectl+"-n kube-system get configmap kubeadm-config -o yaml | "+
+		`sed -E 's/imageTag: 3\.[0-9.-]+/imageTag: `+k.etcd+`/; s/imageTag: v[0-9.]+/imageTag: `+k.coredns+`/' | `+
+		kubectl+"replace -f -")
+	command := "apply " + k.version + " --yes"
+	for _, m := range []string{"m1", "m2", "m3", "m4", "m5"} {
+		// Each kubelet keeps its configuration, which has what local machines need.
+		k.do(b, m, "kubeadm upgrade "+command+" --skip-phases=kubelet-config --ignore-preflight-errors=all 2>&1")
+		k.do(b, "m1", kubectl+"drain "+m+" --ignore-daemonsets --delete-emptydir-data --timeout=10m")
+		k.do(b, m, "systemctl restart kubelet")
+		k.o.eventually(b, "the new kubelet of "+m, kubectl+"get node "+m+" --no-headers | awk '{print $5}'", k.version)
+		k.o.eventually(b, "the control planes", kubectl+"-n kube-system wait pod -l tier=control-plane "+
+			"--for=condition=Ready >/dev/null && "+kubectl+"uncordon "+m+" >/dev/null && echo ready", "ready")
+		command = "node"
+	}
+}
+
+// carry brings binaries and images to all machines at once.
+func (k *kubeadmScript) carry(b *testing.B) {
 	b.Helper()
 	k.begun, k.marks = time.Now(), nil
 	var all errgroup.Group
@@ -74,6 +122,13 @@ func (k *kubeadmScript) upgrade(b *testing.B) {
 		b.Fatal(err)
 	}
 	k.mark("programs and images are there")
+}
+
+// upgrade goes on from a cluster of an older patch.
+func (k *kubeadmScript) upgrade(b *testing.B) {
+	b.Helper()
+	k.carry(b)
+	var all errgroup.Group
 	const restart = " --ignore-preflight-errors=all 2>&1 && systemctl restart kubelet"
 	k.do(b, "m1", "kubeadm upgrade apply "+k.version+" --yes"+restart)
 	k.mark("m1 upgraded")

@@ -1,0 +1,110 @@
+package e2e
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/kubewright/kubewright/internal/event"
+)
+
+// guarded is a budget that lets one Pod of the Service go at a time, and a StatefulSet.
+const guarded = `apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata: {name: served, namespace: default}
+spec: {maxUnavailable: 1, selector: {matchLabels: {app: served}}}
+---
+apiVersion: apps/v1
+kind: StatefulSet
+metadata: {name: stateful, namespace: default}
+spec:
+  serviceName: stateful
+  replicas: 2
+  selector: {matchLabels: {app: stateful}}
+  template:
+    metadata: {labels: {app: stateful}}
+    spec:
+      containers:
+      - {name: web, image: "` + testImage + `", imagePullPolicy: Never, args: [serve, "8080"]}
+`
+
+// load is what a cluster of 3 + 2 machines carries during an upgrade: a client that writes and reads twice a second by
+// a worker's load balancer, one that asks a Service five times a second, and guarded.
+type load struct {
+	o       operator
+	api     *writer
+	service *client
+	since   time.Time
+}
+
+func (o operator) loaded(t testing.TB) *load {
+	t.Helper()
+	o.served(t, "m1")
+	o.on(t, "m1", "cat <<'EOF' | "+kubectl+"apply -f -\n"+guarded+"EOF")
+	o.kube(t, "rollout status statefulset/stateful --timeout=5m")
+	return &load{o, o.writes(t, "m4"), o.asks(t, "m4"), time.Now()}
+}
+
+// failed prints what the clients saw since the last time, and says how many of their requests failed.
+func (l *load) failed(t testing.TB, what string) int {
+	t.Helper()
+	t.Logf("%s: %.0f s; API: %s; Service: %s", what, time.Since(l.since).Seconds(), l.api.end(), l.service.end())
+	_, api := l.api.counts()
+	_, service := l.service.counts()
+	l.api.begin()
+	l.service.begin()
+	l.since = time.Now()
+	return api + service
+}
+
+// unnoticed holds that none did.
+func (l *load) unnoticed(t testing.TB, what string) {
+	t.Helper()
+	if n := l.failed(t, what); n > 0 {
+		t.Errorf("%s: %d requests failed", what, n)
+	}
+}
+
+// end stops the clients, and holds that no acknowledged write is missing and the StatefulSet is whole.
+func (l *load) end(t testing.TB) {
+	t.Helper()
+	l.api.stop()
+	l.service.stop()
+	lost := l.api.missing(t)
+	t.Logf("%d of %d acknowledged writes are missing", len(lost), l.api.acknowledged)
+	if len(lost) > 0 {
+		t.Errorf("these are: %s", strings.Join(lost, " "))
+	}
+	l.o.kube(t, "rollout status statefulset/stateful --timeout=5m")
+}
+
+// timeline prints when the stages of a run begin, and when its longer steps end.
+func timeline(t testing.TB, v event.Event) {
+	t.Helper()
+	switch at := v.Time.Local().Format(clock); {
+	case v.Kind == event.RoundStarted:
+		t.Logf("%s a stage of %d steps begins", at, v.Total)
+	case v.Error != "", v.Kind == event.StepDone && v.Elapsed > 3*time.Second:
+		t.Logf("%s %5.1fs %s %s %s", at, v.Elapsed.Seconds(), v.Host, v.Step, v.Error)
+	}
+}
+
+// clock is the format in which failed requests and steps can be compared with logs of hosts.
+const clock = "15:04:05.0"
+
+// staged applies, and prints the timeline.
+func (o operator) staged(t testing.TB) {
+	t.Helper()
+	s := o.start(t, "apply", "--yes", "--output", "json")
+	s.until(func(v event.Event) bool { timeline(t, v); return false })
+	if code := s.end(); code != 0 {
+		t.Fatalf("apply exits with %d:\n%s", code, &s.stderr)
+	}
+}
+
+// upgradedTo waits until five nodes are ready and uncordoned, with kubelets of a version.
+func (o operator) upgradedTo(t testing.TB, version string) {
+	t.Helper()
+	o.eventually(t, "all nodes to be of "+version,
+		kubectl+"get nodes --no-headers | awk '$2 == \"Ready\" {print $5}' | sort | uniq -c", "5 "+version)
+}
