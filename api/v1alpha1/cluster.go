@@ -26,7 +26,7 @@ type Cluster struct {
 	Runtime Runtime `json:"runtime,omitempty"`
 	// Registries are the image registries that need something said about them.
 	Registries []Registry `json:"registries,omitempty"`
-	// Files are files of yours that hosts shall have.
+	// Files are user-supplied files to install on hosts.
 	Files []File `json:"files,omitempty"`
 	// KubernetesVersion is the version of the cluster, such as v1.37.1; that of the newest bundle in the store by
 	// default. What is in use is better said here: otherwise a new bundle is an upgrade request.
@@ -61,7 +61,7 @@ type Cluster struct {
 	Upgrade Upgrade `json:"upgrade,omitempty"`
 	// Addons are what runs in every cluster.
 	Addons Addons `json:"addons,omitempty"`
-	// CloudProvider is external for clusters with a cloud controller manager of yours; none by default.
+	// CloudProvider is external for clusters with an external cloud controller manager; none by default.
 	CloudProvider string `json:"cloudProvider,omitempty"`
 }
 
@@ -224,7 +224,7 @@ type Credentials struct {
 	PasswordCommand []string `json:"passwordCommand,omitempty"`
 }
 
-// File is a file of yours that hosts shall have.
+// File is a user-supplied file to install on hosts.
 type File struct {
 	// Source is the file here, relative to the cluster file.
 	Source string `json:"source"`

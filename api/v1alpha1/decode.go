@@ -262,7 +262,7 @@ func wantOf(v reflect.Value) string {
 	return "text"
 }
 
-// kindOf says what a node is, for people.
+// kindOf says what a node is, for error messages.
 func kindOf(n *yaml.Node) string {
 	switch n.Kind {
 	case yaml.MappingNode:

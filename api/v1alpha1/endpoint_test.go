@@ -16,7 +16,7 @@ hosts:
 - {name: w1, address: w1.example, internalAddresses: [10.0.0.21], roles: [worker]}
 `
 
-// What is wrong with endpoints: the beginnings of all that is said, in order; nothing of good ones.
+// Validation errors of endpoints: the beginnings of all that is said, in order; nothing of good ones.
 func TestEndpoint(t *testing.T) {
 	const line = "cluster.yaml:7:"
 	for endpoint, want := range map[string][]string{
@@ -34,7 +34,7 @@ func TestEndpoint(t *testing.T) {
 		"{kind: external, address: 10.0.0.10, port: 443, local: true}":                  nil,
 		"{kind: external, address: api.example.com, name: api.a.internal, local: true}": nil,
 		"{kind: external}": {line +
-			"11: endpoint.address: it is missing; want an IP address or a DNS name"},
+			"11: endpoint.address: it is missing; expected an IP address or a DNS name"},
 		"{kind: external, address: 10.0.0.11}":      {line + "37: endpoint.address: 10.0.0.11 is that of cp1"},
 		"{kind: external, address: 10.0.0.21}":      {line + "37: endpoint.address: 10.0.0.21 is that of w1"},
 		"{kind: external, address: w1.example}":     {line + "37: endpoint.address: w1.example is a host"},
@@ -44,16 +44,16 @@ func TestEndpoint(t *testing.T) {
 		"{kind: external, address: 'https://a.b/'}": {line + `37: endpoint.address: "https://a.b/" is invalid`},
 		"{kind: external, address: 10.96.0.10}": {line +
 			"37: endpoint.address: 10.96.0.10 is within 10.96.0.0/16"},
-		"{kind: external, address: a.b, port: 0}": {line + "48: endpoint.port: 0 is invalid; want 1 to 65535"},
+		"{kind: external, address: a.b, port: 0}": {line + "48: endpoint.port: 0 is invalid; expected 1 to 65535"},
 		"{kind: external, address: a.b, port: 70000}": {line +
-			"48: endpoint.port: 70000 is invalid; want 1 to 65535"},
+			"48: endpoint.port: 70000 is invalid; expected 1 to 65535"},
 		"{kind: external, address: a.b, port: 443}": {line +
 			"48: endpoint.port: 443 is not the port of API servers, 6443, and nodes use one name and one port for " +
 			"the API"},
 		"{kind: external, address: a.b, name: api.a.internal}": {
 			line +
 				"48: endpoint.name: workers find api.a.internal in /etc/hosts, which leads to IP addresses, and " +
-				"endpoint.address is the name a.b; want the same"},
+				"endpoint.address is the name a.b; expected the same"},
 
 		"{kind: keepalived, address: 10.0.0.10}":              nil,
 		"{kind: keepalived, address: 10.0.0.10, local: true}": nil,
@@ -62,9 +62,9 @@ func TestEndpoint(t *testing.T) {
 		"{kind: keepalived, address: 10.0.0.10, keepalived: {statistics: {credentials: {username: admin, " +
 			"passwordFile: stats}}}}": nil,
 		"{kind: keepalived}": {line +
-			"11: endpoint.address: it is missing; want an unused IP address"},
+			"11: endpoint.address: it is missing; expected an unused IP address"},
 		"{kind: keepalived, address: a.example.com}": {line +
-			`39: endpoint.address: "a.example.com" is invalid; want an unused IP address`},
+			`39: endpoint.address: "a.example.com" is invalid; expected an unused IP address`},
 		"{kind: keepalived, address: 10.0.0.21}": {line +
 			"39: endpoint.address: 10.0.0.21 is that of w1"},
 		"{kind: keepalived, address: 10.244.1.1}": {line +
@@ -76,17 +76,17 @@ func TestEndpoint(t *testing.T) {
 		"{kind: keepalived, address: 10.0.0.10, keepalived: {role: loadbalancer}}": {line +
 			"69: endpoint.keepalived.role: no host has the role loadbalancer"},
 		"{kind: keepalived, address: 10.0.0.10, keepalived: {role: worker}}": {line +
-			`69: endpoint.keepalived.role: "worker" is invalid; want loadbalancer or control-plane`},
+			`69: endpoint.keepalived.role: "worker" is invalid; expected loadbalancer or control-plane`},
 		"{kind: keepalived, address: 10.0.0.10, keepalived: {routerID: 256, interval: 1s, balancerPort: 6443}}": {
-			line + "73: endpoint.keepalived.routerID: 256 is invalid; want 1 to 255",
+			line + "73: endpoint.keepalived.routerID: 256 is invalid; expected 1 to 255",
 			line +
-				`88: endpoint.keepalived.interval: "1s" is invalid; want hundredths of a second, 100ms to 990ms`,
+				`88: endpoint.keepalived.interval: "1s" is invalid; expected hundredths of a second, 100ms to 990ms`,
 			line + "106: endpoint.keepalived.balancerPort: 6443 is that of API servers"},
 		"{kind: keepalived, address: 10.0.0.10, keepalived: {interval: 333ms, priorities: {cp1: 255, w1: 10}}}": {
 			line + `73: endpoint.keepalived.interval: "333ms" is invalid`,
-			line + "98: endpoint.keepalived.priorities.cp1: 255 is invalid; want 1 to 254",
+			line + "98: endpoint.keepalived.priorities.cp1: 255 is invalid; expected 1 to 254",
 			line +
-				`107: endpoint.keepalived.priorities.w1: there is no such host "w1"; want the name of a host with the role control-plane`},
+				`107: endpoint.keepalived.priorities.w1: there is no such host "w1"; expected the name of a host with the role control-plane`},
 		"{kind: keepalived, address: 10.0.0.10, keepalived: {statistics: {port: 16443, credentials: {username: " +
 			"'a:b'}}}}": {
 			line + "82: endpoint.keepalived.statistics.port: 16443 is that of load balancers",
@@ -94,9 +94,9 @@ func TestEndpoint(t *testing.T) {
 			line + `113: endpoint.keepalived.statistics.credentials.username: "…" is invalid`},
 		"{kind: keepalived, address: 10.0.0.10, keepalived: {statistics: {port: 9001}}}": {
 			line + "75: endpoint.keepalived.statistics.credentials: it has 0 of them",
-			line + "75: endpoint.keepalived.statistics.credentials.username: it is missing; want a user name"},
+			line + "75: endpoint.keepalived.statistics.credentials.username: it is missing; expected a user name"},
 		"{keepalived: {preempt: true}}": {line +
-			"24: endpoint.keepalived: the kind local has no virtual IP; want endpoint.kind: keepalived"},
+			"24: endpoint.keepalived: the kind local has no virtual IP; expected endpoint.kind: keepalived"},
 		"{kind: external, address: 10.0.0.10, keepalived: {routerID: 7}}": {line +
 			"60: endpoint.keepalived: the kind external has no virtual IP"},
 	} {
@@ -122,7 +122,7 @@ func TestEndpoint(t *testing.T) {
 }
 
 // What is wrong with hosts that have the role of load balancers.
-func TestBalancers(t *testing.T) {
+func TestLoadBalancers(t *testing.T) {
 	const lb = "- {name: lb1, address: 10.0.0.31, roles: [loadbalancer]}\n"
 	for endpoint, want := range map[string]string{
 		"{kind: keepalived, address: 10.0.0.10}":                                       "",

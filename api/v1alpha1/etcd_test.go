@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// What is wrong with etcd: the beginnings of all that is said, in order; nothing of good ones.
+// Validation errors of etcd: the beginnings of all that is said, in order; nothing of good ones.
 func TestEtcd(t *testing.T) {
 	const (
 		line     = "cluster.yaml:7:"
@@ -17,10 +17,10 @@ func TestEtcd(t *testing.T) {
 		"etcd: {clientPort: 4001, peerPort: 7001}": nil,
 		"etcd: {clientPort: 2380, peerPort: 2379}": nil,
 		"etcd: {clientPort: 80, peerPort: 70000}": {
-			line + "20: etcd.clientPort: 80 is invalid; want 1024 to 65535",
-			line + "34: etcd.peerPort: 70000 is invalid; want 1024 to 65535"},
+			line + "20: etcd.clientPort: 80 is invalid; expected 1024 to 65535",
+			line + "34: etcd.peerPort: 70000 is invalid; expected 1024 to 65535"},
 		"etcd: {clientPort: 4001, peerPort: 4001}": {line +
-			"36: etcd.peerPort: 4001 is that of etcd, for clients; want another port"},
+			"36: etcd.peerPort: 4001 is that of etcd, for clients; expected another port"},
 		"etcd: {clientPort: 2380}": {line +
 			"20: etcd.clientPort: 2380 is that of etcd, for its members"},
 		"etcd: {clientPort: 2381}": {line +
@@ -51,18 +51,18 @@ func TestEtcd(t *testing.T) {
 		"etcd: {external: {endpoints: ['https://a:2379', 'https://[fd00::1]:4001'], ca: a, certificate: b, key: c, " +
 			"prefix: /of/this-one}}": nil,
 		"etcd: {external: {endpoints: []}}": {line +
-			"18: etcd.external: it does not say where the etcd is; want etcd.external.endpoints, or none of this"},
+			"18: etcd.external: it does not say where the etcd is; expected etcd.external.endpoints, or none of this"},
 		"etcd: {external: {prefix: /a}}": {line + "18: etcd.external: it does not say where the etcd is"},
 		"etcd: {external: {endpoints: [https://a:2379, 'https://a:2379']}}": {
-			line + "18: etcd.external.ca: it is missing; want the file with the certificates of its CA",
+			line + "18: etcd.external.ca: it is missing; expected the file with the certificates of its CA",
 			line + "18: etcd.external.certificate: it is missing", line + "18: etcd.external.key: it is missing",
 			line + "47: etcd.external.endpoints[1]: https://a:2379 is given twice",
 		},
 		"etcd: {external: {ca: a, certificate: b, key: c, prefix: registry/, endpoints: ['http://a:2379', " +
 			"'https://a', 'https://a:2379/x', '']}}": {
-			line + "58: etcd.external.prefix: \"registry/\" is invalid; want a path such as /registry",
+			line + "58: etcd.external.prefix: \"registry/\" is invalid; expected a path such as /registry",
 			line +
-				"81: etcd.external.endpoints[0]: \"http://a:2379\" is invalid; want where a member answers clients",
+				"81: etcd.external.endpoints[0]: \"http://a:2379\" is invalid; expected where a member answers clients",
 			line + "98: etcd.external.endpoints[1]", line + "111: etcd.external.endpoints[2]",
 			line + "131: etcd.external.endpoints[3]: it is empty",
 		},

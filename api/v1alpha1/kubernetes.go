@@ -204,7 +204,7 @@ type ControlPlaneOptions struct {
 	Standalone bool `json:"standalone,omitempty"`
 }
 
-// MetricsPort is where metrics-server answers API servers on its host, if control planes are no nodes.
+// MetricsPort is where metrics-server answers API servers on its host, if control planes have no Node objects.
 const MetricsPort = 4443
 
 // EtcdEvents is an etcd cluster for events.
@@ -345,7 +345,7 @@ type MetricsServer struct {
 
 // Upgrade is how the cluster goes to another minor version of Kubernetes.
 type Upgrade struct {
-	// Soak is how long control planes run the new programs, which behave as the older version, before the rest follows:
+	// Soak is how long control planes run the new binaries, which behave as the older version, before the rest follows:
 	// 24h, for instance; 0s, not at all, by default. As long as they do, the older version in this file leads back.
 	Soak string `json:"soak,omitempty"`
 }

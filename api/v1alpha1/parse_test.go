@@ -13,7 +13,7 @@ import (
 	"testing"
 )
 
-var update = flag.Bool("update", false, "write the golden files anew")
+var update = flag.Bool("update", false, "regenerate the golden files")
 
 const small = `apiVersion: kubewright.dev/v1alpha1
 kind: Cluster
@@ -174,14 +174,14 @@ func TestAnyValues(t *testing.T) {
 		t.Errorf("it is %#v, not %#v", c.Kubelet.Config, want)
 	}
 	for _, c := range []struct{ config, says string }{
-		{"[a]", "cluster.yaml:8:19: kubelet.config: it is a list; want names with values"},
+		{"[a]", "cluster.yaml:8:19: kubelet.config: it is a list; expected names with values"},
 		{"{a: &a {b: *a}}", "nested too deep"},
 		{strings.Repeat("{a: ", 20) + "1" + strings.Repeat("}", 20), "nested too deep"},
 		{
 			"{a: &a [1, 1, 1, 1, 1, 1, 1, 1, 1, 1], b: &b [*a, *a, *a, *a, *a, *a, *a, *a, *a, *a], c: &c [*b, *b, " +
 				"*b, *b, *b, *b, *b, *b, *b, *b], d: [*c, *c, *c, *c, *c, *c, *c, *c, *c, *c]}",
 			"too many values"},
-		{"{" + strings.Repeat("k", 254) + ": 1}", "kubelet.config: a name has 254; want names of 1 to 253 characters"},
+		{"{" + strings.Repeat("k", 254) + ": 1}", "kubelet.config: a name has 254; expected names of 1 to 253 characters"},
 		{"{a: {x: 1, x: 2}}", "cluster.yaml:8:30: kubelet.config.a.x: it is given twice"},
 	} {
 		if _, err := Parse("cluster.yaml", []byte(small+"kubelet: {config: "+c.config+"}\n")); err == nil ||
@@ -241,7 +241,7 @@ func TestRangesOfHosts(t *testing.T) {
 - name: m1
 `, 1)))
 	if err == nil || !strings.Contains(err.Error(),
-		`hosts[0].internalAddresses[1]: "fd00::[8-9]" stands for 2 addresses; want 3`) {
+		`hosts[0].internalAddresses[1]: "fd00::[8-9]" stands for 2 addresses; expected 3`) {
 		t.Fatalf("a range that is too short: %v", err)
 	}
 	c, err := Parse("cluster.yaml", []byte(strings.Replace(small, "- name: m1\n", `- name: worker[008-010]
@@ -431,11 +431,11 @@ func TestOpenFilesFitTheKernel(t *testing.T) {
 		{"sysctls: {fs.file-max: \"1\"}", ""},
 		{"{openFiles: 65536, sysctls: {fs.nr_open: \"65536\"}}", ""},
 		{"sysctls: {fs.nr_open: \"65536\"}",
-			"hostPreparation.sysctls.fs.nr_open: \"65536\" is less than processes may open; want at least 1048576, as " +
+			"hostPreparation.sysctls.fs.nr_open: \"65536\" is less than processes may open; expected at least 1048576, as " +
 				"hostPreparation.openFiles is"},
-		{"sysctls: {fs/nr_open: \"65536\"}", "want at least 1048576"},
-		{"{openFiles: 65536, sysctls: {fs.nr_open: \"65535\"}}", "want at least 65536"},
-		{"sysctls: {fs.nr_open: much}", "want at least 1048576"},
+		{"sysctls: {fs/nr_open: \"65536\"}", "expected at least 1048576"},
+		{"{openFiles: 65536, sysctls: {fs.nr_open: \"65535\"}}", "expected at least 65536"},
+		{"sysctls: {fs.nr_open: much}", "expected at least 1048576"},
 	} {
 		text := small + "hostPreparation: " + c.preparation + "\n"
 		if !strings.HasPrefix(c.preparation, "{") {

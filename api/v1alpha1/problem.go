@@ -24,7 +24,7 @@ func (p Problem) String() string {
 	}
 	s += p.Wrong
 	if p.Want != "" {
-		s += "; want " + p.Want
+		s += "; expected " + p.Want
 	}
 	return s
 }

@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// What is wrong with networks that are the routers': the beginnings of all that is said, in order; nothing of good
+// Validation errors of networks that are the routers': the beginnings of all that is said, in order; nothing of good
 // ones.
 func TestRouted(t *testing.T) {
 	const at = "cluster.yaml:8:"
@@ -20,17 +20,17 @@ func TestRouted(t *testing.T) {
 				"51: network.routed.unmasqueraded: with network.masquerade false, all that Pods send bears their own " +
 				"addresses"},
 		"{plugin: routed, masquerade: true, routed: {unmasqueraded: [10.0.0.1/8, 'fd00::/8', x]}}": {
-			at + "70: network.routed.unmasqueraded[0]: 10.0.0.1/8 is not where its range begins; want 10.0.0.0/8",
+			at + "70: network.routed.unmasqueraded[0]: 10.0.0.1/8 is not where its range begins; expected 10.0.0.0/8",
 			at + "82: network.routed.unmasqueraded[1]: fd00::/8 is of IPv6, which no range of network.podRanges is",
 			at + `94: network.routed.unmasqueraded[2]: "x" is none`},
 		"{routed: {unmasqueraded: [10.0.0.0/8]}}": {at +
-			"19: network.routed: network.plugin is flannel; want network.plugin routed"},
+			"19: network.routed: network.plugin is flannel; expected network.plugin routed"},
 		"{plugin: routed, flannel: {port: 8472}}": {at +
-			"36: network.flannel: network.plugin is routed; want network.plugin flannel"},
+			"36: network.flannel: network.plugin is routed; expected network.plugin flannel"},
 		"{plugin: routes}": {at +
-			`19: network.plugin: "routes" is invalid; want flannel, routed or none`},
+			`19: network.plugin: "routes" is invalid; expected flannel, routed or none`},
 		"{plugin: routed, nodeMask: 26}": {at +
-			"37: network.nodeMask: the /26 of a node has room for 61 Pods, and kubelet.maxPods is 110"},
+			"37: network.nodeMask: the /26 of a node has addresses for 61 Pods, and kubelet.maxPods is 110"},
 	} {
 		_, err := Parse("cluster.yaml", []byte(small+"network: "+network+"\n"))
 		var said []string
@@ -52,7 +52,7 @@ func TestRouted(t *testing.T) {
 	}
 }
 
-// Routers know the way to Pods, so by default nothing is masqueraded.
+// Routers have routes to Pods, so by default nothing is masqueraded.
 func TestRoutedMasquerade(t *testing.T) {
 	for network, want := range map[string]bool{"{}": true, "{plugin: none}": true, "{plugin: routed}": false,
 		"{plugin: routed, masquerade: true}": true} {

@@ -169,7 +169,7 @@ func textThat(parses func(string) error) func(any) bool {
 	}
 }
 
-// kindOfValue says what decodeAny made, for people.
+// kindOfValue says what decodeAny made, for error messages.
 func kindOfValue(value any) string {
 	switch value.(type) {
 	case map[string]any:

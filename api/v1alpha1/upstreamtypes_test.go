@@ -33,7 +33,7 @@ func TestUpstreamTypes(t *testing.T) {
 		}
 	}
 	if has, err := os.ReadFile(file); err != nil || !bytes.Equal(has, made.Bytes()) {
-		t.Errorf("%s is not what Kubernetes' types are (%v): write it anew with -update", file, err)
+		t.Errorf("%s is not what Kubernetes' types are (%v): regenerate it with -update", file, err)
 	}
 }
 

@@ -67,18 +67,18 @@ func (v *validation) checkKeepalived(c *Cluster) {
 		v.say("endpoint.port", "none: it is apiServer.port", "the address has the port of API servers")
 	}
 	oneOf(v, field+".role", k.Role, LoadBalancer, ControlPlane)
-	holders := map[string]bool{}
+	vrrpHosts := map[string]bool{}
 	others := "" // the field of a host that is a load balancer without being asked
 	for i, h := range v.hosts {
 		if slices.Contains(h.Roles, k.Role) {
-			holders[h.Name] = true
+			vrrpHosts[h.Name] = true
 		} else if slices.Contains(h.Roles, LoadBalancer) && others == "" {
 			others = v.fields[i] + ".roles"
 		}
 	}
 	switch {
 	case len(v.hosts) == 0 || v.hasProblem("hosts") || v.hasProblem(field+".role"):
-	case len(holders) == 0:
+	case len(vrrpHosts) == 0:
 		v.say(field+".role", "hosts with that role, or the role "+string(ControlPlane), "no host has the role %s",
 			k.Role)
 	case others != "":
@@ -94,15 +94,15 @@ func (v *validation) checkKeepalived(c *Cluster) {
 		if p := k.Priorities[name]; (p < 1 || p > 254) && !v.hasProblem(at) {
 			v.say(at, "1 to 254", "%d is invalid", p)
 		}
-		if !holders[name] && !v.hasProblem("hosts") && !v.hasProblem(field+".role") {
+		if !vrrpHosts[name] && !v.hasProblem("hosts") && !v.hasProblem(field+".role") {
 			v.say(at, "the name of a host with the role "+string(k.Role), "there is no such host %q", name)
 		}
 	}
-	v.checkBalancerPorts(c)
+	v.checkLoadBalancerPorts(c)
 }
 
-// checkBalancerPorts checks that load balancers have ports that nobody else has.
-func (v *validation) checkBalancerPorts(c *Cluster) {
+// checkLoadBalancerPorts checks that load balancers have ports that nobody else has.
+func (v *validation) checkLoadBalancerPorts(c *Cluster) {
 	k := c.Endpoint.Keepalived
 	ports := map[int]string{c.APIServer.Port: "API servers", HealthPort: "load balancers, for their health"}
 	maps.Copy(ports, takenPorts)

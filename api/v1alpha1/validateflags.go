@@ -88,7 +88,7 @@ var (
 		{"audit-log-maxbackup", "audit.maxBackup", ""},
 		{"audit-log-maxsize", "audit.maxSize", ""},
 		{"enable-bootstrap-token-auth", "", "hosts join by tokens"},
-		{"anonymous-auth", "", "health endpoints, and what hosts join by, are all that is to be had without a name"},
+		{"anonymous-auth", "", "only health endpoints and what hosts need to join allow anonymous access"},
 		{"oidc-*", "apiServer.extraArgs.authentication-config", ""},
 	}
 	controllerManagerFlags = append([]owned{
@@ -131,7 +131,7 @@ var (
 		{"kubeReserved", "kubelet.kubeReserved", ""},
 		{"evictionHard", "kubelet.evictionHard", ""},
 		{"registerWithTaints", "hosts[].taints", ""},
-		{"registerNode", "", "hosts that are no nodes have other roles"},
+		{"registerNode", "", "hosts without Node objects have other roles"},
 		{"podCIDR", "network.podRanges", ""},
 		{"staticPodPath", "", "the control plane is where kubeadm has it"},
 		{"staticPodURL*", "", "the control plane is where kubeadm has it"},
@@ -142,8 +142,8 @@ var (
 		{"cgroupDriver", "", "it has to be that of the container runtime"},
 		{"containerRuntimeEndpoint", "runtime.name", ""},
 		{"imageServiceEndpoint", "runtime.name", ""},
-		{"rotateCertificates", "", "certificates are renewed before they end"},
-		{"serverTLSBootstrap", "", "certificates are renewed before they end"},
+		{"rotateCertificates", "", "certificates are renewed before they expire"},
+		{"serverTLSBootstrap", "", "certificates are renewed before they expire"},
 		{"tlsCertFile", "", certificates},
 		{"tlsPrivateKeyFile", "", certificates},
 		{"enableServer", "", addresses},

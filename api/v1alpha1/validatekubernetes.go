@@ -194,7 +194,7 @@ func (v *validation) checkAPIServer(c *Cluster) {
 	case taken:
 		v.say(field, "another port, such as 6443", "%d is that of %s", a.Port, who)
 	case a.Port == MetricsPort && c.ControlPlane.Standalone && !c.Addons.MetricsServer.Disabled:
-		v.say(field, "another port, such as 6443", "%d is that of metrics-server, where control planes are no nodes",
+		v.say(field, "another port, such as 6443", "%d is that of metrics-server, where control planes have no Node objects",
 			a.Port)
 	case c.ofServices(a.Port):
 		v.say(field, "another port, such as 6443", "%d is one that Services may get, 30000 to 32767", a.Port)
@@ -326,8 +326,8 @@ const maxSoak = 366 * 24 * time.Hour
 func (v *validation) checkCertificates(c Certificates) {
 	oneOf(v, "certificates.algorithm", c.Algorithm, ECDSAP256, ECDSAP384, RSA2048, RSA3072, RSA4096)
 	validity, ok1 := v.duration("certificates.validity", c.Validity, time.Hour, maxValidity)
-	authority, ok2 := v.duration("certificates.authorityValidity", c.AuthorityValidity, time.Hour, maxValidity)
-	if ok1 && ok2 && validity > authority {
+	caValidity, ok2 := v.duration("certificates.authorityValidity", c.AuthorityValidity, time.Hour, maxValidity)
+	if ok1 && ok2 && validity > caValidity {
 		v.say("certificates.validity", "no longer than certificates.authorityValidity", "%s is longer than %s",
 			c.Validity, c.AuthorityValidity)
 	}
@@ -429,7 +429,7 @@ func (v *validation) duration(field, value string, low, high time.Duration) (tim
 	return t, true
 }
 
-// short is a time of whole hours or minutes as people write it.
+// short is a time of whole hours or minutes as users write it.
 func short(d time.Duration) string {
 	if d%time.Hour == 0 {
 		return fmt.Sprintf("%dh", d/time.Hour)

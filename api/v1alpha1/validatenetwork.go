@@ -7,12 +7,12 @@ import (
 	"strings"
 )
 
-// maxMaskDifference is how much longer the prefix of a node's range may be than that of the Pods' range:
+// maxMaskDifference is how much longer the prefix of a node's range may be than that of the Pod CIDR:
 // PodSubnetNodeMaskMaxDiff of kubeadm v1.37, and for IPv6 clusterSubnetMaxDiff of the controller manager
 // (pkg/controller/nodeipam/ipam/cidrset), which keeps a bit for each.
 const maxMaskDifference = 16
 
-// maxServiceBits is how large a range of Services may be, in bits: MaximumBitsForServiceSubnet of kubeadm v1.37.
+// maxServiceBits is how large a Service CIDR may be, in bits: MaximumBitsForServiceSubnet of kubeadm v1.37.
 const maxServiceBits = 20
 
 // minServiceBits has it hold the address of names, which is the tenth.
@@ -56,12 +56,12 @@ func (v *validation) checkNetwork(c *Cluster) {
 				"%s has more than 2^%d addresses", s, maxServiceBits)
 		case bits < minServiceBits:
 			v.say(at, fmt.Sprintf("a /%d or larger", s.Addr().BitLen()-minServiceBits),
-				"%s has no room for the API's address and that of names, the tenth", s)
+				"%s is too small for the API's Service IP and the cluster DNS IP, the tenth", s)
 		}
 	}
 	for i, p := range pods {
 		if p.IsValid() {
-			v.checkRoom(c, fmt.Sprintf("network.podRanges[%d]", i), p)
+			v.checkCapacity(c, fmt.Sprintf("network.podRanges[%d]", i), p)
 		}
 	}
 	v.checkHostAddresses(append(slices.Clone(pods), services...))
@@ -156,8 +156,8 @@ func (v *validation) checkRanges(field string, list []string) ([]netip.Prefix, b
 	return ranges, ok
 }
 
-// checkRoom checks that a range of Pods has a part for each node, and that part an address for each of its Pods.
-func (v *validation) checkRoom(c *Cluster, field string, p netip.Prefix) {
+// checkCapacity checks that a Pod CIDR has a part for each node, and that part an address for each of its Pods.
+func (v *validation) checkCapacity(c *Cluster, field string, p netip.Prefix) {
 	mask, maskField := c.Network.NodeMask, "network.nodeMask"
 	if p.Addr().Is6() {
 		mask, maskField = c.Network.NodeMaskIPv6, "network.nodeMaskIPv6"
@@ -185,7 +185,7 @@ func (v *validation) checkRoom(c *Cluster, field string, p netip.Prefix) {
 			need--
 		}
 		v.say(field, fmt.Sprintf("a /%d or larger, or a longer %s", need, maskField),
-			"%s has room for %d nodes with a /%d each, and there are %d", p, 1<<(mask-p.Bits()), mask, nodes)
+			"%s fits %d nodes with a /%d each, and there are %d", p, 1<<(mask-p.Bits()), mask, nodes)
 	}
 	if most := 1<<min(bits-mask, maxMaskDifference) - notForPods; c.Network.Plugin != NoPlugin &&
 		c.Kubelet.MaxPods > most && c.Kubelet.MaxPods <= mostPods {
@@ -193,7 +193,7 @@ func (v *validation) checkRoom(c *Cluster, field string, p netip.Prefix) {
 			at = "kubelet.maxPods"
 		}
 		v.say(at, fmt.Sprintf("a kubelet.maxPods of at most %d, or a shorter %s", most, maskField),
-			"the /%d of a node has room for %d Pods, and kubelet.maxPods is %d", mask, most, c.Kubelet.MaxPods)
+			"the /%d of a node has addresses for %d Pods, and kubelet.maxPods is %d", mask, most, c.Kubelet.MaxPods)
 	}
 }
 
@@ -266,7 +266,7 @@ func (v *validation) hasProblem(field string) bool {
 	})
 }
 
-// family is what people call the family of an address.
+// family is the usual name of an address's IP family.
 func family(a netip.Addr) string {
 	if a.Is4() {
 		return "IPv4"

@@ -41,7 +41,7 @@ func TestValidate(t *testing.T) {
 	}
 	const misspelled = file + "kubelet: {config: {maxpods: 50}}\n"
 	const warning = "-:6:29: kubelet.config.maxpods: no supported version of Kubernetes has such a field, and it is " +
-		"ignored; want maxPods"
+		"ignored; expected maxPods"
 	if out, err := run(misspelled); err != nil || out != "-: cluster home, 1 host\n" || stderr.String() !=
 		"Warning: "+warning+"\n" {
 		t.Errorf("a field that is ignored: %q, %q, %v", out, &stderr, err)

@@ -138,7 +138,7 @@ func readFile(dir, name string) ([]byte, error) {
 		return nil, fmt.Errorf("%s is not a regular file", path)
 	}
 	if i.Size() > MaxFile {
-		return nil, fmt.Errorf("%s has %d bytes; want at most %d", path, i.Size(), MaxFile)
+		return nil, fmt.Errorf("%s has %d bytes; expected at most %d", path, i.Size(), MaxFile)
 	}
 	return os.ReadFile(path)
 }
@@ -162,7 +162,7 @@ func readAuditPolicy(dir, name string) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	const want = "want a Policy of audit.k8s.io/v1 with rules"
+	const want = "expected a Policy of audit.k8s.io/v1 with rules"
 	var policy struct {
 		APIVersion string `json:"apiVersion"`
 		Kind       string `json:"kind"`
@@ -298,7 +298,7 @@ func (c *Cluster) CoreHosts() []v1alpha1.Host {
 	return hosts
 }
 
-// Groups of hosts that are disturbed together or not at all, by the first of these roles that a host has.
+// Groups of hosts that are disrupted together or not at all, by the first of these roles that a host has.
 const (
 	ControlPlanes = "control planes"
 	EtcdHosts     = "etcd hosts"

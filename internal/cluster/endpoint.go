@@ -21,15 +21,15 @@ func isWorker(h v1alpha1.Host) bool {
 	return slices.Contains(h.Roles, v1alpha1.Worker) && !slices.Contains(h.Roles, v1alpha1.ControlPlane)
 }
 
-// UsesEndpoint says whether a host's way to the API is the endpoint's own address: that of a node that is no control
+// UsesEndpoint says whether a host's route to the API is the endpoint's own address: that of a node that is no control
 // plane and has no load balancer of its own.
 func (c *Cluster) UsesEndpoint(h v1alpha1.Host) bool { return isWorker(h) && !c.LocalBalancer(h) }
 
-// UsesLoadBalancer says whether a host's way to the API is another than its own API server: a load balancer, here or
+// UsesLoadBalancer says whether a host's route to the API is another than its own API server: a load balancer, here or
 // elsewhere.
 func (c *Cluster) UsesLoadBalancer(h v1alpha1.Host) bool { return isWorker(h) }
 
-// PublicAddress is the address and port of the endpoint that people are led to; empty if it has none of its own.
+// PublicAddress is the address and port of the endpoint that users connect to; empty if it has none of its own.
 func (c *Cluster) PublicAddress() string {
 	if c.Endpoint.Address == "" {
 		return ""
@@ -54,7 +54,7 @@ func (c *Cluster) HoldsVIP(h v1alpha1.Host) bool {
 // Balancer says whether a host has a load balancer, for itself or for others.
 func (c *Cluster) Balancer(h v1alpha1.Host) bool { return c.LocalBalancer(h) || c.HoldsVIP(h) }
 
-// BalancerPort is where the load balancer of a holder listens, at the virtual IP: at the API's port, unless an API
+// BalancerPort is where the load balancer of a VRRP host listens, at the virtual IP: at the API's port, unless an API
 // server has that on the host.
 func (c *Cluster) BalancerPort(h v1alpha1.Host) int {
 	if slices.Contains(h.Roles, v1alpha1.ControlPlane) {
@@ -75,7 +75,7 @@ func (c *Cluster) Loopback() []string {
 }
 
 // EndpointNames are those that the endpoint is known by, and that certificates are for: its name, and the address that
-// people are led to, if it has one.
+// users connect to, if it has one.
 func (c *Cluster) EndpointNames() []string {
 	if a := c.Endpoint.Address; a != "" && a != c.Endpoint.Name {
 		return []string{c.Endpoint.Name, a}
@@ -86,7 +86,7 @@ func (c *Cluster) EndpointNames() []string {
 // EndpointAddresses are those that a host knows the endpoint's name by: its own API server on control planes (as
 // kubeadm has it: a kubelet must not talk to an API server older than itself, and in an upgrade its own is never
 // older), its load balancer on other nodes, or the address of the endpoint; none if that is a name itself, which name
-// servers know. Hosts that are no nodes do not ask the API, and know none.
+// servers know. Hosts without Node objects do not ask the API, and know none.
 func (c *Cluster) EndpointAddresses(h v1alpha1.Host) []string {
 	switch {
 	case slices.Contains(h.Roles, v1alpha1.ControlPlane):

@@ -31,7 +31,7 @@ func TestEndpointAddresses(t *testing.T) {
 		{"worker with both families", local, ipv6, []v1alpha1.Role{v1alpha1.Worker}, []string{"127.0.0.1", "::1"}},
 		{"etcd and worker", local, ipv4, []v1alpha1.Role{v1alpha1.Etcd, v1alpha1.Worker}, []string{"127.0.0.1"}},
 		{"etcd", local, ipv4, []v1alpha1.Role{v1alpha1.Etcd}, nil},
-		{"balancer", local, ipv4, []v1alpha1.Role{v1alpha1.LoadBalancer}, nil},
+		{"load balancer", local, ipv4, []v1alpha1.Role{v1alpha1.LoadBalancer}, nil},
 		{"control plane, external", external, ipv4, []v1alpha1.Role{v1alpha1.ControlPlane, v1alpha1.Worker}, addresses},
 		{"worker, external", external, ipv4, []v1alpha1.Role{v1alpha1.Worker}, []string{"10.0.0.10"}},
 		{"worker, external with a name", named, ipv4, []v1alpha1.Role{v1alpha1.Worker}, nil},

@@ -10,8 +10,8 @@ import (
 	"github.com/kubewright/kubewright/internal/facts"
 )
 
-// WithoutEvents is the query by which an API server is asked whether it is well without its etcd for events. With it,
-// --etcd-servers-overrides makes the server look after that etcd in /healthz and /livez (etcd-override-0) and in
+// WithoutEvents is the query by which an API server is asked whether it is healthy without its etcd for events. With
+// it, --etcd-servers-overrides makes the server look after that etcd in /healthz and /livez (etcd-override-0) and in
 // /readyz, too (etcd-override-readiness-0; addEtcdHealthEndpoint in pkg/server/options/etcd.go of k8s.io/apiserver
 // v0.37): if that etcd were lost, kubelets would end all API servers and load balancers would lead to none, although
 // they serve all but events. Names that a server does not have are no failure (handleRootHealth in pkg/server/healthz).

@@ -37,7 +37,7 @@ func (c *Cluster) Carries(h v1alpha1.Host) bool {
 	return slices.Contains(h.Roles, v1alpha1.ControlPlane) || c.HasAnyMember(h)
 }
 
-// Standalone says whether the kubelet of a host stands alone: it runs the static Pods there, and asks no API.
+// Standalone says whether the kubelet of a host is standalone: it runs the static Pods there, and asks no API.
 func (c *Cluster) Standalone(h v1alpha1.Host) bool { return c.Carries(h) && !c.IsNode(h) }
 
 // ControlPlaneRole is the label of nodes that are control planes, and the taint that keeps Pods off them that do not
@@ -81,7 +81,7 @@ func (c *Cluster) APIServers(host string) []string {
 	return slices.Concat(list[begin:], list[:begin])
 }
 
-// EndpointAddress is the name and port by which the cluster's own programs reach the API: "api.prod.internal:6443".
+// EndpointAddress is the name and port by which the cluster's own components reach the API: "api.prod.internal:6443".
 func (c *Cluster) EndpointAddress() string {
 	return net.JoinHostPort(c.Endpoint.Name, strconv.Itoa(c.Cluster.APIServer.Port))
 }
@@ -89,7 +89,7 @@ func (c *Cluster) EndpointAddress() string {
 // EndpointURL is the same as kubeconfigs have it.
 func (c *Cluster) EndpointURL() string { return "https://" + c.EndpointAddress() }
 
-// ServiceAddress is the nth address of each range of Services, counted from its first one: the 1st is the API's own,
+// ServiceAddress is the nth address of each Service CIDR, counted from its first one: the 1st is the API's own,
 // the 10th that of names (as kubeadm has them). The cluster file was checked to have such addresses.
 func (c *Cluster) ServiceAddress(n int) []netip.Addr {
 	var list []netip.Addr

@@ -29,7 +29,7 @@ func TestLoadFilesOfKubernetes(t *testing.T) {
 		{policy: "policy", corefile: "Corefile"},
 		{},
 		{policy: "other", corefile: "empty",
-			says: []string{`audit.policy: other is a "ConfigMap" of "v1"; want a Policy of audit.k8s.io/v1`,
+			says: []string{`audit.policy: other is a "ConfigMap" of "v1"; expected a Policy of audit.k8s.io/v1`,
 				"addons.coreDNS.corefile: empty is empty"}},
 		{policy: "ruleless", says: []string{"audit.policy: ruleless has no rules"}},
 		{policy: "text", says: []string{"audit.policy: text cannot be read"}},

@@ -13,7 +13,7 @@ import (
 	"github.com/kubewright/kubewright/api/v1alpha1"
 )
 
-var update = flag.Bool("update", false, "write the golden files anew")
+var update = flag.Bool("update", false, "regenerate the golden files")
 
 func hosts(n int) []Host {
 	var list []Host
@@ -100,7 +100,7 @@ func TestFileRefuses(t *testing.T) {
 		t.Errorf("more control planes than hosts: %v", err)
 	}
 	if _, err := File(Input{Name: "prod"}); err == nil {
-		t.Error("a cluster of nothing is drafted")
+		t.Error("a cluster without hosts is drafted")
 	}
 	var invalid v1alpha1.InvalidError
 	for what, in := range map[string]Input{

@@ -119,12 +119,12 @@ func inside(hosts []Host) []string {
 func (h Host) remarks(inside string, controlPlane, moved bool) []string {
 	var list []string
 	if f := h.Found; f != nil {
-		processors := fmt.Sprintf("%d processors", f.CPUs)
+		cpus := fmt.Sprintf("%d CPUs", f.CPUs)
 		if f.CPUs == 1 {
-			processors = "1 processor"
+			cpus = "1 CPU"
 		}
 		list = append(list, fmt.Sprintf("%s, Linux %s, %s, %s, %s of memory.",
-			cmp.Or(f.OS.Name, "An unknown distribution"), f.Kernel, f.Arch, processors,
+			cmp.Or(f.OS.Name, "An unknown distribution"), f.Kernel, f.Arch, cpus,
 			units.BytesSize(float64(f.Memory))))
 		given, err := netip.ParseAddr(h.Address)
 		switch has := addresses(f.Addresses); {
@@ -139,7 +139,7 @@ func (h Host) remarks(inside string, controlPlane, moved bool) []string {
 			list = append(list, fmt.Sprintf("It has several addresses: %s.", has))
 		}
 	}
-	needs := fmt.Sprintf("a control plane needs %d processors and %s of memory", leastCPUs,
+	needs := fmt.Sprintf("a control plane needs %d CPUs and %s of memory", leastCPUs,
 		units.BytesSize(leastMemory))
 	switch {
 	case controlPlane && h.small():
@@ -167,11 +167,11 @@ func addresses(list []netip.Addr) string {
 	return strings.Join(texts, ", ")
 }
 
-// Warning is what stands in the way of having a host in a cluster, as far as it was looked at: a sentence, or nothing.
+// Warning is what blocks adding a host to a cluster, as far as it was looked at: a sentence, or nothing.
 func (h Host) Warning() string {
 	switch f := h.Found; {
 	case h.Silent != "":
-		return oneLine("It did not answer: " + h.Silent)
+		return oneLine("Unreachable: " + h.Silent)
 	case f == nil:
 	case f.Identity.Cluster != "":
 		return oneLine(fmt.Sprintf(

@@ -61,7 +61,7 @@ func TestLookedAt(t *testing.T) {
 	}
 }
 
-// What hosts call themselves makes no file that cannot be meant.
+// What hosts call themselves makes no invalid file.
 func TestNamed(t *testing.T) {
 	for _, c := range []struct{ hostnames, want string }{
 		{"a b c", "a b c"},

@@ -34,7 +34,7 @@ type EtcdHost struct {
 	Disk
 }
 
-// Sources are where the figures for machines come from, in lines of 80 columns.
+// Sources are where the values for machines come from, in lines of 80 columns.
 const Sources = "https://etcd.io/docs/v3.6/op-guide/hardware/ and, for API\n" +
 	"servers, \"Size of master and master components\" in Kubernetes' documentation\nuntil v1.22"
 
@@ -51,7 +51,7 @@ var etcdHosts = []struct {
 }
 
 // controlPlanes are by the nodes of the cluster: what kube-up gave them on Google Compute Engine, which Kubernetes'
-// documentation listed as "Size of master and master components" until v1.22. Kubewright's own least is two processors,
+// documentation listed as "Size of master and master components" until v1.22. Kubewright's own least is two CPUs,
 // as kubeadm's.
 var controlPlanes = []struct {
 	nodes int
@@ -64,7 +64,7 @@ var controlPlanes = []struct {
 	{MaxNodes, Machine{32, 128}},
 }
 
-// stackedNodes is up to how many nodes members of etcd live well beside API servers. With more, both want the memory
+// stackedNodes is up to how many nodes etcd members can share hosts with API servers. With more, both need the memory
 // and the disk at the same moments.
 const stackedNodes = 500
 
@@ -77,7 +77,7 @@ type Size struct {
 	ControlPlane  Machine  `json:"controlPlane"`
 	EtcdHosts     int      `json:"etcdHosts"`
 	Etcd          EtcdHost `json:"etcd"`
-	// NodeMask is the length of the prefix of each node's range of Pods; PodRange has room for twice as many nodes.
+	// NodeMask is the node CIDR mask; PodRange is the Pod CIDR, large enough for twice as many nodes.
 	NodeMask int          `json:"nodeMask"`
 	PodRange netip.Prefix `json:"podRange"`
 }
@@ -85,11 +85,11 @@ type Size struct {
 // For says what a cluster of so many nodes wants, control planes counted, each with at most so many Pods.
 func For(nodes, podsPerNode int) (Size, error) {
 	if nodes < 1 || nodes > MaxNodes {
-		return Size{}, fmt.Errorf("%d nodes: want 1 to %d, which Kubernetes is tested with", nodes, MaxNodes)
+		return Size{}, fmt.Errorf("%d nodes: expected 1 to %d, which Kubernetes is tested with", nodes, MaxNodes)
 	}
 	const mostPods = 1000
 	if podsPerNode < 1 || podsPerNode > mostPods {
-		return Size{}, fmt.Errorf("%d Pods on a node: want 1 to %d", podsPerNode, mostPods)
+		return Size{}, fmt.Errorf("%d Pods on a node: expected 1 to %d", podsPerNode, mostPods)
 	}
 	s := Size{Nodes: nodes, ControlPlanes: 3}
 	if nodes < 3 {
@@ -114,7 +114,7 @@ func For(nodes, podsPerNode int) (Size, error) {
 	if length < 9 { // the other half of 10.0.0.0/8 is for hosts and Services
 		return Size{},
 			fmt.Errorf(
-				"%d nodes with %d Pods each, and room for twice as many, are more addresses than 10.128.0.0/9 has",
+				"%d nodes with %d Pods each, and capacity for twice as many, are more addresses than 10.128.0.0/9 has",
 				nodes, podsPerNode)
 	}
 	s.PodRange = netip.PrefixFrom(netip.AddrFrom4([4]byte{10, 244}), min(length, 16)).Masked()

@@ -44,7 +44,7 @@ func TestFor(t *testing.T) {
 	}
 }
 
-// The example of RKE's guide: a node of 32 processors, 64 GiB and 100 GiB.
+// The example of RKE's guide: a node of 32 CPUs, 64 GiB and 100 GiB.
 func TestAllocatable(t *testing.T) {
 	q := resource.MustParse
 	reserved := map[string]resource.Quantity{"cpu": q("1"), "memory": q("2Gi"), "ephemeral-storage": q("1Gi")}

@@ -38,7 +38,7 @@ func (o operator) looked(t *testing.T) {
 		"\n# Debian GNU/Linux 12 (bookworm), Linux ", "\n- {name: m2, address: " + o.address(t, "m2") +
 			", roles: [control-plane, worker]}\n",
 		"\n- {name: m4, address: " + o.address(t, "m4") + ", roles: [control-plane, worker]}\n",
-		"\n# It did not answer: ", "\n- {name: cp3, address: localhost, roles: [control-plane, worker]}\n",
+		"\n# Unreachable: ", "\n- {name: cp3, address: localhost, roles: [control-plane, worker]}\n",
 	} {
 		if !strings.Contains(r.stdout, want) {
 			t.Errorf("of machines that were looked at, init does not say %q:\n%s", want, r.stdout)

@@ -19,7 +19,7 @@ import (
 	"github.com/kubewright/kubewright/api/v1alpha1/schema"
 )
 
-var update = flag.Bool("update", false, "write schema.json anew")
+var update = flag.Bool("update", false, "regenerate schema.json")
 
 // The schema is that of the types.
 func TestSchemaIsCurrent(t *testing.T) {
@@ -104,7 +104,7 @@ func agreed(values []any) any {
 	return object
 }
 
-// A validator of other people's takes and refuses files by it as Parse does, as far as a schema can say it.
+// A third-party validator accepts and rejects files by it as Parse does, as far as a schema can say it.
 func TestSchemaValidates(t *testing.T) {
 	document, err := jsonschema.UnmarshalJSON(bytes.NewReader(v1alpha1.Schema()))
 	if err != nil {
@@ -144,11 +144,11 @@ func TestSchemaValidates(t *testing.T) {
 		}
 		taken++
 		if err := validate(content); err != nil {
-			t.Errorf("%s is well, and the schema does not take it: %v", file, err)
+			t.Errorf("%s is valid, and the schema does not take it: %v", file, err)
 		}
 	}
 	if taken == 0 {
-		t.Error("no cluster file is well")
+		t.Error("no cluster file is valid")
 	}
 	const minimal = "apiVersion: kubewright.dev/v1alpha1\nkind: Cluster\nname: c\n" +
 		"hosts: [{name: m1, address: 10.0.0.1, roles: [control-plane]}]\n"

@@ -87,7 +87,7 @@ hosts:
 #  # validity of certificates, such as 8760h (default), one year.
 #  validity: "8760h"
 
-## cloudProvider is external for clusters with a cloud controller manager of yours; none by default.
+## cloudProvider is external for clusters with an external cloud controller manager; none by default.
 #cloudProvider: ""
 
 ## controlPlane are the options of hosts with that role.
@@ -187,7 +187,7 @@ hosts:
 #  # quota is how large the database may become before it refuses writes, 128Mi to 16Gi; 8Gi by default, the largest that etcd recommends.
 #  quota: "8Gi"
 
-## files are files of yours that hosts shall have.
+## files are user-supplied files to install on hosts.
 #files: []
 
 ## hostPreparation is what is made true of every host before anything runs on it.
@@ -296,5 +296,5 @@ hosts:
 
 ## upgrade is how the cluster is upgraded to another minor version of Kubernetes.
 #upgrade:
-#  # soak is how long control planes run the new programs, which behave as the older version, before the rest follows: 24h, for instance; 0s, not at all, by default. As long as they do, the older version in this file leads back.
+#  # soak is how long control planes run the new binaries, which behave as the older version, before the rest follows: 24h, for instance; 0s, not at all, by default. As long as they do, the older version in this file leads back.
 #  soak: "0s"

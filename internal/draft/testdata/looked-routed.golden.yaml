@@ -10,12 +10,12 @@ name: prod
 hosts:
 # Of 3 control planes, 1 may fail.
 # They carry what you run, too: there is nobody else to.
-# Debian GNU/Linux 12 (bookworm), Linux 6.1.0-18-amd64, amd64, 4 processors, 16GiB of memory.
+# Debian GNU/Linux 12 (bookworm), Linux 6.1.0-18-amd64, amd64, 4 CPUs, 16GiB of memory.
 # It is not known by which address others reach it: 203.0.113.11 is none of its own, it has 10.0.2.15. Say internalAddresses.
 - {name: cp1, address: 203.0.113.11, roles: [control-plane, worker]}
-# Debian GNU/Linux 12 (bookworm), Linux 6.1.0-18-amd64, amd64, 4 processors, 16GiB of memory.
+# Debian GNU/Linux 12 (bookworm), Linux 6.1.0-18-amd64, amd64, 4 CPUs, 16GiB of memory.
 # It is not known by which address others reach it: 203.0.113.12 is none of its own, it has 10.0.2.15. Say internalAddresses.
 - {name: cp2, address: 203.0.113.12, roles: [control-plane, worker]}
-# Debian GNU/Linux 12 (bookworm), Linux 6.1.0-18-amd64, amd64, 4 processors, 16GiB of memory.
+# Debian GNU/Linux 12 (bookworm), Linux 6.1.0-18-amd64, amd64, 4 CPUs, 16GiB of memory.
 # It is not known by which address others reach it: 203.0.113.13 is none of its own, it has fd00::13. Say internalAddresses.
 - {name: cp3, address: 203.0.113.13, roles: [control-plane, worker]}

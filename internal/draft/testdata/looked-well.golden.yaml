@@ -9,12 +9,12 @@ name: prod
 #ssh: {user: root, key: ~/.ssh/id_ed25519}
 hosts:
 # Of 3 control planes, 1 may fail.
-# Debian GNU/Linux 12 (bookworm), Linux 6.1.0-18-amd64, amd64, 4 processors, 16GiB of memory.
+# Debian GNU/Linux 12 (bookworm), Linux 6.1.0-18-amd64, amd64, 4 CPUs, 16GiB of memory.
 - {name: alpha, address: 10.0.0.11, roles: [control-plane]}
-# Debian GNU/Linux 12 (bookworm), Linux 6.1.0-18-amd64, amd64, 4 processors, 16GiB of memory.
+# Debian GNU/Linux 12 (bookworm), Linux 6.1.0-18-amd64, amd64, 4 CPUs, 16GiB of memory.
 - {name: beta.example.com, address: 10.0.0.12, roles: [control-plane]}
-# Debian GNU/Linux 12 (bookworm), Linux 6.1.0-18-amd64, amd64, 4 processors, 16GiB of memory.
+# Debian GNU/Linux 12 (bookworm), Linux 6.1.0-18-amd64, amd64, 4 CPUs, 16GiB of memory.
 - {name: gamma, address: 10.0.0.13, roles: [control-plane]}
 # Ranges will do: {name: "w[4-9]", address: "10.0.1.[4-9]", roles: [worker]}
-# Debian GNU/Linux 12 (bookworm), Linux 6.1.0-18-amd64, amd64, 4 processors, 16GiB of memory.
+# Debian GNU/Linux 12 (bookworm), Linux 6.1.0-18-amd64, amd64, 4 CPUs, 16GiB of memory.
 - {name: delta, address: 10.0.0.21, roles: [worker]}
