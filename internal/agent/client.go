@@ -296,7 +296,7 @@ func (c *Client) Hello(ctx context.Context) (facts.Host, error) {
 
 // clockOffset is how far a machine's clock is ahead of the one here, give or take half of uncertain: it was looked at
 // at some moment of a question that was answered at a time here. The question took so long in truth, and so long by the
-// clock here: one that was set meanwhile, or of a computer that slept, knows less.
+// clock here: one that was set meanwhile, or of a workstation that slept, knows less.
 func clockOffset(machine, answered time.Time, took, byClock time.Duration) (offset, uncertain time.Duration) {
 	return machine.Sub(answered.Add(-byClock / 2)), max(took, byClock) + 2*(took-byClock).Abs()
 }
@@ -400,8 +400,8 @@ func encodeProbes(probes []resource.Probe) ([]resource.Encoded, error) {
 	return encoded, nil
 }
 
-// Check asks what of some probes is not well, and why, by resource.ID.String. What will not be by waiting is an error,
-// too.
+// Check asks which of some probes are unhealthy, and why, by resource.ID.String. What will not be by waiting is an
+// error, too.
 func (c *Client) Check(ctx context.Context, probes []resource.Probe) (map[string]string, error) {
 	encoded, err := encodeProbes(probes)
 	if err != nil {

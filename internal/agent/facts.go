@@ -227,8 +227,8 @@ func (g *gathering) systemd(f *facts.Host) {
 	f.Resolver = len(active([]string{resolver}, units)) > 0
 	f.Clocks = active(clocks, units)
 	f.Carries = active(carriers, units)
-	// A firewall that is stopped for a moment is still the machine's: what it lets in would be shut out with its next
-	// start.
+	// A firewall that is stopped for a moment is still the machine's: traffic that passes now would be blocked at its
+	// next start.
 	switch {
 	case g.used(firewalld, units):
 		f.Firewall = "firewalld"
@@ -267,7 +267,7 @@ func (g *gathering) used(name string, units map[string]resource.UnitState) bool 
 	return u.File == "enabled"
 }
 
-// firewalld is the unit of the firewall that can be asked to let something in.
+// firewalld is the unit of the firewall that can be asked to open ports.
 const firewalld = "firewalld.service"
 
 // otherFirewalls are units that load rules which nobody can be asked to add to.

@@ -18,7 +18,7 @@ var clouds = []string{
 	"/var/lib/cloud/instance/cloud-config.txt",
 }
 
-// writesHosts says where cloud-init is told to write /etc/hosts anew at each boot, and of which template it does so;
+// writesHosts says where cloud-init is told to rewrite /etc/hosts at each boot, and of which template it does so;
 // neither if it is not told to. The template is empty if none is found.
 func (g *gathering) writesHosts(os facts.OS) (said, template string) {
 	const dir = "/etc/cloud/cloud.cfg.d"

@@ -72,7 +72,7 @@ func (g *gathering) kubernetes() facts.Kubernetes {
 	address := "127.0.0.1"
 	for _, name := range names {
 		if path.Ext(name) != ".yaml" || strings.HasPrefix(name, ".") {
-			continue // the kubelet reads what does not begin with a dot; people keep copies beside
+			continue // the kubelet reads what does not begin with a dot; users keep copies beside
 		}
 		image, flags := parseManifest(g.content(manifests + "/" + name))
 		k.Manifests[name] = image
@@ -106,8 +106,8 @@ func (g *gathering) kubernetes() facts.Kubernetes {
 			g.env)
 		k.Kubelet = unhealthy == "" && err == nil
 	}
-	if authority := k.CAs[pki.Kubernetes]; port != "" && authority.Certificate != "" {
-		k.API = apiReady(g.ctx, net.JoinHostPort(address, port), []byte(authority.Certificate))
+	if ca := k.CAs[pki.Kubernetes]; port != "" && ca.Certificate != "" {
+		k.API = apiReady(g.ctx, net.JoinHostPort(address, port), []byte(ca.Certificate))
 	}
 	return k
 }
@@ -191,7 +191,7 @@ func serverOf(kubeconfig []byte) string {
 	return c.Clusters[0].Cluster.Server
 }
 
-// settings are the flags, by manifest, that tell what a cluster is born with.
+// settings are the flags, by manifest, that hold what is fixed at cluster creation.
 var settings = map[string]map[string]string{
 	"kube-apiserver.yaml": {
 		"service-cluster-ip-range": facts.ServiceRanges, "service-account-issuer": facts.TokenIssuer,
@@ -213,7 +213,7 @@ func (g *gathering) content(file string) []byte {
 }
 
 // sharedContent is what a file holds that control planes share. The public key of service accounts is that of the
-// private one, if that is there alone: a first run was cut off between the two, and no other would fit.
+// private one, if that is there alone: a first run was interrupted between the two, and no other would fit.
 func sharedContent(files resource.Files, file string) ([]byte, error) {
 	content, err := (&ownedList{files: files}).content(file)
 	if file == credential.ServiceAccountPublic && errors.Is(err, fs.ErrNotExist) {
@@ -248,7 +248,7 @@ func parseManifest(content []byte) (image string, flags map[string]string) {
 	return c.Image, flags
 }
 
-// validAt says whether a certificate, with its key in the same file, has not run out.
+// validAt says whether a certificate, with its key in the same file, has not expired.
 func validAt(file []byte, now time.Time) bool {
 	for {
 		var block *pem.Block
@@ -298,16 +298,16 @@ func onLoopback(urls string) string {
 	return ""
 }
 
-// apiTime is how long an API server on the machine may take to say that it is ready. One that is well does in
+// apiTime is how long an API server on the machine may take to say that it is ready. One that is healthy does in
 // milliseconds.
 const apiTime = 2 * time.Second
 
 // apiReady asks the API server of the machine whether it is ready.
-func apiReady(ctx context.Context, at string, authority []byte) bool {
+func apiReady(ctx context.Context, at string, ca []byte) bool {
 	ctx, cancel := context.WithTimeout(ctx, apiTime)
 	defer cancel()
 	pool := x509.NewCertPool()
-	pool.AppendCertsFromPEM(authority)
+	pool.AppendCertsFromPEM(ca)
 	// Every API server's certificate has the name kubernetes (kubeadm's pkiutil.GetAPIServerAltNames).
 	transport := &http.Transport{TLSClientConfig: &tls.Config{RootCAs: pool, ServerName: "kubernetes",
 		MinVersion: tls.VersionTLS12}, DisableKeepAlives: true}

@@ -41,7 +41,7 @@ func TestManifests(t *testing.T) {
 		"--initial-cluster=cp1=https://10.0.0.11:2380,cp2=https://10.0.0.12:2380", "--initial-cluster-state=existing",
 		"--advertise-client-urls=https://10.0.0.11:4001", "--initial-advertise-peer-urls=https://10.0.0.11:7001")
 	elsewhere := manifestOf("registry.k8s.io/etcd:3.7.3-0", "etcd", "--data-dir=/data/etcd")
-	const silent = "by its manifest, it listens for clients at no address of loopback"
+	const unreachable = "by its manifest, it listens for clients at no address of loopback"
 	for _, tt := range []struct {
 		name      string
 		files     map[string]string
@@ -51,7 +51,8 @@ func TestManifests(t *testing.T) {
 		{"a member that began", map[string]string{dir + "etcd.yaml": etcd},
 			facts.Etcd{InitialCluster: "cp1=https://10.0.0.11:2380,cp2=https://10.0.0.12:2380",
 				InitialClusterState: "existing",
-				ClientURL:           "https://10.0.0.11:4001", PeerURL: "https://10.0.0.11:7001", Unhealthy: silent},
+				ClientURL:           "https://10.0.0.11:4001", PeerURL: "https://10.0.0.11:7001",
+				Unhealthy: unreachable},
 			map[string]string{"etcd.yaml": "registry.k8s.io/etcd:3.7.3-0"}},
 		{"data without a manifest", map[string]string{"/var/lib/etcd/member/snap/db": "x"}, facts.Etcd{Data: true},
 			map[string]string{}},
@@ -59,9 +60,9 @@ func TestManifests(t *testing.T) {
 			map[string]string{}},
 		{"data where the manifest says", map[string]string{dir + "etcd.yaml": elsewhere,
 			"/data/etcd/member/wal/0": "x"}, facts.Etcd{DataDir: "/data/etcd", Data: true, Log: true,
-			Unhealthy: silent}, map[string]string{"etcd.yaml": "registry.k8s.io/etcd:3.7.3-0"}},
+			Unhealthy: unreachable}, map[string]string{"etcd.yaml": "registry.k8s.io/etcd:3.7.3-0"}},
 		{"data elsewhere is not the member's", map[string]string{dir + "etcd.yaml": elsewhere,
-			"/var/lib/etcd/member/wal/0": "x"}, facts.Etcd{DataDir: "/data/etcd", Unhealthy: silent},
+			"/var/lib/etcd/member/wal/0": "x"}, facts.Etcd{DataDir: "/data/etcd", Unhealthy: unreachable},
 			map[string]string{"etcd.yaml": "registry.k8s.io/etcd:3.7.3-0"}},
 		{"what the kubelet does not read, and what is no Pod", map[string]string{dir + ".etcd.yaml": elsewhere,
 			dir + "etcd.yaml.bak": elsewhere, dir + "broken.yaml": "{", dir + "other.yaml": "kind: Pod\n"},
@@ -89,7 +90,7 @@ func TestManifests(t *testing.T) {
 		facts.Endpoint:    "https://api.x.internal:6443",
 		facts.TokenIssuer: "https://own.example,https://kubernetes.default.svc.x", facts.EncryptionProvider: "aesgcm",
 		facts.EncryptedResources: "secrets,configmaps"}; !maps.Equal(settings, want) {
-		t.Errorf("it was born with %v; want %v", settings, want)
+		t.Errorf("its immutable settings are %v; want %v", settings, want)
 	}
 	if s := gather(t, map[string]string{credential.EncryptionConfig: "resources:\n- resources:\n  - " +
 		"*.*\n"}).Kubernetes.Settings; !maps.Equal(s, map[string]string{facts.EncryptionProvider: "",
@@ -97,7 +98,7 @@ func TestManifests(t *testing.T) {
 		t.Errorf("of an encryption that no API server reads it says %v", s)
 	}
 	if !gather(t, map[string]string{facts.FormedFile: ""}).Kubernetes.Formed {
-		t.Error("it does not remember that etcd was whole")
+		t.Error("it does not remember that etcd was bootstrapped")
 	}
 }
 
@@ -126,7 +127,7 @@ func TestEtcd(t *testing.T) {
 		}
 	}
 	cp1, cp2 := c.ID("cp1"), c.ID("cp2")
-	check("a member that is well", ask("cp2"), facts.Etcd{ID: cp2, Leader: cp1, Members: members, Quorum: true})
+	check("a member that is healthy", ask("cp2"), facts.Etcd{ID: cp2, Leader: cp1, Members: members, Quorum: true})
 	check("no manifest", ask("cp2", manifests+"/etcd.yaml"), facts.Etcd{})
 	if got := ask("cp2", dir+"healthcheck-client.key"); got.ID != "" || got.Quorum ||
 		!strings.Contains(got.Unhealthy, "etcd cannot be asked: ") {
@@ -269,7 +270,7 @@ func TestJoined(t *testing.T) {
 		want  bool
 	}{
 		{"joined", map[string]string{conf: "x", current: credentials(time.Now())}, true},
-		{"run out", map[string]string{conf: "x", current: credentials(time.Now().Add(-2 * time.Hour))}, false},
+		{"expired", map[string]string{conf: "x", current: credentials(time.Now().Add(-2 * time.Hour))}, false},
 		{"without kubelet.conf", map[string]string{current: credentials(time.Now())}, false},
 		{"without a certificate", map[string]string{conf: "x"}, false},
 		{"with something else there", map[string]string{conf: "x",

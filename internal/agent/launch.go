@@ -21,7 +21,7 @@ const Magic = "kubewright-agent 1"
 // may go with everything that Kubewright put on a host.
 const Home = Dir + "/agent"
 
-// scratch begins the names of directories that programs are uploaded to, and of nothing else. The process that uploads
+// scratch begins the names of directories that binaries are uploaded to, and of nothing else. The process that uploads
 // follows, then the token.
 const scratch = ".kubewright-agent-"
 
@@ -157,7 +157,7 @@ func startCommand(b *Binary, host probed, token string, size int64) string {
 	// sudo's messages are looked at, so they are to be English.
 	head := "t=" + token + "; LC_ALL=C; export LC_ALL; "
 	const cut = "{ echo; echo $t cut; exit 1; }"
-	// What came over SSH is what was sent, so this finds broken disks only, and may be passed over where sha256sum is
+	// What came over SSH is what was sent, so this finds broken disks only, and may be skipped where sha256sum is
 	// not there. gzip knows by itself.
 	unpack, broken := "",
 		fmt.Sprintf(`h=$(sha256sum <$d/kubewright 2>/dev/null); case "$h" in ""|%s*) ;; *) %s ;; esac`, b.Digest, cut)
@@ -200,7 +200,7 @@ const (
 	WrongPassword Reason = "wrong password"  // for sudo
 	Terminal      Reason = "terminal wanted" // by sudo, or one is between
 	NoRoom        Reason = "no room"         // for the program
-	NoExec        Reason = "noexec"          // no directory that programs may be started from
+	NoExec        Reason = "noexec"          // no directory that binaries may be started from
 	UploadCut     Reason = "upload cut"      // the program did not come over as a whole
 	NotStarted    Reason = "not started"     // the program ended or said nothing
 )
@@ -239,8 +239,8 @@ func (v *conversation) explain(host probed, up progress, err error) error {
 	}
 	said := v.Stderr()
 	if host.uid != 0 {
-		if reason, what, remedy := sudoRefusal(said); reason != "" {
-			return v.fails(reason, errors.New(what), remedy)
+		if reason, what, fix := sudoRefusal(said); reason != "" {
+			return v.fails(reason, errors.New(what), fix)
 		}
 	}
 	all := v.said()
@@ -251,7 +251,7 @@ func (v *conversation) explain(host probed, up progress, err error) error {
 	switch {
 	case full && up != none && up != uploaded:
 		return v.fails(NoRoom, fmt.Errorf("%s took less than the %s that are needed%s", host.dir,
-			megabytes(v.o.Binary.Size), all), "Make room there")
+			megabytes(v.o.Binary.Size), all), "Free up disk space there")
 	case up == cut:
 		return v.fails(UploadCut, fmt.Errorf("what arrived in %s is not what was sent%s", host.dir, all),
 			"Try again; if it happens again, look at the disk there")
@@ -263,11 +263,11 @@ func (v *conversation) explain(host probed, up progress, err error) error {
 }
 
 // sudoRefusal recognises what sudo says, in English.
-func sudoRefusal(said string) (reason Reason, what, remedy string) {
+func sudoRefusal(said string) (reason Reason, what, fix string) {
 	for _, r := range []struct {
 		words, what string
 		reason      Reason
-		remedy      string
+		fix         string
 	}{
 		{"must have a tty", "sudo wants a terminal", Terminal,
 			"Remove requiretty from the sudoers there, or add: Defaults:USER !requiretty"},
@@ -288,7 +288,7 @@ func sudoRefusal(said string) (reason Reason, what, remedy string) {
 				if r.what == "" {
 					r.what = strings.TrimPrefix(line, "sudo: ")
 				}
-				return r.reason, strings.TrimSuffix(r.what, "."), r.remedy
+				return r.reason, strings.TrimSuffix(r.what, "."), r.fix
 			}
 		}
 	}

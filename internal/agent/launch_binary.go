@@ -72,8 +72,8 @@ func (b *Binary) read() error {
 // Close closes the file.
 func (b *Binary) Close() error { return b.file.Close() }
 
-// room is the room in bytes that it needs on a host, with some to spare.
-func (b *Binary) room() int64 { return b.Size + 1<<20 }
+// spaceNeeded is the disk space in bytes that it needs on a host, with some to spare.
+func (b *Binary) spaceNeeded() int64 { return b.Size + 1<<20 }
 
 // content is the content to upload, and its size. Compressed it is made when the first host needs it, and kept for the
 // others.

@@ -15,8 +15,8 @@ import (
 )
 
 // Install puts the program of this process, an agent that was uploaded, into a directory (Home) under its digest, so
-// that the next run finds it, and removes the programs of other versions there. It runs beside the agent's work and
-// must not be in its way: where the directory's file system does not run programs, or somebody else installs there,
+// that the next run finds it, and removes the binaries of other versions there. It runs beside the agent's work and
+// must not block it: where the directory's file system does not run binaries, or somebody else installs there,
 // nothing is done.
 func Install(ctx context.Context, home string) error {
 	program, err := os.Executable()
@@ -78,7 +78,7 @@ func install(ctx context.Context, program, content, home string) error {
 	return nil
 }
 
-// unfinished begins the names of programs that are being written. The next one to install removes them.
+// unfinished begins the names of binaries that are being written. The next one to install removes them.
 const unfinished = ".new-"
 
 // keep copies a program into a directory, under its digest, and returns that. It is a copy, whoever has the file that

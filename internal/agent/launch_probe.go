@@ -35,8 +35,8 @@ type refusedDir struct {
 
 // probe removes from a host what earlier sessions had to leave, and starts the agent whose program is in place, all in
 // one session: that is what most runs wait for. Where it is not in place, there is no stream, and probe says where it
-// can be uploaded to. Anew is where what is in place is not wanted.
-func probe(ctx context.Context, c *ssh.Client, o LaunchOptions, anew bool) (probed, *Stream, error) {
+// can be uploaded to. With reupload, an installed binary is ignored.
+func probe(ctx context.Context, c *ssh.Client, o LaunchOptions, reupload bool) (probed, *Stream, error) {
 	// The script goes to the shell's input, since no quoting of several lines is the same for all login shells.
 	token := newToken()
 	v, err := converse(ctx, c, "/bin/sh -s "+scratch, token, o)
@@ -45,11 +45,11 @@ func probe(ctx context.Context, c *ssh.Client, o LaunchOptions, anew bool) (prob
 	}
 	v.prompt = promptFor(token)
 	digest := o.Binary.Digest
-	if anew {
+	if reupload {
 		digest = "none"
 	}
 	v.send(fmt.Sprintf("t=%s home=%s digest=%s size=%d need=%d self=%s\n%s", token, o.home, digest, o.Binary.Size,
-		o.Binary.room(), o.self, probeScript))
+		o.Binary.spaceNeeded(), o.self, probeScript))
 	said, stream, err := v.listen(ctx)
 	if stream != nil {
 		return probed{}, stream, nil
@@ -100,12 +100,12 @@ func (v *conversation) listen(ctx context.Context) (said []string, agent *Stream
 	}
 }
 
-// check says what is in the way of an agent.
+// check says what blocks an agent.
 func (f probed) check(v *conversation) error {
 	b := v.o.Binary
 	if got := platformOf(f.system); got != b.Platform {
 		return v.fails(WrongPlatform, fmt.Errorf("it is %s, and this program is for %s", f.system, b.Platform),
-			"Run Kubewright for that platform, from a computer that has it")
+			"Run Kubewright for that platform, from a workstation that has it")
 	}
 	if f.uid != 0 && !f.sudo {
 		return v.fails(NoSudo, errors.New("the user is not root, and sudo is not installed"),
@@ -116,7 +116,7 @@ func (f probed) check(v *conversation) error {
 	}
 	var why []string
 	for _, kind := range []struct{ why, words string }{
-		{"full", "too little room"}, {"noexec", "programs do not start (mounted noexec?)"},
+		{"full", "not enough disk space"}, {"noexec", "binaries do not start (mounted noexec?)"},
 		{"readonly", "not to be written to"},
 	} {
 		var dirs []string
@@ -134,8 +134,8 @@ func (f probed) check(v *conversation) error {
 	all := strings.Join(why, "; ")
 	if slices.ContainsFunc(f.refused, func(r refusedDir) bool { return r.why == "full" }) {
 		return v.fails(NoRoom, fmt.Errorf("the program needs %s, in a directory that it can be started from: %s",
-			megabytes(b.room()), all),
-			"Make room in one of them")
+			megabytes(b.spaceNeeded()), all),
+			"Free up disk space in one of them")
 	}
 	return v.fails(NoExec, fmt.Errorf("there is no directory to start the program from: %s", all),
 		"Remount one of them with exec")
@@ -172,7 +172,7 @@ func parseFacts(said []string) (probed, error) {
 			if len(fields) == 3 {
 				kib, err := strconv.ParseInt(fields[2], 10, 64)
 				if err != nil {
-					return f, fmt.Errorf("%s has the free room %q", r.dir, fields[2])
+					return f, fmt.Errorf("%s reports invalid free space %q", r.dir, fields[2])
 				}
 				r.free = kib * 1024
 			}

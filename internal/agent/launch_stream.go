@@ -106,7 +106,7 @@ func (r *process) Close() error {
 	return nil
 }
 
-// Stderr is the last that the command said on its standard error, for people: some lines, printable.
+// Stderr is the last that the command said on its standard error, for error messages: some lines, printable.
 func (r *process) Stderr() string {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -185,8 +185,8 @@ func (s *Stream) Write(b []byte) (int, error) {
 // Close ends the stream, and the agent by that: it finishes what it has in progress. Close does not wait for it.
 func (s *Stream) Close() error { return s.process.Close() }
 
-// Stderr is the last that the agent said beside the protocol, for people: some lines, printable. It tells why an agent
-// crashed.
+// Stderr is the last that the agent said beside the protocol, for error messages: some lines, printable. It tells why
+// an agent crashed.
 func (s *Stream) Stderr() string { return s.process.Stderr() }
 
 // Ended is closed when the agent and what started it there have ended, or the connection.
@@ -307,7 +307,7 @@ func (v *conversation) answer(ctx context.Context) (asked bool, err error) {
 	v.mu.Lock()
 	last := v.stderr[bytes.LastIndexByte(v.stderr, '\n')+1:]
 	waits := v.prompt != "" && bytes.Contains(last, []byte(v.prompt))
-	if waits { // so it is found once, and is nothing for people
+	if waits { // so it is found once, and is not shown to users
 		v.stderr = append(v.stderr[:len(v.stderr)-len(last)], '\n')
 	}
 	v.mu.Unlock()
@@ -388,11 +388,11 @@ func (v *conversation) taken() {
 // stream is the rest of the conversation.
 func (v *conversation) stream() *Stream { return newStream(v.process, v.buffer) }
 
-func (v *conversation) fails(reason Reason, err error, remedy string) error {
-	return &LaunchError{Host: v.o.Host, Reason: reason, Err: err, Remedy: remedy}
+func (v *conversation) fails(reason Reason, err error, fix string) error {
+	return &LaunchError{Host: v.o.Host, Reason: reason, Err: err, Remedy: fix}
 }
 
-// how says for people how a command ended, or did not.
+// how describes how a command ended, or did not.
 func (v *conversation) how(err error) error {
 	switch {
 	case errors.Is(err, errEnded):
@@ -403,7 +403,7 @@ func (v *conversation) how(err error) error {
 	return err
 }
 
-// said is what the host said, for people, to be put behind a message.
+// said is what the host said, for error messages, to be put behind a message.
 func (v *conversation) said() string {
 	var s string
 	if errs := v.Stderr(); errs != "" {

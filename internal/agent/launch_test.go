@@ -27,7 +27,7 @@ import (
 	"github.com/kubewright/kubewright/internal/ssh"
 )
 
-// host is an sshd on loopback that runs commands, in a directory and with few programs. Its user is not root, says its
+// host is an sshd on loopback that runs commands, in a directory and with few binaries. Its user is not root, says its
 // program id: LaunchOptions have to have noSelf, or the kernel would be asked, which knows who runs the test.
 type host struct {
 	t     *testing.T

@@ -37,7 +37,7 @@ func (l FileLock) TryLock(h Holder) (release func(), busy *Holder, err error) {
 	}
 	err = unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB)
 	if errors.Is(err, unix.EWOULDBLOCK) {
-		busy = &Holder{Who: "somebody", From: "an unknown computer", Since: time.Now(), Doing: "has just begun"}
+		busy = &Holder{Who: "somebody", From: "an unknown workstation", Since: time.Now(), Doing: "has just begun"}
 		b, readErr := io.ReadAll(f)
 		// The holder may be about to write who it is.
 		_ = json.Unmarshal(b, busy)

@@ -325,8 +325,8 @@ func (l *ownedList) lastTrigger(e entry, wanted map[resource.ID]bool) resource.I
 	return resource.ID{}
 }
 
-// mark remembers, before a resource changes, which others take effect of it later. If that is cut off in between, it is
-// not forgotten.
+// mark remembers, before a resource changes, which others take effect of it later. If that is interrupted in between,
+// it is not forgotten.
 func (l *ownedList) mark(changes resource.ID, readers []resource.Resource, boot string) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()

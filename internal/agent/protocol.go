@@ -36,7 +36,7 @@ const (
 type Holder struct {
 	// Run is its ID.
 	Run string `json:"run"`
-	// Who and From are a user and a computer.
+	// Who and From are a user and a workstation.
 	Who  string `json:"who"`
 	From string `json:"from"`
 	// Since when.
@@ -134,7 +134,7 @@ type ask struct {
 	Secret string `json:"secret,omitempty"`
 }
 
-// given is what was asked for, or why it is not to be had.
+// given is what was asked for, or why it is unavailable.
 type given struct {
 	Number  int    `json:"number"`
 	Content []byte `json:"content,omitempty"`

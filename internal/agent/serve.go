@@ -48,7 +48,7 @@ type Locker interface {
 	TryLock(h Holder) (release func(), busy *Holder, err error)
 }
 
-// Grace is how long a resource in progress may go on when nobody is there to hear of it.
+// Grace is how long a resource in progress may go on after the client disconnected.
 const Grace = 5 * time.Minute
 
 // readBuffer is how much an agent reads from its stream at once, in bytes: as much as a pipe of sshd's holds.
@@ -189,8 +189,8 @@ func (a *agent) unlock() {
 	}
 }
 
-// makeRoom is what to do about a full disk.
-const makeRoom = `. Make room on the host ("df -h" and "df -i" show where), and run it again: it goes on from there`
+// diskFullFix is what to do about a full disk.
+const diskFullFix = `. Free up disk space on the host ("df -h" and "df -i" show where), and run it again: it goes on from there`
 
 // diskFull tells whether an error says so. The kernel has the same words for used up watches of files, and for values
 // that a cgroup does not take.
@@ -208,7 +208,7 @@ func explainError(err error) error {
 	}
 	text := err.Error()
 	if diskFull(text) {
-		text += makeRoom
+		text += diskFullFix
 	}
 	switch {
 	case errors.As(err, &resource.BlockedError{}):
@@ -277,7 +277,7 @@ func (a *agent) session(s grpc.ServerStream) error {
 			delete(a.asked, m.Given.Number)
 			a.mu.Unlock()
 			if answer != nil {
-				answer <- *m.Given // it has room
+				answer <- *m.Given // it is buffered
 			}
 		case m.Unlock:
 			a.unlock()
@@ -342,7 +342,7 @@ func (a *agent) blob(ctx context.Context, digest string) (io.ReadCloser, error) 
 	}
 	if !a.say(ctx, sessionDown{Need: digest, Number: number}) {
 		done()
-		return nil, fmt.Errorf("nobody is there to ask for %s", digest)
+		return nil, fmt.Errorf("cannot fetch %s: the client disconnected", digest)
 	}
 	return resource.Verified(asked{d, done}, digest), nil
 }
@@ -365,7 +365,7 @@ func (a *agent) ask(ctx context.Context, q ask) ([]byte, error) {
 		what = "the secret " + q.Secret
 	}
 	if !a.say(ctx, sessionDown{Ask: &q}) {
-		return nil, fmt.Errorf("nobody is there to ask for %s", what)
+		return nil, fmt.Errorf("cannot fetch %s: the client disconnected", what)
 	}
 	select {
 	case g := <-answer:
@@ -498,7 +498,7 @@ func (a *agent) observe(ctx context.Context, r *observeRequest) (*observeReply, 
 	return &observeReply{o}, explainError(err)
 }
 
-// observeStep looks at the resources of a step, one after the other, and then asks whether it is well.
+// observeStep looks at the resources of a step, one after the other, and then asks whether it is healthy.
 func (a *agent) observeStep(ctx context.Context, env *resource.Env, s step, boot string) (plan.Observation, error) {
 	o := plan.Observation{Resources: map[string]resource.Observed{}, Unhealthy: map[string]string{}}
 	for _, each := range s.resources {
@@ -846,7 +846,7 @@ func (a *agent) remove(r *removeRequest, s grpc.ServerStream) error {
 }
 
 // undo takes away a resource that Kubewright put there, and forgets it. If all goes, what runs by means of others is
-// remembered to the end: should that be cut off, and what is left be made whole again, it would run again.
+// remembered to the end: should that be interrupted, and what is left be repaired, it would run again.
 func (a *agent) undo(env *resource.Env, id resource.ID, all bool) error {
 	e, err := a.owned.entry(id)
 	if err != nil || e == nil {

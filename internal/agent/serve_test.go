@@ -271,7 +271,7 @@ func TestStepsAreObservedAtOnce(t *testing.T) {
 		h.SetProgram(name, func(context.Context, resource.Command) (resource.Output, error) {
 			asked.Done()
 			asked.Wait()
-			return resource.Output{Code: 1, Stderr: "not well\n"}, nil
+			return resource.Output{Code: 1, Stderr: "unhealthy\n"}, nil
 		})
 		return systemd.Answers{Name: name, Command: []string{name}}
 	}
@@ -279,7 +279,7 @@ func TestStepsAreObservedAtOnce(t *testing.T) {
 	first.Ensures = []resource.Probe{ask("one"), ask("two")}
 	second.Ensures = []resource.Probe{ask("three"), ask("four")}
 	o := observe(t, h.session(t), first, second)
-	if len(o.Resources) != 2 || len(o.Unhealthy) != 4 || o.Unhealthy["answers four"] != "four: not well" {
+	if len(o.Resources) != 2 || len(o.Unhealthy) != 4 || o.Unhealthy["answers four"] != "four: unhealthy" {
 		t.Errorf("it found %v, %v", o.Resources, o.Unhealthy)
 	}
 }
@@ -325,7 +325,7 @@ func TestThereAndBack(t *testing.T) {
 	}
 	slices.Reverse(all)
 	if got := reset(t, c); !slices.Equal(got, all) {
-		t.Errorf("taken back in the order %q", got)
+		t.Errorf("undone in the order %q", got)
 	}
 	if d := differences(before, h.State()); len(d) > 0 {
 		t.Errorf("after a reset: %q", d)
@@ -440,7 +440,7 @@ func TestPodsGoFirst(t *testing.T) {
 	h.SetProgram("rm-pods", func(context.Context, resource.Command) (resource.Output, error) {
 		return resource.Output{}, h.env.Files.RemoveAll("/run/tasks/a")
 	})
-	cut := errors.New("cut off")
+	cut := errors.New("interrupted")
 	h.Before = func(op string) error {
 		if op == "remove /etc/r" {
 			return cut
@@ -565,7 +565,8 @@ func TestRestartIsNotForgotten(t *testing.T) {
 	})
 }
 
-// TestPodsReadWhatTheyStartWith has a static Pod restarted when what it reads changes, once, also if that was cut off.
+// TestPodsReadWhatTheyStartWith has a static Pod restarted when what it reads changes, once, also if that was
+// interrupted.
 func TestPodsReadWhatTheyStartWith(t *testing.T) {
 	h := newHost(t)
 	var stopped []string
@@ -600,7 +601,7 @@ func TestPodsReadWhatTheyStartWith(t *testing.T) {
 		t.Errorf("before anything changed, it is %+v", o.Resources)
 	}
 	if _, _, err := applied(t, c, steps("two\n")); err == nil {
-		t.Error("it cannot be restarted, and that is well")
+		t.Error("it cannot be restarted, and that is not reported")
 	}
 	fail = false
 	if o := observe(t, c, steps("two\n")); len(o.Resources["pod-restart x"].Pending) != 1 {
@@ -945,7 +946,7 @@ func TestErrorsTravel(t *testing.T) {
 
 // TestFullDisk says what to do, whoever finds it full.
 func TestFullDisk(t *testing.T) {
-	const remedy = "Make room on the host"
+	const fix = "Free up disk space on the host"
 	for _, c := range []struct {
 		name string
 		err  error
@@ -972,8 +973,8 @@ func TestFullDisk(t *testing.T) {
 			}
 			_, _, err := applied(t, session, step(h.file("/etc/a", "a\n")))
 			if err == nil || !strings.Contains(err.Error(), c.err.Error()) ||
-				strings.Contains(err.Error(), remedy) != c.says {
-				t.Errorf("it says %v; want %q in it: %t", err, remedy, c.says)
+				strings.Contains(err.Error(), fix) != c.says {
+				t.Errorf("it says %v; want %q in it: %t", err, fix, c.says)
 			}
 		})
 	}

@@ -23,8 +23,8 @@ type messages interface {
 	RecvMsg(m any) error
 }
 
-// tunnel leads a connection of the client's computer to a program on the machine's loopback, such as an API server that
-// is there for a while.
+// tunnel leads a connection of the client's workstation to a program on the machine's loopback, such as an API server
+// that is there for a while.
 func (a *agent) tunnel(s grpc.ServerStream) error {
 	m, _ := metadata.FromIncomingContext(s.Context())
 	at := m.Get(addressKey)

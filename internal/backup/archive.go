@@ -35,7 +35,7 @@ type File struct {
 	Content []byte
 }
 
-// Limits of what is read into memory, in bytes: files are keys and texts of people.
+// Limits of what is read into memory, in bytes: files are keys and configuration.
 const (
 	maxFile  = 16 << 20
 	maxFiles = 1000
@@ -190,7 +190,7 @@ func (a *Archive) WriteState(w io.Writer) error {
 	if _, err := a.tar.Next(); !errors.Is(err, io.EOF) {
 		return damaged(errors.Join(err, errors.New("something follows the state of etcd")))
 	}
-	// Whether it was cut off is known at its very end.
+	// Whether it was truncated is known at its very end.
 	for _, r := range []io.Reader{a.compressed, a.encrypted} {
 		if _, err := io.Copy(io.Discard, r); err != nil {
 			return damaged(err)

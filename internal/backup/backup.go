@@ -18,7 +18,7 @@ type Info struct {
 	Format int `json:"format"`
 	// Name is unique: "prod-20261220T130000Z-m1".
 	Name string `json:"name"`
-	// Cluster is what people call the cluster, and ClusterID its random name.
+	// Cluster is what users call the cluster, and ClusterID its random name.
 	Cluster   string `json:"cluster"`
 	ClusterID string `json:"clusterID"`
 	// Time is when it was begun, and Host who took it.
@@ -32,7 +32,7 @@ type Info struct {
 	// Revision of etcd, and State, the size of its snapshot in bytes.
 	Revision int64 `json:"revision"`
 	State    int64 `json:"state"`
-	// Services are the ranges of Services, with commas between, and Keys where control planes have keys.
+	// Services are the Service CIDRs, with commas between, and Keys where control planes have keys.
 	Services string `json:"services,omitempty"`
 	Keys     Keys   `json:"keys"`
 	// Marker is what a Secret held that was written just before, in the namespace kube-system: who reads it there has
@@ -62,7 +62,7 @@ type Test struct {
 	Host string    `json:"host"`
 	// Objects is how many an API server found that was started from it.
 	Objects int `json:"objects,omitempty"`
-	// Failed is why it is of no use; empty if it is good.
+	// Failed is why it is invalid; empty if it is good.
 	Failed string `json:"failed,omitempty"`
 }
 

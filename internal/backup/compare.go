@@ -25,11 +25,11 @@ type Difference struct {
 // Objects are some objects.
 type Objects struct {
 	Count int `json:"count"`
-	// Named are those that people miss first: "PersistentVolumeClaim shop/data".
+	// Named are those that users miss first: "PersistentVolumeClaim shop/data".
 	Named []string `json:"named,omitempty"`
 }
 
-// missed are the kinds that people miss first, in that order, by how etcd's keys name them below /registry.
+// missed are the kinds that users miss first, in that order, by how etcd's keys name them below /registry.
 var missed = []struct{ key, kind string }{
 	{"persistentvolumes", "PersistentVolume"}, {"persistentvolumeclaims", "PersistentVolumeClaim"},
 	{"namespaces", "Namespace"},
@@ -75,7 +75,7 @@ func (h Host) Compare(ctx context.Context, file string, key []byte) (Difference,
 		registry), a.Revision)
 }
 
-// compareKeys goes through both lists at once, which are in order, so neither has to be in memory.
+// compareKeys goes through both lists at once, which are sorted, so neither has to be in memory.
 func compareKeys(then, now iter.Seq2[etcd.Key, error], revision int64) (Difference, error) {
 	var d Difference
 	nextThen, stopThen := iter.Pull2(then)

@@ -32,14 +32,14 @@ type Past struct {
 	// Objects is how many there are.
 	Objects int64
 
-	dir      string
-	mine     *os.File    // the directory, locked: nobody else removes it
-	etcd     *tls.Config // by which its member is asked, at etcdURL
-	etcdURL  string
-	ofEtcd   certified
-	programs []*program
-	ended    chan error // why programs did
-	client   *kube.Client
+	dir       string
+	mine      *os.File    // the directory, locked: nobody else removes it
+	etcd      *tls.Config // by which its member is asked, at etcdURL
+	etcdURL   string
+	ofEtcd    certified
+	processes []*program
+	ended     chan error // why processes exited
+	client    *kube.Client
 }
 
 // pastTime is how long the API server may take to be ready.
@@ -179,7 +179,7 @@ func (p *Past) serve(ctx context.Context, a *Archive) error {
 	p.Server = "127.0.0.1:" + ports[0]
 	if p.Kubeconfig, err = clientcmd.Write(api.Config{
 		Clusters: map[string]*api.Cluster{"past": {Server: "https://" + p.Server,
-			CertificateAuthorityData: c.authority}},
+			CertificateAuthorityData: c.caPEM}},
 		AuthInfos:      map[string]*api.AuthInfo{"past": {ClientCertificateData: c.signed, ClientKeyData: c.secret}},
 		Contexts:       map[string]*api.Context{"past": {Cluster: "past", AuthInfo: "past"}},
 		CurrentContext: "past",
@@ -195,13 +195,13 @@ func (p *Past) serve(ctx context.Context, a *Archive) error {
 	})
 }
 
-// Close ends the programs and deletes their data.
+// Close stops the processes and deletes their data.
 func (p *Past) Close() {
 	if p.client != nil {
 		p.client.Close()
 	}
-	for i := len(p.programs) - 1; i >= 0; i-- { // an API server hangs if its etcd ends first
-		p.programs[i].end()
+	for i := len(p.processes) - 1; i >= 0; i-- { // an API server hangs if its etcd ends first
+		p.processes[i].end()
 	}
 	_ = os.RemoveAll(p.dir) // what is left, the next one sweeps
 	_ = p.mine.Close()
@@ -228,7 +228,7 @@ func sweep(within string) error {
 	return err
 }
 
-// Wait returns when the context ends, or when one of the programs does, with why.
+// Wait returns when the context ends, or when one of the processes does, with why.
 func (p *Past) Wait(ctx context.Context) error {
 	select {
 	case <-ctx.Done():
@@ -258,7 +258,7 @@ func (p *Past) restoreState(ctx context.Context, a *Archive, peer string) error 
 // certified are the files of a certificate, relative to the directory of a past.
 type certified struct {
 	dir, ca, certificate, key string
-	authority, signed, secret []byte
+	caPEM, signed, secret     []byte
 }
 
 func (c certified) config() (*tls.Config, error) {
@@ -268,11 +268,11 @@ func (c certified) config() (*tls.Config, error) {
 
 // certify makes a certificate for servers on loopback and their clients, by a CA of the backup: that shows that its key
 // is there, and fits.
-func (p *Past) certify(a *Archive, authority, user string, groups ...string) (c certified, err error) {
-	at := func(end string) []byte { return a.Files[a.Keys.Directory+"/"+authority+end].Content }
+func (p *Past) certify(a *Archive, caName, user string, groups ...string) (c certified, err error) {
+	at := func(end string) []byte { return a.Files[a.Keys.Directory+"/"+caName+end].Content }
 	pair, err := pki.ParseCA(at(".crt"), at(".key"))
 	if err != nil {
-		return c, fmt.Errorf("the backup has no usable CA %s: %w", authority, err)
+		return c, fmt.Errorf("the backup has no usable CA %s: %w", caName, err)
 	}
 	if c.secret, err = pki.NewKey(pki.ECDSAP256); err != nil {
 		return c, err
@@ -289,10 +289,10 @@ func (p *Past) certify(a *Archive, authority, user string, groups ...string) (c 
 	if err != nil {
 		return c, err
 	}
-	name := strings.ReplaceAll(authority, "/", "-")
-	c.dir, c.authority = p.dir, pair.Certificate
+	name := strings.ReplaceAll(caName, "/", "-")
+	c.dir, c.caPEM = p.dir, pair.Certificate
 	c.ca, c.certificate, c.key = name+"-ca.crt", name+".crt", name+".key"
-	for file, content := range map[string][]byte{c.ca: c.authority, c.certificate: c.signed, c.key: c.secret} {
+	for file, content := range map[string][]byte{c.ca: c.caPEM, c.certificate: c.signed, c.key: c.secret} {
 		if err := os.WriteFile(filepath.Join(p.dir, file), content, 0o600); err != nil {
 			return c, err
 		}

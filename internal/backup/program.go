@@ -13,11 +13,11 @@ import (
 	"time"
 )
 
-// programDir is where bundles put programs on hosts.
+// programDir is where bundles put binaries on hosts.
 const programDir = "/usr/local/bin"
 
 const (
-	// niceness has programs for tests give way to those that serve the cluster.
+	// niceness gives test processes a lower priority than those that serve the cluster.
 	niceness = 10
 	// endTime is how long a program may take to end by itself.
 	endTime = 20 * time.Second
@@ -56,7 +56,7 @@ func (p *Past) start(name string, args ...string) error {
 	}
 	_ = syscall.Setpriority(syscall.PRIO_PGRP, c.Process.Pid, niceness) // it works without
 	running := &program{cmd: c, done: make(chan struct{})}
-	p.programs = append(p.programs, running)
+	p.processes = append(p.processes, running)
 	go func() {
 		defer close(running.done)
 		err := c.Wait()

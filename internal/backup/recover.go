@@ -82,7 +82,7 @@ func rank(u unstructured.Unstructured) int {
 	return map[string]int{"ServiceAccount": -1, "Pod": 1, "ResourceQuota": 2}[u.GetKind()]
 }
 
-// others are kinds that controllers and kubelets make anew.
+// others are kinds that controllers and kubelets re-create.
 var others = []string{"events", "events.events.k8s.io", "endpoints", "endpointslices.discovery.k8s.io",
 	"leases.coordination.k8s.io", "controllerrevisions.apps"}
 
@@ -135,7 +135,7 @@ func (p *Past) read(ctx context.Context, kubeconfig string, w Wanted) ([]unstruc
 	return items, nil
 }
 
-// madeByOthers says whether a controller makes an object anew.
+// madeByOthers says whether a controller re-creates an object.
 func madeByOthers(u unstructured.Unstructured) bool {
 	kind, _, _ := unstructured.NestedString(u.Object, "type")
 	return slices.ContainsFunc(u.GetOwnerReferences(), func(o metav1.OwnerReference) bool {
@@ -153,7 +153,7 @@ func strip(u unstructured.Unstructured) *unstructured.Unstructured {
 		unstructured.RemoveNestedField(u.Object, "metadata", field)
 	}
 	unstructured.RemoveNestedField(u.Object, "status")
-	if u.GetKind() == "PersistentVolumeClaim" { // it is bound anew
+	if u.GetKind() == "PersistentVolumeClaim" { // it is bound again
 		annotations := u.GetAnnotations()
 		delete(annotations, "pv.kubernetes.io/bind-completed")
 		delete(annotations, "pv.kubernetes.io/bound-by-controller")

@@ -159,7 +159,7 @@ func (s S3) putParts(ctx context.Context, c *http.Client, key string, from io.Re
 		if err == nil {
 			return
 		}
-		// Parts that nobody sees cost room.
+		// Parts that nobody sees use storage.
 		limited, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Minute)
 		defer cancel()
 		_, _ = s.ask(limited, c, request{method: http.MethodDelete, key: key,
@@ -202,7 +202,7 @@ func (s S3) Open(ctx context.Context, name string) (io.ReadCloser, error) {
 	return answer.Body, nil
 }
 
-// Note writes anew what is known of one.
+// Note rewrites the metadata of a backup.
 func (s S3) Note(ctx context.Context, i Info) error {
 	content, err := json.MarshalIndent(i, "", "  ")
 	if err != nil {

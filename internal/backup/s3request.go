@@ -99,7 +99,7 @@ func (s S3) send(ctx context.Context, c *http.Client, r request) (*http.Response
 	}
 }
 
-// try sends it once. again says that it may go well if it is sent again.
+// try sends it once. again says that it may succeed if it is sent again.
 func (s S3) try(ctx context.Context, c *http.Client, r request) (answer *http.Response, again bool, err error) {
 	signed, err := s.sign(ctx, r)
 	if err != nil {
@@ -176,15 +176,15 @@ func (s S3) sign(ctx context.Context, r request) (*http.Request, error) {
 
 // explain says which store it is, and what to do about what it refused.
 func (s S3) explain(err error) error {
-	remedies := map[string]string{
+	fixes := map[string]string{
 		"RequestTimeTooSkewed":  "the clocks here and there are more than 15 minutes apart: set the one that is wrong",
 		"SignatureDoesNotMatch": "it does not accept the secret key",
 		"InvalidAccessKeyId":    "it does not know the access key",
 		"AccessDenied":          "the access key may not do this: it has to list, read, write and delete in the bucket",
 		"NoSuchBucket":          "it has no bucket " + s.Bucket + ": create it first",
 	}
-	if refused, is := errors.AsType[*refusal](err); is && remedies[refused.Code] != "" {
-		err = fmt.Errorf("%s (%w)", remedies[refused.Code], err)
+	if refused, is := errors.AsType[*refusal](err); is && fixes[refused.Code] != "" {
+		err = fmt.Errorf("%s (%w)", fixes[refused.Code], err)
 	}
 	return fmt.Errorf("the store %s (%s): %w", s.Called, cmp.Or(s.Endpoint, "AWS"), err)
 }

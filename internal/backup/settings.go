@@ -18,7 +18,7 @@ const SettingsPath = Dir + "/settings.json"
 // Settings are what a control plane is told of backups. They hold secrets: how stores are written to.
 type Settings struct {
 	Format int `json:"format"`
-	// Cluster is what people call it, Host who this is.
+	// Cluster is what users call it, Host who this is.
 	Cluster string `json:"cluster"`
 	Host    string `json:"host"`
 	// Kubernetes is the version of the cluster.
@@ -31,7 +31,7 @@ type Settings struct {
 	// Recipients can open them besides the cluster itself, whose key lies at Identity.
 	Recipients []string `json:"recipients,omitempty"`
 	Identity   string   `json:"identity"`
-	// Services are the ranges of Services, with commas between, and Keys where control planes have keys.
+	// Services are the Service CIDRs, with commas between, and Keys where control planes have keys.
 	Services string `json:"services"`
 	Keys     Keys   `json:"keys"`
 	// Files of control planes go with each; those that are not there are left out.
@@ -89,7 +89,7 @@ type Run struct {
 	Backup string `json:"backup,omitempty"`
 	// Failed is why it did; empty if it did not.
 	Failed string `json:"failed,omitempty"`
-	// Warning is what to know although it went well.
+	// Warning is what to know although it succeeded.
 	Warning string `json:"warning,omitempty"`
 }
 

@@ -17,12 +17,12 @@ import (
 
 // credentials are what members are asked with.
 func (e Etcd) credentials() (*tls.Config, error) {
-	authority, err := os.ReadFile(e.CA)
+	ca, err := os.ReadFile(e.CA)
 	if err != nil {
 		return nil, err
 	}
 	pool := x509.NewCertPool()
-	if !pool.AppendCertsFromPEM(authority) {
+	if !pool.AppendCertsFromPEM(ca) {
 		return nil, fmt.Errorf("%s holds no certificate", e.CA)
 	}
 	own, err := tls.LoadX509KeyPair(e.Certificate, e.Key)
@@ -33,7 +33,7 @@ func (e Etcd) credentials() (*tls.Config, error) {
 }
 
 // members are those that answer, and why others do not.
-func (e Etcd) members(ctx context.Context, config *tls.Config) (found []etcd.Standing, silent []string) {
+func (e Etcd) members(ctx context.Context, config *tls.Config) (found []etcd.Standing, unreachable []string) {
 	answers := make([]etcd.Standing, len(e.Servers))
 	why := make([]string, len(e.Servers))
 	var asking sync.WaitGroup
@@ -48,15 +48,15 @@ func (e Etcd) members(ctx context.Context, config *tls.Config) (found []etcd.Sta
 	asking.Wait()
 	for i := range answers {
 		if why[i] != "" {
-			silent = append(silent, why[i])
+			unreachable = append(unreachable, why[i])
 		} else if !slices.ContainsFunc(found, func(s etcd.Standing) bool { return s.ID == answers[i].ID }) {
 			found = append(found, answers[i])
 		}
 	}
-	return found, silent
+	return found, unreachable
 }
 
-// led are the members that vote and know who leads: what they have is the cluster's.
+// led are the voting members that know the leader: what they have is the cluster's.
 func led(members []etcd.Standing) []etcd.Standing {
 	return slices.DeleteFunc(slices.Clone(members), func(s etcd.Standing) bool { return s.Learner || s.Leader == "" })
 }

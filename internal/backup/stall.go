@@ -51,8 +51,8 @@ type receiving struct {
 }
 
 func (r receiving) Read(b []byte) (int, error) {
-	silent := time.AfterFunc(stallTime, r.m.stalled)
-	defer silent.Stop()
+	watchdog := time.AfterFunc(stallTime, r.m.stalled)
+	defer watchdog.Stop()
 	n, err := r.ReadCloser.Read(b)
 	if cause := context.Cause(r.m.ctx); err != nil && err != io.EOF && cause != nil {
 		err = cause

@@ -16,7 +16,7 @@ type Store interface {
 	Put(ctx context.Context, i Info, from *os.File) error
 	// Open reads one.
 	Open(ctx context.Context, name string) (io.ReadCloser, error)
-	// Note writes anew what is known of one.
+	// Note rewrites the metadata of a backup.
 	Note(ctx context.Context, i Info) error
 	// Delete removes one.
 	Delete(ctx context.Context, name string) error

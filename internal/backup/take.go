@@ -96,7 +96,7 @@ func (h Host) ready(ctx context.Context, config *tls.Config, patience time.Durat
 	tick := time.NewTicker(2 * time.Second)
 	defer tick.Stop()
 	for {
-		members, silent := h.Etcd.members(ctx, config)
+		members, unreachable := h.Etcd.members(ctx, config)
 		if can := led(members); len(can) > 0 {
 			return can, nil
 		}
@@ -105,7 +105,7 @@ func (h Host) ready(ctx context.Context, config *tls.Config, patience time.Durat
 		case <-ctx.Done():
 			return nil, ctx.Err()
 		case <-over.C:
-			return nil, fmt.Errorf("no member of etcd answers that has a quorum: %s", strings.Join(silent, "; "))
+			return nil, fmt.Errorf("no member of etcd answers that has a quorum: %s", strings.Join(unreachable, "; "))
 		}
 	}
 }

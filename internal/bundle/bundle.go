@@ -25,7 +25,7 @@ type Bundle struct {
 	descriptor v1.Descriptor
 }
 
-// Name is how people name the bundle, where there may be others for other platforms.
+// Name is how users name the bundle, where there may be others for other platforms.
 func (b *Bundle) Name() string { return b.Kubernetes + " for " + b.Platform }
 
 // Kind of a part.
@@ -56,7 +56,7 @@ type Part struct {
 	Digest     string `json:"digest"`               // of the manifest
 	Blobs      []Blob `json:"blobs"`
 
-	// Settings are what its programs can be told; nil if nobody recorded that.
+	// Settings are the settings that its binaries accept; nil if nobody recorded that.
 	Settings *Settings `json:"-"`
 
 	descriptor v1.Descriptor
@@ -68,7 +68,7 @@ type Blob struct {
 	Digest    v1.Hash         `json:"digest"`
 	Size      int64           `json:"size"` // bytes
 	MediaType types.MediaType `json:"mediaType"`
-	Title     string          `json:"title"` // what it is, for people
+	Title     string          `json:"title"` // what it is, for display
 	Version   string          `json:"version,omitempty"`
 	Licences  string          `json:"licences,omitempty"`
 	Source    string          `json:"source,omitempty"`
@@ -160,7 +160,7 @@ func (s *Store) readPart(d v1.Descriptor) (Part, error) {
 	return p, err
 }
 
-// Forms of what bundles say of themselves: others made them, and people see it, on terminals and as names of files.
+// Forms of what bundles say of themselves: others made them, and users see it, on terminals and as names of files.
 var (
 	versionForm  = regexp.MustCompile(`^v[0-9]+\.[0-9]+\.[0-9]+(-[0-9a-z.]+)?$`)
 	platformForm = regexp.MustCompile(`^[a-z0-9]+/[a-z0-9]+(/[a-z0-9]+)?$`)
@@ -196,7 +196,7 @@ func (b Blob) check() error {
 func printable(texts ...string) error {
 	for _, t := range texts {
 		if strings.ContainsFunc(t, func(r rune) bool { return !unicode.IsPrint(r) }) {
-			return fmt.Errorf("%q is no text for people", t)
+			return fmt.Errorf("%q is not printable text", t)
 		}
 	}
 	return nil

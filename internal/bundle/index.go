@@ -123,12 +123,12 @@ func (s *Store) Publish(ctx context.Context, indexes ...v1.Descriptor) ([]*Bundl
 	})
 }
 
-// refName names a bundle among the images that other programs see in the store.
+// refName names a bundle among the images that other tools see in the store.
 func refName(kubernetes, platform string) string {
 	return "kubewright-bundle:" + kubernetes + "-" + strings.ReplaceAll(platform, "/", "-")
 }
 
-// replaceIndex writes index.json anew with the bundles that change returns, and flushes it to disk.
+// replaceIndex rewrites index.json with the bundles that change returns, and flushes it to disk.
 func (s *Store) replaceIndex(ctx context.Context, change func([]v1.Descriptor) []v1.Descriptor) error {
 	release, err := s.lock(ctx, indexLockFile, false, "another command writes the index of")
 	if err != nil {
@@ -168,7 +168,7 @@ func (s *Store) replaceIndex(ctx context.Context, change func([]v1.Descriptor) [
 	return nil
 }
 
-// foreign is what an index names besides bundles and their images: other programs put it there, or the index is
+// foreign is what an index names besides bundles and their images: other tools put it there, or the index is
 // damaged.
 func (s *Store) foreign(index *v1.IndexManifest) []v1.Descriptor {
 	var bundles []*Bundle
@@ -194,7 +194,7 @@ func (s *Store) foreign(index *v1.IndexManifest) []v1.Descriptor {
 	return list
 }
 
-// rootIndex is index.json: the bundles, and each of their images under its name, for programs that know nothing of
+// rootIndex is index.json: the bundles, and each of their images under its name, for tools that know nothing of
 // bundles. Where bundles hold different images of one name, it is the one of the newest Kubernetes; images for several
 // platforms are told apart by their platform.
 func rootIndex(bundles []*Bundle) *v1.IndexManifest {

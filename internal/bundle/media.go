@@ -6,7 +6,7 @@ import "github.com/google/go-containerregistry/pkg/v1/types"
 const (
 	// BundleType is an index of parts.
 	BundleType = "application/vnd.kubewright.bundle.v1"
-	// ProgramsType is an artifact of programs for hosts.
+	// ProgramsType is an artifact of binaries for hosts.
 	ProgramsType = "application/vnd.kubewright.programs.v1"
 	// PackagesType is an artifact of packages for hosts.
 	PackagesType = "application/vnd.kubewright.packages.v1"
@@ -18,7 +18,7 @@ const (
 	// DebianPackageLayer is a package of Debian (deb(5)).
 	DebianPackageLayer types.MediaType = "application/vnd.debian.binary-package"
 
-	// SettingsConfig is the configuration of an artifact whose programs say what they can be told (Settings).
+	// SettingsConfig is the configuration of an artifact whose binaries report which settings they accept (Settings).
 	SettingsConfig types.MediaType = "application/vnd.kubewright.settings.v1+json"
 	// EmptyConfig is that of an artifact which has none (OCI image specification 1.1).
 	EmptyConfig types.MediaType = "application/vnd.oci.empty.v1+json"
@@ -50,7 +50,7 @@ const (
 	ContentAnnotation = "dev.kubewright.content"
 	// TestAnnotation marks what only tests use ("true").
 	TestAnnotation = "dev.kubewright.test"
-	// ToolchainAnnotation names what compiled the programs ("go1.26.8").
+	// ToolchainAnnotation names what compiled the binaries ("go1.26.8").
 	ToolchainAnnotation = "dev.kubewright.toolchain"
 	// PlatformAnnotation is the platform of a bundle ("linux/amd64").
 	PlatformAnnotation = "dev.kubewright.platform"

@@ -57,7 +57,7 @@ func (s *Store) Unneeded(drop ...BundleID) (*Unneeded, error) {
 	if err != nil {
 		return nil,
 			fmt.Errorf(
-				"%w; so what it needs is not known, and nothing is removed: mend it (build or import it again) or "+
+				"%w; so what it needs is not known, and nothing is removed: fix it (build or import it again) or "+
 					"name it to be removed", err)
 	}
 	if err := s.unneededNotes(u, needed); err != nil {

@@ -13,8 +13,8 @@ import (
 // Place is a directory that a command writes to, and how to have it elsewhere.
 type Place struct{ What, Dir, Elsewhere string }
 
-// ExplainRoom adds to an error about a full disk how much room each place has and what to do. Other errors it returns
-// as they are.
+// ExplainRoom adds to an error about a full disk how much disk space each place has and what to do. Other errors it
+// returns as they are.
 func ExplainRoom(err error, needs string, places ...Place) error {
 	if !errors.Is(err, syscall.ENOSPC) && !errors.Is(err, syscall.EDQUOT) {
 		return err
@@ -27,11 +27,11 @@ func ExplainRoom(err error, needs string, places ...Place) error {
 		}
 	}
 	return fmt.Errorf(
-		"no room: %w\n%s%s\nMake room and run it again: it goes on from there. \"kubewright bundle prune\" may help",
+		"not enough disk space: %w\n%s%s\nFree up disk space and run it again: it goes on from there. \"kubewright bundle prune\" may help",
 		err, needs, said.String())
 }
 
-// freeBytes is the room on the file system of a directory or, if it does not exist, of what is above it.
+// freeBytes is the disk space on the file system of a directory or, if it does not exist, of what is above it.
 func freeBytes(dir string) (uint64, bool) {
 	for {
 		var st syscall.Statfs_t

@@ -2,12 +2,12 @@ package bundle
 
 import "fmt"
 
-// Settings are what the programs of a component can be told, as they say themselves: recorded when the bundle is built,
+// Settings are what the binaries of a component accept, as they report it: recorded when the bundle is built,
 // as the configuration of the artifact that holds them. Early releases read past that.
 type Settings struct {
 	// Flags by program ("kubelet") and by their names without dashes.
 	Flags map[string]map[string]Flag `json:"flags"`
-	// Gates are feature gates, which all programs of a component have alike.
+	// Gates are feature gates, which all binaries of a component have alike.
 	Gates map[string]Gate `json:"gates"`
 	// Configurations are the fields of configuration files, by kind ("KubeletConfiguration").
 	Configurations map[string]Fields `json:"configurations,omitempty"`
@@ -25,13 +25,13 @@ type Flag struct {
 type Gate struct {
 	Stage   string `json:"stage,omitempty"` // ALPHA, BETA, DEPRECATED; empty of stable ones
 	Default bool   `json:"default"`
-	Locked  bool   `json:"locked,omitempty"` // programs do not start by another value than the default
+	Locked  bool   `json:"locked,omitempty"` // binaries do not start by another value than the default
 }
 
 // Fields are those of a configuration file, with those in them; one called * stands for any name.
 type Fields map[string]Fields
 
-// Settings are those of a component's programs, with its version; nil in bundles that nobody recorded them in.
+// Settings are those of a component's binaries, with its version; nil in bundles that nobody recorded them in.
 func (b *Bundle) Settings(component string) (s *Settings, version string) {
 	for _, p := range b.Parts {
 		if p.Component == component && p.Settings != nil {
@@ -48,11 +48,11 @@ func (s *Store) readSettings(p *Part) error {
 	}
 	var settings Settings
 	if err := s.readJSON(p.manifest.Config, &settings); err != nil {
-		return fmt.Errorf("what its programs can be told: %w", err)
+		return fmt.Errorf("the settings that its binaries accept: %w", err)
 	}
 	for _, flags := range settings.Flags {
 		for _, f := range flags {
-			if err := printable(f.Deprecated); err != nil { // people see it
+			if err := printable(f.Deprecated); err != nil { // users see it
 				return err
 			}
 		}

@@ -202,7 +202,7 @@ func (s *Store) putAs(r io.Reader, want v1.Hash) (v1.Hash, int64, error) {
 	if err := errors.Join(f.Chmod(0o644), f.Sync()); err != nil {
 		return v1.Hash{}, 0, fmt.Errorf("storing the blob %s: %w", h, err)
 	}
-	// Over a damaged blob, too, which mends it.
+	// Over a damaged blob, too, which repairs it.
 	if err := os.Rename(f.Name(), s.BlobPath(h)); err != nil {
 		return v1.Hash{}, 0, fmt.Errorf("storing the blob %s: %w", h, err)
 	}

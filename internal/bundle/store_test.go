@@ -65,7 +65,7 @@ func put(t testing.TB, s *Store, content string) (v1.Hash, int64) {
 // thingSettings say that the program thing has a flag v.
 const thingSettings = `{"flags":{"thing":{"v":{"deprecated":"be silent"}}},"gates":{}}`
 
-// addBundle publishes a bundle of one image with the layers "shared" and "of VERSION", and of programs with the layer
+// addBundle publishes a bundle of one image with the layers "shared" and "of VERSION", and of binaries with the layer
 // "shared" and settings.
 func addBundle(t testing.TB, s *Store, version, platform string) {
 	t.Helper()
@@ -91,12 +91,12 @@ func addBundle(t testing.TB, s *Store, version, platform string) {
 		layer(types.OCILayerZStd, "of "+version))
 	image.Annotations = map[string]string{RefNameAnnotation: "registry.example/thing:" + version,
 		VersionAnnotation: version}
-	programs := manifest(ProgramsType, thingSettings, layer(ProgramLayer, "shared"))
-	programs.Annotations = map[string]string{TitleAnnotation: "thing", ComponentAnnotation: "thing",
+	binaries := manifest(ProgramsType, thingSettings, layer(ProgramLayer, "shared"))
+	binaries.Annotations = map[string]string{TitleAnnotation: "thing", ComponentAnnotation: "thing",
 		VersionAnnotation: version}
 	h, n := putJSON(t, s, v1.IndexManifest{
 		SchemaVersion: 2, MediaType: types.OCIImageIndex, ArtifactType: BundleType, Manifests: []v1.Descriptor{image,
-			programs},
+			binaries},
 		Annotations: map[string]string{VersionAnnotation: version, PlatformAnnotation: platform,
 			ToolchainAnnotation: "go1.0"},
 	})
@@ -145,7 +145,7 @@ func intact(t testing.TB, s *Store, want ...string) {
 	for _, b := range list {
 		if s, version := b.Settings("thing"); s == nil || s.Flags["thing"]["v"].Deprecated != "be silent" ||
 			version != b.Kubernetes {
-			t.Errorf("%s: the settings of its programs are %+v, of version %q", b.Name(), s, version)
+			t.Errorf("%s: the settings of its binaries are %+v, of version %q", b.Name(), s, version)
 		}
 	}
 }
@@ -179,7 +179,7 @@ func TestBundlesAreListedAndFound(t *testing.T) {
 	}
 }
 
-// Other programs find images by their names in index.json.
+// Other tools find images by their names in index.json.
 func TestIndexNamesImages(t *testing.T) {
 	s := newStore(t)
 	addBundle(t, s, "v1.37.1", "linux/amd64")
@@ -256,7 +256,7 @@ func TestVerifyNamesWhatIsBroken(t *testing.T) {
 				c.breaks != nil && !slices.Equal(v.Faults[0].Breaks, c.breaks) {
 				t.Errorf("faults are %+v", v.Faults)
 			}
-			put(t, s, "shared") // putting it again mends it
+			put(t, s, "shared") // putting it again repairs it
 			put(t, s, "of v1.37.1")
 			intact(t, s, "v1.37.1 for linux/amd64", "v1.36.0 for linux/amd64")
 		})

@@ -15,7 +15,7 @@ import (
 // PackagesDir is where a host has the repository of packages; the files in it name it.
 const PackagesDir = "/var/lib/kubewright/packages"
 
-// Unpack puts programs or packages of a bundle below a root directory, where a host has them: programs with links by
+// Unpack puts binaries or packages of a bundle below a root directory, where a host has them: binaries with links by
 // the names that they are called by, packages as a repository (see apt.conf in it). It verifies what it unpacks. Files
 // that are there are replaced.
 func (s *Store) Unpack(ctx context.Context, b *Bundle, kind Kind, root string) error {
@@ -109,7 +109,7 @@ func (s *Store) unpackLayer(ctx context.Context, dir *os.Root, blob Blob) ([]str
 			names = append(names, name)
 			err = write(dir, name, t, os.FileMode(h.Mode&0o777))
 		default:
-			err = fmt.Errorf("%s is of a kind that programs and repositories have not", name)
+			err = fmt.Errorf("%s is of a kind that binaries and repositories have not", name)
 		}
 		if err != nil {
 			return nil, err

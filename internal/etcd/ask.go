@@ -83,7 +83,7 @@ func read[Asked, Answer any](
 	}
 }
 
-// plainly is what an error of gRPC says to people.
+// plainly is what an error of gRPC means, for error messages.
 func plainly(err error) string {
 	said := status.Convert(err)
 	if said.Code() != codes.Unavailable {

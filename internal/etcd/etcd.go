@@ -104,7 +104,7 @@ func Unhealthy(ctx context.Context, config *tls.Config, member string) string {
 	return why
 }
 
-// unwell has a member read what most agree on, as etcd's own /health does (checkAPI in
+// unhealthy has a member read what most agree on, as etcd's own /health does (checkAPI in
 // server/etcdserver/api/etcdhttp/health.go of etcd v3.7). One that knows no leader says so at once.
 func unhealthy(ctx context.Context, c *grpc.ClientConn) string {
 	led := metadata.AppendToOutgoingContext(ctx, rpctypes.MetadataRequireLeaderKey, rpctypes.MetadataHasLeader)

@@ -15,7 +15,7 @@ func TestAsk(t *testing.T) {
 	const cp1 = 0x8e9e05c52164694d
 	members := []etcd.Member{{ID: "8e9e05c52164694d", Name: "cp1", PeerURLs: []string{"https://10.0.0.11:2380"},
 		ClientURLs: []string{"https://10.0.0.11:2379"}}, {ID: "ff", Learner: true}}
-	well := etcd.Status{ID: "8e9e05c52164694d", Version: "3.7.3", Leader: "8e9e05c52164694d", Size: 20480,
+	healthy := etcd.Status{ID: "8e9e05c52164694d", Version: "3.7.3", Leader: "8e9e05c52164694d", Size: 20480,
 		Quota: 8589934592, Members: members}
 	for _, c := range []struct {
 		name   string
@@ -23,7 +23,7 @@ func TestAsk(t *testing.T) {
 		change func(s *etcd.Status)
 		fails  string
 	}{
-		{"well", func(*answering) {}, func(*etcd.Status) {}, ""},
+		{"healthy", func(*answering) {}, func(*etcd.Status) {}, ""},
 		{"alarms", func(a *answering) {
 			a.status.Errors = []string{"memberID:1 alarm:NOSPACE ", "memberID:2 alarm:NOSPACE "}
 		}, func(s *etcd.Status) { s.Alarms = []string{"NOSPACE"} }, ""},
@@ -58,7 +58,7 @@ func TestAsk(t *testing.T) {
 				}
 				return
 			}
-			want := well
+			want := healthy
 			c.change(&want)
 			if err != nil || !reflect.DeepEqual(got, want) {
 				t.Errorf("it is %+v, %v; want %+v", got, err, want)

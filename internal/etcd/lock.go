@@ -16,7 +16,7 @@ import (
 const lockTime = 2 * time.Minute
 
 // Locked does something while nobody else does who asks for the lock of that key, and waits for its turn. holder is
-// written there, for people. If the lock is lost, the context of do ends. An etcd that takes no writes has no locks:
+// written there, for users. If the lock is lost, the context of do ends. An etcd that takes no writes has no locks:
 // then it is done without.
 func Locked(ctx context.Context, config *tls.Config, member, key, holder string,
 	do func(ctx context.Context) error) error {

@@ -96,7 +96,7 @@ func TestRefusals(t *testing.T) {
 		}, etcd.ErrTooManyLearners},
 		{"not enough started", said("etcdserver: re-configuration failed due to not enough started members"),
 			etcd.ErrUnhealthy},
-		{"not enough are well", func() error {
+		{"not enough are healthy", func() error {
 			if err := etcd.Remove(ctx, config, cp1, learner); err != nil {
 				return err
 			}
@@ -138,7 +138,7 @@ func TestMembersWithoutAQuorum(t *testing.T) {
 	}
 }
 
-// Who lives while the others elect a leader is not said to be unhealthy, and who leads is known then.
+// A member that is up while the others elect a leader is not said to be unhealthy, and who leads is known then.
 func TestElection(t *testing.T) {
 	c, config := three(t)
 	c.Stop("cp1")

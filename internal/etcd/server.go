@@ -29,7 +29,7 @@ type Server struct {
 	Quota int64 `json:"quota,omitempty"`
 	// Alarms are those that are raised, of any member: "NOSPACE", "CORRUPT".
 	Alarms []string `json:"alarms,omitempty"`
-	// Holds is how much is stored whose name begins as was asked; only said of one that is well.
+	// Holds is how much is stored whose name begins as was asked; only said of one that is healthy.
 	Holds int64 `json:"holds,omitempty"`
 }
 

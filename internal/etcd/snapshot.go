@@ -31,9 +31,9 @@ func Snapshot(ctx context.Context, config *tls.Config, member string,
 			return refusal(err)
 		}
 		s := &snapshot{receive: func() (*pb.SnapshotResponse, error) {
-			silent := time.AfterFunc(snapshotSilence,
+			watchdog := time.AfterFunc(snapshotSilence,
 				func() { stop(fmt.Errorf("it sent nothing of its snapshot for %v", snapshotSilence)) })
-			defer silent.Stop()
+			defer watchdog.Stop()
 			m, err := stream.Recv()
 			switch {
 			case err == nil || errors.Is(err, io.EOF):

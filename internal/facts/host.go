@@ -71,7 +71,7 @@ type Host struct {
 	Addresses []netip.Addr `json:"addresses,omitempty"`
 	// Interfaces are those that have these addresses, in the kernel's order.
 	Interfaces []Interface `json:"interfaces,omitempty"`
-	// Free is the room in bytes on the file systems of some directories: "/var/lib", "/".
+	// Free is the disk space in bytes on the file systems of some directories: "/var/lib", "/".
 	Free map[string]uint64 `json:"free,omitempty"`
 	// Clock is its time when it was asked.
 	Clock time.Time `json:"clock"`
@@ -93,7 +93,7 @@ type Interface struct {
 	Name string `json:"name"` // "eth0"
 	// Addresses with the length of their network's prefix: "10.0.0.11/24".
 	Addresses []netip.Prefix `json:"addresses"`
-	// MTU is how long packets may be that it sends, in bytes; 0 if it is not known.
+	// MTU is in bytes; 0 if it is not known.
 	MTU int `json:"mtu,omitempty"`
 }
 
@@ -126,7 +126,7 @@ type Identity struct {
 	Machine string `json:"machine,omitempty"`
 	// Cluster is the random name of the cluster that it belongs to.
 	Cluster string `json:"cluster,omitempty"`
-	// ClusterName is what people call the cluster.
+	// ClusterName is what users call the cluster.
 	ClusterName string `json:"clusterName,omitempty"`
 }
 

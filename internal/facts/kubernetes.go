@@ -14,8 +14,8 @@ type Kubernetes struct {
 	Events Etcd `json:"events,omitzero"`
 	// EventsFormed is Formed of that one (EventsFormedFile).
 	EventsFormed bool `json:"eventsFormed,omitempty"`
-	// Formed says that it remembers the etcd cluster to have been whole once (FormedFile): no member may be made of
-	// nothing any more. Or see External.
+	// Formed says that it remembers the etcd cluster to have been bootstrapped (FormedFile): no member may bootstrap
+	// from an empty data directory any more. Or see External.
 	Formed bool `json:"formed,omitempty"`
 	// External is the cluster of etcd of the user's, by its ID in hexadecimal form, that it remembers the cluster to
 	// use (ExternalFile); Formed is true then, too. Empty if there is none.
@@ -25,15 +25,15 @@ type Kubernetes struct {
 	// Manifests are the static Pods that it shall run, by file name, with their images: {"etcd.yaml":
 	// "registry.k8s.io/etcd:3.7.3"}.
 	Manifests map[string]string `json:"manifests,omitempty"`
-	// Settings are what its programs were started with that a cluster is born with, by the names below; those that have
+	// Settings are the flags of its components that are fixed at cluster creation, by the names below; those that have
 	// none are left out.
 	Settings map[string]string `json:"settings,omitempty"`
-	// Joined says that its kubelet has credentials of its own that have not run out.
+	// Joined says that its kubelet has credentials of its own that have not expired.
 	Joined bool `json:"joined,omitempty"`
 	// KubeletVersion is that of the kubelet that was started last ("v1.37.1"); empty if it does not remember
 	// (KubeletVersionFile).
 	KubeletVersion string `json:"kubeletVersion,omitempty"`
-	// Kubelet says that its kubelet says that it is well; asked only where there are static Pods.
+	// Kubelet says that its kubelet says that it is healthy; asked only where there are static Pods.
 	Kubelet bool `json:"kubelet,omitempty"`
 	// Unchanged is for how long its API server is to be as it is; 0 if it has none.
 	Unchanged time.Duration `json:"unchanged,omitempty"`
@@ -63,7 +63,7 @@ const (
 	EventsEtcd = "etcd-events"
 )
 
-// FormedFile and EventsFormedFile are where a machine remembers that a cluster of etcd was whole once, and ExternalFile
+// FormedFile and EventsFormedFile are where a machine remembers that an etcd cluster was bootstrapped, and ExternalFile
 // is where it does which one of the user's the API used when it answered: in a line that begins with ExternalCluster.
 const (
 	ExternalFile     = "/var/lib/kubewright/etcd-external"
@@ -80,7 +80,7 @@ func (k Kubernetes) EtcdOf(name string) Etcd {
 	return k.Etcd
 }
 
-// FormedOf says that it remembers one to have been whole.
+// FormedOf says that it remembers one to have been bootstrapped.
 func (k Kubernetes) FormedOf(name string) bool {
 	if name == EventsEtcd {
 		return k.EventsFormed

@@ -44,7 +44,7 @@ func TestEvict(t *testing.T) {
 		err     string
 	}{
 		{"no budget", []string{aPod}, pod("p", "u1"), true, "", ""},
-		{"a budget with room", []string{aPod, budget("b", "1")}, pod("p", "u1"), true, "", ""},
+		{"a budget that allows a disruption", []string{aPod, budget("b", "1")}, pod("p", "u1"), true, "", ""},
 		{"a budget without", []string{aPod, budget("b", "0")}, pod("p", "u1"), false,
 			"The disruption budget b needs 2 healthy pods and has 2 currently", "would violate"},
 		{"two budgets", []string{aPod, budget("b", "1"), budget("c", "1")}, pod("p", "u1"), false, "",

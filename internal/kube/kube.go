@@ -83,7 +83,7 @@ func config(kubeconfig []byte) (*rest.Config, error) {
 	cfg.Timeout = requestTime
 	cfg.UserAgent = FieldManager
 	cfg.WarningHandler = rest.NoWarnings{}
-	// The servers are next door, whatever proxy the machine has for the world. It also keeps client-go from sharing
+	// The servers are next door, whatever proxy the machine has for the internet. It also keeps client-go from sharing
 	// connections behind our back.
 	cfg.Proxy = func(*http.Request) (*url.URL, error) { return nil, nil }
 	cfg.Wrap(func(next http.RoundTripper) http.RoundTripper { return impatient{next} })

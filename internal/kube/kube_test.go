@@ -45,8 +45,8 @@ func closedPort(t *testing.T) string {
 	return l.Addr().String()
 }
 
-// silent is an address where somebody listens who never answers.
-func silent(t *testing.T) string {
+// unresponsive is an address where somebody listens who never answers.
+func unresponsive(t *testing.T) string {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -133,7 +133,7 @@ func TestFirstServerThatIsReady(t *testing.T) {
 	for name, servers := range map[string][]string{
 		"only":                        {a.Address},
 		"after a closed":              {closedPort(t), a.Address},
-		"after a silent":              {silent(t), a.Address},
+		"after a hung one":            {unresponsive(t), a.Address},
 		"after one that is not ready": {other.Address, a.Address},
 	} {
 		c, err := kube.Open(t.Context(), a.Kubeconfig, servers)
@@ -144,7 +144,7 @@ func TestFirstServerThatIsReady(t *testing.T) {
 		c.Close()
 	}
 	a.SetReady("[-]etcd failed: reason withheld")
-	closed, quiet := closedPort(t), silent(t)
+	closed, quiet := closedPort(t), unresponsive(t)
 	_, err := kube.Open(t.Context(), a.Kubeconfig, []string{closed, a.Address, quiet, other.Address})
 	u, ok := errors.AsType[*kube.UnreachableError](err)
 	if !ok || len(u.Reasons) != 4 || !kube.MayPass(err) {

@@ -18,12 +18,12 @@ import (
 const (
 	// readyTime is how long a server may take to say whether it is ready.
 	readyTime = 2 * time.Second
-	// headStart is what one server is given before the next is asked, too. One that is well answers within a few
+	// headStart is what one server is given before the next is asked, too. One that is healthy answers within a few
 	// milliseconds.
 	headStart = 250 * time.Millisecond
 )
 
-// pick finds the first server that is ready. One that is silent does not hold up the others.
+// pick finds the first server that is ready. One that is unreachable does not hold up the others.
 func pick(ctx context.Context, h *http.Client, servers []string) (string, error) {
 	type answer struct {
 		server int
@@ -92,7 +92,7 @@ func ready(ctx context.Context, h *http.Client, server string) error {
 // maxHealth is more than servers have to say about their health, in bytes; an API server has about 3 KB.
 const maxHealth = 64 << 10
 
-// Unhealthy is why a server is not well: the checks that fail ("[-]etcd failed: reason withheld", as API servers,
+// Unhealthy is why a server is unhealthy: the checks that fail ("[-]etcd failed: reason withheld", as API servers,
 // kubelets and etcd write them), or else the first line that it says, or the status ("500 Internal Server Error").
 func Unhealthy(status string, body []byte) string {
 	var failed []string

@@ -8,7 +8,7 @@ import (
 
 // Machines have addresses of 198.18.0.0/15, the range set aside for tests of network equipment (RFC 2544). A set has a
 // /24 of it. In its lower half, which is the machines' network, .1 is their gateway, .11 to .110 are machines, and .111
-// to .126 are free for addresses that float between them. The computer outside is .254, in the other half, so that
+// to .126 are free for addresses that float between them. The container host is .254, in the other half, so that
 // machines reach it through the gateway only.
 const (
 	subnets      = 512

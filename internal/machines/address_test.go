@@ -22,7 +22,7 @@ func TestSubnetAddresses(t *testing.T) {
 		}
 		if n.machines().Contains(n.outside()) {
 			t.Errorf(
-				"subnet %d: the computer outside is in the machines' network; they would look for it on the switch", n)
+				"subnet %d: the container host is in the machines' network; they would look for it on the switch", n)
 		}
 		if !netip.MustParsePrefix("198.18.0.0/15").Contains(n.outside()) {
 			t.Errorf("subnet %d is outside the range for tests", n)

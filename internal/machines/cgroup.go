@@ -123,7 +123,7 @@ func (h hierarchy) delegate(dir string) error {
 		case "cpu", "memory", "pids", "io", "cpuset":
 			if err := writeCgroup(dir, "cgroup.subtree_control", "+"+c); err != nil {
 				return fmt.Errorf(
-					"controller %s is not to be had (is this a container without its own control groups?): %w", c, err)
+					"controller %s is unavailable (is this a container without its own control groups?): %w", c, err)
 			}
 		}
 	}
@@ -179,7 +179,7 @@ func writeWhereKnown(dir, file, value string) error {
 }
 
 // joinV1 moves the calling thread into the group in every v1 hierarchy; what it forks starts there. In v2 a process is
-// born into its group (CLONE_INTO_CGROUP), which leaves no moment in which it could be lost.
+// started in its group (CLONE_INTO_CGROUP), which leaves no moment in which it could be lost.
 func (g cgroup) joinV1() error {
 	for _, h := range g.trees {
 		if h.v2 {

@@ -1,5 +1,5 @@
-// Package machines makes local machines: systemd-nspawn containers on this computer that behave like fresh servers,
-// with their own systemd, sshd, network, limits and disks, for trying Kubewright and for its end-to-end tests.
+// Package machines makes local test machines: systemd-nspawn containers on this computer that behave like fresh
+// servers, with their own systemd, sshd, network, limits and disks, for trying Kubewright and for its end-to-end tests.
 //
 // Machines live in sets. A set has a name, an address range of its own out of 198.18.0.0/15 (RFC 2544, never routed on
 // the internet) and a network namespace that holds its switch. Names, addresses and locks are per set, so that several

@@ -14,7 +14,7 @@ import (
 
 // attachGuard forbids everything in a control group (cgroup v2 directory) two things that no mount can forbid, because
 // root in a machine may mount file systems and make device nodes of its own: writing kernel settings that are not the
-// machine's own, and opening devices of the computer outside. It lasts as long as the group.
+// machine's own, and opening devices of the container host. It lasts as long as the group.
 func attachGuard(dir string) error {
 	group, err := os.Open(dir)
 	if err != nil {
@@ -75,7 +75,7 @@ func sysctlGuard(prefixes []string) asm.Instructions {
 }
 
 // deviceGuard allows making the nodes of all devices, and using those that belong to nobody or to the machine itself.
-// All others, disks first of all, belong to the computer outside.
+// All others, disks first of all, belong to the container host.
 func deviceGuard() asm.Instructions {
 	// struct bpf_cgroup_dev_ctx (linux/bpf.h): the access in the upper half of the first word, the kind in the lower.
 	const (

@@ -36,7 +36,7 @@ const (
 // once.
 func (s *Set) Up(ctx context.Context, o UpOptions) error {
 	if o.Count < 1 || o.Count > maxMachines {
-		return invalid("%d machines: want 1 to %d in a set", o.Count, maxMachines)
+		return invalid("%d machines: expected 1 to %d in a set", o.Count, maxMachines)
 	}
 	var names []string
 	for i := range o.Count {
@@ -46,13 +46,13 @@ func (s *Set) Up(ctx context.Context, o UpOptions) error {
 		return err
 	}
 	if o.Disk < 1<<30 {
-		return invalid("a disk of %d bytes: want at least 1 GiB", o.Disk)
+		return invalid("a disk of %d bytes: expected at least 1 GiB", o.Disk)
 	}
 	if o.CPUs != 0 && (o.CPUs < 0.01 || o.CPUs > 1e6) {
-		return invalid("%g CPUs: want at least 0.01, or 0 for no limit", o.CPUs)
+		return invalid("%g CPUs: expected at least 0.01, or 0 for no limit", o.CPUs)
 	}
 	if o.Memory != 0 && o.Memory < 64<<20 {
-		return invalid("%d bytes of memory: want at least 64 MiB, or 0 for no limit", o.Memory)
+		return invalid("%d bytes of memory: expected at least 64 MiB, or 0 for no limit", o.Memory)
 	}
 	if err := s.checkRequirements(); err != nil {
 		return err
@@ -270,7 +270,7 @@ func (s *Set) Start(ctx context.Context, names ...string) error {
 	return s.change(ctx, names, func(st state, picked []machine) error { return s.start(ctx, st, picked) })
 }
 
-// Stop shuts machines down in order, all without names. One that has not ended after patience loses its power.
+// Stop shuts machines down gracefully, all without names. One that has not ended after patience loses its power.
 func (s *Set) Stop(ctx context.Context, patience time.Duration, names ...string) error {
 	return s.change(ctx, names, func(_ state, picked []machine) error { return s.stop(ctx, patience, picked) })
 }
@@ -306,7 +306,7 @@ func (s *Set) stop(ctx context.Context, patience time.Duration, picked []machine
 }
 
 // Kill takes the power from machines, all without names: no process inside gets a chance. What they had written without
-// syncing is not lost, though, because it is in the memory of the computer outside.
+// syncing is not lost, though, because it is in the memory of the container host.
 func (s *Set) Kill(ctx context.Context, names ...string) error {
 	return s.change(ctx, names, func(_ state, picked []machine) error { return s.kill(ctx, picked) })
 }
@@ -385,7 +385,7 @@ func (s *Set) Reset(ctx context.Context, names ...string) error {
 }
 
 // Down removes machines with their disks, all without names; with the last one goes everything else of the set. It also
-// removes what killed programs have left.
+// removes what killed processes have left.
 func (s *Set) Down(ctx context.Context, names ...string) error {
 	dropDeadProbes()
 	if err := s.checkDir(); errors.Is(err, os.ErrNotExist) {
@@ -452,7 +452,7 @@ func (s *Set) Cut(ctx context.Context, name string, others ...string) error {
 	})
 }
 
-// Heal takes back what Cut did: all cuts of a machine, or, with others, those between it and these.
+// Heal undoes what Cut did: all cuts of a machine, or, with others, those between it and these.
 func (s *Set) Heal(ctx context.Context, name string, others ...string) error {
 	return s.cuts(ctx, name, others, func(cuts [][2]string, pairs [][2]string) [][2]string {
 		if len(others) == 0 {
@@ -487,7 +487,7 @@ func (s *Set) cuts(ctx context.Context, name string, others []string,
 // least 64 kbit/s.
 func (s *Set) Limit(ctx context.Context, rate int64, names ...string) error {
 	if rate != 0 && rate < 64_000 {
-		return invalid("a link of %d bits a second: want at least 64,000, or 0 for no limit", rate)
+		return invalid("a link of %d bits a second: expected at least 64,000, or 0 for no limit", rate)
 	}
 	return s.change(ctx, names, func(_ state, picked []machine) error {
 		ctx, cancel := context.WithTimeoutCause(ctx, readyTimeout, fmt.Errorf("longer than %s", readyTimeout))

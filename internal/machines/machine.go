@@ -46,7 +46,7 @@ type Status struct {
 	CutFrom  []string `json:"cutFrom,omitempty"`  // machines it cannot reach; "*" is everybody
 }
 
-// InvalidError is what was asked for and cannot be meant; nothing was touched.
+// InvalidError is an invalid request; nothing was touched.
 type InvalidError struct{ message string }
 
 func (e InvalidError) Error() string { return e.message }
@@ -58,7 +58,7 @@ var nameForm = regexp.MustCompile(`^[a-z]([-a-z0-9]{0,30}[a-z0-9])?$`)
 
 func checkName(kind, name string) error {
 	if !nameForm.MatchString(name) {
-		return invalid("%s name %q: want lower-case letters, digits and hyphens, a letter first, at most 32 characters",
+		return invalid("%s name %q: expected lower-case letters, digits and hyphens, a letter first, at most 32 characters",
 			kind, name)
 	}
 	return nil

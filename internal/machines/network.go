@@ -16,9 +16,9 @@ import (
 )
 
 // The network of a set is a network namespace of its own with a switch (bridge) in it, into which the machines are
-// plugged, and one wire to the computer outside. The namespace routes to exactly two places: its machines, and the one
-// address of the computer outside on that wire. It has no other route, so whatever else a machine sends ends there with
-// "network unreachable", whatever the computer outside forwards; and strict reverse-path filtering drops what bears a
+// plugged, and one wire to the container host. The namespace routes to exactly two places: its machines, and the one
+// address of the container host on that wire. It has no other route, so whatever else a machine sends ends there with
+// "network unreachable", whatever the container host forwards; and strict reverse-path filtering drops what bears a
 // source address that is not of the set. No firewall rule is needed, outside there is one link and one route, and both
 // end with the namespace.
 const (
@@ -29,7 +29,7 @@ const (
 // netnsPath is the file that holds the set's network namespace: nsenter --net=FILE.
 func (s *Set) netnsPath() string { return filepath.Join(s.dir(), "network") }
 
-// wireOutside is the name of the link in the network of the computer outside.
+// wireOutside is the name of the link in the network of the container host.
 func (n subnet) wireOutside() string { return fmt.Sprintf("kw%d", n) }
 
 // connectNetwork makes what is missing of the set's network.
@@ -91,7 +91,7 @@ func (s *Set) ensureNetns() (netns.NsHandle, error) {
 	return ns, err
 }
 
-// wire makes the pair of devices between the computer outside and the set's network, and the route to the machines.
+// wire makes the pair of devices between the container host and the set's network, and the route to the machines.
 func (s *Set) wire(n subnet, ns netns.NsHandle) error {
 	link, err := netlink.LinkByName(n.wireOutside())
 	if errors.As(err, &netlink.LinkNotFoundError{}) {

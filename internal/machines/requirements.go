@@ -15,7 +15,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// requiredTools are the programs that machines are made with, and Debian's packages that hold them.
+// requiredTools are the binaries that machines are made with, and Debian's packages that hold them.
 var requiredTools = []struct{ program, debianPackage string }{
 	{"systemd-nspawn", "systemd-container"},
 	{"mmdebstrap", "mmdebstrap"},
@@ -57,7 +57,7 @@ func (s *Set) checkRequirements() error {
 		{"loop devices", probeLoop},
 		{"network namespaces and bridges", probeNetwork},
 		{"rules for bridges", probeRules},
-		{"room for disks", s.probeRoom},
+		{"disk space", s.probeDiskSpace},
 	} {
 		if err := p.probe(); err != nil {
 			missing = append(missing, fmt.Sprintf("%s: %v", p.what, err))
@@ -167,8 +167,8 @@ func probeRules() error {
 	return nil
 }
 
-// probeRoom asks for what the root file system and a few machines' first writes take.
-func (s *Set) probeRoom() error {
+// probeDiskSpace asks for what the root file system and a few machines' first writes take.
+func (s *Set) probeDiskSpace() error {
 	const need = 2 << 30
 	for _, dir := range []string{s.config.StateDir, s.config.CacheDir} {
 		free, err := roomFor(dir)
@@ -176,7 +176,7 @@ func (s *Set) probeRoom() error {
 			return err
 		}
 		if free < need {
-			return fmt.Errorf("%d MiB are free for %s, want %d; make room, or put a larger disk there", free>>20, dir,
+			return fmt.Errorf("%d MiB are free for %s, expected %d; free up disk space, or put a larger disk there", free>>20, dir,
 				need>>20)
 		}
 	}
@@ -190,7 +190,7 @@ func loadModules(names ...string) {
 	}
 }
 
-// prepareKernel changes the two things of the computer outside that machines need and cannot have of their own, and
+// prepareKernel changes the two things of the container host that machines need and cannot have of their own, and
 // says so: loaded modules, and the number of inotify instances, which root in all machines together may not exceed.
 func (s *Set) prepareKernel() {
 	s.loadShared()

@@ -63,7 +63,7 @@ func (s *Set) ensureRootFS(ctx context.Context) (string, error) {
 	if _, err := os.Stat(path); err == nil {
 		return name, nil
 	}
-	// For root alone: it holds programs that run as root for whoever starts them, and that nobody updates.
+	// For root alone: it holds binaries that run as root for whoever starts them, and that nobody updates.
 	if err := errors.Join(os.MkdirAll(s.config.CacheDir, 0o700), os.Chmod(s.config.CacheDir, 0o700)); err != nil {
 		return "", err
 	}

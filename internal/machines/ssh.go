@@ -137,7 +137,7 @@ func (s *Set) dial(ctx context.Context, name string) (*ssh.Client, error) {
 }
 
 // dialPatiently connects within 3.5 s. A first packet that a starting machine misses is repeated by the kernel after 1
-// s only; beginning anew sooner is faster. A computer that is emulated needs longer for each attempt.
+// s only; retrying sooner is faster. A computer that is emulated needs longer for each attempt.
 func dialPatiently(ctx context.Context, address string) (net.Conn, error) {
 	for patience := 500 * time.Millisecond; ; patience *= 2 {
 		conn, err := (&net.Dialer{Timeout: patience, Control: giveUpSoon}).DialContext(ctx, "tcp", address)

@@ -28,7 +28,7 @@ const (
 // src/nspawn/nspawn.c of systemd 252); zero is when it asks to be switched off.
 const restartCode = 133
 
-// startSupervisor starts the process that runs a machine, born into the machine's control group, in a session and a
+// startSupervisor starts the process that runs a machine, started in the machine's control group, in a session and a
 // mount namespace of its own. It outlives the caller.
 func (s *Set) startSupervisor(m machine, g cgroup) error {
 	group, err := os.Open(g.sub(supervisor).v2())
@@ -160,8 +160,8 @@ func (s *Set) boot(ctx context.Context, m machine, n subnet, g cgroup, set netns
 	return false, fmt.Errorf("systemd-nspawn: %w", err)
 }
 
-// freshPayload makes the control group of what runs in a machine, anew for each boot: in v2, one that has had children
-// takes no process itself, and a kubelet that finds groups of an earlier boot does not start.
+// freshPayload makes the control group of what runs in a machine, re-created for each boot: in v2, one that has had
+// children takes no process itself, and a kubelet that finds groups of an earlier boot does not start.
 func freshPayload(ctx context.Context, g cgroup) (*os.File, error) {
 	if err := g.remove(ctx); err != nil {
 		return nil, err

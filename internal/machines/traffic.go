@@ -11,7 +11,7 @@ import (
 	"strings"
 )
 
-// everybody stands for all other machines and the computer outside, in a pair of machines that are cut off.
+// everybody stands for all other machines and the container host, in a pair of machines that are cut off.
 const everybody = "*"
 
 // pair brings two machines into the order in which cuts are kept.
@@ -55,7 +55,7 @@ func trafficRules(cuts [][2]string, ports map[string]string) string {
 			drop(&forward, fmt.Sprintf("iifname %q oifname %q", b, a))
 		}
 	}
-	// Priority filter (-200) comes before br_netfilter, behind which hooks of priority 0 are passed over
+	// Priority filter (-200) comes before br_netfilter, behind which hooks of priority 0 are skipped
 	// (br_nf_hook_thresh in net/bridge/br_netfilter_hooks.c). Declaring the table before deleting it makes the deletion
 	// valid the first time, too; the whole file is one transaction.
 	return fmt.Sprintf(`table bridge cuts

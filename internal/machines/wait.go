@@ -31,7 +31,7 @@ func Wait(ctx context.Context, what string, holds func(context.Context) error) e
 	}
 }
 
-// Fatal marks a reason that no waiting will cure.
+// Fatal marks a reason that waiting will not fix.
 func Fatal(err error) error { return fatalError{err} }
 
 type fatalError struct{ error }

@@ -33,7 +33,7 @@ type Path struct {
 	// arrives, and its answer, undivided; in bytes.
 	Sends   int `json:"sends,omitempty"`
 	Carries int `json:"carries,omitempty"`
-	// Told says that the network tells how long packets may be (Path MTU discovery), so that nothing longer is sent.
+	// Told says that the network reports the MTU (Path MTU discovery), so that nothing longer is sent.
 	Told bool `json:"told,omitempty"`
 	// NoRoute says that there is no way there.
 	NoRoute bool `json:"noRoute,omitempty"`
@@ -81,7 +81,7 @@ var lengths = []int{576, 1000, 1200, 1280, 1300, 1350, 1370, 1380, 1400, 1412, 1
 func (p *Path) measure(ctx context.Context) error {
 	mtu, err := leaves(p.To)
 	if err != nil {
-		return fmt.Errorf("looking for the way to %s: %w", p.To, err)
+		return fmt.Errorf("looking up the route to %s: %w", p.To, err)
 	}
 	p.Sends = mtu
 	c, err := listen(ctx, p.To)

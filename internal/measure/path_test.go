@@ -70,7 +70,7 @@ func TestPathsThroughARouter(t *testing.T) {
 	}
 	found := paths()
 	if p := found[0]; !p.Answers || p.Sends != 1500 || p.Carries != 1400 || !p.Told {
-		t.Errorf("through a router that says how long packets may be: %+v", p)
+		t.Errorf("through a router that reports the MTU: %+v", p)
 	}
 	if p := found[1]; !p.NoRoute || p.Answers {
 		t.Errorf("to where no route leads: %+v", p)

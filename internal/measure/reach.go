@@ -163,7 +163,7 @@ func connected(s *os.File) error {
 	return errors.Join(failed, waited)
 }
 
-// obstacle is what an error of a socket says about the way to its target; nil if it was reached.
+// obstacle is what an error of a socket says about the route to its target; nil if it was reached.
 func (t Target) obstacle(s *os.File, err error) error {
 	if _, told := errors.AsType[*obstacleError](err); err == nil || told {
 		return err

@@ -8,7 +8,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Room is what a file system has.
+// Room is the disk space of a file system.
 type Room struct {
 	// Dir was asked for.
 	Dir string `json:"dir"`

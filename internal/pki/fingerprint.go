@@ -9,10 +9,10 @@ import (
 	"strings"
 )
 
-// fingerprintLength is how many bytes of a fingerprint people are shown: enough to tell a few CAs apart.
+// fingerprintLength is how many bytes of a fingerprint users are shown: enough to tell a few CAs apart.
 const fingerprintLength = 8
 
-// Fingerprint is how people tell certificates apart: the first bytes of what "openssl x509 -noout -fingerprint -sha256"
+// Fingerprint is how users tell certificates apart: the first bytes of what "openssl x509 -noout -fingerprint -sha256"
 // shows; "unreadable" if there is none.
 func Fingerprint(certificate []byte) string {
 	all, err := certificates(certificate)

@@ -22,7 +22,7 @@ func encode(kind string, der []byte) []byte {
 	return pem.EncodeToMemory(&pem.Block{Type: kind, Bytes: der})
 }
 
-// certificates are those in PEM blocks, of which there is at least one. Other blocks are passed over: a kubelet has its
+// certificates are those in PEM blocks, of which there is at least one. Other blocks are skipped: a kubelet has its
 // key in the same file.
 func certificates(text []byte) ([]*x509.Certificate, error) {
 	var all []*x509.Certificate

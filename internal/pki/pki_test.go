@@ -18,7 +18,7 @@ var now = time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC)
 
 const year = 365 * 24 * time.Hour
 
-func authority(t testing.TB, name string, validity time.Duration, at time.Time) KeyPair {
+func testCA(t testing.TB, name string, validity time.Duration, at time.Time) KeyPair {
 	t.Helper()
 	ca, err := NewCA(name, ECDSAP256, validity, at)
 	if err != nil {
@@ -74,7 +74,7 @@ func apiServer() Request {
 
 // TestCA compares with what kubeadm v1.37.1 makes.
 func TestCA(t *testing.T) {
-	ca := authority(t, "etcd-ca", 10*year, now)
+	ca := testCA(t, "etcd-ca", 10*year, now)
 	c := parsed(t, ca.Certificate)
 	switch {
 	case c.Subject.String() != "CN=etcd-ca", !slices.Equal(c.DNSNames, []string{"etcd-ca"}):
@@ -89,7 +89,7 @@ func TestCA(t *testing.T) {
 	if block, _ := pem.Decode(ca.Key); block.Type != "EC PRIVATE KEY" {
 		t.Errorf("its key is a %s", block.Type)
 	}
-	other := authority(t, "etcd-ca", year, now)
+	other := testCA(t, "etcd-ca", year, now)
 	leafKey := newKey(t, ECDSAP256)
 	leaf := signed(t, ca, apiServer(), leafKey, now)
 	for name, c := range map[string]struct {
@@ -142,7 +142,7 @@ c1vuFqTnJBPcb7W//R/GI2Paicm1cmns9NLnPR35exHxFTy+D1yxmGokpoPMdife
 aH+sfuxT8xeTPb3kjzF9eJTlnEquUDLM
 -----END CERTIFICATE-----
 `, "sha256:345959acb2c3b2feb87d281961c893f62a314207ef02599f1cc4a5fb255480b3"
-	other := authority(t, "kubernetes", 10*year, now).Certificate
+	other := testCA(t, "kubernetes", 10*year, now).Certificate
 	if got, err := Pins([]byte(certificate + string(other))); err != nil || len(got) != 2 || got[0] != want ||
 		got[1] == want {
 		t.Errorf("%q, %v", got, err)
@@ -153,7 +153,7 @@ aH+sfuxT8xeTPb3kjzF9eJTlnEquUDLM
 }
 
 func TestSign(t *testing.T) {
-	ca := authority(t, "kubernetes", 10*year, now)
+	ca := testCA(t, "kubernetes", 10*year, now)
 	roots := x509.NewCertPool()
 	roots.AppendCertsFromPEM(ca.Certificate)
 	for _, a := range []Algorithm{ECDSAP256, ECDSAP384, RSA2048} {
@@ -203,7 +203,7 @@ func TestSign(t *testing.T) {
 
 // TestSignTakesTheKeyAlone has the request ask for more than it shall have.
 func TestSignTakesTheKeyAlone(t *testing.T) {
-	ca := authority(t, "kubernetes", 10*year, now)
+	ca := testCA(t, "kubernetes", 10*year, now)
 	key, err := parseKey(newKey(t, ECDSAP256))
 	if err != nil {
 		t.Fatal(err)
@@ -229,7 +229,7 @@ func TestSignTakesTheKeyAlone(t *testing.T) {
 }
 
 func TestSignRefuses(t *testing.T) {
-	ca := authority(t, "kubernetes", year, now)
+	ca := testCA(t, "kubernetes", year, now)
 	good := request(t, newKey(t, ECDSAP256))
 	block, _ := pem.Decode(good)
 	forged := slices.Clone(block.Bytes)
@@ -266,7 +266,7 @@ func TestSignRefuses(t *testing.T) {
 }
 
 func TestProblem(t *testing.T) {
-	ca, other := authority(t, "kubernetes", 10*year, now), authority(t, "kubernetes", 10*year, now)
+	ca, other := testCA(t, "kubernetes", 10*year, now), testCA(t, "kubernetes", 10*year, now)
 	key, another := newKey(t, ECDSAP256), newKey(t, ECDSAP256)
 	wanted := apiServer()
 	fine := signed(t, ca, wanted, key, now)
@@ -276,9 +276,9 @@ func TestProblem(t *testing.T) {
 		return signed(t, ca, r, key, now)
 	}
 	for name, c := range map[string]struct {
-		certificate, key, authority []byte
-		at                          time.Time
-		want                        string
+		certificate, key, caPEM []byte
+		at                      time.Time
+		want                    string
 	}{
 		"fine":             {fine, key, ca.Certificate, now, ""},
 		"one of two CAs":   {fine, key, slices.Concat(other.Certificate, ca.Certificate), now, ""},
@@ -307,7 +307,7 @@ func TestProblem(t *testing.T) {
 			"it is also in the group g, and it is not for servers, and it is also for clients"},
 		"a CA": {ca.Certificate, ca.Key, ca.Certificate, now, "it is for kubernetes, not for kube-apiserver"},
 	} {
-		if got := Problem(c.certificate, c.key, c.authority, wanted, c.at); got != c.want {
+		if got := Problem(c.certificate, c.key, c.caPEM, wanted, c.at); got != c.want {
 			t.Errorf("%s: %q, want %q", name, got, c.want)
 		}
 	}
@@ -321,7 +321,7 @@ func TestProblem(t *testing.T) {
 		t.Errorf("a CA for a certificate: %q", got)
 	}
 	if got := Invalid(fine, key, ca.Certificate, wanted.CommonName, now.Add(year*9/10)); got != "" {
-		t.Errorf("what is near its end is of no use: %s", got)
+		t.Errorf("a certificate that expires soon is invalid: %s", got)
 	}
 }
 
@@ -347,7 +347,7 @@ func TestKeys(t *testing.T) {
 
 // FuzzSign has anybody ask: what is signed says what it shall and nothing else.
 func FuzzSign(f *testing.F) {
-	ca := authority(f, "kubernetes", year, now)
+	ca := testCA(f, "kubernetes", year, now)
 	block, _ := pem.Decode(request(f, newKey(f, ECDSAP256)))
 	f.Add(block.Bytes)
 	block, _ = pem.Decode(request(f, newKey(f, ECDSAP384)))

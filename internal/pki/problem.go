@@ -12,8 +12,8 @@ import (
 // Problem says in words why a certificate is not what a request asks for, or has to be renewed; nothing if it is fine.
 // Its key, and the certificate of the CA that shall have signed it, are in PEM form, too. Its algorithm does not count:
 // what is there stays until it is renewed.
-func Problem(certificate, key, authority []byte, r Request, now time.Time) string {
-	if why := Invalid(certificate, key, authority, r.CommonName, now); why != "" {
+func Problem(certificate, key, caPEM []byte, r Request, now time.Time) string {
+	if why := Invalid(certificate, key, caPEM, r.CommonName, now); why != "" {
 		return why
 	}
 	all, err := certificates(certificate)
@@ -30,9 +30,9 @@ func Problem(certificate, key, authority []byte, r Request, now time.Time) strin
 	return ""
 }
 
-// Invalid says in words why a certificate and its key are of no use for a name with a CA; nothing if they are. Who
+// Invalid says in words why a certificate and its key are invalid for a name with a CA; nothing if they are valid. Who
 // renews certificates by themselves, as kubelets do, needs no more.
-func Invalid(certificate, key, authority []byte, commonName string, now time.Time) string {
+func Invalid(certificate, key, caPEM []byte, commonName string, now time.Time) string {
 	all, err := certificates(certificate)
 	if err != nil {
 		return err.Error()
@@ -45,11 +45,11 @@ func Invalid(certificate, key, authority []byte, commonName string, now time.Tim
 	if !samePublic(c.PublicKey, k.Public()) {
 		return "its key is another's"
 	}
-	authorities, err := certificates(authority)
+	cas, err := certificates(caPEM)
 	if err != nil {
 		return "its CA: " + err.Error()
 	}
-	if !slices.ContainsFunc(authorities, func(a *x509.Certificate) bool { return c.CheckSignatureFrom(a) == nil }) {
+	if !slices.ContainsFunc(cas, func(a *x509.Certificate) bool { return c.CheckSignatureFrom(a) == nil }) {
 		return "it is of another CA"
 	}
 	switch {

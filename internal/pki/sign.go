@@ -37,8 +37,8 @@ func newRequest(key []byte, subject pkix.Name) ([]byte, error) {
 
 // Sign makes the certificate of a request (PEM). What it says is r's alone; of the request it takes the public key,
 // once that is proved to be the asker's.
-func Sign(authority KeyPair, r Request, request []byte, now time.Time) ([]byte, error) {
-	ca, key, err := authority.parse()
+func Sign(issuer KeyPair, r Request, request []byte, now time.Time) ([]byte, error) {
+	ca, key, err := issuer.parse()
 	if err != nil {
 		return nil, fmt.Errorf("signing the certificate of %s: %w", r.CommonName, err)
 	}

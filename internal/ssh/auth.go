@@ -57,7 +57,7 @@ func (i *identities) close() {
 }
 
 // signers are the keys for a route, in the order in which ssh(1) tries them: files, by the agent where it holds them,
-// then what else the agent has. Tried says for people what there is, and what there is not.
+// then what else the agent has. Tried says for users what there is, and what there is not.
 func (i *identities) signers(r *route) (list []ssh.Signer, tried []string) {
 	var held []ssh.Signer
 	if r.agent != "" {

@@ -31,7 +31,7 @@ type Config struct {
 	// FirstContact is asked whether a host that is not known is the right one; nil refuses it. It is asked one question
 	// at a time.
 	FirstContact func(context.Context, FirstContact) (bool, error)
-	// Passphrase is asked for the passphrase of a key; nil passes over keys that have one. It is asked one question at
+	// Passphrase is asked for the passphrase of a key; nil skips keys that have one. It is asked one question at
 	// a time.
 	Passphrase func(ctx context.Context, file string) ([]byte, error)
 	// Timeout for a host to answer and to log in; 15 s if 0.
@@ -171,11 +171,11 @@ func (d *Dialer) dial(ctx context.Context, r *route) (*Client, error) {
 }
 
 func (d *Dialer) connect(ctx context.Context, r *route, hosts *hostKeys) (*Client, error) {
-	fails := func(reason Reason, err error, remedy string) error {
+	fails := func(reason Reason, err error, fix string) error {
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}
-		return &Error{Host: r.name, Address: r.address, Reason: reason, Err: err, Remedy: remedy}
+		return &Error{Host: r.name, Address: r.address, Reason: reason, Err: err, Remedy: fix}
 	}
 	// Before the clock starts: neither is the host's fault.
 	signers, tried := d.keys.signers(r)
@@ -236,7 +236,7 @@ func (d *Dialer) connect(ctx context.Context, r *route, hosts *hostKeys) (*Clien
 				strings.Join(negotiation.RequestedAlgorithms, ", "), strings.Join(algorithms, ", ")))
 	case within.Err() != nil:
 		return nil, fails(Unreachable, fmt.Errorf("it took the connection, but said nothing for %s: %w",
-			d.config.Timeout, within.Err()), "Is it sshd that answers there, and is it well?")
+			d.config.Timeout, within.Err()), "Is it sshd that answers there, and is it healthy?")
 	case strings.Contains(err.Error(), "oo many authentication failures"):
 		return nil, fails(LoginRefused, fmt.Errorf("it takes no more keys of %s; keys tried: %s", r.user,
 			strings.Join(tried, ", ")),

@@ -22,7 +22,7 @@ import (
 
 // FirstContact is a host that is not known yet, for a person to judge.
 type FirstContact struct {
-	Host        string // its name, for people
+	Host        string // its name, for users
 	Address     string // host:port
 	KeyType     string // "ssh-ed25519"
 	Fingerprint string // "SHA256:…", as ssh-keygen -l shows it
@@ -259,8 +259,8 @@ func explainKey(host, address string, err error) *Error {
 func keyChanged(host, address string, err error) *Error {
 	return &Error{
 		Host: host, Address: address, Reason: HostKeyChanged,
-		Err: fmt.Errorf("%w: it was installed anew, or somebody else answers", err),
-		Remedy: "If it was installed anew, remove the old key (ssh-keygen -R '" + known.Normalize(address) +
+		Err: fmt.Errorf("%w: it was reinstalled, or somebody else answers", err),
+		Remedy: "If it was reinstalled, remove the old key (ssh-keygen -R '" + known.Normalize(address) +
 			"') and try again",
 	}
 }

@@ -202,13 +202,13 @@ func splitBastion(s string) (user, address string, port int, err error) {
 	address = rest
 	if host, p, err := net.SplitHostPort(rest); err == nil {
 		if port, err = strconv.Atoi(p); err != nil {
-			return "", "", 0, fmt.Errorf("the bastion %q: want [user@]address[:port]", s)
+			return "", "", 0, fmt.Errorf("the bastion %q: expected [user@]address[:port]", s)
 		}
 		address = host
 	}
 	address = strings.Trim(address, "[]")
 	if address == "" {
-		return "", "", 0, fmt.Errorf("the bastion %q: want [user@]address[:port]", s)
+		return "", "", 0, fmt.Errorf("the bastion %q: expected [user@]address[:port]", s)
 	}
 	return user, address, port, nil
 }

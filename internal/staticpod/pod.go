@@ -1,5 +1,5 @@
 // Package staticpod writes the manifests of what a control plane is made of, as kubeadm 1.37 writes them
-// (cmd/kubeadm/app/util/staticpod and util/arguments.go). It is pure, and knows nothing of what the programs are.
+// (cmd/kubeadm/app/util/staticpod and util/arguments.go). It is pure, and knows nothing of what the components are.
 package staticpod
 
 import (

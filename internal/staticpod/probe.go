@@ -20,7 +20,7 @@ type Endpoint struct {
 	Host string
 }
 
-// Liveness starts the container anew when it is unhealthy for 80 s.
+// Liveness restarts the container when it is unhealthy for 80 s.
 func (e Endpoint) Liveness(path string) *corev1.Probe { return e.probe(path, 10, 8, 10) }
 
 // Readiness says soon when it is healthy, and when it is not.

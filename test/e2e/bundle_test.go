@@ -329,9 +329,11 @@ func TestBuildFailsWell(t *testing.T) {
 		must(t, "mount", "-t", "tmpfs", "-o", "size="+size, "kubewright-e2e", small)
 		t.Cleanup(func() { must(t, "umount", small) })
 		if what == "store" {
-			fails(filepath.Join(small, "store"), nil, "", "no room", "the store ("+small, "kubewright bundle prune")
+			fails(filepath.Join(small, "store"), nil, "", "not enough disk space",
+				"the store ("+small, "kubewright bundle prune")
 		} else {
-			fails(filepath.Join(t.TempDir(), "store"), []string{"GOCACHE=" + small}, "", "no room", "GOCACHE ("+small)
+			fails(filepath.Join(t.TempDir(), "store"), []string{"GOCACHE=" + small}, "", "not enough disk space",
+				"GOCACHE ("+small)
 		}
 	}
 }

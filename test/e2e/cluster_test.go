@@ -424,7 +424,7 @@ func (o operator) fullDisk(t *testing.T) {
 	o.on(t, "m5", "rm /etc/welcome")
 	r := o.run(t, "apply", "--yes")
 	if r.code != 1 || !strings.Contains(r.stderr, "m4") || !strings.Contains(r.stderr, "no space left") ||
-		!strings.Contains(r.stderr, "Make room on the host") {
+		!strings.Contains(r.stderr, "Free up disk space on the host") {
 		t.Errorf("an apply on a full disk exits with %d and says:\n%s%s", r.code, r.stdout, r.stderr)
 	}
 	o.diagnosed(t, map[string]string{"a disk is full, or takes nothing": "m4"})

@@ -330,7 +330,7 @@ func TestLaunch(t *testing.T) {
 		l.forget()
 		undo = mount("size=3m", "/var/tmp", "/tmp", "/dev/shm")
 		more := mount("noexec", "/home", "/run", "/var/lib", "/root")
-		l.fails("admin", "", agent.NoRoom, "too little room: /var/tmp (3.1 MB)", "needs", "noexec?): /home/admin")
+		l.fails("admin", "", agent.NoRoom, "not enough disk space: /var/tmp (3.1 MB)", "needs", "noexec?): /home/admin")
 		l.fails("root", "", agent.NoRoom)
 		more()
 		l.works("admin", "") // from its home

@@ -169,7 +169,7 @@ func (b *builder) run(ctx context.Context, w *wanted, update bool) (*bundle.Bund
 		}
 		settings, err := b.settings(ctx, c, built)
 		if err != nil {
-			return nil, fmt.Errorf("%s: finding out what its programs can be told: %w", c.name, err)
+			return nil, fmt.Errorf("%s: finding out the settings that its binaries accept: %w", c.name, err)
 		}
 		part, err := programs(b.store, c, w.platform, built, settings)
 		if err != nil {
@@ -322,7 +322,7 @@ func (b *builder) component(ctx context.Context, c Component) (record, error) {
 		if err != nil {
 			return err
 		}
-		say("running its programs")
+		say("running its binaries")
 		if err := tools.checkVersions(ctx, c, built, dir); err != nil {
 			return err
 		}

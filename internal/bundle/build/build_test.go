@@ -74,7 +74,7 @@ func say(version string) string {
 		"func main() { os.Stdout.WriteString(os.Args[0] + \" " + version + " \" + Commit + \"\\n\") }\n"
 }
 
-// distro writes a release of two components: "one", a program of its own, and "many", two programs in one, both of the
+// distro writes a release of two components: "one", a program of its own, and "many", two binaries in one, both of the
 // module example.com/thing in a version.
 func (u *upstream) distro(dir, version string) {
 	u.t.Helper()
@@ -116,7 +116,7 @@ func (u *upstream) thing(version string) {
 
 func platform() string { return runtime.GOOS + "/" + runtime.GOARCH }
 
-// build builds and returns which components were built anew, and the digest of the bundle.
+// build builds and returns which components were rebuilt, and the digest of the bundle.
 func build(t *testing.T, dir, distro string) (built []string, digest string) {
 	t.Helper()
 	s, err := bundle.Open(dir)

@@ -318,7 +318,7 @@ func (a apt) describe(ctx context.Context, store *bundle.Store, d debian, reposi
 	})
 }
 
-// layer unpacks packages into a layer, without what only people read, and with what their scripts would have made.
+// layer unpacks packages into a layer, without documentation, and with what their scripts would have made.
 func (a apt) layer(ctx context.Context, store *bundle.Store, r LayerRecipe) (osLayer, error) {
 	files, err := a.fetchAlone(ctx, r.Alone)
 	if err != nil {
@@ -332,7 +332,7 @@ func (a apt) layer(ctx context.Context, store *bundle.Store, r LayerRecipe) (osL
 		files = append(files, more...)
 	}
 	entries := map[string]entry{}
-	var authorities, packages []string
+	var caFiles, packages []string
 	for _, f := range files {
 		p, err := readPackage(ctx, f)
 		if err != nil {
@@ -360,7 +360,7 @@ func (a apt) layer(ctx context.Context, store *bundle.Store, r LayerRecipe) (osL
 				}
 				entries[name] = entry{mode: h.Mode & 0o7777, content: b}
 				if strings.HasPrefix(name, "usr/share/ca-certificates/") && strings.HasSuffix(name, ".crt") {
-					authorities = append(authorities, name)
+					caFiles = append(caFiles, name)
 				}
 			}
 			return nil
@@ -369,7 +369,7 @@ func (a apt) layer(ctx context.Context, store *bundle.Store, r LayerRecipe) (osL
 			return osLayer{}, err
 		}
 	}
-	addMade(entries, authorities)
+	addMade(entries, caFiles)
 	l, err := putLayer(store, entries)
 	return osLayer{l, packages}, err
 }
@@ -398,15 +398,15 @@ func unread(name string, kind byte) bool {
 }
 
 // addMade adds what scripts of the packages make on a host.
-func addMade(entries map[string]entry, authorities []string) {
+func addMade(entries map[string]entry, caFiles []string) {
 	for dir, to := range mergedDirs {
 		entries[dir] = entry{link: to}
 		entries[to] = entry{dir: true, mode: 0o755}
 	}
-	if len(authorities) > 0 { // update-ca-certificates
-		slices.Sort(authorities)
+	if len(caFiles) > 0 { // update-ca-certificates
+		slices.Sort(caFiles)
 		var all []byte
-		for _, name := range authorities {
+		for _, name := range caFiles {
 			all = append(append(all, bytes.TrimSpace(entries[name].content)...), '\n')
 		}
 		entries["etc/ssl/certs/ca-certificates.crt"] = entry{mode: 0o644, content: all}

@@ -33,7 +33,7 @@ type LayerRecipe struct {
 
 // collector gets packages of a family of distributions.
 type collector interface {
-	// tools are the programs that it runs, and the packages of Debian that hold them.
+	// tools are the tools that it runs, and the packages of Debian that hold them.
 	tools() []tool
 	// collect gets what a distribution declares, and stores it. Dir is for what is not finished.
 	collect(ctx context.Context, store *bundle.Store, t toolchain, dir string, say func(string)) (collection, error)
@@ -93,12 +93,12 @@ func readDistribution(distro, name string) (*Distribution, error) {
 		return nil, err
 	}
 	if collectors[d.Collector] == nil || d.Release == "" || len(d.Hosts) == 0 {
-		return nil, invalid("%s: want collector: debian, release and hosts", d.file)
+		return nil, invalid("%s: expected collector: debian, release and hosts", d.file)
 	}
 	return d, nil
 }
 
-// key is a digest of what is asked for. What the package sources give for it is asked anew only when the user wants
+// key is a digest of what is asked for. What the package sources give for it is queried again only when the user wants
 // that.
 func (d *Distribution) key(t toolchain) (string, error) {
 	b, err := os.ReadFile(d.file)

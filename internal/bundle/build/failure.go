@@ -11,8 +11,8 @@ import (
 	"github.com/kubewright/kubewright/internal/bundle"
 )
 
-// A remedy goes with what a tool says when something common is wrong, a regular expression.
-var remedies = []struct{ says, remedy string }{
+// A fix goes with what a tool says when something common is wrong, a regular expression.
+var fixes = []struct{ says, fix string }{
 	{`SECURITY ERROR|checksum mismatch`,
 		"a module is not what go.sum pins: somebody or something between here and upstream changes it. Don't go on; " +
 			"find out what GOPROXY (go env GOPROXY) serves"},
@@ -22,10 +22,10 @@ var remedies = []struct{ says, remedy string }{
 	{
 		`dial tcp|no such host|i/o timeout|connection refused|TLS handshake|proxyconnect|\b(40[0-9]|41[0-9]|50[0-9]) [A-Z]|disabled by GOPROXY|module lookup disabled|unrecognized import path`,
 		"a module cannot be had: is the module proxy reachable (go env GOPROXY), and does it have this version? " +
-			"Without internet, build elsewhere and carry the bundle here with \"kubewright bundle export\" and " +
+			"At an air-gapped site, build elsewhere and carry the bundle here with \"kubewright bundle export\" and " +
 			"\"import\""},
 	{`signal: killed|terminated with signal 9|cannot allocate memory`,
-		"a compiler was killed, most likely for want of memory: linking Kubernetes takes 4 GB"},
+		"a compiler was killed, most likely for lack of memory: linking Kubernetes takes 4 GB"},
 	{`(gcc|cc|clang)": executable file not found|C compiler .* not found|cc1: .*not found|collect2`,
 		"a C compiler or a library for it is missing. On Debian: apt-get install --no-install-recommends gcc " +
 			"libc6-dev libseccomp-dev pkg-config"},
@@ -55,9 +55,9 @@ func explain(err error, said []string) error {
 	if isNoSpace(text) {
 		return fmt.Errorf("%w: %w\n%s", err, syscall.ENOSPC, text)
 	}
-	for _, r := range remedies {
+	for _, r := range fixes {
 		if regexp.MustCompile(r.says).MatchString(text) {
-			return fmt.Errorf("%w\n%s\nWhat to do: %s", err, text, r.remedy)
+			return fmt.Errorf("%w\n%s\nWhat to do: %s", err, text, r.fix)
 		}
 	}
 	return fmt.Errorf("%w\n%s", err, text)

@@ -134,7 +134,7 @@ func (c Component) choice(a map[string]string) {
 	}
 }
 
-// programs stores an artifact of a component's programs for hosts, or nothing if it has none. Its configuration are
+// binaries stores an artifact of a component's binaries for hosts, or nothing if it has none. Its configuration are
 // their settings, if those are known.
 func programs(store *bundle.Store, c Component, platform v1.Platform, built record,
 	settings *v1.Descriptor) (*v1.Descriptor, error) {

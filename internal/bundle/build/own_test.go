@@ -9,7 +9,7 @@ import (
 	"github.com/kubewright/kubewright/internal/bundle"
 )
 
-// What is Kubewright's own has no upstream: its module is the go.mod's. Its programs may lie in directories of it, and
+// What is Kubewright's own has no upstream: its module is the go.mod's. Its binaries may lie in directories of it, and
 // change with any file there but tests.
 func TestBuildOwn(t *testing.T) {
 	u := newUpstream(t)

@@ -46,7 +46,7 @@ func (r record) blobs() map[v1.Hash]int64 {
 	return all
 }
 
-// noteName is the name of a note's file, which tells people what it is of.
+// noteName is the name of a note's file, which shows what it describes.
 func noteName(name, key string) string { return name + "-" + key + ".json" }
 
 // recall reads a note, and says whether it is there and all of its blobs are, undamaged.

@@ -23,7 +23,7 @@ import (
 	"github.com/kubewright/kubewright/internal/bundle"
 )
 
-// asked are the programs whose settings a bundle records, by component. Of each component there is a file in ask.
+// asked are the binaries whose settings a bundle records, by component. Of each component there is a file in ask.
 var asked = map[string][]string{
 	"etcd":       {"etcd"},
 	"kubernetes": {"kube-apiserver", "kube-controller-manager", "kube-proxy", "kube-scheduler", "kubelet"},
@@ -41,8 +41,8 @@ type settingsNote struct {
 
 func (n settingsNote) blobs() map[v1.Hash]int64 { return map[v1.Hash]int64{n.Digest: n.Size} }
 
-// settings are the configuration of a component's artifact: what its programs say that they can be told. They are nil
-// of components that nobody gives settings, and where programs cannot run.
+// settings are the configuration of a component's artifact: the settings that its binaries accept. They are nil
+// of components that nobody gives settings, and where binaries cannot run.
 func (b *builder) settings(ctx context.Context, c Component, built record) (*v1.Descriptor, error) {
 	if asked[c.name] == nil || b.tools.goos != runtime.GOOS || b.tools.goarch != runtime.GOARCH {
 		return nil, nil
@@ -62,7 +62,7 @@ func (b *builder) settings(ctx context.Context, c Component, built record) (*v1.
 		return nil, err
 	} else if !there {
 		b.say(Progress{
-			Component: c.name, Number: len(b.built), Total: b.total, Step: "asking its programs for their flags",
+			Component: c.name, Number: len(b.built), Total: b.total, Step: "asking its binaries for their flags",
 		})
 		dir, err := b.store.TempDir()
 		if err != nil {
@@ -86,10 +86,10 @@ func (b *builder) settings(ctx context.Context, c Component, built record) (*v1.
 	return &v1.Descriptor{MediaType: bundle.SettingsConfig, Digest: n.Digest, Size: n.Size}, nil
 }
 
-// settingsVersion changes when this file reads something else out of what programs say.
+// settingsVersion changes when this file reads something else out of what binaries say.
 const settingsVersion = "1"
 
-// ask asks the modules of a component for feature gates and configurations, and its programs for their flags.
+// ask asks the modules of a component for feature gates and configurations, and its binaries for their flags.
 func (b *builder) ask(
 	ctx context.Context, c Component, built record, source []byte, dir string,
 ) (*bundle.Settings, error) {
@@ -119,8 +119,8 @@ func (b *builder) ask(
 	if err != nil {
 		return nil, err
 	}
-	programs := &bundle.Bundle{Parts: []bundle.Part{c.askedPart(built)}}
-	if err := b.store.Unpack(ctx, programs, bundle.Programs, dir); err != nil {
+	binaries := &bundle.Bundle{Parts: []bundle.Part{c.askedPart(built)}}
+	if err := b.store.Unpack(ctx, binaries, bundle.Programs, dir); err != nil {
 		return nil, err
 	}
 	for _, p := range c.Programs {
@@ -160,7 +160,7 @@ func addHelp(s *bundle.Settings, program, help string, hidden map[string]string)
 	return nil
 }
 
-// askedPart is a part of a bundle with those programs of a component that are asked.
+// askedPart is a part of a bundle with those binaries of a component that are asked.
 func (c Component) askedPart(built record) bundle.Part {
 	part := bundle.Part{Kind: bundle.Programs, Name: c.name}
 	isAsked := func(name string) bool { return slices.Contains(asked[c.name], name) }
@@ -261,10 +261,10 @@ func gatesIn(help string) map[string]bundle.Gate {
 // marking is where a program hides a flag from its help text, and why. It still takes it.
 var marking = regexp.MustCompile(`\.Mark(?:Deprecated|Hidden)\(\s*"([\w.-]+)"(?:,\s*"((?:[^"\\]|\\.)*)")?`)
 
-// hidden are flags that programs take and leave out of their help text, by program and name, with why.
+// hidden are flags that binaries take and leave out of their help text, by program and name, with why.
 type hidden map[string]map[string]string
 
-// hiddenFlags are those that the sources of a component's programs mark as deprecated or hidden.
+// hiddenFlags are those that the sources of a component's binaries mark as deprecated or hidden.
 func (t toolchain) hiddenFlags(ctx context.Context, c Component, flags []string) (hidden, error) {
 	var packages []string
 	commands := map[string]string{}

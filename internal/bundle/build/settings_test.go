@@ -103,7 +103,7 @@ func TestAsked(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, r := range releases {
-		for name, programs := range asked {
+		for name, binaries := range asked {
 			c, err := readComponent(distro, name, r)
 			if err != nil {
 				t.Fatal(err)
@@ -112,7 +112,7 @@ func TestAsked(t *testing.T) {
 			for _, p := range c.Programs {
 				built = append(append(built, p.Name), p.commands()...)
 			}
-			for _, p := range programs {
+			for _, p := range binaries {
 				if !slices.Contains(built, p) {
 					t.Errorf("%s, component %s: there is no program %s", r.Kubernetes, name, p)
 				}

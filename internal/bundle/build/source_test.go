@@ -10,7 +10,7 @@ import (
 	"testing"
 )
 
-var update = flag.Bool("update", false, "write distro.zip anew")
+var update = flag.Bool("update", false, "regenerate distro.zip")
 
 // contents are the files of a directory by their paths.
 func contents(t *testing.T, dir string) map[string]string {

@@ -53,7 +53,7 @@ type member struct {
 	url      string
 }
 
-// New is a cluster of members that vote and are well, the first of which leads. Their peer URLs are
+// New is a cluster of healthy voting members, the first of which leads. Their peer URLs are
 // https://10.0.0.11:2380 and on. Close it when it is done with.
 func New(names ...string) *Cluster {
 	c := &Cluster{}

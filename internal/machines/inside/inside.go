@@ -30,7 +30,7 @@ var NamespacedSysctls = []string{
 	"fs/mqueue/",
 }
 
-// measuredSysctls are read-only or answer anew at each reading; the machine sees the kernel's own.
+// measuredSysctls are read-only or change at each read; the machine sees the kernel's own.
 var measuredSysctls = []string{
 	"fs/aio-nr", "fs/dentry-state", "fs/file-nr", "fs/inode-nr", "fs/inode-state", "kernel/pty/nr",
 	"kernel/random/entropy_avail", "kernel/random/uuid",
