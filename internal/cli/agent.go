@@ -15,7 +15,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/local"
 )
 
-// newAgent is what runs on hosts, for the length of an SSH session. It is not for people.
+// newAgent is what runs on hosts, for the length of an SSH session. It is an internal command.
 func newAgent() *cobra.Command {
 	return &cobra.Command{
 		Use: "agent TOKEN", Hidden: true, Args: cobra.ExactArgs(1),

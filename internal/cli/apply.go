@@ -116,7 +116,7 @@ func apply(c *cobra.Command, f *clusterFlags, in input, consent typedName, full 
 }
 
 // toDoctor adds to why the cluster of a file is not as it shall be who looks further, and the way back to when it was,
-// for people. Whoever interrupted a run knows why.
+// for users. Whoever interrupted a run knows why.
 func toDoctor(ctx context.Context, output, file string, err error) error {
 	left, incomplete := errors.AsType[*converge.IncompleteError](err)
 	_, unreachable := errors.AsType[*run.FewLocksError](err)

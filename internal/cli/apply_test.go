@@ -27,15 +27,15 @@ func TestApplyWantsConsent(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, c := range []struct{ args, want string }{
-		{"", "nobody is there to be asked: say --yes"},
+		{"", "cannot prompt in a non-interactive run: say --yes"},
 		{"--output json", "with --output json nobody can be asked: say --yes"},
 		{"--yes --cluster prod", "--cluster is for --force"},
 		{"--cluster prod", "--cluster is for --force"},
-		{"--force", "nobody is there to be asked: say --yes and --cluster NAME"},
-		{"--force --output json", "nobody is there to be asked: say --yes and --cluster NAME"},
+		{"--force", "cannot prompt in a non-interactive run: say --yes and --cluster NAME"},
+		{"--force --output json", "cannot prompt in a non-interactive run: say --yes and --cluster NAME"},
 		{"--force --yes", "it wants both --yes and --cluster NAME"},
 		{"--force --cluster prod", "it wants both --yes and --cluster NAME"},
-		{"--force --yes --cluster prod --output xml", "want text or json"},
+		{"--force --yes --cluster prod --output xml", "expected text or json"},
 		{"none.yaml --force --yes --cluster prod", "none.yaml"},
 	} {
 		_, err := said(append([]string{"apply"}, strings.Fields(c.args)...)...)

@@ -23,13 +23,13 @@ func mayAsk(c *cobra.Command, output string) error {
 		return usageError{errors.New("with --output json nobody can be asked: say --yes")}
 	}
 	if _, ok := person(c); !ok {
-		return usageError{fmt.Errorf("%w: say --yes", errNobody)}
+		return usageError{fmt.Errorf("%w: say --yes", errNonInteractive)}
 	}
 	return nil
 }
 
-// errNobody is that a question needs a person, and nobody is there.
-var errNobody = errors.New("nobody is there to be asked")
+// errNonInteractive means that a prompt is needed in a non-interactive run.
+var errNonInteractive = errors.New("cannot prompt in a non-interactive run")
 
 // ask asks a person for a yes; anything else is the error declined.
 func ask(c *cobra.Command, question string, declined error) error {
@@ -43,7 +43,7 @@ func ask(c *cobra.Command, question string, declined error) error {
 func askFor(c *cobra.Command, question string, declined error, consent func(answer string) bool) error {
 	in, ok := person(c)
 	if !ok {
-		return errNobody
+		return errNonInteractive
 	}
 	fmt.Fprint(c.ErrOrStderr(), question)
 	answers := make(chan string, 1)

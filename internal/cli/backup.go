@@ -203,7 +203,7 @@ func newBackupTest(components Components) *cobra.Command {
 		Long: `Has a control plane fetch a backup from where it is kept, restore it, and start etcd and an API server from it, on its loopback alone, for some seconds. These count what there is, and
 read a Secret that was written just before the backup was taken. Without a name, that is done with the newest backup of the host and of each store.
 
-With --identity the key in a file is tried here instead: whether it opens the backup, and whether all of that is whole.`,
+With --identity the key in a file is tried here instead: whether it opens the backup, and whether all of that is intact.`,
 		Example: "  kubewright backup test\n  kubewright backup test newest --identity backup.key",
 	}
 	f, file := backupFlags(c, components)
@@ -218,7 +218,7 @@ With --identity the key in a file is tried here instead: whether it opens the ba
 				}
 				w.Close()
 				return f.answer(c, i, true, func(out io.Writer) error {
-					_, err := fmt.Fprintf(out, "The key in %s opens %s, which is whole: %s of etcd's state.\n",
+					_, err := fmt.Fprintf(out, "The key in %s opens %s, which is intact: %s of etcd's state.\n",
 						*identity, i.Name, size(i.State))
 					return err
 				})

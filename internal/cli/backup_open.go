@@ -15,7 +15,7 @@ import (
 func newBackupOpen(components Components) *cobra.Command {
 	c := &cobra.Command{
 		Use: "open [NAME] [-- COMMAND...]", Short: "Look into a backup by kubectl, while the cluster goes on",
-		Long: `Has a control plane start etcd and an API server from a backup, on its loopback alone, and leads a port of this computer there. No controller runs and nothing leaves: what you change there
+		Long: `Has a control plane start etcd and an API server from a backup, on its loopback alone, and leads a port of this workstation there. No controller runs and nothing leaves: what you change there
 is gone with it. With a command, KUBECONFIG leads that into the backup; otherwise a shell is started so. When it ends, all of it does.
 
 A single object comes back with "kubewright backup recover".`,

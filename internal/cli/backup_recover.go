@@ -17,8 +17,8 @@ func newBackupRecover(components Components) *cobra.Command {
 	c := &cobra.Command{
 		Use: "recover KIND/NAME", Short: "Have one deleted object, or a namespace with all in it, come back",
 		Args: cobra.ExactArgs(1),
-		Long: `Reads an object from a backup, the newest one by default, and makes it again in the cluster. Nothing that is there is changed. A namespace comes with all that was in it but what controllers make
-anew. A PersistentVolumeClaim asks for the volume that it had: whether that is still there depends on its storage.`,
+		Long: `Reads an object from a backup, the newest one by default, and makes it again in the cluster. Nothing that is there is changed. A namespace comes with all that was in it but what controllers
+re-create. A PersistentVolumeClaim asks for the volume that it had: whether that is still there depends on its storage.`,
 		Example: "  kubewright backup recover deployment/web --namespace shop\n" +
 			"  kubewright backup recover namespace/shop --from prod-20261220T130000Z-m1",
 	}

@@ -23,7 +23,7 @@ func newBundle() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "bundle",
 		Short: "Make, show and carry the software that runs on nodes",
-		Long: `A bundle is all software of nodes for one version of Kubernetes and one platform: container images, programs for hosts,
+		Long: `A bundle is all software of nodes for one version of Kubernetes and one platform: container images, binaries for hosts,
 and packages of the hosts' distribution. Clusters are built from bundles alone, so nodes need no internet.
 
 Bundles are kept in a store, a directory in the OCI image layout, which skopeo and others read, too.
@@ -33,13 +33,13 @@ By default it is $XDG_DATA_HOME/kubewright/bundles, or ~/.local/share/kubewright
   kubewright bundle show v1.37.3
   kubewright bundle verify
   kubewright bundle export v1.37.3 --file v1.37.3.tar.zst
-  kubewright bundle import v1.37.3.tar.zst         # on a computer without internet
+  kubewright bundle import v1.37.3.tar.zst         # at an air-gapped site
   skopeo inspect oci:$HOME/.local/share/kubewright/bundles:registry.k8s.io/kube-apiserver:v1.37.3`,
 		Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error { return c.Help() },
 		PersistentPreRunE: func(*cobra.Command, []string) error {
 			if f.output != "text" && f.output != "json" {
-				return usageError{fmt.Errorf("--output %q: want text or json", f.output)}
+				return usageError{fmt.Errorf("--output %q: expected text or json", f.output)}
 			}
 			return nil
 		},

@@ -42,7 +42,7 @@ It shows what it would remove, and asks. It waits until no other command adds to
 					return err
 				}
 				err := ask(c, "Remove it?", errors.New("nothing was removed"))
-				if errors.Is(err, errNobody) {
+				if errors.Is(err, errNonInteractive) {
 					return usageError{fmt.Errorf("%w: say --yes, or --dry-run to see what it would do", err)}
 				}
 				if err != nil {

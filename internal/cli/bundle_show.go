@@ -18,7 +18,7 @@ func newBundleShow(f *bundleFlags) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "show [VERSION]",
 		Short: "Show what is in a bundle",
-		Long: `Shows each part of a bundle: images, programs for hosts, and packages for hosts, with versions, sizes, licences and where they
+		Long: `Shows each part of a bundle: images, binaries for hosts, and packages for hosts, with versions, sizes, licences and where they
 come from. Without a version it is the newest bundle of the store. With --output json it shows every blob and why each version was chosen.`,
 		Example: "  kubewright bundle show v1.37.3\n  kubewright bundle show v1.37.3 --output json",
 		Args:    cobra.MaximumNArgs(1),
@@ -61,7 +61,7 @@ func findBundle(ctx context.Context, store *bundle.Store, args []string, platfor
 
 func showBundle(w io.Writer, b *bundle.Bundle, packages bool) error {
 	fmt.Fprintf(w, "Kubernetes %s, %s, built with %s\n%s\n", b.Name(), size(b.Size), b.Toolchain, b.Digest)
-	var images, programs, repositories [][]string
+	var images, binaries, repositories [][]string
 	for _, p := range b.Parts {
 		var bytes int64
 		for _, blob := range p.Blobs {
@@ -76,7 +76,7 @@ func showBundle(w io.Writer, b *bundle.Bundle, packages bool) error {
 			images = append(images, []string{name, p.Version, size(bytes), p.Licences, p.Source})
 		case bundle.Programs:
 			for _, blob := range p.Blobs {
-				programs = append(programs, []string{blob.Title, blob.Version, size(blob.Size), blob.Licences,
+				binaries = append(binaries, []string{blob.Title, blob.Version, size(blob.Size), blob.Licences,
 					blob.Source, strings.Join(blob.Commands, " ")})
 			}
 		case bundle.Packages:
@@ -93,7 +93,7 @@ func showBundle(w io.Writer, b *bundle.Bundle, packages bool) error {
 	if err := table(w, "IMAGE VERSION SIZE LICENCE SOURCE", images); err != nil {
 		return err
 	}
-	if err := table(w, "PROGRAM VERSION SIZE LICENCE SOURCE CALLED-AS", programs); err != nil {
+	if err := table(w, "PROGRAM VERSION SIZE LICENCE SOURCE CALLED-AS", binaries); err != nil {
 		return err
 	}
 	if err := table(w, "REPOSITORY PACKAGES SIZE SOURCE VERSIONS", repositories); err != nil {

@@ -58,16 +58,16 @@ message, remedy). Outcomes are pass, warn, fail or unknown.`,
 	return c
 }
 
-// titles are what people call checks whose names, which programs read, are other words.
+// titles are what users call checks whose names, which programs read, are other words.
 var titles = map[string]string{
 	"reached": "SSH", "processors": "CPUs", "room": "disk space", "address": "duplicate IP", "packet size": "MTU",
 	"possible": "can be applied",
 }
 
-// titleOf is what people call a check.
+// titleOf is what users call a check.
 func titleOf(name string) string { return cmp.Or(titles[name], name) }
 
-// showChecks are a line for each check, and then what does not pass, worst last, where people look first.
+// showChecks are a line for each check, and then what does not pass, worst last, where users look first.
 func showChecks(out io.Writer, s converge.Checks) error {
 	byName := map[string][]converge.Check{}
 	var names []string
@@ -166,7 +166,7 @@ func found(list []converge.Check) string {
 // alike are checks with an outcome, as findings about several hosts: those that say the same once, and of those that
 // differ in a measured value the worst.
 func alike(all []converge.Check, o converge.Outcome) []plan.Finding {
-	type kind struct{ name, message, remedy string }
+	type kind struct{ name, message, fix string }
 	byKind := map[kind][]converge.Check{}
 	var order []kind
 	for _, c := range all {
@@ -186,7 +186,7 @@ func alike(all []converge.Check, o converge.Outcome) []plan.Finding {
 	for _, k := range order {
 		checks := byKind[k]
 		if k.message != "" || len(checks) == 1 {
-			list = append(list, plan.Finding{Host: names(checks), Message: checks[0].Message, Remedy: k.remedy})
+			list = append(list, plan.Finding{Host: names(checks), Message: checks[0].Message, Remedy: k.fix})
 			continue
 		}
 		// All of the host that is worst, and the names of the others.

@@ -11,7 +11,7 @@ import (
 	"github.com/kubewright/kubewright/internal/plan"
 )
 
-// What people are shown of what converge's own tests keep as JSON.
+// What users are shown of what converge's own tests keep as JSON.
 func TestShowChecks(t *testing.T) {
 	for _, name := range []string{"well", "warnings", "failures", "no-bundle"} {
 		t.Run(name, func(t *testing.T) {
@@ -40,7 +40,7 @@ func TestShowDiagnosis(t *testing.T) {
 	}
 }
 
-// Of hosts that differ in a figure, the worst is told, and all that is wrong with it.
+// Of hosts that differ in a measured value, the worst is told, and all that is wrong with it.
 func TestWorstIsTold(t *testing.T) {
 	room := func(host, message string, worse float64) converge.Check {
 		of := plan.Finding{Host: host, Message: message}

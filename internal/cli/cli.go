@@ -44,7 +44,7 @@ func (e usageError) Unwrap() error { return e.error }
 // Components are what a cluster is made of, given its software.
 type Components func(b *bundle.Bundle) converge.Components
 
-// Main runs the command line and returns the exit code. The first interrupt ends what runs in order, a second one at
+// Main runs the command line and returns the exit code. The first interrupt stops gracefully, a second one at
 // once. What clusters are made of is converge.Standard, but for tests.
 func Main(args []string, components Components) int {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)

@@ -149,7 +149,7 @@ func readFile(c *cobra.Command, name string) ([]byte, error) {
 // open reads the cluster file and, if the command wants one, the bundle, and connects to all hosts.
 func (f *clusterFlags) open(c *cobra.Command, in input, doing string) (w *work, err error) {
 	if f.output != "" && f.output != "text" && f.output != "json" {
-		return nil, usageError{fmt.Errorf("--output %q: want text or json", f.output)}
+		return nil, usageError{fmt.Errorf("--output %q: expected text or json", f.output)}
 	}
 	ctx := c.Context()
 	name := in.name
@@ -238,7 +238,7 @@ func (f *clusterFlags) open(c *cobra.Command, in input, doing string) (w *work, 
 		return nil, err
 	}
 	w.close = append(w.close, dialer.Close)
-	me, from := "somebody", "an unknown computer"
+	me, from := "somebody", "an unknown workstation"
 	if u, err := user.Current(); err == nil {
 		me = u.Username
 	}
@@ -255,9 +255,9 @@ func (f *clusterFlags) open(c *cobra.Command, in input, doing string) (w *work, 
 	return w, nil
 }
 
-// answer prints what a command that only looks has found, for people by show, and says by the exit code whether all is
-// well: what is not stands in what was printed.
-func (f *clusterFlags) answer(c *cobra.Command, found any, well bool, show func(io.Writer) error) error {
+// answer prints what a command that only looks has found, as text by show, and says by the exit code whether all is
+// healthy: what is not stands in what was printed.
+func (f *clusterFlags) answer(c *cobra.Command, found any, healthy bool, show func(io.Writer) error) error {
 	var err error
 	if f.output == "json" {
 		err = writeJSON(c.OutOrStdout(), found)
@@ -267,7 +267,7 @@ func (f *clusterFlags) answer(c *cobra.Command, found any, well bool, show func(
 			_, err = io.WriteString(c.OutOrStdout(), ui.Printable(text.String()))
 		}
 	}
-	if err == nil && !well {
+	if err == nil && !healthy {
 		err = exitError{exitFailed}
 	}
 	return err
@@ -449,7 +449,7 @@ func (a *asking) passphrase(ctx context.Context, file string) ([]byte, error) {
 	return a.secret(ctx, fmt.Sprintf("Passphrase of %s: ", file))
 }
 
-// secret reads a line that is not shown; nothing if nobody is there to be asked.
+// secret reads a line that is not shown; nothing in a non-interactive run.
 func (a *asking) secret(ctx context.Context, prompt string) ([]byte, error) {
 	in, ok := person(a.c)
 	if !ok {

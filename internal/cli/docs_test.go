@@ -373,7 +373,7 @@ func TestEndToEndTestsRunDocumentedCommands(t *testing.T) {
 	}
 }
 
-// All commands that people are shown are in one of the groups, so that pages may speak of them.
+// All commands that users are shown are in one of the groups, so that pages may speak of them.
 func TestEveryCommandIsInAGroup(t *testing.T) {
 	var visit func(c *cobra.Command, words []string)
 	visit = func(c *cobra.Command, words []string) {

@@ -17,7 +17,7 @@ import (
 func newEndpoint() *cobra.Command {
 	c := &cobra.Command{
 		Use:     "endpoint",
-		Short:   "Configure a load balancer of your own in front of the API",
+		Short:   "Configure an external load balancer in front of the API",
 		Example: "  kubewright endpoint config --format haproxy",
 		Args:    cobra.NoArgs,
 		RunE:    func(c *cobra.Command, _ []string) error { return c.Help() },
@@ -36,7 +36,7 @@ func newEndpointConfig() *cobra.Command {
 	var format string
 	c := &cobra.Command{
 		Use:   "config [FILE]",
-		Short: "Print a configuration for HAProxy or nginx of your own",
+		Short: "Print a configuration for an external HAProxy or nginx",
 		Long: `Prints a ready configuration for HAProxy or nginx in front of the control planes of a cluster file, cluster.yaml by default. It listens at endpoint.port, leads to the API servers at the addresses that
 other hosts reach them by, and leaves TLS to them and their clients. It looks at the file alone and touches nothing: configure your load balancer before the first "kubewright apply", and again when
 control planes come or go.
@@ -51,7 +51,7 @@ In the cluster file, "endpoint: {kind: external, address: …}" says where the l
 		RunE: func(c *cobra.Command, args []string) error {
 			print, known := endpointFormats()[format]
 			if !known {
-				return usageError{fmt.Errorf("--format %q: want %s", format,
+				return usageError{fmt.Errorf("--format %q: expected %s", format,
 					strings.Join(slices.Sorted(maps.Keys(endpointFormats())), " or "))}
 			}
 			in, err := readInput(c, args, false)

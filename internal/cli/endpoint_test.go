@@ -59,7 +59,7 @@ func TestEndpointConfig(t *testing.T) {
 }
 
 func TestEndpointConfigUsage(t *testing.T) {
-	for args, want := range map[string]string{"--format caddy": "want haproxy or nginx",
+	for args, want := range map[string]string{"--format caddy": "expected haproxy or nginx",
 		"there-is-none.yaml": "no such file", "a b": "accepts at most 1"} {
 		root := newRoot(nil)
 		root.SetArgs(append([]string{"endpoint", "config"}, strings.Fields(args)...))

@@ -36,8 +36,8 @@ func newEtcdRecover(components Components) *cobra.Command {
 		Long: `For when etcd has no quorum, and never will: most of its members are gone with their data. The member on HOST becomes a cluster of itself, with what it has. Writes are lost that only
 other members had. On all other hosts that answer, etcd ends, and its data is set aside, never deleted: it lies beside as member.aside-TIME.
 
-It is refused while any member answers that has a quorum, and of a host that has no data of a member. Hosts that do not answer must not come back as they are: with what they have they could
-make a second cluster. Have them installed anew, or reset, or take them out of the cluster file.
+It is refused while any member answers that has a quorum, and of a host that has no data of a member. Unreachable hosts must not come back as they are: with what they have they could
+make a second cluster. Have them reinstalled, or reset, or take them out of the cluster file.
 
 It asks for the name of the cluster before. In scripts, --yes and --cluster NAME say the same. After it, the API answers again, and "kubewright apply" has the other members rejoin with empty data, one
 after the other. With --events all of it is about the etcd for events alone. An interrupt (Ctrl-C) is heard before the member has begun to be alone, or when it runs as always again. An interrupted recovery goes on when it is run again.`,
@@ -73,7 +73,7 @@ after the other. With --events all of it is about the etcd for events alone. An 
 				next := "The others rejoin with"
 				if len(unreachable) > 0 {
 					next = "When " + strings.Join(unreachable, ", ") +
-						" were installed anew, or are no more in the cluster file, the others rejoin with"
+						" were reinstalled, or are no longer in the cluster file, the others rejoin with"
 				}
 				apply := "kubewright apply" + unlessDefault(file)
 				fmt.Fprintf(c.OutOrStdout(),
@@ -112,7 +112,7 @@ func showRecovery(out io.Writer, r converge.EtcdRecovery) error {
 	if len(r.Unreachable) > 0 {
 		fmt.Fprintf(&b,
 			"No answer from %s: must not come back as before, for with what is there, that could be a second "+
-				"cluster. Install anew, or take out of the cluster file.\n", strings.Join(r.Unreachable, ", "))
+				"cluster. Reinstall, or remove from the cluster file.\n", strings.Join(r.Unreachable, ", "))
 	}
 	_, err := io.WriteString(out, ui.Printable(b.String()))
 	return err

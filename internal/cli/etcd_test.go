@@ -19,7 +19,7 @@ func TestEtcdRecoverWantsConsent(t *testing.T) {
 	}
 	for _, c := range []struct{ args, want string }{
 		{"", `required flag(s) "from"`},
-		{"--from c1", "nobody is there to be asked: say --yes and --cluster NAME"},
+		{"--from c1", "cannot prompt in a non-interactive run: say --yes and --cluster NAME"},
 		{"--from c1 --yes", "it wants both --yes and --cluster NAME"},
 		{"--from c1 --cluster prod", "it wants both --yes and --cluster NAME"},
 		{"--from c1 more", "unknown command"},
@@ -39,7 +39,7 @@ func TestShowRecovery(t *testing.T) {
 		{converge.EtcdRecovery{Host: "cp1", Ends: []string{"cp2"}, Unreachable: []string{"cp3", "cp4"}},
 			`The data of the member of etcd on cp1 becomes the cluster's, and writes are lost that only other members had.
 On cp2 etcd ends, and what it has is set aside, not deleted.
-No answer from cp3, cp4: must not come back as before, for with what is there, that could be a second cluster. Install anew, or take out of the cluster file.
+No answer from cp3, cp4: must not come back as before, for with what is there, that could be a second cluster. Reinstall, or remove from the cluster file.
 `},
 		{converge.EtcdRecovery{Host: "cp1", Again: true},
 			"The member of etcd on cp1 is a cluster of itself already; this completes an interrupted recovery.\n"},

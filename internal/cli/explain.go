@@ -30,7 +30,7 @@ It is what the types of the file say of themselves, as does "kubewright schema".
 		ValidArgsFunction: completeField,
 		RunE: func(c *cobra.Command, args []string) error {
 			if output != "text" && output != "json" {
-				return usageError{fmt.Errorf("--output %q: want text or json", output)}
+				return usageError{fmt.Errorf("--output %q: expected text or json", output)}
 			}
 			s, err := clusterSchema()
 			if err != nil {
@@ -97,7 +97,7 @@ func (s fileSchema) said(path string) any {
 	return at
 }
 
-// explained is a field, for people and programs.
+// explained is a field, for text and JSON output.
 type explained struct {
 	// Field from the file's beginning: "network.flannel.backend"; empty for the file itself.
 	Field string `json:"field"`
@@ -212,7 +212,7 @@ func (s fileSchema) holds(n *schema.Node, many bool) string {
 	return words[n.Type][0]
 }
 
-// show writes it for people, for terminals of 80 columns.
+// show writes it as text, for terminals of 80 columns.
 func (f explained) show(w io.Writer) error {
 	var b strings.Builder
 	if f.Field != "" {

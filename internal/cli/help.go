@@ -9,7 +9,7 @@ import (
 // helpColumns is how wide help is at most.
 const helpColumns = 80
 
-// narrow has the help of all commands fit a terminal: paragraphs are broken anew, and so is what flags are for.
+// narrow has the help of all commands fit a terminal: paragraphs are rewrapped, and so is the usage of flags.
 func narrow(root *cobra.Command) {
 	usage := root.UsageTemplate()
 	root.SetUsageTemplate(strings.NewReplacer(".LocalFlags.FlagUsages", ".LocalFlags.FlagUsagesWrapped 80",

@@ -11,7 +11,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/etcdmember"
 )
 
-// newHostBackup is what timers of control planes start. It is not for people, who have "backup".
+// newHostBackup is what timers of control planes start. It is internal: users run "backup".
 func newHostBackup() *cobra.Command {
 	c := &cobra.Command{Use: "host-backup", Hidden: true, Args: cobra.NoArgs}
 	for name, do := range map[string]func(context.Context, backup.Host) error{

@@ -31,7 +31,7 @@ func newInit() *cobra.Command {
 changed. Three of the hosts become control planes if there are as many, and with fewer than four hosts these carry what you run, too. A file that is there
 is not touched. - writes to standard output.
 
-The file says which version of Kubernetes the cluster has, so that a newer bundle is not taken for a wish: that of the newest bundle in the store, or the newest
+The file says which version of Kubernetes the cluster has, so that a newer bundle is not taken for an upgrade request: that of the newest bundle in the store, or the newest
 that can be built here if there is none yet.
 
 With --full all other fields are in the file, too, as comments with what they do and what they are by default. With --from-machines the hosts are local
@@ -121,7 +121,7 @@ func lookAt(c *cobra.Command, f *clusterFlags, in *draft.Input) (unreachable []s
 	asked.Hosts, asked.Full = slices.Clone(in.Hosts), false
 	for i, h := range asked.Hosts {
 		if h.Name == "" && draft.IsName(h.Address) {
-			asked.Hosts[i].Name = h.Address // which people know it by until then
+			asked.Hosts[i].Name = h.Address // which users know it by until then
 		}
 	}
 	text, err := draft.File(asked)

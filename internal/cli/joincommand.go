@@ -30,7 +30,7 @@ written into no log and no record here.`,
 		Args: cobra.MaximumNArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
 			if ttl < minJoinTTL {
-				return usageError{fmt.Errorf("--ttl %s: want at least %s", ttl, minJoinTTL)}
+				return usageError{fmt.Errorf("--ttl %s: expected at least %s", ttl, minJoinTTL)}
 			}
 			in, err := readInput(c, args, false)
 			if err != nil {
@@ -51,7 +51,7 @@ written into no log and no record here.`,
 					fmt.Fprintf(c.ErrOrStderr(), "# The machine needs this line in its /etc/hosts before:\n# %s\n",
 						j.Hosts)
 				}
-				fmt.Fprintf(c.ErrOrStderr(), "# The token ends at %s.\n", j.Until.Format(time.RFC3339))
+				fmt.Fprintf(c.ErrOrStderr(), "# The token expires at %s.\n", j.Until.Format(time.RFC3339))
 			}
 			return f.answer(c, j, true, func(out io.Writer) error {
 				_, err := fmt.Fprintln(out, j.Command)

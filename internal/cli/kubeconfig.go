@@ -39,13 +39,13 @@ func newKubeconfig(components Components) *cobra.Command {
 		Use:   "kubeconfig [FILE]",
 		Short: "Let a person in, for a limited time",
 		Long: `Makes a key here, has the cluster sign a certificate for it, and prints a kubeconfig with both, for kubectl and all that reads such files. FILE is the cluster
-file, cluster.yaml by default. A control plane that answers over SSH asks its API for the certificate; the key never leaves this computer, and no key of the cluster leaves
+file, cluster.yaml by default. A control plane that answers over SSH asks its API for the certificate; the key never leaves this workstation, and no key of the cluster leaves
 the cluster. Which requests were made, "kubectl get csr" shows for an hour, and the audit log for longer.
 
 The user is your login name, or "admin" if you have none here. Without --group it is in kubeadm:cluster-admins, and may do everything. With --group it may do what somebody binds to
 its name and its groups (kubectl create rolebinding). system:masters is refused by the API: no rule could ever take anything from its members.
 
-A certificate cannot be taken back before its time is over. --ttl is 24h by default, 10m at least, and at most what the controller manager signs for (a year, unless
+A certificate cannot be revoked before it expires. --ttl is 24h by default, 10m at least, and at most what the controller manager signs for (a year, unless
 controllerManager.extraArgs says something else with cluster-signing-duration).
 
 The kubeconfig leads to endpoint.address of the cluster file, or if there is none to the address of the first control plane that answers, as the file has it. --server names another one: it has to be
@@ -146,9 +146,9 @@ func serverURL(address string, port int) (string, error) {
 	u, err := url.Parse(address)
 	switch {
 	case err != nil:
-		return "", errors.New("want HOST, HOST:PORT or https://HOST:PORT")
+		return "", errors.New("expected HOST, HOST:PORT or https://HOST:PORT")
 	case u.Scheme != "https" || u.Hostname() == "" || u.User != nil || u.RawQuery != "" || u.Fragment != "":
-		return "", errors.New("want HOST, HOST:PORT or https://HOST:PORT")
+		return "", errors.New("expected HOST, HOST:PORT or https://HOST:PORT")
 	}
 	return strings.TrimSuffix(u.String(), "/"), nil
 }
@@ -197,10 +197,10 @@ func (k *kubeconfigFlags) issue(c *cobra.Command, w *work) (*api.Config, error) 
 }
 
 // kubeconfig is one for a user of a cluster. Several of them fit one file: the user bears the cluster's name, too.
-func kubeconfig(cluster, user, server string, authority, certificate, key []byte) *api.Config {
+func kubeconfig(cluster, user, server string, ca, certificate, key []byte) *api.Config {
 	name := user + "@" + cluster
 	return &api.Config{
-		Clusters:       map[string]*api.Cluster{cluster: {Server: server, CertificateAuthorityData: authority}},
+		Clusters:       map[string]*api.Cluster{cluster: {Server: server, CertificateAuthorityData: ca}},
 		AuthInfos:      map[string]*api.AuthInfo{name: {ClientCertificateData: certificate, ClientKeyData: key}},
 		Contexts:       map[string]*api.Context{name: {Cluster: cluster, AuthInfo: name}},
 		CurrentContext: name,

@@ -43,7 +43,7 @@ func TestKubeconfigUsage(t *testing.T) {
 	}
 }
 
-func authority(t *testing.T) []byte {
+func testCA(t *testing.T) []byte {
 	t.Helper()
 	a, err := pki.NewCA("kubernetes", pki.ECDSAP256, time.Hour, time.Now())
 	if err != nil {
@@ -75,7 +75,7 @@ contexts: [{name: other, context: {cluster: other, user: me, namespace: mine}}]
 	c.SetOut(&out)
 	c.SetErr(&said)
 	k := kubeconfigFlags{merge: true, ttl: time.Hour}
-	ca := authority(t)
+	ca := testCA(t)
 	// twice: the second time it is replaced
 	for _, server := range []string{"https://10.0.0.11:6443", "https://10.0.0.12:6443"} {
 		if err := k.write(c, kubeconfig("prod", "jane", server, ca, []byte("c"), []byte("k"))); err != nil {
@@ -105,7 +105,7 @@ contexts: [{name: other, context: {cluster: other, user: me, namespace: mine}}]
 		t.Errorf("it says %q and %q", &out, &said)
 	}
 	// Another cluster of the same name stays, and so does what is no kubeconfig.
-	if err := k.write(c, kubeconfig("prod", "jane", "https://x:6443", authority(t), nil, nil)); err == nil ||
+	if err := k.write(c, kubeconfig("prod", "jane", "https://x:6443", testCA(t), nil, nil)); err == nil ||
 		!strings.Contains(err.Error(), "another cluster named prod already, at https://10.0.0.12:6443") {
 		t.Errorf("over another cluster: %v", err)
 	}
@@ -131,7 +131,7 @@ func TestKubeconfigToStandardOutput(t *testing.T) {
 	c := &cobra.Command{}
 	var out bytes.Buffer
 	c.SetOut(&out)
-	if err := (&kubeconfigFlags{}).write(c, kubeconfig("prod", "jane", "https://x:6443", authority(t), []byte("c"),
+	if err := (&kubeconfigFlags{}).write(c, kubeconfig("prod", "jane", "https://x:6443", testCA(t), []byte("c"),
 		[]byte("k"))); err != nil {
 		t.Fatal(err)
 	}

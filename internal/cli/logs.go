@@ -38,7 +38,7 @@ kube-apiserver, kube-controller-manager, kube-scheduler, kube-proxy, kube-flanne
 		Args: cobra.ExactArgs(2),
 		RunE: func(c *cobra.Command, args []string) error {
 			if of.Lines < 1 {
-				return usageError{fmt.Errorf("--lines %d: want at least 1", of.Lines)}
+				return usageError{fmt.Errorf("--lines %d: expected at least 1", of.Lines)}
 			}
 			if follow && of.Previous {
 				return usageError{errors.New(

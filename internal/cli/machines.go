@@ -27,11 +27,11 @@ func newMachines() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "machines",
 		Short: "Make local machines to build clusters on",
-		Long: `Local machines are containers on this computer that behave like fresh servers: systemd, sshd, a network, limits and
+		Long: `Local test machines are systemd-nspawn containers on this computer that behave like fresh servers: systemd, sshd, a network, limits and
 disks of their own, root, and two users: admin (sudo without a password) and ops (sudo with the password
 "ops"). They know nothing of Kubernetes and reach nothing but each other and this computer.
 
-Machines belong to a set. By default it bears your name (behind sudo, too), so that several people can use one computer.
+Machines belong to a set. By default it bears your name (behind sudo, too), so that several users can use one computer.
 A set has an address range of its own out of 198.18.0.0/15.
 
 They need root, and a few Debian packages; "up" names what is missing.`,
@@ -46,7 +46,7 @@ They need root, and a few Debian packages; "up" names what is missing.`,
 		RunE: func(c *cobra.Command, _ []string) error { return c.Help() },
 		PersistentPreRunE: func(c *cobra.Command, _ []string) error {
 			if f.output != "text" && f.output != "json" {
-				return usageError{fmt.Errorf("--output %q: want text or json", f.output)}
+				return usageError{fmt.Errorf("--output %q: expected text or json", f.output)}
 			}
 			if _, err := f.open(c); err != nil {
 				return err

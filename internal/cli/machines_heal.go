@@ -9,8 +9,8 @@ import (
 func newMachinesHeal(f *machinesFlags) *cobra.Command {
 	return &cobra.Command{
 		Use:     "heal NAME [OTHER…]",
-		Short:   "Take back what cut did",
-		Long:    "Takes back all cuts of a machine or, with others, those between it and these.",
+		Short:   "Undo what cut did",
+		Long:    "Undoes all cuts of a machine or, with others, those between it and these.",
 		Example: "  kubewright machines heal m1\n  kubewright machines heal m1 m2",
 		Args:    cobra.MinimumNArgs(1),
 		RunE: func(c *cobra.Command, names []string) error {

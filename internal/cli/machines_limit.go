@@ -19,7 +19,7 @@ func newMachinesLimit(f *machinesFlags) *cobra.Command {
 		Example: "  kubewright machines limit m1 10mbit\n  kubewright machines limit m1 m2 none",
 		Args: func(_ *cobra.Command, args []string) error {
 			if len(args) < 2 {
-				return fmt.Errorf("want names of machines and a rate")
+				return fmt.Errorf("expected names of machines and a rate")
 			}
 			return rate.Set(args[len(args)-1])
 		},
@@ -51,7 +51,7 @@ func (v *rateValue) Set(s string) error {
 			return nil
 		}
 	}
-	return fmt.Errorf("rate %q: want a number and kbit, mbit or gbit, at most 100gbit, or none", s)
+	return fmt.Errorf("rate %q: expected a number and kbit, mbit or gbit, at most 100gbit, or none", s)
 }
 
 func (v rateValue) text() string {

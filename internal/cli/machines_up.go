@@ -60,7 +60,7 @@ func (v *bytesValue) String() string {
 func (v *bytesValue) Set(s string) error {
 	n, err := units.RAMInBytes(s)
 	if err != nil || n < 0 {
-		return fmt.Errorf("want a size such as 512M or 4G")
+		return fmt.Errorf("expected a size such as 512M or 4G")
 	}
 	*v = bytesValue(n)
 	return nil

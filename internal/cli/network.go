@@ -16,7 +16,7 @@ import (
 func newNetwork(components Components) *cobra.Command {
 	c := &cobra.Command{
 		Use:     "network",
-		Short:   "Print the routes to Pods that routers of your own hold",
+		Short:   "Print the Pod routes to configure on your routers",
 		Example: "  kubewright network routes\n  kubewright network routes --format frr",
 		Args:    cobra.NoArgs,
 		RunE:    func(c *cobra.Command, _ []string) error { return c.Help() },
@@ -31,7 +31,7 @@ func newNetworkRoutes(components Components) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "routes",
 		Short: "Print the route to each node's Pod CIDR, as the nodes have it now",
-		Long: `Prints a route for each node, from the range of its Pods to its address, as the API knows them. With "network: {plugin: routed}" in the cluster file, routers of yours have to hold
+		Long: `Prints a route for each node, from the range of its Pods to its address, as the API knows them. With "network: {plugin: routed}" in the cluster file, your routers have to hold
 these; with flannel they let others than nodes reach Pods. The routers are those that nodes send by: a node sends what is for Pods of others to its gateway, the router there to the other node.
 
 Put them on your routers as soon as nodes are registered, from another terminal while the first "kubewright apply" waits for CoreDNS, and again when
@@ -47,7 +47,7 @@ Nodes that have no range yet are named on standard error, and the exit code is 1
 			formats := network.RouteFormats()
 			write, known := formats[format]
 			if !known {
-				return usageError{fmt.Errorf("--format %q: want %s", format,
+				return usageError{fmt.Errorf("--format %q: expected %s", format,
 					strings.Join(slices.Sorted(maps.Keys(formats)), ", "))}
 			}
 			nodes, err := f.nodes(c, file, "network routes")

@@ -13,7 +13,7 @@ func TestRoutesInAFormatThatIsNone(t *testing.T) {
 	root.SetOut(io.Discard)
 	err := root.Execute()
 	if err == nil || exitCode(err) != exitUsage ||
-		!strings.Contains(err.Error(), `--format "ios": want bird, frr, ip, json, text`) {
+		!strings.Contains(err.Error(), `--format "ios": expected bird, frr, ip, json, text`) {
 		t.Error(err)
 	}
 }

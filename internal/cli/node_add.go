@@ -27,7 +27,7 @@ The number of control planes is odd, so they come in pairs: name two at once. Ea
 			"  kubewright node add worker21 10.0.1.21 --apply --yes",
 		Args: func(_ *cobra.Command, args []string) error {
 			if len(args) == 0 || len(args)%2 != 0 {
-				return errors.New("want a name and an address for each host")
+				return errors.New("expected a name and an address for each host")
 			}
 			return nil
 		},
@@ -41,7 +41,7 @@ The number of control planes is odd, so they come in pairs: name two at once. Ea
 				of = append(of, v1alpha1.Role(r))
 			}
 			if len(of) == 0 {
-				return usageError{fmt.Errorf("--role: want at least one of %v", v1alpha1.Roles)}
+				return usageError{fmt.Errorf("--role: expected at least one of %v", v1alpha1.Roles)}
 			}
 			return e.run(c, func(file string, content []byte) ([]byte, error) {
 				return clusterfile.Add(file, content, of, hosts...)

@@ -33,7 +33,7 @@ The first interrupt (Ctrl-C) ends the waiting; Pods that were told to leave do s
 		Args:    cobra.ExactArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
 			if timeout < time.Second {
-				return usageError{fmt.Errorf("--timeout %s: want at least 1s", timeout)}
+				return usageError{fmt.Errorf("--timeout %s: expected at least 1s", timeout)}
 			}
 			in, err := readInput(c, []string{*file}, false)
 			if err != nil {

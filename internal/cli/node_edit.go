@@ -33,7 +33,7 @@ func (e *nodeEdit) add(c *cobra.Command) {
 	e.f.addLockTimeout(c)
 }
 
-// edited is what was done to a cluster file, for programs.
+// edited is what was done to a cluster file, for JSON output.
 type edited struct {
 	File    string `json:"file"`
 	Changed bool   `json:"changed"`
@@ -45,9 +45,9 @@ type edited struct {
 func (e *nodeEdit) run(c *cobra.Command, change func(file string, content []byte) ([]byte, error)) error {
 	switch {
 	case *e.file == "-":
-		return usageError{errors.New("--file -: want a file that can be changed")}
+		return usageError{errors.New("--file -: expected a file that can be changed")}
 	case e.f.output != "text" && e.f.output != "json":
-		return usageError{fmt.Errorf("--output %q: want text or json", e.f.output)}
+		return usageError{fmt.Errorf("--output %q: expected text or json", e.f.output)}
 	case e.yes && !e.apply:
 		return usageError{errors.New("--yes is for --apply: nothing else is asked")}
 	}

@@ -54,12 +54,12 @@ func TestNodeEdit(t *testing.T) {
 	}
 
 	for args, want := range map[string]string{
-		"node add worker21":                                 "want a name and an address for each host",
+		"node add worker21":                                 "expected a name and an address for each host",
 		"node add worker21 10.0.1.21 --yes":                 "--yes is for --apply",
 		"node add worker21 10.0.1.21 --apply --output json": "say --yes",
 		"node add worker21 10.0.1.21 --role king":           "king",
-		"node add worker21 10.0.1.21 --output xml":          "want text or json",
-		"node add worker21 10.0.1.21 --file -":              "want a file that can be changed",
+		"node add worker21 10.0.1.21 --output xml":          "expected text or json",
+		"node add worker21 10.0.1.21 --file -":              "expected a file that can be changed",
 		"node add worker21 10.0.1.21 --file none.yaml":      "none.yaml",
 		"node add cp4 10.0.0.14 --role control-plane": "is left as it is, since it would not be valid:\n" +
 			"cluster.yaml:",

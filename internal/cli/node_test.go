@@ -70,9 +70,9 @@ func TestUnknownNode(t *testing.T) {
 
 func TestNodeUsage(t *testing.T) {
 	for args, want := range map[string]string{
-		"node drain": "accepts 1 arg", "node drain a --timeout 0s": "want at least 1s",
+		"node drain": "accepts 1 arg", "node drain a --timeout 0s": "expected at least 1s",
 		"node drain a b": "accepts 1 arg", "node cordon": "accepts 1 arg", "node list a": "unknown command",
-		"join-command --ttl 1s":                        "want at least 1m",
+		"join-command --ttl 1s":                        "expected at least 1m",
 		"node drain a --yes --file there-is-none.yaml": "there-is-none.yaml",
 	} {
 		root := newRoot(nil)

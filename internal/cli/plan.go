@@ -106,7 +106,7 @@ Exits with 0 if the plan could be made, 1 if something blocks it: an unreachable
 	return c
 }
 
-// planJSON is a plan for programs. Of each problem it says whether it blocks, which other findings say nothing of.
+// planJSON is a plan for JSON output. Of each problem it says whether it blocks, which other findings say nothing of.
 func planJSON(p *plan.Plan) any {
 	type problem struct {
 		plan.Finding

@@ -28,9 +28,9 @@ func newRecoverConfig() *cobra.Command {
 		Use:   "recover-config {--from [USER@]HOST[:PORT] | --last-healthy [FILE]}",
 		Short: "Have the cluster file again, from a control plane",
 		Long: `Writes the cluster file that was applied last, byte by byte, with its comments. Every apply leaves it on the control planes: one of them that answers by SSH is enough, when the
-computer is lost on which the file was. "kubewright plan" on it finds nothing, if nothing was changed since. A file that is there is not touched. - writes to standard output.
+workstation that had the file is lost. "kubewright plan" on it finds nothing, if nothing was changed since. A file that is there is not touched. - writes to standard output.
 
-Files that the cluster file names are not in it: keys, CAs and passwords of registries, files of yours. Those that are not here are named, and where hosts have what was in
+Files that the cluster file names are not in it: keys, CAs and passwords of registries, user-supplied files. Those that are not here are named, and where hosts have what was in
 them. Paths in the cluster file are relative to where it lies.
 
 --last-healthy prints the cluster file of the last run after which all was healthy: the way back from a setting that is
@@ -109,7 +109,7 @@ func fileOfOne(from, key string) (host, text string, err error) {
 	if at := strings.LastIndex(from, "@"); at >= 0 {
 		user, where = from[:at], from[at+1:]
 		if user == "" {
-			return "", "", errors.New("want [USER@]HOST[:PORT]")
+			return "", "", errors.New("expected [USER@]HOST[:PORT]")
 		}
 	}
 	address, port := where, 0
@@ -121,7 +121,7 @@ func fileOfOne(from, key string) (host, text string, err error) {
 	}
 	address = strings.TrimSuffix(strings.TrimPrefix(address, "["), "]")
 	if address == "" {
-		return "", "", errors.New("want [USER@]HOST[:PORT]")
+		return "", "", errors.New("expected [USER@]HOST[:PORT]")
 	}
 	if host = address; !draft.IsName(host) {
 		host = "control-plane" // an address with colons is no name
@@ -149,7 +149,7 @@ func fileOfOne(from, key string) (host, text string, err error) {
 		return "", "", err
 	}
 	if _, err := v1alpha1.Parse("--from", content); err != nil {
-		return "", "", errors.New("want [USER@]HOST[:PORT], with an address or a name of a host")
+		return "", "", errors.New("expected [USER@]HOST[:PORT], with an address or a name of a host")
 	}
 	return host, string(content), nil
 }

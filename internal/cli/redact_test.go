@@ -43,7 +43,7 @@ func TestRedact(t *testing.T) {
 	}
 }
 
-// Whatever a secret is, in each shape that they come in, nothing is left of it.
+// Whatever a secret is, in each format that they come in, nothing is left of it.
 func FuzzRedact(f *testing.F) {
 	f.Add("hunter22xyz")
 	f.Add("c29tZSBzZWNyZXQ=")
@@ -53,7 +53,7 @@ func FuzzRedact(f *testing.F) {
 		}) || strings.HasPrefix("[removed]", secret) {
 			return
 		}
-		for _, shape := range []string{
+		for _, format := range []string{
 			"password: §", "password=§", `{"password":"§","user":"me"}`, `"{\"password\":\"§\"}"`, "DB_PASSWORD: '§'",
 			`{"name":"X_TOKEN","value":"§"}`, "- name: X_SECRET\n  value: §\n", "kubeadm join --token § x",
 			"kubeadm join --certificate-key §", "Authorization: Bearer §", "https://me:§@example.org/",
@@ -61,9 +61,9 @@ func FuzzRedact(f *testing.F) {
 			"-----BEGIN RSA PRIVATE KEY-----\n§\n-----END RSA PRIVATE KEY-----",
 			`"password": "two words §"`,
 		} {
-			if got, n := redact([]byte(strings.ReplaceAll(shape, "§", secret))); n == 0 ||
+			if got, n := redact([]byte(strings.ReplaceAll(format, "§", secret))); n == 0 ||
 				strings.Contains(string(got), secret) {
-				t.Errorf("of %q is left %q", shape, got)
+				t.Errorf("of %q is left %q", format, got)
 			}
 		}
 	})

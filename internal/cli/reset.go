@@ -20,7 +20,7 @@ func newReset(components Components) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "reset HOST... | --all | --forget HOST...",
 		Short: "Reset hosts to what they were before Kubewright",
-		Long: `Takes away all that Kubewright put on hosts, last things first, and puts back what was there before: files, units, packages, kernel parameters, swap.
+		Long: `Removes all that Kubewright put on hosts, in reverse order, and restores what was there before: files, units, packages, kernel parameters, swap.
 What the cluster's containers and images stored on them is lost. A host that left the cluster file is forgotten after it.
 
 Only hosts of the file's own cluster are reset. A host that left the file and is gone for good can be forgotten with --forget: it is not reached, what may be on it
@@ -93,7 +93,7 @@ func reset(c *cobra.Command, w *work, names []string, forget, asks bool) error {
 		"Take everything that Kubewright put there away from %s? Containers and images on %s are lost.", all, hosts)
 	if forget {
 		question = fmt.Sprintf(
-			"Forget %s? What Kubewright put on %s stays there, can be taken back by no reset of this cluster, and "+
+			"Forget %s? What Kubewright put on %s stays there, cannot be removed by a reset of this cluster, and "+
 				"plans mention it no more.", all, hosts)
 	}
 	if asks {

@@ -28,7 +28,7 @@ func newRestore(components Components) *cobra.Command {
 		Long: `BACKUP is a file, or the name of a backup as "kubewright backup list" shows it; "newest" is the newest one. The cluster becomes what it was then: what was written since is lost.
 
 Hosts are those of the cluster file. They may be the same as then, others, more or fewer; control planes that have lost all get their keys from the backup. All control-plane and etcd hosts have
-to answer. First the backup is checked on them: nothing stops if it is damaged or has no room. Then the control plane ends everywhere, and what etcd has is set aside, never deleted. API
+to answer. First the backup is checked on them: nothing stops if it is damaged or does not fit on the disk. Then the control plane ends everywhere, and what etcd has is set aside, never deleted. API
 servers start first, alone; controllers come when nodes are forgotten that are no more. Pods on workers run on meanwhile.
 
 Without a cluster file, the one that is in the backup is written: say there which hosts it is to be now, and run the command again. With --identity your own key opens the backup, which is

@@ -18,15 +18,15 @@ func newRuns() *cobra.Command {
 	var output string
 	c := &cobra.Command{
 		Use:   "runs",
-		Short: "List what was done from this computer, and where the time went",
-		Long: `Lists the runs of apply, reset and node that were made from this computer, newest first; "runs show" tells of one which steps the end waited for.
+		Short: "List runs from this workstation, and where the time went",
+		Long: `Lists the runs of apply, reset and node that were made from this workstation, newest first; "runs show" tells of one which steps the end waited for.
 They lie in $XDG_STATE_HOME/kubewright/runs, or ~/.local/state/kubewright/runs, one file of JSON lines each. No command needs them: delete what you like.`,
 		Example: "  kubewright runs\n  kubewright runs show\n" +
 			"  kubewright runs show 20261121-103000-1a2b3c --output json",
 		Args: cobra.NoArgs,
 		PersistentPreRunE: func(*cobra.Command, []string) error {
 			if output != "text" && output != "json" {
-				return usageError{fmt.Errorf("--output %q: want text or json", output)}
+				return usageError{fmt.Errorf("--output %q: expected text or json", output)}
 			}
 			return nil
 		},
@@ -85,7 +85,7 @@ file that any browser shows and that needs nothing else. It names hosts and says
 		Args: cobra.MaximumNArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
 			if html != "" && *output == "json" {
-				return usageError{fmt.Errorf("--html and --output json are two ways to show a run; want one of them")}
+				return usageError{fmt.Errorf("--html and --output json are two ways to show a run; expected one of them")}
 			}
 			dir, err := runsDir()
 			if err != nil {

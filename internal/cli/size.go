@@ -28,9 +28,9 @@ func newSize() *cobra.Command {
 	f := &sizeFlags{}
 	c := &cobra.Command{
 		Use:   "size",
-		Short: "Say what machines and address ranges a cluster wants",
-		Long: `Says how many control planes a cluster of so many nodes wants, what they and etcd's disk have at least, and how large the ranges of Pods' addresses are, with room
-for twice as many nodes. The figures are those of etcd's and Kubernetes' own documentation; what a cluster does with them depends on what runs on it.
+		Short: "Say what machines and address ranges a cluster needs",
+		Long: `Says how many control planes a cluster of so many nodes needs, what they and etcd's disk have at least, and how large the Pod CIDR must be
+for twice as many nodes. The values are those of etcd's and Kubernetes' own documentation; what a cluster does with them depends on what runs on it.
 
 With --worker it says, too, what a worker has left for Pods after what is kept for the system, for Kubernetes and before eviction.
 
@@ -43,7 +43,7 @@ Below that stands a cluster file for such a cluster, with examples of names and 
 		Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
 			if f.output != "text" && f.output != "json" {
-				return usageError{fmt.Errorf("--output %q: want text or json", f.output)}
+				return usageError{fmt.Errorf("--output %q: expected text or json", f.output)}
 			}
 			if !c.Flags().Changed("nodes") {
 				return usageError{errors.New("say how many nodes there are to be, such as --nodes 20")}
@@ -97,7 +97,7 @@ func (f *sizeFlags) kubelet(evict bool) (k v1alpha1.Kubelet, left map[string]str
 	}
 	for _, name := range []string{"cpu", "memory", diskResource} {
 		if _, said := has[name]; !said && len(f.worker) > 0 {
-			return k, nil, errors.New("--worker: want cpu, memory and disk")
+			return k, nil, errors.New("--worker: expected cpu, memory and disk")
 		}
 	}
 	n := sizing.Node{CPU: has["cpu"], Memory: has["memory"], Disk: has[diskResource]}
@@ -120,7 +120,7 @@ func (f *sizeFlags) kubelet(evict bool) (k v1alpha1.Kubelet, left map[string]str
 			signal := map[string]string{"memory": "memory.available", "disk": "nodefs.available",
 				diskResource: "nodefs.available"}[name]
 			if signal == "" {
-				return k, nil, fmt.Errorf("--eviction: there is none by %s; want memory or disk", name)
+				return k, nil, fmt.Errorf("--eviction: there is none by %s; expected memory or disk", name)
 			}
 			k.EvictionHard[signal] = amount
 		}
@@ -150,20 +150,20 @@ func quantities(flag string, said map[string]string, of map[string]resource.Quan
 			name = diskResource
 		}
 		if !slices.Contains([]string{"cpu", "memory", diskResource}, name) {
-			return nil, fmt.Errorf("%s: there is no %q; want cpu, memory or disk", flag, name)
+			return nil, fmt.Errorf("%s: there is no %q; expected cpu, memory or disk", flag, name)
 		}
 		percent, isPercent := strings.CutSuffix(text, "%")
 		if whole, known := of[name]; isPercent && known {
 			p, err := strconv.ParseFloat(percent, 64)
 			if err != nil || p < 0 || p > 100 {
-				return nil, fmt.Errorf("%s: %s=%s: want an amount such as 500Mi, or a percentage", flag, name, text)
+				return nil, fmt.Errorf("%s: %s=%s: expected an amount such as 500Mi, or a percentage", flag, name, text)
 			}
 			list[name] = *resource.NewQuantity(int64(float64(whole.Value())*p/100), whole.Format)
 			continue
 		}
 		q, err := resource.ParseQuantity(text)
 		if err != nil || q.Sign() < 0 {
-			return nil, fmt.Errorf("%s: %s=%s: want an amount such as 2, 500m or 1Gi", flag, name, text)
+			return nil, fmt.Errorf("%s: %s=%s: expected an amount such as 2, 500m or 1Gi", flag, name, text)
 		}
 		list[name] = q
 	}
@@ -203,22 +203,22 @@ func showSize(w io.Writer, s sizing.Size, pods int, left map[string]string, file
 	var b strings.Builder
 	line := func(format string, args ...any) { fmt.Fprintf(&b, "# "+format+"\n", args...) }
 	line("For %s, with at most %s each, at least:", count(s.Nodes, "node"), count(pods, "Pod"))
-	line("  control planes   %d, each with %d processors and %d GB of memory", s.ControlPlanes, s.ControlPlane.CPUs,
+	line("  control planes   %d, each with %d CPUs and %d GB of memory", s.ControlPlanes, s.ControlPlane.CPUs,
 		s.ControlPlane.Memory)
 	if s.EtcdHosts == 0 {
 		line("  etcd             on the control planes")
 	} else {
-		line("  etcd             %d more hosts, each with %d processors and %d GB of memory", s.EtcdHosts, s.Etcd.CPUs,
+		line("  etcd             %d more hosts, each with %d CPUs and %d GB of memory", s.EtcdHosts, s.Etcd.CPUs,
 			s.Etcd.Memory)
 	}
 	line("  disks of etcd    %d GB of SSD, %d writes a second, many at once, %d MB/s", s.Etcd.Size, s.Etcd.IOPS,
 		s.Etcd.Bandwidth)
-	line("  Pods' addresses  %s, with room for twice as many nodes", s.PodRange)
+	line("  Pod CIDR         %s, enough for twice as many nodes", s.PodRange)
 	if len(left) > 0 {
-		line("  a worker's Pods  %s processors, %s of memory, %s of disk", left["cpu"], left["memory"],
+		line("  a worker's Pods  %s CPUs, %s of memory, %s of disk", left["cpu"], left["memory"],
 			left[diskResource])
 	}
-	for _, l := range strings.Split("The figures are from "+sizing.Sources+".", "\n") {
+	for _, l := range strings.Split("The values are from "+sizing.Sources+".", "\n") {
 		line("%s", l)
 	}
 	line("Below is a cluster file for that. Keep it as %s, and put names and", clusterFile)

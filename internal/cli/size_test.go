@@ -16,8 +16,8 @@ func TestSize(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, want := range []string{"200 nodes, with at most 110 Pods each", "3, each with 8 processors and 32 GB",
-		"4500 writes a second", "are from https://etcd.io/", "30 processors, 61964Mi of memory, 88Gi of disk"} {
+	for _, want := range []string{"200 nodes, with at most 110 Pods each", "3, each with 8 CPUs and 32 GB",
+		"4500 writes a second", "are from https://etcd.io/", "30 CPUs, 61964Mi of memory, 88Gi of disk"} {
 		if !strings.Contains(out, want) {
 			t.Errorf("it says\n%s\nwithout %q", out, want)
 		}

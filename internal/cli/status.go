@@ -85,12 +85,12 @@ func checkInterval(c *cobra.Command, watch bool, interval time.Duration) error {
 	case !watch && c.Flags().Changed("interval"):
 		return usageError{errors.New("--interval is of --watch: say both")}
 	case interval < time.Second:
-		return usageError{fmt.Errorf("--interval %s: want at least 1s", interval)}
+		return usageError{fmt.Errorf("--interval %s: expected at least 1s", interval)}
 	}
 	return nil
 }
 
-// showStatus is a status for people. Problems come last, where they look first.
+// showStatus prints a status as text. Problems come last, where users look first.
 func showStatus(out io.Writer, s converge.Status) error {
 	for _, t := range statusTables(s) {
 		if err := t.write(out, t.rows); err != nil {
@@ -120,7 +120,7 @@ func statusSums(s converge.Status) []string {
 	return list
 }
 
-// showFindings are problems and warnings, each with its remedy, or that there are none.
+// showFindings are problems and warnings, each with its fix, or that there are none.
 func showFindings(out io.Writer, s converge.Status) error {
 	if len(s.Findings) == 0 {
 		_, err := fmt.Fprintf(out, "\n%s is healthy.\n", s.Cluster)

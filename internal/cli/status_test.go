@@ -13,7 +13,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
-var update = flag.Bool("update", false, "write the golden files anew")
+var update = flag.Bool("update", false, "regenerate the golden files")
 
 // TestShowStatus shows the clusters of the tests of what makes a status.
 func TestShowStatus(t *testing.T) {
@@ -41,7 +41,7 @@ func TestShowStatus(t *testing.T) {
 	}
 }
 
-// sameText compares what people are shown with a golden file.
+// sameText compares what users are shown with a golden file.
 func sameText(t *testing.T, name, got string) {
 	t.Helper()
 	golden := filepath.Join("testdata", name)

@@ -143,13 +143,13 @@ func nodesText(s converge.Status) string {
 	return fmt.Sprintf("%s. Control planes: %d of %d are healthy.", text, planes, len(s.ControlPlanes))
 }
 
-// findingRows are problems, then warnings, in at most so many rows: with their remedies if there is room for all of
+// findingRows are problems, then warnings, in at most so many rows: with their fixes if there is room for all of
 // that, or whole, or in a row each.
 func findingRows(s converge.Status, width, room int) []ui.Row {
 	if len(s.Findings) == 0 {
 		return []ui.Row{{Text: fmt.Sprintf("%s is healthy.", s.Cluster)}}
 	}
-	var remedied, whole, short []ui.Row
+	var withFixes, whole, short []ui.Row
 	for _, f := range s.Findings {
 		text, red := fmt.Sprintf("%s: %s", cmp.Or(f.Host, s.Cluster), f.Message), f.Severity == plan.SeverityError
 		if !red {
@@ -160,21 +160,21 @@ func findingRows(s converge.Status, width, room int) []ui.Row {
 			if i > 0 {
 				line = "  " + line
 			}
-			whole, remedied = append(whole, ui.Row{Text: line, Red: red}),
-				append(remedied, ui.Row{Text: line, Red: red})
+			whole, withFixes = append(whole, ui.Row{Text: line, Red: red}),
+				append(withFixes, ui.Row{Text: line, Red: red})
 		}
-		remedy, _, commands := strings.Cut(f.Remedy, "\n")
+		fix, _, commands := strings.Cut(f.Remedy, "\n")
 		if commands { // too long to leave room for the rest, and nobody can copy them from a screen that changes
-			remedy += " \"kubewright status\" shows the commands"
+			fix += " \"kubewright status\" shows the commands"
 		}
-		for _, line := range ui.Fold(remedy, width-4, 4) {
-			remedied = append(remedied, ui.Row{Text: "    " + line})
+		for _, line := range ui.Fold(fix, width-4, 4) {
+			withFixes = append(withFixes, ui.Row{Text: "    " + line})
 		}
 	}
 	elsewhere := ui.Row{Text: "\"kubewright status\" shows how to fix them."}
 	switch {
-	case len(remedied) <= room:
-		return remedied
+	case len(withFixes) <= room:
+		return withFixes
 	case len(whole) < room:
 		return append(whole, elsewhere)
 	case len(short) < room:

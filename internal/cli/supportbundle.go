@@ -28,7 +28,7 @@ func newSupportBundle(components Components) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "support-bundle [FILE]",
 		Short: "Put all that tells how a cluster is into one file",
-		Long: `Gathers what "kubewright doctor" finds, the plan, what hosts are, the last lines of what all components on them said, the cluster file, and the last runs from this computer, and writes
+		Long: `Gathers what "kubewright doctor" finds, the plan, what hosts are, the last lines of what all components on them said, the cluster file, and the last runs from this workstation, and writes
 one compressed archive that only you may read. What looks like a key, a token or a password is taken out and counted; look through it all the same before you hand it on: names and addresses
 of hosts are in it.
 
@@ -161,7 +161,7 @@ func logsOf(ctx context.Context, w *work, host string) []file {
 	return list
 }
 
-// addRuns are the last runs on a cluster from this computer.
+// addRuns are the last runs on a cluster from this workstation.
 func addRuns(a *archive, cluster string) error {
 	dir, err := runsDir()
 	if err != nil {

@@ -25,7 +25,7 @@ func (n typedName) check(c *cobra.Command, output string) error {
 		return nil
 	}
 	if _, ok := person(c); !ok || output == "json" {
-		return usageError{fmt.Errorf("%w: say --yes and --cluster NAME", errNobody)}
+		return usageError{fmt.Errorf("%w: say --yes and --cluster NAME", errNonInteractive)}
 	}
 	return nil
 }

@@ -21,7 +21,7 @@ expected form. Of what has no effect it warns. It looks at the file alone and to
 		Args: cobra.MaximumNArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
 			if output != "text" && output != "json" {
-				return usageError{fmt.Errorf("--output %q: want text or json", output)}
+				return usageError{fmt.Errorf("--output %q: expected text or json", output)}
 			}
 			in, err := readInput(c, args, false)
 			if err != nil {

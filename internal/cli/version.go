@@ -34,7 +34,7 @@ func newVersion() *cobra.Command {
 		Args:    cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
 			if output != "text" && output != "json" {
-				return usageError{fmt.Errorf("--output %q: want text or json", output)}
+				return usageError{fmt.Errorf("--output %q: expected text or json", output)}
 			}
 			v := ofProgram(debug.ReadBuildInfo())
 			releases, err := build.Releases("")

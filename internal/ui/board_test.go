@@ -14,7 +14,7 @@ import (
 	"github.com/kubewright/kubewright/internal/run"
 )
 
-var update = flag.Bool("update", false, "write the golden files anew")
+var update = flag.Bool("update", false, "regenerate the golden files")
 
 var begin = time.Date(2026, 11, 27, 12, 0, 0, 0, time.UTC)
 

@@ -119,7 +119,7 @@ func Fold(s string, n, lines int) []string {
 	return all
 }
 
-// natural compares names as people do: m9 comes before m10.
+// natural compares names as users do: m9 comes before m10.
 func natural(a, b string) int {
 	whole := cmp.Compare(a, b)
 	for a != "" && b != "" {

@@ -36,7 +36,7 @@ type Live interface {
 }
 
 // Content is what is shown at a time on a terminal of some columns and rows: rows that are narrower than it, and fewer
-// than it has. It is asked whenever something was shown anew, the terminal has another size, or a second has passed.
+// than it has. It is asked whenever something was redrawn, the terminal has another size, or a second has passed.
 type Content func(now time.Time, width, height int) []Row
 
 // New is the view that fits: JSON lines if they are asked for, lines that change on a terminal, or plain lines.
@@ -106,7 +106,7 @@ func withoutPrefix(s, prefix string) string {
 	return s
 }
 
-// Seconds is a duration as people read it.
+// Seconds is a duration as users read it.
 func Seconds(d time.Duration) string {
 	if d >= time.Minute {
 		return d.Round(time.Second).String()

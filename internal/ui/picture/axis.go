@@ -11,7 +11,7 @@ import (
 // tick is a line at a time, with the time.
 type tick struct{ X, Text string }
 
-// tickSteps are the distances of ticks that people count in.
+// tickSteps are the distances of ticks that users count in.
 var tickSteps = []time.Duration{
 	10 * time.Millisecond, 20 * time.Millisecond, 50 * time.Millisecond, 100 * time.Millisecond, 200 * time.Millisecond,
 	500 * time.Millisecond,

@@ -226,7 +226,7 @@ func note(s *run.Span) string {
 		notes = append(notes, "tried again: "+times(len(s.Retries)))
 	}
 	if s.Turn > 0 {
-		notes = append(notes, "had waited for its turn: "+ui.Seconds(s.Turn))
+		notes = append(notes, "had waited for a disruption slot: "+ui.Seconds(s.Turn))
 	}
 	return strings.Join(notes, "; ")
 }

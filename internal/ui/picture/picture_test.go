@@ -19,7 +19,7 @@ import (
 	"github.com/kubewright/kubewright/internal/run"
 )
 
-var update = flag.Bool("update", false, "write the golden files anew")
+var update = flag.Bool("update", false, "regenerate the golden files")
 
 var began = time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC)
 
@@ -30,7 +30,7 @@ func at(seconds float64, v event.Event) event.Event {
 }
 
 // eventful is a run in which all happens that a picture shows: it waits for another run, m1 and m2 do what they are to
-// in two rounds, m2 after it was lost, m3 does not answer, m4 fails, m5 waits for its turn and is interrupted.
+// in two rounds, m2 after it was lost, m3 does not answer, m4 fails, m5 waits for a disruption slot and is interrupted.
 var eventful = []event.Event{
 	at(0, event.Event{Kind: event.RunStarted, Message: "apply prod"}),
 	at(0.1, event.Event{Kind: event.HostConnecting, Host: "m1", Message: "connecting"}),
@@ -108,7 +108,7 @@ func TestPicture(t *testing.T) {
 	}
 }
 
-// TestHostile has what hosts, files and people said come out as text, and as nothing else.
+// TestHostile has what hosts, files and users said come out as text, and as nothing else.
 func TestHostile(t *testing.T) {
 	for _, hostile := range []string{
 		`<script>alert(1)</script>`, `]]></script><script>alert(1)</script>`, `"><img src=x onerror=alert(1)>`,

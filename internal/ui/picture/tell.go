@@ -30,7 +30,7 @@ func tell(s *run.Span) string {
 		say("after %s", s.After)
 	}
 	if s.Turn > 0 {
-		say("had waited for its turn: %s", ui.Seconds(s.Turn))
+		say("had waited for a disruption slot: %s", ui.Seconds(s.Turn))
 	}
 	switch s.State {
 	case run.Failed:
@@ -94,9 +94,9 @@ func tellHost(h *run.HostTimeline) string {
 func waitedFor(i run.Idle) string {
 	switch {
 	case i.Next.After == "" || i.Next.Turn >= i.Elapsed:
-		return "waits for its turn"
+		return "waits for a disruption slot"
 	case i.Next.Turn > 0:
-		return "waits for " + i.Next.After + ", then for its turn"
+		return "waits for " + i.Next.After + ", then for a disruption slot"
 	}
 	return "waits for " + i.Next.After
 }

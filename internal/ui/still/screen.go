@@ -131,7 +131,7 @@ func (s *screen) down() {
 	s.rows = append(s.rows[1:], nil)
 }
 
-// escape does a control sequence, and says how long it is. What it does not know it passes over.
+// escape does a control sequence, and says how long it is. What it does not know it skips.
 func (s *screen) escape(text string) int {
 	switch {
 	case strings.HasPrefix(text, "\x1b["):

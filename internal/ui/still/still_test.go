@@ -13,7 +13,7 @@ import (
 	"testing"
 )
 
-var update = flag.Bool("update", false, "write the golden files anew")
+var update = flag.Bool("update", false, "regenerate the golden files")
 
 func TestPlay(t *testing.T) {
 	// As apply draws: lines that stay, then rows over rows.
