@@ -99,12 +99,11 @@ func (h Host) testOne(ctx context.Context, p place, i Info) error {
 		from = h.Directory
 	}
 	h.say("testing %s from %s", i.Name, from)
-	test := Test{Time: time.Now().UTC().Truncate(time.Second), Host: h.Settings.Host}
 	objects, err := h.drill(ctx, p, i)
 	if ctx.Err() != nil {
 		return ctx.Err() // that says nothing of the backup
 	}
-	test.Objects = int(objects)
+	test := Test{Time: time.Now().UTC().Truncate(time.Second), Host: h.Settings.Host, Objects: int(objects)}
 	var noted error
 	if errors.As(err, &hinderedError{}) {
 		err = fmt.Errorf("the backup %s in %s could not be tested: %w", i.Name, from, err)
