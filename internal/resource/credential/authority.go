@@ -100,7 +100,7 @@ func (a CA) Apply(ctx context.Context, env *resource.Env, o resource.Observed) e
 		if err != nil {
 			return err
 		}
-		if err := a.key().write(env, o, key); err != nil {
+		if err := a.key().write(ctx, env, o, key); err != nil {
 			return err
 		}
 	}
@@ -111,7 +111,7 @@ func (a CA) Apply(ctx context.Context, env *resource.Env, o resource.Observed) e
 	if certificate == nil {
 		certificate = []byte(a.Certificate)
 	}
-	return a.crt().write(env, o, certificate)
+	return a.crt().write(ctx, env, o, certificate)
 }
 
 // askKey is the key as the other control planes have it.

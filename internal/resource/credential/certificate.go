@@ -72,10 +72,10 @@ func (c Certificate) Apply(ctx context.Context, env *resource.Env, o resource.Ob
 	if err != nil {
 		return err
 	}
-	if err := c.key().write(env, o, key); err != nil {
+	if err := c.key().write(ctx, env, o, key); err != nil {
 		return err
 	}
-	return c.crt().write(env, o, certificate)
+	return c.crt().write(ctx, env, o, certificate)
 }
 
 // Undo puts back what was there.

@@ -101,7 +101,7 @@ func (k Kubeconfig) Apply(ctx context.Context, env *resource.Env, o resource.Obs
 	if err != nil {
 		return err
 	}
-	return k.file().write(env, o, text)
+	return k.file().write(ctx, env, o, text)
 }
 
 // pair is the certificate and the key that are in the file.

@@ -125,7 +125,7 @@ func (k KubeletBootstrap) Diff(o resource.Observed) []resource.Change {
 // alone it would be used.
 func (k KubeletBootstrap) Apply(ctx context.Context, env *resource.Env, o resource.Observed) error {
 	if o.Value("certificate") == "" {
-		return writeKubeletConf(env, o, k.Cluster, k.Server, nodeUser(k.Node))
+		return writeKubeletConf(ctx, env, o, k.Cluster, k.Server, nodeUser(k.Node))
 	}
 	token, err := env.Secret(ctx, k.ID(), BootstrapTokenSecret)
 	if err != nil {

@@ -138,7 +138,7 @@ func kubeletConfChanges(o resource.Observed) []resource.Change {
 }
 
 // writeKubeletConf has the kubelet use the pair, as kubeadm leaves it (kubelet-finalize of kubeadm v1.37.1).
-func writeKubeletConf(env *resource.Env, o resource.Observed, cluster, server, user string) error {
+func writeKubeletConf(ctx context.Context, env *resource.Env, o resource.Observed, cluster, server, user string) error {
 	if len(kubeletConfChanges(o)) == 0 {
 		return nil
 	}
@@ -156,7 +156,7 @@ func writeKubeletConf(env *resource.Env, o resource.Observed, cluster, server, u
 			return err
 		}
 	}
-	return kubeletConfPart().write(env, o, text)
+	return kubeletConfPart().write(ctx, env, o, text)
 }
 
 // undoKubelet takes away what the kubelet and others put there, and puts back what was.

@@ -70,7 +70,7 @@ func (k KubeletIdentity) Apply(ctx context.Context, env *resource.Env, o resourc
 			return err
 		}
 	}
-	return writeKubeletConf(env, o, k.Cluster, k.Server, k.Request.CommonName)
+	return writeKubeletConf(ctx, env, o, k.Cluster, k.Server, k.Request.CommonName)
 }
 
 // Undo takes it away, and what the kubelet renewed it by.

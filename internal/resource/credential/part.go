@@ -1,7 +1,6 @@
 package credential
 
 import (
-	"bytes"
 	"context"
 	"fmt"
 	"io/fs"
@@ -62,33 +61,24 @@ func (p part) changes(o resource.Observed) []resource.Change {
 	if was.State == resource.Absent {
 		return nil
 	}
-	if t := was.Value("type"); t != "file" {
-		return []resource.Change{{What: "type of the " + p.name, Old: t, New: "file"}}
-	}
-	var changes []resource.Change
-	if want := files.ModeName(p.mode); was.Value("mode") != want {
-		changes = append(changes, resource.Change{What: "mode of the " + p.name, Old: was.Value("mode"), New: want})
-	}
-	if owner := was.Value("owner"); owner != "root:root" {
-		changes = append(changes, resource.Change{What: "owner of the " + p.name, Old: owner, New: "root:root"})
+	changes := files.File{Path: p.path, Mode: p.mode, Digest: was.Value("digest")}.Diff(was)
+	for i := range changes {
+		changes[i].What += " of the " + p.name
 	}
 	return changes
 }
 
 // write replaces it, but for its attributes if it has the content already. A link becomes a file.
-func (p part) write(env *resource.Env, o resource.Observed, content []byte) error {
-	a := resource.Attributes{Mode: p.mode}
-	switch was := p.was(o); {
-	case was.Value("digest") != resource.DigestOf(content):
-		return env.Files.Write(p.path, a, bytes.NewReader(content))
-	case len(p.changes(o)) > 0:
-		return env.Files.SetAttributes(p.path, a)
+func (p part) write(ctx context.Context, env *resource.Env, o resource.Observed, content []byte) error {
+	f := files.NewFile(p.path, string(content))
+	f.Mode, f.Secret = p.mode, true
+	if len(f.Diff(p.was(o))) == 0 {
+		return nil
 	}
-	return nil
+	return f.Apply(ctx, env, p.was(o))
 }
 
 // undo puts back what was there.
-func (p part) undo(env *resource.Env,
-	previous resource.Observed) error {
+func (p part) undo(env *resource.Env, previous resource.Observed) error {
 	return files.PutBack(env, p.path, p.was(previous))
 }

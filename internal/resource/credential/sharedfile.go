@@ -83,7 +83,7 @@ func (s SharedFile) Apply(ctx context.Context, env *resource.Env, o resource.Obs
 		return fmt.Errorf("the content of %s came as %s, not as %s", s.Path, resource.ShortDigest(got),
 			resource.ShortDigest(s.Digest))
 	}
-	return s.file().write(env, o, content)
+	return s.file().write(ctx, env, o, content)
 }
 
 // Undo takes it away if it was not there, or gives it its permissions back.

@@ -43,7 +43,8 @@ type File struct {
 	// API server beside its member of etcd. While that answers, it ends what it was asked, and tells its clients to go
 	// elsewhere. The kubelet starts it again at once.
 	EndsFirst resource.StaticPod `json:"endsFirst,omitzero"`
-	// Content is known where the file is asked for, to show what changes; not to the agent.
+	// Content is known where the file is asked for, to show what changes, and does not travel: the agent fetches it by
+	// Digest. A resource that computes its content on the machine, or gets it as a secret, sets it there.
 	Content []byte `json:"-"`
 }
 
@@ -58,12 +59,6 @@ func (f File) mode() fs.FileMode { return cmp.Or(f.Mode, 0o644) }
 
 // Keeps is what the file held before.
 func (f File) Keeps() []string { return []string{f.Path} }
-
-// Attributes are what it has beside its content.
-func (f File) Attributes() resource.Attributes {
-	return resource.Attributes{Mode: f.mode(), Owner: f.Owner,
-		Group: f.Group}
-}
 
 func (f File) Observe(_ context.Context, env *resource.Env) (resource.Observed, error) {
 	i, err := env.Files.Stat(f.Path)
@@ -191,13 +186,14 @@ func (f File) lines(old, updated string) (lines []string, why string) {
 }
 
 func (f File) Apply(ctx context.Context, env *resource.Env, o resource.Observed) error {
+	attributes := resource.Attributes{Mode: f.mode(), Owner: f.Owner, Group: f.Group}
 	switch {
 	case o.Value("type") == "directory":
 		return resource.BlockedError{Reason: fmt.Sprintf("%s is a directory; move it away if nobody needs it", f.Path)}
 	case o.Value("digest") == f.Digest:
-		return env.Files.SetAttributes(f.Path, f.Attributes())
+		return env.Files.SetAttributes(f.Path, attributes)
 	}
-	r, err := env.Blob(ctx, f.Digest)
+	r, err := f.source(ctx, env)
 	if err != nil {
 		return fmt.Errorf("getting the content of %s: %w", f.Path, err)
 	}
@@ -207,7 +203,15 @@ func (f File) Apply(ctx context.Context, env *resource.Env, o resource.Observed)
 			return err
 		}
 	}
-	return env.Files.Write(f.Path, f.Attributes(), r)
+	return env.Files.Write(f.Path, attributes, r)
+}
+
+// source opens the content.
+func (f File) source(ctx context.Context, env *resource.Env) (io.ReadCloser, error) {
+	if f.Content != nil {
+		return io.NopCloser(bytes.NewReader(f.Content)), nil
+	}
+	return env.Blob(ctx, f.Digest)
 }
 
 func (f File) Undo(_ context.Context, env *resource.Env, previous resource.Observed) error {

@@ -1,11 +1,9 @@
 package kernel
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"slices"
 	"strings"
@@ -102,12 +100,7 @@ func (s SysctlFile) Diff(o resource.Observed) []resource.Change {
 
 // Apply writes it. Parameters are not set by it.
 func (s SysctlFile) Apply(ctx context.Context, env *resource.Env, o resource.Observed) error {
-	f := s.file(strings.Fields(o.Value(hasMore)))
-	here := *env
-	here.Blob = func(context.Context, string) (io.ReadCloser, error) {
-		return io.NopCloser(bytes.NewReader(f.Content)), nil
-	}
-	return f.Apply(ctx, &here, o)
+	return s.file(strings.Fields(o.Value(hasMore))).Apply(ctx, env, o)
 }
 
 // Undo puts back what was there.

@@ -138,11 +138,7 @@ func (f PodRangeFile) Apply(ctx context.Context, env *resource.Env, o resource.O
 	if err != nil {
 		return err
 	}
-	if o.Value("type") == "directory" {
-		return resource.BlockedError{Reason: fmt.Sprintf("%s is a directory; move it away if nobody needs it", f.Path)}
-	}
-	file := f.file(ranges)
-	return env.Files.Write(f.Path, file.Attributes(), strings.NewReader(string(file.Content)))
+	return f.file(ranges).Apply(ctx, env, o)
 }
 
 // given waits until the node has ranges.
