@@ -5,7 +5,6 @@ import (
 	"bytes"
 	"context"
 	"crypto/sha256"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"hash"
@@ -58,7 +57,9 @@ func (s Stamp) fits(i resource.Info) bool {
 // ID is by the name.
 func (p Program) ID() resource.ID { return resource.ID{Kind: "program", Name: p.Name} }
 
-func (p Program) stampPath() string { return path.Join(stampsDir, p.Name+".json") }
+func (p Program) stamp() resource.Record[Stamp] {
+	return resource.Record[Stamp]{Path: path.Join(stampsDir, p.Name+".json")}
+}
 
 func (p Program) link(command string) string { return path.Join(path.Dir(p.Path), command) }
 
@@ -74,7 +75,7 @@ func (p Program) Keeps() []string {
 // Observe finds type, mode, owner and digest of the file, and "blob" if the file is what came of one. What stands where
 // the links belong is in values that begin with the command's name: "kubelet target".
 func (p Program) Observe(ctx context.Context, env *resource.Env) (resource.Observed, error) {
-	s, err := p.readStamp(env)
+	s, err := p.stamp().Read(env)
 	if err != nil {
 		return resource.Observed{}, err
 	}
@@ -136,27 +137,6 @@ func observePath(ctx context.Context, env *resource.Env, name string, s Stamp) (
 	}
 	v["digest"] = resource.HashDigest(sum)
 	return v, nil
-}
-
-// readStamp is empty if there is none, or none that can be read: then nothing is known of the file.
-func (p Program) readStamp(env *resource.Env) (Stamp, error) {
-	var s Stamp
-	r, err := env.Files.Open(p.stampPath())
-	if errors.Is(err, fs.ErrNotExist) {
-		return s, nil
-	}
-	if err != nil {
-		return s, err
-	}
-	defer func() { _ = r.Close() }()
-	b, err := io.ReadAll(r)
-	if err != nil {
-		return s, fmt.Errorf("reading %s: %w", p.stampPath(), err)
-	}
-	if json.Unmarshal(b, &s) != nil {
-		return Stamp{}, nil
-	}
-	return s, nil
 }
 
 // installed says whether the file is what comes of the blob: the same program may have been compressed in another way.
@@ -273,11 +253,7 @@ func (p Program) writeStamp(env *resource.Env, digest string) error {
 	if err != nil {
 		return err
 	}
-	b, err := json.Marshal(Stamp{p.Path, p.Blob, digest, i.Size, i.ModTime, i.Changed, i.Inode, p.Content})
-	if err != nil {
-		return err
-	}
-	return env.Files.Write(p.stampPath(), resource.Attributes{Mode: 0o644}, bytes.NewReader(b))
+	return p.stamp().Write(env, Stamp{p.Path, p.Blob, digest, i.Size, i.ModTime, i.Changed, i.Inode, p.Content})
 }
 
 // programReader reads the one file of an archive. It ends without an error only after the blob did, which is verified
@@ -375,7 +351,7 @@ func (p Program) Undo(_ context.Context, env *resource.Env, previous resource.Ob
 	}
 	errs = append(errs, PutBack(env, p.Path, previous))
 	if previous.Value("blob") == "" {
-		errs = append(errs, env.Files.Remove(p.stampPath()))
+		errs = append(errs, env.Files.Remove(p.stamp().Path))
 	}
 	if left, err := env.Files.List(stampsDir); err == nil && len(left) == 0 {
 		errs = append(errs, env.Files.Remove(stampsDir))
@@ -392,7 +368,7 @@ func InstalledPrograms(env *resource.Env) map[string]Stamp {
 		return all
 	}
 	for _, name := range names {
-		s, err := Program{Name: strings.TrimSuffix(name, ".json")}.readStamp(env)
+		s, err := Program{Name: strings.TrimSuffix(name, ".json")}.stamp().Read(env)
 		if err != nil {
 			continue
 		}

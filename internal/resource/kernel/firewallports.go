@@ -1,10 +1,8 @@
 package kernel
 
 import (
-	"bytes"
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -111,34 +109,18 @@ type letIn struct {
 	Was map[string]string `json:"was"`
 }
 
-func (f FirewallPorts) record() string { return resource.Dir + "/firewall-" + f.Tool + ".json" }
-
-func (f FirewallPorts) readRecord(env *resource.Env) (letIn, error) {
-	in := letIn{Was: map[string]string{}}
-	r, err := env.Files.Open(f.record())
-	if errors.Is(err, fs.ErrNotExist) {
-		return in, nil
+func (f FirewallPorts) record() resource.Record[letIn] {
+	return resource.Record[letIn]{
+		Path: resource.Dir + "/firewall-" + f.Tool + ".json", IfRemoved: "what was let in stays so",
 	}
-	if err != nil {
-		return in, err
-	}
-	err = json.NewDecoder(r).Decode(&in)
-	if err := errors.Join(err, r.Close()); err != nil {
-		return in, fmt.Errorf("reading %s: %w; remove it, and what was let in stays so", f.record(), err)
-	}
-	return in, nil
 }
 
 // writeRecord removes it when there is nothing to remember.
 func (f FirewallPorts) writeRecord(env *resource.Env, in letIn) error {
 	if len(in.Was) == 0 {
-		return env.Files.Remove(f.record())
+		return env.Files.Remove(f.record().Path)
 	}
-	b, err := json.Marshal(in)
-	if err != nil {
-		return err
-	}
-	return env.Files.Write(f.record(), resource.Attributes{Mode: 0o644}, bytes.NewReader(b))
+	return f.record().Write(env, in)
 }
 
 // rulesOf are the rules that are remembered, sorted.
@@ -194,7 +176,7 @@ func (f FirewallPorts) observeFirewalld(ctx context.Context, env *resource.Env) 
 	for _, r := range f.rules() {
 		o.Values[r.key()] = r.howFar(open[false], open[true])
 	}
-	in, err := f.readRecord(env)
+	in, err := f.record().Read(env)
 	if err != nil {
 		return resource.Observed{}, err
 	}
@@ -272,7 +254,7 @@ func (f FirewallPorts) observeUFW(ctx context.Context, env *resource.Env) (resou
 	for _, r := range f.rules() {
 		o.Values[r.key()] = r.amongUFW(added)
 	}
-	in, err := f.readRecord(env)
+	in, err := f.record().Read(env)
 	if err != nil {
 		return resource.Observed{}, err
 	}
@@ -331,7 +313,7 @@ func (f FirewallPorts) Diff(o resource.Observed) []resource.Change {
 
 // Apply lets them in, now and after a restart of the firewall.
 func (f FirewallPorts) Apply(ctx context.Context, env *resource.Env, o resource.Observed) error {
-	in, err := f.readRecord(env)
+	in, err := f.record().Read(env)
 	if err != nil {
 		return err
 	}
@@ -359,6 +341,9 @@ func (f FirewallPorts) Apply(ctx context.Context, env *resource.Env, o resource.
 		return nil
 	}
 	in.Zone = o.Value("zone")
+	if in.Was == nil {
+		in.Was = map[string]string{}
+	}
 	for _, r := range missing {
 		if _, known := in.Was[r.key()]; !known {
 			in.Was[r.key()] = o.Value(r.key())
@@ -443,7 +428,7 @@ func (f FirewallPorts) shut(ctx context.Context, env *resource.Env, rules []rule
 
 // Undo shuts out again what Kubewright let in, now or when more was wanted.
 func (f FirewallPorts) Undo(ctx context.Context, env *resource.Env, _ resource.Observed) error {
-	in, err := f.readRecord(env)
+	in, err := f.record().Read(env)
 	if err != nil || len(in.Was) == 0 {
 		return err
 	}
@@ -454,5 +439,5 @@ func (f FirewallPorts) Undo(ctx context.Context, env *resource.Env, _ resource.O
 	if err := f.shut(ctx, env, in.rulesOf(), in, o.State == resource.Present); err != nil {
 		return err
 	}
-	return env.Files.Remove(f.record())
+	return env.Files.Remove(f.record().Path)
 }

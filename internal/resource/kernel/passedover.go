@@ -3,7 +3,6 @@ package kernel
 import (
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"path"
 	"strings"
@@ -30,16 +29,9 @@ func passOver(env *resource.Env, id resource.ID, value string, why error) error 
 
 // passedOver is why something cannot be set to a value, if that is known.
 func passedOver(env *resource.Env, id resource.ID, value string) (why string, err error) {
-	r, err := env.Files.Open(passedOverPath(id))
-	if errors.Is(err, fs.ErrNotExist) {
-		return "", nil
-	}
-	if err != nil {
+	b, err := resource.ReadIfThere(env, passedOverPath(id))
+	if err != nil || b == nil {
 		return "", err
-	}
-	b, err := io.ReadAll(io.LimitReader(r, resource.MaxText))
-	if err := errors.Join(err, r.Close()); err != nil {
-		return "", fmt.Errorf("reading %s: %w", passedOverPath(id), err)
 	}
 	was, why, _ := strings.Cut(string(b), "\n")
 	if was != value {

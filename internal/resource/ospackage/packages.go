@@ -4,11 +4,9 @@ package ospackage
 
 import (
 	"archive/tar"
-	"bufio"
 	"bytes"
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -44,7 +42,9 @@ type Packages struct {
 }
 
 // packagesRecord is what Undo needs to know: it is written before anything is installed.
-const packagesRecord = resource.Dir + "/packages.json"
+var packagesRecord = resource.Record[broughtPackages]{
+	Path: resource.Dir + "/packages.json", IfRemoved: "packages will be left alone when Kubewright goes",
+}
 
 // broughtPackages are packages (names as dpkg prints them) that were not there before apt installed them for Packages,
 // and whether their configuration was ("config-files", what dpkg calls a package that was removed but not purged).
@@ -499,7 +499,7 @@ func parseInstalls(out string) []comingPackage {
 
 // record remembers packages that are about to come and were not there.
 func (p Packages) record(ctx context.Context, env *resource.Env, comes []comingPackage) error {
-	r, err := readPackagesRecord(env)
+	r, err := packagesRecord.Read(env)
 	if err != nil {
 		return err
 	}
@@ -523,7 +523,7 @@ func (p Packages) record(ctx context.Context, env *resource.Env, comes []comingP
 		}
 		r.Before = &before
 	}
-	return writePackagesRecord(env, r)
+	return packagesRecord.Write(env, r)
 }
 
 // settle notes the accounts that came since packages began to be installed.
@@ -545,7 +545,7 @@ func (r *broughtPackages) settle(env *resource.Env) error {
 	came(&r.Users, now.Users, r.Before.Users)
 	came(&r.Groups, now.Groups, r.Before.Groups)
 	r.Before = nil
-	return writePackagesRecord(env, *r)
+	return packagesRecord.Write(env, *r)
 }
 
 // maxSystemAccount is the highest number that Debian gives to what packages make (policy 9.2.2; 1000 and above are
@@ -576,31 +576,6 @@ func systemNames(env *resource.Env, file string) ([]string, error) {
 		}
 	}
 	return names, nil
-}
-
-func writePackagesRecord(env *resource.Env, r broughtPackages) error {
-	b, err := json.Marshal(r)
-	if err != nil {
-		return err
-	}
-	return env.Files.Write(packagesRecord, resource.Attributes{Mode: 0o644}, bytes.NewReader(b))
-}
-
-func readPackagesRecord(env *resource.Env) (broughtPackages, error) {
-	var r broughtPackages
-	f, err := env.Files.Open(packagesRecord)
-	if errors.Is(err, fs.ErrNotExist) {
-		return r, nil
-	}
-	if err != nil {
-		return r, err
-	}
-	defer func() { _ = f.Close() }()
-	if err := json.NewDecoder(bufio.NewReader(f)).Decode(&r); err != nil {
-		return r, fmt.Errorf("reading %s: %w; remove it, and packages will be left alone when Kubewright goes",
-			packagesRecord, err)
-	}
-	return r, nil
 }
 
 // fetch gets the packages that come and are not in the pool yet.
@@ -650,7 +625,7 @@ func (p Packages) fetchOne(ctx context.Context, env *resource.Env, u upload) err
 
 // finish removes the files of packages that are installed now, and notes what came with them.
 func (p Packages) finish(env *resource.Env) error {
-	r, err := readPackagesRecord(env)
+	r, err := packagesRecord.Read(env)
 	if err != nil {
 		return err
 	}
@@ -666,7 +641,7 @@ func (p Packages) Undo(ctx context.Context, env *resource.Env, _ resource.Observ
 	if p.Dir == "" || path.Clean(p.Dir) == "/" {
 		return fmt.Errorf("packages: %q is no directory for a repository", p.Dir)
 	}
-	r, err := readPackagesRecord(env)
+	r, err := packagesRecord.Read(env)
 	if err != nil {
 		return err
 	}
@@ -692,7 +667,7 @@ func (p Packages) Undo(ctx context.Context, env *resource.Env, _ resource.Observ
 			return err
 		}
 	}
-	return env.Files.Remove(packagesRecord)
+	return env.Files.Remove(packagesRecord.Path)
 }
 
 // purge removes packages with dpkg, which knows what depends on them and needs no repository. Those stay that others

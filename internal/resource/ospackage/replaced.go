@@ -96,7 +96,7 @@ func (p Packages) replace(ctx context.Context, env *resource.Env, goes []string)
 	if err != nil {
 		return err
 	}
-	r, err := readPackagesRecord(env)
+	r, err := packagesRecord.Read(env)
 	if err != nil {
 		return err
 	}
@@ -113,7 +113,7 @@ func (p Packages) replace(ctx context.Context, env *resource.Env, goes []string)
 		}
 		r.Replaced[name] = replacedPackage{there[name].version, auto, p.taker(name, there)}
 	}
-	if err := writePackagesRecord(env, r); err != nil {
+	if err := packagesRecord.Write(env, r); err != nil {
 		return err
 	}
 	env.Tell("removing " + strings.Join(goes, ", "))
@@ -139,7 +139,7 @@ func removeReplaced(ctx context.Context, env *resource.Env, names []string) erro
 
 // finishRemoval removes those whose removal was interrupted; apt does nothing before.
 func (p Packages) finishRemoval(ctx context.Context, env *resource.Env) error {
-	r, err := readPackagesRecord(env)
+	r, err := packagesRecord.Read(env)
 	if err != nil || len(r.Replaced) == 0 {
 		return err
 	}
@@ -205,7 +205,7 @@ func install(ctx context.Context, env *resource.Env, name string) (back bool, er
 		return fmt.Errorf(
 			"the package %s, which had to go, cannot be put back (from %s): %w. Install it by hand, and run this "+
 				"again; "+
-				"or remove %s, and it stays away", name, file, why, packagesRecord)
+				"or remove %s, and it stays away", name, file, why, packagesRecord.Path)
 	}
 	if _, err := env.Files.Stat(file); errors.Is(err, fs.ErrNotExist) {
 		return false, failed(err)

@@ -137,7 +137,7 @@ func TestPackagesThatCannotComeBack(t *testing.T) {
 				return
 			}
 			// The way out that the message names.
-			if err := m.Files.Remove(packagesRecord); err != nil {
+			if err := m.Files.Remove(packagesRecord.Path); err != nil {
 				t.Fatal(err)
 			}
 			if err := p.Undo(t.Context(), m.Env, before); err != nil {

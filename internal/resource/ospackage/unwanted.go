@@ -26,7 +26,7 @@ const (
 
 // observeLeftovers adds to an observation what goes since nothing asks for it any more, and what comes back for it.
 func (p Packages) observeLeftovers(env *resource.Env, there map[string]packageState, o resource.Observed) error {
-	r, err := readPackagesRecord(env)
+	r, err := packagesRecord.Read(env)
 	if err != nil || len(r.Brought)+len(r.Replaced) == 0 && !r.Unfinished {
 		return err
 	}
@@ -182,7 +182,7 @@ func (p Packages) due(r broughtPackages, there map[string]packageState, goes []s
 // shed purges the packages that nothing needs any more, with the accounts that came for them. It begins, and restore
 // ends, what Observe finds again if it is interrupted in between.
 func (p Packages) shed(ctx context.Context, env *resource.Env) error {
-	r, err := readPackagesRecord(env)
+	r, err := packagesRecord.Read(env)
 	if err != nil {
 		return err
 	}
@@ -211,7 +211,7 @@ func (p Packages) shed(ctx context.Context, env *resource.Env) error {
 		})
 	}
 	r.Unfinished, r.Leaving = true, &leaving
-	if err := writePackagesRecord(env, r); err != nil {
+	if err := packagesRecord.Write(env, r); err != nil {
 		return err
 	}
 	if len(goes) > 0 {
@@ -238,13 +238,13 @@ func (p Packages) shed(ctx context.Context, env *resource.Env) error {
 	r.Users = slices.DeleteFunc(r.Users, func(name string) bool { return slices.Contains(leaving.Users, name) })
 	r.Groups = slices.DeleteFunc(r.Groups, func(name string) bool { return slices.Contains(leaving.Groups, name) })
 	r.Leaving = nil
-	return writePackagesRecord(env, r)
+	return packagesRecord.Write(env, r)
 }
 
 // restore puts back what had to go for packages that have gone, and forgets it: one that another has the place of by
 // now stays away for good.
 func (p Packages) restore(ctx context.Context, env *resource.Env) error {
-	r, err := readPackagesRecord(env)
+	r, err := packagesRecord.Read(env)
 	if err != nil || !r.Unfinished {
 		return err
 	}
@@ -263,7 +263,7 @@ func (p Packages) restore(ctx context.Context, env *resource.Env) error {
 		delete(r.Replaced, name)
 	}
 	r.Unfinished = false
-	if err := writePackagesRecord(env, r); err != nil {
+	if err := packagesRecord.Write(env, r); err != nil {
 		return err
 	}
 	for name := range back {

@@ -51,7 +51,7 @@ var shrunk = map[string]string{"tar": "installed", "socat": "installed", "libwra
 // recordOf is what is remembered of packages.
 func recordOf(t *testing.T, m *resourcetest.RootMachine) string {
 	t.Helper()
-	b, err := readAll(m.Env, packagesRecord)
+	b, err := readAll(m.Env, packagesRecord.Path)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -234,7 +234,7 @@ func TestPackagesRecordOfOlderForm(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	m.Write(t, packagesRecord, string(b), 0o644)
+	m.Write(t, packagesRecord.Path, string(b), 0o644)
 	still := p
 	still.Names, still.Replace = append(slices.Clone(p.Names), "chrony"), map[string][]string{"chrony": {"timesyncd"}}
 	if got := m.Differs(t, still); len(got) > 0 {

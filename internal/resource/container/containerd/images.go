@@ -2,7 +2,6 @@
 package containerd
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"encoding/json"
@@ -48,12 +47,15 @@ const (
 	// pinnedLabel keeps an image from the kubelet's garbage collection (containerd's internal/cri/labels).
 	pinnedLabel = "io.cri-containerd.pinned"
 	pinned      = "pinned"
-	// imagesRecord is what Undo needs to know.
-	imagesRecord = resource.Dir + "/images.json"
 	// unpackedFactor is how much room a layer takes, as a multiple of what travels (Go programs compressed by zstd are
 	// a quarter of their size).
 	unpackedFactor = 4
 )
+
+// imagesRecord is what Undo needs to know.
+var imagesRecord = resource.Record[broughtImages]{
+	Path: resource.Dir + "/images.json", IfRemoved: "the images in containerd will be left alone when Kubewright goes",
+}
 
 // broughtImages is written before an image comes or is pinned.
 type broughtImages struct {
@@ -77,7 +79,7 @@ func (i Images) Observe(ctx context.Context, env *resource.Env) (resource.Observ
 	if err != nil && !stopped {
 		return resource.Observed{}, err
 	}
-	r, err := readImagesRecord(env)
+	r, err := imagesRecord.Read(env)
 	if err != nil {
 		return resource.Observed{}, err
 	}
@@ -279,7 +281,7 @@ func (i Images) apply(ctx context.Context, env *resource.Env) error {
 	if err != nil {
 		return err
 	}
-	r, err := readImagesRecord(env)
+	r, err := imagesRecord.Read(env)
 	if err != nil {
 		return err
 	}
@@ -300,7 +302,7 @@ func (i Images) apply(ctx context.Context, env *resource.Env) error {
 			unpinned = append(unpinned, want.Name)
 		}
 	}
-	if err := writeImagesRecord(env, r); err != nil {
+	if err := imagesRecord.Write(env, r); err != nil {
 		return err
 	}
 	if len(missing) > 0 {
@@ -331,7 +333,7 @@ func (i Images) apply(ctx context.Context, env *resource.Env) error {
 	for _, want := range i.Images {
 		r.Loaded[want.Name] = want.Manifest
 	}
-	return writeImagesRecord(env, r)
+	return imagesRecord.Write(env, r)
 }
 
 // label says of an image whether it is pinned.
@@ -437,43 +439,16 @@ func readBlob(ctx context.Context, blob resource.BlobSource, digest string, limi
 	return b, err
 }
 
-func readImagesRecord(env *resource.Env) (broughtImages, error) {
-	var r broughtImages
-	f, err := env.Files.Open(imagesRecord)
-	if errors.Is(err, fs.ErrNotExist) {
-		return r, nil
-	}
-	if err != nil {
-		return r, err
-	}
-	defer func() { _ = f.Close() }()
-	if err := json.NewDecoder(f).Decode(&r); err != nil {
-		return r,
-			fmt.Errorf(
-				"reading %s: %w; remove it, and the images in containerd will be left alone when Kubewright goes",
-				imagesRecord, err)
-	}
-	return r, nil
-}
-
-func writeImagesRecord(env *resource.Env, r broughtImages) error {
-	b, err := json.Marshal(r)
-	if err != nil {
-		return err
-	}
-	return env.Files.Write(imagesRecord, resource.Attributes{Mode: 0o644}, bytes.NewReader(b))
-}
-
 // Undo removes the images that containerd did not have before. One that it had with another content stays as it is, no
 // longer pinned: what it was is gone. Where containerd does not run, nothing can be removed from it.
 func (i Images) Undo(ctx context.Context, env *resource.Env, _ resource.Observed) error {
-	r, err := readImagesRecord(env)
+	r, err := imagesRecord.Read(env)
 	if err != nil {
 		return err
 	}
 	there, err := i.list(ctx, env)
 	if errors.Is(err, errNoContainerd) {
-		return env.Files.Remove(imagesRecord)
+		return env.Files.Remove(imagesRecord.Path)
 	}
 	if err != nil {
 		return err
@@ -490,7 +465,7 @@ func (i Images) Undo(ctx context.Context, env *resource.Env, _ resource.Observed
 			}
 		}
 	}
-	return env.Files.Remove(imagesRecord)
+	return env.Files.Remove(imagesRecord.Path)
 }
 
 // removable are those of the brought images that are there, and the names that containerd's CRI gave them, by digest of

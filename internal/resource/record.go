@@ -1,0 +1,49 @@
+package resource
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+)
+
+// maxRecord is in bytes. The record of a firewall grows with the number of hosts.
+const maxRecord = 64 << 20
+
+// Record is a JSON file below Dir in which a resource remembers what it did, where Undo needs more than what was
+// observed before the first Apply. Later releases read it: its path and the JSON of T never change.
+type Record[T any] struct {
+	Path string
+	// IfRemoved tells users what follows from removing a damaged record: "the ports stay open". If it is empty, the
+	// record is only a cache, and a damaged one counts as absent.
+	IfRemoved string
+}
+
+// Read returns the zero T if there is no record.
+func (r Record[T]) Read(env *Env) (T, error) {
+	var value, none T
+	b, err := ReadUpTo(env, r.Path, maxRecord)
+	if errors.Is(err, fs.ErrNotExist) {
+		return none, nil
+	}
+	if err != nil {
+		return none, err
+	}
+	switch err := json.Unmarshal(b, &value); {
+	case err == nil:
+		return value, nil
+	case r.IfRemoved != "":
+		return none, fmt.Errorf("reading %s: %w; remove it, and %s", r.Path, err, r.IfRemoved)
+	}
+	return none, nil
+}
+
+// Write replaces the record atomically. Every user of the machine can read it.
+func (r Record[T]) Write(env *Env, value T) error {
+	b, err := json.Marshal(value)
+	if err != nil {
+		return fmt.Errorf("encoding %s: %w", r.Path, err)
+	}
+	return env.Files.Write(r.Path, Attributes{Mode: 0o644}, bytes.NewReader(b))
+}
