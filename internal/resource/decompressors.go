@@ -8,8 +8,8 @@ import (
 	"github.com/klauspost/compress/zstd"
 )
 
-// Decompressors are kept for what is decompressed next: each has 16 MB of memory, and to get these from the kernel anew
-// takes a sixth of the time of decompressing. Nil keeps none. They may be used by several goroutines.
+// Decompressors are kept for what is decompressed next: each has 16 MB of memory, and to get these from the kernel
+// again takes a sixth of the time of decompressing. Nil keeps none. They may be used by several goroutines.
 type Decompressors struct{ idle sync.Pool }
 
 // decompressor reads what was compressed by zstd.

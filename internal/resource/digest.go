@@ -15,7 +15,7 @@ func DigestOf(content []byte) string {
 // HashDigest is the digest of what was hashed.
 func HashDigest(h hash.Hash) string { return "sha256:" + hex.EncodeToString(h.Sum(nil)) }
 
-// ShortDigest is enough of a digest for people.
+// ShortDigest is enough of a digest for users.
 func ShortDigest(digest string) string {
 	return digest[:min(len(digest), len("sha256:")+12)]
 }

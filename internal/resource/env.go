@@ -97,7 +97,7 @@ type Files interface {
 	Clear(path string) error
 	// List names what a directory holds, sorted.
 	List(path string) ([]string, error)
-	// Free is the room in bytes for others than root below a path that need not be there yet.
+	// Free is the disk space in bytes for others than root below a path that need not be there yet.
 	Free(path string) (uint64, error)
 }
 

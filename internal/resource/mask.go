@@ -32,7 +32,7 @@ func Mask(text string) string {
 	}
 	shown := b.String()
 	if strings.Contains(shown, Hidden) {
-		shown = WithoutDigest(shown) // or else people could try what is hidden
+		shown = WithoutDigest(shown) // or else users could try what is hidden
 	}
 	return shown
 }

@@ -84,7 +84,7 @@ func TestMask(t *testing.T) {
 	}
 }
 
-// Whatever a secret is, in each place that people put them, nothing of it is shown.
+// Whatever a secret is, in each place that users put them, nothing of it is shown.
 func FuzzMask(f *testing.F) {
 	f.Add("hunter22")
 	f.Add("/9j4AAQSkZJRgABAQ==")

@@ -8,7 +8,7 @@ import (
 )
 
 // Patiently tries something every so often until it is done, fails, or the time is up. What try returns as why says why
-// it is not done yet; people are told, and it is what is returned if it was not done in time. Who interrupts the run
+// it is not done yet; users are told, and it is what is returned if it was not done in time. Who interrupts the run
 // does not want to wait for others: it ends with context.Canceled then.
 func Patiently(ctx context.Context, env *Env, every, limit time.Duration, try func(context.Context) (why string,
 	err error)) (why string, err error) {

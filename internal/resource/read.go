@@ -86,14 +86,14 @@ func (c *Counted) Read(b []byte) (int, error) {
 	return n, err
 }
 
-// NeedRoom fails where there is less room than needed (bytes).
+// NeedRoom fails where there is less disk space than needed (bytes).
 func NeedRoom(env *Env, dir string, needed int64, what string) error {
 	free, err := env.Files.Free(dir)
 	if err != nil {
-		return fmt.Errorf("asking how much room there is in %s: %w", dir, err)
+		return fmt.Errorf("asking how much disk space is free in %s: %w", dir, err)
 	}
 	if needed > 0 && free < uint64(needed) {
-		return fmt.Errorf("%s needs %s in %s, where only %s are free; make room there",
+		return fmt.Errorf("%s needs %s in %s, where only %s are free; free up disk space there",
 			what, units.BytesSize(float64(needed)), dir, units.BytesSize(float64(free)))
 	}
 	return nil

@@ -6,7 +6,7 @@ import (
 	"fmt"
 )
 
-// Report is something to look at that people want to know of: what is there, not whether it is as it shall be. Like a
+// Report is something to look at that users want to know of: what is there, not whether it is as it shall be. Like a
 // resource it travels to the agent as JSON, and so does what it finds.
 type Report interface {
 	// ID names what is looked at: {"certificates", "machine"}.

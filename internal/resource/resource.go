@@ -1,5 +1,5 @@
 // Package resource says what a resource is: one thing that can be true of a machine, or of a cluster's API. It says
-// what shall be, looks at what is, names the difference in words that people understand, and makes it so; what it made
+// what shall be, looks at what is, names the difference in words that users understand, and makes it so; what it made
 // can be undone. The kinds are in packages within this one, by what they are true of. Resources act through an Env and
 // know nothing of clusters, hosts' names, order or connections: they run on the machine, in the agent.
 package resource
@@ -48,7 +48,7 @@ func Ensure(ctx context.Context, env *Env, r Resource) error {
 	return r.Apply(ctx, env, before)
 }
 
-// Undoer is a resource that leaves something to put back. What only ended or was started is none, and neither is what
+// Undoer is a resource that leaves something to restore. What only ended or was started is none, and neither is what
 // belongs to the cluster.
 type Undoer interface {
 	// Undo makes it as it was when it was observed before the first Apply. It is a no-op where that holds already.
@@ -123,9 +123,9 @@ type Observed struct {
 	Reason string `json:"reason,omitempty"`
 	// Values are what it is like, by names that the kind of resource gives them. They hold no secrets.
 	Values map[string]string `json:"values,omitempty"`
-	// Text is the content, where people may see it and it is text of at most MaxText bytes.
+	// Text is the content, where users may see it and it is text of at most MaxText bytes.
 	Text string `json:"text,omitempty"`
-	// Note is what people should know although nothing can be done about it: what this kernel cannot set, and why that
+	// Note is what users should know although nothing can be done about it: what this kernel cannot set, and why that
 	// is harmless.
 	Note string `json:"note,omitempty"`
 	// Blocked says why it cannot be made so on this machine, and what to do; Apply is not tried.
@@ -134,7 +134,7 @@ type Observed struct {
 	Pending []ID `json:"pending,omitempty"`
 }
 
-// MaxText is how many bytes of a text are shown to people.
+// MaxText is how many bytes of a text are shown to users.
 const MaxText = 64 << 10
 
 // Value of a name; empty if it was not observed.

@@ -45,7 +45,7 @@ func (a CA) Keeps() []string {
 	return []string{a.crt().path, a.key().path}
 }
 
-// Observe reads it. Another CA, or the key of another, is for people to take away.
+// Observe reads it. Another CA, or the key of another, is for users to take away.
 func (a CA) Observe(ctx context.Context, env *resource.Env) (resource.Observed, error) {
 	o := resource.Observed{State: resource.Absent}
 	if a.Key {

@@ -59,7 +59,7 @@ func (c Certificate) Diff(o resource.Observed) []resource.Change {
 	return append(c.crt().changes(o), c.key().changes(o)...)
 }
 
-// Apply makes both anew if they are not as they shall be. The certificate is written last: interrupted before, it does
+// Apply re-creates both if they are not as they shall be. The certificate is written last: interrupted before, it does
 // not fit its key, and both are made again.
 func (c Certificate) Apply(ctx context.Context, env *resource.Env, o resource.Observed) error {
 	var certificate, key []byte
@@ -78,7 +78,7 @@ func (c Certificate) Apply(ctx context.Context, env *resource.Env, o resource.Ob
 	return c.crt().write(ctx, env, o, certificate)
 }
 
-// Undo puts back what was there.
+// Undo restores what was there.
 func (c Certificate) Undo(_ context.Context, env *resource.Env, previous resource.Observed) error {
 	if err := c.crt().undo(env, previous); err != nil {
 		return err

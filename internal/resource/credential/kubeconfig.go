@@ -114,7 +114,7 @@ func (k Kubeconfig) pair(env *resource.Env) (certificate, key []byte, err error)
 	return found.user.ClientCertificateData, found.user.ClientKeyData, err
 }
 
-// Undo puts back what was there.
+// Undo restores what was there.
 func (k Kubeconfig) Undo(_ context.Context, env *resource.Env, previous resource.Observed) error {
 	return k.file().undo(env, previous)
 }

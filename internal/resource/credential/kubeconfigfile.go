@@ -13,7 +13,7 @@ import (
 // kubeconfigFile is what a kubeconfig says to who uses it: the context that is chosen.
 type kubeconfigFile struct {
 	server string
-	// authority in PEM form, or the path of a file that has it.
+	// authority is the CA in PEM form, or the path of a file that has it.
 	authority     []byte
 	authorityFile string
 	user          api.AuthInfo

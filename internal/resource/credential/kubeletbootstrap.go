@@ -156,7 +156,7 @@ func (k KubeletBootstrap) Apply(ctx context.Context, env *resource.Env, o resour
 	return env.Files.Remove(kubeletConf)
 }
 
-// Undo takes away what the kubelet got, and puts back what it had.
+// Undo takes away what the kubelet got, and restores what it had.
 func (k KubeletBootstrap) Undo(_ context.Context, env *resource.Env, previous resource.Observed) error {
 	if err := k.file().undo(env, previous); err != nil {
 		return err

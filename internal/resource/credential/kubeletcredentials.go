@@ -159,7 +159,7 @@ func writeKubeletConf(ctx context.Context, env *resource.Env, o resource.Observe
 	return kubeletConfPart().write(ctx, env, o, text)
 }
 
-// undoKubelet takes away what the kubelet and others put there, and puts back what was.
+// undoKubelet takes away what the kubelet and others put there, and restores what was.
 func undoKubelet(env *resource.Env, previous resource.Observed) error {
 	if err := kubeletConfPart().undo(env, previous); err != nil {
 		return err

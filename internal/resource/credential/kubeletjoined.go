@@ -94,7 +94,7 @@ func (k KubeletJoined) wait(ctx context.Context, env *resource.Env) error {
 	return err
 }
 
-// logged is what the kubelet said of it, if that is to be had.
+// logged is what the kubelet said of it, if that is available.
 func (k KubeletJoined) logged(ctx context.Context, env *resource.Env) string {
 	lines := systemd.Said(ctx, env.Systemd, systemd.KubeletUnit)
 	if len(lines) == 0 {

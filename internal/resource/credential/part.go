@@ -78,7 +78,7 @@ func (p part) write(ctx context.Context, env *resource.Env, o resource.Observed,
 	return f.Apply(ctx, env, p.was(o))
 }
 
-// undo puts back what was there.
+// undo restores what was there.
 func (p part) undo(env *resource.Env, previous resource.Observed) error {
 	return files.PutBack(env, p.path, p.was(previous))
 }

@@ -47,7 +47,7 @@ func (s SharedFile) file() part { return part{"file", s.Path, cmp.Or(s.Mode, 0o6
 // Keeps is the file, whose permissions it may change; its directories go with it.
 func (s SharedFile) Keeps() []string { return []string{s.Path} }
 
-// Observe compares its digest. Another content is for people to take away.
+// Observe compares its digest. Another content is for users to take away.
 func (s SharedFile) Observe(ctx context.Context, env *resource.Env) (resource.Observed, error) {
 	o := resource.Observed{State: resource.Absent}
 	content, err := s.file().observe(ctx, env, &o)

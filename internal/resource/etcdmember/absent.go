@@ -14,14 +14,14 @@ import (
 )
 
 // Absent is that a cluster of etcd does without a member. It is applied on a machine that carries another one. A member
-// that votes does not leave unless enough of those that are left answer.
+// that votes is not removed unless enough of those that are left answer.
 type Absent struct {
 	// Servers are client URLs of members, the machine's own first: "https://127.0.0.1:2379". The first one that has a
 	// quorum with it is asked.
 	Servers []string `json:"servers"`
 	// MemberID is its ID, in hexadecimal form. Names can be those of others that came since.
 	MemberID string `json:"memberID"`
-	// Name is for people to read; empty if it was never started.
+	// Name is for users to read; empty if it was never started.
 	Name string `json:"name,omitempty"`
 	// Client is the certificate that etcd is asked with, as for Report.
 	Client string `json:"client,omitempty"`
@@ -63,17 +63,17 @@ func (e Absent) unreachable(ctx context.Context, a etcdAgreed, err error) error 
 	if ctx.Err() != nil {
 		return ctx.Err()
 	}
-	return resource.TransientError{Err: fmt.Errorf("asking the member of etcd at %s who leads: %w", a.server, err)}
+	return resource.TransientError{Err: fmt.Errorf("asking the etcd member at %s for the leader: %w", a.server, err)}
 }
 
-// Diff says that it goes.
+// Diff says that it is removed.
 func (e Absent) Diff(o resource.Observed) []resource.Change {
 	if o.State != resource.Present {
 		return nil
 	}
 	c := resource.Change{What: "listed", Old: "yes", New: "no"}
 	if o.Value("leader") == resource.YesNo(true) {
-		c.Disturbs, c.Why = true, "it leads: another one will before"
+		c.Disturbs, c.Why = true, "it is the leader: leadership is transferred first"
 	}
 	return []resource.Change{c}
 }
@@ -117,7 +117,7 @@ func (e Absent) try(ctx context.Context, config *tls.Config, a etcdAgreed) (why 
 	case ctx.Err() != nil:
 		return "", ctx.Err()
 	case errors.Is(err, etcd.ErrUnhealthy):
-		return fmt.Sprintf("etcd does not let %s go for now: %v", called(m), err), nil
+		return fmt.Sprintf("etcd does not remove %s for now: %v", called(m), err), nil
 	default:
 		return "", resource.TransientError{Err: fmt.Errorf("removing %s from etcd: %w", called(m), err)}
 	}
@@ -152,7 +152,7 @@ func (a etcdAgreed) without(ctx context.Context, config *tls.Config, leaves etcd
 			return nil
 		})
 	}
-	_ = asking.Wait() // why somebody does not answer stands in unwell
+	_ = asking.Wait() // why somebody does not answer is in unhealthy
 	if ctx.Err() != nil {
 		return nil, ctx.Err()
 	}
@@ -167,13 +167,13 @@ func (a etcdAgreed) without(ctx context.Context, config *tls.Config, leaves etcd
 	}
 	switch needed := len(left)/2 + 1; {
 	case len(left) == 0:
-		return nil, resource.BlockedError{Reason: fmt.Sprintf("%s cannot leave etcd: it is the only member that votes",
-			called(leaves))}
+		return nil, resource.BlockedError{
+			Reason: fmt.Sprintf("%s cannot be removed from etcd: it is the only member that votes", called(leaves))}
 	case len(stay) < needed:
 		return nil, resource.BlockedError{
 			Reason: fmt.Sprintf(
-				"%s cannot leave etcd: without it, %d of %d members that vote answer, and %d have to (%s). Have "+
-					"those start again that do not, or remove those first "+
+				"%s cannot be removed from etcd: without it, %d of %d members that vote answer, and %d have to "+
+					"(%s). Have those start again that do not, or remove those first "+
 					"that never will", called(leaves), len(stay), len(left), needed, strings.Join(unreachable, "; "))}
 	}
 	return stay, nil

@@ -24,10 +24,10 @@ func TestEtcdMemberAbsent(t *testing.T) {
 		{name: "a follower", members: []string{"cp1", "cp2", "cp3"}, leaves: "cp2", differs: "listed: yes → no",
 			asked: []string{"cp1 remove cp2"}},
 		{name: "the leader", members: []string{"cp1", "cp2", "cp3"}, leaves: "cp1",
-			differs: "listed: yes → no (it leads: another one will before)",
+			differs: "listed: yes → no (it is the leader: leadership is transferred first)",
 			asked:   []string{"cp1 move leader cp2", "cp2 remove cp1"}},
 		{name: "the leader, and who comes next does not run", members: []string{"cp1", "cp2", "cp3", "cp4"},
-			leaves: "cp1", differs: "listed: yes → no (it leads: another one will before)",
+			leaves: "cp1", differs: "listed: yes → no (it is the leader: leadership is transferred first)",
 			happens: func(c *etcdfake.Cluster) { c.Stop("cp2") }, asked: []string{"cp1 move leader cp3",
 				"cp3 remove cp1"}},
 		{name: "who led, and does not run", members: []string{"cp1", "cp2", "cp3"}, leaves: "cp1",
@@ -38,14 +38,15 @@ func TestEtcdMemberAbsent(t *testing.T) {
 		{name: "one that runs, of three of which another does not", members: []string{"cp1", "cp2", "cp3"},
 			leaves: "cp2", differs: "listed: yes → no",
 			happens: func(c *etcdfake.Cluster) { c.Stop("cp3") },
-			blocked: "cp2 cannot leave etcd: without it, 1 of 2 members that vote answer, and 2 have to (cp3: " +
+			blocked: "cp2 cannot be removed from etcd: without it, 1 of 2 members that vote answer, " +
+				"and 2 have to (cp3: " +
 				"connection refused). Have those start again that do not, or remove those first that never will"},
 		{name: "one of five of which one does not run", members: []string{"cp1", "cp2", "cp3", "cp4", "cp5"},
 			leaves: "cp2", differs: "listed: yes → no",
 			happens: func(c *etcdfake.Cluster) { c.Stop("cp5") }, asked: []string{"cp1 remove cp2"}},
 		{name: "the only one", members: []string{"cp1"}, leaves: "cp1",
-			differs: "listed: yes → no (it leads: another one will before)",
-			blocked: "cp1 cannot leave etcd: it is the only member that votes"},
+			differs: "listed: yes → no (it is the leader: leadership is transferred first)",
+			blocked: "cp1 cannot be removed from etcd: it is the only member that votes"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			c, env, servers := withEtcd(t, tt.members...)
@@ -118,7 +119,7 @@ func TestEtcdMemberAbsentIsTriedAgain(t *testing.T) {
 		end()
 	}
 	resourcetest.Settled(t, r, env)
-	if want := []string{"etcd does not let cp1 go for now: too few members are healthy: unhealthy " +
+	if want := []string{"etcd does not remove cp1 for now: too few members are healthy: unhealthy " +
 		"cluster"}; !slices.Equal(
 		said, want) {
 		t.Errorf("it says %q; want %q", said, want)

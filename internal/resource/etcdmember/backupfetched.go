@@ -19,11 +19,11 @@ import (
 const RestoreDir = resource.Dir + "/restore"
 
 // BackupKeySecret is the name of what opens the one backup that is restored, and no other: its file key
-// (age-encryption.org/v1). All members of etcd may ask for it.
+// (age-encryption.org/v1). All etcd members may ask for it.
 const BackupKeySecret = "backup-file-key"
 
-// BackupFetched is that a machine has a backup, which is whole and which it can open, and room to restore it. All of
-// that is found out before anything stops.
+// BackupFetched is that a machine has a backup, which is whole and which it can open, and disk space to restore it. All
+// of that is found out before anything stops.
 type BackupFetched struct {
 	// Name of the backup, and Digest and Size of its file, by which it travels.
 	Name   string `json:"name"`

@@ -15,11 +15,11 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/systemd"
 )
 
-// ExternalDir is where control planes have what they come to an etcd of the user's with: ca.crt, client.crt and
+// ExternalDir is where control planes have what they come to an external etcd with: ca.crt, client.crt and
 // client.key.
 const ExternalDir = credential.PKIDir + "/etcd-external"
 
-// External is a way to an etcd of the user's.
+// External is how to reach an external etcd.
 type External struct {
 	// Endpoints are URLs of members: "https://etcd1.example.com:2379".
 	Endpoints []string `json:"endpoints"`
@@ -29,7 +29,7 @@ type External struct {
 	Access *ExternalAccess `json:"access,omitempty"`
 }
 
-// ExternalAccess is what an etcd of the user's is known by, and asked with, in PEM form. Only control planes are told
+// ExternalAccess is what an external etcd is known by, and asked with, in PEM form. Only control planes are told
 // it.
 type ExternalAccess struct {
 	CA          []byte `json:"authority"`
@@ -67,7 +67,7 @@ func (e External) tls(env *resource.Env) (*tls.Config, error) {
 	return c, nil
 }
 
-// ExternalReport looks at an etcd of the user's from the machine. It finds an etcd.Server for each endpoint, in their
+// ExternalReport looks at an external etcd from the machine. It finds an etcd.Server for each endpoint, in their
 // order.
 type ExternalReport struct{ External }
 
@@ -84,7 +84,7 @@ func (r ExternalReport) Look(ctx context.Context, env *resource.Env) (any, error
 	return r.ask(ctx, env)
 }
 
-// ExternalAnswers is healthy if some member of an etcd of the user's answers the machine that has a quorum with it.
+// ExternalAnswers is healthy if some member of an external etcd answers the machine that has a quorum with it.
 type ExternalAnswers struct{ External }
 
 // ID is the same on all machines.

@@ -14,7 +14,7 @@ import (
 )
 
 // Member is a member that a running cluster of etcd has, so that it can be started with the others and itself as its
-// initial cluster, which is existing. It comes as a learner, which does not vote (Vote). It is applied on a machine
+// initial cluster, which is existing. It is added as a learner, which does not vote (Vote). It is applied on a machine
 // that carries another member.
 type Member struct {
 	// Servers are client URLs of members, the machine's own first: "https://127.0.0.1:2379". The first one that has a
@@ -53,7 +53,7 @@ func (e Member) Observe(ctx context.Context, env *resource.Env) (resource.Observ
 	return a.observe(m), nil
 }
 
-// Diff says that it comes, or that others have to look for it elsewhere, where it is only once it is restarted.
+// Diff says that it is added, or that others have to look for it elsewhere, where it is only once it is restarted.
 func (e Member) Diff(o resource.Observed) []resource.Change {
 	switch is := o.Value("peer URLs"); {
 	case o.State == resource.Absent:
@@ -69,7 +69,7 @@ func (e Member) Apply(ctx context.Context, env *resource.Env, _ resource.Observe
 	why, err := etcdServers(e.Servers).change(ctx, env, e.Client, etcdPatience, e.try)
 	if err == nil && why != "" {
 		return resource.TransientError{
-			Err: fmt.Errorf("%s. One that does not run counts as unwell: start it, or have it removed before", why)}
+			Err: fmt.Errorf("%s. A stopped member counts as unhealthy: start it, or remove it first", why)}
 	}
 	return err
 }
@@ -88,16 +88,17 @@ func (e Member) try(ctx context.Context, config *tls.Config, a etcdAgreed) (why 
 	case ctx.Err() != nil:
 		return "", ctx.Err()
 	case errors.Is(err, etcd.ErrUnhealthy):
-		return fmt.Sprintf("etcd does not take %s for now: %v", e.Name, err), nil
+		return fmt.Sprintf("etcd does not accept %s for now: %v", e.Name, err), nil
 	case errors.Is(err, etcd.ErrTooManyLearners):
 		return "", resource.TransientError{
 			Err: fmt.Errorf("etcd takes one learner at a time, and %s has not been promoted: %s has to wait",
 				a.learners(), e.Name)}
 	case errors.Is(err, etcd.ErrExists):
 		return "", resource.TransientError{
-			Err: fmt.Errorf("etcd has another member at %s, which has to go before %s comes there", e.PeerURL, e.Name)}
+			Err: fmt.Errorf("etcd has another member at %s, which must be removed before %s is added",
+				e.PeerURL, e.Name)}
 	}
-	return "", resource.TransientError{Err: fmt.Errorf("having %s among the members of etcd at %s: %w", e.Name,
+	return "", resource.TransientError{Err: fmt.Errorf("adding or updating the etcd member %s at %s: %w", e.Name,
 		e.PeerURL, err)}
 }
 

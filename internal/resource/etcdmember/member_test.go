@@ -152,9 +152,9 @@ func TestEtcdWithoutAQuorum(t *testing.T) {
 	c.Stop("cp2")
 	for _, r := range all {
 		_, err := r.Observe(t.Context(), env)
-		passes(t, err, "no member of etcd answers that has a quorum with it: "+servers[0]+": connection refused; ",
+		passes(t, err, "no reachable etcd member has quorum: "+servers[0]+": connection refused; ",
 			servers[2]+": request timed out")
-		passes(t, r.Apply(t.Context(), env, resource.Observed{}), "has a quorum")
+		passes(t, r.Apply(t.Context(), env, resource.Observed{}), "has quorum")
 	}
 	if err := env.Files.Remove("/etc/kubernetes/pki/etcd/ca.crt"); err != nil {
 		t.Fatal(err)
@@ -182,7 +182,7 @@ func TestEtcdMemberIsTriedAgain(t *testing.T) {
 		end()
 	}
 	resourcetest.Settled(t, m, env)
-	if want := []string{"etcd does not take cp4 for now: too few members are healthy: unhealthy " +
+	if want := []string{"etcd does not accept cp4 for now: too few members are healthy: unhealthy " +
 		"cluster"}; !slices.Equal(
 		said, want) {
 		t.Errorf("it says %q; want %q", said, want)
@@ -191,7 +191,7 @@ func TestEtcdMemberIsTriedAgain(t *testing.T) {
 	passes(t, m.Apply(t.Context(), env, resource.Observed{}), "the member that shall be at "+peer4+
 		" has not been promoted: cp5 has to wait")
 	refuse(c, "add", "etcdserver: request timed out")
-	passes(t, m.Apply(t.Context(), env, resource.Observed{}), "having cp5 among the members of etcd at "+peer5+
+	passes(t, m.Apply(t.Context(), env, resource.Observed{}), "adding or updating the etcd member cp5 at "+peer5+
 		": request timed out")
 	// Who is interrupted does not wait.
 	refuse(c, "add", "etcdserver: unhealthy cluster")

@@ -7,7 +7,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
-// Report looks at the member of etcd on the machine. It finds an etcd.Status; one without an ID if the member does not
+// Report looks at the etcd member on the machine. It finds an etcd.Status; one without an ID if the member does not
 // say how it is: Unhealthy says why.
 type Report struct {
 	// URL of the member: "https://127.0.0.1:2379".

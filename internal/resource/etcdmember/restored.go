@@ -18,7 +18,7 @@ import (
 // members are made so, each by itself, and started together.
 type Restored struct {
 	Backup BackupFetched `json:"backup"`
-	// Restore names the restore that it belongs to: another one from the same backup begins anew.
+	// Restore names the restore that it belongs to: another one from the same backup starts over.
 	Restore string `json:"restore"`
 	// Bump is by how much revisions are raised: they never go back, or who watches would take what was lost for what is
 	// to come.

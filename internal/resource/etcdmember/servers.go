@@ -18,7 +18,7 @@ import (
 
 const (
 	// etcdPatience is how long etcd may refuse a change of its members that it will not refuse for ever: members count
-	// as well once they were connected for 5 s.
+	// as healthy once they were connected for 5 s.
 	etcdPatience = time.Minute
 	// etcdPause is between asking etcd and asking it again.
 	etcdPause = 500 * time.Millisecond
@@ -28,7 +28,7 @@ const (
 // asked with.
 const EventsClient = "events-healthcheck-client"
 
-// etcdCredentials are what members of etcd are asked with: a certificate that lies on the machine for such questions,
+// etcdCredentials are what etcd members are asked with: a certificate that lies on the machine for such questions,
 // that of kubeadm's name if no other is named.
 func etcdCredentials(env *resource.Env, client string) (*tls.Config, error) {
 	const dir = credential.PKIDir + "/etcd"
@@ -66,10 +66,10 @@ func (s etcdServers) agreed(ctx context.Context, config *tls.Config) (etcdAgreed
 		why = append(why, fmt.Sprintf("%s: %v", server, err))
 	}
 	if len(why) == 0 {
-		return etcdAgreed{}, errors.New("it is not said where members of etcd answer")
+		return etcdAgreed{}, errors.New("no etcd client URL is given")
 	}
 	return etcdAgreed{}, resource.TransientError{
-		Err: fmt.Errorf("no member of etcd answers that has a quorum with it: %s", strings.Join(why, "; "))}
+		Err: fmt.Errorf("no reachable etcd member has quorum: %s", strings.Join(why, "; "))}
 }
 
 // look asks once.
@@ -135,7 +135,7 @@ func (a etcdAgreed) observe(m etcd.Member) resource.Observed {
 	}}
 }
 
-// called is how a member is called where people read it; those that were never started have no name.
+// called is how a member is called where users read it; those that were never started have no name.
 func called(m etcd.Member) string {
 	if m.Name == "" {
 		return "the member that shall be at " + strings.Join(m.PeerURLs, " or ")

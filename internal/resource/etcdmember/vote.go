@@ -11,8 +11,8 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
-// Vote is the vote of a member of etcd that came as a learner. Applying it waits until the member has caught up,
-// five minutes at most. It is applied on a machine that carries another member.
+// Vote is the promotion of an etcd member that was added as a learner. Applying it waits until the member has caught
+// up, five minutes at most. It is applied on a machine that carries another member.
 type Vote struct{ Member }
 
 // catchUpTime is how long a learner may take to have what the leader has. It gets all of the database, which is 8 GB at
@@ -24,7 +24,7 @@ func (v Vote) ID() resource.ID {
 	return resource.ID{Kind: "etcd-vote", Name: etcdName(v.Client, v.Name)}
 }
 
-// Diff says that it will vote.
+// Diff says that it is promoted.
 func (v Vote) Diff(o resource.Observed) []resource.Change {
 	switch {
 	case o.State == resource.Absent:
@@ -40,7 +40,7 @@ func (v Vote) Apply(ctx context.Context, env *resource.Env, _ resource.Observed)
 	why, err := etcdServers(v.Servers).change(ctx, env, v.Client, catchUpTime, v.try)
 	if err == nil && why != "" {
 		return fmt.Errorf(
-			"within %v, %s could not be given a vote in etcd: %s. See what its etcd says (kubewright logs %s etcd), "+
+			"within %v, %s could not be promoted in etcd: %s. See what its etcd says (kubewright logs %s etcd), "+
 				"whether it and the other members reach each other at "+
 				"their peer URLs, and whether its disk and the network are fast enough", catchUpTime, v.Name, why,
 			v.Name)
@@ -53,7 +53,7 @@ func (v Vote) try(ctx context.Context, config *tls.Config, a etcdAgreed) (why st
 	switch {
 	case !listed:
 		return "", resource.TransientError{
-			Err: fmt.Errorf("%s cannot be given a vote in etcd: no member is listed at %s", v.Name, v.PeerURL)}
+			Err: fmt.Errorf("%s cannot be promoted in etcd: no member is listed at %s", v.Name, v.PeerURL)}
 	case !m.Learner:
 		return "", nil
 	}
@@ -67,8 +67,8 @@ func (v Vote) try(ctx context.Context, config *tls.Config, a etcdAgreed) (why st
 	case errors.Is(err, etcd.ErrNotInSync):
 		return v.Name + " has not caught up yet", nil
 	case errors.Is(err, etcd.ErrUnhealthy):
-		return fmt.Sprintf("etcd gives %s no vote for now: %v", v.Name, err), nil
+		return fmt.Sprintf("etcd does not promote %s for now: %v", v.Name, err), nil
 	default:
-		return "", resource.TransientError{Err: fmt.Errorf("giving %s a vote in etcd: %w", v.Name, err)}
+		return "", resource.TransientError{Err: fmt.Errorf("promoting %s in etcd: %w", v.Name, err)}
 	}
 }

@@ -16,7 +16,7 @@ func TestEtcdVote(t *testing.T) {
 		t.Errorf("it says %s", got)
 	}
 	passes(t, v.Apply(t.Context(), env, resource.Observed{}),
-		"cp4 cannot be given a vote in etcd: no member is listed at "+peer4)
+		"cp4 cannot be promoted in etcd: no member is listed at "+peer4)
 	resourcetest.Settled(t, v.Member, env)
 	if got := differs(t, v, env); got != "member: learner → voter" {
 		t.Errorf("it says %s", got)
@@ -38,7 +38,7 @@ func TestEtcdVote(t *testing.T) {
 	}
 	o := resourcetest.Settled(t, v, env)
 	if want := []string{"cp4 has not been started yet", "cp4 has not caught up yet",
-		"etcd gives cp4 no vote for now: too few members are healthy: re-configuration failed due to not enough " +
+		"etcd does not promote cp4 for now: too few members are healthy: re-configuration failed due to not enough " +
 			"started " +
 			"members"}; !slices.Equal(said, want) {
 		t.Errorf("it says %q; want %q", said, want)
@@ -59,7 +59,7 @@ func TestEtcdVoteFails(t *testing.T) {
 	resourcetest.Settled(t, m, env)
 	refuse(c, "promote", "etcdserver: no leader")
 	passes(t, (etcdmember.Vote{Member: m}).Apply(t.Context(), env, resource.Observed{}),
-		"giving cp4 a vote in etcd: no leader")
+		"promoting cp4 in etcd: no leader")
 	// Who was faster is no failure.
 	refuse(c, "promote", "etcdserver: can only promote a learner member")
 	if err := (etcdmember.Vote{Member: m}).Apply(t.Context(), env, resource.Observed{}); err != nil {

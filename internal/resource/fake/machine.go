@@ -89,7 +89,7 @@ type Machine struct {
 // Program is what a program does.
 type Program func(ctx context.Context, c resource.Command) (resource.Output, error)
 
-// defaultFree is the room of a machine's file system in bytes, as of the local machines.
+// defaultFree is the disk space of a machine's file system in bytes, as of local test machines.
 const defaultFree = 20 << 30
 
 // New is a machine with the directories that every Linux has, and a name. Contents may be nil if it shares none.
@@ -140,8 +140,8 @@ func (m *Machine) SetProgram(name string, p Program) {
 	m.programs[name] = p
 }
 
-// SetFree is the room on the file system, in bytes. Files that need more do not fit (ENOSPC); what is written does not
-// lessen it.
+// SetFree is the disk space on the file system, in bytes. Files that need more do not fit (ENOSPC); what is written
+// does not lessen it.
 func (m *Machine) SetFree(bytes uint64) {
 	m.mu.Lock()
 	defer m.mu.Unlock()

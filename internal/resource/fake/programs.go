@@ -20,7 +20,7 @@ func (p programs) Run(ctx context.Context, c resource.Command) (resource.Output,
 	program := p.m.programs[c.Name]
 	p.m.mu.Unlock()
 	if program == nil {
-		return resource.Output{}, fmt.Errorf("there is no program %s on this machine: %w", c.Name, fs.ErrNotExist)
+		return resource.Output{}, fmt.Errorf("there is no binary %s on this machine: %w", c.Name, fs.ErrNotExist)
 	}
 	if err := ctx.Err(); err != nil {
 		return resource.Output{}, err

@@ -22,7 +22,7 @@ type Block struct {
 	Once *systemd.HTTPAnswers `json:"once,omitempty"`
 }
 
-// HostsBlocks are a block in /etc/hosts, and the same in the template of which cloud-init writes that file anew at each
+// HostsBlocks are a block in /etc/hosts, and the same in the template of which cloud-init rewrites that file at each
 // boot; template is the path, or empty where it does not.
 func HostsBlocks(b Block, template string) []resource.Resource {
 	b.Path = "/etc/hosts"
@@ -82,7 +82,7 @@ func (b Block) cut(text string) (before, block, after string, err error) {
 
 func (b Block) damaged(has, lacks string) error {
 	return resource.BlockedError{
-		Reason: fmt.Sprintf("%s has the line %q without %q; put that back, or remove what is left of the block",
+		Reason: fmt.Sprintf("%s has the line %q without %q; restore that, or remove what is left of the block",
 			b.Path, strings.TrimSpace(has), strings.TrimSpace(lacks))}
 }
 

@@ -14,7 +14,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
-// Directory is a directory that exists. A link that leads to one will do, too: people put large ones elsewhere; then
+// Directory is a directory that exists. A link that leads to one will do, too: users put large ones elsewhere; then
 // mode and owner are theirs.
 type Directory struct {
 	Path string `json:"path"`

@@ -14,7 +14,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/files"
 )
 
-// An API server ends before its member of etcd is replaced, and not when nothing is.
+// An API server ends before its etcd member is replaced, and not when nothing is.
 func TestAnotherPodEndsFirst(t *testing.T) {
 	const socket = "unix:///run/containerd/containerd.sock"
 	m := fake.New("m", nil)

@@ -1,5 +1,5 @@
 // Package files is what can be true of the paths of a machine: files, directories, links, blocks of lines in files of
-// the user's, programs. It knows nothing of what reads them.
+// the user's, binaries. It knows nothing of what reads them.
 package files
 
 import (
@@ -40,7 +40,7 @@ type File struct {
 	// Disturbs says that what runs by it notices at once: a manifest, whose Pod is restarted when it changes.
 	Disturbs bool `json:"disturbs,omitempty"`
 	// EndsFirst is a static Pod that ends before other content comes, since it hangs without what runs by this file: an
-	// API server beside its member of etcd. While that answers, it ends what it was asked, and tells its clients to go
+	// API server beside its etcd member. While that answers, it ends what it was asked, and tells its clients to go
 	// elsewhere. The kubelet starts it again at once.
 	EndsFirst resource.StaticPod `json:"endsFirst,omitzero"`
 	// Content is known where the file is asked for, to show what changes, and does not travel: the agent fetches it by
@@ -91,7 +91,7 @@ func (f File) Observe(_ context.Context, env *resource.Env) (resource.Observed, 
 	return o, nil
 }
 
-// shown is a content that the file has or shall have with these permissions as people may see it, and whether they may.
+// shown is a content that the file has or shall have with these permissions as users may see it, and whether they may.
 func (f File) shown(content []byte, mode fs.FileMode) (string, bool) {
 	switch {
 	case f.Secret || len(content) > resource.MaxText || !isText(content):
@@ -157,7 +157,7 @@ func (f File) contentChange(o resource.Observed) resource.Change {
 	default:
 		c.Lines, c.Why = f.lines(o.Text, text)
 		if f.ShowMasked && strings.Contains(o.Text+text, resource.Hidden) {
-			// Digests would let people try what is hidden.
+			// Digests would let users try what is hidden.
 			c.Why = "what looks like a secret is not shown, and may be another"
 			if len(c.Lines) == 0 {
 				c.Why = "only what looks like a secret is another, and is not shown"
@@ -218,7 +218,7 @@ func (f File) Undo(_ context.Context, env *resource.Env, previous resource.Obser
 	return PutBack(env, f.Path, previous)
 }
 
-// PutBack puts back what a path led to. Where its directory has gone, nothing is put back: a package that brought both
+// PutBack restores what a path led to. Where its directory has gone, nothing is restored: a package that brought both
 // was purged.
 func PutBack(env *resource.Env, path string, previous resource.Observed) error {
 	if _, err := env.Files.Stat(filepath.Dir(path)); errors.Is(err, fs.ErrNotExist) {
@@ -248,7 +248,7 @@ func PutBack(env *resource.Env, path string, previous resource.Observed) error {
 // ModeName is how permissions are written and remembered: "0644".
 func ModeName(m fs.FileMode) string { return fmt.Sprintf("%04o", m.Perm()) }
 
-// TypeName is what people call what a path leads to.
+// TypeName is what users call what a path leads to.
 func TypeName(m fs.FileMode) string {
 	switch {
 	case m == 0:

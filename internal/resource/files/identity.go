@@ -17,7 +17,7 @@ const IdentityPath = resource.Dir + "/identity.json"
 type Identity struct {
 	// Cluster is the random name of the cluster.
 	Cluster string `json:"cluster"`
-	// ClusterName is what people call it.
+	// ClusterName is what users call it.
 	ClusterName string `json:"clusterName"`
 }
 
@@ -52,7 +52,7 @@ func (i Identity) Observe(_ context.Context, env *resource.Env) (resource.Observ
 	return o, nil
 }
 
-// Diff shows what people call the cluster; random names are nobody's concern.
+// Diff shows what users call the cluster; random names are nobody's concern.
 func (i Identity) Diff(o resource.Observed) []resource.Change {
 	switch {
 	case o.State == resource.Absent || o.Value("cluster") == "":

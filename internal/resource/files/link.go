@@ -39,7 +39,8 @@ func (l Link) Observe(ctx context.Context, env *resource.Env) (resource.Observed
 		switch _, err := env.Files.Stat(l.leadsTo(l.Target)); {
 		case errors.Is(err, fs.ErrNotExist):
 			o.Blocked = fmt.Sprintf(
-				"%s does not exist on this machine; correct the name, or install the package that brings it", l.Target)
+				"%s does not exist on this machine; correct the name, or install the package that provides it",
+				l.Target)
 		case err != nil:
 			return resource.Observed{}, err
 		}
@@ -73,7 +74,7 @@ func (l Link) Apply(_ context.Context, env *resource.Env, _ resource.Observed) e
 	return env.Files.Link(l.Target, l.Path)
 }
 
-// Undo puts back what was there.
+// Undo restores what was there.
 func (l Link) Undo(_ context.Context, env *resource.Env, previous resource.Observed) error {
 	return PutBack(env, l.Path, previous)
 }

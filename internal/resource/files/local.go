@@ -125,7 +125,7 @@ func (l Local) Open(name string) (io.ReadCloser, error) {
 }
 
 // beside is the name under which something is made before it takes its place. It is always the same, so that what a
-// killed process left is found and taken by the next one; programs that read all files of a directory pass over it.
+// killed process left is found and taken by the next one; programs that read all files of a directory skip it.
 func beside(name string) string {
 	return path.Join(path.Dir(name), "."+path.Base(name)+".kubewright")
 }
@@ -277,7 +277,7 @@ func (l Local) Remove(name string) error {
 }
 
 // RemoveAll removes all below a path, too. It never goes into other file systems: what is mounted there may be other
-// people's data. Of a path that is a mount point itself it leaves the empty directory.
+// users' data. Of a path that is a mount point itself it leaves the empty directory.
 func (l Local) RemoveAll(name string) error {
 	if l.whole {
 		if done, err := l.clearMounted(name); done || err != nil {
@@ -409,7 +409,7 @@ func (l Local) Free(name string) (uint64, error) {
 		var st unix.Statfs_t
 		err = unix.Fstatfs(int(f.Fd()), &st)
 		if err := errors.Join(err, f.Close()); err != nil {
-			return 0, fmt.Errorf("asking for the room below %s: %w", name, err)
+			return 0, fmt.Errorf("asking for the free disk space below %s: %w", name, err)
 		}
 		return st.Bavail * uint64(st.Bsize), nil
 	}

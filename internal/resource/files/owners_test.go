@@ -34,7 +34,7 @@ func TestLocalOwnersAreReadOnce(t *testing.T) {
 	then := time.Now().Add(-time.Hour)
 	write := func(file, text string, at time.Time) {
 		t.Helper()
-		// The kernel's clock of files may stand still for 10 ms, in which people write no two versions of it.
+		// The kernel's clock of files may stand still for 10 ms, in which users write no two versions of it.
 		if err := errors.Join(os.WriteFile(file, []byte(text), 0o644), os.Chtimes(file, at, at)); err != nil {
 			t.Fatal(err)
 		}

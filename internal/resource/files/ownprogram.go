@@ -11,7 +11,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
-// OwnProgram is a copy of the program that the agent is, for what a machine does by itself. It stays what it is until
+// OwnProgram is a copy of the binary that the agent is, for what a machine does by itself. It stays what it is until
 // somebody applies by another version.
 type OwnProgram struct {
 	Path string `json:"path"`
@@ -32,12 +32,12 @@ func (p OwnProgram) file(digest string) File {
 func (p OwnProgram) Observe(ctx context.Context, env *resource.Env) (resource.Observed, error) {
 	own, err := env.Program()
 	if err != nil {
-		return resource.Observed{}, fmt.Errorf("reading the agent's own program: %w", err)
+		return resource.Observed{}, fmt.Errorf("reading the agent's own binary: %w", err)
 	}
 	sum := sha256.New()
 	_, err = io.Copy(sum, own)
 	if err := errors.Join(err, own.Close()); err != nil {
-		return resource.Observed{}, fmt.Errorf("reading the agent's own program: %w", err)
+		return resource.Observed{}, fmt.Errorf("reading the agent's own binary: %w", err)
 	}
 	digest := "sha256:" + hex.EncodeToString(sum.Sum(nil))
 	o, err := p.file(digest).Observe(ctx, env)
@@ -65,7 +65,7 @@ func (p OwnProgram) Apply(_ context.Context, env *resource.Env, _ resource.Obser
 	return env.Files.Write(p.Path, resource.Attributes{Mode: programMode}, own)
 }
 
-// Undo puts back what was there.
+// Undo restores what was there.
 func (p OwnProgram) Undo(_ context.Context, env *resource.Env, previous resource.Observed) error {
 	return PutBack(env, p.Path, previous)
 }

@@ -17,7 +17,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
-// Program is a program of a bundle, in its place and with the links by which it is called.
+// Program is a binary of a bundle, in its place and with the links by which it is called.
 type Program struct {
 	Name string `json:"name"` // unique on a machine: "kubernetes"
 	// Path of the file: "/usr/local/bin/kubernetes". It is 0755 root:root.
@@ -34,7 +34,7 @@ type Program struct {
 
 const programMode fs.FileMode = 0o755
 
-// stampsDir holds what is known of each program that was installed.
+// stampsDir holds what is known of each binary that was installed.
 const stampsDir = resource.Dir + "/programs"
 
 // Stamp says which blob a file came from, and what the file was like then: while it is still like that, nobody has to
@@ -139,7 +139,7 @@ func observePath(ctx context.Context, env *resource.Env, name string, s Stamp) (
 	return v, nil
 }
 
-// installed says whether the file is what comes of the blob: the same program may have been compressed in another way.
+// installed says whether the file is what comes of the blob: the same binary may have been compressed in another way.
 func (p Program) installed(o resource.Observed) bool {
 	return o.Value("blob") == p.Blob || p.Content != "" && o.Value("content") == p.Content
 }
@@ -188,7 +188,7 @@ func linkName(o resource.Observed, command string) string {
 	}
 }
 
-// Apply installs what differs. A program that runs goes on with the file it was started from.
+// Apply installs what differs. A binary that runs goes on with the file it was started from.
 func (p Program) Apply(ctx context.Context, env *resource.Env, o resource.Observed) error {
 	for _, place := range append([]string{""}, p.Commands...) {
 		name, t := p.Path, o.Value("type")
@@ -203,7 +203,7 @@ func (p Program) Apply(ctx context.Context, env *resource.Env, o resource.Observ
 	if !p.installed(o) {
 		err = p.install(ctx, env)
 	} else if o.Value("mode") != ModeName(programMode) || o.Value("owner") != "root:root" {
-		err = p.mend(env, o.Value("digest"))
+		err = p.fixAttributes(env, o.Value("digest"))
 	}
 	if err != nil {
 		return err
@@ -241,7 +241,7 @@ func (p Program) install(ctx context.Context, env *resource.Env) error {
 }
 
 // repair gives the file its attributes, and a stamp that fits it again.
-func (p Program) mend(env *resource.Env, digest string) error {
+func (p Program) fixAttributes(env *resource.Env, digest string) error {
 	if err := env.Files.SetAttributes(p.Path, resource.Attributes{Mode: programMode}); err != nil {
 		return err
 	}
@@ -326,7 +326,7 @@ func (r *programReader) Read(b []byte) (int, error) {
 	return n, io.EOF
 }
 
-// programPiece is how many bytes of a program are written at once: a file system that gets much at once takes a third
+// programPiece is how many bytes of a binary are written at once: a file system that gets much at once takes a third
 // less for it (ext4, Linux 6.18).
 const programPiece = 256 << 10
 
@@ -337,7 +337,7 @@ func (r *programReader) WriteTo(w io.Writer) (int64, error) {
 
 func (r *programReader) close() { _ = r.zstd.Close() }
 
-// Undo puts back what was at each of its places before.
+// Undo restores what was at each of its places before.
 func (p Program) Undo(_ context.Context, env *resource.Env, previous resource.Observed) error {
 	var errs []error
 	for _, c := range p.Commands {
@@ -359,7 +359,7 @@ func (p Program) Undo(_ context.Context, env *resource.Env, previous resource.Ob
 	return errors.Join(errs...)
 }
 
-// InstalledPrograms are the stamps of programs that are as they were installed, by digest of their blob. One of which
+// InstalledPrograms are the stamps of binaries that are as they were installed, by digest of their blob. One of which
 // nothing can be learned travels.
 func InstalledPrograms(env *resource.Env) map[string]Stamp {
 	all := map[string]Stamp{}
@@ -379,7 +379,7 @@ func InstalledPrograms(env *resource.Env) map[string]Stamp {
 	return all
 }
 
-// Archive is the archive that a program was installed of: it held this one file, as bundles have it.
+// Archive is the archive that a binary was installed of: it held this one file, as bundles have it.
 func (s Stamp) Archive(ctx context.Context, env *resource.Env) (io.ReadCloser, error) {
 	var head bytes.Buffer
 	h := &tar.Header{Typeflag: tar.TypeReg, Name: s.Path[1:], Mode: int64(programMode), Size: s.Size,

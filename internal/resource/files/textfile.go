@@ -73,7 +73,7 @@ func (f TextFile) Write(env *resource.Env, text string) error {
 	return env.Files.Write(f.path, f.Attributes, strings.NewReader(text))
 }
 
-// Observe is the text for people, if it is one, not too long, and nothing that only some may read: fstab(5) may hold
+// Observe is the text for users, if it is one, not too long, and nothing that only some may read: fstab(5) may hold
 // passwords.
 func (f TextFile) Observe(o *resource.Observed) {
 	if public(f.Attributes.Mode) && len(f.Text) <= resource.MaxText && isText([]byte(f.Text)) {

@@ -16,7 +16,7 @@ import (
 )
 
 // FirewallPorts is what a firewall of the machine lets in. Where the firewall is not there, everything is let in. What
-// Kubewright let in and is not wanted any more is shut out again; what others let in stays, wanted or not.
+// Kubewright let in and is not wanted any more is blocked again; what others let in stays, wanted or not.
 type FirewallPorts struct {
 	Tool string `json:"tool"` // "firewalld" or "ufw"
 	// Ports that all may reach: "6443/tcp", "30000-32767/tcp".
@@ -291,7 +291,7 @@ func (r rule) ufw() []string {
 	return []string{"allow", strings.ReplaceAll(r.what, "-", ":")}
 }
 
-// Diff names what is not let in, and what is to be shut out again.
+// Diff names what is not let in, and what is to be blocked again.
 func (f FirewallPorts) Diff(o resource.Observed) []resource.Change {
 	if o.State == resource.Absent {
 		return nil
@@ -393,7 +393,7 @@ func firewalld(ctx context.Context, env *resource.Env, command, zone, verb strin
 	return nil
 }
 
-// shut takes back what was let in, as far as it was not open before.
+// shut undoes what was let in, as far as it was not open before.
 func (f FirewallPorts) shut(ctx context.Context, env *resource.Env, rules []rule, in letIn, runs bool) error {
 	if f.Tool != "ufw" {
 		command := "firewall-cmd"
@@ -426,7 +426,7 @@ func (f FirewallPorts) shut(ctx context.Context, env *resource.Env, rules []rule
 	return nil
 }
 
-// Undo shuts out again what Kubewright let in, now or when more was wanted.
+// Undo blocks again what Kubewright let in, now or when more was wanted.
 func (f FirewallPorts) Undo(ctx context.Context, env *resource.Env, _ resource.Observed) error {
 	in, err := f.record().Read(env)
 	if err != nil || len(in.Was) == 0 {

@@ -188,7 +188,7 @@ func TestFirewallPortsThatAreNotWantedAnyMore(t *testing.T) {
 	}
 }
 
-// TestFirewallPortsWithADamagedRecord has the record fail to be read: nothing is changed, and people are told what to
+// TestFirewallPortsWithADamagedRecord has the record fail to be read: nothing is changed, and users are told what to
 // do.
 func TestFirewallPortsWithADamagedRecord(t *testing.T) {
 	m := fake.New("m", nil)

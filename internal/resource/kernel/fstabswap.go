@@ -96,7 +96,7 @@ func (FstabSwap) Undo(ctx context.Context, env *resource.Env, previous resource.
 	return reloadSwaps(ctx, env)
 }
 
-// reloadSwaps has systemd make its swap units anew. In containers it makes none (systemd-fstab-generator(8)).
+// reloadSwaps has systemd re-create its swap units. In containers it makes none (systemd-fstab-generator(8)).
 func reloadSwaps(ctx context.Context, env *resource.Env) error {
 	if env.Kernel.Shared() {
 		return nil

@@ -34,7 +34,7 @@ func (Hostname) Observe(_ context.Context, env *resource.Env) (resource.Observed
 	o := resource.Observed{State: resource.Present,
 		Values: map[string]string{"kernel": kernel, "file": staticName(f.Text)}}
 	if f.Present {
-		// All that it takes to put it back: comments, and an end of line or none.
+		// All that it takes to restore it: comments, and an end of line or none.
 		o.Values["text"] = f.Text
 		o.Values["mode"] = files.ModeName(f.Attributes.Mode)
 		o.Values["owner"] = f.Attributes.Owner + ":" + f.Attributes.Group
@@ -88,7 +88,7 @@ func setHostname(env *resource.Env, was, name string) error {
 	return nil
 }
 
-// Undo puts both back.
+// Undo restores both.
 func (h Hostname) Undo(ctx context.Context, env *resource.Env, previous resource.Observed) error {
 	o, err := h.Observe(ctx, env)
 	if err != nil {

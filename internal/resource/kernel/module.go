@@ -11,7 +11,7 @@ import (
 // /etc/modules-load.d.
 type Module struct {
 	Name string `json:"name"`
-	// Optional is why it is harmless not to have it. Where the machine has none, people are told so, and that is all.
+	// Optional is why it is harmless not to have it. Where the machine has none, users are told so, and that is all.
 	Optional string `json:"optional,omitempty"`
 }
 
@@ -29,7 +29,7 @@ func (m Module) Observe(_ context.Context, env *resource.Env) (resource.Observed
 	case state == resource.ModuleLoaded:
 		return resource.Observed{State: resource.Present}, nil
 	case state == resource.ModuleAvailable && m.Optional != "":
-		if why, err = passedOver(env, m.ID(), ""); err != nil {
+		if why, err = unsupported(env, m.ID(), ""); err != nil {
 			return resource.Observed{}, err
 		}
 		if why == "" {
@@ -55,16 +55,16 @@ func (m Module) Apply(ctx context.Context, env *resource.Env, _ resource.Observe
 	err := env.Kernel.LoadModule(ctx, m.Name)
 	switch {
 	case err == nil:
-		return forgetPassedOver(env, m.ID())
+		return forgetUnsupported(env, m.ID())
 	case m.Optional != "" && cannot(err):
-		return passOver(env, m.ID(), "", err)
+		return markUnsupported(env, m.ID(), "", err)
 	}
 	return fmt.Errorf("loading the kernel module %s: %w", m.Name, err)
 }
 
 // Undo unloads it if it was not loaded, and nothing uses it.
 func (m Module) Undo(ctx context.Context, env *resource.Env, previous resource.Observed) error {
-	if err := forgetPassedOver(env, m.ID()); err != nil {
+	if err := forgetUnsupported(env, m.ID()); err != nil {
 		return err
 	}
 	if previous.State == resource.Present || previous.Note != "" {

@@ -102,7 +102,7 @@ func setSELinux(ctx context.Context, env *resource.Env, o resource.Observed, run
 	return err
 }
 
-// Undo puts both back.
+// Undo restores both.
 func (s SELinux) Undo(ctx context.Context, env *resource.Env, previous resource.Observed) error {
 	o, err := s.Observe(ctx, env)
 	if err != nil || o.State == resource.Absent || previous.State == resource.Absent {

@@ -10,7 +10,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/resourcetest"
 )
 
-// TestSwapKeepsItsPriorities is about areas that people gave priorities, and about the order of the others.
+// TestSwapKeepsItsPriorities is about areas that users gave priorities, and about the order of the others.
 func TestSwapKeepsItsPriorities(t *testing.T) {
 	m := fake.New("m", nil)
 	env := m.Env(nil)

@@ -23,7 +23,7 @@ type Sysctl struct {
 	// AtLeast says that more will do, too: a limit, of which a machine may have more by itself. It counts for single
 	// whole numbers that are not negative; other values, such as the three of net.ipv4.tcp_rmem, have to be the same.
 	AtLeast bool `json:"atLeast,omitempty"`
-	// Optional is why it is harmless not to have it. Where the machine has not got it or may not set it, people are
+	// Optional is why it is harmless not to have it. Where the machine has not got it or may not set it, users are
 	// told so, and that is all.
 	Optional string `json:"optional,omitempty"`
 	// Module is the kernel module that brings it; loading it may be planned.
@@ -33,7 +33,7 @@ type Sysctl struct {
 // ID is its name.
 func (s Sysctl) ID() resource.ID { return resource.ID{Kind: "sysctl", Name: s.Name} }
 
-// normal is a value as it is compared: the kernel separates with tabs what people separate with spaces.
+// normal is a value as it is compared: the kernel separates with tabs what users separate with spaces.
 func normal(value string) string { return strings.Join(strings.Fields(value), " ") }
 
 // enough says whether a value is at least another, or the same where they are no single numbers.
@@ -79,7 +79,7 @@ func (s Sysctl) Observe(_ context.Context, env *resource.Env) (resource.Observed
 	}
 	settable, why := env.Kernel.SysctlSettable(s.Name)
 	if settable && s.Optional != "" {
-		if why, err = passedOver(env, s.ID(), normal(s.Value)); err != nil {
+		if why, err = unsupported(env, s.ID(), normal(s.Value)); err != nil {
 			return resource.Observed{}, err
 		}
 		settable = why == ""
@@ -159,7 +159,7 @@ func (s Sysctl) Apply(_ context.Context, env *resource.Env, _ resource.Observed)
 		case readErr != nil:
 			return fmt.Errorf("reading the kernel parameter %s: %w", s.Name, readErr)
 		case s.holds(value):
-			return forgetPassedOver(env, s.ID())
+			return forgetUnsupported(env, s.ID())
 		}
 		err = resource.BlockedError{Reason: "it stays " + normal(value)}
 	}
@@ -167,7 +167,7 @@ func (s Sysctl) Apply(_ context.Context, env *resource.Env, _ resource.Observed)
 		return fmt.Errorf("setting the kernel parameter %s to %s: %w", s.Name, s.Value, err)
 	}
 	if s.Optional != "" {
-		return passOver(env, s.ID(), normal(s.Value), err)
+		return markUnsupported(env, s.ID(), normal(s.Value), err)
 	}
 	return resource.BlockedError{Reason: fmt.Sprintf("the kernel parameter %s cannot be set to %s here: %v", s.Name,
 		s.Value, err)}
@@ -176,7 +176,7 @@ func (s Sysctl) Apply(_ context.Context, env *resource.Env, _ resource.Observed)
 // Undo puts its value back, where it had one. Where somebody raised a limit further since, it stays: that is not what
 // Apply did.
 func (s Sysctl) Undo(_ context.Context, env *resource.Env, previous resource.Observed) error {
-	if err := forgetPassedOver(env, s.ID()); err != nil {
+	if err := forgetUnsupported(env, s.ID()); err != nil {
 		return err
 	}
 	was, ok := previous.Values["value"]

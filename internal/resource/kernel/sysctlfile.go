@@ -103,7 +103,7 @@ func (s SysctlFile) Apply(ctx context.Context, env *resource.Env, o resource.Obs
 	return s.file(strings.Fields(o.Value(hasMore))).Apply(ctx, env, o)
 }
 
-// Undo puts back what was there.
+// Undo restores what was there.
 func (s SysctlFile) Undo(_ context.Context, env *resource.Env, previous resource.Observed) error {
 	return files.PutBack(env, s.Path, previous)
 }

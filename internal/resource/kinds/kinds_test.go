@@ -170,7 +170,7 @@ func TestWhatBundlesBringTravels(t *testing.T) {
 	}
 }
 
-// What is the cluster's, and what only ended or was started, leaves a machine nothing to put back.
+// What is the cluster's, and what only ended or was started, leaves a machine nothing to restore.
 func TestRemembered(t *testing.T) {
 	for _, c := range []struct {
 		of   resource.Resource

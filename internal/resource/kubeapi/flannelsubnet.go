@@ -11,10 +11,10 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
-// FlannelSubnet is that flannel has the Pod CIDR that the node of a machine has, and has told other nodes the way to
+// FlannelSubnet is that flannel has the Pod CIDR that the node of a machine has, and has told other nodes the route to
 // it. flanneld reads and says that only when it starts (AcquireLease of pkg/subnet/kube). A node that was registered
 // again has another Pod CIDR and lacks what flanneld said of it, while flanneld may run on: other nodes have no route
-// to its Pods then, and new Pods get addresses of the old range. Applying this restarts flanneld.
+// to its Pods then, and new Pods get addresses of the old Pod CIDR. Applying this restarts flanneld.
 type FlannelSubnet struct {
 	// Node is its name.
 	Node string `json:"node"`

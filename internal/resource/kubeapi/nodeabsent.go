@@ -17,8 +17,8 @@ import (
 // re-created elsewhere, it fails.
 //
 // The order is that in which nothing comes back, and nothing runs twice. The Node goes first: while it is there, the
-// DaemonSet controller makes a Pod anew on it for each of its own that goes. Then the Pods: a StatefulSet makes one
-// anew only when the one of that name is gone. The attachments of volumes come last: while a Pod is there that uses a
+// DaemonSet controller re-creates a Pod on it for each of its own that goes. Then the Pods: a StatefulSet re-creates
+// one only when the one of that name is gone. The attachments of volumes come last: while a Pod is there that uses a
 // volume, the attach/detach controller wants it attached (pkg/controller/volume/attachdetach of Kubernetes v1.37), and
 // would do it again; and no volume is taken from a Pod that somebody may believe in. If it is interrupted in between,
 // Kubernetes does the rest by itself, more slowly: Pods of nodes that are not there go after a minute

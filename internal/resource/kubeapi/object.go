@@ -125,7 +125,7 @@ func (k Object) compare(ctx context.Context, c *kube.Client, want *unstructured.
 		live.GetResourceVersion() == trial.GetResourceVersion(), nil
 }
 
-// Diff names each field that changes. Those of a Pod template disturb: the Pods that were made by it are replaced.
+// Diff names each field that changes. Those of a Pod template disrupt: the Pods that were made by it are replaced.
 func (k Object) Diff(o resource.Observed) []resource.Change {
 	if o.State == resource.Absent {
 		return []resource.Change{{What: "present", Old: "absent", New: "present"}}

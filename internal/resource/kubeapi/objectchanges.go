@@ -194,7 +194,7 @@ func below(path, key string) string {
 	return path + "." + key
 }
 
-// valueOf is a value for people: a list of simple values is its lines, what has parts is YAML.
+// valueOf is a value for users: a list of simple values is its lines, what has parts is YAML.
 func valueOf(v any) string {
 	switch v := v.(type) {
 	case string:

@@ -48,20 +48,20 @@ func (k Objects) Observe(ctx context.Context, env *resource.Env) (resource.Obser
 	if err != nil {
 		return resource.Observed{}, err
 	}
-	needless, err := k.needless(ctx, c)
+	orphaned, err := k.orphaned(ctx, c)
 	if err != nil {
 		return resource.Observed{}, err
 	}
 	o := resource.Observed{State: resource.Present, Values: map[string]string{}}
-	for _, r := range needless {
+	for _, r := range orphaned {
 		o.Values[r.String()] = "needless"
 	}
 	return o, nil
 }
 
-// needless are the objects that do not belong. What controllers made of the others has their labels, too, and goes with
+// orphaned are the objects that do not belong. What controllers made of the others has their labels, too, and goes with
 // them.
-func (k Objects) needless(ctx context.Context, c *kube.Client) ([]kube.Ref, error) {
+func (k Objects) orphaned(ctx context.Context, c *kube.Client) ([]kube.Ref, error) {
 	kinds := slices.DeleteFunc(kube.Kinds(), func(kind kube.Kind) bool { return kind.Made })
 	found := make([][]kube.Ref, len(kinds))
 	g, ctx := errgroup.WithContext(ctx)
@@ -106,13 +106,13 @@ func (k Objects) Apply(ctx context.Context, env *resource.Env, _ resource.Observ
 	if err != nil {
 		return err
 	}
-	needless, err := k.needless(ctx, c)
+	orphaned, err := k.orphaned(ctx, c)
 	if err != nil {
 		return err
 	}
 	// Namespaces come last: their content would go with them, out of order.
-	slices.Reverse(needless)
-	for _, r := range needless {
+	slices.Reverse(orphaned)
+	for _, r := range orphaned {
 		if err := c.Delete(ctx, r); err != nil {
 			return passing(fmt.Errorf("deleting %s: %w", r, err))
 		}

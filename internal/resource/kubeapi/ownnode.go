@@ -39,14 +39,14 @@ func (a API) node(ctx context.Context, env *resource.Env, name string) (
 	return c, node, nil
 }
 
-// reading is how an object is read: as the server remembers it, or anew.
+// reading is how an object is read: as the server remembers it, or uncached.
 type reading func(c *kube.Client, ctx context.Context, of kube.Ref) (*unstructured.Unstructured, error)
 
 // ownNode is the node of the machine as the API has it; nil if the API has none. Whether it has one is not asked if
 // the kubelet has no credentials or no API server answers: then asked is false, and nothing follows from it.
 //
 // It is read as the server remembers it, by who looks and by who waits for what is looked at afterwards: thousands of
-// nodes ask at once. Who takes something away by it has it read anew.
+// nodes ask at once. Who takes something away by it has it read uncached.
 func (a API) ownNode(ctx context.Context, env *resource.Env, node string, read reading) (
 	live *unstructured.Unstructured, asked bool, err error,
 ) {

@@ -19,7 +19,7 @@ import (
 )
 
 // PodAddresses is that the Pods of a machine, and the bridge that connects them, have addresses of the Pod CIDR that
-// the node has. A node that was registered again has another one, and no other node finds the way to what has addresses
+// the node has. A node that was registered again has another one, and no other node has a route to what has addresses
 // of the old: it may be another node's by now, so it is not given back.
 type PodAddresses struct {
 	// Node is its name.
@@ -40,7 +40,7 @@ const localAddresses = "/var/lib/cni/networks"
 // ID names the node.
 func (p PodAddresses) ID() resource.ID { return resource.ID{Kind: "pod-addresses", Name: p.Node} }
 
-// strays are what has addresses that are not of the node's ranges.
+// strays are what has addresses that are not of the node's Pod CIDRs.
 type strays struct {
 	ranges    []netip.Prefix
 	addresses []netip.Prefix // of the bridge
@@ -55,7 +55,7 @@ type strayPods struct {
 	alone []string
 }
 
-// look finds them. Nothing is one where the node has no ranges yet, or the API has no node or does not answer.
+// look finds them. Nothing is one where the node has no Pod CIDRs yet, or the API has no node or does not answer.
 func (p PodAddresses) look(ctx context.Context, env *resource.Env, read reading) (strays, error) {
 	live, _, err := p.API.ownNode(ctx, env, p.Node, read)
 	if err != nil || live == nil {
@@ -87,7 +87,7 @@ func within(ranges []netip.Prefix, a netip.Addr) bool {
 	return slices.ContainsFunc(ranges, func(r netip.Prefix) bool { return r.Contains(a) })
 }
 
-// pods are those that run with an address that is not within the ranges.
+// pods are those that run with an address that is not within the Pod CIDRs.
 func (p PodAddresses) pods(ctx context.Context, env *resource.Env, ranges []netip.Prefix) (strayPods, error) {
 	running, err := p.sandboxes(ctx, env, ranges)
 	if err != nil || len(running) == 0 {
@@ -160,8 +160,8 @@ func (p PodAddresses) sandboxes(ctx context.Context, env *resource.Env, ranges [
 	}), err
 }
 
-// Observe finds the node's ranges ("ranges"), and what is of others: addresses of the bridge ("bridge"), Pods that have
-// a controller ("pods"). Others are only noted: who made them has to make them again.
+// Observe finds the node's Pod CIDRs ("ranges"), and what is of others: addresses of the bridge ("bridge"), Pods that
+// have a controller ("pods"). Others are only noted: who made them has to make them again.
 func (p PodAddresses) Observe(ctx context.Context, env *resource.Env) (resource.Observed, error) {
 	found, err := p.look(ctx, env, (*kube.Client).GetCached)
 	if err != nil {

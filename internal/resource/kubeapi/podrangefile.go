@@ -15,19 +15,19 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/files"
 )
 
-// PodRangesHere is where the ranges come in the text of a PodRangeFile.
+// PodRangesHere is where the Pod CIDRs come in the text of a PodRangeFile.
 const PodRangesHere = "${ranges}"
 
-// PodRangeFile is a file with the ranges of Pods that the controller manager gave to the node of a machine. The API is
+// PodRangeFile is a file with the Pod CIDRs that the controller manager gave to the node of a machine. The API is
 // asked with the credentials of the machine's kubelet, which may read its own node. Applying it waits until the node is
-// registered and has its ranges, two minutes at most.
+// registered and has its Pod CIDRs, two minutes at most.
 type PodRangeFile struct {
 	Path string `json:"path"`
 	// Node is its name.
 	Node string `json:"node"`
 	// API is how the machine reaches it; its kubeconfig is the kubelet's.
 	API API `json:"api"`
-	// Text of the file, with PodRangesHere in it once: there the ranges come as the plugin host-local has them,
+	// Text of the file, with PodRangesHere in it once: there the Pod CIDRs come as the plugin host-local has them,
 	// [[{"subnet":"10.244.1.0/24"}]].
 	Text string `json:"text"`
 }
@@ -38,12 +38,12 @@ func (f PodRangeFile) ID() resource.ID { return resource.ID{Kind: "pod-range-fil
 // Keeps is what the file held before.
 func (f PodRangeFile) Keeps() []string { return []string{f.Path} }
 
-// file is what it is with the ranges.
+// file is what it is with the Pod CIDRs.
 func (f PodRangeFile) file(ranges string) files.File {
 	return files.NewFile(f.Path, strings.Replace(f.Text, PodRangesHere, ranges, 1))
 }
 
-// Observe looks at the file, and which ranges the node has ("ranges"; empty if it has none yet). While no API server
+// Observe looks at the file, and which Pod CIDRs the node has ("ranges"; empty if it has none yet). While no API server
 // answers, those of the file hold, if it is as it shall be but for them.
 func (f PodRangeFile) Observe(ctx context.Context, env *resource.Env) (resource.Observed, error) {
 	ranges, failed := f.ranges(ctx, env)
@@ -95,7 +95,7 @@ func (f PodRangeFile) ranges(ctx context.Context, env *resource.Env) (string, er
 	return string(b), err
 }
 
-// podRanges are the ranges of a node, the first family first.
+// podRanges are the Pod CIDRs of a node, the first family first.
 func podRanges(node *unstructured.Unstructured) []string {
 	list, _, _ := unstructured.NestedStringSlice(node.Object, "spec", "podCIDRs")
 	if one, _, _ := unstructured.NestedString(node.Object, "spec", "podCIDR"); len(list) == 0 && one != "" {
@@ -104,7 +104,7 @@ func podRanges(node *unstructured.Unstructured) []string {
 	return list
 }
 
-// written are the ranges of the file that is there; none if it is not as it shall be but for them.
+// written are the Pod CIDRs of the file that is there; none if it is not as it shall be but for them.
 func (f PodRangeFile) written(env *resource.Env) (string, error) {
 	content, err := resource.ReadIfThere(env, f.Path)
 	if err != nil {
@@ -119,9 +119,9 @@ func (f PodRangeFile) written(env *resource.Env) (string, error) {
 	return ranges, nil
 }
 
-// Diff compares the file with what it is with the node's ranges; what these will be may not be known yet.
+// Diff compares the file with what it is with the node's Pod CIDRs; what these will be may not be known yet.
 func (f PodRangeFile) Diff(o resource.Observed) []resource.Change {
-	const why = "with the ranges that the node is given when it is registered"
+	const why = "with the Pod CIDRs that the node is given when it is registered"
 	ranges := o.Value("ranges")
 	switch {
 	case ranges != "":
@@ -132,7 +132,7 @@ func (f PodRangeFile) Diff(o resource.Observed) []resource.Change {
 	return []resource.Change{{What: "content", Why: why}}
 }
 
-// Apply waits for the node's ranges, and writes the file.
+// Apply waits for the node's Pod CIDRs, and writes the file.
 func (f PodRangeFile) Apply(ctx context.Context, env *resource.Env, o resource.Observed) error {
 	ranges, err := f.given(ctx, env)
 	if err != nil {
@@ -141,14 +141,14 @@ func (f PodRangeFile) Apply(ctx context.Context, env *resource.Env, o resource.O
 	return f.file(ranges).Apply(ctx, env, o)
 }
 
-// given waits until the node has ranges.
+// given waits until the node has Pod CIDRs.
 func (f PodRangeFile) given(ctx context.Context, env *resource.Env) (ranges string, err error) {
 	why, err := resource.Patiently(ctx, env, registerPause, registerTime, func(ctx context.Context) (string, error) {
 		ranges, err = f.ranges(ctx, env)
 		_, passes := errors.AsType[resource.TransientError](err)
 		switch {
 		case err == nil && ranges == "":
-			return fmt.Sprintf("the node %s has no range of Pods yet", f.Node), nil
+			return fmt.Sprintf("the node %s has no Pod CIDR yet", f.Node), nil
 		case passes, errors.Is(err, fs.ErrNotExist):
 			return err.Error(), nil
 		}
@@ -156,14 +156,14 @@ func (f PodRangeFile) given(ctx context.Context, env *resource.Env) (ranges stri
 	})
 	if err == nil && why != "" {
 		err = fmt.Errorf(
-			"within %s the node %s got no range of Pods: %s. Controller managers give it (--allocate-node-cidrs); "+
+			"within %s the node %s got no Pod CIDR: %s. Controller managers give it (--allocate-node-cidrs); "+
 				"what they log says more, "+
-				"such as that network.podRanges has no range left", registerTime, f.Node, why)
+				"such as that network.podRanges has no CIDR left", registerTime, f.Node, why)
 	}
 	return ranges, err
 }
 
-// Undo puts back what was there.
+// Undo restores what was there.
 func (f PodRangeFile) Undo(_ context.Context, env *resource.Env, previous resource.Observed) error {
 	return files.PutBack(env, f.Path, previous)
 }

@@ -40,10 +40,10 @@ func TestPodRangeFile(t *testing.T) {
 		}
 		return o
 	}
-	before := says("present: absent → present (with the ranges that the node is given when it is registered)")
+	before := says("present: absent → present (with the Pod CIDRs that the node is given when it is registered)")
 	asKubelet(t, env, a.Kubeconfig)
-	says("present: absent → present (with the ranges that the node is given when it is registered)")
-	// The node is registered while it is waited for, and given its ranges afterwards.
+	says("present: absent → present (with the Pod CIDRs that the node is given when it is registered)")
+	// The node is registered while it is waited for, and given its Pod CIDRs afterwards.
 	var said []string
 	env.Progress = func(m string) {
 		said = append(said, m)
@@ -52,10 +52,10 @@ func TestPodRangeFile(t *testing.T) {
 	resourcetest.Settled(t, f, env)
 	const want = `{"ranges": [[{"subnet":"10.0.1.0/24"}],[{"subnet":"fd00:1::/64"}]]}` + "\n"
 	if got := resourcetest.Content(t, env, rangesPath); got != want || len(said) != 1 ||
-		said[0] != "the node m1 has no range of Pods yet" {
+		said[0] != "the node m1 has no Pod CIDR yet" {
 		t.Errorf("the file has %q; it said %q", got, said)
 	}
-	// A node that is another by now has another range.
+	// A node that is another by now has another Pod CIDR.
 	a.Put(`{apiVersion: v1, kind: Node, metadata: {name: m1}, spec: {podCIDR: 10.0.2.0/24}}`)
 	o, err := f.Observe(t.Context(), env)
 	if got := resourcetest.InWords(f.Diff(o)); err != nil ||
@@ -132,7 +132,7 @@ func TestPodRangeThatNeverComes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		err := rangesFile(api).Apply(t.Context(), env, resource.Observed{})
 		if err == nil || !strings.Contains(err.Error(),
-			"within 2m0s the node m1 got no range of Pods: the API cannot be asked without the credentials of the "+
+			"within 2m0s the node m1 got no Pod CIDR: the API cannot be asked without the credentials of the "+
 				"kubelet") {
 			t.Error(err)
 		}

@@ -42,7 +42,7 @@ const (
 	signLook = 250 * time.Millisecond
 )
 
-// Issue has it signed, and returns it in PEM form. The request stays in the API for an hour, for people to see, and is
+// Issue has it signed, and returns it in PEM form. The request stays in the API for an hour, for users to see, and is
 // taken away if nothing came of it.
 func (u UserCertificate) Issue(ctx context.Context, env *resource.Env) (certificate []byte, err error) {
 	c, err := u.API.open(ctx, env)

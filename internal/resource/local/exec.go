@@ -17,7 +17,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
-// programDirs are where programs lie. A connection's own list may lack those of root.
+// programDirs are where binaries are. A connection's own list may lack those of root.
 var programDirs = []string{"/usr/local/sbin", "/usr/local/bin", "/usr/sbin", "/usr/bin", "/sbin", "/bin"}
 
 // leftOpen is how long somebody may keep the output of a killed program open.
@@ -74,5 +74,5 @@ func lookUp(name string) (string, error) {
 			return program, nil
 		}
 	}
-	return "", fmt.Errorf("there is no program %s on this machine: %w", name, fs.ErrNotExist)
+	return "", fmt.Errorf("there is no binary %s on this machine: %w", name, fs.ErrNotExist)
 }

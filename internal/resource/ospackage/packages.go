@@ -57,7 +57,7 @@ type broughtPackages struct {
 	Before *accounts `json:"before,omitempty"`
 	// Replaced are packages that had to go, by name without architecture.
 	Replaced map[string]replacedPackage `json:"replaced,omitempty"`
-	// Unfinished says that packages are being removed that nothing asks for any more, or others put back that had to go
+	// Unfinished says that packages are being removed that nothing asks for any more, or others restored that had to go
 	// for them.
 	Unfinished bool `json:"unfinished,omitempty"`
 	// Leaving are the accounts of those that are being removed.
@@ -222,7 +222,7 @@ var packageEnv = []string{
 const systemPath = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 
 // Apply installs them with apt, from the repository alone. Their services are neither started nor enabled. Before, it
-// purges what is not asked for any more, which may be in their way; after, it puts back what had to go for that.
+// purges what is not asked for any more, which may conflict with them; after, it restores what had to go for that.
 func (p Packages) Apply(ctx context.Context, env *resource.Env, _ resource.Observed) error {
 	if p.Dir == "" || path.Clean(p.Dir) == "/" {
 		return fmt.Errorf("packages: %q is no directory for a repository", p.Dir)
@@ -636,7 +636,7 @@ func (p Packages) finish(env *resource.Env) error {
 }
 
 // Undo purges the packages that came by Apply, but for those that others came to need, and those that are not there any
-// more. Where only the configuration of one was there before, only that stays. What had to go for them is put back.
+// more. Where only the configuration of one was there before, only that stays. What had to go for them is restored.
 func (p Packages) Undo(ctx context.Context, env *resource.Env, _ resource.Observed) error {
 	if p.Dir == "" || path.Clean(p.Dir) == "/" {
 		return fmt.Errorf("packages: %q is no directory for a repository", p.Dir)

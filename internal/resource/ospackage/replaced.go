@@ -34,7 +34,7 @@ func replacedFile(name string) string { return path.Join(replacedDir, name+".deb
 // place of.
 const inPlace = "in place of "
 
-// replacements are the packages that go. Whether one is really in the way, apt says when the repository is there; it
+// replacements are the packages that go. Whether one really conflicts, apt says when the repository is there; it
 // stays if it is not.
 func (p Packages) replacements(o resource.Observed) []resource.Change {
 	var changes []resource.Change
@@ -109,7 +109,7 @@ func (p Packages) replace(ctx context.Context, env *resource.Env, goes []string)
 			return err
 		}
 		if err := keepPackage(ctx, env, name, replacedFile(name)); err != nil {
-			return fmt.Errorf("keeping the package %s, to put it back one day: %w", name, err)
+			return fmt.Errorf("keeping the package %s, to restore it later: %w", name, err)
 		}
 		r.Replaced[name] = replacedPackage{there[name].version, auto, p.taker(name, there)}
 	}
@@ -171,7 +171,7 @@ func aptMark(args ...string) resource.Command {
 }
 
 // putBack installs packages that had to go, as they were; their own scripts enable and start their services as these
-// were enabled. One whose place another package has by now stays away: this is what the machine's people want. One that
+// were enabled. One whose place another package has by now stays away: this is what the machine's users want. One that
 // cannot come back for any other reason is an error, since nothing does its work.
 func putBack(ctx context.Context, env *resource.Env, replaced map[string]replacedPackage) error {
 	if len(replaced) == 0 {
@@ -183,7 +183,7 @@ func putBack(ctx context.Context, env *resource.Env, replaced map[string]replace
 	}
 	for _, name := range slices.Sorted(maps.Keys(replaced)) {
 		if there[name].status != "installed" {
-			env.Tell("putting back " + name)
+			env.Tell("restoring " + name)
 			if back, err := install(ctx, env, name); !back {
 				if err != nil {
 					return err
@@ -203,7 +203,7 @@ func install(ctx context.Context, env *resource.Env, name string) (back bool, er
 	file := replacedFile(name)
 	failed := func(why error) error {
 		return fmt.Errorf(
-			"the package %s, which had to go, cannot be put back (from %s): %w. Install it by hand, and run this "+
+			"the package %s, which was replaced, cannot be restored (from %s): %w. Install it by hand, and run this "+
 				"again; "+
 				"or remove %s, and it stays away", name, file, why, packagesRecord.Path)
 	}

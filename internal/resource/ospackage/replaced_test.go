@@ -97,7 +97,7 @@ func TestPackagesThatCannotComeBack(t *testing.T) {
 		name      string
 		set       func(m *resourcetest.RootMachine, d *testDebian) error
 		want      string // what Undo fails with
-		says      string // what people are told
+		says      string // what users are told
 		remaining string
 	}{
 		{"another has its place", func(_ *resourcetest.RootMachine, d *testDebian) error {
@@ -107,11 +107,11 @@ func TestPackagesThatCannotComeBack(t *testing.T) {
 			"timesyncd, which was there before, stays away, since another has its place by now: openntpd provides " +
 				"time-daemon and is present and installed.", "config-files"},
 		{"dpkg refuses", func(_ *resourcetest.RootMachine, d *testDebian) error { d.broken = true; return nil },
-			"the package timesyncd, which had to go, cannot be put back (from " +
+			"the package timesyncd, which was replaced, cannot be restored (from " +
 				"/var/lib/kubewright/replaced/timesyncd.deb): dpkg: dpkg: error processing", "", "config-files"},
 		{"it was lost", func(m *resourcetest.RootMachine, _ *testDebian) error {
 			return m.Files.RemoveAll(replacedDir)
-		}, "cannot be put back", "", "config-files"},
+		}, "cannot be restored", "", "config-files"},
 		{"it is back", func(m *resourcetest.RootMachine, d *testDebian) error {
 			d.status["timesyncd"], d.conflicts = "installed", nil
 			return m.Files.RemoveAll(replacedDir)

@@ -241,7 +241,7 @@ func (p Packages) shed(ctx context.Context, env *resource.Env) error {
 	return packagesRecord.Write(env, r)
 }
 
-// restore puts back what had to go for packages that have gone, and forgets it: one that another has the place of by
+// restore reinstalls what had to go for packages that have gone, and forgets it: one that another has the place of by
 // now stays away for good.
 func (p Packages) restore(ctx context.Context, env *resource.Env) error {
 	r, err := packagesRecord.Read(env)

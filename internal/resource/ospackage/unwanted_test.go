@@ -114,7 +114,7 @@ func TestPackagesGoWhereverItIsCutOff(t *testing.T) {
 			d.left = n
 			err := p.Apply(t.Context(), m.Env, resource.Observed{})
 			if d.left > 0 {
-				if err != nil || n < 6 { // remove, purge, two groups, put back, mark
+				if err != nil || n < 6 { // remove, purge, two groups, restore, mark
 					t.Fatalf("it is interrupted at %d places, and says %v", n-1, err)
 				}
 				break

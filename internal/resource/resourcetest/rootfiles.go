@@ -199,7 +199,7 @@ type RootMachine struct {
 	Said  []string // progress
 }
 
-// NewRootMachine has room, and nothing on it.
+// NewRootMachine has disk space, and nothing on it.
 func NewRootMachine(t *testing.T) *RootMachine {
 	m := &RootMachine{Files: &rootFiles{Root: t.TempDir(), Room: 1 << 40}, Blobs: &blobs{}, kept: &blobs{}}
 	m.Env = &resource.Env{

@@ -22,7 +22,7 @@ type Scenario struct {
 	Name     string
 	Machine  func(t *testing.T, m *fake.Machine, env *resource.Env)
 	Resource resource.Resource
-	// Changes are what differs, as people read it; none if it is as it shall be.
+	// Changes are what differs, as users read it; none if it is as it shall be.
 	Changes []string
 	// Note and blocked are parts of what is said.
 	Note, Blocked string
@@ -30,7 +30,7 @@ type Scenario struct {
 	blob string
 	// Asks says that programs are run to observe it.
 	Asks bool
-	// Stays are parts of the state that Undo does not put back, on purpose.
+	// Stays are parts of the state that Undo does not restore, on purpose.
 	Stays []string
 }
 
@@ -116,7 +116,7 @@ func Settled(t *testing.T, r resource.Resource, env *resource.Env) resource.Obse
 	return o
 }
 
-// undo puts back what was there, if the resource leaves something to put back.
+// undo restores what was there, if the resource leaves something to restore.
 func undo(t *testing.T, r resource.Resource, env *resource.Env, previous resource.Observed) error {
 	t.Helper()
 	if u, ok := r.(resource.Undoer); ok {
@@ -143,7 +143,7 @@ func (s Scenario) Differences(before, after map[string]string) []string {
 	})
 }
 
-// TryScenarios has each be applied and taken back, be interrupted, and travel to an agent.
+// TryScenarios has each be applied and undone, be interrupted, and travel to an agent.
 func TryScenarios(t *testing.T, decode func(resource.Encoded) (resource.Resource, error), all []Scenario) {
 	for _, s := range all {
 		t.Run(s.Name, func(t *testing.T) {
@@ -154,7 +154,7 @@ func TryScenarios(t *testing.T, decode func(resource.Encoded) (resource.Resource
 	}
 }
 
-// cycle applies it, again, and takes it back, twice.
+// cycle applies it, again, and undoes it, twice.
 func (s Scenario) cycle(t *testing.T) {
 	t.Helper()
 	m, env := s.Start(t)

@@ -10,7 +10,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
-// InWords are changes as people read them, a line each.
+// InWords are changes as users read them, a line each.
 func InWords(changes []resource.Change) string {
 	var lines []string
 	for _, c := range changes {

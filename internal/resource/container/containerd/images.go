@@ -47,8 +47,8 @@ const (
 	// pinnedLabel keeps an image from the kubelet's garbage collection (containerd's internal/cri/labels).
 	pinnedLabel = "io.cri-containerd.pinned"
 	pinned      = "pinned"
-	// unpackedFactor is how much room a layer takes, as a multiple of what travels (Go programs compressed by zstd are
-	// a quarter of their size).
+	// unpackedFactor is how much disk space a layer takes, as a multiple of what travels (Go binaries compressed by
+	// zstd are a quarter of their size).
 	unpackedFactor = 4
 )
 
@@ -157,7 +157,9 @@ func (i Images) list(ctx context.Context, env *resource.Env) (map[string]heldIma
 	case limited.Err() != nil:
 		return nil,
 			fmt.Errorf(
-				"containerd at %s does not say within %v which images it has; \"journalctl -u containerd\" may say more", i.socket(), listTime)
+				"containerd at %s does not say within %v which images it has; "+
+					"\"journalctl -u containerd\" may say more",
+				i.socket(), listTime)
 	case errors.Is(err, fs.ErrNotExist):
 		return nil, errNoContainerd
 	case err != nil:

@@ -12,7 +12,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/files"
 )
 
-// layerSource gives layers of images of a bundle: from a program that was installed of the same blob, or from the
+// layerSource gives layers of images of a bundle: from a binary that was installed of the same blob, or from the
 // bundle.
 type layerSource struct {
 	env       *resource.Env

@@ -158,7 +158,7 @@ func name(ctx context.Context, c images.ImagesClient, i resource.ImageManifest) 
 	}
 	// The kubelet's part of containerd keeps another record, named after the configuration (UpdateImage in
 	// internal/cri/server/images). It stays with the manifest that it was made of, and keeps that with all it names,
-	// though another manifest has the same configuration: that of the same programs, compressed otherwise.
+	// though another manifest has the same configuration: that of the same binaries, compressed otherwise.
 	twin := &images.Image{Name: i.Config.Digest.String(), Target: image.Target}
 	_, err = c.Update(ctx, &images.UpdateImageRequest{Image: twin,
 		UpdateMask: &fieldmaskpb.FieldMask{Paths: []string{"target"}}})

@@ -12,24 +12,24 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/files"
 )
 
-// passedOverDir holds what was tried and could not be set, although it did not look so before: emulated parameters,
+// unsupportedDir holds what was tried and could not be set, although it did not look so before: emulated parameters,
 // capabilities that only count in the machine's own user namespace. Without it, the same difference would show, and be
 // tried, again and again.
-const passedOverDir = resource.Dir + "/unsettable"
+const unsupportedDir = resource.Dir + "/unsettable"
 
-func passedOverPath(id resource.ID) string {
-	return path.Join(passedOverDir, id.Kind+" "+strings.ReplaceAll(id.Name, "/", "~"))
+func unsupportedPath(id resource.ID) string {
+	return path.Join(unsupportedDir, id.Kind+" "+strings.ReplaceAll(id.Name, "/", "~"))
 }
 
-// passOver remembers that something cannot be set to a value, and why.
-func passOver(env *resource.Env, id resource.ID, value string, why error) error {
-	return env.Files.Write(passedOverPath(id), resource.Attributes{Mode: 0o644},
+// markUnsupported remembers that something cannot be set to a value, and why.
+func markUnsupported(env *resource.Env, id resource.ID, value string, why error) error {
+	return env.Files.Write(unsupportedPath(id), resource.Attributes{Mode: 0o644},
 		strings.NewReader(value+"\n"+why.Error()+"\n"))
 }
 
-// passedOver is why something cannot be set to a value, if that is known.
-func passedOver(env *resource.Env, id resource.ID, value string) (why string, err error) {
-	b, err := resource.ReadIfThere(env, passedOverPath(id))
+// unsupported is why something cannot be set to a value, if that is known.
+func unsupported(env *resource.Env, id resource.ID, value string) (why string, err error) {
+	b, err := resource.ReadIfThere(env, unsupportedPath(id))
 	if err != nil || b == nil {
 		return "", err
 	}
@@ -37,18 +37,18 @@ func passedOver(env *resource.Env, id resource.ID, value string) (why string, er
 	if was != value {
 		return "", nil
 	}
-	return fmt.Sprintf("%s; to have it tried again, remove %q", strings.TrimSpace(why), passedOverPath(id)), nil
+	return fmt.Sprintf("%s; to have it tried again, remove %q", strings.TrimSpace(why), unsupportedPath(id)), nil
 }
 
-// forgetPassedOver is the reverse of passOver.
-func forgetPassedOver(env *resource.Env, id resource.ID) error {
-	if _, err := env.Files.Stat(passedOverPath(id)); errors.Is(err, fs.ErrNotExist) {
+// forgetUnsupported is the reverse of markUnsupported.
+func forgetUnsupported(env *resource.Env, id resource.ID) error {
+	if _, err := env.Files.Stat(unsupportedPath(id)); errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
-	if err := env.Files.Remove(passedOverPath(id)); err != nil {
+	if err := env.Files.Remove(unsupportedPath(id)); err != nil {
 		return err
 	}
-	return files.RemoveEmpty(env, passedOverDir, passedOverDir)
+	return files.RemoveEmpty(env, unsupportedDir, unsupportedDir)
 }
 
 // cannot says whether an error means that the machine does not let a thing be set, as opposed to its having gone wrong.
