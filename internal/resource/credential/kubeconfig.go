@@ -101,7 +101,7 @@ func (k Kubeconfig) Apply(ctx context.Context, env *resource.Env, o resource.Obs
 	if err != nil {
 		return err
 	}
-	return k.file().write(env, o, text)
+	return k.file().write(ctx, env, o, text)
 }
 
 // pair is the certificate and the key that are in the file.
@@ -114,7 +114,7 @@ func (k Kubeconfig) pair(env *resource.Env) (certificate, key []byte, err error)
 	return found.user.ClientCertificateData, found.user.ClientKeyData, err
 }
 
-// Undo puts back what was there.
+// Undo restores what was there.
 func (k Kubeconfig) Undo(_ context.Context, env *resource.Env, previous resource.Observed) error {
 	return k.file().undo(env, previous)
 }

@@ -125,7 +125,7 @@ func (k KubeletBootstrap) Diff(o resource.Observed) []resource.Change {
 // alone it would be used.
 func (k KubeletBootstrap) Apply(ctx context.Context, env *resource.Env, o resource.Observed) error {
 	if o.Value("certificate") == "" {
-		return writeKubeletConf(env, o, k.Cluster, k.Server, nodeUser(k.Node))
+		return writeKubeletConf(ctx, env, o, k.Cluster, k.Server, nodeUser(k.Node))
 	}
 	token, err := env.Secret(ctx, k.ID(), BootstrapTokenSecret)
 	if err != nil {
@@ -156,7 +156,7 @@ func (k KubeletBootstrap) Apply(ctx context.Context, env *resource.Env, o resour
 	return env.Files.Remove(kubeletConf)
 }
 
-// Undo takes away what the kubelet got, and puts back what it had.
+// Undo takes away what the kubelet got, and restores what it had.
 func (k KubeletBootstrap) Undo(_ context.Context, env *resource.Env, previous resource.Observed) error {
 	if err := k.file().undo(env, previous); err != nil {
 		return err

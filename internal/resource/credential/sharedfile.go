@@ -47,7 +47,7 @@ func (s SharedFile) file() part { return part{"file", s.Path, cmp.Or(s.Mode, 0o6
 // Keeps is the file, whose permissions it may change; its directories go with it.
 func (s SharedFile) Keeps() []string { return []string{s.Path} }
 
-// Observe compares its digest. Another content is for people to take away.
+// Observe compares its digest. Another content is for users to take away.
 func (s SharedFile) Observe(ctx context.Context, env *resource.Env) (resource.Observed, error) {
 	o := resource.Observed{State: resource.Absent}
 	content, err := s.file().observe(ctx, env, &o)
@@ -83,7 +83,7 @@ func (s SharedFile) Apply(ctx context.Context, env *resource.Env, o resource.Obs
 		return fmt.Errorf("the content of %s came as %s, not as %s", s.Path, resource.ShortDigest(got),
 			resource.ShortDigest(s.Digest))
 	}
-	return s.file().write(env, o, content)
+	return s.file().write(ctx, env, o, content)
 }
 
 // Undo takes it away if it was not there, or gives it its permissions back.

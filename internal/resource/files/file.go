@@ -1,5 +1,5 @@
 // Package files is what can be true of the paths of a machine: files, directories, links, blocks of lines in files of
-// the user's, programs. It knows nothing of what reads them.
+// the user's, binaries. It knows nothing of what reads them.
 package files
 
 import (
@@ -40,10 +40,11 @@ type File struct {
 	// Disturbs says that what runs by it notices at once: a manifest, whose Pod is restarted when it changes.
 	Disturbs bool `json:"disturbs,omitempty"`
 	// EndsFirst is a static Pod that ends before other content comes, since it hangs without what runs by this file: an
-	// API server beside its member of etcd. While that answers, it ends what it was asked, and tells its clients to go
+	// API server beside its etcd member. While that answers, it ends what it was asked, and tells its clients to go
 	// elsewhere. The kubelet starts it again at once.
 	EndsFirst resource.StaticPod `json:"endsFirst,omitzero"`
-	// Content is known where the file is asked for, to show what changes; not to the agent.
+	// Content is known where the file is asked for, to show what changes, and does not travel: the agent fetches it by
+	// Digest. A resource that computes its content on the machine, or gets it as a secret, sets it there.
 	Content []byte `json:"-"`
 }
 
@@ -58,12 +59,6 @@ func (f File) mode() fs.FileMode { return cmp.Or(f.Mode, 0o644) }
 
 // Keeps is what the file held before.
 func (f File) Keeps() []string { return []string{f.Path} }
-
-// Attributes are what it has beside its content.
-func (f File) Attributes() resource.Attributes {
-	return resource.Attributes{Mode: f.mode(), Owner: f.Owner,
-		Group: f.Group}
-}
 
 func (f File) Observe(_ context.Context, env *resource.Env) (resource.Observed, error) {
 	i, err := env.Files.Stat(f.Path)
@@ -96,7 +91,7 @@ func (f File) Observe(_ context.Context, env *resource.Env) (resource.Observed, 
 	return o, nil
 }
 
-// shown is a content that the file has or shall have with these permissions as people may see it, and whether they may.
+// shown is a content that the file has or shall have with these permissions as users may see it, and whether they may.
 func (f File) shown(content []byte, mode fs.FileMode) (string, bool) {
 	switch {
 	case f.Secret || len(content) > resource.MaxText || !isText(content):
@@ -162,7 +157,7 @@ func (f File) contentChange(o resource.Observed) resource.Change {
 	default:
 		c.Lines, c.Why = f.lines(o.Text, text)
 		if f.ShowMasked && strings.Contains(o.Text+text, resource.Hidden) {
-			// Digests would let people try what is hidden.
+			// Digests would let users try what is hidden.
 			c.Why = "what looks like a secret is not shown, and may be another"
 			if len(c.Lines) == 0 {
 				c.Why = "only what looks like a secret is another, and is not shown"
@@ -191,13 +186,14 @@ func (f File) lines(old, updated string) (lines []string, why string) {
 }
 
 func (f File) Apply(ctx context.Context, env *resource.Env, o resource.Observed) error {
+	attributes := resource.Attributes{Mode: f.mode(), Owner: f.Owner, Group: f.Group}
 	switch {
 	case o.Value("type") == "directory":
 		return resource.BlockedError{Reason: fmt.Sprintf("%s is a directory; move it away if nobody needs it", f.Path)}
 	case o.Value("digest") == f.Digest:
-		return env.Files.SetAttributes(f.Path, f.Attributes())
+		return env.Files.SetAttributes(f.Path, attributes)
 	}
-	r, err := env.Blob(ctx, f.Digest)
+	r, err := f.source(ctx, env)
 	if err != nil {
 		return fmt.Errorf("getting the content of %s: %w", f.Path, err)
 	}
@@ -207,14 +203,22 @@ func (f File) Apply(ctx context.Context, env *resource.Env, o resource.Observed)
 			return err
 		}
 	}
-	return env.Files.Write(f.Path, f.Attributes(), r)
+	return env.Files.Write(f.Path, attributes, r)
+}
+
+// source opens the content.
+func (f File) source(ctx context.Context, env *resource.Env) (io.ReadCloser, error) {
+	if f.Content != nil {
+		return io.NopCloser(bytes.NewReader(f.Content)), nil
+	}
+	return env.Blob(ctx, f.Digest)
 }
 
 func (f File) Undo(_ context.Context, env *resource.Env, previous resource.Observed) error {
 	return PutBack(env, f.Path, previous)
 }
 
-// PutBack puts back what a path led to. Where its directory has gone, nothing is put back: a package that brought both
+// PutBack restores what a path led to. Where its directory has gone, nothing is restored: a package that brought both
 // was purged.
 func PutBack(env *resource.Env, path string, previous resource.Observed) error {
 	if _, err := env.Files.Stat(filepath.Dir(path)); errors.Is(err, fs.ErrNotExist) {
@@ -244,7 +248,7 @@ func PutBack(env *resource.Env, path string, previous resource.Observed) error {
 // ModeName is how permissions are written and remembered: "0644".
 func ModeName(m fs.FileMode) string { return fmt.Sprintf("%04o", m.Perm()) }
 
-// TypeName is what people call what a path leads to.
+// TypeName is what users call what a path leads to.
 func TypeName(m fs.FileMode) string {
 	switch {
 	case m == 0:

@@ -5,7 +5,6 @@ import (
 	"bytes"
 	"context"
 	"crypto/sha256"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"hash"
@@ -18,7 +17,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
-// Program is a program of a bundle, in its place and with the links by which it is called.
+// Program is a binary of a bundle, in its place and with the links by which it is called.
 type Program struct {
 	Name string `json:"name"` // unique on a machine: "kubernetes"
 	// Path of the file: "/usr/local/bin/kubernetes". It is 0755 root:root.
@@ -35,7 +34,7 @@ type Program struct {
 
 const programMode fs.FileMode = 0o755
 
-// stampsDir holds what is known of each program that was installed.
+// stampsDir holds what is known of each binary that was installed.
 const stampsDir = resource.Dir + "/programs"
 
 // Stamp says which blob a file came from, and what the file was like then: while it is still like that, nobody has to
@@ -58,7 +57,9 @@ func (s Stamp) fits(i resource.Info) bool {
 // ID is by the name.
 func (p Program) ID() resource.ID { return resource.ID{Kind: "program", Name: p.Name} }
 
-func (p Program) stampPath() string { return path.Join(stampsDir, p.Name+".json") }
+func (p Program) stamp() resource.Record[Stamp] {
+	return resource.Record[Stamp]{Path: path.Join(stampsDir, p.Name+".json")}
+}
 
 func (p Program) link(command string) string { return path.Join(path.Dir(p.Path), command) }
 
@@ -74,7 +75,7 @@ func (p Program) Keeps() []string {
 // Observe finds type, mode, owner and digest of the file, and "blob" if the file is what came of one. What stands where
 // the links belong is in values that begin with the command's name: "kubelet target".
 func (p Program) Observe(ctx context.Context, env *resource.Env) (resource.Observed, error) {
-	s, err := p.readStamp(env)
+	s, err := p.stamp().Read(env)
 	if err != nil {
 		return resource.Observed{}, err
 	}
@@ -138,28 +139,7 @@ func observePath(ctx context.Context, env *resource.Env, name string, s Stamp) (
 	return v, nil
 }
 
-// readStamp is empty if there is none, or none that can be read: then nothing is known of the file.
-func (p Program) readStamp(env *resource.Env) (Stamp, error) {
-	var s Stamp
-	r, err := env.Files.Open(p.stampPath())
-	if errors.Is(err, fs.ErrNotExist) {
-		return s, nil
-	}
-	if err != nil {
-		return s, err
-	}
-	defer func() { _ = r.Close() }()
-	b, err := io.ReadAll(r)
-	if err != nil {
-		return s, fmt.Errorf("reading %s: %w", p.stampPath(), err)
-	}
-	if json.Unmarshal(b, &s) != nil {
-		return Stamp{}, nil
-	}
-	return s, nil
-}
-
-// installed says whether the file is what comes of the blob: the same program may have been compressed in another way.
+// installed says whether the file is what comes of the blob: the same binary may have been compressed in another way.
 func (p Program) installed(o resource.Observed) bool {
 	return o.Value("blob") == p.Blob || p.Content != "" && o.Value("content") == p.Content
 }
@@ -208,7 +188,7 @@ func linkName(o resource.Observed, command string) string {
 	}
 }
 
-// Apply installs what differs. A program that runs goes on with the file it was started from.
+// Apply installs what differs. A binary that runs goes on with the file it was started from.
 func (p Program) Apply(ctx context.Context, env *resource.Env, o resource.Observed) error {
 	for _, place := range append([]string{""}, p.Commands...) {
 		name, t := p.Path, o.Value("type")
@@ -223,7 +203,7 @@ func (p Program) Apply(ctx context.Context, env *resource.Env, o resource.Observ
 	if !p.installed(o) {
 		err = p.install(ctx, env)
 	} else if o.Value("mode") != ModeName(programMode) || o.Value("owner") != "root:root" {
-		err = p.mend(env, o.Value("digest"))
+		err = p.fixAttributes(env, o.Value("digest"))
 	}
 	if err != nil {
 		return err
@@ -261,7 +241,7 @@ func (p Program) install(ctx context.Context, env *resource.Env) error {
 }
 
 // repair gives the file its attributes, and a stamp that fits it again.
-func (p Program) mend(env *resource.Env, digest string) error {
+func (p Program) fixAttributes(env *resource.Env, digest string) error {
 	if err := env.Files.SetAttributes(p.Path, resource.Attributes{Mode: programMode}); err != nil {
 		return err
 	}
@@ -273,11 +253,7 @@ func (p Program) writeStamp(env *resource.Env, digest string) error {
 	if err != nil {
 		return err
 	}
-	b, err := json.Marshal(Stamp{p.Path, p.Blob, digest, i.Size, i.ModTime, i.Changed, i.Inode, p.Content})
-	if err != nil {
-		return err
-	}
-	return env.Files.Write(p.stampPath(), resource.Attributes{Mode: 0o644}, bytes.NewReader(b))
+	return p.stamp().Write(env, Stamp{p.Path, p.Blob, digest, i.Size, i.ModTime, i.Changed, i.Inode, p.Content})
 }
 
 // programReader reads the one file of an archive. It ends without an error only after the blob did, which is verified
@@ -350,7 +326,7 @@ func (r *programReader) Read(b []byte) (int, error) {
 	return n, io.EOF
 }
 
-// programPiece is how many bytes of a program are written at once: a file system that gets much at once takes a third
+// programPiece is how many bytes of a binary are written at once: a file system that gets much at once takes a third
 // less for it (ext4, Linux 6.18).
 const programPiece = 256 << 10
 
@@ -361,7 +337,7 @@ func (r *programReader) WriteTo(w io.Writer) (int64, error) {
 
 func (r *programReader) close() { _ = r.zstd.Close() }
 
-// Undo puts back what was at each of its places before.
+// Undo restores what was at each of its places before.
 func (p Program) Undo(_ context.Context, env *resource.Env, previous resource.Observed) error {
 	var errs []error
 	for _, c := range p.Commands {
@@ -375,7 +351,7 @@ func (p Program) Undo(_ context.Context, env *resource.Env, previous resource.Ob
 	}
 	errs = append(errs, PutBack(env, p.Path, previous))
 	if previous.Value("blob") == "" {
-		errs = append(errs, env.Files.Remove(p.stampPath()))
+		errs = append(errs, env.Files.Remove(p.stamp().Path))
 	}
 	if left, err := env.Files.List(stampsDir); err == nil && len(left) == 0 {
 		errs = append(errs, env.Files.Remove(stampsDir))
@@ -383,7 +359,7 @@ func (p Program) Undo(_ context.Context, env *resource.Env, previous resource.Ob
 	return errors.Join(errs...)
 }
 
-// InstalledPrograms are the stamps of programs that are as they were installed, by digest of their blob. One of which
+// InstalledPrograms are the stamps of binaries that are as they were installed, by digest of their blob. One of which
 // nothing can be learned travels.
 func InstalledPrograms(env *resource.Env) map[string]Stamp {
 	all := map[string]Stamp{}
@@ -392,7 +368,7 @@ func InstalledPrograms(env *resource.Env) map[string]Stamp {
 		return all
 	}
 	for _, name := range names {
-		s, err := Program{Name: strings.TrimSuffix(name, ".json")}.readStamp(env)
+		s, err := Program{Name: strings.TrimSuffix(name, ".json")}.stamp().Read(env)
 		if err != nil {
 			continue
 		}
@@ -403,7 +379,7 @@ func InstalledPrograms(env *resource.Env) map[string]Stamp {
 	return all
 }
 
-// Archive is the archive that a program was installed of: it held this one file, as bundles have it.
+// Archive is the archive that a binary was installed of: it held this one file, as bundles have it.
 func (s Stamp) Archive(ctx context.Context, env *resource.Env) (io.ReadCloser, error) {
 	var head bytes.Buffer
 	h := &tar.Header{Typeflag: tar.TypeReg, Name: s.Path[1:], Mode: int64(programMode), Size: s.Size,
