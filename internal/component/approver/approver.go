@@ -17,10 +17,10 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
 )
 
-// Step is the name of the step, Component that of its objects.
+// Step is the name of the step, owner labels its objects.
 const (
-	Step      = "approver"
-	Component = "approver"
+	Step  = "approver"
+	owner = "approver"
 )
 
 // healthPort is where the approver says whether it works, on loopback of control planes. 10248 to 10260 are Kubernetes'
@@ -42,7 +42,7 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 	if in.Cluster.ControlPlane.Standalone {
 		hosts, on = in.Cluster.Nodes(), nil // no other hosts have Pods
 	}
-	objects, err := kubeapi.ObjectsOf(in.API, Component, manifest, map[string]any{
+	objects, err := kubeapi.ObjectsOf(in.API, owner, manifest, map[string]any{
 		"image":      image.Name,
 		"replicas":   min(2, len(hosts)),
 		"on":         on,
@@ -56,7 +56,7 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 	}
 	return []plan.Step{{
 		StepID:    plan.StepID{Host: in.Executor, Name: Step},
-		Resources: kubeapi.OnlyObjects(in.API, Component, objects),
+		Resources: kubeapi.OnlyObjects(in.API, owner, objects),
 		Ensures: []resource.Probe{kubeapi.Rollout{API: in.API, Kind: "Deployment", Namespace: "kube-system",
 			Name: "kubewright-approver"}},
 		Needs: []plan.Goal{component.Access, component.NodeImages, component.PlanesAreNodes}, // it runs on them

@@ -15,12 +15,12 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
 )
 
-// The names of steps, in their order; Component is that of the objects.
+// The names of steps, in their order; owner labels the objects.
 const (
-	Roles     = "cluster roles"
-	Join      = "joining"
-	Records   = "cluster records"
-	Component = "cluster"
+	Roles   = "cluster roles"
+	Join    = "joining"
+	Records = "cluster records"
+	owner   = "cluster"
 )
 
 // superAdmin is the kubeconfig that may do everything without anything in the API saying so.
@@ -68,7 +68,7 @@ func Steps(in Input) ([]plan.Step, []plan.Finding) {
 		api      kubeapi.API
 		manifest string
 	}{{privileged, clusterAdmins}, {privileged, roles}, {in.API, last}} {
-		if objects[i], err = kubeapi.ObjectsOf(of.api, Component, of.manifest, values); err != nil {
+		if objects[i], err = kubeapi.ObjectsOf(of.api, owner, of.manifest, values); err != nil {
 			return nil, []plan.Finding{{Blocks: true, Message: err.Error()}}
 		}
 	}
@@ -89,7 +89,7 @@ func Steps(in Input) ([]plan.Step, []plan.Finding) {
 	for _, o := range objects[2] {
 		third.Resources = append(third.Resources, o)
 	}
-	third.Resources = append(third.Resources, kubeapi.NewObjects(in.API, Component, slices.Concat(objects[:]...)))
+	third.Resources = append(third.Resources, kubeapi.NewObjects(in.API, owner, slices.Concat(objects[:]...)))
 	return []plan.Step{first, second, third}, nil
 }
 

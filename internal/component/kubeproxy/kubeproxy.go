@@ -13,10 +13,10 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
 )
 
-// Step is the name of the step, Component that of its objects.
+// Step is the name of the step, owner labels its objects.
 const (
-	Step      = "kube-proxy"
-	Component = "kube-proxy"
+	Step  = "kube-proxy"
+	owner = "kube-proxy"
 )
 
 //go:embed kube-proxy.yaml
@@ -30,7 +30,7 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 		Provides: []plan.Goal{component.Networked},
 	}
 	if in.Cluster.KubeProxy.Disabled {
-		step.Resources = kubeapi.OnlyObjects(in.API, Component, nil)
+		step.Resources = kubeapi.OnlyObjects(in.API, owner, nil)
 		return []plan.Step{step}, nil
 	}
 	problems := unfit(in)
@@ -47,7 +47,7 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 			Remedy: "Correct kubeProxy.config in the cluster file"})
 	}
 	kubeconfig := kubeconfig(in.Cluster)
-	objects, err := kubeapi.ObjectsOf(in.API, Component, manifest, map[string]any{
+	objects, err := kubeapi.ObjectsOf(in.API, owner, manifest, map[string]any{
 		"configuration": configuration,
 		"kubeconfig":    kubeconfig,
 		"digest":        resource.DigestOf([]byte(configuration + kubeconfig)),
@@ -56,7 +56,7 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 	if err != nil {
 		return nil, append(problems, plan.Finding{Blocks: true, Message: err.Error()})
 	}
-	step.Resources = kubeapi.OnlyObjects(in.API, Component, objects)
+	step.Resources = kubeapi.OnlyObjects(in.API, owner, objects)
 	step.Ensures = []resource.Probe{kubeapi.Rollout{
 		API: in.API, Kind: "DaemonSet", Namespace: "kube-system", Name: "kube-proxy",
 		Rounds: kubeapi.RoundsOf(len(in.Cluster.Nodes())),

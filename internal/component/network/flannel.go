@@ -28,7 +28,7 @@ func flannelObjects(in component.Context) ([]kubeapi.Object, error) {
 		return nil, fmt.Errorf("the configuration of flannel cannot be written as JSON: %w", err)
 	}
 	configuration := string(b) + "\n"
-	return kubeapi.ObjectsOf(in.API, Component, flannelManifest, map[string]any{
+	return kubeapi.ObjectsOf(in.API, owner, flannelManifest, map[string]any{
 		"configuration": configuration,
 		"digest":        resource.DigestOf([]byte(configuration)),
 		"image":         image,

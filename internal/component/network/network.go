@@ -16,12 +16,12 @@ import (
 )
 
 // Step is the name of the cluster's step, HostStep that of the step on each node, AddressStep that of the one which has
-// nodes follow their Pod CIDR, and Component that of the objects.
+// nodes follow their Pod CIDR, and owner labels the objects.
 const (
 	Step        = "pod network"
 	HostStep    = "network configuration"
 	AddressStep = "pod addresses"
-	Component   = "pod-network"
+	owner       = "pod-network"
 )
 
 // Where CNI configurations are, and the first of them: containerd takes the one whose name sorts first, and an earlier
@@ -84,7 +84,7 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 	}
 	steps := []plan.Step{{
 		StepID:    plan.StepID{Host: in.Executor, Name: Step},
-		Resources: kubeapi.OnlyObjects(in.API, Component, objects), Ensures: ensures,
+		Resources: kubeapi.OnlyObjects(in.API, owner, objects), Ensures: ensures,
 		Needs: []plan.Goal{component.Access, component.NodeImages}, Provides: []plan.Goal{component.Networked},
 	}}
 	if p.files == nil {

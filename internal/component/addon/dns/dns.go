@@ -13,10 +13,10 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
 )
 
-// Step is the name of the step, Component that of its objects.
+// Step is the name of the step, owner labels its objects.
 const (
-	Step      = "CoreDNS"
-	Component = "dns"
+	Step  = "CoreDNS"
+	owner = "dns"
 )
 
 //go:embed coredns.yaml
@@ -31,7 +31,7 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 	step := plan.Step{StepID: plan.StepID{Host: in.Executor, Name: Step}, Needs: []plan.Goal{component.Access,
 		component.NodeImages}, Provides: []plan.Goal{component.Networked}}
 	if in.Cluster.Addons.CoreDNS.Disabled {
-		step.Resources = kubeapi.OnlyObjects(in.API, Component, nil)
+		step.Resources = kubeapi.OnlyObjects(in.API, owner, nil)
 		return []plan.Step{step}, nil
 	}
 	image, found := in.Bundle.Image("coredns")
@@ -46,11 +46,11 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 		"annotations": annotations(in),
 	}
 	addService(values, in.Cluster.ServiceAddress(serviceAddress))
-	objects, err := kubeapi.ObjectsOf(in.API, Component, manifest, values)
+	objects, err := kubeapi.ObjectsOf(in.API, owner, manifest, values)
 	if err != nil {
 		return nil, []plan.Finding{{Blocks: true, Message: err.Error()}}
 	}
-	step.Resources = kubeapi.OnlyObjects(in.API, Component, objects)
+	step.Resources = kubeapi.OnlyObjects(in.API, owner, objects)
 	step.Ensures = []resource.Probe{kubeapi.Rollout{API: in.API, Kind: "Deployment", Namespace: "kube-system",
 		Name: "coredns"}}
 	return []plan.Step{step}, problems

@@ -15,10 +15,10 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
 )
 
-// Step is the name of the step, Component that of its objects.
+// Step is the name of the step, owner labels its objects.
 const (
-	Step      = "metrics-server"
-	Component = "metrics-server"
+	Step  = "metrics-server"
+	owner = "metrics-server"
 )
 
 //go:embed metrics-server.yaml
@@ -29,7 +29,7 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 	step := plan.Step{StepID: plan.StepID{Host: in.Executor, Name: Step}, Needs: []plan.Goal{component.Access,
 		component.NodeImages}}
 	if in.Cluster.Addons.MetricsServer.Disabled {
-		step.Resources = kubeapi.OnlyObjects(in.API, Component, nil)
+		step.Resources = kubeapi.OnlyObjects(in.API, owner, nil)
 		return []plan.Step{step}, nil
 	}
 	image, found := in.Bundle.Image("metrics-server")
@@ -52,11 +52,11 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 	if in.Cluster.ControlPlane.Standalone {
 		maps.Copy(values, onHosts(replicas, len(in.Cluster.Nodes())))
 	}
-	objects, err := kubeapi.ObjectsOf(in.API, Component, manifest, values)
+	objects, err := kubeapi.ObjectsOf(in.API, owner, manifest, values)
 	if err != nil {
 		return nil, []plan.Finding{{Blocks: true, Message: err.Error()}}
 	}
-	step.Resources = kubeapi.OnlyObjects(in.API, Component, objects)
+	step.Resources = kubeapi.OnlyObjects(in.API, owner, objects)
 	step.Ensures = []resource.Probe{kubeapi.Rollout{API: in.API, Kind: "Deployment", Namespace: "kube-system",
 		Name: "metrics-server"}}
 	return []plan.Step{step}, nil
