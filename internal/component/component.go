@@ -29,6 +29,8 @@ type Context struct {
 	Hosts map[string]facts.Host
 	// Leaving are the hosts that left the cluster file, in the order in which they leave the cluster.
 	Leaving []facts.Leaver
+	// All are the components of the cluster, for those that serve the others with packages, open ports and images.
+	All List
 	// Bundle is the node software.
 	Bundle *bundle.Bundle
 	// Ahead is where the programs of control planes come from while they go ahead in an upgrade to another minor
@@ -68,9 +70,6 @@ type Restore struct {
 	// Backup is what it is made of.
 	Backup etcdmember.BackupFetched
 }
-
-// Component makes steps of some part of a cluster, and says what stands in their way.
-type Component func(Context) ([]plan.Step, []plan.Finding)
 
 // First is what the first step on a host waits for.
 func (c Context) First(host string) []plan.Condition {

@@ -10,7 +10,6 @@ import (
 	"github.com/kubewright/kubewright/internal/component"
 	"github.com/kubewright/kubewright/internal/component/etcd"
 	"github.com/kubewright/kubewright/internal/component/hostprep"
-	"github.com/kubewright/kubewright/internal/component/kubelet"
 	"github.com/kubewright/kubewright/internal/component/loadbalancer"
 	"github.com/kubewright/kubewright/internal/component/runtime"
 	"github.com/kubewright/kubewright/internal/component/timesync"
@@ -45,14 +44,10 @@ type Components func(w Wish) ([]plan.Step, []plan.Finding)
 func Hosts(b *bundle.Bundle) Components {
 	return func(w Wish) ([]plan.Step, []plan.Finding) {
 		c, onTheWay := w.context(b)
-		steps, problems := all(c, ofHosts())
+		c.All = w.contents()
+		steps, problems := componentSteps(c, true)
 		return plan.Wire(steps), append(onTheWay, problems...)
 	}
-}
-
-// ofHosts are these, in the order in which a person would do it.
-func ofHosts() []component.Component {
-	return []component.Component{preparation, clocks, kubelet.ProgramSteps, runtime.Steps}
 }
 
 // preparation has a host's packages changed at once, whichever component needs them.
@@ -65,12 +60,6 @@ func preparation(c component.Context) ([]plan.Step, []plan.Finding) {
 			return slices.Concat(ofClocks(host), ofContainers(host), ofBalancers(host))
 		},
 	})
-}
-
-func clocks(c component.Context) ([]plan.Step, []plan.Finding) {
-	return timesync.Steps(timesync.Input{Context: c, Provided: func(host string) bool {
-		return hostprep.Provides(c.Bundle, c.Hosts[host])
-	}})
 }
 
 // running says that some host remembers the cluster to have been bootstrapped.
@@ -111,11 +100,13 @@ func executor(c *cluster.Cluster, hosts map[string]facts.Host) string {
 	return first
 }
 
-// all are the steps and problems of some components.
-func all(c component.Context, of []component.Component) (steps []plan.Step, problems []plan.Finding) {
-	for _, one := range of {
-		s, p := one(c)
-		steps, problems = append(steps, s...), append(problems, p...)
+// componentSteps are the steps and problems of the components that prepare hosts, or of the others.
+func componentSteps(c component.Context, preparesHosts bool) (steps []plan.Step, problems []plan.Finding) {
+	for _, one := range c.All {
+		if one.PreparesHosts == preparesHosts {
+			s, p := one.Steps(c)
+			steps, problems = append(steps, s...), append(problems, p...)
+		}
 	}
 	return steps, problems
 }

@@ -323,7 +323,7 @@ func TestOneMoreComponent(t *testing.T) {
 		}
 		return steps, nil
 	}
-	steps, _ := w.build(everything(), append(w.contents(), agent))
+	steps, _ := w.build(everything(), append(w.contents(), component.Component{Steps: agent}))
 	steps = plan.Wire(steps)
 	if err := plan.Check(steps, groups(w.Cluster)); err != nil {
 		t.Error(err)

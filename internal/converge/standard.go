@@ -14,12 +14,15 @@ import (
 	"github.com/kubewright/kubewright/internal/component/clusterobjects"
 	"github.com/kubewright/kubewright/internal/component/controlplane"
 	"github.com/kubewright/kubewright/internal/component/etcd"
+	"github.com/kubewright/kubewright/internal/component/hostprep"
 	"github.com/kubewright/kubewright/internal/component/kubelet"
 	"github.com/kubewright/kubewright/internal/component/kubeproxy"
 	"github.com/kubewright/kubewright/internal/component/leave"
 	"github.com/kubewright/kubewright/internal/component/loadbalancer"
 	"github.com/kubewright/kubewright/internal/component/network"
 	"github.com/kubewright/kubewright/internal/component/node"
+	"github.com/kubewright/kubewright/internal/component/runtime"
+	"github.com/kubewright/kubewright/internal/component/timesync"
 	"github.com/kubewright/kubewright/internal/plan"
 )
 
@@ -31,27 +34,31 @@ func Standard(b *bundle.Bundle) Components {
 	}
 }
 
-// contents is the table of contents: what a cluster is made of besides its hosts, in the order in which a person would
-// build it.
-func (w Wish) contents() []component.Component {
-	return []component.Component{
-		authority.Steps, loadbalancer.Steps, kubelet.Steps, etcd.Steps, w.External.Steps, controlplane.Steps,
-		clusterObjects, node.Steps, leaving, backups.Steps, approver.Steps,
-		kubeproxy.Steps, network.Steps, dns.Steps, metricsserver.Steps,
+// contents is the table of contents: what a cluster is made of, in the order in which a person would build it. Only
+// steps depend on the wish.
+func (w Wish) contents() component.List {
+	return component.List{
+		{Steps: preparation, PreparesHosts: true}, timesync.Component(hostprep.Provides),
+		{Steps: kubelet.ProgramSteps, PreparesHosts: true}, runtime.Component(),
+		authority.Component(), loadbalancer.Component(), kubelet.Component(),
+		etcd.Component(), {Steps: w.External.Steps}, controlplane.Component(),
+		{Steps: clusterObjects}, {Steps: node.Steps}, {Steps: leaving}, backups.Component(), approver.Component(),
+		kubeproxy.Component(), network.Component(), dns.Component(), metricsserver.Component(),
 	}
 }
 
-// build makes steps of components, after those of hosts, and looks for what stands in their way.
-func (w Wish) build(b *bundle.Bundle, contents []component.Component) ([]plan.Step, []plan.Finding) {
+// build makes steps of components, and looks for what stands in their way.
+func (w Wish) build(b *bundle.Bundle, contents component.List) ([]plan.Step, []plan.Finding) {
 	c, onTheWay := w.context(b)
-	steps, problems := all(c, ofHosts())
+	c.All = contents
+	steps, problems := componentSteps(c, true)
 	keys, unknown := w.Keys()
 	problems = slices.Concat(problems, w.guards(c), onTheWay, w.settingsOnTheWay(c, b), unknown)
 	if c.Executor == "" {
 		return steps, problems // no control plane answered; the problems say so
 	}
 	c.Certificates, c.Shared, c.Leaving = keys.Certificates, keys.Shared, etcd.InOrder(c)
-	more, wrong := all(c, contents)
+	more, wrong := componentSteps(c, false)
 	return append(steps, more...), append(problems, wrong...)
 }
 

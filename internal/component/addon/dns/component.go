@@ -1,0 +1,10 @@
+package dns
+
+import "github.com/kubewright/kubewright/internal/component"
+
+// Component is CoreDNS.
+func Component() component.Component {
+	return component.Component{
+		Steps: Steps,
+	}
+}

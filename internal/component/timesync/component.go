@@ -1,0 +1,18 @@
+package timesync
+
+import (
+	"github.com/kubewright/kubewright/internal/bundle"
+	"github.com/kubewright/kubewright/internal/component"
+	"github.com/kubewright/kubewright/internal/facts"
+	"github.com/kubewright/kubewright/internal/plan"
+)
+
+// Component is time synchronisation. provides says whether a bundle has packages for a host.
+func Component(provides func(*bundle.Bundle, facts.Host) bool) component.Component {
+	return component.Component{
+		PreparesHosts: true,
+		Steps: func(c component.Context) ([]plan.Step, []plan.Finding) {
+			return Steps(Input{c, func(host string) bool { return provides(c.Bundle, c.Hosts[host]) }})
+		},
+	}
+}
