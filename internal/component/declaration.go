@@ -1,6 +1,11 @@
 package component
 
-import "github.com/kubewright/kubewright/internal/plan"
+import (
+	"slices"
+
+	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/plan"
+)
 
 // Component is a part of a cluster, with all that others have to know of it. What it has no use for is nil.
 type Component struct {
@@ -8,7 +13,26 @@ type Component struct {
 	Steps func(Context) ([]plan.Step, []plan.Finding)
 	// PreparesHosts says that its steps need neither the keys of the cluster nor a reachable control plane.
 	PreparesHosts bool
+	// Ports are those that it has on a host, for firewall rules and "kubewright check". There may be no bundle.
+	Ports func(Context, v1alpha1.Host) []Port
 }
 
 // List is the components of a cluster.
 type List []Component
+
+// collect is what all components declare of a host in one of their fields.
+func collect[T any](c Context, h v1alpha1.Host, field func(Component) func(Context, v1alpha1.Host) []T) (all []T) {
+	for _, one := range c.All {
+		if declared := field(one); declared != nil {
+			all = append(all, declared(c, h)...)
+		}
+	}
+	return all
+}
+
+// Ports are those of all components on a host, by number.
+func (c Context) Ports(h v1alpha1.Host) []Port {
+	ports := collect(c, h, func(one Component) func(Context, v1alpha1.Host) []Port { return one.Ports })
+	slices.SortStableFunc(ports, func(a, b Port) int { return a.Number - b.Number })
+	return ports
+}

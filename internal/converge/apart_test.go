@@ -336,8 +336,8 @@ func TestStatusOfStandaloneControlPlanes(t *testing.T) {
 func TestPortsOfHostsThatAreNoNodes(t *testing.T) {
 	for _, c := range []struct{ file, host, want string }{
 		{apartFile, "e1", "2379/tcp 2380/tcp 2381/tcp 10248/tcp 10250/tcp"},
-		{aloneFile, "cp1", "6443/tcp 10257/tcp 10259/tcp 2379/tcp 2380/tcp 2381/tcp 10248/tcp 10250/tcp"},
-		{aloneFile, "w1", "10248/tcp 10250/tcp 4443/tcp 10249/tcp 10256/tcp 8472/udp 6443/tcp"},
+		{aloneFile, "cp1", "2379/tcp 2380/tcp 2381/tcp 6443/tcp 10248/tcp 10250/tcp 10257/tcp 10259/tcp"},
+		{aloneFile, "w1", "4443/tcp 6443/tcp 8472/udp 10248/tcp 10249/tcp 10250/tcp 10256/tcp"},
 	} {
 		spec, err := v1alpha1.Parse("cluster.yaml",
 			[]byte("apiVersion: kubewright.dev/v1alpha1\nkind: Cluster\nname: test\nhosts:\n"+c.file))
@@ -346,7 +346,7 @@ func TestPortsOfHostsThatAreNoNodes(t *testing.T) {
 		}
 		model := &cluster.Cluster{Cluster: spec}
 		var got []string
-		for _, p := range portsOf(model, *model.Host(c.host)) {
+		for _, p := range portsOf(declared(model), *model.Host(c.host)) {
 			got = append(got, p.String())
 		}
 		if strings.Join(got, " ") != c.want {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/cluster"
+	"github.com/kubewright/kubewright/internal/component"
 	"github.com/kubewright/kubewright/internal/event"
 	"github.com/kubewright/kubewright/internal/facts"
 	"github.com/kubewright/kubewright/internal/plan"
@@ -71,6 +72,7 @@ func Worst(list []Check) Check {
 
 // surveyed is all that was found out. What is not there has the zero value, and why in Failed of found.
 type surveyed struct {
+	all     component.List
 	cluster *cluster.Cluster
 	now     time.Time
 	hosts   map[string]facts.Host
@@ -123,7 +125,7 @@ func (s *Session) Check(ctx context.Context, noPlan string) (Checks, error) {
 func (s *Session) survey(ctx context.Context, noPlan string, besides ...resource.Report) (surveyed, error) {
 	v := surveyed{now: time.Now(), found: map[string]resource.Found{}, lost: map[string]string{}, noPlan: noPlan}
 	v.hosts, v.missing = s.Facts()
-	v.cluster = complete(s.o.Cluster, v.hosts)
+	v.cluster, v.all = complete(s.o.Cluster, v.hosts), Wish{}.contents()
 	s.fleet.event(event.Event{Kind: event.Note,
 		Message: "measuring disks, paths and name servers, which takes some seconds"})
 	var mu sync.Mutex

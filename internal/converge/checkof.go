@@ -428,7 +428,7 @@ func (v *surveyed) ports(h v1alpha1.Host, _ facts.Host) []Check {
 	if why := v.found[h.Name].Get(kernel.ListenersReport{}.ID(), &list); why != "" {
 		return unfound(why)
 	}
-	needed := portsOf(v.cluster, h)
+	needed := portsOf(component.Context{Cluster: v.cluster, Hosts: v.hosts, All: v.all}, h)
 	if who := taken(needed, list); len(who) > 0 {
 		return fail("", 0, "ports that it needs are in use: "+strings.Join(who, "; "),
 			"Stop these processes, or have them use other ports")

@@ -55,7 +55,7 @@ func preparation(c component.Context) ([]plan.Step, []plan.Finding) {
 	in := timesync.Input{Context: c}
 	ofClocks, ofContainers, ofBalancers := timesync.Packages(in), runtime.Packages(c), loadbalancer.Packages(c)
 	return hostprep.Steps(hostprep.Input{
-		Context: c, TimeServers: timesync.Servers(in), Replace: timesync.Replaces(),
+		Context: c, Replace: timesync.Replaces(),
 		Packages: func(host string) []string {
 			return slices.Concat(ofClocks(host), ofContainers(host), ofBalancers(host))
 		},

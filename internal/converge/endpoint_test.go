@@ -186,9 +186,9 @@ func TestPortsOfHolders(t *testing.T) {
 	} {
 		c := withEndpoint(t, endpoint)
 		var got []string
-		for _, p := range portsOf(c, *c.Host("cp1")) {
-			if p.program == "haproxy" || p.program == "kube-apiserver" {
-				got = append(got, p.String()+" "+p.program)
+		for _, p := range portsOf(declared(c), *c.Host("cp1")) {
+			if p.Process == "haproxy" || p.Process == "kube-apiserver" {
+				got = append(got, p.String()+" "+p.Process)
 			}
 		}
 		if strings.Join(got, ", ") != want {

@@ -1,10 +1,29 @@
 package controlplane
 
-import "github.com/kubewright/kubewright/internal/component"
+import (
+	"slices"
+
+	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/component"
+)
 
 // Component is the API server, the controller manager and the scheduler.
 func Component() component.Component {
 	return component.Component{
 		Steps: Steps,
+		Ports: ports,
 	}
+}
+
+func ports(in component.Context, h v1alpha1.Host) []component.Port {
+	api := in.Cluster.Cluster.APIServer.Port
+	switch {
+	case slices.Contains(h.Roles, v1alpha1.ControlPlane):
+		return []component.Port{component.TCP(api, "kube-apiserver"),
+			component.LocalTCP(controllerManagerPort, "kube-controller"),
+			component.LocalTCP(schedulerPort, "kube-scheduler")}
+	case component.Serves(in.Hosts[h.Name]): // others use its API server until that has stopped
+		return []component.Port{component.TCP(api, "")}
+	}
+	return nil
 }

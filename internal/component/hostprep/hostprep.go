@@ -31,8 +31,6 @@ type Input struct {
 	Packages func(host string) []string
 	// Replace are packages of a host's that may have to go, by the needed one that takes their place. May be nil.
 	Replace map[string][]string
-	// TimeServers are hosts that serve time to others.
-	TimeServers []v1alpha1.Host
 }
 
 // Steps are a step for each host that answered, and what stands in its way.
@@ -40,7 +38,6 @@ func Steps(in Input) ([]plan.Step, []plan.Finding) {
 	var steps []plan.Step
 	problems := problems(in)
 	controlPlanes := in.Cluster.With(v1alpha1.ControlPlane)
-	open := openPorts(in)
 	for _, h := range in.Cluster.Hosts {
 		f, answered := in.Hosts[h.Name]
 		if !answered {
@@ -54,7 +51,7 @@ func Steps(in Input) ([]plan.Step, []plan.Finding) {
 			modules(in.Cluster.HostPreparation, f), // before the parameters that they bring
 			sysctls(in.Cluster, h),
 			limits(in.Cluster.HostPreparation, f), // after fs.nr_open, above which none can be set
-			security(in.Cluster, h, f, open[h.Name]),
+			security(in, h, f),
 			timeZone(in.Cluster.HostPreparation, f),
 			journal(in.Cluster.HostPreparation),
 		} {

@@ -5,7 +5,6 @@ import (
 	"os"
 	"reflect"
 	"regexp"
-	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -88,6 +87,19 @@ func both(f func(string) facts.Host) map[string]facts.Host {
 	return map[string]facts.Host{"cp1": f("10.0.0.11"), "w1": f("10.0.0.21")}
 }
 
+// others stands for the components that hosts are prepared for.
+func others() component.List {
+	return component.List{{
+		Ports: func(in component.Context, h v1alpha1.Host) []component.Port {
+			return []component.Port{
+				component.TCP(10250, "kubelet"), component.TCP(10250, ""), component.LocalTCP(10248, "kubelet"),
+				{Protocol: "tcp", Number: 2379, Last: 2380, Open: in.Cluster.HasMember(h)},
+				{Protocol: "vrrp", Open: in.Cluster.HoldsVIP(h)},
+			}
+		},
+	}}
+}
+
 func TestSteps(t *testing.T) {
 	const settings = `
 hostPreparation:
@@ -117,8 +129,8 @@ files:
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			model := load(t, c.more)
-			in := Input{Context: component.Context{Cluster: model, Hosts: c.hosts, Bundle: testBundle()},
-				TimeServers: model.With(v1alpha1.ControlPlane), Packages: func(string) []string {
+			in := Input{Context: component.Context{Cluster: model, Hosts: c.hosts, Bundle: testBundle(), All: others()},
+				Packages: func(string) []string {
 					return []string{"chrony", "kmod"}
 				}, Replace: map[string][]string{"chrony": {"ntp"}, "not-needed": {"kmod"}}}
 			steps, problems := Steps(in)
@@ -141,19 +153,8 @@ func TestOnlyHostsThatAnsweredHaveSteps(t *testing.T) {
 	}
 }
 
-// Who carries static Pods and is no node is asked for nothing but those; metrics-server is asked on its host then.
-func TestPortsOfHostsThatAreNoNodes(t *testing.T) {
+func TestOnlyNodesLetInPods(t *testing.T) {
 	c := load(t, "controlPlane: {standalone: true}\n")
-	c.Hosts = append(c.Hosts, v1alpha1.Host{Name: "e1", Roles: []v1alpha1.Role{v1alpha1.Etcd}})
-	open := openPorts(Input{Context: component.Context{Cluster: c}})
-	for host, want := range map[string]string{
-		"cp1": "6443/tcp", "e1": "2379-2380/tcp",
-		"w1": "10250/tcp 10256/tcp 30000-32767/tcp 30000-32767/udp 8472/udp 4443/tcp",
-	} {
-		if got := strings.Join(open[host], " "); got != want {
-			t.Errorf("%s has %q open; want %q", host, got, want)
-		}
-	}
 	if len(podRanges(c, c.Hosts[0])) > 0 || len(podRanges(c, c.Hosts[1])) == 0 {
 		t.Error("a control plane lets in Pods, or a worker does not")
 	}
@@ -164,8 +165,7 @@ func TestOneMoreWorkerTouchesNoOther(t *testing.T) {
 	hosts := both(rocky)
 	steps := func(more string) []plan.Step {
 		c := load(t, more)
-		s, _ := Steps(Input{Context: component.Context{Cluster: c, Hosts: hosts, Bundle: testBundle()},
-			TimeServers: c.With(v1alpha1.ControlPlane)})
+		s, _ := Steps(Input{Context: component.Context{Cluster: c, Hosts: hosts, Bundle: testBundle(), All: others()}})
 		return s
 	}
 	before := steps("")
@@ -204,102 +204,6 @@ func TestEveryParameterHasAReason(t *testing.T) {
 		if m.why == "" || m.guides == "" {
 			t.Errorf("%+v", m)
 		}
-	}
-	for _, p := range ports {
-		if p.why == "" {
-			t.Errorf("%s has no reason", p.ports(load(t, "")))
-		}
-	}
-}
-
-func TestOpenPorts(t *testing.T) {
-	for _, c := range []struct {
-		name, more  string
-		has, hasNot []string // of cp1
-	}{
-		{"defaults", "", []string{"6443/tcp", "8472/udp", "10250/tcp"}, nil},
-		{"another port of the API", "apiServer: {port: 7443}\n", []string{"7443/tcp"}, []string{"6443/tcp"}},
-		{"another port of VXLAN", "network: {flannel: {port: 4789}}\n", []string{"4789/udp"}, []string{"8472/udp"}},
-		{"routes", "network: {flannel: {backend: host-gw}}\n", []string{"6443/tcp"}, []string{"8472/udp", ""}},
-		{"other ports of Services", "apiServer: {extraArgs: {service-node-port-range: 20000-20100}}\n",
-			[]string{"20000-20100/tcp", "20000-20100/udp", "10256/tcp"}, []string{"30000-32767/tcp"}},
-		{"no kube-proxy", "kubeProxy: {disabled: true}\n", []string{"30000-32767/tcp"}, []string{"10256/tcp", ""}},
-		{"a virtual IP", "endpoint: {kind: keepalived, address: 10.0.0.10}\n", []string{"6443/tcp", "16443/tcp",
-			"vrrp"}, []string{"9000/tcp"}},
-		{"with statistics",
-			"endpoint: {kind: keepalived, address: 10.0.0.10, keepalived: {balancerPort: 8443, statistics: " +
-				"{credentials: {username: a, passwordFile: motd}}}}\n",
-			[]string{"8443/tcp", "9000/tcp", "vrrp"}, []string{"16443/tcp"}},
-		{"a load balancer of the user's", "endpoint: {kind: external, address: 10.0.0.10}\n", []string{"6443/tcp"},
-			[]string{"16443/tcp", "0/tcp", "vrrp"}},
-		{"etcd", "", []string{"2379-2380/tcp"}, []string{"2379/tcp", "2380/tcp", ""}},
-		{"etcd at ports of the user's", "etcd: {clientPort: 4001, peerPort: 7001}\n", []string{"4001/tcp", "7001/tcp"},
-			[]string{"2379-2380/tcp", ""}},
-		{"a network of the user's", "network: {plugin: none}\n", []string{"6443/tcp"}, []string{"8472/udp", ""}},
-	} {
-		t.Run(c.name, func(t *testing.T) {
-			open := openPorts(Input{Context: component.Context{Cluster: load(t, c.more)}})["cp1"]
-			for _, p := range c.has {
-				if !slices.Contains(open, p) {
-					t.Errorf("%s is not among %q", p, open)
-				}
-			}
-			for _, p := range c.hasNot {
-				if slices.Contains(open, p) {
-					t.Errorf("%q is among %q", p, open)
-				}
-			}
-		})
-	}
-}
-
-// What a host carries that is to go stays reachable until it has gone: members of etcd that lose each other lose the
-// quorum, and others are led to an API server that ends.
-func TestPortsStayOpenForWhatIsThere(t *testing.T) {
-	static := func(k facts.Kubernetes) facts.Host { return facts.Host{Kubernetes: k} }
-	for _, c := range []struct {
-		name, more, want string // of w1, beside those of workers
-		host             facts.Host
-	}{
-		{"nothing", "", "", facts.Host{}},
-		{"a member", "", "2379-2380/tcp",
-			static(facts.Kubernetes{Etcd: facts.Etcd{ClientURL: "https://10.0.0.21:2379",
-				PeerURL: "https://10.0.0.21:2380"}})},
-		{"a member in two families", "", "2379-2380/tcp", static(facts.Kubernetes{Etcd: facts.Etcd{
-			ClientURL: "https://10.0.0.21:2379,https://[fd00::21]:2379", PeerURL: "https://[fd00::21]:2380"}})},
-		{"a member at ports of the user's", "", "4001/tcp 7001/tcp",
-			static(facts.Kubernetes{Etcd: facts.Etcd{ClientURL: "https://10.0.0.21:4001",
-				PeerURL: "https://10.0.0.21:7001"}})},
-		{"a member for events", "", "2382-2383/tcp",
-			static(facts.Kubernetes{Events: facts.Etcd{ClientURL: "https://10.0.0.21:2382",
-				PeerURL: "https://10.0.0.21:2383"}})},
-		{"data of a member that ended", "", "", static(facts.Kubernetes{Etcd: facts.Etcd{Data: true, Log: true}})},
-		{"an API server", "", "6443/tcp",
-			static(facts.Kubernetes{Manifests: map[string]string{"kube-apiserver.yaml": "kube-apiserver:1"}})},
-		{"an API server at another port", "apiServer: {port: 7443}\n", "7443/tcp",
-			static(facts.Kubernetes{Manifests: map[string]string{"kube-apiserver.yaml": "kube-apiserver:1"}})},
-		{"a load balancer for itself", "", "", facts.Host{Ways: facts.Ways{Balancer: true}}},
-		{"a load balancer for others", "", "8443/tcp 9000/tcp vrrp",
-			facts.Host{Ways: facts.Ways{Balancer: true, Address: true, Ports: []int{8443, 9000}}}},
-	} {
-		t.Run(c.name, func(t *testing.T) {
-			model := load(t, c.more)
-			worker := openPorts(Input{Context: component.Context{Cluster: model}})["w1"]
-			got := openPorts(Input{Context: component.Context{Cluster: model,
-				Hosts: map[string]facts.Host{"w1": c.host}}})["w1"]
-			if want := slices.Concat(worker, strings.Fields(c.want)); !slices.Equal(got, want) {
-				t.Errorf("%q are open, want %q", got, want)
-			}
-		})
-	}
-	model := load(t, "endpoint: {kind: keepalived, address: 10.0.0.10}\n")
-	whole := static(facts.Kubernetes{Manifests: map[string]string{"kube-apiserver.yaml": "kube-apiserver:1"},
-		Etcd: facts.Etcd{ClientURL: "https://10.0.0.11:2379", PeerURL: "https://10.0.0.11:2380"}})
-	whole.Ways = facts.Ways{Balancer: true, Address: true, Ports: []int{16443}}
-	if got, want := openPorts(Input{Context: component.Context{Cluster: model,
-		Hosts: map[string]facts.Host{"cp1": whole}}})["cp1"],
-		openPorts(Input{Context: component.Context{Cluster: model}})["cp1"]; !slices.Equal(got, want) {
-		t.Errorf("on a host that stays what it is, %q are open, want %q", got, want)
 	}
 }
 
@@ -481,7 +385,7 @@ func TestOtherFirewallsHaveToLetIn(t *testing.T) {
 		f.OtherFirewalls = []string{"nftables.service"}
 		hosts[name] = f
 	}
-	_, problems := Steps(Input{Context: component.Context{Cluster: load(t, ""), Hosts: hosts, Bundle: testBundle()}})
+	_, problems := Steps(Input{Context: component.Context{Cluster: load(t, ""), Hosts: hosts, Bundle: testBundle(), All: others()}})
 	for _, p := range problems {
 		if etcd := strings.Contains(p.Remedy, "2379-2380/tcp"); !strings.Contains(p.Remedy, "10250/tcp") ||
 			etcd != (p.Host == "cp1") {

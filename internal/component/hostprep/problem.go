@@ -39,14 +39,13 @@ var (
 func problems(in Input) []plan.Finding {
 	var list []plan.Finding
 	boots, identities := sameMachines(in)
-	open := openPorts(in)
 	for _, h := range in.Cluster.Hosts {
 		f, answered := in.Hosts[h.Name]
 		if !answered {
 			continue
 		}
 		for _, p := range slices.Concat(system(in, h, f), size(h, f), addresses(h, f), left(in, h, f), inUse(f),
-			rewritten(f), firewalled(in, h, f, open[h.Name]), twice(boots, identities, h, f)) {
+			rewritten(f), firewalled(in, h, f), twice(boots, identities, h, f)) {
 			p.Host = h.Name
 			list = append(list, p)
 		}
@@ -210,10 +209,11 @@ func rewritten(f facts.Host) []plan.Finding {
 }
 
 // firewalled says that a firewall may shut out what the host's roles need, and cannot be asked to let it in.
-func firewalled(in Input, h v1alpha1.Host, f facts.Host, open []string) []plan.Finding {
+func firewalled(in Input, h v1alpha1.Host, f facts.Host) []plan.Finding {
 	if len(f.OtherFirewalls) == 0 || in.Cluster.HostPreparation.Firewall == v1alpha1.Leave {
 		return nil
 	}
+	open := slices.Concat(openPorts(in, h))
 	forwards := ""
 	if pods := podRanges(in.Cluster, h); len(pods) > 0 {
 		forwards = ", and forwards all that Pods send and get: from and to " + strings.Join(pods, ", ")

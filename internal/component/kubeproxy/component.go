@@ -1,10 +1,37 @@
 package kubeproxy
 
-import "github.com/kubewright/kubewright/internal/component"
+import (
+	"cmp"
+
+	"k8s.io/apimachinery/pkg/util/net"
+
+	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/component"
+)
 
 // Component is kube-proxy.
 func Component() component.Component {
 	return component.Component{
 		Steps: Steps,
+		Ports: ports,
 	}
+}
+
+// ports are for metrics, for health checks of external load balancers, and for NodePort Services. Whatever replaces
+// kube-proxy needs the last, too.
+func ports(in component.Context, h v1alpha1.Host) []component.Port {
+	if !in.Cluster.IsNode(h) {
+		return nil
+	}
+	var list []component.Port
+	if !in.Cluster.KubeProxy.Disabled {
+		list = append(list, component.LocalTCP(10249, "kube-proxy"), component.TCP(10256, "kube-proxy"))
+	}
+	nodePorts := cmp.Or(in.Cluster.Cluster.APIServer.ExtraArgs["service-node-port-range"], "30000-32767")
+	if r, err := net.ParsePortRange(nodePorts); err == nil { // API servers do not start otherwise
+		for _, p := range []string{"tcp", "udp"} {
+			list = append(list, component.Port{Protocol: p, Number: r.Base, Last: r.Base + r.Size - 1, Open: true})
+		}
+	}
+	return list
 }

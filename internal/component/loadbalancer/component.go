@@ -1,10 +1,37 @@
 package loadbalancer
 
-import "github.com/kubewright/kubewright/internal/component"
+import (
+	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/component"
+)
 
 // Component is the API endpoint.
 func Component() component.Component {
 	return component.Component{
 		Steps: Steps,
+		Ports: ports,
 	}
+}
+
+// ports are those of the load balancer that a host is to have, and of the one that others still use.
+func ports(in component.Context, h v1alpha1.Host) []component.Port {
+	c, has := in.Cluster, in.Hosts[h.Name].Ways
+	var list []component.Port
+	if c.LocalBalancer(h) {
+		list = append(list, component.LocalTCP(c.Cluster.APIServer.Port, "haproxy"))
+	}
+	if c.HoldsVIP(h) {
+		list = append(list, component.TCP(c.BalancerPort(h), "haproxy"),
+			component.LocalTCP(v1alpha1.HealthPort, "haproxy"))
+		if s := c.Endpoint.Keepalived.Statistics; s.Wanted() {
+			list = append(list, component.TCP(s.Port, "haproxy"))
+		}
+	}
+	if c.HoldsVIP(h) || has.Address { // their own rules restrict it to the VRRP hosts
+		list = append(list, component.Port{Protocol: "vrrp", Open: true})
+	}
+	for _, p := range has.Ports {
+		list = append(list, component.TCP(p, ""))
+	}
+	return list
 }

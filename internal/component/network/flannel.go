@@ -18,6 +18,17 @@ import (
 //go:embed flannel.yaml
 var flannelManifest string
 
+func flannel(c *cluster.Cluster) plugin {
+	p := plugin{
+		objects: flannelObjects, configuration: flannelConflist, files: flannelFiles, told: flannelTold,
+		ensures: flannelEnsures,
+	}
+	if f := c.Network.Flannel; f.Backend == v1alpha1.VXLAN {
+		p.ports = []component.Port{{Protocol: "udp", Number: f.Port, Process: component.Kernel, Open: true}}
+	}
+	return p
+}
+
 func flannelObjects(in component.Context) ([]kubeapi.Object, error) {
 	image, err := image(in.Bundle, "flannel")
 	if err != nil {

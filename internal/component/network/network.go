@@ -52,21 +52,21 @@ type plugin struct {
 	ofNode bool
 	// ensures is what has to be well when they are there.
 	ensures func(in component.Context) []resource.Probe
+	// ports that it has on each node.
+	ports []component.Port
 	// problems are what people have to know; may be nil.
 	problems func(in component.Context) []plan.Finding
 }
 
 // pluginOf is the plugin that the cluster file names. It was checked to name one.
 func pluginOf(c *cluster.Cluster) plugin {
-	plugins := map[v1alpha1.Plugin]plugin{
-		v1alpha1.Flannel: {
-			objects: flannelObjects, configuration: flannelConflist, files: flannelFiles, told: flannelTold,
-			ensures: flannelEnsures,
-		},
-		v1alpha1.Routed:   {configuration: routedConflist, files: routedFiles, ofNode: true, problems: routesWanted},
-		v1alpha1.NoPlugin: {},
+	switch c.Network.Plugin {
+	case v1alpha1.Flannel:
+		return flannel(c)
+	case v1alpha1.Routed:
+		return plugin{configuration: routedConflist, files: routedFiles, ofNode: true, problems: routesWanted}
 	}
-	return plugins[c.Network.Plugin]
+	return plugin{}
 }
 
 // Steps are one step for the cluster and one for each node that answered, and what stands in their way.

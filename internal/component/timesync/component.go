@@ -1,6 +1,7 @@
 package timesync
 
 import (
+	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/bundle"
 	"github.com/kubewright/kubewright/internal/component"
 	"github.com/kubewright/kubewright/internal/facts"
@@ -14,5 +15,13 @@ func Component(provides func(*bundle.Bundle, facts.Host) bool) component.Compone
 		Steps: func(c component.Context) ([]plan.Step, []plan.Finding) {
 			return Steps(Input{c, func(host string) bool { return provides(c.Bundle, c.Hosts[host]) }})
 		},
+		Ports: ports,
 	}
+}
+
+func ports(c component.Context, h v1alpha1.Host) []component.Port {
+	if in := (Input{Context: c}); !in.isServer(h) {
+		return nil
+	}
+	return []component.Port{{Protocol: "udp", Number: 123, Open: true}}
 }

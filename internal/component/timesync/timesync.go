@@ -100,21 +100,18 @@ func Replaces() map[string][]string {
 // servers outside. A host whose clock may not be set cannot; of one that did not answer that is not known, and others
 // are told to ask it.
 func Servers(in Input) []v1alpha1.Host {
-	t := in.Cluster.TimeSync
-	if t.Mode != chrony {
-		return nil
+	return slices.DeleteFunc(slices.Clone(in.Cluster.Hosts), func(h v1alpha1.Host) bool { return !in.isServer(h) })
+}
+
+func (in *Input) isServer(h v1alpha1.Host) bool {
+	t := &in.Cluster.TimeSync
+	named := slices.Contains(t.ServerHosts, h.Name) ||
+		len(t.ServerHosts)+len(t.Servers) == 0 && slices.Contains(h.Roles, v1alpha1.ControlPlane)
+	if t.Mode != chrony || !named {
+		return false
 	}
-	var list []v1alpha1.Host
-	for _, h := range in.Cluster.Hosts {
-		serves := slices.Contains(t.ServerHosts, h.Name)
-		if len(t.ServerHosts)+len(t.Servers) == 0 {
-			serves = slices.Contains(h.Roles, v1alpha1.ControlPlane)
-		}
-		if f, answered := in.Hosts[h.Name]; serves && (!answered || f.SetClock) {
-			list = append(list, h)
-		}
-	}
-	return list
+	f, answered := in.Hosts[h.Name]
+	return !answered || f.SetClock
 }
 
 // family is where a family of distributions has chrony.

@@ -1,10 +1,22 @@
 package metricsserver
 
-import "github.com/kubewright/kubewright/internal/component"
+import (
+	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/component"
+)
 
 // Component is metrics-server.
 func Component() component.Component {
 	return component.Component{
 		Steps: Steps,
+		Ports: ports,
 	}
+}
+
+// ports are on nodes where API servers reach no Pods: it uses the host network then.
+func ports(in component.Context, h v1alpha1.Host) []component.Port {
+	if c := in.Cluster; !c.IsNode(h) || !c.ControlPlane.Standalone || c.Addons.MetricsServer.Disabled {
+		return nil
+	}
+	return []component.Port{component.TCP(v1alpha1.MetricsPort, "metrics-server")}
 }
