@@ -15,6 +15,10 @@ type Component struct {
 	PreparesHosts bool
 	// Ports are those that it has on a host, for firewall rules and "kubewright check". There may be no bundle.
 	Ports func(Context, v1alpha1.Host) []Port
+	// Packages are those that it needs of a host's distribution, by Debian's names.
+	Packages func(Context, v1alpha1.Host) []string
+	// Replaces are packages that may have to be removed, by the one of its own that takes their place.
+	Replaces map[string][]string
 }
 
 // List is the components of a cluster.
@@ -35,4 +39,9 @@ func (c Context) Ports(h v1alpha1.Host) []Port {
 	ports := collect(c, h, func(one Component) func(Context, v1alpha1.Host) []Port { return one.Ports })
 	slices.SortStableFunc(ports, func(a, b Port) int { return a.Number - b.Number })
 	return ports
+}
+
+// Packages are those of all components on a host.
+func (c Context) Packages(h v1alpha1.Host) []string {
+	return collect(c, h, func(one Component) func(Context, v1alpha1.Host) []string { return one.Packages })
 }

@@ -9,10 +9,7 @@ import (
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/component"
 	"github.com/kubewright/kubewright/internal/component/etcd"
-	"github.com/kubewright/kubewright/internal/component/hostprep"
-	"github.com/kubewright/kubewright/internal/component/loadbalancer"
 	"github.com/kubewright/kubewright/internal/component/runtime"
-	"github.com/kubewright/kubewright/internal/component/timesync"
 	"github.com/kubewright/kubewright/internal/facts"
 	"github.com/kubewright/kubewright/internal/plan"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
@@ -48,18 +45,6 @@ func Hosts(b *bundle.Bundle) Components {
 		steps, problems := componentSteps(c, true)
 		return plan.Wire(steps), append(onTheWay, problems...)
 	}
-}
-
-// preparation has a host's packages changed at once, whichever component needs them.
-func preparation(c component.Context) ([]plan.Step, []plan.Finding) {
-	in := timesync.Input{Context: c}
-	ofClocks, ofContainers, ofBalancers := timesync.Packages(in), runtime.Packages(c), loadbalancer.Packages(c)
-	return hostprep.Steps(hostprep.Input{
-		Context: c, Replace: timesync.Replaces(),
-		Packages: func(host string) []string {
-			return slices.Concat(ofClocks(host), ofContainers(host), ofBalancers(host))
-		},
-	})
 }
 
 // running says that some host remembers the cluster to have been bootstrapped.

@@ -38,7 +38,7 @@ func Standard(b *bundle.Bundle) Components {
 // steps depend on the wish.
 func (w Wish) contents() component.List {
 	return component.List{
-		{Steps: preparation, PreparesHosts: true}, timesync.Component(hostprep.Provides),
+		hostprep.Component(), timesync.Component(hostprep.Provides),
 		{Steps: kubelet.ProgramSteps, PreparesHosts: true}, runtime.Component(),
 		authority.Component(), loadbalancer.Component(), kubelet.Component(),
 		etcd.Component(), {Steps: w.External.Steps}, controlplane.Component(),

@@ -23,18 +23,8 @@ import (
 // Step is the name of the step on each host.
 const Step = "host preparation"
 
-// Input is what steps are made of.
-type Input struct {
-	component.Context
-	// Packages are what other components need of a host's distribution: a machine has one resource of packages. May be
-	// nil.
-	Packages func(host string) []string
-	// Replace are packages of a host's that may have to go, by the needed one that takes their place. May be nil.
-	Replace map[string][]string
-}
-
 // Steps are a step for each host that answered, and what stands in its way.
-func Steps(in Input) ([]plan.Step, []plan.Finding) {
+func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 	var steps []plan.Step
 	problems := problems(in)
 	controlPlanes := in.Cluster.With(v1alpha1.ControlPlane)
@@ -46,7 +36,7 @@ func Steps(in Input) ([]plan.Step, []plan.Finding) {
 		s := plan.Step{StepID: plan.StepID{Host: h.Name, Name: Step}}
 		for _, part := range [][]resource.Resource{
 			name(in.Cluster, h, f, controlPlanes),
-			packages(in, h.Name, f),
+			packages(in, h, f),
 			swap(in.Cluster.HostPreparation),
 			modules(in.Cluster.HostPreparation, f), // before the parameters that they bring
 			sysctls(in.Cluster, h),

@@ -90,6 +90,8 @@ func both(f func(string) facts.Host) map[string]facts.Host {
 // others stands for the components that hosts are prepared for.
 func others() component.List {
 	return component.List{{
+		Packages: func(component.Context, v1alpha1.Host) []string { return []string{"chrony", "kmod"} },
+		Replaces: map[string][]string{"chrony": {"ntp"}, "not-needed": {"kmod"}},
 		Ports: func(in component.Context, h v1alpha1.Host) []component.Port {
 			return []component.Port{
 				component.TCP(10250, "kubelet"), component.TCP(10250, ""), component.LocalTCP(10248, "kubelet"),
@@ -129,10 +131,7 @@ files:
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			model := load(t, c.more)
-			in := Input{Context: component.Context{Cluster: model, Hosts: c.hosts, Bundle: testBundle(), All: others()},
-				Packages: func(string) []string {
-					return []string{"chrony", "kmod"}
-				}, Replace: map[string][]string{"chrony": {"ntp"}, "not-needed": {"kmod"}}}
+			in := component.Context{Cluster: model, Hosts: c.hosts, Bundle: testBundle(), All: others()}
 			steps, problems := Steps(in)
 			if err := plan.Check(steps, nil); err != nil {
 				t.Error(err)
@@ -146,8 +145,8 @@ func TestOnlyHostsThatAnsweredHaveSteps(t *testing.T) {
 	hosts := both(server)
 	delete(hosts, "cp1")
 	first := plan.Condition{Name: "first"}
-	steps, _ := Steps(Input{Context: component.Context{Cluster: load(t, ""), Hosts: hosts, Bundle: testBundle(),
-		Begin: func(string) []plan.Condition { return []plan.Condition{first} }}})
+	steps, _ := Steps(component.Context{Cluster: load(t, ""), Hosts: hosts, Bundle: testBundle(),
+		Begin: func(string) []plan.Condition { return []plan.Condition{first} }})
 	if len(steps) != 1 || steps[0].Host != "w1" || len(steps[0].Requires) != 1 || steps[0].Requires[0].Name != "first" {
 		t.Errorf("steps are %+v", steps)
 	}
@@ -165,7 +164,7 @@ func TestOneMoreWorkerTouchesNoOther(t *testing.T) {
 	hosts := both(rocky)
 	steps := func(more string) []plan.Step {
 		c := load(t, more)
-		s, _ := Steps(Input{Context: component.Context{Cluster: c, Hosts: hosts, Bundle: testBundle(), All: others()}})
+		s, _ := Steps(component.Context{Cluster: c, Hosts: hosts, Bundle: testBundle(), All: others()})
 		return s
 	}
 	before := steps("")
@@ -248,7 +247,7 @@ func TestBundlesHaveThePackages(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, name := range needed(Input{Context: component.Context{Cluster: load(t, "")}}, "") {
+	for _, name := range needed(component.Context{Cluster: load(t, "")}, v1alpha1.Host{}) {
 		if !regexp.MustCompile(`(?m)^- ` + regexp.QuoteMeta(name) + `\b`).Match(collected) {
 			t.Errorf("distro/debian-12.yaml collects no %s", name)
 		}
@@ -361,8 +360,8 @@ func TestProblems(t *testing.T) {
 			w1.Hostname = "w1"
 			cp1 := server("10.0.0.11")
 			c.change(&cp1)
-			_, problems := Steps(Input{Context: component.Context{Cluster: load(t, c.more),
-				Hosts: map[string]facts.Host{"cp1": cp1, "w1": w1}, Bundle: testBundle()}})
+			_, problems := Steps(component.Context{Cluster: load(t, c.more),
+				Hosts: map[string]facts.Host{"cp1": cp1, "w1": w1}, Bundle: testBundle()})
 			var of []plan.Finding
 			for _, p := range problems {
 				if p.Host == "cp1" {
@@ -385,7 +384,7 @@ func TestOtherFirewallsHaveToLetIn(t *testing.T) {
 		f.OtherFirewalls = []string{"nftables.service"}
 		hosts[name] = f
 	}
-	_, problems := Steps(Input{Context: component.Context{Cluster: load(t, ""), Hosts: hosts, Bundle: testBundle(), All: others()}})
+	_, problems := Steps(component.Context{Cluster: load(t, ""), Hosts: hosts, Bundle: testBundle(), All: others()})
 	for _, p := range problems {
 		if etcd := strings.Contains(p.Remedy, "2379-2380/tcp"); !strings.Contains(p.Remedy, "10250/tcp") ||
 			etcd != (p.Host == "cp1") {
@@ -401,7 +400,7 @@ func TestHostsWithoutInternalAddresses(t *testing.T) {
 	c := load(t, "- {name: w2, address: w2.example.com, roles: [worker]}\n")
 	hosts := both(server)
 	hosts["w2"] = server("10.0.0.22")
-	_, problems := Steps(Input{Context: component.Context{Cluster: c, Hosts: hosts, Bundle: testBundle()}})
+	_, problems := Steps(component.Context{Cluster: c, Hosts: hosts, Bundle: testBundle()})
 	if len(problems) != 1 || !problems[0].Blocks || !strings.Contains(problems[0].String(),
 		"w2: it is not known by which address") {
 		t.Errorf("problems are %v", problems)
@@ -413,8 +412,8 @@ func TestHostsTemplate(t *testing.T) {
 	const template = "/etc/cloud/templates/hosts.debian.tmpl"
 	f := server("10.0.0.11")
 	f.WritesHosts, f.HostsTemplate = "/etc/cloud/cloud.cfg: manage_etc_hosts: true", template
-	steps, _ := Steps(Input{Context: component.Context{Cluster: load(t, ""), Hosts: map[string]facts.Host{"cp1": f},
-		Bundle: testBundle()}})
+	steps, _ := Steps(component.Context{Cluster: load(t, ""), Hosts: map[string]facts.Host{"cp1": f},
+		Bundle: testBundle()})
 	texts := map[string]string{}
 	for _, r := range steps[0].Resources {
 		if b, ok := r.(files.Block); ok {
@@ -437,8 +436,8 @@ func TestLimitsOfSessionsCanBeSet(t *testing.T) {
 		f.RaisePriority = c.raise
 		model := load(t, "")
 		model.HostPreparation.OpenFiles = c.open
-		steps, _ := Steps(Input{Context: component.Context{Cluster: model, Hosts: map[string]facts.Host{"cp1": f},
-			Bundle: testBundle()}})
+		steps, _ := Steps(component.Context{Cluster: model, Hosts: map[string]facts.Host{"cp1": f},
+			Bundle: testBundle()})
 		limit, raised := -1, -1
 		for i, r := range steps[0].Resources {
 			switch r := r.(type) {

@@ -1,10 +1,13 @@
 package hostprep
 
 import (
+	"maps"
 	"slices"
 	"strings"
 
+	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/bundle"
+	"github.com/kubewright/kubewright/internal/component"
 	"github.com/kubewright/kubewright/internal/facts"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/ospackage"
@@ -25,15 +28,8 @@ var hostPackages = map[string]string{
 }
 
 // needed are the packages of a host, sorted.
-func needed(in Input, host string) []string {
-	var names []string
-	for name := range hostPackages {
-		names = append(names, name)
-	}
-	names = append(names, in.Cluster.HostPreparation.Packages...)
-	if in.Packages != nil {
-		names = append(names, in.Packages(host)...)
-	}
+func needed(in component.Context, h v1alpha1.Host) []string {
+	names := slices.Concat(slices.Collect(maps.Keys(hostPackages)), in.Cluster.HostPreparation.Packages, in.Packages(h))
 	slices.Sort(names)
 	return slices.Compact(names)
 }
@@ -91,18 +87,20 @@ func lacking(b *bundle.Bundle, o facts.OS, packages []string) []string {
 }
 
 // packages come from the bundle; on hosts that it has none for, they have to be there already (see problems).
-func packages(in Input, host string, f facts.Host) []resource.Resource {
+func packages(in component.Context, h v1alpha1.Host, f facts.Host) []resource.Resource {
 	if !Provides(in.Bundle, f) {
 		return nil
 	}
-	p := ospackage.Packages{Names: needed(in, host), Repository: repository(in.Bundle, f.OS).Digest.String(),
+	p := ospackage.Packages{Names: needed(in, h), Repository: repository(in.Bundle, f.OS).Digest.String(),
 		Dir: bundle.PackagesDir}
-	for name, others := range in.Replace {
-		if slices.Contains(p.Names, name) {
-			if p.Replace == nil {
-				p.Replace = map[string][]string{}
+	for _, one := range in.All {
+		for name, others := range one.Replaces {
+			if slices.Contains(p.Names, name) {
+				if p.Replace == nil {
+					p.Replace = map[string][]string{}
+				}
+				p.Replace[name] = others
 			}
-			p.Replace[name] = others
 		}
 	}
 	return []resource.Resource{p}

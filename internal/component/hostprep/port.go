@@ -5,6 +5,7 @@ import (
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/cluster"
+	"github.com/kubewright/kubewright/internal/component"
 	"github.com/kubewright/kubewright/internal/facts"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/kernel"
@@ -14,7 +15,7 @@ import (
 // openPorts are the ports, and the protocols without ports, that the firewall of a host has to let in. Host preparation
 // comes before anything moves, so what nobody needs any more is closed by the next plan. The port of sshd stays as it
 // is: we came in by it.
-func openPorts(in Input, h v1alpha1.Host) (ports, protocols []string) {
+func openPorts(in component.Context, h v1alpha1.Host) (ports, protocols []string) {
 	for _, p := range in.Ports(h) {
 		switch rule := p.String(); {
 		case !p.Open || slices.Contains(ports, rule) || slices.Contains(protocols, rule):
@@ -41,7 +42,7 @@ var firewalls = []string{"firewalld.service", "ufw.service"}
 
 // security is what becomes of SELinux and of firewalls. That a firewall is off is said whether it runs or not:
 // otherwise it would be wanted again as soon as it does not.
-func security(in Input, h v1alpha1.Host, f facts.Host) []resource.Resource {
+func security(in component.Context, h v1alpha1.Host, f facts.Host) []resource.Resource {
 	p := in.Cluster.HostPreparation
 	var list []resource.Resource
 	if p.SELinux == v1alpha1.Permissive && f.SELinux != "" {

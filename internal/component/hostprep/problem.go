@@ -9,6 +9,7 @@ import (
 	"github.com/docker/go-units"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/component"
 	"github.com/kubewright/kubewright/internal/facts"
 	"github.com/kubewright/kubewright/internal/plan"
 )
@@ -36,7 +37,7 @@ var (
 )
 
 // problems are what stands in the way, or is to be known, before anything is done.
-func problems(in Input) []plan.Finding {
+func problems(in component.Context) []plan.Finding {
 	var list []plan.Finding
 	boots, identities := sameMachines(in)
 	for _, h := range in.Cluster.Hosts {
@@ -54,7 +55,7 @@ func problems(in Input) []plan.Finding {
 }
 
 // system is wrong with its kernel, systemd, architecture or distribution.
-func system(in Input, h v1alpha1.Host, f facts.Host) []plan.Finding {
+func system(in component.Context, h v1alpha1.Host, f facts.Host) []plan.Finding {
 	var list []plan.Finding
 	blocks := func(remedy, format string, args ...any) {
 		list = append(list, plan.Finding{Blocks: true, Message: fmt.Sprintf(format, args...), Remedy: remedy})
@@ -95,7 +96,7 @@ func system(in Input, h v1alpha1.Host, f facts.Host) []plan.Finding {
 	if !Provides(in.Bundle, f) {
 		warns("Install them by its own means",
 			"it is %s, and the bundle has packages for %s; these have to be there: %s",
-			orUnknown(f.OS.Name), repositories(in.Bundle), strings.Join(needed(in, h.Name), ", "))
+			orUnknown(f.OS.Name), repositories(in.Bundle), strings.Join(needed(in, h), ", "))
 	} else if none := lacking(in.Bundle, f.OS, in.Cluster.HostPreparation.Packages); len(none) > 0 {
 		blocks(
 			"\"kubewright bundle show --packages\" lists what it has; a bundle with more is built with them in distro/"+
@@ -169,7 +170,7 @@ func join(list []netip.Addr) string {
 }
 
 // left as it is, because the cluster file or the machine says so.
-func left(in Input, h v1alpha1.Host, f facts.Host) []plan.Finding {
+func left(in component.Context, h v1alpha1.Host, f facts.Host) []plan.Finding {
 	var list []plan.Finding
 	if p := in.Cluster.HostPreparation; !*p.Hostname && f.Hostname != h.Name {
 		list = append(list, plan.Finding{
@@ -209,7 +210,7 @@ func rewritten(f facts.Host) []plan.Finding {
 }
 
 // firewalled says that a firewall may shut out what the host's roles need, and cannot be asked to let it in.
-func firewalled(in Input, h v1alpha1.Host, f facts.Host) []plan.Finding {
+func firewalled(in component.Context, h v1alpha1.Host, f facts.Host) []plan.Finding {
 	if len(f.OtherFirewalls) == 0 || in.Cluster.HostPreparation.Firewall == v1alpha1.Leave {
 		return nil
 	}
@@ -229,7 +230,7 @@ type same map[string][]string
 
 // sameMachines finds hosts that are the same machine: by the name that it was given, and by its boot, which containers
 // share with their computer.
-func sameMachines(in Input) (boots, identities same) {
+func sameMachines(in component.Context) (boots, identities same) {
 	boots, identities = same{}, same{}
 	for _, h := range in.Cluster.Hosts {
 		f := in.Hosts[h.Name]

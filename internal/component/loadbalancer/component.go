@@ -8,8 +8,9 @@ import (
 // Component is the API endpoint.
 func Component() component.Component {
 	return component.Component{
-		Steps: Steps,
-		Ports: ports,
+		Steps:    Steps,
+		Ports:    ports,
+		Packages: packages,
 	}
 }
 
@@ -34,4 +35,15 @@ func ports(in component.Context, h v1alpha1.Host) []component.Port {
 		list = append(list, component.TCP(p, ""))
 	}
 	return list
+}
+
+// packages are for what a host is to have, and for what others still use: packages are the first thing that changes.
+func packages(in component.Context, h v1alpha1.Host) []string {
+	switch has := in.Hosts[h.Name].Ways; {
+	case in.Cluster.HoldsVIP(h) || has.Address:
+		return []string{"haproxy", "keepalived"}
+	case in.Cluster.Balancer(h) || has.Balancer:
+		return []string{"haproxy"}
+	}
+	return nil
 }

@@ -23,21 +23,6 @@ import (
 // Step is the name of the step on each host.
 const Step = "endpoint"
 
-// Packages are those that each host needs, by Debian's names: for what it is to have, and for what it has until nobody
-// is led there any more. Packages are the first thing that changes on a host.
-func Packages(in component.Context) func(host string) []string {
-	needs := map[string][]string{}
-	for _, h := range in.Cluster.Hosts {
-		switch has := in.Hosts[h.Name].Ways; {
-		case in.Cluster.HoldsVIP(h) || has.Address:
-			needs[h.Name] = []string{"haproxy", "keepalived"}
-		case in.Cluster.Balancer(h) || has.Balancer:
-			needs[h.Name] = []string{"haproxy"}
-		}
-	}
-	return func(host string) []string { return needs[host] }
-}
-
 // Steps are a step for each host that answered and has a load balancer or is led to one, and what stands in the way of
 // a virtual IP. In a new cluster, whether an API server answers through a load balancer is not theirs to say: there is
 // none yet.

@@ -186,9 +186,9 @@ func TestPackages(t *testing.T) {
 		onBalancers: {"cp1": nil, "w1": {"haproxy"}, "lb1": {"haproxy", "keepalived"},
 			"lb2": {"haproxy", "keepalived"}},
 	} {
-		packages := Packages(component.Context{Cluster: load(t, file)})
+		in := component.Context{Cluster: load(t, file)}
 		for host, want := range want {
-			if got := packages(host); !slices.Equal(got, want) {
+			if got := packages(in, *in.Cluster.Host(host)); !slices.Equal(got, want) {
 				t.Errorf("%s needs %q, want %q", host, got, want)
 			}
 		}
@@ -200,8 +200,8 @@ func TestPackagesStayForWhatIsThere(t *testing.T) {
 	c := load(t, hosts+"endpoint: {kind: external, address: 10.0.0.10}\n")
 	for want, ways := range map[string]facts.Ways{"": {}, "haproxy": {Balancer: true},
 		"haproxy keepalived": {Balancer: true, Address: true}} {
-		packages := Packages(component.Context{Cluster: c, Hosts: map[string]facts.Host{"w1": {Ways: ways}}})
-		if got := strings.Join(packages("w1"), " "); got != want {
+		in := component.Context{Cluster: c, Hosts: map[string]facts.Host{"w1": {Ways: ways}}}
+		if got := strings.Join(packages(in, *in.Cluster.Host("w1")), " "); got != want {
 			t.Errorf("with %+v, w1 needs %q, want %q", ways, got, want)
 		}
 	}

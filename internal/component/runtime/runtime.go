@@ -47,20 +47,6 @@ func engineOf(c *cluster.Cluster) engine {
 	return engines[c.Runtime.Name]()
 }
 
-// Packages are those that each host needs.
-func Packages(in component.Context) func(host string) []string {
-	carries := map[string]bool{}
-	for _, h := range in.Cluster.Hosts {
-		carries[h.Name] = needed(h)
-	}
-	return func(host string) []string {
-		if !carries[host] {
-			return nil
-		}
-		return engineOf(in.Cluster).packages(in.Hosts[host])
-	}
-}
-
 // needed says whether anything runs in containers on a host: a load balancer is a service of its own.
 func needed(h v1alpha1.Host) bool {
 	return slices.ContainsFunc(h.Roles, func(r v1alpha1.Role) bool { return r != v1alpha1.LoadBalancer })

@@ -15,7 +15,9 @@ func Component(provides func(*bundle.Bundle, facts.Host) bool) component.Compone
 		Steps: func(c component.Context) ([]plan.Step, []plan.Finding) {
 			return Steps(Input{c, func(host string) bool { return provides(c.Bundle, c.Hosts[host]) }})
 		},
-		Ports: ports,
+		Ports:    ports,
+		Packages: packages,
+		Replaces: Replaces(),
 	}
 }
 
@@ -24,4 +26,11 @@ func ports(c component.Context, h v1alpha1.Host) []component.Port {
 		return nil
 	}
 	return []component.Port{{Protocol: "udp", Number: 123, Open: true}}
+}
+
+func packages(c component.Context, h v1alpha1.Host) []string {
+	if in := (Input{Context: c}); !in.runs(c.Hosts[h.Name]) {
+		return nil
+	}
+	return []string{"chrony"}
 }

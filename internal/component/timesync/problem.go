@@ -32,7 +32,7 @@ func Problems(in Input) []plan.Finding {
 		is := "its clock is " + offset(f.ClockOffset) + " this computer's"
 		wrong := off(f) && !ours
 		t := in.Cluster.TimeSync
-		follows := runs(t, f, servers)
+		follows := in.runs(f)
 		if follows && !f.Chrony && in.Provided != nil && !in.Provided(h.Name) {
 			list = append(list, plan.Finding{Host: h.Name, Blocks: true,
 				Message: "it shall have chrony, which is not there, and the bundle has no packages for it",

@@ -47,7 +47,7 @@ func Steps(in Input) ([]plan.Step, []plan.Finding) {
 	var steps []plan.Step
 	for _, h := range in.Cluster.Hosts {
 		f, answered := in.Hosts[h.Name]
-		if !answered || !runs(in.Cluster.TimeSync, f, servers) {
+		if !answered || !in.runs(f) {
 			continue
 		}
 		s := plan.Step{
@@ -75,19 +75,9 @@ func right(serves bool) resource.Probe {
 }
 
 // runs says whether chrony is to run on a host that answered: where the clock may be set, and there is somebody to ask.
-func runs(t v1alpha1.TimeSync, f facts.Host, servers []v1alpha1.Host) bool {
-	return t.Mode == chrony && f.SetClock && len(t.Servers)+len(servers) > 0
-}
-
-// Packages are those that each host needs.
-func Packages(in Input) func(host string) []string {
-	servers := Servers(in)
-	return func(host string) []string {
-		if f, answered := in.Hosts[host]; answered && runs(in.Cluster.TimeSync, f, servers) {
-			return []string{"chrony"}
-		}
-		return nil
-	}
+func (in *Input) runs(f facts.Host) bool {
+	t := in.Cluster.TimeSync
+	return t.Mode == chrony && f.SetClock && (len(t.Servers) > 0 || slices.ContainsFunc(in.Cluster.Hosts, in.isServer))
 }
 
 // Replaces are the packages that chrony may take the place of: Debian has at most one program that keeps the clock on a

@@ -83,7 +83,7 @@ func TestSteps(t *testing.T) {
 				for _, s := range steps {
 					runs = runs || s.Host == h.Name
 				}
-				if got := len(Packages(in)(h.Name)) > 0; got != runs {
+				if got := len(packages(in.Context, h)) > 0; got != runs {
 					t.Errorf("%s has a step: %t; it has packages: %t", h.Name, runs, got)
 				}
 			}
