@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/plan"
 )
 
@@ -19,6 +20,8 @@ type Component struct {
 	Packages func(Context, v1alpha1.Host) []string
 	// Replaces are packages that may have to be removed, by the one of its own that takes their place.
 	Replaces map[string][]string
+	// Images are those of the bundle that it needs on a host, by the last part of their names.
+	Images func(Context, v1alpha1.Host) []string
 }
 
 // List is the components of a cluster.
@@ -44,4 +47,25 @@ func (c Context) Ports(h v1alpha1.Host) []Port {
 // Packages are those of all components on a host.
 func (c Context) Packages(h v1alpha1.Host) []string {
 	return collect(c, h, func(one Component) func(Context, v1alpha1.Host) []string { return one.Packages })
+}
+
+// Images are those of all components on a host.
+func (c Context) Images(h v1alpha1.Host) []string {
+	return collect(c, h, func(one Component) func(Context, v1alpha1.Host) []string { return one.Images })
+}
+
+// On declares images or packages for some hosts.
+func On(hosts func(*cluster.Cluster, v1alpha1.Host) bool, names ...string) func(Context, v1alpha1.Host) []string {
+	return func(c Context, h v1alpha1.Host) []string {
+		if !hosts(c.Cluster, h) {
+			return nil
+		}
+		return names
+	}
+}
+
+// OnNodes declares them for all nodes. A Pod that may run anywhere needs its image everywhere, or it would wait for a
+// registry when a host fails.
+func OnNodes(names ...string) func(Context, v1alpha1.Host) []string {
+	return On((*cluster.Cluster).IsNode, names...)
 }

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/component"
 )
 
@@ -12,6 +13,9 @@ func Component() component.Component {
 	return component.Component{
 		Steps: Steps,
 		Ports: ports,
+		Images: component.On(func(_ *cluster.Cluster, h v1alpha1.Host) bool {
+			return slices.Contains(h.Roles, v1alpha1.ControlPlane)
+		}, component.ControlPlanePods()...),
 	}
 }
 

@@ -17,6 +17,9 @@ func Component() component.Component {
 	return component.Component{
 		Steps: Steps,
 		Ports: ports,
+		Images: component.On(func(c *cluster.Cluster, h v1alpha1.Host) bool {
+			return c.HasAnyMember(h) || slices.Contains(h.Roles, v1alpha1.Etcd)
+		}, "etcd"),
 	}
 }
 

@@ -12,8 +12,9 @@ import (
 // Component is kube-proxy.
 func Component() component.Component {
 	return component.Component{
-		Steps: Steps,
-		Ports: ports,
+		Steps:  Steps,
+		Ports:  ports,
+		Images: component.OnNodes("kube-proxy"),
 	}
 }
 

@@ -8,8 +8,9 @@ import (
 // Component is the Pod network, by the plugin that the cluster file names.
 func Component() component.Component {
 	return component.Component{
-		Steps: Steps,
-		Ports: ports,
+		Steps:  Steps,
+		Ports:  ports,
+		Images: component.OnNodes("flannel"),
 	}
 }
 

@@ -11,6 +11,7 @@ func Component() component.Component {
 		PreparesHosts: true,
 		Steps:         Steps,
 		Packages:      packages,
+		Images:        func(component.Context, v1alpha1.Host) []string { return []string{"pause"} },
 	}
 }
 

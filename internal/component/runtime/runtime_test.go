@@ -18,7 +18,6 @@ import (
 	"github.com/kubewright/kubewright/internal/facts"
 	"github.com/kubewright/kubewright/internal/plan"
 	"github.com/kubewright/kubewright/internal/plan/plantest"
-	"github.com/kubewright/kubewright/internal/resource/container/containerd"
 	"github.com/kubewright/kubewright/internal/resource/files"
 )
 
@@ -109,7 +108,8 @@ func TestSteps(t *testing.T) {
 		{"rocky", "", map[string]facts.Host{"cp1": rocky}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			in := component.Context{Cluster: load(t, c.more), Hosts: c.hosts, Bundle: testBundle()}
+			in := component.Context{Cluster: load(t, c.more), Hosts: c.hosts, Bundle: testBundle(),
+				All: component.List{Component(), {Images: component.OnNodes("coredns", "agnhost")}}}
 			steps, problems := Steps(in)
 			if err := plan.Check(steps, []plan.Group{{Name: cluster.ControlPlanes, AtOnce: 1},
 				{Name: cluster.Workers, AtOnce: 1}}); err != nil {
@@ -166,68 +166,12 @@ func TestSettingsOfPeopleAreRead(t *testing.T) {
 	}
 }
 
-func TestImages(t *testing.T) {
-	plane, member := []v1alpha1.Role{v1alpha1.ControlPlane}, []v1alpha1.Role{v1alpha1.Etcd}
-	for _, c := range []struct {
-		roles []v1alpha1.Role
-		apart bool // members of etcd are on other hosts
-		alone bool // control planes are no nodes
-		want  string
-	}{
-		{append(plane, v1alpha1.Worker), false, false,
-			"coredns etcd flannel kube-apiserver kube-controller-manager kube-proxy kube-scheduler " +
-				"kubewright-approver metrics-server pause"},
-		{plane, false, false,
-			"coredns etcd flannel kube-apiserver kube-controller-manager kube-proxy kube-scheduler " +
-				"kubewright-approver pause"},
-		{plane, true, false,
-			"coredns flannel kube-apiserver kube-controller-manager kube-proxy kube-scheduler kubewright-approver pause"},
-		{plane, false, true, "etcd kube-apiserver kube-controller-manager kube-scheduler pause"},
-		{plane, true, true, "kube-apiserver kube-controller-manager kube-scheduler pause"},
-		{member, true, false, "etcd pause"},
-		{append(member, v1alpha1.Worker), true, false,
-			"coredns etcd flannel kube-proxy kubewright-approver metrics-server pause"},
-		{[]v1alpha1.Role{v1alpha1.Worker}, false, false,
-			"coredns flannel kube-proxy kubewright-approver metrics-server pause"},
-		{[]v1alpha1.Role{v1alpha1.LoadBalancer, v1alpha1.Worker}, false, true,
-			"coredns flannel kube-proxy kubewright-approver metrics-server pause"},
-	} {
-		host := v1alpha1.Host{Name: "h", Roles: c.roles}
-		model := &cluster.Cluster{Cluster: &v1alpha1.Cluster{ControlPlane: v1alpha1.ControlPlaneOptions{
-			Standalone: c.alone}, Hosts: []v1alpha1.Host{host}}}
-		if c.apart {
-			model.Hosts = append(model.Hosts, v1alpha1.Host{Name: "e1", Roles: member})
-		}
-		model.Hosts = append(model.Hosts, v1alpha1.Host{Name: "w1", Roles: []v1alpha1.Role{v1alpha1.Worker}})
-		var got []string
-		for _, i := range imagesOf(component.Context{Bundle: testBundle(), Cluster: model}, host) {
-			got = append(got, bundle.Part{Name: i.Name}.ShortName())
-		}
-		slices.Sort(got)
-		if strings.Join(got, " ") != c.want {
-			t.Errorf("%v: %q; want %q", c.roles, got, c.want)
-		}
-	}
-}
-
-// Without a worker, what runs on workers runs on control planes.
-func TestImagesWithoutWorkers(t *testing.T) {
-	h := v1alpha1.Host{Name: "cp1", Roles: []v1alpha1.Role{v1alpha1.ControlPlane}}
-	images := imagesOf(component.Context{Bundle: testBundle(),
-		Cluster: &cluster.Cluster{Cluster: &v1alpha1.Cluster{Hosts: []v1alpha1.Host{h}}}}, h)
-	if !slices.ContainsFunc(images,
-		func(i containerd.Image) bool { return strings.Contains(i.Name, "metrics-server") }) {
-		t.Errorf("metrics-server is not among %v", images)
-	}
-}
-
-// What bundles are built with is known here: each image has roles, each program its place.
+// What bundles are built with is known here: each program has its place.
 func TestBundlesAreKnown(t *testing.T) {
 	components, err := filepath.Glob("../../../distro/*/component.yaml")
 	if err != nil || len(components) == 0 {
 		t.Fatal(err, len(components))
 	}
-	image := regexp.MustCompile(`(?m)^- name: \S*/(\S+)$`)
 	place := regexp.MustCompile(`(?m)path: ([^,\s]+)`)
 	name := regexp.MustCompile(`name: ([^,\s]+), package`)
 	placed := 0
@@ -238,11 +182,6 @@ func TestBundlesAreKnown(t *testing.T) {
 		}
 		if strings.Contains(string(content), "\ntest: true\n") {
 			continue
-		}
-		for _, m := range image.FindAllStringSubmatch(string(content), -1) {
-			if len(images[m[1]]) == 0 {
-				t.Errorf("%s: no role needs the image %s", c, m[1])
-			}
 		}
 		for line := range strings.Lines(string(content)) {
 			n, p := name.FindStringSubmatch(line), place.FindStringSubmatch(line)

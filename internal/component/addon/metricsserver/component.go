@@ -1,15 +1,19 @@
 package metricsserver
 
 import (
+	"slices"
+
 	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/component"
 )
 
 // Component is metrics-server.
 func Component() component.Component {
 	return component.Component{
-		Steps: Steps,
-		Ports: ports,
+		Steps:  Steps,
+		Ports:  ports,
+		Images: component.On(mayRun, "metrics-server"),
 	}
 }
 
@@ -19,4 +23,9 @@ func ports(in component.Context, h v1alpha1.Host) []component.Port {
 		return nil
 	}
 	return []component.Port{component.TCP(v1alpha1.MetricsPort, "metrics-server")}
+}
+
+// mayRun is true of workers, and of control planes if there are no other nodes.
+func mayRun(c *cluster.Cluster, h v1alpha1.Host) bool {
+	return slices.Contains(h.Roles, v1alpha1.Worker) || c.IsNode(h) && len(c.With(v1alpha1.Worker)) == 0
 }
