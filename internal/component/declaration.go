@@ -2,10 +2,13 @@ package component
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/plan"
+	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/kubeapi"
 )
 
 // Component is a part of a cluster, with all that others have to know of it. What it has no use for is nil.
@@ -22,6 +25,15 @@ type Component struct {
 	Replaces map[string][]string
 	// Images are those of the bundle that it needs on a host, by the last part of their names.
 	Images func(Context, v1alpha1.Host) []string
+
+	// The rest is what "kubewright status" asks, which has no bundle.
+
+	// Probes prove it healthy on a host, the most basic first: the first that fails is a finding.
+	Probes func(*cluster.Cluster, v1alpha1.Host) []resource.Probe
+	// Reports are what a host tells of it in detail.
+	Reports func(*cluster.Cluster, v1alpha1.Host) []resource.Report
+	// Rollouts are its workloads in the cluster.
+	Rollouts func(*cluster.Cluster, kubeapi.API) []kubeapi.Rollout
 }
 
 // List is the components of a cluster.
@@ -68,4 +80,43 @@ func On(hosts func(*cluster.Cluster, v1alpha1.Host) bool, names ...string) func(
 // registry when a host fails.
 func OnNodes(names ...string) func(Context, v1alpha1.Host) []string {
 	return On((*cluster.Cluster).IsNode, names...)
+}
+
+// Health is what all components ask of a host.
+func (l List) Health(c *cluster.Cluster, h v1alpha1.Host) (reports []resource.Report, probes []resource.Probe) {
+	for _, one := range l {
+		if one.Reports != nil {
+			reports = append(reports, one.Reports(c, h)...)
+		}
+		if one.Probes != nil {
+			probes = append(probes, one.Probes(c, h)...)
+		}
+	}
+	return reports, probes
+}
+
+// Rollouts are those of all components: first the add-ons that users know, then Kubewright's own workloads.
+func (l List) Rollouts(c *cluster.Cluster, api kubeapi.API) []kubeapi.Rollout {
+	var addons, own []kubeapi.Rollout
+	for _, one := range l {
+		if one.Rollouts == nil {
+			continue
+		}
+		for _, r := range one.Rollouts(c, api) {
+			if strings.HasPrefix(r.Name, "kubewright-") {
+				own = append(own, r)
+			} else {
+				addons = append(addons, r)
+			}
+		}
+	}
+	return append(addons, own...)
+}
+
+// AsProbes are rollouts as a step ensures them.
+func AsProbes(rollouts []kubeapi.Rollout) (probes []resource.Probe) {
+	for _, r := range rollouts {
+		probes = append(probes, r)
+	}
+	return probes
 }

@@ -107,15 +107,3 @@ func unreachableEndpoint(c *cluster.Cluster, asked []string, unhealthy map[strin
 			"a configuration for it",
 	}}
 }
-
-// asksEndpoint says whether a host is asked for its path to the endpoint's own address: one that is led there, and a
-// control plane if no host is.
-func asksEndpoint(c *cluster.Cluster, h v1alpha1.Host) bool {
-	switch {
-	case c.PublicAddress() == "":
-		return false
-	case slices.ContainsFunc(c.Hosts, c.UsesEndpoint):
-		return c.UsesEndpoint(h)
-	}
-	return slices.Contains(h.Roles, v1alpha1.ControlPlane)
-}

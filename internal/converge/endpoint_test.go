@@ -100,7 +100,7 @@ func TestStatusOfAnExternalEndpoint(t *testing.T) {
 				found: map[string]resource.Found{}}
 			for _, h := range model.Hosts {
 				v.hosts[h.Name] = facts.Host{}
-				_, probes := reportsOf(model, h)
+				_, probes := Wish{}.contents().Health(model, h)
 				asks := slices.ContainsFunc(probes, func(p resource.Probe) bool { return p.ID().String() == way })
 				if told := slices.ContainsFunc(c.ways, func(w BalancerStatus) bool {
 					return w.Host == h.Name

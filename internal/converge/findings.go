@@ -2,6 +2,7 @@ package converge
 
 import (
 	"fmt"
+	"maps"
 	"path"
 	"slices"
 	"strings"
@@ -11,9 +12,11 @@ import (
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/cluster"
+	"github.com/kubewright/kubewright/internal/component"
 	"github.com/kubewright/kubewright/internal/component/controlplane"
 	"github.com/kubewright/kubewright/internal/component/etcd"
 	"github.com/kubewright/kubewright/internal/component/loadbalancer"
+	"github.com/kubewright/kubewright/internal/component/network"
 	"github.com/kubewright/kubewright/internal/component/runtime"
 	"github.com/kubewright/kubewright/internal/plan"
 	"github.com/kubewright/kubewright/internal/resource/container"
@@ -54,6 +57,7 @@ func (v *seen) findings(s Status) []plan.Finding {
 	}
 	v.ofAPI(f, s)
 	v.ofManifests(f)
+	v.ofProbes(f)
 	v.ofNodes(f, s)
 	v.ofEndpoint(f, s)
 	v.ofCluster(f, s)
@@ -339,17 +343,36 @@ func (v *seen) ofManifests(f *found) {
 	}
 }
 
-func (v *seen) ofNodes(f *found, s Status) {
+// ofProbes is the first probe that fails of each component on each host: the later ones follow from it.
+func (v *seen) ofProbes(f *found) {
 	for _, h := range v.cluster.Hosts {
-		if !v.cluster.HasKubelet(h) {
+		failed := maps.Clone(v.unhealthy[h.Name])
+		if len(failed) == 0 {
 			continue
 		}
-		for _, unit := range []string{runtime.Unit(v.cluster), kubeletUnit} {
-			if why := v.unhealthy[h.Name][systemd.UnitActive{Name: unit}.ID().String()]; why != "" {
-				f.fail(h.Name, why, applyRepairs+"; \"journalctl -u "+unit+"\" on the host shows its log")
+		_, elsewhere := component.List{loadbalancer.Component(), network.Component()}.Health(v.cluster, h)
+		for _, p := range elsewhere { // ofEndpoint and ofNodes have more to say of these
+			delete(failed, p.ID().String())
+		}
+		for _, one := range v.all {
+			if one.Probes == nil {
+				continue
+			}
+			remedy := applyRepairs
+			for _, p := range one.Probes(v.cluster, h) {
+				if unit, ok := p.(systemd.UnitActive); ok {
+					remedy = applyRepairs + "; \"journalctl -u " + unit.Name + "\" on the host shows its log"
+				}
+				if why := failed[p.ID().String()]; why != "" {
+					f.fail(h.Name, why, remedy)
+					break
+				}
 			}
 		}
 	}
+}
+
+func (v *seen) ofNodes(f *found, s Status) {
 	called := map[string]string{} // what the cluster file calls machines that it had under other names
 	for name, was := range renamed(v.cluster, v.hosts, nil) {
 		called[was.Name] = name

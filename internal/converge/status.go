@@ -2,25 +2,18 @@ package converge
 
 import (
 	"context"
-	"slices"
 	"strings"
 	"sync"
 	"time"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/cluster"
-	"github.com/kubewright/kubewright/internal/component/backups"
-	"github.com/kubewright/kubewright/internal/component/etcd"
-	"github.com/kubewright/kubewright/internal/component/loadbalancer"
-	"github.com/kubewright/kubewright/internal/component/network"
-	"github.com/kubewright/kubewright/internal/component/runtime"
+	"github.com/kubewright/kubewright/internal/component"
 	"github.com/kubewright/kubewright/internal/facts"
 	"github.com/kubewright/kubewright/internal/plan"
 	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/resource/container"
 	"github.com/kubewright/kubewright/internal/resource/credential"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
-	"github.com/kubewright/kubewright/internal/resource/systemd"
 )
 
 // Health is what is known of something.
@@ -175,6 +168,7 @@ type AddonStatus struct {
 
 // seen is all that was found out.
 type seen struct {
+	all       component.List
 	cluster   *cluster.Cluster
 	now       time.Time
 	hosts     map[string]facts.Host
@@ -197,7 +191,7 @@ const lookTime = 40 * time.Second
 // Status looks at everything, without locks. What is unreachable is reported as that, and everything else all the same.
 func (s *Session) Status(ctx context.Context) (Status, error) {
 	v := seen{now: time.Now(), found: map[string]resource.Found{}, unhealthy: map[string]map[string]string{},
-		lost: map[string]string{}}
+		lost: map[string]string{}, all: Wish{}.contents()}
 	v.hosts, v.missing = s.Facts()
 	v.cluster = complete(s.o.Cluster, v.hosts)
 	var mu sync.Mutex
@@ -207,7 +201,7 @@ func (s *Session) Status(ctx context.Context) (Status, error) {
 		if _, answered := v.hosts[name]; !answered || h == nil {
 			return
 		}
-		found, unhealthy, err := s.lookAt(ctx, v.cluster, *h)
+		found, unhealthy, err := s.lookAt(ctx, &v, *h)
 		mu.Lock()
 		defer mu.Unlock()
 		v.found[name], v.unhealthy[name] = found, unhealthy
@@ -226,7 +220,7 @@ func (s *Session) Status(ctx context.Context) (Status, error) {
 }
 
 // lookAt asks a host how what it carries is.
-func (s *Session) lookAt(ctx context.Context, c *cluster.Cluster, h v1alpha1.Host) (found resource.Found,
+func (s *Session) lookAt(ctx context.Context, v *seen, h v1alpha1.Host) (found resource.Found,
 	unhealthy map[string]string, err error) {
 	limited, cancel := context.WithTimeout(ctx, lookTime)
 	defer cancel()
@@ -234,7 +228,7 @@ func (s *Session) lookAt(ctx context.Context, c *cluster.Cluster, h v1alpha1.Hos
 	if err != nil {
 		return found, nil, err
 	}
-	reports, probes := reportsOf(c, h)
+	reports, probes := v.all.Health(v.cluster, h)
 	if found, err = client.Look(limited, reports); err != nil {
 		return found, nil, err
 	}
@@ -243,37 +237,6 @@ func (s *Session) lookAt(ctx context.Context, c *cluster.Cluster, h v1alpha1.Hos
 		err = nil // what will not pass by waiting is among them
 	}
 	return found, unhealthy, err
-}
-
-// reportsOf are what is asked of a host.
-func reportsOf(c *cluster.Cluster, h v1alpha1.Host) (reports []resource.Report, probes []resource.Probe) {
-	reports = append(reports, credential.CertificatesReport{})
-	probes = append(probes, systemd.UnitActive{Name: kubeletUnit}, systemd.UnitActive{Name: runtime.Unit(c)})
-	carries := func(list []v1alpha1.Host) bool {
-		return slices.ContainsFunc(list, func(o v1alpha1.Host) bool { return o.Name == h.Name })
-	}
-	for _, e := range c.EtcdClusters() {
-		if e.Carries(h.Name) {
-			reports = append(reports, etcd.Report(e, h))
-		}
-	}
-	if c.Etcd.External.Wanted() && slices.Contains(h.Roles, v1alpha1.ControlPlane) {
-		reports = append(reports, etcd.ExternalReport(c))
-	}
-	if backups.Taken(c) && slices.Contains(h.Roles, v1alpha1.ControlPlane) {
-		reports = append(reports, backups.Report(c))
-	}
-	if carries(c.CoreHosts()) {
-		reports = append(reports, container.StaticPodsReport{Socket: runtime.Endpoint(c)})
-	}
-	if c.Balancer(h) {
-		probes = append(probes, loadbalancer.Probes(c, h)...)
-	}
-	probes = append(probes, network.Probes(c, h)...)
-	if asksEndpoint(c, h) {
-		probes = append(probes, loadbalancer.Way(c))
-	}
-	return reports, probes
 }
 
 // kubeletUnit is the unit of the kubelet, as everywhere.
@@ -292,10 +255,7 @@ func (s *Session) lookAtCluster(ctx context.Context, v *seen) {
 		client, err := s.fleet.connected(limited, h.Name)
 		if err == nil {
 			api := kubeapi.API{Servers: v.cluster.APIServers(h.Name)}
-			var probes []resource.Probe
-			for _, w := range workloads(v.cluster, api) {
-				probes = append(probes, w)
-			}
+			probes := component.AsProbes(v.all.Rollouts(v.cluster, api))
 			v.api, err = client.Look(limited, []resource.Report{kubeapi.NodesReport{API: api},
 				kubeapi.RequestsReport{API: api}})
 			if err == nil {
@@ -315,27 +275,6 @@ func (s *Session) lookAtCluster(ctx context.Context, v *seen) {
 		failed = unready(v.cluster, v.hosts, v.missing)
 	}
 	v.noAPI = "no API server is available: " + strings.Join(failed, "; ")
-}
-
-// workloads are what Kubewright has run in the cluster. That they are those which steps ensure, a test says: steps
-// themselves need a bundle, and a status does not.
-func workloads(c *cluster.Cluster, api kubeapi.API) []kubeapi.Rollout {
-	var list []kubeapi.Rollout
-	for _, w := range []struct {
-		wanted                bool
-		kind, namespace, name string
-	}{
-		{!c.KubeProxy.Disabled, "DaemonSet", "kube-system", "kube-proxy"},
-		{c.Network.Plugin == v1alpha1.Flannel, "DaemonSet", "kube-flannel", "kube-flannel-ds"},
-		{!c.Addons.CoreDNS.Disabled, "Deployment", "kube-system", "coredns"},
-		{!c.Addons.MetricsServer.Disabled, "Deployment", "kube-system", "metrics-server"},
-		{true, "Deployment", "kube-system", "kubewright-approver"},
-	} {
-		if w.wanted {
-			list = append(list, kubeapi.Rollout{API: api, Kind: w.kind, Namespace: w.namespace, Name: w.name})
-		}
-	}
-	return list
 }
 
 // unreachable says why a host does not say how it is; nothing if it does.

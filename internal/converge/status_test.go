@@ -14,7 +14,9 @@ import (
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/component/backups"
 	etcdcomponent "github.com/kubewright/kubewright/internal/component/etcd"
+	"github.com/kubewright/kubewright/internal/component/kubelet"
 	"github.com/kubewright/kubewright/internal/component/loadbalancer"
+	"github.com/kubewright/kubewright/internal/component/runtime"
 	"github.com/kubewright/kubewright/internal/etcd"
 	"github.com/kubewright/kubewright/internal/facts"
 	"github.com/kubewright/kubewright/internal/plan"
@@ -62,7 +64,7 @@ func newWorld(t *testing.T) *world {
 			cluster: &cluster.Cluster{Cluster: spec}, now: statusNow, hosts: map[string]facts.Host{},
 			missing: map[string]string{}, found: map[string]resource.Found{},
 			unhealthy: map[string]map[string]string{}, lost: map[string]string{}, asked: "cp1",
-			addons: map[string]string{},
+			addons: map[string]string{}, all: Wish{}.contents(),
 		},
 		pods: map[string][]container.StaticPodFound{}, members: map[string]etcd.Status{},
 		certs: map[string][]credential.CertificateFound{},
@@ -365,12 +367,28 @@ func TestStatusLooksAtWhatApplyEnsures(t *testing.T) {
 			}
 		}
 	}
-	for _, p := range workloads(w.cluster, kubeapi.API{}) {
+	for _, p := range w.all.Rollouts(w.cluster, kubeapi.API{}) {
 		looked = append(looked, p.ID().String())
 	}
 	slices.Sort(ensured)
 	slices.Sort(looked)
 	if !slices.Equal(ensured, looked) {
 		t.Errorf("apply ensures\n%q, and a status looks at\n%q", ensured, looked)
+	}
+}
+
+// Status asks the runtime and the kubelet what their steps ensure, and reports one failure of each.
+func TestStatusReportsTheFirstFailedProbe(t *testing.T) {
+	steps, _ := Standard(everything())(topologies(t)["3 control planes, 2 workers"].wish(t))
+	for _, name := range []string{runtime.Step, kubelet.Step} {
+		w := newWorld(t)
+		i := slices.IndexFunc(steps, func(s plan.Step) bool { return s.Host == "w1" && s.Name == name })
+		for _, p := range slices.Backward(steps[i].Ensures) {
+			id := p.ID().String()
+			w.unhealthy["w1"][id] = id + " failed"
+			if got := w.look().Findings; len(got) != 1 || got[0].Message != id+" failed" {
+				t.Errorf("%s fails, and the findings are %v", id, got)
+			}
+		}
 	}
 }

@@ -312,7 +312,7 @@ func (v *seen) endpoint() EndpointStatus {
 		if v.holdsVIP(h) {
 			s.Holders = append(s.Holders, h.Name)
 		}
-		if asksEndpoint(v.cluster, h) {
+		if loadbalancer.AsksEndpoint(v.cluster, h) {
 			s.Paths = append(s.Paths, v.probed(h.Name, loadbalancer.Way(v.cluster)))
 		}
 	}
@@ -407,7 +407,7 @@ func versions(s Status) []VersionStatus {
 
 func (v *seen) workloads() []AddonStatus {
 	list := []AddonStatus{}
-	for _, w := range workloads(v.cluster, kubeapi.API{}) {
+	for _, w := range v.all.Rollouts(v.cluster, kubeapi.API{}) {
 		s := AddonStatus{Kind: w.Kind, Namespace: w.Namespace, Name: w.Name, State: Healthy}
 		if v.asked == "" {
 			s.State, s.Why = Unknown, v.noAPI

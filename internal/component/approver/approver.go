@@ -13,7 +13,6 @@ import (
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/component"
 	"github.com/kubewright/kubewright/internal/plan"
-	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
 )
 
@@ -57,9 +56,8 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 	return []plan.Step{{
 		StepID:    plan.StepID{Host: in.Executor, Name: Step},
 		Resources: kubeapi.OnlyObjects(in.API, owner, objects),
-		Ensures: []resource.Probe{kubeapi.Rollout{API: in.API, Kind: "Deployment", Namespace: "kube-system",
-			Name: "kubewright-approver"}},
-		Needs: []plan.Goal{component.Access, component.NodeImages, component.PlanesAreNodes}, // it runs on them
+		Ensures:   component.AsProbes(rollouts(in.Cluster, in.API)),
+		Needs:     []plan.Goal{component.Access, component.NodeImages, component.PlanesAreNodes}, // it runs on them
 	}}, nil
 }
 

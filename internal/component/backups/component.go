@@ -1,10 +1,25 @@
 package backups
 
-import "github.com/kubewright/kubewright/internal/component"
+import (
+	"slices"
+
+	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/cluster"
+	"github.com/kubewright/kubewright/internal/component"
+	"github.com/kubewright/kubewright/internal/resource"
+)
 
 // Component is scheduled backups.
 func Component() component.Component {
 	return component.Component{
-		Steps: Steps,
+		Steps:   Steps,
+		Reports: reports,
 	}
+}
+
+func reports(c *cluster.Cluster, h v1alpha1.Host) []resource.Report {
+	if !Taken(c) || !slices.Contains(h.Roles, v1alpha1.ControlPlane) {
+		return nil
+	}
+	return []resource.Report{Report(c)}
 }

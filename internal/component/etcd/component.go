@@ -10,6 +10,7 @@ import (
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/component"
 	"github.com/kubewright/kubewright/internal/facts"
+	"github.com/kubewright/kubewright/internal/resource"
 )
 
 // Component is etcd, and the etcd for events.
@@ -20,6 +21,7 @@ func Component() component.Component {
 		Images: component.On(func(c *cluster.Cluster, h v1alpha1.Host) bool {
 			return c.HasAnyMember(h) || slices.Contains(h.Roles, v1alpha1.Etcd)
 		}, "etcd"),
+		Reports: reports,
 	}
 }
 
@@ -64,4 +66,15 @@ func firstPort(urls string) int {
 	}
 	port, _ := strconv.Atoi(u.Port()) // of no number, there is none
 	return port
+}
+
+func reports(c *cluster.Cluster, h v1alpha1.Host) []resource.Report {
+	var list []resource.Report
+	for _, e := range clustersOn(c, h) {
+		list = append(list, Report(e, h))
+	}
+	if c.Etcd.External.Wanted() && slices.Contains(h.Roles, v1alpha1.ControlPlane) {
+		list = append(list, ExternalReport(c))
+	}
+	return list
 }

@@ -2,14 +2,18 @@ package kubelet
 
 import (
 	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/component"
+	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/systemd"
 )
 
 // Component is the kubelet.
 func Component() component.Component {
 	return component.Component{
-		Steps: Steps,
-		Ports: ports,
+		Steps:  Steps,
+		Ports:  ports,
+		Probes: probes,
 	}
 }
 
@@ -20,4 +24,12 @@ func ports(in component.Context, h v1alpha1.Host) []component.Port {
 	}
 	return []component.Port{component.LocalTCP(10248, "kubelet"),
 		{Protocol: "tcp", Number: 10250, Process: "kubelet", Open: in.Cluster.IsNode(h)}}
+}
+
+func probes(c *cluster.Cluster, h v1alpha1.Host) []resource.Probe {
+	if !c.HasKubelet(h) {
+		return nil
+	}
+	return []resource.Probe{systemd.UnitActive{Name: unit},
+		systemd.HTTPAnswers{Name: "kubelet", URL: "http://127.0.0.1:10248/healthz"}}
 }

@@ -6,15 +6,18 @@ import (
 	"k8s.io/apimachinery/pkg/util/net"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/component"
+	"github.com/kubewright/kubewright/internal/resource/kubeapi"
 )
 
 // Component is kube-proxy.
 func Component() component.Component {
 	return component.Component{
-		Steps:  Steps,
-		Ports:  ports,
-		Images: component.OnNodes("kube-proxy"),
+		Steps:    Steps,
+		Ports:    ports,
+		Images:   component.OnNodes("kube-proxy"),
+		Rollouts: rollouts,
 	}
 }
 
@@ -35,4 +38,12 @@ func ports(in component.Context, h v1alpha1.Host) []component.Port {
 		}
 	}
 	return list
+}
+
+func rollouts(c *cluster.Cluster, api kubeapi.API) []kubeapi.Rollout {
+	if c.KubeProxy.Disabled {
+		return nil
+	}
+	return []kubeapi.Rollout{{API: api, Kind: "DaemonSet", Namespace: "kube-system", Name: "kube-proxy",
+		Rounds: kubeapi.RoundsOf(len(c.Nodes()))}}
 }

@@ -57,10 +57,7 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 		return nil, append(problems, plan.Finding{Blocks: true, Message: err.Error()})
 	}
 	step.Resources = kubeapi.OnlyObjects(in.API, owner, objects)
-	step.Ensures = []resource.Probe{kubeapi.Rollout{
-		API: in.API, Kind: "DaemonSet", Namespace: "kube-system", Name: "kube-proxy",
-		Rounds: kubeapi.RoundsOf(len(in.Cluster.Nodes())),
-	}}
+	step.Ensures = component.AsProbes(rollouts(in.Cluster, in.API))
 	return []plan.Step{step}, problems
 }
 

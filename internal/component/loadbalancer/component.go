@@ -1,8 +1,12 @@
 package loadbalancer
 
 import (
+	"slices"
+
 	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/component"
+	"github.com/kubewright/kubewright/internal/resource"
 )
 
 // Component is the API endpoint.
@@ -11,6 +15,7 @@ func Component() component.Component {
 		Steps:    Steps,
 		Ports:    ports,
 		Packages: packages,
+		Probes:   probes,
 	}
 }
 
@@ -46,4 +51,28 @@ func packages(in component.Context, h v1alpha1.Host) []string {
 		return []string{"haproxy"}
 	}
 	return nil
+}
+
+// probes go beyond what steps ensure: in a new cluster these end before there is an API server to answer.
+func probes(c *cluster.Cluster, h v1alpha1.Host) []resource.Probe {
+	var list []resource.Probe
+	if c.Balancer(h) {
+		list = Probes(c, h)
+	}
+	if AsksEndpoint(c, h) {
+		list = append(list, Way(c))
+	}
+	return list
+}
+
+// AsksEndpoint says whether a host is asked for its path to the endpoint's own address: one that is led there, and a
+// control plane if no host is.
+func AsksEndpoint(c *cluster.Cluster, h v1alpha1.Host) bool {
+	switch {
+	case c.PublicAddress() == "":
+		return false
+	case slices.ContainsFunc(c.Hosts, c.UsesEndpoint):
+		return c.UsesEndpoint(h)
+	}
+	return slices.Contains(h.Roles, v1alpha1.ControlPlane)
 }

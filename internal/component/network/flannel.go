@@ -21,7 +21,7 @@ var flannelManifest string
 func flannel(c *cluster.Cluster) plugin {
 	p := plugin{
 		objects: flannelObjects, configuration: flannelConflist, files: flannelFiles, told: flannelTold,
-		ensures: flannelEnsures,
+		rollouts: flannelRollouts,
 	}
 	if f := c.Network.Flannel; f.Backend == v1alpha1.VXLAN {
 		p.ports = []component.Port{{Protocol: "udp", Number: f.Port, Process: component.Kernel, Open: true}}
@@ -61,11 +61,9 @@ func flannelArguments(c *cluster.Cluster) []string {
 	return arguments
 }
 
-func flannelEnsures(in component.Context) []resource.Probe {
-	return []resource.Probe{kubeapi.Rollout{
-		API: in.API, Kind: "DaemonSet", Namespace: "kube-flannel", Name: "kube-flannel-ds",
-		Rounds: kubeapi.RoundsOf(len(in.Cluster.Nodes())),
-	}}
+func flannelRollouts(c *cluster.Cluster, api kubeapi.API) []kubeapi.Rollout {
+	return []kubeapi.Rollout{{API: api, Kind: "DaemonSet", Namespace: "kube-flannel", Name: "kube-flannel-ds",
+		Rounds: kubeapi.RoundsOf(len(c.Nodes()))}}
 }
 
 // flannelConfig is net-conf.json (pkg/subnet/config.go of flannel v0.28.4).

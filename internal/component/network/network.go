@@ -50,8 +50,8 @@ type plugin struct {
 	told func(in component.Context, h v1alpha1.Host) resource.Resource
 	// ofNode says that what the files are depends on the node in the API.
 	ofNode bool
-	// ensures is what has to be well when they are there.
-	ensures func(in component.Context) []resource.Probe
+	// rollouts are the workloads among its objects; may be nil.
+	rollouts func(*cluster.Cluster, kubeapi.API) []kubeapi.Rollout
 	// ports that it has on each node.
 	ports []component.Port
 	// problems are what people have to know; may be nil.
@@ -73,19 +73,18 @@ func pluginOf(c *cluster.Cluster) plugin {
 func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 	p := pluginOf(in.Cluster)
 	var objects []kubeapi.Object
-	var ensures []resource.Probe
 	if p.objects != nil {
 		var err error
 		if objects, err = p.objects(in); err != nil {
 			return nil, []plan.Finding{{Blocks: true, Message: err.Error(),
 				Remedy: "Build the bundle again with \"kubewright bundle build\""}}
 		}
-		ensures = p.ensures(in)
 	}
 	steps := []plan.Step{{
 		StepID:    plan.StepID{Host: in.Executor, Name: Step},
-		Resources: kubeapi.OnlyObjects(in.API, owner, objects), Ensures: ensures,
-		Needs: []plan.Goal{component.Access, component.NodeImages}, Provides: []plan.Goal{component.Networked},
+		Resources: kubeapi.OnlyObjects(in.API, owner, objects),
+		Ensures:   component.AsProbes(rollouts(in.Cluster, in.API)),
+		Needs:     []plan.Goal{component.Access, component.NodeImages}, Provides: []plan.Goal{component.Networked},
 	}}
 	if p.files == nil {
 		return steps, nil

@@ -1,8 +1,13 @@
 package runtime
 
 import (
+	"slices"
+
 	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/component"
+	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/container"
 )
 
 // Component is the container runtime, which loads the images of all components.
@@ -12,6 +17,8 @@ func Component() component.Component {
 		Steps:         Steps,
 		Packages:      packages,
 		Images:        func(component.Context, v1alpha1.Host) []string { return []string{"pause"} },
+		Probes:        probes,
+		Reports:       reports,
 	}
 }
 
@@ -20,4 +27,19 @@ func packages(in component.Context, h v1alpha1.Host) []string {
 		return nil
 	}
 	return engineOf(in.Cluster).packages(in.Hosts[h.Name])
+}
+
+func probes(c *cluster.Cluster, h v1alpha1.Host) []resource.Probe {
+	if !needed(h) {
+		return nil
+	}
+	return engineOf(c).ensures
+}
+
+// reports are about the static Pods of control planes and etcd, which the runtime knows even while the API is down.
+func reports(c *cluster.Cluster, h v1alpha1.Host) []resource.Report {
+	if !slices.Contains(h.Roles, v1alpha1.ControlPlane) && !slices.Contains(h.Roles, v1alpha1.Etcd) {
+		return nil
+	}
+	return []resource.Report{container.StaticPodsReport{Socket: Endpoint(c)}}
 }

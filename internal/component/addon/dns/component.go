@@ -1,11 +1,23 @@
 package dns
 
-import "github.com/kubewright/kubewright/internal/component"
+import (
+	"github.com/kubewright/kubewright/internal/cluster"
+	"github.com/kubewright/kubewright/internal/component"
+	"github.com/kubewright/kubewright/internal/resource/kubeapi"
+)
 
 // Component is CoreDNS.
 func Component() component.Component {
 	return component.Component{
-		Steps:  Steps,
-		Images: component.OnNodes("coredns"),
+		Steps:    Steps,
+		Images:   component.OnNodes("coredns"),
+		Rollouts: rollouts,
 	}
+}
+
+func rollouts(c *cluster.Cluster, api kubeapi.API) []kubeapi.Rollout {
+	if c.Addons.CoreDNS.Disabled {
+		return nil
+	}
+	return []kubeapi.Rollout{{API: api, Kind: "Deployment", Namespace: "kube-system", Name: "coredns"}}
 }

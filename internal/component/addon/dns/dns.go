@@ -51,8 +51,7 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 		return nil, []plan.Finding{{Blocks: true, Message: err.Error()}}
 	}
 	step.Resources = kubeapi.OnlyObjects(in.API, owner, objects)
-	step.Ensures = []resource.Probe{kubeapi.Rollout{API: in.API, Kind: "Deployment", Namespace: "kube-system",
-		Name: "coredns"}}
+	step.Ensures = component.AsProbes(rollouts(in.Cluster, in.API))
 	return []plan.Step{step}, problems
 }
 

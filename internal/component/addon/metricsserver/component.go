@@ -6,14 +6,16 @@ import (
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/component"
+	"github.com/kubewright/kubewright/internal/resource/kubeapi"
 )
 
 // Component is metrics-server.
 func Component() component.Component {
 	return component.Component{
-		Steps:  Steps,
-		Ports:  ports,
-		Images: component.On(mayRun, "metrics-server"),
+		Steps:    Steps,
+		Ports:    ports,
+		Images:   component.On(mayRun, "metrics-server"),
+		Rollouts: rollouts,
 	}
 }
 
@@ -28,4 +30,11 @@ func ports(in component.Context, h v1alpha1.Host) []component.Port {
 // mayRun is true of workers, and of control planes if there are no other nodes.
 func mayRun(c *cluster.Cluster, h v1alpha1.Host) bool {
 	return slices.Contains(h.Roles, v1alpha1.Worker) || c.IsNode(h) && len(c.With(v1alpha1.Worker)) == 0
+}
+
+func rollouts(c *cluster.Cluster, api kubeapi.API) []kubeapi.Rollout {
+	if c.Addons.MetricsServer.Disabled {
+		return nil
+	}
+	return []kubeapi.Rollout{{API: api, Kind: "Deployment", Namespace: "kube-system", Name: "metrics-server"}}
 }

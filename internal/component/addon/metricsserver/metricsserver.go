@@ -11,7 +11,6 @@ import (
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/component"
 	"github.com/kubewright/kubewright/internal/plan"
-	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
 )
 
@@ -57,8 +56,7 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 		return nil, []plan.Finding{{Blocks: true, Message: err.Error()}}
 	}
 	step.Resources = kubeapi.OnlyObjects(in.API, owner, objects)
-	step.Ensures = []resource.Probe{kubeapi.Rollout{API: in.API, Kind: "Deployment", Namespace: "kube-system",
-		Name: "metrics-server"}}
+	step.Ensures = component.AsProbes(rollouts(in.Cluster, in.API))
 	return []plan.Step{step}, nil
 }
 
