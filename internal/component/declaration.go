@@ -25,6 +25,9 @@ type Component struct {
 	Replaces map[string][]string
 	// Images are those of the bundle that it needs on a host, by the last part of their names.
 	Images func(Context, v1alpha1.Host) []string
+	// Links, Tables and Chains are the network interfaces, nftables tables and prefixes of iptables chains that it may
+	// leave on a host, with any settings: a reset removes them, and the cluster file may have changed before.
+	Links, Tables, Chains []string
 
 	// The rest is what "kubewright status" asks, which has no bundle.
 

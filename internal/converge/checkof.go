@@ -12,6 +12,7 @@ import (
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/component"
+	"github.com/kubewright/kubewright/internal/component/network"
 	"github.com/kubewright/kubewright/internal/component/timesync"
 	"github.com/kubewright/kubewright/internal/facts"
 	"github.com/kubewright/kubewright/internal/measure"
@@ -333,24 +334,6 @@ func (v *surveyed) conflicts(h v1alpha1.Host, _ facts.Host) []Check {
 	return pass("nobody else has its addresses", 0)
 }
 
-// Overheads of VXLAN: outer headers of Ethernet, IP, UDP and VXLAN (flannel v0.28, pkg/backend/vxlan).
-const (
-	overhead4 = 50
-	overhead6 = 70
-)
-
-// overhead is how much longer packets of Pods are between hosts, to an address.
-func (v *surveyed) overhead(to netip.Addr) int {
-	n := v.cluster.Network
-	switch {
-	case n.Plugin != v1alpha1.Flannel || n.Flannel.Backend != v1alpha1.VXLAN:
-		return 0
-	case to.Is6():
-		return overhead6
-	}
-	return overhead4
-}
-
 // shortestLarge is what IPv4 always carries (RFC 791); if not even that is answered, large packets are not answered at
 // all, and what arrives is unknown.
 const shortestLarge = 576
@@ -382,7 +365,7 @@ func (v *surveyed) paths(h v1alpha1.Host, _ facts.Host) []Check {
 				shortest = p.Carries
 			}
 			if p.Carries < p.Sends && !p.Told && (v.cluster.Network.MTU == 0 ||
-				v.cluster.Network.MTU+v.overhead(p.To) > p.Carries) {
+				v.cluster.Network.MTU+network.Overhead(v.cluster, p.To) > p.Carries) {
 				short = append(short, fmt.Sprintf("to %s %d bytes", to, p.Carries))
 				if worst.Carries == 0 || p.Carries < worst.Carries {
 					worst = p
@@ -399,7 +382,8 @@ func (v *surveyed) paths(h v1alpha1.Host, _ facts.Host) []Check {
 			fmt.Sprintf("its interface has an MTU of %d, and the path carries less: %s. No ICMP message says so "+
 				"(path MTU discovery), so large responses will hang", sends, strings.Join(short, ", ")),
 			fmt.Sprintf("Correct the MTU of interfaces, switches or tunnels, or give the hosts' interfaces an MTU of "+
-				"%d, and set network.mtu: %d in the cluster file", worst.Carries, worst.Carries-v.overhead(worst.To)))
+				"%d, and set network.mtu: %d in the cluster file", worst.Carries,
+				worst.Carries-network.Overhead(v.cluster, worst.To)))
 	case len(unknown) > 0:
 		return unfound(strings.Join(unknown, "; "))
 	case len(unanswered) > 0:

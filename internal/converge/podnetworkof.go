@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/component/network"
 	"github.com/kubewright/kubewright/internal/measure"
 	"github.com/kubewright/kubewright/internal/plan"
 	"github.com/kubewright/kubewright/internal/resource/container"
@@ -253,10 +254,11 @@ func (m MissedTarget) text() string {
 func (v *seen) podNetworkCause(node string, m MissedTarget, missed map[TargetKind]bool) (plan.Kind, string) {
 	switch {
 	case m.Kind == PodTarget && m.Obstacle == measure.NoRoute:
-		return plan.KindPodRoute, "\"ip route\" on the host should name the Pod CIDR of each node; " + v.podRoutes()
+		return plan.KindPodRoute, "\"ip route\" on the host should name the Pod CIDR of each node; " +
+			network.Hint(v.cluster)
 	case m.Kind == PodTarget:
 		return plan.KindPodFirewall, "Look for a firewall that drops what Pods send, on either host " +
-			"(\"nft list ruleset\") or between them; " + v.podRoutes()
+			"(\"nft list ruleset\") or between them; " + network.Hint(v.cluster)
 	case missed[PodTarget]:
 		return "", "Most likely it is for the same reason as with Pods on other nodes: begin there"
 	case missed[APITarget] && missed[DNSTarget] && v.cluster.KubeProxy.Disabled:
@@ -272,18 +274,4 @@ func (v *seen) podNetworkCause(node string, m MissedTarget, missed map[TargetKin
 	}
 	return plan.KindClusterDNS, "\"kubectl -n kube-system get pods -l k8s-app=kube-dns\" shows whether CoreDNS runs, " +
 		"\"kubectl -n kube-system logs -l k8s-app=kube-dns\" what it says"
-}
-
-// podRoutes is what takes packets from node to node, and how to look at it.
-func (v *seen) podRoutes() string {
-	switch n := v.cluster.Network; {
-	case n.Plugin == v1alpha1.Routed:
-		return "\"kubewright network routes\" prints what your routers have to know"
-	case n.Plugin == v1alpha1.Flannel && n.Flannel.Backend == v1alpha1.VXLAN:
-		return fmt.Sprintf("flannel has to run on both nodes, and its UDP port %d to be open between them",
-			n.Flannel.Port)
-	case n.Plugin == v1alpha1.Flannel:
-		return "flannel has to run on both nodes"
-	}
-	return "see what your network plugin says on both nodes"
 }

@@ -18,6 +18,9 @@ func Component() component.Component {
 		Ports:    ports,
 		Images:   component.OnNodes("kube-proxy"),
 		Rollouts: rollouts,
+		Links:    []string{"kube-ipvs0"},
+		Tables:   []string{"ip kube-proxy", "ip6 kube-proxy"},
+		Chains:   []string{"KUBE-"}, // the kubelet's, too
 	}
 }
 

@@ -15,6 +15,10 @@ func Component() component.Component {
 		Images:   component.OnNodes("flannel"),
 		Probes:   Probes,
 		Rollouts: rollouts,
+		// of flannel, and of the CNI plugins bridge and portmap
+		Links:  []string{bridge, "flannel.1", "flannel-v6.1"},
+		Tables: []string{"ip flannel-ipv4", "ip6 flannel-ipv6", "inet cni_plugins_masquerade", "inet cni_hostport"},
+		Chains: []string{"FLANNEL-", "CNI-"},
 	}
 }
 

@@ -21,10 +21,12 @@ var flannelManifest string
 func flannel(c *cluster.Cluster) plugin {
 	p := plugin{
 		objects: flannelObjects, configuration: flannelConflist, files: flannelFiles, told: flannelTold,
-		rollouts: flannelRollouts,
+		rollouts: flannelRollouts, hint: "flannel has to run on both nodes",
 	}
 	if f := c.Network.Flannel; f.Backend == v1alpha1.VXLAN {
 		p.ports = []component.Port{{Protocol: "udp", Number: f.Port, Process: component.Kernel, Open: true}}
+		p.overhead4, p.overhead6 = overhead, overhead+20 // the outer IPv6 header is that much longer
+		p.hint += fmt.Sprintf(", and its UDP port %d to be open between them", f.Port)
 	}
 	return p
 }

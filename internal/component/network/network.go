@@ -4,6 +4,7 @@ package network
 
 import (
 	"fmt"
+	"net/netip"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/bundle"
@@ -52,6 +53,10 @@ type plugin struct {
 	ofNode bool
 	// rollouts are the workloads among its objects; may be nil.
 	rollouts func(*cluster.Cluster, kubeapi.API) []kubeapi.Rollout
+	// overhead4 and overhead6 are the bytes that it adds to packets between nodes, over IPv4 and IPv6.
+	overhead4, overhead6 int
+	// hint is where to look when Pods of different nodes do not reach each other.
+	hint string
 	// ports that it has on each node.
 	ports []component.Port
 	// problems are what people have to know; may be nil.
@@ -64,9 +69,21 @@ func pluginOf(c *cluster.Cluster) plugin {
 	case v1alpha1.Flannel:
 		return flannel(c)
 	case v1alpha1.Routed:
-		return plugin{configuration: routedConflist, files: routedFiles, ofNode: true, problems: routesWanted}
+		return plugin{configuration: routedConflist, files: routedFiles, ofNode: true, problems: routesWanted,
+			hint: "\"kubewright network routes\" prints what your routers have to know"}
 	}
-	return plugin{}
+	return plugin{hint: "see what your network plugin says on both nodes"}
+}
+
+// Hint is where to look when Pods of different nodes do not reach each other.
+func Hint(c *cluster.Cluster) string { return pluginOf(c).hint }
+
+// Overhead is how much longer packets of Pods are on their way to the address of another node.
+func Overhead(c *cluster.Cluster, to netip.Addr) int {
+	if to.Is6() {
+		return pluginOf(c).overhead6
+	}
+	return pluginOf(c).overhead4
 }
 
 // Steps are one step for the cluster and one for each node that answered, and what stands in their way.

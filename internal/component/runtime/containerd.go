@@ -52,7 +52,7 @@ func containerdEngine() engine {
 				unit,
 				systemd.Unit{Name: containerdUnit, Active: true, Enabled: true,
 					RestartOn: []resource.ID{config.ID(), unit.ID(), files.Program{Name: "containerd"}.ID()}},
-				podNetwork(in.Cluster),
+				podNetwork(in),
 				container.Pods{
 					Kubelet: kubeletUnit, Runtime: containerdUnit,
 					Remove: []string{bundle.ProgramPath("crictl"), "--runtime-endpoint",

@@ -2,7 +2,7 @@ package runtime
 
 import (
 	"github.com/kubewright/kubewright/internal/bundle"
-	"github.com/kubewright/kubewright/internal/cluster"
+	"github.com/kubewright/kubewright/internal/component"
 	"github.com/kubewright/kubewright/internal/resource/container"
 )
 
@@ -12,24 +12,17 @@ const (
 	kubeletRoot = "/var/lib/kubelet"
 )
 
-// podNetwork is what there may be of a network of Pods, whichever plugin and mode of kube-proxy made it: it is asked
-// for when it shall go, and the cluster file may have said something else before.
-func podNetwork(c *cluster.Cluster) container.PodNetwork {
-	return container.PodNetwork{
-		Links: []string{
-			"cni0",                      // of plugin bridge
-			"flannel.1", "flannel-v6.1", // backend vxlan of flannel
-			"kube-ipvs0", // kube-proxy in mode ipvs
-		},
-		Ranges: c.Network.PodRanges, // with backend host-gw, and with directRouting
-		Tables: []string{
-			"ip kube-proxy", "ip6 kube-proxy", // kube-proxy in mode nftables
-			"ip flannel-ipv4", "ip6 flannel-ipv6",
-			"inet cni_plugins_masquerade", "inet cni_hostport", // plugins bridge and portmap
-		},
-		// the kubelet and kube-proxy, flannel, plugins bridge and portmap
-		Chains: []string{"KUBE-", "FLANNEL-", "CNI-"},
+// podNetwork is what components may have left of a Pod network. It is removed with the runtime, once no Pod runs.
+func podNetwork(in component.Context) container.PodNetwork {
+	n := container.PodNetwork{
+		Ranges: in.Cluster.Network.PodRanges, // routes to other nodes
 		// IPVS and its sets of addresses
 		Cleanup: []string{bundle.ProgramPath("kubernetes"), "kube-proxy", "--cleanup"},
 	}
+	for _, one := range in.All {
+		n.Links = append(n.Links, one.Links...)
+		n.Tables = append(n.Tables, one.Tables...)
+		n.Chains = append(n.Chains, one.Chains...)
+	}
+	return n
 }

@@ -109,7 +109,8 @@ func TestSteps(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			in := component.Context{Cluster: load(t, c.more), Hosts: c.hosts, Bundle: testBundle(),
-				All: component.List{Component(), {Images: component.OnNodes("coredns", "agnhost")}}}
+				All: component.List{Component(), {Images: component.OnNodes("coredns", "agnhost"),
+					Links: []string{"cni0"}, Tables: []string{"ip kube-proxy"}, Chains: []string{"KUBE-"}}}}
 			steps, problems := Steps(in)
 			if err := plan.Check(steps, []plan.Group{{Name: cluster.ControlPlanes, AtOnce: 1},
 				{Name: cluster.Workers, AtOnce: 1}}); err != nil {
