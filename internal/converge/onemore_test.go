@@ -9,9 +9,17 @@ import (
 	"testing"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/bundle"
 	"github.com/kubewright/kubewright/internal/cluster"
+	"github.com/kubewright/kubewright/internal/component"
 	"github.com/kubewright/kubewright/internal/facts"
+	"github.com/kubewright/kubewright/internal/measure"
 	"github.com/kubewright/kubewright/internal/plan"
+	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/container/containerd"
+	"github.com/kubewright/kubewright/internal/resource/kernel"
+	"github.com/kubewright/kubewright/internal/resource/ospackage"
+	"github.com/kubewright/kubewright/internal/resource/systemd"
 )
 
 // TestOneWorkerMore has a worker come to 5 and to 1,000 hosts: what that changes on the others is the same, and
@@ -99,4 +107,69 @@ func stepsOfRunning(t *testing.T, file string, plane, worker facts.Kubernetes) [
 		t.Fatalf("in the way stands %q", got)
 	}
 	return steps
+}
+
+// One more component is one more value in the list.
+func TestOneMoreComponent(t *testing.T) {
+	active := systemd.UnitActive{Name: "agent.service"}
+	probes := func(*cluster.Cluster, v1alpha1.Host) []resource.Probe { return []resource.Probe{active} }
+	w := topologies(t)["3 control planes, 2 workers"].wish(t)
+	all := append(w.contents(), component.Component{
+		Packages: component.OnNodes("agent-tools"),
+		Images:   component.OnNodes("agent"),
+		Probes:   probes,
+		Ports: func(component.Context, v1alpha1.Host) []component.Port {
+			return []component.Port{component.TCP(9100, "agent")}
+		},
+		Steps: func(c component.Context) (steps []plan.Step, _ []plan.Finding) {
+			for _, h := range c.With(v1alpha1.Worker) {
+				steps = append(steps, plan.Step{StepID: plan.StepID{Host: h.Name, Name: "agent"},
+					Needs: []plan.Goal{component.Kubelet(h.Name)}, Ensures: probes(c.Cluster, h)})
+			}
+			return steps, nil
+		},
+	})
+	worker, f := *w.Cluster.Host("w1"), w.Hosts["w1"]
+	f.Firewall = "ufw"
+	w.Hosts["w1"] = f
+	b, image := everything(), containerd.Image{Name: "example.com/agent:v1"}
+	b.Parts = append(b.Parts, bundle.Part{Kind: bundle.Image, Name: image.Name})
+
+	steps, _ := w.build(b, all)
+	steps = plan.Wire(steps)
+	if err := plan.Check(steps, groups(w.Cluster)); err != nil {
+		t.Error(err)
+	}
+	if got := order(steps); !strings.HasSuffix(got, "\nagent (w1 w2)\n    kubelet\n") {
+		t.Errorf("its step is not in the order:\n%s", got)
+	}
+	if got := planned[kernel.FirewallPorts](steps, "w1").Ports; !slices.Contains(got, "9100/tcp") {
+		t.Errorf("its port is not opened: %q", got)
+	}
+	if got := planned[ospackage.Packages](steps, "w1").Names; !slices.Contains(got, "agent-tools") {
+		t.Errorf("its package is not installed: %q", got)
+	}
+	if got := planned[containerd.Images](steps, "w1").Images; !slices.Contains(got, image) {
+		t.Errorf("its image is not loaded: %v", got)
+	}
+
+	for process, want := range map[string]Outcome{"agent": Pass, "nginx": Fail} {
+		m := newMeasured(t)
+		m.all, m.listeners["w1"] = all, []measure.Listener{{Network: "tcp", Port: 9100, Process: process, PID: 9}}
+		if got := m.survey().ports(worker, f); got[0].Outcome != want {
+			t.Errorf("%s has its port, and check says %+v", process, got)
+		}
+	}
+
+	v := newWorld(t)
+	v.all = all
+	_, asked := all.Health(v.cluster, worker)
+	if !slices.ContainsFunc(asked, func(p resource.Probe) bool { return p.ID() == active.ID() }) {
+		t.Errorf("status does not run its probe: %v", asked)
+	}
+	const why = "agent.service is failed"
+	v.unhealthy["w1"][active.ID().String()] = why
+	if s := v.look(); s.Healthy || len(s.Findings) != 1 || s.Findings[0].Host != "w1" || s.Findings[0].Message != why {
+		t.Errorf("status does not show its failed probe: %v", s.Findings)
+	}
 }

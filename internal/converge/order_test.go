@@ -10,9 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/bundle"
-	"github.com/kubewright/kubewright/internal/component"
 	"github.com/kubewright/kubewright/internal/facts"
 	"github.com/kubewright/kubewright/internal/plan"
 	"github.com/kubewright/kubewright/internal/resource"
@@ -310,25 +308,5 @@ func TestGoalsAreProvided(t *testing.T) {
 		if !needed[name] {
 			t.Errorf("no step of any recorded topology needs %q", name)
 		}
-	}
-}
-
-// One more component is one more value in the list.
-func TestOneMoreComponent(t *testing.T) {
-	w := topologies(t)["3 control planes, 2 workers"].wish(t)
-	agent := func(c component.Context) (steps []plan.Step, _ []plan.Finding) {
-		for _, h := range c.With(v1alpha1.Worker) {
-			steps = append(steps, plan.Step{StepID: plan.StepID{Host: h.Name, Name: "agent"},
-				Needs: []plan.Goal{component.Kubelet(h.Name)}})
-		}
-		return steps, nil
-	}
-	steps, _ := w.build(everything(), append(w.contents(), component.Component{Steps: agent}))
-	steps = plan.Wire(steps)
-	if err := plan.Check(steps, groups(w.Cluster)); err != nil {
-		t.Error(err)
-	}
-	if got := order(steps); !strings.HasSuffix(got, "\nagent (w1 w2)\n    kubelet\n") {
-		t.Errorf("it comes nowhere:\n%s", got)
 	}
 }
