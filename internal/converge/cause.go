@@ -36,16 +36,16 @@ func (v *surveyed) diagnosis(s Status) Diagnosis {
 	tells := map[string]*regexp.Regexp{}
 	for _, r := range rules() {
 		tells[r.name] = r.tells
-		c := Cause{Name: r.name, Title: r.title, Remedy: r.remedy, Evidence: r.evidence(&d)}
-		if len(c.Evidence) == 0 {
-			continue
-		}
-		for _, e := range c.Evidence {
-			if e.Host != "" && !slices.Contains(c.Hosts, e.Host) {
-				c.Hosts = append(c.Hosts, e.Host)
+		c := Cause{Name: r.name, Title: r.title, Remedy: r.remedy}
+		for _, f := range r.evidence(&d) {
+			c.Evidence = append(c.Evidence, Evidence{f.Host, f.Message})
+			if f.Host != "" && !slices.Contains(c.Hosts, f.Host) {
+				c.Hosts = append(c.Hosts, f.Host)
 			}
 		}
-		d.Causes = append(d.Causes, c)
+		if len(c.Evidence) > 0 {
+			d.Causes = append(d.Causes, c)
+		}
 	}
 	for _, c := range d.Checks.Checks {
 		if c.Outcome == NotChecked || c.Name == checkPlan && c.Outcome == Fail {
@@ -65,7 +65,7 @@ type rule struct {
 	name, title, remedy string
 	// tells are words of other programs in findings that come from it and from little else; may be nil.
 	tells    *regexp.Regexp
-	evidence func(*Diagnosis) []Evidence
+	evidence func(*Diagnosis) []plan.Finding
 }
 
 // rules are in order: what stands first makes what comes after it.
@@ -180,12 +180,12 @@ func rules() []rule {
 }
 
 // looked is what checks found of which something is so.
-func looked(is func(Check) bool) func(*Diagnosis) []Evidence {
-	return func(d *Diagnosis) []Evidence {
-		var list []Evidence
+func looked(is func(Check) bool) func(*Diagnosis) []plan.Finding {
+	return func(d *Diagnosis) []plan.Finding {
+		var list []plan.Finding
 		for _, c := range d.Checks.Checks {
 			if is(c) {
-				list = append(list, Evidence{c.Host, c.Message})
+				list = append(list, c.Finding)
 			}
 		}
 		return list
@@ -193,48 +193,48 @@ func looked(is func(Check) bool) func(*Diagnosis) []Evidence {
 }
 
 // checked is what a check found, warnings included.
-func checked(name string) func(*Diagnosis) []Evidence {
+func checked(name string) func(*Diagnosis) []plan.Finding {
 	return looked(func(c Check) bool { return c.Name == name && (c.Outcome == Fail || c.Outcome == Warn) })
 }
 
 // failed is what a check found that fails.
-func failed(name string) func(*Diagnosis) []Evidence {
+func failed(name string) func(*Diagnosis) []plan.Finding {
 	return looked(func(c Check) bool { return c.Name == name && c.Outcome == Fail })
 }
 
 // clocksOff are clocks that are; of others it may be said that nothing keeps them.
-func clocksOff() func(*Diagnosis) []Evidence {
+func clocksOff() func(*Diagnosis) []plan.Finding {
 	return looked(func(c Check) bool { return c.Name == checkClock && c.Kind == plan.KindClock })
 }
 
 // deadServers are name servers that do not answer; that there are none may be meant.
-func deadServers() func(*Diagnosis) []Evidence {
+func deadServers() func(*Diagnosis) []plan.Finding {
 	return looked(func(c Check) bool {
 		return c.Name == checkNames && c.Outcome == Warn && c.Kind != plan.KindNoNameServers
 	})
 }
 
 // impossible is what cannot be applied of a kind.
-func impossible(kind plan.Kind) func(*Diagnosis) []Evidence {
+func impossible(kind plan.Kind) func(*Diagnosis) []plan.Finding {
 	return looked(func(c Check) bool { return c.Name == checkPossible && c.Outcome == Fail && c.Kind == kind })
 }
 
 // onHosts is evidence from hosts alone.
-func onHosts(of func(*Diagnosis) []Evidence) func(*Diagnosis) []Evidence {
-	return func(d *Diagnosis) []Evidence {
-		return slices.DeleteFunc(of(d), func(e Evidence) bool { return e.Host == "" })
+func onHosts(of func(*Diagnosis) []plan.Finding) func(*Diagnosis) []plan.Finding {
+	return func(d *Diagnosis) []plan.Finding {
+		return slices.DeleteFunc(of(d), func(f plan.Finding) bool { return f.Host == "" })
 	}
 }
 
 // finding is what a finding says that is of a kind, or has some words of other programs; without words, only the kind
 // counts.
-func finding(kind plan.Kind, words *regexp.Regexp) func(*Diagnosis) []Evidence {
-	return func(d *Diagnosis) []Evidence {
-		var list []Evidence
+func finding(kind plan.Kind, words *regexp.Regexp) func(*Diagnosis) []plan.Finding {
+	return func(d *Diagnosis) []plan.Finding {
+		var list []plan.Finding
 		for _, f := range d.Status.Findings {
 			is := kind != "" && f.Kind == kind || words != nil && words.MatchString(f.Message)
 			if f.Severity == plan.SeverityError && is {
-				list = append(list, Evidence{f.Host, f.Message})
+				list = append(list, f)
 			}
 		}
 		return list
@@ -242,14 +242,15 @@ func finding(kind plan.Kind, words *regexp.Regexp) func(*Diagnosis) []Evidence {
 }
 
 // complained is what kernels said.
-func complained(of kernel.Trouble) func(*Diagnosis) []Evidence {
-	return func(d *Diagnosis) []Evidence {
-		var list []Evidence
+func complained(of kernel.Trouble) func(*Diagnosis) []plan.Finding {
+	return func(d *Diagnosis) []plan.Finding {
+		var list []plan.Finding
 		for _, h := range slices.Sorted(maps.Keys(d.Kernel)) {
 			for _, c := range d.Kernel[h] {
 				if c.Kind == of {
-					list = append(list, Evidence{h, fmt.Sprintf("its kernel said %d times in %d hours, at last: %s",
-						c.Times, kernelHours, c.Last)})
+					said := fmt.Sprintf("its kernel said %d times in %d hours, at last: %s",
+						c.Times, kernelHours, c.Last)
+					list = append(list, plan.Finding{Host: h, Message: said})
 				}
 			}
 		}
@@ -258,22 +259,22 @@ func complained(of kernel.Trouble) func(*Diagnosis) []Evidence {
 }
 
 // drifted is what differs of some kinds.
-func drifted(is func(plan.Kind) bool) func(*Diagnosis) []Evidence {
-	return func(d *Diagnosis) []Evidence {
-		var list []Evidence
+func drifted(is func(plan.Kind) bool) func(*Diagnosis) []plan.Finding {
+	return func(d *Diagnosis) []plan.Finding {
+		var list []plan.Finding
 		for _, c := range d.Drift {
 			if is(c.Kind) {
-				list = append(list, Evidence{c.Host, strings.Join(append([]string{c.Resource + ": " + c.Change},
-					c.Lines...), "\n")})
+				lines := append([]string{c.Resource + ": " + c.Change}, c.Lines...)
+				list = append(list, plan.Finding{Kind: c.Kind, Host: c.Host, Message: strings.Join(lines, "\n")})
 			}
 		}
 		return list
 	}
 }
 
-func anyOf(all ...func(*Diagnosis) []Evidence) func(*Diagnosis) []Evidence {
-	return func(d *Diagnosis) []Evidence {
-		var list []Evidence
+func anyOf(all ...func(*Diagnosis) []plan.Finding) func(*Diagnosis) []plan.Finding {
+	return func(d *Diagnosis) []plan.Finding {
+		var list []plan.Finding
 		for _, f := range all {
 			list = append(list, f(d)...)
 		}

@@ -48,7 +48,7 @@ type Cause struct {
 	Explains []plan.Finding `json:"explains,omitempty"`
 }
 
-// Evidence is something that was found.
+// Evidence is a finding as a cause quotes it. It has its own type because the released JSON calls the message "text".
 type Evidence struct {
 	Host string `json:"host,omitempty"`
 	Text string `json:"text"`

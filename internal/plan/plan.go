@@ -43,7 +43,8 @@ type ResourceChange struct {
 	Changes  []resource.Change `json:"changes,omitempty"`
 }
 
-// Remark is what is to be known of a resource.
+// Remark is what was observed of one resource. It is no Finding: it has no host, severity or remedy, and the list of a
+// StepChange that holds it says what it means.
 type Remark struct {
 	Resource resource.ID `json:"resource"`
 	Text     string      `json:"text"`
