@@ -100,7 +100,7 @@ func TestStatusOfAnExternalEndpoint(t *testing.T) {
 				found: map[string]resource.Found{}}
 			for _, h := range model.Hosts {
 				v.hosts[h.Name] = facts.Host{}
-				_, probes := reportsOf(model, h)
+				_, probes := Wish{}.contents().Health(model, h)
 				asks := slices.ContainsFunc(probes, func(p resource.Probe) bool { return p.ID().String() == way })
 				if told := slices.ContainsFunc(c.ways, func(w BalancerStatus) bool {
 					return w.Host == h.Name
@@ -186,9 +186,9 @@ func TestPortsOfHolders(t *testing.T) {
 	} {
 		c := withEndpoint(t, endpoint)
 		var got []string
-		for _, p := range portsOf(c, *c.Host("cp1")) {
-			if p.program == "haproxy" || p.program == "kube-apiserver" {
-				got = append(got, p.String()+" "+p.program)
+		for _, p := range portsOf(declared(c), *c.Host("cp1")) {
+			if p.Process == "haproxy" || p.Process == "kube-apiserver" {
+				got = append(got, p.String()+" "+p.Process)
 			}
 		}
 		if strings.Join(got, ", ") != want {

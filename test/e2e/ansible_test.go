@@ -383,8 +383,8 @@ func hostPreparation(b *bundle.Bundle) converge.Components {
 	return func(w converge.Wish) ([]plan.Step, []plan.Finding) {
 		c := component.Context{Cluster: w.Cluster, Hosts: w.Hosts, Bundle: b, Begin: w.After}
 		clocks := timesync.Input{Context: c}
-		steps, problems := hostprep.Steps(hostprep.Input{Context: c, TimeServers: timesync.Servers(clocks),
-			Packages: timesync.Packages(clocks)})
+		c.All = component.List{timesync.Component(hostprep.Provides)}
+		steps, problems := hostprep.Steps(c)
 		more, wrong := timesync.Steps(clocks)
 		return plan.Wire(append(steps, more...)), append(problems, wrong...)
 	}

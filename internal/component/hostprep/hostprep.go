@@ -23,24 +23,11 @@ import (
 // Step is the name of the step on each host.
 const Step = "host preparation"
 
-// Input is what steps are made of.
-type Input struct {
-	component.Context
-	// Packages are what other components need of a host's distribution: a machine has one resource of packages. May be
-	// nil.
-	Packages func(host string) []string
-	// Replace are packages of a host's that may have to go, by the needed one that takes their place. May be nil.
-	Replace map[string][]string
-	// TimeServers are hosts that serve time to others.
-	TimeServers []v1alpha1.Host
-}
-
 // Steps are a step for each host that answered, and what stands in its way.
-func Steps(in Input) ([]plan.Step, []plan.Finding) {
+func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 	var steps []plan.Step
 	problems := problems(in)
 	controlPlanes := in.Cluster.With(v1alpha1.ControlPlane)
-	open := openPorts(in)
 	for _, h := range in.Cluster.Hosts {
 		f, answered := in.Hosts[h.Name]
 		if !answered {
@@ -49,12 +36,12 @@ func Steps(in Input) ([]plan.Step, []plan.Finding) {
 		s := plan.Step{StepID: plan.StepID{Host: h.Name, Name: Step}}
 		for _, part := range [][]resource.Resource{
 			name(in.Cluster, h, f, controlPlanes),
-			packages(in, h.Name, f),
+			packages(in, h, f),
 			swap(in.Cluster.HostPreparation),
 			modules(in.Cluster.HostPreparation, f), // before the parameters that they bring
 			sysctls(in.Cluster, h),
 			limits(in.Cluster.HostPreparation, f), // after fs.nr_open, above which none can be set
-			security(in.Cluster, h, f, open[h.Name]),
+			security(in, h, f),
 			timeZone(in.Cluster.HostPreparation, f),
 			journal(in.Cluster.HostPreparation),
 		} {

@@ -82,11 +82,8 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 			StepID: plan.StepID{Host: h.Name, Name: Step}, Group: cluster.GroupOf(h),
 			Resources: resources(in, h, f, program, config),
 			Needs:     needs(in, h), Provides: []plan.Goal{component.Kubelet(h.Name)},
-			Steady: true, // one that was just started may miss a manifest that changes
-			Ensures: []resource.Probe{
-				systemd.UnitActive{Name: unit},
-				systemd.HTTPAnswers{Name: "kubelet", URL: "http://127.0.0.1:10248/healthz"},
-			},
+			Steady:  true, // one that was just started may miss a manifest that changes
+			Ensures: probes(in.Cluster, h),
 		}
 		if in.Outdated(h) {
 			s.Requires = in.UnreachableControlPlanes()

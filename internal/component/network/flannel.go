@@ -18,6 +18,19 @@ import (
 //go:embed flannel.yaml
 var flannelManifest string
 
+func flannel(c *cluster.Cluster) plugin {
+	p := plugin{
+		objects: flannelObjects, configuration: flannelConflist, files: flannelFiles, told: flannelTold,
+		rollouts: flannelRollouts, hint: "flannel has to run on both nodes",
+	}
+	if f := c.Network.Flannel; f.Backend == v1alpha1.VXLAN {
+		p.ports = []component.Port{{Protocol: "udp", Number: f.Port, Process: component.Kernel, Open: true}}
+		p.overhead4, p.overhead6 = overhead, overhead+20 // the outer IPv6 header is that much longer
+		p.hint += fmt.Sprintf(", and its UDP port %d to be open between them", f.Port)
+	}
+	return p
+}
+
 func flannelObjects(in component.Context) ([]kubeapi.Object, error) {
 	image, err := image(in.Bundle, "flannel")
 	if err != nil {
@@ -28,7 +41,7 @@ func flannelObjects(in component.Context) ([]kubeapi.Object, error) {
 		return nil, fmt.Errorf("the configuration of flannel cannot be written as JSON: %w", err)
 	}
 	configuration := string(b) + "\n"
-	return kubeapi.ObjectsOf(in.API, Component, flannelManifest, map[string]any{
+	return kubeapi.ObjectsOf(in.API, owner, flannelManifest, map[string]any{
 		"configuration": configuration,
 		"digest":        resource.DigestOf([]byte(configuration)),
 		"image":         image,
@@ -50,11 +63,9 @@ func flannelArguments(c *cluster.Cluster) []string {
 	return arguments
 }
 
-func flannelEnsures(in component.Context) []resource.Probe {
-	return []resource.Probe{kubeapi.Rollout{
-		API: in.API, Kind: "DaemonSet", Namespace: "kube-flannel", Name: "kube-flannel-ds",
-		Rounds: kubeapi.RoundsOf(len(in.Cluster.Nodes())),
-	}}
+func flannelRollouts(c *cluster.Cluster, api kubeapi.API) []kubeapi.Rollout {
+	return []kubeapi.Rollout{{API: api, Kind: "DaemonSet", Namespace: "kube-flannel", Name: "kube-flannel-ds",
+		Rounds: kubeapi.RoundsOf(len(c.Nodes()))}}
 }
 
 // flannelConfig is net-conf.json (pkg/subnet/config.go of flannel v0.28.4).

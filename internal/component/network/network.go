@@ -4,6 +4,7 @@ package network
 
 import (
 	"fmt"
+	"net/netip"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/bundle"
@@ -16,12 +17,12 @@ import (
 )
 
 // Step is the name of the cluster's step, HostStep that of the step on each node, AddressStep that of the one which has
-// nodes follow their Pod CIDR, and Component that of the objects.
+// nodes follow their Pod CIDR, and owner labels the objects.
 const (
 	Step        = "pod network"
 	HostStep    = "network configuration"
 	AddressStep = "pod addresses"
-	Component   = "pod-network"
+	owner       = "pod-network"
 )
 
 // Where CNI configurations are, and the first of them: containerd takes the one whose name sorts first, and an earlier
@@ -50,42 +51,57 @@ type plugin struct {
 	told func(in component.Context, h v1alpha1.Host) resource.Resource
 	// ofNode says that what the files are depends on the node in the API.
 	ofNode bool
-	// ensures is what has to be well when they are there.
-	ensures func(in component.Context) []resource.Probe
+	// rollouts are the workloads among its objects; may be nil.
+	rollouts func(*cluster.Cluster, kubeapi.API) []kubeapi.Rollout
+	// overhead4 and overhead6 are the bytes that it adds to packets between nodes, over IPv4 and IPv6.
+	overhead4, overhead6 int
+	// hint is where to look when Pods of different nodes do not reach each other.
+	hint string
+	// ports that it has on each node.
+	ports []component.Port
 	// problems are what people have to know; may be nil.
 	problems func(in component.Context) []plan.Finding
 }
 
 // pluginOf is the plugin that the cluster file names. It was checked to name one.
 func pluginOf(c *cluster.Cluster) plugin {
-	plugins := map[v1alpha1.Plugin]plugin{
-		v1alpha1.Flannel: {
-			objects: flannelObjects, configuration: flannelConflist, files: flannelFiles, told: flannelTold,
-			ensures: flannelEnsures,
-		},
-		v1alpha1.Routed:   {configuration: routedConflist, files: routedFiles, ofNode: true, problems: routesWanted},
-		v1alpha1.NoPlugin: {},
+	switch c.Network.Plugin {
+	case v1alpha1.Flannel:
+		return flannel(c)
+	case v1alpha1.Routed:
+		return plugin{configuration: routedConflist, files: routedFiles, ofNode: true, problems: routesWanted,
+			hint: "\"kubewright network routes\" prints what your routers have to know"}
 	}
-	return plugins[c.Network.Plugin]
+	return plugin{hint: "see what your network plugin says on both nodes"}
+}
+
+// Hint is where to look when Pods of different nodes do not reach each other.
+func Hint(c *cluster.Cluster) string { return pluginOf(c).hint }
+
+// Overhead is how much longer packets of Pods are on their way to the address of another node.
+func Overhead(c *cluster.Cluster, to netip.Addr) int {
+	if to.Is6() {
+		return pluginOf(c).overhead6
+	}
+	return pluginOf(c).overhead4
 }
 
 // Steps are one step for the cluster and one for each node that answered, and what stands in their way.
 func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 	p := pluginOf(in.Cluster)
 	var objects []kubeapi.Object
-	var ensures []resource.Probe
 	if p.objects != nil {
 		var err error
 		if objects, err = p.objects(in); err != nil {
 			return nil, []plan.Finding{{Blocks: true, Message: err.Error(),
 				Remedy: "Build the bundle again with \"kubewright bundle build\""}}
 		}
-		ensures = p.ensures(in)
 	}
 	steps := []plan.Step{{
 		StepID:    plan.StepID{Host: in.Executor, Name: Step},
-		Resources: kubeapi.OnlyObjects(in.API, Component, objects), Ensures: ensures,
-		Needs: []plan.Goal{component.Access, component.NodeImages}, Provides: []plan.Goal{component.Networked},
+		Resources: kubeapi.OnlyObjects(in.API, owner, objects),
+		Ensures:   component.AsProbes(rollouts(in.Cluster, in.API)),
+		Needs:     []plan.Goal{component.Access, component.NodeImages}, Provides: []plan.Goal{component.Networked},
 	}}
 	if p.files == nil {
 		return steps, nil

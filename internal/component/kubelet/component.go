@@ -1,0 +1,35 @@
+package kubelet
+
+import (
+	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/cluster"
+	"github.com/kubewright/kubewright/internal/component"
+	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/systemd"
+)
+
+// Component is the kubelet.
+func Component() component.Component {
+	return component.Component{
+		Steps:  Steps,
+		Ports:  ports,
+		Probes: probes,
+	}
+}
+
+// ports are for health, and for logs, exec and metrics, which nobody asks of a standalone kubelet.
+func ports(in component.Context, h v1alpha1.Host) []component.Port {
+	if !in.Cluster.HasKubelet(h) {
+		return nil
+	}
+	return []component.Port{component.LocalTCP(10248, "kubelet"),
+		{Protocol: "tcp", Number: 10250, Process: "kubelet", Open: in.Cluster.IsNode(h)}}
+}
+
+func probes(c *cluster.Cluster, h v1alpha1.Host) []resource.Probe {
+	if !c.HasKubelet(h) {
+		return nil
+	}
+	return []resource.Probe{systemd.UnitActive{Name: unit},
+		systemd.HTTPAnswers{Name: "kubelet", URL: "http://127.0.0.1:10248/healthz"}}
+}

@@ -1,0 +1,45 @@
+package runtime
+
+import (
+	"slices"
+
+	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/cluster"
+	"github.com/kubewright/kubewright/internal/component"
+	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/container"
+)
+
+// Component is the container runtime, which loads the images of all components.
+func Component() component.Component {
+	return component.Component{
+		PreparesHosts: true,
+		Steps:         Steps,
+		Packages:      packages,
+		Images:        func(component.Context, v1alpha1.Host) []string { return []string{"pause"} },
+		Probes:        probes,
+		Reports:       reports,
+	}
+}
+
+func packages(in component.Context, h v1alpha1.Host) []string {
+	if !needed(h) {
+		return nil
+	}
+	return engineOf(in.Cluster).packages(in.Hosts[h.Name])
+}
+
+func probes(c *cluster.Cluster, h v1alpha1.Host) []resource.Probe {
+	if !needed(h) {
+		return nil
+	}
+	return engineOf(c).ensures
+}
+
+// reports are about the static Pods of control planes and etcd, which the runtime knows even while the API is down.
+func reports(c *cluster.Cluster, h v1alpha1.Host) []resource.Report {
+	if !slices.Contains(h.Roles, v1alpha1.ControlPlane) && !slices.Contains(h.Roles, v1alpha1.Etcd) {
+		return nil
+	}
+	return []resource.Report{container.StaticPodsReport{Socket: Endpoint(c)}}
+}

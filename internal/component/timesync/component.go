@@ -1,0 +1,36 @@
+package timesync
+
+import (
+	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/bundle"
+	"github.com/kubewright/kubewright/internal/component"
+	"github.com/kubewright/kubewright/internal/facts"
+	"github.com/kubewright/kubewright/internal/plan"
+)
+
+// Component is time synchronisation. provides says whether a bundle has packages for a host.
+func Component(provides func(*bundle.Bundle, facts.Host) bool) component.Component {
+	return component.Component{
+		PreparesHosts: true,
+		Steps: func(c component.Context) ([]plan.Step, []plan.Finding) {
+			return Steps(Input{c, func(host string) bool { return provides(c.Bundle, c.Hosts[host]) }})
+		},
+		Ports:    ports,
+		Packages: packages,
+		Replaces: Replaces(),
+	}
+}
+
+func ports(c component.Context, h v1alpha1.Host) []component.Port {
+	if in := (Input{Context: c}); !in.isServer(h) {
+		return nil
+	}
+	return []component.Port{{Protocol: "udp", Number: 123, Open: true}}
+}
+
+func packages(c component.Context, h v1alpha1.Host) []string {
+	if in := (Input{Context: c}); !in.runs(c.Hosts[h.Name]) {
+		return nil
+	}
+	return []string{"chrony"}
+}
