@@ -23,6 +23,7 @@ var (
 	StaticPods    = onHost("kubelet for static Pods") // kubelet, unless it runs them already
 	Drained       = onHost("drained node")            // node, where its kubelet is to be of another minor version
 	Kubelet       = onHost("kubelet")                 // kubelet
+	PodsRestarted = onHost("restarted static Pods")   // kubelet, where it becomes of another minor version
 	APIServer     = onHost("API server")              // controlplane
 	APIServerGone = onHost("API server stopped")      // leave
 )
@@ -52,9 +53,6 @@ var (
 	// kubeproxy, network, dns: what has to follow Pods that move
 	Networked = plan.Goal{Name: "kube-proxy, Pod network and DNS"}
 )
-
-// PodsRestarted is provided by the kubelets of a group that restart their static Pods in an upgrade.
-func PodsRestarted(group string) plan.Goal { return plan.Goal{Name: "new kubelets of the " + group} }
 
 // Quorum is provided by each member of an etcd cluster.
 func Quorum(e cluster.EtcdCluster) plan.Goal {

@@ -210,6 +210,14 @@ func topologies(t *testing.T) map[string]recorded {
 		}
 		return is
 	}
+	oldKubelets, oldMembers := running(serves, apart), running(plane, beside)
+	for name, k := range oldKubelets {
+		k.KubeletVersion, k.Kubelet = "v1.36.8", len(k.Manifests) > 0
+		oldKubelets[name] = k
+	}
+	for name := range beside {
+		oldMembers[name].Manifests["etcd.yaml"] = "registry.k8s.io/etcd:3.7.1-0"
+	}
 	fourth := "- {name: cp4, address: 10.0.0.14, roles: [control-plane]}\n"
 	return map[string]recorded{
 		"one host": {
@@ -241,7 +249,9 @@ func topologies(t *testing.T) map[string]recorded {
 			is: running(serves, apart)},
 		"running, etcd for events moves": {file: threeAndTwo + "etcd: {events: {hosts: [cp2]}}\n",
 			is: events},
-		"running, control planes become nodes": {file: threeAndTwo, is: running(alone, beside)},
+		"running, control planes become nodes":             {file: threeAndTwo, is: running(alone, beside)},
+		"running, upgrade of etcd alone":                   {file: threeAndTwo, is: oldMembers},
+		"running, upgrade of kubelets with dedicated etcd": {file: apartFile, is: oldKubelets},
 		"running, upgrade to another patch": {file: threeAndTwo + "kubernetesVersion: v1.37.1\n",
 			is: running(older, beside)},
 		"running, upgrade to another minor 1": {file: threeAndTwo + "kubernetesVersion: v1.37.1\n",

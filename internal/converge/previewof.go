@@ -12,6 +12,7 @@ import (
 	"github.com/kubewright/kubewright/internal/bundle"
 	"github.com/kubewright/kubewright/internal/measure"
 	"github.com/kubewright/kubewright/internal/plan"
+	"github.com/kubewright/kubewright/internal/resource/container/containerd"
 	"github.com/kubewright/kubewright/internal/resource/kernel"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
 )
@@ -60,16 +61,13 @@ func (v preview) diskSpace(host string, rooms []measure.Room) []plan.Finding {
 		needs := float64(v.imageSize(v.Hosts[host].Kubernetes.KubeletVersion))
 		if float64(r.Free)-needs < imageFree*float64(r.Size) {
 			list = append(list, plan.Finding{Host: host, Careful: true,
-				Message: fmt.Sprintf("the images of %s take up to %s in %s, which leaves less than %.0f %% of that disk "+
+				Message: fmt.Sprintf("the images of %s take about %s in %s, which leaves less than %.0f %% of that disk "+
 					"free: by default kubelets evict Pods then", v.to, units.BytesSize(needs), r.Dir, imageFree*100),
 				Remedy: "Free disk space first: old logs, unused images (\"crictl rmi --prune\")"})
 		}
 	}
 	return list
 }
-
-// onDisk is how many times its compressed size a layer takes on a host, which keeps it both compressed and unpacked.
-const onDisk = 5
 
 // imageSize is the disk space of the target's layers that the bundle of another version does not have.
 func (v preview) imageSize(from string) (size int64) {
@@ -84,7 +82,7 @@ func (v preview) imageSize(from string) (size int64) {
 			for _, blob := range p.Blobs {
 				if p.Kind == bundle.Image && !has[blob.Digest.Hex] {
 					has[blob.Digest.Hex] = true
-					size += onDisk * blob.Size
+					size += containerd.UnpackedFactor * blob.Size
 				}
 			}
 		}

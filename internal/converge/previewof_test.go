@@ -31,7 +31,7 @@ func TestPreview(t *testing.T) {
 	var bundles []*bundle.Bundle
 	for _, v := range []string{"v1.37.3", "v1.37.1", "v1.36.8"} {
 		bundles = append(bundles, &bundle.Bundle{Kubernetes: v, Parts: []bundle.Part{{Kind: bundle.Image,
-			Blobs: []bundle.Blob{{Digest: v1.Hash{Hex: "shared"}, Size: 10 * mib}, {Digest: v1.Hash{Hex: v}, Size: 20 * mib}},
+			Blobs: []bundle.Blob{{Digest: v1.Hash{Hex: "shared"}, Size: 10 * mib}, {Digest: v1.Hash{Hex: v}, Size: 25 * mib}},
 		}}})
 	}
 	disk, nodes := kernel.RoomReport{}.ID(), kubeapi.NodesReport{}.ID()
@@ -44,8 +44,8 @@ func TestPreview(t *testing.T) {
 	}{
 		{"no upgrade", "v1.37.3", disk, free(1), ""},
 		{"enough space", "v1.37.1", disk, free(251), ""},
-		{"too little", "v1.37.1", disk, free(249), "take up to 100MiB in /d, which leaves less than 15 %"},
-		{"no bundle of before", "v1.37.0", disk, free(251), "take up to 150MiB"},
+		{"too little", "v1.37.1", disk, free(249), "take about 100MiB in /d, which leaves less than 15 %"},
+		{"no bundle of before", "v1.37.0", disk, free(251), "take about 140MiB"},
 		{"not known", "v1.37.1", disk, errors.New("I/O error"), "could not be found out: I/O error"},
 		{"within the skew", "v1.36.8", nodes, []kubeapi.NodeFound{{Name: "x", Kubelet: "v1.34.0"}}, ""},
 		{"a foreign node", "v1.36.8", nodes, []kubeapi.NodeFound{{Name: "x", Kubelet: "v1.33.9"}},

@@ -91,7 +91,7 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 		if in.RestartsPods(h) {
 			s.Restarts = staticPods(in, h)
 			s.Needs = append(s.Needs, in.Settled(h)...)
-			s.Provides = append(s.Provides, component.PodsRestarted(s.Group))
+			s.Provides = append(s.Provides, component.PodsRestarted(h.Name))
 		}
 		if !in.ManagesPods(h) {
 			s.Provides = append(s.Provides, component.StaticPods(h.Name))

@@ -47,9 +47,9 @@ const (
 	// pinnedLabel keeps an image from the kubelet's garbage collection (containerd's internal/cri/labels).
 	pinnedLabel = "io.cri-containerd.pinned"
 	pinned      = "pinned"
-	// unpackedFactor is how much disk space a layer takes, as a multiple of what travels (Go binaries compressed by
+	// UnpackedFactor is how much disk space a layer takes, as a multiple of what travels (Go binaries compressed by
 	// zstd are a quarter of their size).
-	unpackedFactor = 4
+	UnpackedFactor = 4
 )
 
 // imagesRecord is what Undo needs to know.
@@ -377,7 +377,7 @@ func (i Images) load(ctx context.Context, env *resource.Env, images []Image) err
 		for _, l := range m.Layers {
 			if !unpacked[l.Chain] {
 				unpacked[l.Chain] = true
-				room += l.Size * unpackedFactor
+				room += l.Size * UnpackedFactor
 				if _, there := from.installed[l.Digest]; !there {
 					from.progress.Total += l.Size
 				}
