@@ -119,7 +119,7 @@ bench: bench-packages bundles ## measure (root): 1,000 and 5,000 hosts; machines
 	$(GO) test -run='^$$' -bench=. -benchtime=5x -count=1 -timeout 480m ./test/e2e
 
 .PHONY: pictures
-pictures: build ## draw docs/pictures/{plan,apply,status}.svg anew, of what they show of a running cluster: make pictures CLUSTER=DIR/cluster.yaml applies it
+pictures: build ## draw docs/pictures/{plan,apply,status}.svg again, of what they show of a running cluster: make pictures CLUSTER=DIR/cluster.yaml applies it
 	@./pictures.sh "$(CLUSTER)"
 
 .PHONY: lint

@@ -28,7 +28,7 @@ type Context struct {
 	All List
 	// Bundle is the node software.
 	Bundle *bundle.Bundle
-	// Ahead is where the programs of control planes come from while they go ahead in an upgrade to another minor
+	// Ahead is where the binaries of control planes come from while they go ahead in an upgrade to another minor
 	// version: they behave as those of Bundle meanwhile. It is nil otherwise.
 	Ahead *bundle.Bundle
 	// Leaves is what the cluster leaves now for a newer minor version: nothing but a backup leads back. It is nil

@@ -22,7 +22,7 @@ func APIVersion(f facts.Host) string {
 	return tag
 }
 
-// ControlPlanes is the bundle that the programs of control planes come from.
+// ControlPlanes is the bundle that the binaries of control planes come from.
 func (c Context) ControlPlanes() *bundle.Bundle { return cmp.Or(c.Ahead, c.Bundle) }
 
 // Emulated is the minor version as which they are to behave ("1.36"), where that is not their own.

@@ -26,8 +26,8 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/systemd"
 )
 
-// Hosts that carry static Pods and are no nodes: members of etcd on hosts of their own, and control planes that are no
-// nodes.
+// Hosts that carry static Pods and have no Node objects: members of etcd on dedicated hosts, and control planes that
+// have no Node objects.
 
 const (
 	planesFile = "- {name: cp1, address: 10.0.0.11, roles: [control-plane]}\n" +
@@ -41,16 +41,16 @@ const (
 		"- {name: w2, address: 10.0.0.22, roles: [worker]}\ncontrolPlane: {standalone: true}\n"
 )
 
-// shape is the cluster of a file, and what comes of it: its hosts are as they are told, and the rest are plain
+// topology is the cluster of a file, and what comes of it: its hosts are as they are told, and the rest are plain
 // machines.
-func shape(t *testing.T, file string, is map[string]facts.Kubernetes, leaving ...facts.Leaver) ([]plan.Step,
+func topology(t *testing.T, file string, is map[string]facts.Kubernetes, leaving ...facts.Leaver) ([]plan.Step,
 	[]plan.Finding) {
 	t.Helper()
-	return shapeOf(t, file, func(name string, f *facts.Host) { f.Kubernetes = is[name] }, leaving...)
+	return topologyOf(t, file, func(name string, f *facts.Host) { f.Kubernetes = is[name] }, leaving...)
 }
 
-// shapeOf is shape, of hosts that are made what they are one by one.
-func shapeOf(t *testing.T, file string, is func(name string, f *facts.Host), leaving ...facts.Leaver) ([]plan.Step,
+// topologyOf is topology, of hosts that are made what they are one by one.
+func topologyOf(t *testing.T, file string, is func(name string, f *facts.Host), leaving ...facts.Leaver) ([]plan.Step,
 	[]plan.Finding) {
 	t.Helper()
 	w := wishOf(t, file, is, leaving...)
@@ -61,7 +61,7 @@ func shapeOf(t *testing.T, file string, is func(name string, f *facts.Host), lea
 	return steps, problems
 }
 
-// wishOf is what is wished of the hosts of a file.
+// wishOf is the desired state of the hosts of a file.
 func wishOf(t *testing.T, file string, is func(name string, f *facts.Host), leaving ...facts.Leaver) Wish {
 	t.Helper()
 	c := modelOf(t, "apiVersion: kubewright.dev/v1alpha1\nkind: Cluster\nname: test\nhosts:\n"+file)
@@ -106,7 +106,7 @@ func hasNode(steps []plan.Step, host string) bool {
 }
 
 func TestNewClusterWithEtcdApart(t *testing.T) {
-	steps, problems := shape(t, apartFile, nil)
+	steps, problems := topology(t, apartFile, nil)
 	if got := blocking(problems); len(got) > 0 {
 		t.Errorf("in the way stands %q", got)
 	}
@@ -136,18 +136,19 @@ func TestNewClusterWithEtcdApart(t *testing.T) {
 
 // A member of etcd that is a node, too, is there before the API is: its kubelet cannot ask anybody to join.
 func TestNewClusterWithEtcdOnWorkers(t *testing.T) {
-	steps, problems := shape(t, planesFile+"- {name: e1, address: 10.0.0.31, roles: [etcd, worker]}\n"+workerFile, nil)
+	steps, problems := topology(t,
+		planesFile+"- {name: e1, address: 10.0.0.31, roles: [etcd, worker]}\n"+workerFile, nil)
 	if got := blocking(problems); len(got) > 0 {
 		t.Errorf("in the way stands %q", got)
 	}
 	if !hasNode(steps, "e1") || waitsFor(steps, plan.StepID{Host: "e1", Name: kubelet.Step},
 		plan.StepID{Host: "cp1", Name: controlplane.Step}) {
-		t.Error("e1 is no node, or waits for an API server")
+		t.Error("e1 has no Node object, or waits for an API server")
 	}
 }
 
 func TestNewClusterOfStandaloneControlPlanes(t *testing.T) {
-	steps, problems := shape(t, aloneFile, nil)
+	steps, problems := topology(t, aloneFile, nil)
 	if got := blocking(problems); len(got) > 0 {
 		t.Errorf("in the way stands %q", got)
 	}
@@ -167,7 +168,7 @@ func TestNewClusterOfStandaloneControlPlanes(t *testing.T) {
 	}
 }
 
-// The cluster lives, and control planes become nodes; the other way is refused.
+// The cluster is running, and control planes become nodes; the other way is refused.
 func TestStandaloneIsTakenBack(t *testing.T) {
 	plane, worker := runningHosts(t)
 	plane.Manifests = map[string]string{"etcd.yaml": "x",
@@ -175,7 +176,7 @@ func TestStandaloneIsTakenBack(t *testing.T) {
 	was := plane
 	was.Joined = false
 	file, _, _ := strings.Cut(aloneFile, "controlPlane")
-	steps, problems := shape(t, file, map[string]facts.Kubernetes{"cp1": was, "cp2": was, "cp3": was, "w1": worker,
+	steps, problems := topology(t, file, map[string]facts.Kubernetes{"cp1": was, "cp2": was, "cp3": was, "w1": worker,
 		"w2": worker})
 	if got := blocking(problems); len(got) > 0 || !hasNode(steps, "cp1") {
 		t.Errorf("cp1 becomes no node, or in the way stands %q", got)
@@ -184,7 +185,7 @@ func TestStandaloneIsTakenBack(t *testing.T) {
 		plan.StepID{Host: "cp1", Name: node.StepOf("cp3")}) {
 		t.Error("the approver is to run on control planes before they are nodes")
 	}
-	_, problems = shape(t, aloneFile, map[string]facts.Kubernetes{"cp1": plane, "cp2": plane, "cp3": plane,
+	_, problems = topology(t, aloneFile, map[string]facts.Kubernetes{"cp1": plane, "cp2": plane, "cp3": plane,
 		"w1": worker, "w2": worker})
 	if got := blocking(problems); len(got) != 3 || !strings.Contains(got[0], "controlPlane.standalone") {
 		t.Errorf("in the way stands %q", got)
@@ -211,13 +212,13 @@ func with(is map[string]facts.Kubernetes, addresses map[string]string) {
 	}
 }
 
-// Members go to hosts of their own: new ones vote before any API server is told of them, and old ones leave when none
-// asks them any more. Control planes stay.
+// Members go to dedicated hosts: new ones are promoted before any API server is told of them, and old ones leave when
+// none asks them any more. Control planes stay.
 func TestMembersMoveToHostsOfTheirOwn(t *testing.T) {
 	plane, worker := runningHosts(t)
 	is := map[string]facts.Kubernetes{"cp1": plane, "cp2": plane, "cp3": plane, "w1": worker}
 	with(is, map[string]string{"cp1": "10.0.0.11", "cp2": "10.0.0.12", "cp3": "10.0.0.13"})
-	steps, problems := shape(t, apartFile, is)
+	steps, problems := topology(t, apartFile, is)
 	if got := blocking(problems); len(got) > 0 {
 		t.Errorf("in the way stands %q", got)
 	}
@@ -261,7 +262,7 @@ func TestMembersMoveToControlPlanes(t *testing.T) {
 	// e1 is a member yet: without one of those that there are nobody could speak for the others.
 	file := strings.ReplaceAll(planesFile, "[control-plane]", "[control-plane, etcd]")
 	file = strings.Replace(file, "[control-plane, etcd]", "[control-plane]", 1) // with e1 there are three
-	steps, problems := shape(t, file+"- {name: e1, address: 10.0.0.31, roles: [etcd]}\n"+workerFile, is, leaving...)
+	steps, problems := topology(t, file+"- {name: e1, address: 10.0.0.31, roles: [etcd]}\n"+workerFile, is, leaving...)
 	if got := blocking(problems); len(got) > 0 {
 		t.Errorf("in the way stands %q", got)
 	}
@@ -294,9 +295,9 @@ func TestHostOfEtcdBecomesANode(t *testing.T) {
 			func(s plan.Step) bool { return s.StepID == plan.StepID{Host: "e1", Name: etcd.Step} })
 		return fmt.Sprint(steps[i].Resources)
 	}
-	before, problems := shape(t, apartFile, is)
+	before, problems := topology(t, apartFile, is)
 	joined := strings.Replace(apartFile, "[etcd]}", "[etcd, worker], taints: [{key: etcd, effect: NoSchedule}]}", 1)
-	after, more := shape(t, joined, is)
+	after, more := topology(t, joined, is)
 	if got := blocking(append(problems, more...)); len(got) > 0 {
 		t.Errorf("in the way stands %q", got)
 	}
@@ -312,7 +313,7 @@ func TestHostOfEtcdBecomesANode(t *testing.T) {
 func TestNewDisksOfAllMembers(t *testing.T) {
 	plane, worker := runningHosts(t)
 	plane.Etcd = facts.Etcd{}
-	_, problems := shape(t, apartFile, map[string]facts.Kubernetes{"cp1": plane, "cp2": plane, "cp3": plane,
+	_, problems := topology(t, apartFile, map[string]facts.Kubernetes{"cp1": plane, "cp2": plane, "cp3": plane,
 		"w1": worker})
 	if got := blocking(problems); len(got) == 0 {
 		t.Error("nothing blocks a second cluster")
@@ -333,7 +334,7 @@ func TestStatusOfStandaloneControlPlanes(t *testing.T) {
 	}
 }
 
-func TestPortsOfHostsThatAreNoNodes(t *testing.T) {
+func TestPortsOfHostsWithoutNodeObjects(t *testing.T) {
 	for _, c := range []struct{ file, host, want string }{
 		{apartFile, "e1", "2379/tcp 2380/tcp 2381/tcp 10248/tcp 10250/tcp"},
 		{aloneFile, "cp1", "2379/tcp 2380/tcp 2381/tcp 6443/tcp 10248/tcp 10250/tcp 10257/tcp 10259/tcp"},

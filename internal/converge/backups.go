@@ -222,8 +222,8 @@ func (s *Session) GetBackup(ctx context.Context, k KeptBackup, to func() (io.Wri
 	return errors.Join(failed...)
 }
 
-// OpenBackup has a control plane run the cluster of a backup, and leads a port of this computer to its API, for as long
-// as use takes.
+// OpenBackup has a control plane run the cluster of a backup, and leads a port of this workstation to its API, for as
+// long as use takes.
 func (s *Session) OpenBackup(ctx context.Context, name string, use func(name string, kubeconfig []byte) error) error {
 	k, err := s.Backup(ctx, name)
 	if err != nil {

@@ -10,7 +10,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/etcdmember"
 )
 
-// TestBackupsAreWatched says what people hear of backups, and what they are woken for.
+// TestBackupsAreWatched says what users hear of backups, and what they are woken for.
 func TestBackupsAreWatched(t *testing.T) {
 	ago := func(d time.Duration) time.Time { return statusNow.Add(-d) }
 	good := &backup.Test{Time: ago(time.Hour)}

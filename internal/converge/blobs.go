@@ -44,7 +44,7 @@ func (b *blobs) take(steps []plan.Step) {
 	}
 }
 
-// file has agents be given a file of this computer.
+// file has agents be given a file of this workstation.
 func (b *blobs) file(digest, path string) {
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -61,7 +61,7 @@ var kernelLog = kernel.LogReport{Hours: kernelHours}
 
 // rule finds a cause that clusters are known to suffer from.
 type rule struct {
-	// name is what programs know it by, and stays; title is for people, where the name is not what they search for.
+	// name is what programs know it by, and stays; title is for humans, where the name is not what they search for.
 	name, title, remedy string
 	// tells are words of other programs in findings that come from it and from little else; may be nil.
 	tells    *regexp.Regexp

@@ -141,7 +141,7 @@ func TestChecks(t *testing.T) {
 			m.plan.Problems = []plan.Finding{{Host: "w1", Message: "its kernel is 5.3", Remedy: "Take a newer one"},
 				{Host: "w1", Message: "it is a container"},
 				{Kind: plan.KindClock, Host: "cp1",
-					Message: "its clock is 3s behind this computer's; chrony will set it", Remedy: "x"}}
+					Message: "its clock is 3s behind this workstation's; chrony will set it", Remedy: "x"}}
 		}, true},
 		{"failures", func(m *measured) {
 			delete(m.hosts, "cp3")
@@ -463,7 +463,7 @@ func TestDiagnosis(t *testing.T) {
 			m.change("cp2", "control plane", manifest)
 		}},
 		// What is not known is told as that, and is no cause: pings that nobody answers, and a clock that is this
-		// computer's own.
+		// workstation's own.
 		{"not-known", func(_ *world, m *measured) {
 			for name := range m.paths {
 				for i := range m.paths[name] {

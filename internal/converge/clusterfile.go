@@ -17,9 +17,9 @@ const (
 	healthyStep = "healthy cluster file"
 )
 
-// fileSteps have control planes remember the cluster file, byte by byte, so that it can be had again when the computer
-// that it lies on is lost, and once more when all is healthy by it, as the way back from one by which it is not. It
-// holds no secrets: passwords stand elsewhere, and it only says where. Without content there are none.
+// fileSteps have control planes remember the cluster file, byte by byte, so that it can be had again when the
+// workstation that holds it is lost, and once more when all is healthy by it, as the way back from one by which it is
+// not. It holds no secrets: passwords stand elsewhere, and it only says where. Without content there are none.
 func fileSteps(c *cluster.Cluster, hosts map[string]facts.Host, content []byte) []plan.Step {
 	if len(content) == 0 {
 		return nil

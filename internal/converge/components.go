@@ -34,7 +34,7 @@ type Wish struct {
 	After func(host string) []plan.Condition
 }
 
-// Components make steps of a wish.
+// Components make steps of a Wish.
 type Components func(w Wish) ([]plan.Step, []plan.Finding)
 
 // Hosts are the components that make hosts fit to carry a cluster.
@@ -53,7 +53,7 @@ func (w Wish) running() bool {
 		func(f facts.Host) bool { return f.Kubernetes.Formed })
 }
 
-// context is what components are told of a wish, and what to know of the way to its version of Kubernetes.
+// context is what components are told of a Wish, and what to know of the way to its version of Kubernetes.
 func (w Wish) context(b *bundle.Bundle) (component.Context, []plan.Finding) {
 	now, problems := w.stage(b)
 	c := component.Context{

@@ -35,7 +35,7 @@ type Diagnosis struct {
 
 // Cause is something that may be why a cluster is unhealthy.
 type Cause struct {
-	// Name of it, which stays: "clocks are off". Title is for people, where they search for another: "clock skew".
+	// Name of it, which stays: "clocks are off". Title is for humans, where they search for another: "clock skew".
 	Name  string `json:"name"`
 	Title string `json:"title,omitempty"`
 	// Hosts that it is on; none if it is about the cluster.

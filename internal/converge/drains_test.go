@@ -12,7 +12,7 @@ import (
 )
 
 // upgrading are the steps of a cluster whose API servers and kubelets are of some versions ("v1.37.1/1.36" behaves as
-// 1.36). Its control planes carry etcd; those hosts that are silent do not answer.
+// 1.36). Its control planes carry etcd; some hosts may be unreachable.
 func upgrading(t *testing.T, file, api, kubelet string, silent ...string) []plan.Step {
 	t.Helper()
 	plane, worker := runningHosts(t)

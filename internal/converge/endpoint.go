@@ -24,7 +24,7 @@ const (
 )
 
 // endpointProblems are what is wrong with an external endpoint of a running cluster: whether an API server of the
-// cluster answers there. Before it lives, none can.
+// cluster answers there. Before it is bootstrapped, none can.
 func (s *Session) endpointProblems(ctx context.Context, c *cluster.Cluster,
 	hosts map[string]facts.Host) ([]plan.Finding, error) {
 	askers := askersOf(c, hosts)

@@ -213,7 +213,7 @@ func TestJoinByAnEndpoint(t *testing.T) {
 
 // A new cluster whose API is found at a virtual IP comes up whoever holds it: no steps wait for each other, nor for
 // what is none.
-func TestStandardWithAnAddressThatWanders(t *testing.T) {
+func TestStandardWithAVirtualIP(t *testing.T) {
 	for name, c := range map[string]struct {
 		more    string
 		holders []string
@@ -304,7 +304,7 @@ func TestStandardKeepsTheBalancerThatIsThere(t *testing.T) {
 	}
 }
 
-// planeOf is a control plane that lives, one of cp1, cp2 and cp3 with a member each, by the number of its own.
+// planeOf is a running control plane, one of cp1, cp2 and cp3 with a member each, by the number of its own.
 func planeOf(k facts.Kubernetes, n string) facts.Kubernetes {
 	k.Manifests = map[string]string{"kube-apiserver.yaml": "registry.k8s.io/kube-apiserver:v1.37.1",
 		"etcd.yaml": "registry.k8s.io/etcd:3.7.3"}
@@ -316,25 +316,25 @@ func planeOf(k facts.Kubernetes, n string) facts.Kubernetes {
 	return k
 }
 
-// shapeWith is shape where hosts have load balancers.
-func shapeWith(t *testing.T, file string, is map[string]facts.Kubernetes, balancers []string,
+// topologyWith is topology where hosts have load balancers.
+func topologyWith(t *testing.T, file string, is map[string]facts.Kubernetes, balancers []string,
 	leaving ...facts.Leaver) ([]plan.Step, []plan.Finding) {
 	t.Helper()
-	return shapeOf(t, file, func(name string, f *facts.Host) {
+	return topologyOf(t, file, func(name string, f *facts.Host) {
 		f.Kubernetes = is[name]
 		f.Ways.Balancer = slices.Contains(balancers, name)
 	}, leaving...)
 }
 
-// Load balancers that people use are told of a control plane when it has come, and the one that goes waits for that.
-// New load balancers lead nobody yet.
+// Load balancers that users use are told of a control plane when it has come, and the one that goes waits for that. New
+// load balancers lead nobody yet.
 func TestBalancersHearOfThoseThatCame(t *testing.T) {
 	plane, worker := runningHosts(t)
 	file := strings.Replace(planesFile, "cp3, address: 10.0.0.13", "cp4, address: 10.0.0.14", 1) + workerFile +
 		"- {name: w2, address: 10.0.0.22, roles: [worker]}\n"
 	gone := facts.Leaver{InventoryHost: facts.InventoryHost{Name: "cp3", Roles: []string{"control-plane"}},
 		Host: &facts.Host{Kubernetes: planeOf(plane, "3")}}
-	steps, problems := shapeWith(t, file, map[string]facts.Kubernetes{"cp1": planeOf(plane, "1"),
+	steps, problems := topologyWith(t, file, map[string]facts.Kubernetes{"cp1": planeOf(plane, "1"),
 		"cp2": planeOf(plane, "2"), "w1": worker}, []string{"w1"}, gone)
 	if got := blocking(problems); len(got) > 0 {
 		t.Fatalf("it is refused: %q", got)
@@ -357,7 +357,7 @@ func TestBalancersHearOfThoseThatCame(t *testing.T) {
 	}
 }
 
-// Whoever comes, and whatever the others carry, no two steps wait for each other (shape sees to that).
+// Whoever comes, and whatever the others carry, no two steps wait for each other (topology sees to that).
 func TestControlPlanesCome(t *testing.T) {
 	plane, worker := runningHosts(t)
 	broken := planeOf(plane, "3")
@@ -409,7 +409,7 @@ func TestControlPlanesCome(t *testing.T) {
 			"- {name: e3, address: 10.0.0.33, roles: [etcd]}\n" + workerFile, apart},
 	} {
 		t.Run(name, func(t *testing.T) {
-			shapeWith(t, c.file, c.is, []string{"w1", "e1", "e2", "e3", "cp1", "cp2", "cp3"})
+			topologyWith(t, c.file, c.is, []string{"w1", "e1", "e2", "e3", "cp1", "cp2", "cp3"})
 		})
 	}
 }

@@ -183,7 +183,7 @@ const eventsFile = planesFile + workerFile + "- {name: w2, address: 10.0.0.22, r
 func TestEventsMoveToAnotherHost(t *testing.T) {
 	is := serving(t)
 	eventsOn(is, map[string]string{"cp1": "10.0.0.11"})
-	steps, problems := shape(t, eventsFile+"etcd: {events: {hosts: [cp2]}}\n", is)
+	steps, problems := topology(t, eventsFile+"etcd: {events: {hosts: [cp2]}}\n", is)
 	if got := blocking(problems); len(got) > 0 {
 		t.Errorf("in the way stands %q", got)
 	}
@@ -210,7 +210,7 @@ func TestEventsOnOneControlPlaneMore(t *testing.T) {
 	delete(is, "cp3")
 	with(is, map[string]string{"cp1": "10.0.0.11", "cp2": "10.0.0.12"})
 	eventsOn(is, map[string]string{"cp1": "10.0.0.11", "cp2": "10.0.0.12"})
-	steps, problems := shape(t, eventsFile+"etcd: {events: {hosts: ['cp[1-3]']}}\n", is)
+	steps, problems := topology(t, eventsFile+"etcd: {events: {hosts: ['cp[1-3]']}}\n", is)
 	if got := blocking(problems); len(got) > 0 {
 		t.Errorf("in the way stands %q", got)
 	}

@@ -76,12 +76,12 @@ func externalOf(w Wish) etcdcomponent.External {
 		Leaving: w.Leaving}.Every()}
 	for _, h := range w.Cluster.With(v1alpha1.ControlPlane) {
 		if _, answered := w.Hosts[h.Name]; !answered {
-			x.Silent = append(x.Silent, h.Name)
+			x.Unreachable = append(x.Unreachable, h.Name)
 		}
 	}
 	for _, l := range w.Leaving {
 		if l.Host == nil && slices.Contains(l.Roles, string(v1alpha1.ControlPlane)) {
-			x.Silent = append(x.Silent, l.Name)
+			x.Unreachable = append(x.Unreachable, l.Name)
 		}
 	}
 	return x

@@ -57,7 +57,7 @@ func externalEtcdFile(t *testing.T) string {
 
 func TestStandardWithAnEtcdOfTheUsers(t *testing.T) {
 	file := externalEtcdFile(t)
-	steps, problems := shape(t, file, nil)
+	steps, problems := topology(t, file, nil)
 	if got := blocking(problems); len(got) > 0 {
 		t.Errorf("it is refused: %q", got)
 	}
@@ -107,13 +107,14 @@ func TestStandardWithAnEtcdOfTheUsers(t *testing.T) {
 // A cluster keeps the kind of etcd that it was created with.
 func TestKindOfEtcdStays(t *testing.T) {
 	external := facts.Kubernetes{Formed: true, External: "c1"}
-	if _, problems := shape(t, planesFile+workerFile, map[string]facts.Kubernetes{"cp1": external}); !strings.Contains(
+	if _, problems := topology(t, planesFile+workerFile,
+		map[string]facts.Kubernetes{"cp1": external}); !strings.Contains(
 		strings.Join(blocking(problems), "\n"), "etcd.external cannot be removed") {
 		t.Errorf("without it: %q", blocking(problems))
 	}
 	plane, worker := runningHosts(t)
 	is := map[string]facts.Kubernetes{"cp1": plane, "cp2": plane, "w1": worker}
-	if _, problems := shape(t, externalEtcdFile(t), is); !strings.Contains(strings.Join(blocking(problems), "\n"),
+	if _, problems := topology(t, externalEtcdFile(t), is); !strings.Contains(strings.Join(blocking(problems), "\n"),
 		"etcd.external cannot be added") {
 		t.Errorf("with it: %q", blocking(problems))
 	}
@@ -121,7 +122,7 @@ func TestKindOfEtcdStays(t *testing.T) {
 
 func TestStatusOfExternalEtcd(t *testing.T) {
 	const a, b = "https://a:2379", "https://b:2379"
-	well := func(url, id string) etcd.Server {
+	healthy := func(url, id string) etcd.Server {
 		return etcd.Server{URL: url, Cluster: "c", ID: id, Leader: "1", Version: "3.6.1", Size: 10, Quota: 100,
 			Holds: 5}
 	}
@@ -131,20 +132,21 @@ func TestStatusOfExternalEtcd(t *testing.T) {
 		text string
 		want []string // findings, parts of them
 	}{
-		"healthy": {map[string][]etcd.Server{"cp1": {well(a, "1"), well(b, "2")}, "cp2": {well(a, "1"), well(b, "2")}},
+		"healthy": {map[string][]etcd.Server{"cp1": {healthy(a, "1"), healthy(b, "2")},
+			"cp2": {healthy(a, "1"), healthy(b, "2")}},
 			"external; 2 of 2 endpoints are healthy from all reachable control planes", nil},
-		"one not to one": {map[string][]etcd.Server{"cp1": {well(a, "1"), unreachable},
-			"cp2": {well(a, "1"), well(b, "2")}},
+		"one not to one": {map[string][]etcd.Server{"cp1": {healthy(a, "1"), unreachable},
+			"cp2": {healthy(a, "1"), healthy(b, "2")}},
 			"external; 1 of 2 endpoints",
 			[]string{"external etcd is unhealthy at " + b + ", asked from cp1: connection refused"}},
 		"none": {map[string][]etcd.Server{"cp1": {{URL: a, Unhealthy: "no route"}, unreachable}},
 			"and none has a quorum", []string{"etcd: external; 0 of 2", "at " + a, "at " + b}},
 		"nobody could look": {nil, "the others are unknown", []string{"etcd: external; 0 of 2"}},
 		"nearly full": {map[string][]etcd.Server{
-			"cp1": {{URL: a, Cluster: "c", ID: "1", Size: 90, Quota: 100}, well(b, "2")}},
+			"cp1": {{URL: a, Cluster: "c", ID: "1", Size: 90, Quota: 100}, healthy(b, "2")}},
 			"2 of 2", []string{"the database of external etcd at " + a + " has reached 90%"}},
 		"an alarm": {map[string][]etcd.Server{
-			"cp1": {{URL: a, Cluster: "c", ID: "1", Alarms: []string{"NOSPACE"}}, well(b, "2")}},
+			"cp1": {{URL: a, Cluster: "c", ID: "1", Alarms: []string{"NOSPACE"}}, healthy(b, "2")}},
 			"2 of 2", []string{"external etcd has raised the alarm NOSPACE"}},
 	} {
 		w := newWorld(t)

@@ -281,8 +281,8 @@ func (f *fleet) connected(ctx context.Context, name string) (*agent.Client, erro
 	return nil, &agent.LostError{Host: name, Err: m.err}
 }
 
-// rename gives a member another name, with its lock, and connects to it anew: its agent asks for keys and certificates
-// by the name that it was started with.
+// rename gives a member another name, with its lock, and reconnects to it: its agent asks for keys and certificates by
+// the name that it was started with.
 func (f *fleet) rename(ctx context.Context, m *member, name string) error {
 	if err := m.hold(ctx); err != nil {
 		return err

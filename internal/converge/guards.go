@@ -23,13 +23,13 @@ func (w Wish) guards(c component.Context) []plan.Finding {
 		controlplane.Guard(c.Cluster, c.Hosts), kubelet.Guard(c.Cluster, c.Hosts), switchedOff(c.Cluster), apart(c))
 }
 
-// apart is what to know of a new cluster whose control planes are no nodes.
+// apart is what to know of a new cluster whose control planes have no Node objects.
 func apart(c component.Context) []plan.Finding {
 	if !c.Cluster.ControlPlane.Standalone || c.Running {
 		return nil
 	}
 	return []plan.Finding{{Careful: true,
-		Message: "control planes are no nodes (controlPlane.standalone), so API servers reach no Pods and Services: " +
-			"admission webhooks and aggregated APIs of yours have to be Pods with " +
+		Message: "control planes have no Nodes (controlPlane.standalone), so API servers reach no Pods and Services: " +
+			"your admission webhooks and aggregated APIs have to be Pods with " +
 			"hostNetwork: true"}}
 }

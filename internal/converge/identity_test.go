@@ -268,11 +268,11 @@ func TestAddressesOfUnreachableHostsAreRemembered(t *testing.T) {
 
 func TestGroups(t *testing.T) {
 	for _, c := range []struct {
-		role    v1alpha1.Role
-		n       int
-		atOnce  int
-		minWell int
-		stop    int
+		role       v1alpha1.Role
+		n          int
+		atOnce     int
+		minHealthy int
+		stop       int
 	}{
 		{v1alpha1.ControlPlane, 1, 1, 0, 1}, {v1alpha1.ControlPlane, 2, 1, 1, 1}, {v1alpha1.ControlPlane, 3, 1, 2, 1},
 		{v1alpha1.ControlPlane, 5, 1, 3, 1},
@@ -284,14 +284,14 @@ func TestGroups(t *testing.T) {
 			m.Hosts = append(m.Hosts, v1alpha1.Host{Name: fmt.Sprint("m", i), Roles: []v1alpha1.Role{c.role}})
 		}
 		g := groups(m)
-		if len(g) != 1 || g[0].AtOnce != c.atOnce || g[0].MinWell != c.minWell || g[0].StopAfter != c.stop ||
+		if len(g) != 1 || g[0].AtOnce != c.atOnce || g[0].MinHealthy != c.minHealthy || g[0].StopAfter != c.stop ||
 			g[0].Canary != (c.role == v1alpha1.Worker) || len(g[0].Members) != c.n {
 			t.Errorf("%d with the role %s: %+v", c.n, c.role, g)
 		}
 	}
 }
 
-// Members are disturbed as those of their cluster, whatever else their hosts do, and hosts that carry events alone do
+// Members are disrupted as those of their cluster, whatever else their hosts do, and hosts that carry events alone do
 // not count for the main etcd.
 func TestGroupsOfMembers(t *testing.T) {
 	m := model(t)
@@ -307,7 +307,7 @@ func TestGroupsOfMembers(t *testing.T) {
 		cluster.MainMembers: "cp2 cp3 e1: 2", cluster.EventsMembers: "ev1: 0"}
 	for _, g := range groups(m) {
 		slices.Sort(g.Members)
-		if got := fmt.Sprintf("%s: %d", strings.Join(g.Members, " "), g.MinWell); got != want[g.Name] {
+		if got := fmt.Sprintf("%s: %d", strings.Join(g.Members, " "), g.MinHealthy); got != want[g.Name] {
 			t.Errorf("%s: %s, want %s", g.Name, got, want[g.Name])
 		}
 		delete(want, g.Name)

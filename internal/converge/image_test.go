@@ -17,7 +17,7 @@ func TestImages(t *testing.T) {
 	for _, c := range []struct {
 		roles []v1alpha1.Role
 		apart bool // members of etcd are on other hosts
-		alone bool // control planes are no nodes
+		alone bool // control planes have no Node objects
 		want  string
 	}{
 		{append(plane, v1alpha1.Worker), false, false,

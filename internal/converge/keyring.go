@@ -406,5 +406,5 @@ func (k *keyring) content(ctx context.Context, path string) ([]byte, error) {
 		k.files[path] = files[path]
 		return files[path], nil
 	}
-	return nil, fmt.Errorf("%s is to be had from none of the control planes: %w", path, errors.Join(failed...))
+	return nil, fmt.Errorf("no control plane could provide %s: %w", path, errors.Join(failed...))
 }

@@ -409,7 +409,7 @@ func TestFetching(t *testing.T) {
 			[]string{"cp1", "cp2", "cp3"}, ""},
 		{"nobody has it any more", machines{"cp2": changed, "cp3": without(keys, credential.ServiceAccountKey)},
 			[]string{"cp1", "cp2", "cp3"},
-			"/etc/kubernetes/pki/sa.key is to be had from none of the control planes: cp1 is gone\n" +
+			"no control plane could provide /etc/kubernetes/pki/sa.key: cp1 is gone\n" +
 				"/etc/kubernetes/pki/sa.key changed on cp2 meanwhile\ncp3 has no /etc/kubernetes/pki/sa.key any more"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {

@@ -18,8 +18,8 @@ func deliberate() []difference {
 		pods       = "the default, said since the cluster file says it"
 		leads      = "a new leader asks for accounts and tokens of all controllers before these begin, and would " +
 			"wait for its own limit"
-		upgrade = "an upgrade by kubeadm writes the manifest anew, with this"
-		users   = "by it kubeadm knows what it wrote itself, and may write anew; this is for it as if you had " +
+		upgrade = "an upgrade by kubeadm rewrites the manifest, with this"
+		users   = "by it kubeadm knows what it wrote itself, and may rewrite; this is for it as if you had " +
 			"written it"
 		ready    = "kubeadm's is asked every ten seconds whether it is ready, and looks up no names until then"
 		approver = "approves the certificates that kubelets serve with"

@@ -9,7 +9,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
-// differencesPage says to people what differs from kubeadm. What stands below the line that begins with generated is
+// differencesPage says to users what differs from kubeadm. What stands below the line that begins with generated is
 // made of the table.
 const (
 	differencesPage = "../../docs/kubeadm-differences.md"

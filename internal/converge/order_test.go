@@ -16,7 +16,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
-// The order of all steps of a dozen clusters lies in testdata/order, for people to read what a change does to it: each
+// The order of all steps of a dozen clusters lies in testdata/order, for humans to read what a change does to it: each
 // step with its hosts, and below it what has to be done before. What follows from that is left out.
 
 // certain are the steps that are done for certain before each one starts.

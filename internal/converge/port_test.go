@@ -57,8 +57,8 @@ func opened(c *cluster.Cluster, host string, f facts.Host) []string {
 	return slices.Concat(rules.Ports, rules.Protocols)
 }
 
-// Who carries static Pods and is no node is asked for nothing but those; metrics-server is asked on its host then.
-func TestOpenPortsOfHostsThatAreNoNodes(t *testing.T) {
+// A host with static Pods and no Node object is asked for nothing but those; metrics-server is asked on its host then.
+func TestOpenPortsOfHostsWithoutNodeObjects(t *testing.T) {
 	c := twoHosts(t, "controlPlane: {standalone: true}\n")
 	c.Hosts = append(c.Hosts, v1alpha1.Host{Name: "e1", Roles: []v1alpha1.Role{v1alpha1.Etcd}})
 	for host, want := range map[string]string{

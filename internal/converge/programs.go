@@ -7,7 +7,7 @@ import (
 	"github.com/kubewright/kubewright/internal/component/etcd"
 )
 
-// programs are what kubeadm has to be told of the programs of the control plane, so that an upgrade by it keeps that.
+// programs are what kubeadm has to be told of the binaries of the control plane, so that an upgrade by it keeps that.
 func programs(c *cluster.Cluster) (map[string]clusterobjects.Program, error) {
 	flags, err := etcd.OwnFlags(c)
 	if err != nil {

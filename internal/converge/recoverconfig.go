@@ -20,7 +20,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/files"
 )
 
-// Remembered is what a control plane remembers of what people said of its cluster.
+// Remembered is what a control plane remembers of what users said of its cluster.
 type Remembered struct {
 	// File is the cluster file that was applied last, or by which all was healthy last, byte by byte.
 	File []byte

@@ -71,7 +71,7 @@ func (l *lost) open(t *testing.T) *converge.Session {
 	}
 	s, err := converge.Open(t.Context(), converge.Options{
 		Cluster: &cluster.Cluster{Cluster: spec}, Holder: agent.Holder{Run: "run 1"}, Events: func(event.Event) {},
-		Blobs: noBlobs{}, Run: run.Options{WellWithin: time.Millisecond},
+		Blobs: noBlobs{}, Run: run.Options{HealthyWithin: time.Millisecond},
 		Connect: func(_ context.Context, h v1alpha1.Host, _ func(string)) (io.ReadWriteCloser, error) {
 			m := l.machines[h.Name]
 			if m == nil {

@@ -8,7 +8,7 @@ import (
 	"github.com/kubewright/kubewright/internal/pki"
 )
 
-// called makes a host of a cluster that people call something.
+// called makes a host of a cluster that users call something.
 func called(name, cluster, clusterName string) facts.Host {
 	f := of(name, cluster)
 	f.Identity.ClusterName = clusterName
@@ -90,10 +90,10 @@ func TestWhatMayBeReset(t *testing.T) {
 	}
 }
 
-// A member of a living etcd is not reset by itself: its data would be gone, and it would still count.
+// A member of a running etcd is not reset by itself: its data would be gone, and it would still count.
 func TestWhoIsNeeded(t *testing.T) {
 	ids := map[string]string{"c1": "a", "c2": "b", "c3": "c", "old": "d"}
-	// living makes a host whose member knows the members of some hosts.
+	// runningHosts makes a host whose member knows the members of some hosts.
 	runningHosts := func(name string, quorum bool, members ...string) facts.Host {
 		f := of(name, "x")
 		f.Kubernetes = facts.Kubernetes{Formed: true, Etcd: facts.Etcd{Data: true, Log: true, ID: ids[name],

@@ -263,7 +263,7 @@ const leastBump = 1_000_000_000
 
 // bump is by how much etcd's revision is raised: to the milliseconds since 1970. Nobody writes a thousand times a
 // second for long, so that is more than any revision that the cluster ever had, also after restores before this one.
-// Whoever watched finds that what he knows is old, and reads all anew.
+// Watchers find that their caches are stale, and relist.
 func bump(revision int64, now time.Time) int64 { return max(leastBump, now.UnixMilli()-revision) }
 
 // compare has the first control plane that can say what would become of the cluster.
@@ -406,7 +406,7 @@ func (s *Session) Interrupted() string {
 
 // putRight has the API forget what is of the past: nodes of hosts that left the cluster file, which controllers would
 // wait for, and how Kubewright's own workloads were. Nodes that somebody else had join stay: their kubelets run, and
-// would not register anew before they are restarted.
+// would not register again before they are restarted.
 func (s *Session) putRight(ctx context.Context) error {
 	nodes, err := s.Nodes(ctx)
 	if err != nil {
@@ -464,7 +464,7 @@ func (s *Session) runSteps(ctx context.Context, steps []plan.Step) error {
 	}
 }
 
-// closure are some steps, and all that they wait for. They belong to no group: there is nothing left to disturb.
+// closure are some steps, and all that they wait for. They belong to no group: there is nothing left to disrupt.
 func closure(all []plan.Step, these []plan.StepID) []plan.Step {
 	wanted := map[plan.StepID]bool{}
 	byID := map[plan.StepID]plan.Step{}

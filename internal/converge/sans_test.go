@@ -62,7 +62,7 @@ func changed(t *testing.T, before, after []plan.Step) []string {
 }
 
 // A name more of the API has each API server get another serving certificate, one control plane after the other, and
-// nothing is restarted: API servers read theirs anew.
+// nothing is restarted: API servers reload theirs.
 func TestNameMoreOfTheAPI(t *testing.T) {
 	plane, worker := runningHosts(t)
 	before, after := stepsOfRunning(t, sansFile, plane, worker),

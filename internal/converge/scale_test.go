@@ -87,7 +87,7 @@ type scale struct {
 	Phases []phase
 	// Peak is the most memory that the process ever had, in bytes.
 	Peak int64
-	// CPU is how long processors worked for it.
+	// CPU is how long CPUs worked for it.
 	CPU time.Duration
 	// Hosts are what the process of the hosts took.
 	Hosts *scale
@@ -249,7 +249,7 @@ func (m *manyHosts) elsewhere(t *testing.T, n int) func() *scale {
 	}
 }
 
-// processor is how long processors worked for this process.
+// processor is how long CPUs worked for this process.
 func processor(t *testing.T) time.Duration {
 	t.Helper()
 	var u syscall.Rusage
@@ -361,7 +361,7 @@ func (m *manyHosts) facts() map[string]facts.Host {
 	return all
 }
 
-// places are the programs that containerd consists of, by where they belong.
+// places are the binaries that containerd consists of, by where they belong.
 var places = map[string]string{
 	"runc": "usr/local/bin/runc", "containerd": "usr/local/bin/containerd",
 	"containerd-shim-runc-v2": "usr/local/bin/containerd-shim-runc-v2",
@@ -369,7 +369,7 @@ var places = map[string]string{
 	"kubernetes": "usr/local/bin/kubernetes",
 }
 
-// addPrograms makes a bundle of small programs.
+// addPrograms makes a bundle of small binaries.
 func (m *manyHosts) addPrograms(t *testing.T) {
 	t.Helper()
 	m.bundle = &bundle.Bundle{Kubernetes: "v1.37.1", Platform: "linux/amd64",

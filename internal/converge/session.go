@@ -388,7 +388,7 @@ func onlyThere(steps []plan.Step, hosts map[string]facts.Host) []plan.Step {
 	return steps
 }
 
-// groups rule how many hosts are disturbed at once.
+// groups rule how many hosts are disrupted at once.
 func groups(c *cluster.Cluster) []plan.Group {
 	members := map[string][]string{}
 	for _, h := range c.Hosts {
@@ -413,7 +413,7 @@ func groups(c *cluster.Cluster) []plan.Group {
 			// all.
 			g.AtOnce, g.Canary, g.StopAfter = max(1, n/10), true, max(1, n/20)
 		default:
-			g.MinWell = min(n/2+1, n-1)
+			g.MinHealthy = min(n/2+1, n-1)
 		}
 		all = append(all, g)
 	}

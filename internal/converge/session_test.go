@@ -261,7 +261,7 @@ func TestWaitingRunSeesWhatTheOtherDid(t *testing.T) {
 	})
 }
 
-// TestLeftHost takes a host out of the file: it is remembered, and put back when that is asked for.
+// TestLeftHost takes a host out of the file: it is remembered, and restored when that is asked for.
 func TestLeftHost(t *testing.T) {
 	calm(t, func(f *simFleet) {
 		left := f.names[len(f.names)-1]

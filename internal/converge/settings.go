@@ -25,7 +25,7 @@ func (w Wish) settingsOnTheWay(c component.Context, wanted *bundle.Bundle) []pla
 	return list
 }
 
-// settings says which flags, feature gates and fields of the cluster file the programs of the bundle do not take: they
+// settings says which flags, feature gates and fields of the cluster file the binaries of the bundle do not take: they
 // do not start by them, or ignore them. Nothing is said of programs that nobody asked when the bundle was built.
 func settings(c component.Context, wanted *bundle.Bundle) []plan.Finding {
 	s := settingsCheck{bundle: wanted, unchanged: c.Running && !c.Upgrades(),

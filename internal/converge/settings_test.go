@@ -29,7 +29,7 @@ type recordedSettings struct {
 	Kubernetes, Etcd *bundle.Settings
 }
 
-// bundle is one of Kubernetes v1.37.1 with such programs.
+// bundle is one of Kubernetes v1.37.1 with such binaries.
 func (r recordedSettings) bundle() *bundle.Bundle {
 	b := everything()
 	b.Parts = append(b.Parts,

@@ -39,7 +39,7 @@ type simHost struct {
 	warm        time.Time // when the service answers after its last start
 	unhealthy   time.Time // since when it does not, if it does not
 	read        string    // what the service read when it was started last
-	disturbedBy string    // the run that touched the service last
+	disruptedBy string    // the run that touched the service last
 }
 
 // chance is a source of randomness that depends on the seed and on what it is for, not on the order in which goroutines
@@ -107,7 +107,7 @@ func (h *simHost) answers() bool {
 	return h.up && runs && !h.restarting && !time.Now().Before(h.warm)
 }
 
-// state of the machine, without what is not Kubewright's to put back.
+// state of the machine, without what is not Kubewright's to restore.
 func (h *simHost) state() map[string]string {
 	s := h.machine.State()
 	for key := range s {
@@ -366,11 +366,11 @@ func (h *simHost) owns(id resource.ID) bool {
 	return false
 }
 
-// disturb is a change of the service, which takes a while, and must be allowed.
-func (a *simAgent) disturb(what string, change func() error) error {
+// disrupt is a change of the service, which takes a while, and must be allowed.
+func (a *simAgent) disrupt(what string, change func() error) error {
 	h := a.host
 	return a.do(resource.ID{Kind: "unit", Name: service}, what, func() error {
-		h.fleet.disturb(h, a.operator)
+		h.fleet.disrupt(h, a.operator)
 		h.mu.Lock()
 		random := chance(h.fleet.seed, h.name, "disturbance", h.operations)
 		h.mu.Unlock()
@@ -439,11 +439,11 @@ func (s agentSystemd) change(op, name string, change func(context.Context, strin
 		func() error { return change(context.Background(), name) })
 }
 
-func (s agentSystemd) disturb(op, name string, change func(context.Context, string) error) error {
+func (s agentSystemd) disrupt(op, name string, change func(context.Context, string) error) error {
 	if name != service {
 		return s.change(op, name, change)
 	}
-	return s.a.disturb(op+" "+name, func() error { return change(context.Background(), name) })
+	return s.a.disrupt(op+" "+name, func() error { return change(context.Background(), name) })
 }
 
 func (s agentSystemd) DaemonReload(ctx context.Context) error {
@@ -451,15 +451,15 @@ func (s agentSystemd) DaemonReload(ctx context.Context) error {
 }
 
 func (s agentSystemd) Start(_ context.Context, name string) error {
-	return s.disturb("start", name, s.Systemd.Start)
+	return s.disrupt("start", name, s.Systemd.Start)
 }
 
 func (s agentSystemd) Stop(_ context.Context, name string) error {
-	return s.disturb("stop", name, s.Systemd.Stop)
+	return s.disrupt("stop", name, s.Systemd.Stop)
 }
 
 func (s agentSystemd) Restart(_ context.Context, name string) error {
-	return s.disturb("restart", name, s.Systemd.Restart)
+	return s.disrupt("restart", name, s.Systemd.Restart)
 }
 
 func (s agentSystemd) Reload(_ context.Context, name string) error {

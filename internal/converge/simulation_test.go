@@ -40,10 +40,10 @@ var (
 // agents and what they speak. Only machines, the network between them and time are made up. A fleet is a seed: -seed N
 // replays one.
 //
-// Hosts die and come back, connections are cut or stall, agents are killed before and after whatever they do,
-// operators are killed, interrupted, and come several at once, answers are slow, clocks jump. All along, no agent
-// writes without its machine's lock, no member of a group is disturbed that may not be, and what is put on a machine is
-// remembered there first. When the faults cease, it converges, then does nothing more, and can all be taken back.
+// Hosts die and come back, connections are cut or stall, agents are killed before and after whatever they do, operators
+// are killed, interrupted, and come several at once, answers are slow, clocks jump. All along, no agent writes without
+// its machine's lock, no member of a group is disrupted that may not be, and what is put on a machine is remembered
+// there first. When the faults cease, it converges, then does nothing more, and can all be undone.
 func TestSimulation(t *testing.T) {
 	first, n := uint64(1), uint64(*fleets)
 	if *seed != 0 {
@@ -157,7 +157,7 @@ func (f *simFleet) risesAfter(h *simHost, random *rand.Rand) {
 
 // members of the group that a host belongs to, and how many of them may be disrupted at once, and have to be healthy
 // meanwhile: what internal/converge/session.go says, in other words.
-func (f *simFleet) members(h *simHost) (others []*simHost, minWell int) {
+func (f *simFleet) members(h *simHost) (others []*simHost, minHealthy int) {
 	group := h.name[:1]
 	for _, name := range f.names {
 		if name != h.name && name[:1] == group {
@@ -165,45 +165,46 @@ func (f *simFleet) members(h *simHost) (others []*simHost, minWell int) {
 		}
 	}
 	if group == "c" && len(others) > 0 {
-		minWell = 2 // of three
+		minHealthy = 2 // of three
 	}
-	return others, minWell
+	return others, minHealthy
 }
 
-// disturb notes that an operator's agent touches the service of a host, and sees whether that is allowed. What became
-// well after the plan was made counts as what the plan saw.
-func (f *simFleet) disturb(h *simHost, o *simOperator) {
+// disrupt notes that an operator's agent touches the service of a host, and sees whether that is allowed. What became
+// healthy after the plan was made counts as what the plan saw.
+func (f *simFleet) disrupt(h *simHost, o *simOperator) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	by := "" // what was unhealthy before is not disturbed
+	by := "" // what was unhealthy before is not disrupted
 	h.mu.Lock()
 	known := !h.warm.After(o.planned()) && !h.changed.After(o.planned())
 	h.mu.Unlock()
 	if h.answers() && known && !strings.HasPrefix(o.id, "reset") {
 		by = o.id
-		others, minWell := f.members(h)
-		well, disturbed := 0, 0
+		others, minHealthy := f.members(h)
+		healthy, disrupted := 0, 0
 		for _, m := range others {
 			answers := m.answers()
 			m.mu.Lock()
-			by, since := m.disturbedBy, m.unhealthy
+			by, since := m.disruptedBy, m.unhealthy
 			up := m.up
 			m.mu.Unlock()
 			switch {
 			case answers:
-				well++
+				healthy++
 			case by == o.id && up:
-				disturbed++
+				disrupted++
 			case since.After(o.planned()):
-				well++ // as far as anybody can know
+				healthy++ // as far as anybody can know
 			}
 		}
-		if disturbed > 0 {
-			f.violated("%s: the run %s disturbs it and %d others at once", h.name, o.id, disturbed)
+		if disrupted > 0 {
+			f.violated("%s: the run %s disturbs it and %d others at once", h.name, o.id, disrupted)
 		}
-		if well < minWell {
-			f.violated("%s: the run %s disrupts it while %d others are healthy, and %d have to be", h.name, o.id, well,
-				minWell)
+		if healthy < minHealthy {
+			f.violated("%s: the run %s disrupts it while %d others are healthy, and %d have to be", h.name,
+				o.id, healthy,
+				minHealthy)
 		}
 		h.mu.Lock()
 		h.unhealthy = time.Now()
@@ -211,7 +212,7 @@ func (f *simFleet) disturb(h *simHost, o *simOperator) {
 	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.restarting, h.disturbedBy = true, by
+	h.restarting, h.disruptedBy = true, by
 }
 
 // simOperator is a run of the program.
@@ -297,7 +298,7 @@ func (o *simOperator) heard(v event.Event) {
 	}
 }
 
-// noBlobs are for programs and packages, which the simulation has none of.
+// noBlobs are for binaries and packages, which the simulation has none of.
 type noBlobs struct{}
 
 func (noBlobs) Open(digest string) (io.ReadCloser, error) {
@@ -309,7 +310,7 @@ func (o *simOperator) options(version int) converge.Options {
 		Cluster: &cluster.Cluster{Cluster: o.fleet.spec}, Components: o.components(version), Connect: o.connect,
 		Blobs: noBlobs{}, Events: o.heard,
 		Holder: agent.Holder{Run: o.id, Who: "somebody", From: "somewhere", Since: time.Now(), Doing: "apply sim"},
-		Run:    run.Options{WellWithin: 30 * time.Second},
+		Run:    run.Options{HealthyWithin: 30 * time.Second},
 	}
 }
 
@@ -333,7 +334,7 @@ func (o *simOperator) reset(ctx context.Context) error {
 	return s.Reset(ctx, o.fleet.names)
 }
 
-// components are made up, of what real ones are made of: preparation, something slow, a service that is disturbed by
+// components are made up, of what real ones are made of: preparation, something slow, a service that is disrupted by
 // what it reads, which on workers waits for that of any one control plane, and something after it. Versions differ.
 func (o *simOperator) components(version int) converge.Components {
 	return func(w converge.Wish) ([]plan.Step, []plan.Finding) {

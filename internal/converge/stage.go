@@ -16,13 +16,13 @@ import (
 	"github.com/kubewright/kubewright/internal/plan"
 )
 
-// stage is what an upgrade takes next. To another minor version it goes in two: first the programs of control planes
+// stage is what an upgrade takes next. To another minor version it goes in two: first the binaries of control planes
 // are those of the newer one and behave as the older, so that all can go back; when all of them do, the cluster is of
 // the newer one. Which stage it is follows from the API servers and etcd members that there are.
 type stage struct {
 	// bundle is what the cluster is to be of now.
 	bundle *bundle.Bundle
-	// ahead is where the programs of control planes come from in the first of the two stages; nil otherwise.
+	// ahead is where the binaries of control planes come from in the first of the two stages; nil otherwise.
 	ahead *bundle.Bundle
 	// leaves is what the cluster is of until the second stage begins; nil otherwise.
 	leaves *bundle.Bundle
@@ -126,7 +126,7 @@ func (w Wish) via(wanted *bundle.Bundle) (list []*bundle.Bundle, lacks []plan.Fi
 }
 
 // minorStage is that of an upgrade to another minor version: the next one after what API servers behave as. ahead says
-// that all of them have its programs.
+// that all of them have its binaries.
 func (w Wish) minorStage(wanted *bundle.Bundle, servers []server, reached int, ahead bool) (stage, []plan.Finding) {
 	next, lacks := w.bundleOf(reached+1, wanted, servers)
 	if lacks != nil {

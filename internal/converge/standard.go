@@ -35,7 +35,7 @@ func Standard(b *bundle.Bundle) Components {
 }
 
 // contents is the table of contents: what a cluster is made of, in the order in which a person would build it. Only
-// steps depend on the wish.
+// steps depend on the Wish.
 func (w Wish) contents() component.List {
 	return component.List{
 		hostprep.Component(), timesync.Component(hostprep.Provides),
@@ -47,7 +47,7 @@ func (w Wish) contents() component.List {
 	}
 }
 
-// build makes steps of components, and looks for what stands in their way.
+// build makes steps of components, and looks for what blocks them.
 func (w Wish) build(b *bundle.Bundle, contents component.List) ([]plan.Step, []plan.Finding) {
 	c, onTheWay := w.context(b)
 	c.All = contents

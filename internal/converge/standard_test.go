@@ -105,7 +105,7 @@ func hostsOf(steps []plan.Step, name string) (hosts []string) {
 	return hosts
 }
 
-// living is a machine of a running cluster, with all keys if it is a control plane.
+// runningHosts is a machine of a running cluster, with all keys if it is a control plane.
 func runningHosts(t *testing.T) (plane, worker facts.Kubernetes) {
 	t.Helper()
 	keys := madeFor(t, ringCluster(t, ""))
@@ -140,10 +140,10 @@ func TestStandardOfANewCluster(t *testing.T) {
 
 // A kubelet that is healthy ends and starts static Pods; one that is not comes before them.
 func TestStandardOrdersKubelets(t *testing.T) {
-	well, worker := runningHosts(t)
-	noKubelet, noAPI := well, well
+	healthy, worker := runningHosts(t)
+	noKubelet, noAPI := healthy, healthy
 	noKubelet.Kubelet, noAPI.API = false, false
-	steps, problems := standard(t, map[string]facts.Kubernetes{"cp1": well, "cp2": noKubelet, "cp3": noAPI,
+	steps, problems := standard(t, map[string]facts.Kubernetes{"cp1": healthy, "cp2": noKubelet, "cp3": noAPI,
 		"w1": worker, "w2": worker})
 	if got := blocking(problems); len(got) > 0 {
 		t.Errorf("in the way stands %q", got)

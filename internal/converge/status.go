@@ -73,7 +73,7 @@ type NodeStatus struct {
 	Cordoned bool   `json:"cordoned,omitempty"`
 }
 
-// ControlPlaneStatus is how the programs of a control plane are.
+// ControlPlaneStatus is how the binaries of a control plane are.
 type ControlPlaneStatus struct {
 	Host              string        `json:"host"`
 	APIServer         ProgramStatus `json:"apiServer"`

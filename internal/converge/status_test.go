@@ -27,7 +27,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
 )
 
-var update = flag.Bool("update", false, "write the golden files anew")
+var update = flag.Bool("update", false, "rewrite the golden files")
 
 const statusFile = `apiVersion: kubewright.dev/v1alpha1
 kind: Cluster
@@ -151,9 +151,9 @@ func (w *world) look() Status {
 // TestStatus also shows what programs read: the fields of these files stay.
 func TestStatus(t *testing.T) {
 	for _, c := range []struct {
-		name   string
-		breaks func(w *world)
-		well   bool
+		name    string
+		breaks  func(w *world)
+		healthy bool
 	}{
 		{"well", func(*world) {}, true},
 		{"no-cluster", func(w *world) {
@@ -230,7 +230,7 @@ func TestStatus(t *testing.T) {
 			w := newWorld(t)
 			c.breaks(w)
 			s := w.look()
-			if s.Healthy != c.well {
+			if s.Healthy != c.healthy {
 				t.Errorf("well is %t", s.Healthy)
 			}
 			golden(t, "status-"+c.name+".json", s)

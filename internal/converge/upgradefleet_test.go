@@ -32,7 +32,7 @@ var upgrades = flag.Int("upgrades", 200, "how many fleets TestUpgradeOfFleets up
 // full; the first new API server does not start for a while. At no moment is a kubelet of a worker newer than an API
 // server, or restarted while there is none, a kubelet restarted while static Pods of its host are replaced, or
 // kube-proxy rolled out before images are where they can be. Half of them go to another minor version: no API server
-// behaves as the new one before all have its programs and there is a backup, and no kubelet becomes one of it before
+// behaves as the new one before all have its binaries and there is a backup, and no kubelet becomes one of it before
 // its node is drained, of which there are never too many. In the end all is done that can be.
 func TestUpgradeOfFleets(t *testing.T) {
 	plane, worker := runningHosts(t)
@@ -334,7 +334,7 @@ func (f *upgradeFleet) allowedInMinor(s plan.Step) {
 	}
 }
 
-// undisturbed holds that no two hosts restart static Pods by their kubelets at once, and that nothing which Services
+// undisrupted holds that no two hosts restart static Pods by their kubelets at once, and that nothing which Services
 // depend on restarts during a drain.
 func (f *upgradeFleet) undisturbed(s plan.Step) {
 	var drains, kubelets, others []string

@@ -14,7 +14,7 @@ func Check(steps []Step, groups []Group) error {
 	group := map[string]bool{}
 	for _, g := range groups {
 		if g.AtOnce < 1 {
-			return fmt.Errorf("group %s may disturb %d members at once", g.Name, g.AtOnce)
+			return fmt.Errorf("group %s may disrupt %d members at once", g.Name, g.AtOnce)
 		}
 		group[g.Name] = true
 	}
@@ -30,7 +30,7 @@ func Check(steps []Step, groups []Group) error {
 	resources := map[string]map[resource.ID]bool{}
 	for _, s := range steps {
 		if s.Until != (StepID{}) && !known[s.Until] {
-			return fmt.Errorf("step %s disturbs until %s, which is none", s.StepID, s.Until)
+			return fmt.Errorf("step %s disrupts until %s, which is none", s.StepID, s.Until)
 		}
 		for _, c := range s.Requires {
 			for _, id := range c.Of {

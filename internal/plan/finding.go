@@ -1,6 +1,6 @@
 package plan
 
-// Kind says what a finding is about, for who looks for causes: messages are for people.
+// Kind says what a finding is about, for who looks for causes: messages are for humans.
 type Kind string
 
 // The kinds that somebody looks for; all else has none.

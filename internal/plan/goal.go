@@ -9,7 +9,7 @@ import (
 
 // Goal is what steps wait for by name, whoever brings it about. Its values are the same wherever it is named.
 type Goal struct {
-	// Name as people read it: "etcd member".
+	// Name as users read it: "etcd member".
 	Name string
 	// Host is the one that it is about; empty for what is the cluster's.
 	Host string

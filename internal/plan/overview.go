@@ -125,12 +125,12 @@ type danger struct {
 	hosts       []string
 }
 
-// does says what a change that disturbs does to what runs, by the names that people know it by: a Pod, and not the file
+// does says what a change that disrupts does to what runs, by the names that users know it by: a Pod, and not the file
 // that the kubelet runs it from.
 func does(id resource.ID, c resource.Change) string {
 	what := id.String()
 	switch id.Kind {
-	case "file": // of files, only manifests of static Pods disturb
+	case "file": // of files, only manifests of static Pods disrupt
 		what = "static Pod " + strings.TrimSuffix(path.Base(id.Name), ".yaml")
 	case "pod-restart":
 		what = "static Pod " + id.Name
@@ -138,7 +138,7 @@ func does(id resource.ID, c resource.Change) string {
 		what = "static Pod " + c.What
 	case "unit-stopped":
 		what = "unit " + id.Name
-	case "object": // of objects, only templates of Pods disturb
+	case "object": // of objects, only templates of Pods disrupt
 		how := " by a rolling update"
 		if strings.HasPrefix(id.Name, "DaemonSet ") {
 			how = ", node by node"
@@ -161,7 +161,7 @@ func does(id resource.ID, c resource.Change) string {
 	return what
 }
 
-// alarm is the colour of what happens to a resource that disturbs or goes: red if something is lost or Pods are
+// alarm is the colour of what happens to a resource that disrupts or goes: red if something is lost or Pods are
 // evicted, yellow if something that runs stops, and none if only Kubewright itself had a use for it.
 func alarm(id resource.ID, a Action) string {
 	switch {

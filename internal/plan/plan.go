@@ -97,7 +97,7 @@ type Plan struct {
 	Missing map[string]string `json:"missing,omitempty"`
 	// Hosts are all that the plan is about.
 	Hosts []string `json:"hosts"`
-	// Groups that steps may disturb.
+	// Groups that steps may disrupt.
 	Groups []Group `json:"-"`
 	// Graph are all steps that were asked for, those with nothing to do included: others wait for them.
 	Graph []Step `json:"-"`
@@ -371,7 +371,7 @@ func (p *Plan) BlockedHosts() map[string]string {
 	return m
 }
 
-// Digest of what the plan does: of it as people read it, and of the contents of files, which they may not see whole.
+// Digest of what the plan does: of it as users read it, and of the contents of files, which they may not see whole.
 // Health, notes and problems are no part of it: they come and go.
 func (p *Plan) Digest() string {
 	type change struct {

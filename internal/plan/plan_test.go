@@ -19,7 +19,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/systemd"
 )
 
-var update = flag.Bool("update", false, "write the golden files anew")
+var update = flag.Bool("update", false, "rewrite the golden files")
 
 const secret = "s3cret-t0ken"
 
@@ -29,7 +29,7 @@ var (
 		Content: []byte(secret)}
 	unit = systemd.Unit{Name: "a.service", Active: true, Enabled: true, RestartOn: []resource.ID{config.ID(),
 		token.ID()}}
-	well = systemd.UnitActive{Name: "a.service"}
+	healthy = systemd.UnitActive{Name: "a.service"}
 )
 
 func id(host, name string) plan.StepID { return plan.StepID{Host: host, Name: name} }
@@ -41,7 +41,7 @@ func steps() []plan.Step {
 		all = append(all,
 			plan.Step{StepID: id(h, "before"), Resources: []resource.Resource{kernel.Sysctl{Name: "a.b", Value: "1"}}},
 			plan.Step{StepID: id(h, "service"), Group: "members", Resources: []resource.Resource{config, token, unit},
-				Ensures:  []resource.Probe{well},
+				Ensures:  []resource.Probe{healthy},
 				Requires: []plan.Condition{plan.After(id(h, "before"))}},
 		)
 	}
@@ -234,7 +234,7 @@ m1
 	}
 }
 
-// What happens to what runs is said as people know it, and red is what is lost, not what Kubewright tidies up.
+// What happens to what runs is said as users know it, and red is what is lost, not what Kubewright tidies up.
 func TestWarningsInColor(t *testing.T) {
 	change := func(kind, name string, action plan.Action, c resource.Change) plan.ResourceChange {
 		return plan.ResourceChange{Resource: resource.ID{Kind: kind, Name: name}, Action: action,

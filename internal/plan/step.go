@@ -1,5 +1,5 @@
 // Package plan is what shall be done, before it is done: steps with their resources, what they have to wait for, what
-// they may disturb; and the difference between what was observed and what shall be, as people read it. It is pure: it
+// they may disrupt; and the difference between what was observed and what shall be, as users read it. It is pure: it
 // connects to nothing and does nothing.
 package plan
 
@@ -35,10 +35,10 @@ type Step struct {
 	// Steady has the next steps on its host wait until that stayed healthy. After others they begin as soon as it is
 	// healthy.
 	Steady bool
-	// Group is the name of the group whose member the step disturbs (Member); empty if it disturbs none.
+	// Group is the name of the group whose member the step disrupts (Member); empty if it disrupts none.
 	Group string
-	// Until is the step that ends the disturbance, where that is not its own end: one that drains a node, until
-	// it is back.
+	// Until is the step that ends the disruption, where that is not its own end: one that drains a node, until it is
+	// back.
 	Until StepID
 	// Replaces are resources of other hosts that its host needs no more once it is done: where they are no longer
 	// wanted, they go after it.
@@ -52,13 +52,13 @@ type Step struct {
 	Reset bool
 }
 
-// Member is the host that the step disturbs: the one that it is about, or its own.
+// Member is the host that the step disrupts: the one that it is about, or its own.
 func (s Step) Member() string { return cmp.Or(s.About, s.Host) }
 
 // Condition holds while enough of some steps are done and what they ensure is healthy. It fails when too few are left
 // that could still come true.
 type Condition struct {
-	// Name as people read it: "containerd of m1 answers".
+	// Name as users read it: "containerd of m1 answers".
 	Name string
 	Of   []StepID
 	// AtLeast is how many; 0 is all of them.
@@ -87,15 +87,15 @@ func After(ids ...StepID) Condition {
 	return Condition{Name: name, Of: ids}
 }
 
-// Group rules how many of its members are disturbed at once.
+// Group rules how many of its members are disrupted at once.
 type Group struct {
 	Name    string
 	Members []string // hosts
 	// AtOnce is how many members may be disrupted at once; at least 1.
 	AtOnce int
-	// MinWell is how many members have to stay healthy: a member that is healthy is disturbed only if this many others
-	// are.
-	MinWell int
+	// MinHealthy is how many members have to stay healthy: a member that is healthy is disrupted only if this many
+	// others are.
+	MinHealthy int
 	// Canary has one member go first, alone.
 	Canary bool
 	// StopAfter is after how many failed members no further one is disrupted; 0 is never.

@@ -11,7 +11,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
-// TextOptions are how a plan is written for people.
+// TextOptions are how a plan is written for humans.
 type TextOptions struct {
 	// Lines of each file that are shown at most; 0 is all.
 	Lines int
@@ -59,7 +59,7 @@ func (t *textWriter) printf(color, format string, args ...any) {
 	_, t.err = io.WriteString(t.w, s)
 }
 
-// Text writes a plan for people: first on a few lines what it comes to, then by host and step, changed lines of files,
+// Text writes a plan for humans: first on a few lines what it comes to, then by host and step, changed lines of files,
 // why something restarts, what is unknown. What is the same as on a host before is only counted; what is new is only
 // named, unless all lines are asked for.
 func (p *Plan) Text(w io.Writer, o TextOptions) error {

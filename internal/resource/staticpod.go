@@ -38,7 +38,7 @@ func EndStaticPod(ctx context.Context, env *Env, p StaticPod) error {
 		return TransientError{err}
 	}
 	if err := StopContainers(ctx, env, p.Socket, pods, StopTime); err != nil {
-		return TransientError{fmt.Errorf("stopping %s, so that the kubelet starts it anew: %w", p.Name, err)}
+		return TransientError{fmt.Errorf("stopping %s, so that the kubelet restarts it: %w", p.Name, err)}
 	}
 	return nil
 }

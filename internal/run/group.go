@@ -14,10 +14,10 @@ type group struct {
 	plan.Group
 	// why members are unhealthy: the names of steps, or gone; others are taken to be healthy
 	unhealthy map[string]map[string]bool
-	disturbed map[string]int // members that were healthy and are being worked on: how many steps do
-	// members that were disturbed and did not become well again, in this run or before
+	disrupted map[string]int // members that were healthy and are being worked on: how many steps do
+	// members that were disrupted and did not become healthy again, in this run or before
 	failed    map[string]bool
-	succeeded bool    // one was disturbed and became well again
+	succeeded bool    // one was disrupted and became healthy again
 	trials    *trials // of all groups
 }
 
@@ -75,7 +75,7 @@ const gone = ""
 // newGroup is a group of which some members failed in runs before.
 func newGroup(g plan.Group, failed []string, all *trials) *group {
 	s := &group{
-		Group: g, unhealthy: map[string]map[string]bool{}, disturbed: map[string]int{}, failed: map[string]bool{},
+		Group: g, unhealthy: map[string]map[string]bool{}, disrupted: map[string]int{}, failed: map[string]bool{},
 		trials: all,
 	}
 	for _, m := range g.Members {
@@ -92,17 +92,17 @@ func (g *group) recovered(atWork func(host string) bool) {
 	maps.DeleteFunc(g.failed, func(host string, _ bool) bool { return g.countsOn(host) && !atWork(host) })
 }
 
-// isWell says whether a member is healthy as far as is known, so that work on it may disturb it.
-func (g *group) isWell(host string) bool {
+// isHealthy says whether a member is healthy as far as is known, so that work on it may disrupt it.
+func (g *group) isHealthy(host string) bool {
 	u := g.unhealthy[host]
 	return len(u) == 0 || len(u) == 1 && u[gone]
 }
 
-// countsOn says whether others may be disturbed because a member is healthy.
+// countsOn says whether others may be disrupted because a member is healthy.
 func (g *group) countsOn(host string) bool { return len(g.unhealthy[host]) == 0 }
 
-// notWell notes that a member is not, because of a step or because it is gone.
-func (g *group) notWell(host, why string) {
+// markUnhealthy notes that a member is not, because of a step or because it is gone.
+func (g *group) markUnhealthy(host, why string) {
 	if u, member := g.unhealthy[host]; member {
 		u[why] = true
 	}
@@ -121,7 +121,7 @@ func (g *group) broken(host, step string) []string {
 	return slices.Sorted(maps.Keys(all))
 }
 
-// refusal says why a member that is healthy may not be disturbed now by a step; empty if it may.
+// refusal says why a member that is healthy may not be disrupted now by a step; empty if it may.
 func (g *group) refusal(host, step string) string {
 	others := 0
 	for m := range g.unhealthy {
@@ -133,12 +133,12 @@ func (g *group) refusal(host, step string) string {
 	switch {
 	case g.StopAfter > 0 && len(broken) >= g.StopAfter:
 		return few(broken) + " failed, so no further one is disrupted"
-	case others < g.MinWell:
+	case others < g.MinHealthy:
 		return fmt.Sprintf("%d of the other %s are healthy, and %d have to be while it is disrupted", others, g.Name,
-			g.MinWell)
-	case len(g.disturbed) >= g.AtOnce:
+			g.MinHealthy)
+	case len(g.disrupted) >= g.AtOnce:
 		return fmt.Sprintf("%d of the %s may be disrupted at once", g.AtOnce, g.Name)
-	case g.Canary && !g.succeeded && len(g.disturbed) > 0:
+	case g.Canary && !g.succeeded && len(g.disrupted) > 0:
 		return fmt.Sprintf("one of the %s goes first, alone", g.Name)
 	case g.trials.elsewhere(step, g.Name):
 		return "the first host that gets it shows whether it goes well"
@@ -157,24 +157,24 @@ func few(hosts []string) string {
 
 func (g *group) admits(host, step string) bool { return g.refusal(host, step) == "" }
 
-// begin notes that a step that disturbs something begins, and says whether it disturbs a member that was healthy. What
-// was unhealthy before is not disturbed by it.
+// begin notes that a step that disrupts something begins, and says whether it disrupts a member that was healthy. What
+// was unhealthy before is not disrupted by it.
 func (g *group) begin(host, step string) bool {
-	disturbs := g.isWell(host) || g.disturbed[host] > 0
-	if disturbs {
-		g.disturbed[host]++
+	disrupts := g.isHealthy(host) || g.disrupted[host] > 0
+	if disrupts {
+		g.disrupted[host]++
 		g.trials.begin(step, g.Name)
 	}
-	g.notWell(host, step)
-	return disturbs
+	g.markUnhealthy(host, step)
+	return disrupts
 }
 
-// end notes how a step ended, and whether it was one that disturbs something.
-func (g *group) end(host, step string, disturbs, success bool) {
-	disturbed := disturbs && g.disturbed[host] > 0
-	if disturbed {
-		if g.disturbed[host]--; g.disturbed[host] == 0 {
-			delete(g.disturbed, host)
+// end notes how a step ended, and whether it was one that disrupts something.
+func (g *group) end(host, step string, disrupts, success bool) {
+	disrupted := disrupts && g.disrupted[host] > 0
+	if disrupted {
+		if g.disrupted[host]--; g.disrupted[host] == 0 {
+			delete(g.disrupted, host)
 		}
 		g.trials.end(step, g.Name)
 	}
@@ -185,12 +185,12 @@ func (g *group) end(host, step string, disturbs, success bool) {
 		if len(g.unhealthy[host]) == 0 {
 			delete(g.failed, host) // what failed in a run before is done
 		}
-		g.succeeded = g.succeeded || disturbed
-		g.trials.passed[step] = g.trials.passed[step] || disturbed
+		g.succeeded = g.succeeded || disrupted
+		g.trials.passed[step] = g.trials.passed[step] || disrupted
 		return
 	}
-	g.notWell(host, step)
-	if disturbed {
+	g.markUnhealthy(host, step)
+	if disrupted {
 		g.failed[host] = true
 		g.trials.fails(step, host, g)
 	}

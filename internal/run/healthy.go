@@ -20,13 +20,13 @@ const (
 	longestPause  = time.Second
 )
 
-// wellNow waits until what a step ensures is healthy, and says why it is not yet. On a member that was healthy before
-// it has to stay so for a while.
-func (e *execution) wellNow(ctx context.Context, h Host, n *node) error {
+// healthyNow waits until what a step ensures is healthy, and says why it is not yet. On a member that was healthy
+// before it has to stay so for a while.
+func (e *execution) healthyNow(ctx context.Context, h Host, n *node) error {
 	if len(n.Ensures) == 0 {
 		return nil
 	}
-	lasting, within := time.Duration(0), e.o.WellWithin
+	lasting, within := time.Duration(0), e.o.HealthyWithin
 	if n.disrupts {
 		lasting = e.o.HealthyFor
 	}
@@ -37,7 +37,7 @@ func (e *execution) wellNow(ctx context.Context, h Host, n *node) error {
 	}
 	ctx, cancel := context.WithTimeoutCause(ctx, within+lasting, errUnhealthy)
 	defer cancel()
-	pause, said, patience := shortestPause, "", time.Now().Add(e.o.CureAfter)
+	pause, said, patience := shortestPause, "", time.Now().Add(e.o.RemediateAfter)
 	var since time.Time // when it was found healthy, and without a gap since
 	for {
 		unhealthy, err := h.Check(ctx, n.Ensures)
@@ -62,9 +62,9 @@ func (e *execution) wellNow(ctx context.Context, h Host, n *node) error {
 			said = why
 			e.event(event.Event{Kind: event.StepWaiting, Host: n.Host, Step: n.Name, Message: why})
 		}
-		if cures := curesOf(n.Ensures, unhealthy); len(cures) > 0 && !patience.IsZero() && time.Now().After(patience) {
+		if fixes := fixesOf(n.Ensures, unhealthy); len(fixes) > 0 && !patience.IsZero() && time.Now().After(patience) {
 			patience = time.Time{}
-			if err := h.Apply(ctx, plan.Step{StepID: n.StepID, Resources: cures}, e.progress(n)); err != nil {
+			if err := h.Apply(ctx, plan.Step{StepID: n.StepID, Resources: fixes}, e.progress(n)); err != nil {
 				return err
 			}
 			continue
@@ -92,15 +92,15 @@ func (e *execution) wellNow(ctx context.Context, h Host, n *node) error {
 
 var errUnhealthy = errors.New("it is not healthy in time")
 
-// curesOf are what helps those that are unhealthy.
-func curesOf(probes []resource.Probe, unhealthy map[string]string) []resource.Resource {
-	var cures []resource.Resource
+// fixesOf are what helps those that are unhealthy.
+func fixesOf(probes []resource.Probe, unhealthy map[string]string) []resource.Resource {
+	var fixes []resource.Resource
 	for _, p := range probes {
 		if c, ok := p.(resource.Curable); ok && unhealthy[p.ID().String()] != "" {
-			cures = append(cures, c.Cure())
+			fixes = append(fixes, c.Cure())
 		}
 	}
-	return cures
+	return fixes
 }
 
 // describe says what is unhealthy, in one line.

@@ -16,7 +16,7 @@ import (
 	"github.com/kubewright/kubewright/internal/event"
 )
 
-// Journal is the record of a run: its events, one JSON line each, in a file that is named after it. It is for people to
+// Journal is the record of a run: its events, one JSON line each, in a file that is named after it. It is for humans to
 // look back at; no run reads another's.
 type Journal struct {
 	mu   sync.Mutex

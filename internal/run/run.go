@@ -1,5 +1,5 @@
 // Package run executes a plan: a step starts the moment its own conditions hold, groups say how many hosts are
-// disturbed at once, what may pass by itself is tried again, an interrupt finishes what is in progress. It also takes
+// disrupted at once, what may pass by itself is tried again, an interrupt finishes what is in progress. It also takes
 // the locks of a run and keeps its journal. It knows nothing of how hosts are connected to, or of what steps are for.
 package run
 
@@ -45,17 +45,17 @@ type Options struct {
 	Interrupt <-chan struct{}
 	// Parallel is how many steps run at once; 128 if 0.
 	Parallel int
-	// WellWithin is how long what a step ensures may take to come true; 3 minutes if 0.
-	WellWithin time.Duration
+	// HealthyWithin is how long what a step ensures may take to come true; 3 minutes if 0.
+	HealthyWithin time.Duration
 	// HealthyFor is how long a member of a group that was healthy before a step disrupted it has to be healthy again
 	// without a gap until the step is done, and the next one's turn comes; 12 seconds if 0: what ends soon after its
 	// start is restarted after 10, by kubelets and by systemd, and would be taken for healthy while it happens to run.
 	HealthyFor time.Duration
 	// Broken are members of groups that failed in a run before this one, as its result has them.
 	Broken map[string][]string
-	// CureAfter is how long what can be cured (resource.Curable) is waited for before it is; 75 seconds if 0: beside an
-	// API server that hangs, a kubelet needs 34 to end a static Pod after its containers have ended.
-	CureAfter time.Duration
+	// RemediateAfter is how long what can be cured (resource.Curable) is waited for before it is; 75 seconds if 0:
+	// beside an API server that hangs, a kubelet needs 34 to end a static Pod after its containers have ended.
+	RemediateAfter time.Duration
 	// Attempts is how often in a row a step is tried whose host is lost, without anything getting done; 5 if 0.
 	Attempts int
 	// TransientFor is how long a step is tried again that fails in ways that may pass (resource.TransientError); 10
@@ -120,7 +120,7 @@ type node struct {
 	after  string
 	needs  []need
 	blocks []*node // whose conditions name this one
-	// ends are steps that are done and disturb their members until this one has ended.
+	// ends are steps that are done and disrupt their members until this one has ended.
 	ends []*node
 }
 
@@ -173,14 +173,14 @@ func Run(ctx context.Context, p *plan.Plan, o Options) (Result, error) {
 	if o.Parallel == 0 {
 		o.Parallel = 128
 	}
-	if o.WellWithin == 0 {
-		o.WellWithin = 3 * time.Minute
+	if o.HealthyWithin == 0 {
+		o.HealthyWithin = 3 * time.Minute
 	}
 	if o.HealthyFor == 0 {
 		o.HealthyFor = 12 * time.Second
 	}
-	if o.CureAfter == 0 {
-		o.CureAfter = 75 * time.Second
+	if o.RemediateAfter == 0 {
+		o.RemediateAfter = 75 * time.Second
 	}
 	if o.Attempts == 0 {
 		o.Attempts = 5
@@ -251,14 +251,14 @@ func newExecution(p *plan.Plan, o Options) *execution {
 		g := e.groups[n.Group]
 		left[n.Member()] = left[n.Member()] || g != nil && n.state == waiting
 		if g != nil && (n.state == failed || n.change != nil && len(n.change.Unhealthy) > 0) {
-			g.notWell(n.Member(), n.trial())
+			g.markUnhealthy(n.Member(), n.trial())
 		}
 		if g != nil && n.state == waiting && len(n.change.Changes) == 0 {
 			trials.fails(n.trial(), n.Member(), g)
 		}
 	}
 	for _, n := range e.order {
-		// What a run before disturbed until a step that is left counts as before.
+		// What a run before disrupted until a step that is left counts as before.
 		until, g := e.nodes[n.Until], e.groups[n.Group]
 		if n.state == idle && g != nil && until != nil && until.state == waiting {
 			g.begin(n.Member(), n.trial())
@@ -274,7 +274,7 @@ func newExecution(p *plan.Plan, o Options) *execution {
 // lost notes that a host does not answer, so that none of the groups that it is in counts on it.
 func (e *execution) lost(host string) {
 	for _, g := range e.groups {
-		g.notWell(host, gone)
+		g.markUnhealthy(host, gone)
 	}
 }
 
@@ -454,7 +454,7 @@ func (e *execution) giveUp(host string) {
 	}
 }
 
-// next is a step that may start, if there is one: those that disturb nothing first.
+// next is a step that may start, if there is one: those that disrupt nothing first.
 func (e *execution) next() *node {
 	for i, n := range e.ready {
 		if e.free(n) {
@@ -475,10 +475,10 @@ func (e *execution) next() *node {
 	return nil
 }
 
-// free says whether a step disturbs nothing that is healthy.
+// free says whether a step disrupts nothing that is healthy.
 func (e *execution) free(n *node) bool {
 	g := e.groups[n.Group]
-	return g == nil || !n.change.Disturbs() || !g.isWell(n.Member())
+	return g == nil || !n.change.Disturbs() || !g.isHealthy(n.Member())
 }
 
 func (e *execution) end(end ending) {
@@ -512,14 +512,14 @@ func (e *execution) end(end ending) {
 	}
 }
 
-// restored notes that a member is no longer disturbed by a step, and whether it became healthy again.
+// restored notes that a member is no longer disrupted by a step, and whether it became healthy again.
 func (e *execution) restored(n *node, healthy bool) {
 	if g := e.groups[n.Group]; g != nil {
 		g.end(n.Member(), n.trial(), n.change == nil || n.change.Disturbs(), healthy)
 	}
 }
 
-// over notes for steps that disturb until this one has ended that it has.
+// over notes for steps that disrupt until this one has ended that it has.
 func (e *execution) over(n *node, success bool) {
 	for _, before := range n.ends {
 		e.restored(before, success)

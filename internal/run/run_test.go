@@ -67,10 +67,10 @@ var (
 	file = resource.ID{Kind: "file", Name: "/a"}
 	adds = plan.StepChange{Changes: []plan.ResourceChange{{Resource: file, Action: plan.Create,
 		Changes: []resource.Change{{What: "present"}}}}}
-	disturbs = plan.StepChange{Changes: []plan.ResourceChange{{Resource: file, Action: plan.Update,
+	disrupts = plan.StepChange{Changes: []plan.ResourceChange{{Resource: file, Action: plan.Update,
 		Changes: []resource.Change{{What: "restart", Disturbs: true}}}}}
 	// repairs is what is done on a member that is unhealthy.
-	repairs = plan.StepChange{Changes: disturbs.Changes,
+	repairs = plan.StepChange{Changes: disrupts.Changes,
 		Unhealthy: []plan.Remark{{Resource: file, Text: "it fell over"}}}
 )
 
@@ -452,7 +452,7 @@ func TestLocksLost(t *testing.T) {
 func TestHeldBack(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var l lab
-		l.members(2, plan.Group{AtOnce: 1, StopAfter: 1}, func(int) plan.StepChange { return disturbs })
+		l.members(2, plan.Group{AtOnce: 1, StopAfter: 1}, func(int) plan.StepChange { return disrupts })
 		l.step(plan.Step{StepID: id("m2", "next"), Requires: after(id("m2", "restart"))}, adds)
 		l.steps = append(l.steps, plan.Step{StepID: id("m2", "there"), Requires: after(id("m2", "restart"))})
 		l.step(plan.Step{StepID: id("m3", "other"), Requires: after(id("m2", "there"))}, adds)
@@ -516,36 +516,36 @@ func TestGroups(t *testing.T) {
 		seconds, most, done, failed, skipped int
 		why                                  string // the last one is skipped
 	}{
-		{name: "one at a time", n: 4, group: plan.Group{AtOnce: 1}, change: always(disturbs), seconds: 4, most: 1,
+		{name: "one at a time", n: 4, group: plan.Group{AtOnce: 1}, change: always(disrupts), seconds: 4, most: 1,
 			done: 4},
-		{name: "two at a time", n: 4, group: plan.Group{AtOnce: 2}, change: always(disturbs), seconds: 2, most: 2,
+		{name: "two at a time", n: 4, group: plan.Group{AtOnce: 2}, change: always(disrupts), seconds: 2, most: 2,
 			done: 4},
-		{name: "first one alone", n: 5, group: plan.Group{AtOnce: 2, Canary: true}, change: always(disturbs),
+		{name: "first one alone", n: 5, group: plan.Group{AtOnce: 2, Canary: true}, change: always(disrupts),
 			seconds: 3, most: 2, done: 5},
 		{name: "the first one fails", n: 5, group: plan.Group{AtOnce: 2, Canary: true, StopAfter: 1},
-			change: always(disturbs), apply: fails("m1"),
+			change: always(disrupts), apply: fails("m1"),
 			seconds: 1, most: 1, failed: 1, skipped: 4, why: "m1 failed, so no further one is disrupted"},
-		{name: "two may fail", n: 6, group: plan.Group{AtOnce: 1, StopAfter: 2}, change: always(disturbs),
+		{name: "two may fail", n: 6, group: plan.Group{AtOnce: 1, StopAfter: 2}, change: always(disrupts),
 			apply:   fails("m2", "m4"),
 			seconds: 4, most: 1, done: 2, failed: 2, skipped: 2, why: "m2, m4 failed, so no further one is disrupted"},
-		{name: "any may fail", n: 3, group: plan.Group{AtOnce: 1}, change: always(disturbs),
+		{name: "any may fail", n: 3, group: plan.Group{AtOnce: 1}, change: always(disrupts),
 			apply: fails("m1", "m2", "m3"), seconds: 3, most: 1, failed: 3},
-		{name: "what adds disturbs nobody", n: 4, group: plan.Group{AtOnce: 1, MinWell: 4}, change: always(adds),
+		{name: "what adds disturbs nobody", n: 4, group: plan.Group{AtOnce: 1, MinHealthy: 4}, change: always(adds),
 			seconds: 1, most: 4, done: 4},
 		{name: "what is broken is free, and goes first", n: 4, group: plan.Group{AtOnce: 1},
-			change:  func(i int) plan.StepChange { return []plan.StepChange{disturbs, repairs, repairs, repairs}[i] },
+			change:  func(i int) plan.StepChange { return []plan.StepChange{disrupts, repairs, repairs, repairs}[i] },
 			seconds: 1, most: 4, done: 4},
-		{name: "most have to be healthy", n: 3, group: plan.Group{AtOnce: 3, MinWell: 2}, change: always(disturbs),
+		{name: "most have to be healthy", n: 3, group: plan.Group{AtOnce: 3, MinHealthy: 2}, change: always(disrupts),
 			seconds: 3, most: 1, done: 3},
-		{name: "too few are healthy", n: 3, group: plan.Group{AtOnce: 1, MinWell: 2}, apply: fails("m1"),
-			change:  func(i int) plan.StepChange { return []plan.StepChange{repairs, disturbs, disturbs}[i] },
+		{name: "too few are healthy", n: 3, group: plan.Group{AtOnce: 1, MinHealthy: 2}, apply: fails("m1"),
+			change:  func(i int) plan.StepChange { return []plan.StepChange{repairs, disrupts, disrupts}[i] },
 			seconds: 1, most: 1, failed: 1, skipped: 2,
 			why: "1 of the other members are healthy, and 2 have to be while it is disrupted"},
-		{name: "the broken one is repaired first", n: 3, group: plan.Group{AtOnce: 3, MinWell: 2},
-			change:  func(i int) plan.StepChange { return []plan.StepChange{disturbs, disturbs, repairs}[i] },
+		{name: "the broken one is repaired first", n: 3, group: plan.Group{AtOnce: 3, MinHealthy: 2},
+			change:  func(i int) plan.StepChange { return []plan.StepChange{disrupts, disrupts, repairs}[i] },
 			seconds: 3, most: 1, done: 3},
-		{name: "one does not answer", n: 3, group: plan.Group{AtOnce: 1, MinWell: 2}, gone: "m1",
-			change: always(disturbs),
+		{name: "one does not answer", n: 3, group: plan.Group{AtOnce: 1, MinHealthy: 2}, gone: "m1",
+			change: always(disrupts),
 			most:   0, skipped: 2, why: "1 of the other members are healthy, and 2 have to be while it is disrupted"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -580,7 +580,7 @@ func TestHealthyForAWhile(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := lab{options: run.Options{HealthyFor: 12 * time.Second}}
 		l.members(3, plan.Group{AtOnce: 1}, func(i int) plan.StepChange {
-			return []plan.StepChange{disturbs, disturbs, repairs}[i]
+			return []plan.StepChange{disrupts, disrupts, repairs}[i]
 		})
 		r, err := l.run(t, t.Context())
 		if err != nil || r.Done != 3 {
@@ -596,7 +596,7 @@ func TestHealthyForAWhile(t *testing.T) {
 	})
 	synctest.Test(t, func(t *testing.T) {
 		l := lab{options: run.Options{HealthyFor: 12 * time.Second}}
-		l.members(3, plan.Group{AtOnce: 1, StopAfter: 1}, func(int) plan.StepChange { return disturbs })
+		l.members(3, plan.Group{AtOnce: 1, StopAfter: 1}, func(int) plan.StepChange { return disrupts })
 		l.check = func(plan.StepID) (map[string]string, error) {
 			if time.Since(l.start)%(12*time.Second) < 3*time.Second {
 				return nil, nil
@@ -625,11 +625,11 @@ func TestStepsOfOneHostFollow(t *testing.T) {
 			options: run.Options{HealthyFor: 12 * time.Second},
 			groups:  []plan.Group{{Name: "members", Members: []string{"m1", "m2"}, AtOnce: 1, StopAfter: 1}},
 		}
-		well := []resource.Probe{systemd.UnitActive{Name: "program"}}
+		healthy := []resource.Probe{systemd.UnitActive{Name: "program"}}
 		for _, host := range []string{"m1", "m2"} {
-			l.step(plan.Step{StepID: id(host, "etcd"), Group: "members", Ensures: well}, disturbs)
-			l.step(plan.Step{StepID: id(host, "kubelet"), Group: "members", Ensures: well,
-				Requires: after(id(host, "etcd"))}, disturbs)
+			l.step(plan.Step{StepID: id(host, "etcd"), Group: "members", Ensures: healthy}, disrupts)
+			l.step(plan.Step{StepID: id(host, "kubelet"), Group: "members", Ensures: healthy,
+				Requires: after(id(host, "etcd"))}, disrupts)
 		}
 		r, err := l.run(t, t.Context())
 		if err != nil || r.Done != 4 {
@@ -656,11 +656,12 @@ func TestNoLongerHealthy(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				l := lab{
-					options: run.Options{HealthyFor: 12 * time.Second, WellWithin: 30 * time.Second},
+					options: run.Options{HealthyFor: 12 * time.Second, HealthyWithin: 30 * time.Second},
 					groups:  []plan.Group{{Name: "members", Members: []string{"m1"}, AtOnce: 1}},
 				}
-				well := []resource.Probe{systemd.UnitActive{Name: "program"}}
-				l.step(plan.Step{StepID: id("m1", "etcd"), Group: "members", Ensures: well, Steady: c.steady}, disturbs)
+				healthy := []resource.Probe{systemd.UnitActive{Name: "program"}}
+				l.step(plan.Step{StepID: id("m1", "etcd"), Group: "members", Ensures: healthy, Steady: c.steady},
+					disrupts)
 				l.step(plan.Step{StepID: id("m2", "images")}, adds)
 				l.step(plan.Step{StepID: id("m1", "kubelet"), Requires: after(id("m1", "etcd"), id("m2", "images"))},
 					adds)
@@ -741,7 +742,7 @@ func TestBrokenBefore(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				var l lab
 				l.members(2, plan.Group{AtOnce: 1, StopAfter: 1}, func(i int) plan.StepChange {
-					return []plan.StepChange{c.first, disturbs}[i]
+					return []plan.StepChange{c.first, disrupts}[i]
 				})
 				if !c.first.Work() {
 					l.changes = l.changes[1:]
@@ -787,7 +788,7 @@ func TestBrokenElsewhere(t *testing.T) {
 				}
 				for _, g := range l.groups {
 					for _, h := range g.Members {
-						change := disturbs
+						change := disrupts
 						if h == "w1" {
 							change = plan.StepChange{Unhealthy: repairs.Unhealthy}
 						}
@@ -821,7 +822,7 @@ func TestFirstOfAllGroups(t *testing.T) {
 				g := plan.Group{Name: group, AtOnce: 1, StopAfter: 1}
 				for i := range 2 {
 					g.Members = append(g.Members, fmt.Sprintf("%s%d", group, i+1))
-					l.step(plan.Step{StepID: id(g.Members[i], "kubelet"), Group: group}, disturbs)
+					l.step(plan.Step{StepID: id(g.Members[i], "kubelet"), Group: group}, disrupts)
 				}
 				l.groups = append(l.groups, g)
 			}
@@ -847,16 +848,16 @@ func TestFirstOfAllGroups(t *testing.T) {
 	}
 }
 
-// TestMemberWithTwoSteps has a member worked on twice at once: the end of one is not the end of its being disturbed.
+// TestMemberWithTwoSteps has a member worked on twice at once: the end of one is not the end of its being disrupted.
 func TestMemberWithTwoSteps(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var l lab
 		g := plan.Group{Name: "members", Members: []string{"m1", "m2"}, AtOnce: 1}
 		l.groups = []plan.Group{g}
-		l.step(plan.Step{StepID: id("m1", "long"), Group: g.Name}, disturbs)
+		l.step(plan.Step{StepID: id("m1", "long"), Group: g.Name}, disrupts)
 		l.step(plan.Step{StepID: id("m1", "short"), Group: g.Name}, adds)
-		l.step(plan.Step{StepID: id("m1", "other"), Group: g.Name}, disturbs)
-		l.step(plan.Step{StepID: id("m2", "long"), Group: g.Name}, disturbs)
+		l.step(plan.Step{StepID: id("m1", "other"), Group: g.Name}, disrupts)
+		l.step(plan.Step{StepID: id("m2", "long"), Group: g.Name}, disrupts)
 		l.apply = func(_ context.Context, s plan.StepID) error {
 			time.Sleep(map[string]time.Duration{"long": 5, "short": 1, "other": 7}[s.Name] * time.Second)
 			return nil
@@ -874,7 +875,7 @@ func TestMemberWithTwoSteps(t *testing.T) {
 func TestLostMemberIsNotCountedOn(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var l lab
-		l.members(3, plan.Group{AtOnce: 1, MinWell: 2}, func(int) plan.StepChange { return disturbs })
+		l.members(3, plan.Group{AtOnce: 1, MinHealthy: 2}, func(int) plan.StepChange { return disrupts })
 		l.step(plan.Step{StepID: id("m3", "before")}, adds)
 		for i := range l.steps[:3] {
 			l.steps[i].Requires = after(id(l.steps[i].Host, "before"))
@@ -951,13 +952,13 @@ func TestRetries(t *testing.T) {
 func TestEnsures(t *testing.T) {
 	for _, c := range []struct {
 		name    string
-		well    time.Duration // after which it is
+		healthy time.Duration // after which it is
 		err     error
 		want    string
 		seconds int
 	}{
-		{name: "at last", well: 20 * time.Second, seconds: 20},
-		{name: "never", well: time.Hour, seconds: 180,
+		{name: "at last", healthy: 20 * time.Second, seconds: 20},
+		{name: "never", healthy: time.Hour, seconds: 180,
 			want: "m1 a: all is in place, but after 3m0s it is unhealthy: unit-active a: cannot bind"},
 		{name: "hopeless", err: errors.New("there is no such unit"), want: "m1 a: there is no such unit"},
 	} {
@@ -969,7 +970,7 @@ func TestEnsures(t *testing.T) {
 					plan.StepChange{Unhealthy: []plan.Remark{{Text: "it is unhealthy"}}})
 				l.step(plan.Step{StepID: id("m1", "next"), Requires: after(id("m1", "a"))}, adds)
 				l.check = func(plan.StepID) (map[string]string, error) {
-					if c.err == nil && time.Since(l.start) < c.well {
+					if c.err == nil && time.Since(l.start) < c.healthy {
 						return map[string]string{"unit-active a": "cannot bind"}, nil
 					}
 					return nil, c.err
@@ -1073,12 +1074,12 @@ func TestInterruptReachesWhoConnects(t *testing.T) {
 // TestCure is tried once, and only if waiting does not help.
 func TestCure(t *testing.T) {
 	for _, c := range []struct {
-		name   string
-		wellAt time.Duration // by itself
-		cured  bool          // by the cure
-		begins int
-		ends   int // seconds after the beginning
-		failed string
+		name      string
+		healthyAt time.Duration // by itself
+		cured     bool          // by the cure
+		begins    int
+		ends      int // seconds after the beginning
+		failed    string
 	}{
 		{"it comes by itself", 70 * time.Second, false, 1, 70, ""},
 		{"the cure helps", time.Hour, true, 2, 76, ""},
@@ -1092,7 +1093,7 @@ func TestCure(t *testing.T) {
 				l.step(plan.Step{StepID: id("m1", "a"),
 					Ensures: []resource.Probe{container.StaticPodRuns{Name: "etcd"}}}, adds)
 				l.check = func(plan.StepID) (map[string]string, error) {
-					if time.Since(start) >= c.wellAt || c.cured && begins == 2 {
+					if time.Since(start) >= c.healthyAt || c.cured && begins == 2 {
 						return nil, nil
 					}
 					return map[string]string{"static-pod etcd": "it is down"}, nil

@@ -105,7 +105,7 @@ func (e *execution) attempt(ctx context.Context, n *node) error {
 			return err
 		}
 	}
-	return e.wellNow(ctx, h, n)
+	return e.healthyNow(ctx, h, n)
 }
 
 // progress makes events of what an agent says of a step.

@@ -70,8 +70,8 @@ type Span struct {
 	Error string
 	// After is the step ("host step") that had to be done before this one, and was so last.
 	After string
-	// Turn is how long it could have begun before it did, and waited for its turn: only so many hosts are disturbed,
-	// and only so many steps run at once.
+	// Turn is how long it could have begun before it did, and waited for a disruption slot: only so many hosts are
+	// disrupted, and only so many steps run at once.
 	Turn time.Duration
 	// Waits are when everything was made as it shall be and was not healthy yet, or something blocked it that may
 	// pass.
@@ -110,8 +110,8 @@ type Idle struct {
 	Next *Span
 }
 
-// soon is within what a step begins that waits for nothing but other steps; one that begins later had to wait for its
-// turn.
+// soon is within what a step begins that waits for nothing but other steps; one that begins later had to wait for a
+// disruption slot.
 const soon = 100 * time.Millisecond
 
 // MakeTimeline tells what a run's events tell of when it did what.

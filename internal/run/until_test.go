@@ -24,9 +24,9 @@ func TestDisruptedUntilAnotherStep(t *testing.T) {
 				if w == before {
 					l.steps = append(l.steps, drain)
 				} else {
-					l.step(drain, disturbs)
+					l.step(drain, disrupts)
 				}
-				l.step(plan.Step{StepID: id(w, "kubelet"), Group: "workers", Requires: after(drain.StepID)}, disturbs)
+				l.step(plan.Step{StepID: id(w, "kubelet"), Group: "workers", Requires: after(drain.StepID)}, disrupts)
 				l.step(plan.Step{StepID: drain.Until, About: w, Requires: after(id(w, "kubelet"))}, adds)
 			}
 			if r, err := l.run(t, t.Context()); err != nil || len(r.Failed)+len(r.Skipped) > 0 {

@@ -12,7 +12,7 @@ import (
 	"github.com/kubewright/kubewright/internal/run"
 )
 
-// TestWaits has hosts wait for conditions, for their turn in a group, and for room.
+// TestWaits has hosts wait for conditions, for a disruption slot in a group, and for room.
 func TestWaits(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var l lab
@@ -29,8 +29,8 @@ func TestWaits(t *testing.T) {
 		l.step(plan.Step{StepID: id("m1", "a")}, adds)
 		// of a host that has something in progress
 		l.step(plan.Step{StepID: id("m1", "b"), Requires: after(id("m1", "a"))}, adds)
-		l.step(plan.Step{StepID: id("m2", "a"), Group: "members"}, disturbs)
-		l.step(plan.Step{StepID: id("m3", "a"), Group: "members"}, disturbs)
+		l.step(plan.Step{StepID: id("m2", "a"), Group: "members"}, disrupts)
+		l.step(plan.Step{StepID: id("m3", "a"), Group: "members"}, disrupts)
 		l.step(plan.Step{StepID: id("m3", "b"), Requires: after(id("m3", "a"))}, adds) // not the first that is left
 		l.step(plan.Step{StepID: id("m4", "a")}, adds)
 		l.step(plan.Step{StepID: id("m5", "a"),
@@ -44,7 +44,7 @@ func TestWaits(t *testing.T) {
 			t.Errorf("%+v, %v", r, err)
 		}
 		same(t, "told", told,
-			// m1 a and m4 a have begun: those that disturb nothing go first.
+			// m1 a and m4 a have begun: those that disrupt nothing go first.
 			"0: m2 a for a turn [] 2 steps are in progress, on all hosts together; m3 a for a turn [] 2 steps are in "+
 				"progress, on all hosts together; m5 a for one [m1 a m2 a]",
 			"2: m2 a for a turn [] 2 steps are in progress, on all hosts together; m3 a for a turn [] 2 steps are in "+

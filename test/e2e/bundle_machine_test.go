@@ -19,7 +19,7 @@ func (f fixture) copyTo(t testing.TB, machine, from, to string) {
 		"sh", f.SSHConfig(), from, machine, to)
 }
 
-// install puts the programs of a bundle on a machine.
+// install puts the binaries of a bundle on a machine.
 func (f fixture) install(t *testing.T, machine, v string) {
 	t.Helper()
 	root := t.TempDir()
@@ -85,7 +85,7 @@ func TestProgramsOnAMachine(t *testing.T) {
 							argument = "--version"
 						}
 						says("/usr/local/bin/"+c+" "+argument, strings.TrimPrefix(p.Version, "v"))
-						if p.Revision != "" && (c == "kubeadm" || c == "runc") { // the programs of hosts that say it
+						if p.Revision != "" && (c == "kubeadm" || c == "runc") { // the binaries of hosts that say it
 							says("/usr/local/bin/"+c+" "+argument, p.Revision)
 						}
 					}

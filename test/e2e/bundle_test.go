@@ -199,7 +199,7 @@ func smallDistro(t *testing.T, components ...string) string {
 
 // TestBuildIsReproducible builds real components twice, the second time with nothing compiled yet and from another
 // directory: of Go alone, of Go and C linked with the computer's libraries, and an image with layers of packages, which
-// are collected anew for both.
+// are collected again for both.
 func TestBuildIsReproducible(t *testing.T) {
 	var digests []string
 	for _, cache := range []string{"", t.TempDir()} {
@@ -262,7 +262,7 @@ func TestExportedBundle(t *testing.T) {
 		t.Errorf("something of the interrupted import is left: %+v", o)
 	}
 
-	// Damage is named, with what it breaks, and mended by importing again.
+	// Damage is named, with what it breaks, and repaired by importing again.
 	b := showJSON(t, v, "--store", to)
 	broken := b.Parts[slices.IndexFunc(b.Parts,
 		func(p bundle.Part) bool { return strings.Contains(p.Name, "kube-proxy") })]

@@ -231,7 +231,7 @@ func (s *started) end() int {
 	return s.cmd.ProcessState.ExitCode()
 }
 
-// TestApply is the life of five hosts: made, left alone, restarted, cut off from power, changed by hand, put back.
+// TestApply is the life of five hosts: made, left alone, restarted, hit by a power failure, changed by hand, reset.
 func TestApply(t *testing.T) {
 	f := newFixture(t, "apply")
 	f.machines(t, "up", "--count", "5")
@@ -377,7 +377,7 @@ func (o operator) drift(t *testing.T) {
 	}
 }
 
-// imagesAgain loads an image anew that is gone, and what a load left that was interrupted by a power failure goes: its
+// imagesAgain reloads an image that is gone, and what a load left that was interrupted by a power failure goes: its
 // files may never have come to the disk.
 func (o operator) imagesAgain(t *testing.T) {
 	t.Helper()
@@ -388,7 +388,7 @@ func (o operator) imagesAgain(t *testing.T) {
 		t.Errorf("without an image, the plan names %q", got)
 	}
 	o.must(t, "apply", "--yes")
-	o.nothing(t, "after loading an image anew")
+	o.nothing(t, "after reloading an image")
 	if got := o.on(t, "m4", ctr+"leases ls --quiet"); strings.Contains(got, "kubewright") {
 		t.Errorf("loading images leaves leases: %s", got)
 	}
@@ -415,7 +415,7 @@ func (o operator) saved(t *testing.T) {
 	o.nothing(t, "after a saved plan")
 }
 
-// fullDisk has a host without room: it says so, the others go on, and all is healthy when there is room again.
+// fullDisk has a host without disk space: it says so, the others go on, and all is healthy when there is space again.
 func (o operator) fullDisk(t *testing.T) {
 	t.Helper()
 	o.on(t, "m4",
@@ -439,7 +439,7 @@ func (o operator) fullDisk(t *testing.T) {
 	o.nothing(t, "after there was room again")
 }
 
-// twoOperators have two people apply at once: one waits and is told for whom, and both end well.
+// twoOperators have two users apply at once: one waits and is told for whom, and both end well.
 func (o operator) twoOperators(t *testing.T) {
 	t.Helper()
 	o.on(t, "m5", "rm /usr/local/bin/containerd /etc/welcome")
@@ -500,7 +500,7 @@ func (o operator) interrupted(t *testing.T) {
 	o.nothing(t, "after an interrupt")
 }
 
-// snapshot is what a machine is, a line each: all that a reset has to put back.
+// snapshot is what a machine is, a line each: all that a reset has to restore.
 func (o operator) snapshot(t testing.TB, machine string) []string {
 	t.Helper()
 	return snapshotOf(o.on(t, machine, snapshotScript))

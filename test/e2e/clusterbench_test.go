@@ -44,7 +44,7 @@ func (o operator) answers(t testing.TB) {
 }
 
 // BenchmarkCluster measures what whoever builds a cluster waits for: five fresh machines until all nodes are ready and
-// names are answered, packages, programs and images included, and until apply ends; and a plan and an apply that find
+// names are answered, packages, binaries and images included, and until apply ends; and a plan and an apply that find
 // nothing to do: the median of each. Where the time went is printed for each.
 func BenchmarkCluster(b *testing.B) {
 	f := newFixture(b, "cluster-bench")

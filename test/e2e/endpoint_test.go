@@ -13,7 +13,7 @@ import (
 
 // TestEndpoint builds a cluster whose API has a virtual IP shared by two hosts with load balancers (guide C), and has
 // happen to it what such an address is for, while a client writes by it as workers do: its holder loses its power, the
-// load balancer there ends, the control plane whose member of etcd leads loses its power. One is cut off and comes
+// load balancer there ends, the control plane whose member of etcd leads loses its power. One is partitioned and comes
 // back, and the cluster changes to load balancers of its workers' own, and to a virtual IP shared by its control
 // planes. What the client saw is printed; no write that was acknowledged is missing.
 func TestEndpoint(t *testing.T) {

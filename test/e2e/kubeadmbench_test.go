@@ -18,13 +18,13 @@ import (
 
 // BenchmarkKubeadm measures Kubewright against kubeadm as a good script drives it: from booted fresh machines to all
 // nodes ready and names answered, three control planes and two workers, one after the other in each round, and the
-// ratio of the medians. The script has the same programs and images from the same bundle, compressed, by SSH to all
+// ratio of the medians. The script has the same binaries and images from the same bundle, compressed, by SSH to all
 // machines at once; images only where they are needed; the same runtime and its settings, the same network of Pods;
 // workers join at once, control planes one after the other, as etcd's members have to. It installs no packages, keeps
 // no clock, encrypts nothing, and makes no load balancer: what Kubewright does besides counts against Kubewright.
 //
-// Machines that share all processors of this computer hide what waits for what: while one waits, others have its share.
-// So both are measured a second time where each machine has a fifth of two processors for itself, and no more.
+// Machines that share all CPUs of this computer hide what waits for what: while one waits, others have its share. So
+// both are measured a second time where each machine has a fifth of two CPUs for itself, and no more.
 func BenchmarkKubeadm(b *testing.B) {
 	b.Run("shared", func(b *testing.B) { againstKubeadm(b, "0") })
 	b.Run("own", func(b *testing.B) { againstKubeadm(b, "0.4") })
@@ -64,7 +64,7 @@ type kubeadmScript struct {
 	o             operator
 	version       string
 	etcd, coredns string            // tags
-	programs      string            // an archive of programs
+	programs      string            // an archive of binaries
 	images        map[string]string // archives of images, by role
 	settings      string            // an archive of what Kubewright set: runtime, network of Pods
 	network       string            // objects of the network of Pods

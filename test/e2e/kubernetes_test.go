@@ -79,8 +79,8 @@ func (o operator) testserver(t testing.TB, machines ...string) string {
 	return testImage
 }
 
-// TestCluster is the life of a cluster: made of five fresh machines, used, left alone, cut off from power, changed by
-// hand, put back.
+// TestCluster is the life of a cluster: made of five fresh machines, used, left alone, hit by a power failure, changed
+// by hand, reset.
 func TestCluster(t *testing.T) {
 	f := newFixture(t, "cluster")
 	f.machines(t, "up", "--count", "5")
@@ -442,8 +442,8 @@ func (o operator) secrets(t *testing.T, said string) {
 	o.on(t, "m1", `! grep -rqF xyzzyplugh /var/lib/etcd && `+kubectl+`delete secret hidden`)
 }
 
-// ready waits until the cluster is whole, as after a power failure, without anybody's doing: all API servers are ready,
-// then all nodes, and the plan is empty.
+// ready waits until the cluster is healthy, as after a power failure, without anybody's doing: all API servers are
+// ready, then all nodes, and the plan is empty.
 func (o operator) ready(t *testing.T) {
 	t.Helper()
 	o.readyWith(t, len(o.names(t)))

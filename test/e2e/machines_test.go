@@ -162,7 +162,7 @@ func testFresh(t *testing.T, f fixture) {
 			t.Errorf("%s: %q, want %q", c.what, got, c.want)
 		}
 	}
-	// People, as ssh(1) sees them.
+	// Users, as ssh(1) sees them.
 	ssh := func(login, command string) output {
 		return run(t, kubewright, "machines", "--set", f.Name(), "ssh", "--login", login, "m1", "--", command)
 	}
@@ -315,7 +315,7 @@ func testForeignCalls(t *testing.T, f fixture) {
 	f.on(t, "m1", fmt.Sprintf("echo %s | base64 -d >/root/foreign && chmod +x /root/foreign",
 		base64.StdEncoding.EncodeToString(image)))
 	r := f.try(t, "m1", "/root/foreign")
-	// With every call refused it cannot even exit, and ends by a signal. A kernel without such programs does not start
+	// With every call refused it cannot even exit, and ends by a signal. A kernel without such binaries does not start
 	// it.
 	if r.ExitCode == 2 {
 		t.Error("the kernel looked for a file in swapoff(2), called as 32-bit programs do")

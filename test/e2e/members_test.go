@@ -65,8 +65,8 @@ func TestMembersComeAndGo(t *testing.T) {
 	}
 	kube := func(on, args string) string { t.Helper(); return o.on(t, on, kubectl+args) }
 
-	// All machines share the processors of this computer: what an API server does meanwhile that nothing happens to is
-	// what could be had at all.
+	// All machines share the CPUs of this computer: what an API server does meanwhile that nothing happens to is what
+	// could be had at all.
 	untouched := o.writesTo(t, "m3", o.address(t, "m3")+":6443")
 	change("the first control plane leaves, another comes", func() {
 		cluster("m2 m3 m6", "m4 m5")
@@ -106,7 +106,7 @@ func TestMembersComeAndGo(t *testing.T) {
 
 	fresh := stay[0]
 	// Its data is gone, and the member is begun again and again with nothing: no second cluster comes of it, but
-	// another member of the one that lives.
+	// another member of the existing one.
 	was, before := o.member(t, fresh)
 	change("the data of the member on "+fresh+" is lost", func() {
 		o.on(t, fresh, "mv /var/lib/etcd/member /root/member && crictl stop $(crictl ps -q --name '^etcd$')")
@@ -125,8 +125,8 @@ func TestMembersComeAndGo(t *testing.T) {
 		apply()
 		o.planEmpty(t)
 	})
-	// It comes back, too. Its credentials are good, and it reaches the API by its load balancer; it is no node all the
-	// same.
+	// It comes back, too. Its credentials are good, and it reaches the API by its load balancer; it has no Node object
+	// all the same.
 	f.machines(t, "start", "m5")
 	o.eventuallyOn(t, "m5", "the kubelet of m5 to be told that it left",
 		"journalctl -u kubelet --since -10min --no-pager | grep -m1 'this host left the cluster'", "left the cluster")

@@ -65,7 +65,7 @@ func (o operator) emptied(t *testing.T) {
 	if !cordoned() {
 		t.Error("m4 is not cordoned")
 	}
-	o.nothing(t, "after somebody cordoned m4") // that is theirs to take back
+	o.nothing(t, "after somebody cordoned m4") // that is theirs to undo
 	o.must(t, "node", "uncordon", "m4")
 	if cordoned() {
 		t.Error("m4 is still cordoned")

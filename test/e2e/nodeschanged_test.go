@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// TestNodesChangedByHand has people change nodes behind Kubewright's back: a node is deleted in the API, and registered
+// TestNodesChangedByHand has users change nodes behind Kubewright's back: a node is deleted in the API, and registered
 // again or not; an earlier cluster has left a CNI configuration; a host gets another name. After each the node is back,
 // by "apply" where it takes one, and Pods on it reach those of another node.
 func TestNodesChangedByHand(t *testing.T) {

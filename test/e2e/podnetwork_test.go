@@ -11,7 +11,7 @@ import (
 	"github.com/kubewright/kubewright/internal/plan"
 )
 
-// podNetwork is the network of Pods as status has it, with its findings; what it prints for people goes to the log.
+// podNetwork is the network of Pods as status has it, with its findings; what it prints for humans goes to the log.
 func (o operator) podNetwork(t *testing.T) converge.Status {
 	t.Helper()
 	r := o.run(t, "status", "--output", "json")

@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// TestRenamedHost has a cluster of one control plane and two workers suffer two things that people do: a backup lies
+// TestRenamedHost has a cluster of one control plane and two workers suffer two things that users do: a backup lies
 // beside a manifest when a flag changes, and hosts get other names in the cluster file. A worker leaves under its old
 // name and joins under the new one by one apply; the only control plane is refused at once, and nothing changes.
 func TestRenamedHost(t *testing.T) {

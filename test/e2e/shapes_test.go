@@ -20,8 +20,8 @@ import (
 	"github.com/kubewright/kubewright/internal/event"
 )
 
-// TestStandalone builds a cluster as in guide B: three control planes that are no nodes, other ports and ranges than
-// the usual, two workers. What API servers reach there works: "kubectl top", and a webhook.
+// TestStandalone builds a cluster as in guide B: three control planes that have no Node objects, other ports and ranges
+// than the usual, two workers. What API servers reach there works: "kubectl top", and a webhook.
 func TestStandalone(t *testing.T) {
 	f := newFixture(t, "standalone")
 	f.machines(t, "up", "--count", "5")
@@ -54,7 +54,7 @@ network: {podRanges: [172.18.0.0/16], serviceRanges: [192.168.0.0/16]}
 	o.eventuallyOn(t, "m1", "the API server of m1", kubectl+"--server=https://"+o.address(t, "m1")+
 		":7443 get --raw /readyz", "ok")
 	o.planEmpty(t)
-	// It can be taken back: control planes become nodes.
+	// It can be undone: control planes become nodes.
 	o.write(t, filepath.Join(o.dir, "cluster.yaml"), file)
 	o.must(t, "apply", "--yes")
 	o.planEmpty(t)

@@ -12,7 +12,7 @@ import (
 )
 
 // TestSSH connects to a real sshd: by each user, through a bastion, to a machine whose power is cut, and to one that
-// was installed anew.
+// was reinstalled.
 func TestSSH(t *testing.T) {
 	f := newFixture(t, "ssh")
 	f.machines(t, "up", "--count", "2")
@@ -89,10 +89,10 @@ func TestSSH(t *testing.T) {
 	if out, err := c.Run(t.Context(), "sleep 1000", nil); err == nil {
 		t.Errorf("a command on a machine without power ended: %+v", out)
 	}
-	f.on(t, "m1", "rm /etc/ssh/ssh_host_* && ssh-keygen -qA && systemctl restart ssh") // as when it is installed anew
+	f.on(t, "m1", "rm /etc/ssh/ssh_host_* && ssh-keygen -qA && systemctl restart ssh") // as when it is reinstalled
 	var e *ssh.Error
 	if _, err := d.Dial(t.Context(), target(0, "root")); !errors.As(err, &e) || e.Reason != ssh.HostKeyChanged {
-		t.Errorf("a machine that was installed anew: %v", err)
+		t.Errorf("a machine that was reinstalled: %v", err)
 	} else {
 		t.Log(err)
 	}

@@ -31,7 +31,7 @@ func traces(t *testing.T) []string {
 		return string(content)
 	}
 	for line := range strings.Lines(file("/proc/self/mountinfo")) {
-		add("mount", strings.Join(strings.Fields(line)[3:5], " ")) // the numbers before them are given anew
+		add("mount", strings.Join(strings.Fields(line)[3:5], " ")) // the numbers before them are reassigned
 	}
 	add("link", must(t, "ip", "-o", "-br", "link"))
 	add("address", must(t, "ip", "-o", "-br", "address"))

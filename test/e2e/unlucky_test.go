@@ -57,7 +57,7 @@ func TestUnlucky(t *testing.T) {
 	o.ready(t)
 }
 
-// TestDisturbed has agents and connections die at 20 points each while a cluster is made, which the run mends by
+// TestDisturbed has agents and connections die at 20 points each while a cluster is made, which the run repairs by
 // itself; and a control plane loses its power while its member of etcd is made: the other two make the cluster without
 // it.
 func TestDisturbed(t *testing.T) {
@@ -116,7 +116,7 @@ const (
 		`while [ -n "$p" ] && [ "$(cat /proc/$p/comm)" != sshd ]; do p=$(awk '{print $4}' /proc/$p/stat); done; [ -n "$p" ] && kill -9 $p`
 )
 
-// disturbed runs an apply to its end while agents and connections are killed, by turns, after resources that are done,
+// disrupted runs an apply to its end while agents and connections are killed, by turns, after resources that are done,
 // 20 of each: at most three times a step, and three times in a row for any that gets nowhere meanwhile, since that is
 // given up. One host loses its power when a step begins there; apply says so.
 func (o operator) disturbed(t *testing.T, dying, step string) {

@@ -27,7 +27,7 @@ func TestOtherControlGroups(t *testing.T) {
 	if fsinfo.Type == unix.CGROUP2_SUPER_MAGIC {
 		version = "v1"
 	}
-	// What is to be had there: the program, the tests, a bundle, and the root file system, which would take long to
+	// What is available there: the program, the tests, a bundle, and the root file system, which would take long to
 	// build.
 	f := newFixture(t, "vm")
 	f.machines(t, "up", "--count", "1", "--memory", "1G")

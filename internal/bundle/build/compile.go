@@ -150,7 +150,7 @@ func (t toolchain) run(ctx context.Context, dir string, cgo bool, stdout io.Writ
 	return nil
 }
 
-// compile builds all programs of a component into dir/bin, and returns their paths by name.
+// compile builds all binaries of a component into dir/bin, and returns their paths by name.
 func (t toolchain) compile(ctx context.Context, c Component, dir string, say func(step string)) (map[string]string,
 	error) {
 	bin := filepath.Join(dir, "bin")
@@ -343,7 +343,7 @@ func (c Component) checkDeclared(upstream string) error {
 	return nil
 }
 
-// checkVersions runs the programs of a component and makes sure that each says the version that it is sold as.
+// checkVersions runs the binaries of a component and makes sure that each says the version that it is sold as.
 func (t toolchain) checkVersions(ctx context.Context, c Component, built map[string]string, dir string) error {
 	if t.goos != runtime.GOOS || t.goarch != runtime.GOARCH {
 		return nil // cannot run here

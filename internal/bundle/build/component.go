@@ -77,10 +77,10 @@ type Command struct {
 type ImageRecipe struct {
 	Name string `json:"name"`
 	Tag  string `json:"tag"`
-	// of the distribution, and programs of the image that have their place among them
+	// of the distribution, and binaries of the image that have their place among them
 	Layers     []string          `json:"layers"`
 	Programs   []string          `json:"programs"` // of the component
-	Links      map[string]string `json:"links"`    // symbolic links to programs of it, by path
+	Links      map[string]string `json:"links"`    // symbolic links to binaries of it, by path
 	Entrypoint []string          `json:"entrypoint"`
 	Command    []string          `json:"command"`
 	User       string            `json:"user"` // root if empty
@@ -114,10 +114,10 @@ func (c Component) check() error {
 	var wrong []error
 	say := func(format string, a ...any) { wrong = append(wrong, fmt.Errorf(format, a...)) }
 	if c.Module == "" || c.Licence == "" || len(c.Programs) == 0 {
-		say("want module, licence and programs")
+		say("expected module, licence and programs")
 	}
 	if c.Declared == nil && !strings.HasPrefix(c.version.Version, "v") {
-		say("version %q is not one of a module, so want declared", c.version.Version)
+		say("version %q is not one of a module, so declared is required", c.version.Version)
 	}
 	names := map[string]bool{}
 	for _, p := range c.Programs {
@@ -128,22 +128,23 @@ func (c Component) check() error {
 			}
 		}
 		if kinds != 1 {
-			say("program %s: want one of package, commands and c", p.Name)
+			say("program %s: expected one of package, commands and c", p.Name)
 		}
 		if !placeName.MatchString(p.Path) || slices.Contains(strings.Split(p.Path, "/"), "..") {
-			say("program %s: path %q: want one below the root directory, such as usr/local/bin/etcd", p.Name, p.Path)
+			say("program %s: path %q: expected one below the root directory, such as usr/local/bin/etcd",
+				p.Name, p.Path)
 		}
 		if _, known := capabilities[p.Capability]; p.Capability != "" && !known {
 			say("program %s: capability %q is not known", p.Name, p.Capability)
 		}
 		if p.Name == "" || names[p.Name] {
-			say("program %q: want a name that no other has", p.Name)
+			say("program %q: expected a name that no other has", p.Name)
 		}
 		names[p.Name] = true
 	}
 	for _, i := range c.Images {
 		if i.Name == "" || i.Tag == "" {
-			say("image %q: want name and tag", i.Name)
+			say("image %q: expected name and tag", i.Name)
 		}
 		for _, p := range i.Programs {
 			if !names[p] {
@@ -152,7 +153,8 @@ func (c Component) check() error {
 		}
 		for link, to := range i.Links {
 			if !placeName.MatchString(link) || !slices.Contains(i.Programs, to) {
-				say("image %s: link %s: want a path below the root directory, and a program of the image", i.Name, link)
+				say("image %s: link %s: expected a path below the root directory, and a program of the image",
+					i.Name, link)
 			}
 		}
 	}

@@ -102,9 +102,10 @@ func TestInvalidData(t *testing.T) {
 		"- {name: thing, package: example.com/thing, path: usr/bin/thing}\n"
 	for _, c := range []struct{ name, release, component, mod, says string }{
 		{"unknown key", release + "colour: red\n", component, "", "colour"},
-		{"no version", strings.Replace(release, "v1.2.3", "1.2", 1), component, "", "want a version such as v1.37.1"},
+		{"no version", strings.Replace(release, "v1.2.3", "1.2", 1), component, "",
+			"expected a version such as v1.37.1"},
 		{"no source", strings.Replace(release, "so it is", `""`, 1), component, "",
-			"components.thing: want version, date and source"},
+			"components.thing: expected version, date and source"},
 		{"odd commit", strings.Replace(release, "source:", "commit: abc, source:", 1), component, "",
 			"40 hexadecimal digits"},
 		{"no component", release, "", "", "does not exist"},

@@ -16,8 +16,8 @@ import (
 	"sigs.k8s.io/yaml"
 )
 
-// InvalidError is a wish that cannot be met whatever is tried: a version or platform that is not declared, or data that
-// makes no sense.
+// InvalidError is a request that cannot be met whatever is tried: a version or platform that is not declared, or data
+// that makes no sense.
 type InvalidError struct{ error }
 
 func (e InvalidError) Unwrap() error { return e.error }
@@ -97,21 +97,22 @@ func readRelease(file string) (Release, error) {
 	}
 	var wrong []error
 	if !releaseVersion.MatchString(r.Kubernetes) {
-		wrong = append(wrong, fmt.Errorf("kubernetes: %q: want a version such as v1.37.1", r.Kubernetes))
+		wrong = append(wrong, fmt.Errorf("kubernetes: %q: expected a version such as v1.37.1", r.Kubernetes))
 	}
 	if len(r.Platforms) == 0 {
-		wrong = append(wrong, errors.New("platforms: want at least one, such as linux/amd64"))
+		wrong = append(wrong, errors.New("platforms: expected at least one, such as linux/amd64"))
 	}
 	if len(r.Components) == 0 {
-		wrong = append(wrong, errors.New("components: want at least one"))
+		wrong = append(wrong, errors.New("components: expected at least one"))
 	}
 	for _, name := range slices.Sorted(maps.Keys(r.Components)) {
 		v := r.Components[name]
 		if v.Version == "" || v.Source == "" || v.Date.IsZero() {
-			wrong = append(wrong, fmt.Errorf("components.%s: want version, date and source", name))
+			wrong = append(wrong, fmt.Errorf("components.%s: expected version, date and source", name))
 		}
 		if v.Commit != "" && !commitHash.MatchString(v.Commit) {
-			wrong = append(wrong, fmt.Errorf("components.%s.commit: %q: want 40 hexadecimal digits", name, v.Commit))
+			wrong = append(wrong,
+				fmt.Errorf("components.%s.commit: %q: expected 40 hexadecimal digits", name, v.Commit))
 		}
 	}
 	if err := errors.Join(wrong...); err != nil {

@@ -29,7 +29,7 @@ const healthPort = 10261
 //go:embed approver.yaml
 var manifest string
 
-// Steps are one step, and what stands in its way.
+// Steps are one step, and what blocks it.
 func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 	image, found := in.Bundle.Image("kubewright-approver")
 	if !found {

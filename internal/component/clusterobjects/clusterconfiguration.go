@@ -17,8 +17,8 @@ import (
 	"github.com/kubewright/kubewright/internal/staticpod"
 )
 
-// Program is what a program of the control plane has besides what kubeadm gives it. An upgrade by kubeadm writes its
-// manifest anew, and takes this from kubeadm-config.
+// Program is what a program of the control plane has besides what kubeadm gives it. An upgrade by kubeadm rewrites its
+// manifest, and takes this from kubeadm-config.
 type Program struct {
 	// Args are flags without dashes. Those of the cluster file are added here.
 	Args map[string]string

@@ -50,7 +50,7 @@ var records string
 //go:embed left.yaml
 var left string
 
-// Steps are three steps, and what stands in their way. Kubelets can join when the second is done.
+// Steps are three steps, and what blocks them. Kubelets can join when the second is done.
 func Steps(in Input) ([]plan.Step, []plan.Finding) {
 	values, err := values(in)
 	if err != nil {

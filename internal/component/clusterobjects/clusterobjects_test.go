@@ -73,7 +73,7 @@ addons: {coreDNS: {disabled: true}}
 		{Kind: bundle.Image, Name: "mirror.example/k8s/coredns:v1.14.7", KubeadmTag: "v1.14.6"},
 	}
 
-	// Control planes are no nodes, and members of etcd are elsewhere: kubeadm has to know where.
+	// Control planes have no Node objects, and members of etcd are elsewhere: kubeadm has to know where.
 	apart := input(load(t, `- {name: e1, address: 10.0.0.31, internalAddresses: [10.0.0.31, "fd00::31"], roles: [etcd]}
 controlPlane: {standalone: true}
 etcd: {clientPort: 4001}

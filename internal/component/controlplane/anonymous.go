@@ -9,9 +9,8 @@ import (
 
 const authenticationFile = kubernetesDir + "/authentication.yaml"
 
-// authenticationConfig lets those who say nobody's name ask whether a server is well, as probes and load balancers do,
-// and read what "kubeadm join" finds a cluster by: the one object that kubeadm publishes
-// (cmd/kubeadm/app/discovery/token).
+// authenticationConfig lets anonymous clients ask whether a server is healthy, as probes and load balancers do, and
+// read what "kubeadm join" finds a cluster by: the one object that kubeadm publishes (cmd/kubeadm/app/discovery/token).
 const authenticationConfig = `# Kubewright wrote this, and writes it again when it is changed here: name a file of yours by authentication-config in apiServer.extraArgs.
 apiVersion: apiserver.config.k8s.io/v1
 kind: AuthenticationConfiguration

@@ -36,7 +36,7 @@ func apiServerPod(c *cluster.Cluster, h v1alpha1.Host, hosts map[string]facts.Ho
 }
 
 // apiServerFlags are kubeadm's (getAPIServerCommand), and those for audit, encryption and anonymous requests, which it
-// leaves to people.
+// leaves to users.
 func apiServerFlags(c *cluster.Cluster, h v1alpha1.Host) map[string]string {
 	const pki = credential.PKIDir
 	flags := map[string]string{
@@ -93,7 +93,8 @@ func ownAPIServerFlags(c *cluster.Cluster) map[string]string {
 		// Without it an API server that ends waits for its watches, which last for half an hour: it is killed after 30
 		// s, with what it was asked meanwhile.
 		"shutdown-watch-termination-grace-period": "10s",
-		// What comes while it ends is told to come again, which clients do by themselves, instead of being cut off.
+		// What comes while it ends is told to come again, which clients do by themselves, instead of being
+		// disconnected.
 		"shutdown-send-retry-after": "true",
 	}
 	if c.ControlPlane.Standalone {
@@ -156,7 +157,7 @@ func serversOf(e cluster.EtcdCluster, h v1alpha1.Host) []string {
 func encrypts(c *cluster.Cluster) bool { return c.Encryption.Provider != "none" }
 
 func apiServerMounts(c *cluster.Cluster, f facts.Host) []staticpod.Mount {
-	return append(append(authorities(f), keys), ownAPIServerMounts(c)...)
+	return append(append(trustedCAs(f), keys), ownAPIServerMounts(c)...)
 }
 
 // ownAPIServerMounts are those that kubeadm does not give them itself.

@@ -41,7 +41,7 @@ func made(c *cluster.Cluster, r pki.Request) pki.Request {
 }
 
 // names are those that an API server is reached by: kubeadm's (GetAPIServerAltNames in cmd/kubeadm/app/util/pkiutil),
-// of which it has the first Service address and the first address of the node only; and the address by which people
+// of which it has the first Service address and the first address of the node only; and the address by which users
 // reach the host, so that their kubeconfigs work from the first day.
 func names(c *cluster.Cluster, h v1alpha1.Host) (dns []string, addresses []netip.Addr) {
 	dns = []string{h.Name, "kubernetes", "kubernetes.default", "kubernetes.default.svc", "kubernetes.default.svc." +
@@ -66,7 +66,7 @@ func appendNew[T comparable](list []T, one T) []T {
 }
 
 // kubeconfigs are kubeadm's (getKubeConfigSpecsBase in cmd/kubeadm/app/phases/kubeconfig). Controller manager and
-// scheduler ask the API server beside them, which is of their version or newer, as they need it; people ask whichever
+// scheduler ask the API server beside them, which is of their version or newer, as they need it; users ask whichever
 // answers. super-admin.conf, with which the API obeys before it has any rules, is on all control planes and not on a
 // first one alone, since there is none.
 func kubeconfigs(c *cluster.Cluster, h v1alpha1.Host) []resource.Resource {

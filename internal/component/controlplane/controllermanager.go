@@ -33,7 +33,7 @@ func controllerManagerPod(c *cluster.Cluster, f facts.Host, image string) corev1
 		LivenessProbe: asked.Liveness("/healthz"),
 		StartupProbe:  asked.Startup("/healthz"),
 		Ports:         staticpod.Port(controllerManagerPort),
-	}, append(authorities(f), keys, kubeconfig(controllerManagerConf)), nil)
+	}, append(trustedCAs(f), keys, kubeconfig(controllerManagerConf)), nil)
 }
 
 // controllerManagerPort is where it says how it is.

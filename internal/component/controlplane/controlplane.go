@@ -38,7 +38,7 @@ const (
 	scheduler         = "kube-scheduler"
 )
 
-// Steps are a step for each control plane that answered, and what stands in their way.
+// Steps are a step for each control plane that answered, and what blocks them.
 func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 	images, problems := images(in.ControlPlanes())
 	if len(problems) > 0 {
@@ -126,7 +126,7 @@ func provides(in component.Context, h v1alpha1.Host, f facts.Host) []plan.Goal {
 	return list
 }
 
-// images are those of the programs, by their names.
+// images are those of the binaries, by their names.
 func images(b *bundle.Bundle) (map[string]bundle.Part, []plan.Finding) {
 	list := map[string]bundle.Part{}
 	var problems []plan.Finding
@@ -156,7 +156,7 @@ func controlPlane(in component.Context, h v1alpha1.Host, f facts.Host, images ma
 	if !c.Audit.Disabled {
 		s.Resources = append(s.Resources, files.Directory{Path: auditDir, Mode: 0o700, Purge: true})
 	}
-	// These two read their certificates only when they start; API servers read theirs anew.
+	// These two read their certificates only when they start; API servers reload theirs.
 	s.Resources = append(s.Resources, restart(controllerManager, controllerManagerConf, socket),
 		restart(scheduler, schedulerConf, socket))
 	pods := []corev1.Pod{

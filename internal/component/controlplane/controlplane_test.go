@@ -148,7 +148,7 @@ func TestManifestsAreShownWhole(t *testing.T) {
 }
 
 // What API servers read only when they start is part of what they are; the others do not care.
-func TestSettingsOfAPIServersStartThemAnew(t *testing.T) {
+func TestSettingsOfAPIServersRestartThem(t *testing.T) {
 	before, after := load(t, hosts, ""), load(t, hosts, "audit: {maxAge: 7}\n")
 	if manifest(t, before, apiServer) == manifest(t, after, apiServer) {
 		t.Error("another age of audit files changes nothing")
@@ -343,9 +343,9 @@ func TestAnIssuerComesInTwoRounds(t *testing.T) {
 	model := load(t, hosts+"- {name: cp2, address: 10.0.0.12, roles: [control-plane]}\n- {name: cp3, address: "+
 		"10.0.0.13, roles: [control-plane]}\n", issuedBy(own))
 	for _, c := range []struct {
-		cp1, cp2 string
-		silent   bool // cp3 does not answer; otherwise it is new
-		want     string
+		cp1, cp2    string
+		unreachable bool // cp3 does not answer; otherwise it is new
+		want        string
 	}{
 		{"", "", false, own + " " + ours}, // a new cluster
 		{ours, ours, false, ours + " " + own},
@@ -362,7 +362,7 @@ func TestAnIssuerComesInTwoRounds(t *testing.T) {
 		{own, own, true, own + " " + ours},
 	} {
 		has := map[string]facts.Host{"w1": {}, "cp3": {}}
-		if c.silent {
+		if c.unreachable {
 			delete(has, "cp3")
 		}
 		for name, issuers := range map[string]string{"cp1": c.cp1, "cp2": c.cp2} {
@@ -374,7 +374,7 @@ func TestAnIssuerComesInTwoRounds(t *testing.T) {
 			if f, ok := r.(files.File); ok && strings.HasSuffix(f.Path, "/"+apiServer+".yaml") {
 				if got := flagsOf(string(f.Content), issuerFlag); got != c.want {
 					t.Errorf("where API servers have %q and %q (cp3 silent: %t), cp1 gets %s; want %s", c.cp1, c.cp2,
-						c.silent, got, c.want)
+						c.unreachable, got, c.want)
 				}
 			}
 		}

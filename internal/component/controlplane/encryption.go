@@ -12,8 +12,8 @@ import (
 )
 
 // otherEncryption says that what is encrypted, and how, stays as it was when the keys were made: API servers would have
-// to learn it in stages, and all objects to be written anew. That stops nobody, since nothing is lost by it. All
-// control planes have one file, so the first that has it speaks for all.
+// to learn it in stages, and all objects to be rewritten. That stops nobody, since nothing is lost by it. All control
+// planes have one file, so the first that has it speaks for all.
 func otherEncryption(c *cluster.Cluster, hosts map[string]facts.Host) []plan.Finding {
 	e := c.Encryption
 	for _, h := range c.With(v1alpha1.ControlPlane) {
@@ -26,7 +26,7 @@ func otherEncryption(c *cluster.Cluster, hosts map[string]facts.Host) []plan.Fin
 		case has == "":
 			return []plan.Finding{{Host: h.Name, Blocks: true, Message: fmt.Sprintf("API servers cannot start by %s: "+
 				"it is no EncryptionConfiguration that names resources and what encrypts them", encryptionFile),
-				Remedy: "Put back what was there. If the cluster never ran, reset all its hosts with \"kubewright " +
+				Remedy: "Restore the previous value. If the cluster never ran, reset all its hosts with \"kubewright " +
 					"reset\", and apply again"}}
 		case !slices.Contains([]string{v1alpha1.Secretbox, v1alpha1.AESGCM, v1alpha1.AESCBC}, has):
 			return []plan.Finding{{Host: h.Name, Message: fmt.Sprintf("%s was written by hand, and stays as it is: "+

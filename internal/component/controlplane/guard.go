@@ -10,7 +10,7 @@ import (
 	"github.com/kubewright/kubewright/internal/plan"
 )
 
-// fixed is a setting that a cluster is born with.
+// fixed is a setting that is fixed when a cluster is created.
 type fixed struct {
 	setting string // as facts.Kubernetes.Settings has it
 	field   string // of the cluster file
@@ -18,7 +18,7 @@ type fixed struct {
 	why     string
 }
 
-// fixedSettings cannot change by starting programs with others: what lives in the cluster has what was there before.
+// fixedSettings cannot change by starting programs with others: existing objects keep what was there before.
 var fixedSettings = []fixed{
 	{facts.ServiceRanges, "network.serviceRanges", func(c *cluster.Cluster) string {
 		return strings.Join(c.Network.ServiceRanges, ",")

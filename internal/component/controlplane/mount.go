@@ -30,8 +30,8 @@ var linked = map[string][]string{
 	"dnf": {"/etc/pki/ca-trust", "/etc/pki/tls/certs"},
 }
 
-// authorities are what the host trusts.
-func authorities(f facts.Host) []staticpod.Mount {
+// trustedCAs are the CAs that the host trusts.
+func trustedCAs(f facts.Host) []staticpod.Mount {
 	mounts := []staticpod.Mount{{Name: "ca-certs", Path: "/etc/ssl/certs", Type: corev1.HostPathDirectoryOrCreate}}
 	for _, dir := range linked[f.Packages] {
 		mounts = append(mounts, staticpod.Mount{Name: strings.ReplaceAll(dir, "/", "-")[1:], Path: dir,

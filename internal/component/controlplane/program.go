@@ -8,7 +8,7 @@ import (
 )
 
 // Program is what a program has besides what kubeadm gives it and the cluster file's flags: what it would lose if
-// kubeadm, which does not know of it, wrote its manifest anew.
+// kubeadm, which does not know of it, rewrote its manifest.
 type Program struct {
 	// Flags without dashes. Among them are those of kubeadm's that the cluster file's are added to (staticpod.Values).
 	Flags map[string]string

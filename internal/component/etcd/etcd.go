@@ -1,6 +1,6 @@
-// Package etcd makes hosts members of etcd, as static Pods, beside API servers or on hosts of their own. It decides by
-// the model, the bundle and what machines have, does nothing itself, and says when nothing may be made: there must
-// never be a second cluster over one that lives.
+// Package etcd makes hosts members of etcd, as static Pods, beside API servers or on dedicated hosts. It decides by the
+// model, the bundle and what machines have, does nothing itself, and says when nothing may be made: there must never be
+// a second cluster over an existing one.
 package etcd
 
 import (
@@ -30,7 +30,7 @@ const (
 // StepOf is the name of the step by which a host has a member.
 func StepOf(e cluster.EtcdCluster) string { return e.Name }
 
-// FormedOf is the name of the step by which a host remembers that all members were well.
+// FormedOf is the name of the step by which a host remembers that all members were healthy.
 func FormedOf(e cluster.EtcdCluster) string { return e.Name + " formed" }
 
 // formedFile is where it does.
@@ -72,8 +72,7 @@ type Input struct {
 // restoring says that the data of members comes by a step of its own (restoreSteps).
 func (in Input) restoring() bool { return in.Restore != nil && !in.Etcd.Events() }
 
-// Steps are those of the main etcd and of that for events, and what stands in their way. Guard says when no step may be
-// taken.
+// Steps are those of the main etcd and of that for events, and what blocks them. Guard says when no step may be taken.
 func Steps(c component.Context) ([]plan.Step, []plan.Finding) {
 	var steps []plan.Step
 	var problems []plan.Finding
@@ -89,7 +88,7 @@ func Steps(c component.Context) ([]plan.Step, []plan.Finding) {
 }
 
 // stepsOf are a step for each member whose host answered, and one in which it and control planes without a member
-// remember that all members were healthy once; and what stands in their way.
+// remember that all members were healthy once; and what blocks them.
 func stepsOf(in Input) ([]plan.Step, []plan.Finding) {
 	image, found := in.Bundle.Image("etcd")
 	if !found {
@@ -137,7 +136,7 @@ const formedText = `Kubewright wrote this when all members of the cluster's etcd
 anew: with enough of them, that would be another, empty cluster.
 `
 
-// group is the one that members disturb together or not at all. Where control planes carry the main cluster it is
+// group is the one that members disrupt together or not at all. Where control planes carry the main cluster it is
 // theirs, since API servers ask the member beside them.
 func group(c *cluster.Cluster, e cluster.EtcdCluster) string {
 	switch {
@@ -195,7 +194,7 @@ func member(in Input, h v1alpha1.Host, f facts.Host, image bundle.Part) (plan.St
 }
 
 // certificates are those of a member, as kubeadm has them (cmd/kubeadm/app/phases/certs/certlist.go, GetEtcdAltNames);
-// etcd reads them anew with each connection.
+// etcd reloads them with each connection.
 func certificates(c *cluster.Cluster, e cluster.EtcdCluster, h v1alpha1.Host) []resource.Resource {
 	request := func(r pki.Request) pki.Request {
 		r.CA, r.Client = pki.Etcd, true // etcd's gateway shows the server's certificate as a client

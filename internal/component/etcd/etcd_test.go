@@ -92,7 +92,7 @@ certificates: {algorithm: RSA-3072, validity: 720h}
 }
 
 // What a member was begun with is never derived again while it has data, whatever becomes of the hosts: another byte
-// would start it anew.
+// would restart it.
 func TestMembersStayAsTheyBegan(t *testing.T) {
 	manifestOf := func(hosts string, f facts.Host) files.File {
 		s, problems := steps(t, load(t, hosts, ""), map[string]facts.Host{"cp1": f})

@@ -28,8 +28,8 @@ type External struct {
 	Cluster *cluster.Cluster
 	// Hosts are those that answered, by name: of the file, and those that left it.
 	Hosts map[string]facts.Host
-	// Silent are control planes that did not answer, of the file or such that left it.
-	Silent []string
+	// Unreachable are control planes that did not answer, of the file or such that left it.
+	Unreachable []string
 	// Found is what control planes of the file were told, by their names.
 	Found map[string]ExternalFound
 }
@@ -61,7 +61,7 @@ func ExternalQuestions(c *cluster.Cluster, hosts map[string]facts.Host, host str
 	return etcdmember.ExternalReport{External: e}, machine
 }
 
-// ExternalReport looks at the user's etcd from a control plane that lives.
+// ExternalReport looks at the user's etcd from a running control plane.
 func ExternalReport(c *cluster.Cluster) etcdmember.ExternalReport {
 	return etcdmember.ExternalReport{External: external(c)}
 }
@@ -110,7 +110,7 @@ func (x External) Steps(component.Context) ([]plan.Step, []plan.Finding) {
 			Ensures: []resource.Probe{etcdmember.ExternalAnswers{External: external(x.Cluster)}},
 		}
 		if x.lives() {
-			s.Group = cluster.GroupOf(h) // an API server that lives reads them with each connection: one at a time
+			s.Group = cluster.GroupOf(h) // a running API server reads them with each connection: one at a time
 		}
 		steps = append(steps, s)
 		if id := x.id(); id != "" {
@@ -210,7 +210,7 @@ func ExternalGuard(c *cluster.Cluster, hosts map[string]facts.Host) []plan.Findi
 	return nil
 }
 
-// Problems are what is wrong with it. One of another cluster must never be written over, and one that lives must never
+// Problems are what is wrong with it. One of another cluster must never be written over, and an existing one must never
 // be led to another etcd than its own.
 func (x External) Problems() []plan.Finding {
 	if !x.wanted() || len(x.Found) == 0 {
@@ -258,13 +258,13 @@ func (p *externalProblems) ways() {
 		tells[s.URL] = s.Cluster != ""
 	}
 	for _, name := range slices.Sorted(maps.Keys(p.Found)) {
-		well := 0
+		healthy := 0
 		var why, unknown []string
 		for _, s := range p.Found[name].File {
 			switch {
 			case !slices.Contains(p.Cluster.Etcd.External.Endpoints, s.URL):
 			case s.Unhealthy == "":
-				well++
+				healthy++
 			case !tells[s.URL] && !slices.Contains(now, s.URL):
 				unknown = append(unknown, s.URL+": "+s.Unhealthy)
 			default:
@@ -273,13 +273,13 @@ func (p *externalProblems) ways() {
 		}
 		otherwise := slices.ContainsFunc(p.Found[name].Machine, func(s etcd.Server) bool { return s.Unhealthy == "" })
 		switch {
-		case well == 0 && otherwise: // its API server would be cut off
+		case healthy == 0 && otherwise: // its API server would be disconnected
 			p.say(true, "Correct etcd.external.ca, certificate and key; nothing was changed",
 				"external etcd: %s is granted access with its own credentials, and not with those of the cluster "+
 					"file: "+
 					"%s", name,
 				strings.Join(append(why, unknown...), "; "))
-		case well == 0: // its API server would not start
+		case healthy == 0: // its API server would not start
 			p.say(!p.lives() || len(unknown) > 0,
 				"See that it runs, and that control planes reach it; etcd.external says where it is and what it is "+
 					"asked with", "external etcd: from %s no member answers: %s", name,
@@ -289,7 +289,7 @@ func (p *externalProblems) ways() {
 				"external etcd: an endpoint has to answer before API servers are told of it; from %s: %s", name,
 				strings.Join(unknown, "; "))
 		}
-		if well > 0 && len(why) > 0 {
+		if healthy > 0 && len(why) > 0 {
 			p.say(false, "Bring back those that do not answer; API servers ask the others meanwhile",
 				"external etcd: from %s not all members answer: %s", name, strings.Join(why, "; "))
 		}
@@ -364,11 +364,11 @@ func (p *externalProblems) content() {
 		p.say(true, "See that it is the etcd that the cluster had, and that its data is there",
 			"external etcd: it holds nothing below %s, and the cluster exists already", e.Prefix)
 	case p.lives() || p.begun() || holds == 0:
-	case len(p.Silent) > 0:
+	case len(p.Unreachable) > 0:
 		p.say(true, "Bring them back, and run again",
 			"external etcd: it holds %d objects below %s, which may be this cluster's own: %s not answer, and could "+
 				"say",
-			holds, e.Prefix, do(p.Silent))
+			holds, e.Prefix, do(p.Unreachable))
 	default:
 		p.say(true,
 			"Say another etcd.external.prefix, or another etcd. If nobody needs what is there: \"etcdctl del --prefix "+

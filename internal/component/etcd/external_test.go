@@ -107,10 +107,10 @@ func TestExternalGuard(t *testing.T) {
 }
 
 func TestExternalProblems(t *testing.T) {
-	well := func(url, of string, holds int64) etcd.Server {
+	healthy := func(url, of string, holds int64) etcd.Server {
 		return etcd.Server{URL: url, Cluster: of, ID: url, Version: "3.6.1", Holds: holds}
 	}
-	silent := func(url string) etcd.Server { return etcd.Server{URL: url, Unhealthy: "connection refused"} }
+	down := func(url string) etcd.Server { return etcd.Server{URL: url, Unhealthy: "connection refused"} }
 	file := func(servers ...etcd.Server) map[string]ExternalFound {
 		return map[string]ExternalFound{"cp1": {File: servers}}
 	}
@@ -128,7 +128,7 @@ func TestExternalProblems(t *testing.T) {
 	none, began, lives, livesOnC, livesOnA := facts.Kubernetes{}, asks(urlA+","+urlB), runningHosts(urlA+","+urlB),
 		runningHosts(urlC), runningHosts(urlA)
 	all := func(of string, holds int64) []etcd.Server {
-		return []etcd.Server{well(urlA, of, holds), well(urlB, of, holds)}
+		return []etcd.Server{healthy(urlA, of, holds), healthy(urlB, of, holds)}
 	}
 	for name, c := range map[string]struct {
 		has   facts.Kubernetes
@@ -139,43 +139,43 @@ func TestExternalProblems(t *testing.T) {
 		"new, of another cluster": {none, file(all("1", 7)...),
 			[]string{"!it holds 7 objects below /registry, which are of another cluster"}},
 		"begun there": {began, file(all("1", 7)...), nil},
-		"begun elsewhere": {asks(urlC), file(append(all("1", 7), silent(urlC))...),
+		"begun elsewhere": {asks(urlC), file(append(all("1", 7), down(urlC))...),
 			[]string{"!it holds 7 objects"}},
-		"new, one does not answer": {none, file(well(urlA, "1", 0), silent(urlB)),
+		"new, one does not answer": {none, file(healthy(urlA, "1", 0), down(urlB)),
 			[]string{"!an endpoint has to answer before API servers are told of it; from cp1: " + urlB}},
-		"new, none answers": {none, file(silent(urlA), silent(urlB)), []string{"!from cp1 no member answers"}},
+		"new, none answers": {none, file(down(urlA), down(urlB)), []string{"!from cp1 no member answers"}},
 		"new, one does not get in": {none, map[string]ExternalFound{"cp1": {File: all("1", 0)},
-			"cp2": {File: []etcd.Server{silent(urlA), silent(urlB)}}}, []string{"!from cp2 no member answers"}},
-		"new, two clusters": {none, file(well(urlA, "1", 0), well(urlB, "2", 0)),
+			"cp2": {File: []etcd.Server{down(urlA), down(urlB)}}}, []string{"!from cp2 no member answers"}},
+		"new, two clusters": {none, file(healthy(urlA, "1", 0), healthy(urlB, "2", 0)),
 			[]string{"!different clusters: " + urlA + " and " + urlB}},
-		"new, old": {none, file(well(urlB, "1", 0), etcd.Server{URL: urlA, Cluster: "1", ID: "1",
+		"new, old": {none, file(healthy(urlB, "1", 0), etcd.Server{URL: urlA, Cluster: "1", ID: "1",
 			Version: "3.4.23"}), []string{"!of version 3.4.23"}},
-		"new, full": {none, file(well(urlB, "1", 0), etcd.Server{URL: urlA, Cluster: "1", ID: "1",
+		"new, full": {none, file(healthy(urlB, "1", 0), etcd.Server{URL: urlA, Cluster: "1", ID: "1",
 			Version: "3.6.0", Alarms: []string{"NOSPACE"}}), []string{"!alarm NOSPACE"}},
 		"lives": {lives, file(all("1", 7)...), nil},
-		"lives, one is silent": {lives, file(well(urlA, "1", 7), silent(urlB)),
+		"lives, one is silent": {lives, file(healthy(urlA, "1", 7), down(urlB)),
 			[]string{"from cp1 not all members answer: " + urlB}},
-		"lives, none answers":        {lives, file(silent(urlA), silent(urlB)), []string{"from cp1 no member answers"}},
+		"lives, none answers":        {lives, file(down(urlA), down(urlB)), []string{"from cp1 no member answers"}},
 		"lives, empty":               {lives, file(all("1", 0)...), []string{"!it holds nothing below /registry"}},
-		"lives, led to others of it": {livesOnC, file(append(all("1", 7), well(urlC, "1", 7))...), nil},
-		"lives, led to others of it when the first are gone": {livesOnC, file(append(all("1", 7), silent(urlC))...),
+		"lives, led to others of it": {livesOnC, file(append(all("1", 7), healthy(urlC, "1", 7))...), nil},
+		"lives, led to others of it when the first are gone": {livesOnC, file(append(all("1", 7), down(urlC))...),
 			nil},
 		"lives, led to another": {livesOnC,
-			file(append(all("2", 7), well(urlC, "1", 7))...), []string{"!different clusters"}},
-		"lives, led to another, of another CA": {livesOnC, file(append(all("2", 7), silent(urlC))...),
+			file(append(all("2", 7), healthy(urlC, "1", 7))...), []string{"!different clusters"}},
+		"lives, led to another, of another CA": {livesOnC, file(append(all("2", 7), down(urlC))...),
 			[]string{"?is of the cluster 2 of etcd"}},
 		"lives, led to another, which the machine knows better": {livesOnC,
-			both([]etcd.Server{silent(urlA), silent(urlB), well(urlC, "1", 7)}, append(all("2", 7), silent(urlC))...),
+			both([]etcd.Server{down(urlA), down(urlB), healthy(urlC, "1", 7)}, append(all("2", 7), down(urlC))...),
 			[]string{"!different clusters"}},
 		"lives, another at the same place": {lives, file(all("2", 7)...),
 			[]string{"?is of the cluster 2 of etcd"}},
-		"lives, led to another, which is empty": {livesOnC, file(append(all("2", 0), silent(urlC))...),
+		"lives, led to another, which is empty": {livesOnC, file(append(all("2", 0), down(urlC))...),
 			[]string{"?is of the cluster 2", "!it holds nothing"}},
-		"lives, led to what does not answer": {livesOnC, file(silent(urlA), silent(urlB),
-			well(urlC, "1", 7)), []string{"!from cp1 no member answers"}},
-		"lives, one is added and does not answer": {livesOnA, file(well(urlA, "1", 7), silent(urlB)),
+		"lives, led to what does not answer": {livesOnC, file(down(urlA), down(urlB),
+			healthy(urlC, "1", 7)), []string{"!from cp1 no member answers"}},
+		"lives, one is added and does not answer": {livesOnA, file(healthy(urlA, "1", 7), down(urlB)),
 			[]string{"!an endpoint has to answer before"}},
-		"lives, the file has a certificate that is not let in": {lives, both(all("1", 7), silent(urlA), silent(urlB)),
+		"lives, the file has a certificate that is not let in": {lives, both(all("1", 7), down(urlA), down(urlB)),
 			[]string{"!cp1 is granted access with its own credentials, and not with those of the cluster file"}},
 		"nobody could ask": {lives, nil, nil},
 	} {
@@ -208,7 +208,7 @@ func TestExternalProblems(t *testing.T) {
 	}
 
 	// Who does not answer may know that it is this cluster's own.
-	x := External{Cluster: usersEtcd(), Hosts: map[string]facts.Host{"cp2": {}}, Silent: []string{"cp1"},
+	x := External{Cluster: usersEtcd(), Hosts: map[string]facts.Host{"cp2": {}}, Unreachable: []string{"cp1"},
 		Found: map[string]ExternalFound{"cp2": {File: all("1", 7)}}}
 	if got := x.Problems(); len(got) != 1 || !got[0].Blocks || strings.Contains(got[0].Remedy, "del") ||
 		!strings.Contains(got[0].Message, "may be this cluster's own: cp1 does not answer") {

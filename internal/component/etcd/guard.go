@@ -14,12 +14,13 @@ import (
 	"github.com/kubewright/kubewright/internal/plan"
 )
 
-// Guard says why members may not be started, so that no second cluster is ever made over one that lives or once lived.
-// Members that are made of nothing form a new cluster by themselves as soon as most of them agree: what was there
-// before would be lost to it. hosts are those that answered, by name: of the file, and those that left it.
+// Guard says why members may not be started, so that no second cluster is ever made over one that exists or once
+// existed. Members that start with an empty data directory form a new cluster by themselves as soon as most of them
+// agree: what was there before would be lost to it. hosts are those that answered, by name: of the file, and those that
+// left it.
 //
-// None of it can be overridden (plan.Finding.Loss). To make members of nothing although others may live is a second
-// cluster, whose price nobody can name; where a cluster lives without a quorum, no member could come, since etcd
+// None of it can be overridden (plan.Finding.Loss). To start empty members although others may exist is a second
+// cluster, whose price nobody can name; where a cluster exists without a quorum, no member could come, since etcd
 // changes nothing then. "etcd recover" is for that, and says what it loses itself.
 func Guard(c *cluster.Cluster, e cluster.EtcdCluster, hosts map[string]facts.Host) []plan.Finding {
 	g := guard{cluster: c, etcd: e, members: e.Hosts, hosts: hosts}
@@ -46,7 +47,7 @@ func (g guard) problems() []plan.Finding {
 	if len(g.withData()) == 0 {
 		return g.foreign()
 	}
-	if !g.authority() {
+	if !g.hasCA() {
 		return []plan.Finding{{Blocks: true,
 			Message: fmt.Sprintf("%s data of etcd, and no host that answered has a CA of a cluster",
 				have(g.withData())),
@@ -65,7 +66,7 @@ type guard struct {
 	etcd    cluster.EtcdCluster
 }
 
-// formed says whether any host remembers that the cluster was whole.
+// formed says whether any host remembers that the cluster was bootstrapped.
 func (g guard) formed() bool {
 	for _, f := range g.hosts {
 		if f.Kubernetes.FormedOf(g.etcd.Name) {
@@ -75,8 +76,8 @@ func (g guard) formed() bool {
 	return false
 }
 
-// authority says whether any host has one.
-func (g guard) authority() bool {
+// hasCA says whether any host has a CA.
+func (g guard) hasCA() bool {
 	for _, f := range g.hosts {
 		if len(f.Kubernetes.CAs) > 0 {
 			return true
@@ -112,12 +113,12 @@ func (g guard) initial() []string {
 	return slices.Sorted(maps.Keys(names))
 }
 
-// living is for a cluster that was whole: a member that has no data comes to those that there are, and only to a quorum
-// of them.
+// runningHosts is for a cluster that was bootstrapped: a member that has no data comes to those that there are, and
+// only to a quorum of them.
 func (g guard) runningHosts() []plan.Finding {
 	problems := g.ports()
-	speaker, _ := speaker(MembershipInput{Cluster: g.cluster, Etcd: g.etcd, Hosts: g.hosts})
-	if speaker == "" && g.elsewhere() != "" {
+	changeHost, _ := changeHost(MembershipInput{Cluster: g.cluster, Etcd: g.etcd, Hosts: g.hosts})
+	if changeHost == "" && g.elsewhere() != "" {
 		return []plan.Finding{{Blocks: true,
 			Message: fmt.Sprintf(
 				"the cluster's etcd runs on %s, which left the cluster file, and no host in the file has a member "+
@@ -137,7 +138,7 @@ func (g guard) runningHosts() []plan.Finding {
 		f, answered := g.hosts[h.Name]
 		switch {
 		case g.movesData(f.Kubernetes.EtcdOf(g.etcd.Name)): // it is said
-		case !answered || f.Kubernetes.EtcdOf(g.etcd.Name).Log || speaker != "":
+		case !answered || f.Kubernetes.EtcdOf(g.etcd.Name).Log || changeHost != "":
 		case f.Kubernetes.FormedOf(g.etcd.Name) || slices.Contains(g.initial(), h.Name):
 			problems = append(problems, plan.Finding{Host: h.Name, Blocks: true,
 				Message: "the data of its etcd member is gone, and no reachable member has quorum: one with an empty " +
@@ -251,25 +252,25 @@ func (g guard) elsewhere() string {
 
 // unknown is for a cluster that was never whole: all members have to be seen before any may be started.
 func (g guard) unknown() []plan.Finding {
-	var silent []string
+	var unreachable []string
 	for _, h := range g.members {
 		if _, answered := g.hosts[h.Name]; !answered {
-			silent = append(silent, h.Name)
+			unreachable = append(unreachable, h.Name)
 		}
 	}
-	if len(silent) == 0 {
+	if len(unreachable) == 0 {
 		return nil
 	}
 	return []plan.Finding{{Blocks: true,
 		Message: fmt.Sprintf(
 			"%s not answer: etcd is bootstrapped only if the hosts of all members answer, since there may be a "+
-				"cluster already", do(silent)),
+				"cluster already", do(unreachable)),
 		Remedy: "Make them reachable, or take them out of the cluster file"}}
 }
 
 // foreign is for members that have no data: only what Kubewright began may be there.
 func (g guard) foreign() []plan.Finding {
-	if g.authority() || g.etcd.Events() { // of the other it is said
+	if g.hasCA() || g.etcd.Events() { // of the other it is said
 		return nil // it began: CAs come before manifests
 	}
 	var problems []plan.Finding

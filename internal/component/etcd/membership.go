@@ -20,7 +20,7 @@ import (
 type Membership struct {
 	// Steps are all on the host of one member, which speaks with etcd for them.
 	Steps []plan.Step
-	// Problems stand in the way, or are to be known.
+	// Problems are blockers and warnings.
 	Problems []plan.Finding
 
 	initial map[string]string // of members that have not begun: all whom they find there
@@ -57,15 +57,15 @@ type MembershipInput struct {
 	Left []string
 }
 
-// Members finds out how members come and go. Of a cluster that never was whole, or without a quorum, nothing is known,
-// and nobody does.
+// Members finds out which members are added and removed. Of a cluster that was never bootstrapped, or without a quorum,
+// nothing is known, and nobody does.
 func Members(in MembershipInput) Membership {
 	m := membership{MembershipInput: in, Membership: Membership{
 		initial: map[string]string{}, learner: map[string]bool{},
 	}}
 	m.replaced = map[string]string{}
-	m.speaker, m.listed = speaker(in)
-	if m.speaker == "" {
+	m.changeHost, m.listed = changeHost(in)
+	if m.changeHost == "" {
 		return m.Membership
 	}
 	m.plan()
@@ -73,9 +73,9 @@ func Members(in MembershipInput) Membership {
 	return m.Membership
 }
 
-// speaker is the first host of the file whose member has a quorum, and the members that it knows; none if there is
+// changeHost is the first host of the file whose member has a quorum, and the members that it knows; none if there is
 // none. One whose member is to leave speaks only if there is no other.
-func speaker(in MembershipInput) (host string, members []facts.EtcdMember) {
+func changeHost(in MembershipInput) (host string, members []facts.EtcdMember) {
 	for _, h := range slices.Concat(in.Etcd.Hosts, in.Cluster.Hosts) {
 		e := in.Hosts[h.Name].Kubernetes.EtcdOf(in.Etcd.Name)
 		votes := slices.ContainsFunc(e.Members, func(m facts.EtcdMember) bool { return m.ID == e.ID && !m.Learner })
@@ -89,9 +89,9 @@ func speaker(in MembershipInput) (host string, members []facts.EtcdMember) {
 type membership struct {
 	MembershipInput
 	Membership
-	speaker string
-	listed  []facts.EtcdMember
-	last    []plan.Condition // what the next change waits for
+	changeHost string
+	listed     []facts.EtcdMember
+	last       []plan.Condition // what the next change waits for
 	// replaced are members, by host, whose data is gone: what comes there is not what is listed.
 	replaced map[string]string
 	// moved is the host whose member is the last that is told to be elsewhere.
@@ -183,7 +183,7 @@ func (m *membership) plan() {
 		}
 	}
 	// The one that leads goes last, so that leadership moves once.
-	leader := m.Hosts[m.speaker].Kubernetes.EtcdOf(m.Etcd.Name).Leader
+	leader := m.Hosts[m.changeHost].Kubernetes.EtcdOf(m.Etcd.Name).Leader
 	slices.SortStableFunc(live,
 		func(a, b change) int { return boolean(a.member.ID == leader) - boolean(b.member.ID == leader) })
 
@@ -194,7 +194,7 @@ func (m *membership) plan() {
 	}
 	var later []change
 	for _, c := range moved {
-		// Etcd may have too few members for one to be cut off, where others come: they come first then.
+		// Etcd may have too few members for one to be disconnected, where others come: they come first then.
 		if _, _, enough := m.enoughWithout(c.host.Name); !enough && len(learners)+len(fresh) > 0 {
 			later = append(later, c)
 			continue
@@ -257,9 +257,9 @@ func (m *membership) nameOf(is facts.EtcdMember) string {
 
 // servers are the members that may be asked, that of the host that speaks first.
 func (m *membership) servers() []string {
-	list := []string{m.Etcd.LocalURL(*m.Cluster.Host(m.speaker))}
+	list := []string{m.Etcd.LocalURL(*m.Cluster.Host(m.changeHost))}
 	for _, h := range m.Etcd.Hosts {
-		if _, listed := m.found(h); listed && h.Name != m.speaker {
+		if _, listed := m.found(h); listed && h.Name != m.changeHost {
 			list = append(list, m.Etcd.ClientURL(h))
 		}
 	}
@@ -268,7 +268,7 @@ func (m *membership) servers() []string {
 
 // step appends one that waits for the change before it, and for what s says besides.
 func (m *membership) step(s plan.Step, host, does string, r resource.Resource) {
-	s.StepID, s.Resources = plan.StepID{Host: m.speaker, Name: m.Etcd.Name + " member " + host + " " + does},
+	s.StepID, s.Resources = plan.StepID{Host: m.changeHost, Name: m.Etcd.Name + " member " + host + " " + does},
 		[]resource.Resource{r}
 	s.Requires = slices.Concat(m.last, s.Requires)
 	m.Steps, m.last = append(m.Steps, s), []plan.Condition{plan.After(s.StepID)}
@@ -292,7 +292,7 @@ func (m *membership) leaves(host string, is facts.EtcdMember, needs ...plan.Goal
 		s.Leaves = host
 	}
 	servers := m.servers()
-	if host == m.speaker { // others see it to its end
+	if host == m.changeHost { // others see it to its end
 		servers = append(servers[1:], servers[0])
 	}
 	m.step(s, host, "leaves", etcdmember.Absent{Client: client(m.Etcd), Servers: servers, MemberID: is.ID, Name: host})
@@ -301,12 +301,12 @@ func (m *membership) leaves(host string, is facts.EtcdMember, needs ...plan.Goal
 }
 
 func (m *membership) moves(h v1alpha1.Host) {
-	requires, silent, _ := m.enoughWithout(h.Name)
-	if len(silent) > 0 {
+	requires, unreachable, _ := m.enoughWithout(h.Name)
+	if len(unreachable) > 0 {
 		m.Problems = append(m.Problems, plan.Finding{Host: h.Name, Blocks: true,
 			Message: fmt.Sprintf(
 				"its etcd member is to get another peer URL, and etcd would have no quorum meanwhile: %s "+
-					"not answer", do(silent)),
+					"not answer", do(unreachable)),
 			Remedy: "Bring back the unreachable hosts or, if they are lost, take them out of the file first"})
 		return
 	}
@@ -327,10 +327,10 @@ func (m *membership) relist(h v1alpha1.Host) {
 	}
 }
 
-// enoughWithout is what a member waits for that is about to be cut off for a while: the one that was moved before it
-// and, if those that are healthy are no quorum without it, all that are not. Silent are those of them that do not
-// answer, and cannot be waited for. Enough says whether all that can be healthy are a quorum without it.
-func (m *membership) enoughWithout(host string) (requires []plan.Condition, silent []string, enough bool) {
+// enoughWithout is what a member waits for that is about to be disconnected for a while: the one that was moved before
+// it and, if those that are healthy are no quorum without it, all that are not. Unreachable are those of them that do
+// not answer, and cannot be waited for. Enough says whether all that can be healthy are a quorum without it.
+func (m *membership) enoughWithout(host string) (requires []plan.Condition, unreachable []string, enough bool) {
 	if m.moved != "" {
 		requires = []plan.Condition{m.started(m.moved)}
 	}
@@ -346,7 +346,7 @@ func (m *membership) enoughWithout(host string) (requires []plan.Condition, sile
 		case name == m.moved, f.Kubernetes.EtcdOf(m.Etcd.Name).Quorum:
 			healthy++
 		case !answered:
-			silent = append(silent, name)
+			unreachable = append(unreachable, name)
 		default:
 			unhealthy = append(unhealthy, name)
 		}
@@ -357,7 +357,7 @@ func (m *membership) enoughWithout(host string) (requires []plan.Condition, sile
 	for _, other := range unhealthy {
 		requires = append(requires, m.started(other))
 	}
-	return requires, silent, healthy+len(unhealthy) > voters/2
+	return requires, unreachable, healthy+len(unhealthy) > voters/2
 }
 
 // started is that the member of a host is healthy after its own step.
@@ -374,20 +374,20 @@ func (m *membership) enoughToAdd(p *quorumPath) (requires []plan.Condition) {
 	if p.voters == 1 || p.answer >= needed {
 		return nil
 	}
-	var silent []string
+	var unreachable []string
 	for _, h := range m.Etcd.Hosts {
 		is, listed := m.found(h)
 		if !listed || is.Learner || m.answers(is) {
 			continue
 		}
 		if _, answered := m.Hosts[h.Name]; !answered {
-			silent = append(silent, h.Name)
+			unreachable = append(unreachable, h.Name)
 		} else {
 			requires = append(requires, m.started(h.Name))
 		}
 	}
-	if p.voters-len(silent) < needed {
-		p.doubtful = silent
+	if p.voters-len(unreachable) < needed {
+		p.doubtful = unreachable
 	}
 	return requires
 }
@@ -448,7 +448,8 @@ func (m *membership) path() *quorumPath {
 		p.voters++
 		p.answer += boolean(m.answers(is))
 	}
-	// There is a quorum, as the speaker says: so many are healthy, however few of their hosts are reachable from here.
+	// There is a quorum, as changeHost reports: so many are healthy, however few of their hosts are reachable from
+	// here.
 	p.answer = max(p.answer, p.voters/2+1)
 	p.least = p.margin()
 	return p

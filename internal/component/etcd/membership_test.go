@@ -10,7 +10,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/etcdmember"
 )
 
-// living is a cluster of members by name, each at the address of the name's last digit, and what its hosts say.
+// runningHosts is a cluster of members by name, each at the address of the name's last digit, and what its hosts say.
 type runningHosts struct {
 	members []facts.EtcdMember
 	hosts   map[string]facts.Host
@@ -40,8 +40,8 @@ func (l *runningHosts) bare(names ...string) *runningHosts {
 	return l
 }
 
-// silent are hosts that do not answer.
-func (l *runningHosts) silent(names ...string) *runningHosts {
+// unreachable are hosts that do not answer.
+func (l *runningHosts) unreachable(names ...string) *runningHosts {
 	for _, name := range names {
 		delete(l.hosts, name)
 	}
@@ -144,7 +144,7 @@ func TestMembers(t *testing.T) {
 		want  string
 	}{
 		{"as it shall be", planes("cp1", "cp2", "cp3"), lives("cp1", "cp2", "cp3"), nil, ""},
-		{"one does not answer", planes("cp1", "cp2", "cp3"), lives("cp1", "cp2", "cp3").silent("cp3"), nil, ""},
+		{"one does not answer", planes("cp1", "cp2", "cp3"), lives("cp1", "cp2", "cp3").unreachable("cp3"), nil, ""},
 		{"three to five", planes("cp1", "cp2", "cp3", "cp4", "cp5"), lives("cp1", "cp2", "cp3").bare("cp4", "cp5"), nil,
 			`
 cp1 etcd member cp4 comes: listed at https://10.0.0.14:2380
@@ -155,7 +155,7 @@ cp4 finds cp1=11,cp2=12,cp3=13,cp4=14
 cp5 finds cp1=11,cp2=12,cp3=13,cp4=14,cp5=15
 `},
 		{"three to five while one is unreachable", planes("cp1", "cp2", "cp3", "cp4", "cp5"),
-			lives("cp1", "cp2", "cp3").silent("cp3").bare("cp4", "cp5"), nil, `
+			lives("cp1", "cp2", "cp3").unreachable("cp3").bare("cp4", "cp5"), nil, `
 cp1 etcd member cp4 comes: listed at https://10.0.0.14:2380
 cp1 etcd member cp4 votes: votes at https://10.0.0.14:2380 after cp1 etcd member cp4 comes and cp4 etcd
 cp1 etcd member cp5 comes: listed at https://10.0.0.15:2380 after cp1 etcd member cp4 votes
@@ -166,7 +166,7 @@ second look: cp3 is unreachable. If its member is down, etcd accepts no new memb
 `},
 		{"three to five while only one of them is reachable, and has a quorum", planes("cp1", "cp2", "cp3", "cp4",
 			"cp5"),
-			lives("cp1", "cp2", "cp3").silent("cp2", "cp3").bare("cp4", "cp5"), nil, `
+			lives("cp1", "cp2", "cp3").unreachable("cp2", "cp3").bare("cp4", "cp5"), nil, `
 cp1 etcd member cp4 comes: listed at https://10.0.0.14:2380
 cp1 etcd member cp4 votes: votes at https://10.0.0.14:2380 after cp1 etcd member cp4 comes and cp4 etcd
 cp1 etcd member cp5 comes: listed at https://10.0.0.15:2380 after cp1 etcd member cp4 votes
@@ -185,7 +185,7 @@ cp4 finds cp1=11,cp2=12,cp3=13,cp4=14
 cp5 finds cp1=11,cp2=12,cp3=13,cp4=14,cp5=15
 `},
 		{"five to seven while one is unreachable", planes("cp1", "cp2", "cp3", "cp4", "cp5", "cp6", "cp7"),
-			lives("cp1", "cp2", "cp3", "cp4", "cp5").silent("cp5").bare("cp6", "cp7"), nil, `
+			lives("cp1", "cp2", "cp3", "cp4", "cp5").unreachable("cp5").bare("cp6", "cp7"), nil, `
 cp1 etcd member cp6 comes: listed at https://10.0.0.16:2380
 cp1 etcd member cp6 votes: votes at https://10.0.0.16:2380 after cp1 etcd member cp6 comes and cp6 etcd
 cp1 etcd member cp7 comes: listed at https://10.0.0.17:2380 after cp1 etcd member cp6 votes
@@ -194,7 +194,8 @@ cp1 etcd member cp7 votes: votes at https://10.0.0.17:2380 after cp1 etcd member
 		{"one is unreachable, and the first of two new ones is a learner already", planes("cp1", "cp2", "cp3", "cp4",
 			"cp5"),
 			lives("cp1", "cp2", "cp3", "cp4").member("cp4", func(m *facts.EtcdMember) { m.Learner = true }).
-				host("cp4", func(e *facts.Etcd) { e.Learner, e.Quorum = true, false }).silent("cp3").bare("cp5"), nil, `
+				host("cp4", func(e *facts.Etcd) { e.Learner, e.Quorum = true, false }).unreachable("cp3").bare("cp5"),
+			nil, `
 cp1 etcd member cp4 comes: listed at https://10.0.0.14:2380
 cp1 etcd member cp4 votes: votes at https://10.0.0.14:2380 after cp1 etcd member cp4 comes and cp4 etcd
 cp1 etcd member cp5 comes: listed at https://10.0.0.15:2380 after cp1 etcd member cp4 votes
@@ -237,7 +238,7 @@ cp1 etcd member cp3 leaves: without id-cp3 (cp3 leaves) after cp1 etcd member cp
 second look: of etcd's members, none may fail at the worst moment, when cp2 has left, without the API stopping
 `},
 		{"a dead one is replaced: it leaves first", planes("cp1", "cp2", "cp4"),
-			lives("cp1", "cp2", "cp3").silent("cp3").bare("cp4"), []string{"cp3"}, `
+			lives("cp1", "cp2", "cp3").unreachable("cp3").bare("cp4"), []string{"cp3"}, `
 cp1 etcd member cp3 leaves: without id-cp3 (cp3 leaves)
 cp1 etcd member cp4 comes: listed at https://10.0.0.14:2380 after cp1 etcd member cp3 leaves
 cp1 etcd member cp4 votes: votes at https://10.0.0.14:2380 after cp1 etcd member cp4 comes and cp4 etcd
@@ -280,7 +281,7 @@ cp1 etcd member cp3 votes: votes at https://10.0.0.19:2380 after cp1 etcd member
 cp3 finds cp1=11,cp2=12,cp3=19
 `},
 		{"an address changed while another member does not answer", strings.Replace(planes("cp1", "cp2", "cp3"),
-			"10.0.0.13", "10.0.0.19", 1), lives("cp1", "cp2", "cp3").silent("cp2"), nil, `
+			"10.0.0.13", "10.0.0.19", 1), lives("cp1", "cp2", "cp3").unreachable("cp2"), nil, `
 blocks: cp3: its etcd member is to get another peer URL, and etcd would have no quorum meanwhile: cp2 does not answer. Bring back the unreachable hosts or, if they are lost, take them out of the file first
 `},
 		{"all addresses changed", strings.NewReplacer("10.0.0.11", "10.0.0.17", "10.0.0.12", "10.0.0.18", "10.0.0.13",
@@ -303,7 +304,8 @@ cp1 etcd member cp4 votes: votes at https://10.0.0.14:2380 after cp1 etcd member
 cp1 etcd member cp1 leaves: without id-cp1 after cp1 etcd member cp4 votes and API servers use the new etcd members and cp1 API server stopped
 cp4 finds cp1=11,cp4=14
 `},
-		{"one more would be one too many", planes("cp1"), lives("cp1", "cp2", "cp3").silent("cp3"), []string{"cp2"}, `
+		{"one more would be one too many", planes("cp1"), lives("cp1", "cp2", "cp3").unreachable("cp3"),
+			[]string{"cp2"}, `
 cp1 etcd member cp2 leaves: without id-cp2 (cp2 leaves) after API servers use the new etcd members and cp2 API server stopped
 note: etcd has a member that Kubewright did not add: cp3 (id-cp3, at https://10.0.0.13:2380). Whoever added it may remove it with "etcdctl member remove id-cp3"
 blocks: when cp2 has left, 1 of 2 members of etcd would answer, and 2 have to: the cluster would stop. Bring back the members that do not answer, or let their hosts leave first: take them out of the cluster file
@@ -315,7 +317,7 @@ blocks: when cp2 has left, 1 of 2 members of etcd would answer, and 2 have to: t
 		}(), nil, `
 blocks: cp3: its etcd member was removed from the cluster, and its data is that of the removed one. Reset it, and let it join again: "kubewright reset cp3" and "kubewright apply"
 `},
-		{"without a quorum nothing is known", planes("cp1", "cp2", "cp4"), lives("cp1", "cp2", "cp3").silent("cp2",
+		{"without a quorum nothing is known", planes("cp1", "cp2", "cp4"), lives("cp1", "cp2", "cp3").unreachable("cp2",
 			"cp3").host("cp1", func(e *facts.Etcd) { e.Quorum = false }).bare("cp4"), []string{"cp3"}, ""},
 	} {
 		t.Run(c.name, func(t *testing.T) {

@@ -48,7 +48,7 @@ func manifest(pod corev1.Pod, socket string, image bundle.Part) (files.File, res
 	return staticpod.Manifest(pod, socket, image.Content())
 }
 
-// flags are kubeadm's (getEtcdCommand), and what the cluster file says of room and old revisions. Joins are all members
+// flags are kubeadm's (getEtcdCommand), and what the cluster file says of quota and compaction. Joins are all members
 // of the cluster that it comes to; empty if there is none yet.
 func flags(c *cluster.Cluster, e cluster.EtcdCluster, h v1alpha1.Host, found facts.Etcd,
 	joins string) (map[string]string, error) {
@@ -84,7 +84,7 @@ func flags(c *cluster.Cluster, e cluster.EtcdCluster, h v1alpha1.Host, found fac
 	}
 	switch {
 	case found.Log && found.InitialCluster != "":
-		// it counts only while there is no data, and any other byte would start the member anew
+		// it counts only while there is no data, and any other byte would restart the member
 		flags["initial-cluster"] = found.InitialCluster
 		if found.InitialClusterState != "" {
 			flags["initial-cluster-state"] = found.InitialClusterState
@@ -95,7 +95,7 @@ func flags(c *cluster.Cluster, e cluster.EtcdCluster, h v1alpha1.Host, found fac
 	return flags, nil
 }
 
-// OwnFlags are those that kubeadm leaves to etcd: it has room for 2 GiB, the API server alone compacts, and one port
+// OwnFlags are those that kubeadm leaves to etcd: it has a quota of 2 GiB, the API server alone compacts, and one port
 // serves gRPC and HTTP. They are the same on all hosts.
 func OwnFlags(c *cluster.Cluster) (map[string]string, error) {
 	quota, err := quantity.ParseQuantity(c.Etcd.Quota)

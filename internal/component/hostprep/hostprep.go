@@ -23,7 +23,7 @@ import (
 // Step is the name of the step on each host.
 const Step = "host preparation"
 
-// Steps are a step for each host that answered, and what stands in its way.
+// Steps are a step for each host that answered, and what blocks them.
 func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 	var steps []plan.Step
 	problems := problems(in)

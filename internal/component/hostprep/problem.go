@@ -25,8 +25,8 @@ const (
 	// cmd/kubeadm/app/constants of v1.37).
 	minMemory = 1700 << 20 // bytes
 	minCPUs   = 2
-	// minRoom is what programs, images, and packages take on a control plane, 1.3 GB, and some to work with.
-	minRoom = 2 << 30 // bytes
+	// minDiskSpace is what binaries, images, and packages take on a control plane, 1.3 GB, and some to work with.
+	minDiskSpace = 2 << 30 // bytes
 )
 
 // minKernel is what guide C checks, and what RHEL 8 and its like have, with newer features in it; testedKernel is the
@@ -36,7 +36,7 @@ var (
 	testedKernel = [2]int{5, 4}
 )
 
-// problems are what stands in the way, or is to be known, before anything is done.
+// problems are the blockers and warnings found before anything is done.
 func problems(in component.Context) []plan.Finding {
 	var list []plan.Finding
 	boots, identities := sameMachines(in)
@@ -113,7 +113,7 @@ func orUnknown(s string) string {
 	return s
 }
 
-// size is too small. A host that was prepared already is not stopped from being mended.
+// size is too small. A host that was prepared already is not stopped from being repaired.
 func size(h v1alpha1.Host, f facts.Host) []plan.Finding {
 	var list []plan.Finding
 	if slices.Contains(h.Roles, v1alpha1.ControlPlane) {
@@ -127,12 +127,12 @@ func size(h v1alpha1.Host, f facts.Host) []plan.Finding {
 				minCPUs), Remedy: "It will be slow, and may lose leases; give it more"})
 		}
 	}
-	if free, known := f.Free["/var/lib"]; known && free < minRoom {
+	if free, known := f.Free["/var/lib"]; known && free < minDiskSpace {
 		list = append(list, plan.Finding{
 			Blocks: f.Identity.Cluster == "",
 			Message: fmt.Sprintf("there are %s free in /var/lib, and a host needs %s", units.BytesSize(float64(free)),
-				units.BytesSize(minRoom)),
-			Remedy: "Make room there",
+				units.BytesSize(minDiskSpace)),
+			Remedy: "Free disk space there",
 		})
 	}
 	return list
@@ -209,7 +209,7 @@ func rewritten(f facts.Host) []plan.Finding {
 		Remedy: "Set manage_etc_hosts: false there, or in its user data if it comes from that"}}
 }
 
-// firewalled says that a firewall may shut out what the host's roles need, and cannot be asked to let it in.
+// firewalled says that a firewall may block what the host's roles need, and cannot be asked to let it in.
 func firewalled(in component.Context, h v1alpha1.Host, f facts.Host) []plan.Finding {
 	if len(f.OtherFirewalls) == 0 || in.Cluster.HostPreparation.Firewall == v1alpha1.Leave {
 		return nil
@@ -229,7 +229,7 @@ func firewalled(in component.Context, h v1alpha1.Host, f facts.Host) []plan.Find
 type same map[string][]string
 
 // sameMachines finds hosts that are the same machine: by the name that it was given, and by its boot, which containers
-// share with their computer.
+// share with their host.
 func sameMachines(in component.Context) (boots, identities same) {
 	boots, identities = same{}, same{}
 	for _, h := range in.Cluster.Hosts {

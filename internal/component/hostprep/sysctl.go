@@ -103,7 +103,7 @@ var parameters = []parameter{
 // What guides B and C set and Kubewright does not, unless the cluster file asks for it:
 //
 //   - net.ipv4.tcp_timestamps=0 (C): it harms every connection of the host (no protection against old segments, worse
-//     round-trip times). The faults behind NAT that it is to cure came from tcp_tw_recycle, which Linux 4.12 removed.
+//     round-trip times). The faults behind NAT that it is to fix came from tcp_tw_recycle, which Linux 4.12 removed.
 //   - net.ipv4.tcp_tw_reuse=1 (C): the kernel's documentation asks not to change it without need; it is on for
 //     loopback.
 //   - net.ipv4.tcp_max_tw_buckets (B: 32768, C: 36000) and net.ipv4.tcp_max_orphans (B: 32768, C: 327680): the kernel

@@ -99,8 +99,8 @@ func ofHost(f facts.Host) map[string]any {
 	return config
 }
 
-// alone is a configuration for a kubelet that stands alone: it has no API to ask who somebody is and what he may do, so
-// it listens on loopback alone, and does what whoever has a certificate of the cluster's CA says
+// alone is a configuration for a standalone kubelet: it has no API to ask who somebody is and what he may do, so it
+// listens on loopback alone, and does what whoever has a certificate of the cluster's CA says
 // (https://kubernetes.io/docs/setup/production-environment/tools/kubeadm/setup-ha-etcd-with-kubeadm/, where nobody is
 // asked for one). Nobody would sign it one to serve by, so it makes its own.
 func alone(config map[string]any) map[string]any {

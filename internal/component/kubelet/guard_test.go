@@ -32,7 +32,7 @@ func TestGuard(t *testing.T) {
 			var got []string
 			for _, p := range Guard(load(t, file, c.more), c.is) {
 				if !p.Blocks || p.Remedy == "" {
-					t.Errorf("%s does not stand in the way, or says not what to do", p)
+					t.Errorf("%s does not block, or names no fix", p)
 				}
 				got = append(got, p.Host)
 			}

@@ -1,4 +1,4 @@
-// Package kubelet makes hosts nodes, or has them carry static Pods without being nodes: Kubernetes' programs, the
+// Package kubelet makes hosts nodes, or has them carry static Pods without being nodes: Kubernetes' binaries, the
 // kubelet with its settings as kubeadm has them, and the credentials that it begins with. It decides by the model, the
 // bundle and what machines are, and does nothing itself. Which container runtime there is, is for others to know.
 package kubelet
@@ -31,12 +31,12 @@ const (
 const (
 	// dir is where the kubelet has what it needs, and what Pods have.
 	dir = "/var/lib/kubelet"
-	// program is all of Kubernetes' programs in one.
+	// program is all of Kubernetes' binaries in one.
 	program = "kubernetes"
 )
 
-// ProgramSteps are the step of Kubernetes' programs for each host with a kubelet that answered, and what stands in
-// their way. A kubelet that runs goes on with the program that it was started from.
+// ProgramSteps are the step of Kubernetes' binaries for each host with a kubelet that answered, and what blocks them. A
+// kubelet that runs goes on with the program that it was started from.
 func ProgramSteps(in component.Context) ([]plan.Step, []plan.Finding) {
 	program, found := component.Program(in.Bundle, program)
 	if !found {
@@ -59,7 +59,7 @@ func ProgramSteps(in component.Context) ([]plan.Step, []plan.Finding) {
 	return steps, nil
 }
 
-// Steps are a step for each host with a kubelet that answered, after its programs, and what stands in their way.
+// Steps are a step for each host with a kubelet that answered, after its binaries, and what blocks them.
 func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 	program, found := component.Program(in.Bundle, program)
 	if !found {
@@ -209,7 +209,7 @@ func asked(c *cluster.Cluster, h v1alpha1.Host) kubeapi.API {
 	return kubeapi.API{Servers: c.APIServers(h.Name)}
 }
 
-// credentials are what the kubelet of a host begins with, and that it has been let in; neither where it stands alone.
+// credentials are what the kubelet of a host begins with, and that it has been let in; neither where it is standalone.
 func credentials(c *cluster.Cluster, h v1alpha1.Host) (credentials, joined resource.Resource) {
 	server := c.EndpointURL()
 	if slices.Contains(h.Roles, v1alpha1.ControlPlane) {

@@ -115,7 +115,7 @@ cloudProvider: external
 }
 
 // The unit is restarted by what changes in its own step: another program is another drop-in there.
-func TestAnotherProgramStartsTheKubeletAnew(t *testing.T) {
+func TestAnotherBinaryRestartsTheKubelet(t *testing.T) {
 	digests := func(digit string) map[resource.ID]string {
 		steps, _ := Steps(input(load(t, hosts, ""), digit, map[string]facts.Host{"w1": server}))
 		found := map[resource.ID]string{}
@@ -180,8 +180,8 @@ func TestBundleWithoutKubernetes(t *testing.T) {
 	}
 }
 
-// The example of RKE's guide: what is reserved of a node of 32 processors, 64 GiB and 100 GiB. Of the rest, 60.5 GiB
-// and 88 GiB, TestAllocatable of package sizing is.
+// The example of RKE's guide: what is reserved of a node of 32 CPUs, 64 GiB and 100 GiB. Of the rest, 60.5 GiB and 88
+// GiB, TestAllocatable of package sizing is.
 func TestReservations(t *testing.T) {
 	model := load(t, hosts, `
 kubelet:

@@ -31,13 +31,12 @@ WantedBy=multi-user.target
 `
 }
 
-// userFlags are where packages have people put flags, by package manager.
+// userFlags are where packages have users put flags, by package manager.
 var userFlags = map[string]string{"apt": "/etc/default/kubelet", "dnf": "/etc/sysconfig/kubelet"}
 
 // dropIn is what the packages of kubeadm add to it (cmd/krel/templates/latest/kubeadm/10-kubeadm.conf), by which
 // kubeadm knows a kubelet. It names the program's content, so that another program is another drop-in: the unit is
-// restarted by what changes in its own step, and the program is in one before. A kubelet that stands alone has no
-// kubeconfig.
+// restarted by what changes in its own step, and the program is in one before. A standalone kubelet has no kubeconfig.
 func dropIn(f facts.Host, program files.Program, standalone bool) string {
 	kubeconfig := "--bootstrap-kubeconfig=/etc/kubernetes/bootstrap-kubelet.conf " +
 		"--kubeconfig=/etc/kubernetes/kubelet.conf"

@@ -22,7 +22,7 @@ const (
 //go:embed kube-proxy.yaml
 var manifest string
 
-// Steps are one step, and what stands in its way.
+// Steps are one step, and what blocks it.
 func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 	step := plan.Step{
 		StepID:   plan.StepID{Host: in.Executor, Name: Step},

@@ -92,8 +92,8 @@ func TestWithoutImage(t *testing.T) {
 	}
 }
 
-// A Pod reads its configuration when it starts, so a change has to start it anew; and a new host must change nothing.
-func TestPodsStartAnewWhenTheConfigurationChanges(t *testing.T) {
+// A Pod reads its configuration when it starts, so a change has to restart it; and a new host must change nothing.
+func TestPodsRestartWhenTheConfigurationChanges(t *testing.T) {
 	daemonSet := func(in component.Context) string {
 		steps, _ := Steps(in)
 		for _, r := range steps[0].Resources {

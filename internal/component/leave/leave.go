@@ -42,7 +42,7 @@ func ends(in Input, h v1alpha1.Host) bool {
 }
 
 // Steps are those of all hosts that leave, and of those that stay and are control planes no more, or carry no member of
-// etcd any more; and what deserves a second look.
+// etcd any more; and warnings of destructive changes.
 func Steps(in Input) ([]plan.Step, []plan.Finding) {
 	var steps []plan.Step
 	var problems []plan.Finding
@@ -109,7 +109,7 @@ func careful(l facts.Leaver) plan.Finding {
 
 // host are the steps of one host, and that it has left.
 func host(in Input, l facts.Leaver, begin []plan.Condition) (steps []plan.Step, left plan.Condition) {
-	// What it was for others goes first: Pods that move away, connections, its vote. Then it is put back, and its node
+	// What it was for others goes first: Pods that move away, connections, its vote. Then it is reset, and its node
 	// goes last: a kubelet that runs would register it again.
 	drain := plan.Step{
 		StepID: plan.StepID{Host: in.Executor, Name: "drain " + l.Name}, Leaves: l.Name, Requires: begin,

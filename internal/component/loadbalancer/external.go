@@ -75,7 +75,7 @@ func ExternalHAProxy(c *cluster.Cluster) string {
 	line("    http-check expect status 200")
 	line(
 		"    # To have the checks verify certificates, copy %s of a control plane here, and put these in the place "+
-			"of \"verify none\":", authorityPath)
+			"of \"verify none\":", caPath)
 	line("    # verify required verifyhost %[1]s check-sni %[1]s ca-file PATH", c.Endpoint.Name)
 	line(
 		"    default-server check check-ssl verify none inter 1s fastinter 250ms downinter 1s fall 3 rise 2 observe " +
@@ -87,7 +87,7 @@ func ExternalHAProxy(c *cluster.Cluster) string {
 }
 
 // ExternalNginx is what the main context of an nginx of the user's needs, with its module stream. It asks no server
-// whether it is ready, which only the commercial one can: a server that does not take a connection is passed over.
+// whether it is ready, which only the commercial one can: a server that does not take a connection is skipped.
 func ExternalNginx(c *cluster.Cluster) string {
 	var b strings.Builder
 	line := func(format string, args ...any) { fmt.Fprintf(&b, format+"\n", args...) }

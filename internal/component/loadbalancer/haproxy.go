@@ -22,9 +22,9 @@ const (
 	// Unit is that of systemd.
 	Unit = facts.BalancerUnit
 
-	// authorityPath is that of the CA that API servers have their certificates from; it lies on every node before the
-	// load balancer starts.
-	authorityPath = credential.PKIDir + "/" + pki.Kubernetes + ".crt"
+	// caPath is that of the CA that API servers have their certificates from; it lies on every node before the load
+	// balancer starts.
+	caPath = credential.PKIDir + "/" + pki.Kubernetes + ".crt"
 )
 
 // haproxyConfig is the configuration of HAProxy 2.6 (what Debian 12 has) and newer. It differs from what kubeadm's
@@ -35,16 +35,16 @@ const (
 //   - /readyz is asked for, not /healthz, so that an API server that is about to stop gets no new connections.
 //   - Servers are chosen at random. Each worker has a load balancer of its own that knows of its own connections alone:
 //     taking turns, or the least of these, sends the first one of each, and that is the kubelet's, to the same server.
-//   - Connections that are silent are cut off after 4 hours (35 s and 15 min there), as the kubelet does with streams
-//     (streamingConnectionIdleTimeout of kubelet.config.k8s.io/v1beta1): exec and port-forward may well be silent.
-//     Whether a silent peer still lives is asked by TCP after 30 s, as Kubernetes' own clients do (ReadIdleTimeout of
+//   - Connections that are idle are closed after 4 hours (35 s and 15 min there), as the kubelet does with streams
+//     (streamingConnectionIdleTimeout of kubelet.config.k8s.io/v1beta1): exec and port-forward may well be idle.
+//     Whether an idle peer is still alive is asked by TCP after 30 s, as Kubernetes' own clients do (ReadIdleTimeout of
 //     HTTP/2 in k8s.io/apimachinery/pkg/util/net).
 //   - A server that is found dead loses its connections at once. Clients would take up to 45 s to find out.
 //   - A server has 1 s to take a connection (5 s there): who loses its power takes none, and is noticed after 3 of
 //     those.
 //   - What is reloaded ends connections that are left after 30 s. The old process asks no server any more whether it is
-//     well, so who is connected through it would not be cut off from one that dies or whose etcd does; and it would
-//     stay for as long as a kubelet runs.
+//     healthy, so who is connected through it would not be disconnected from one that dies or whose etcd does; and it
+//     would stay for as long as a kubelet runs.
 //
 // How many connections there may be is Kubespray's.
 //
@@ -98,7 +98,7 @@ func haproxyConfig(c *cluster.Cluster, h v1alpha1.Host) string {
 		"    default-server check check-ssl check-sni %[1]s verify required verifyhost %[1]s ca-file %[2]s inter "+
 			"%[3]dms fastinter %[4]dms downinter %[3]dms fall 3 rise 2 "+
 			"observe layer4 error-limit 1 on-error fastinter on-marked-down shutdown-sessions", c.Endpoint.Name,
-		authorityPath, every.Milliseconds(), (every / 4).Milliseconds())
+		caPath, every.Milliseconds(), (every / 4).Milliseconds())
 	for _, s := range servers(c) {
 		line("    server %s %s", s.name, s.address)
 	}
@@ -109,7 +109,7 @@ func haproxyConfig(c *cluster.Cluster, h v1alpha1.Host) string {
 	return b.String()
 }
 
-// checksPerSecond is how many checks an API server gets from all load balancers together at most, while it is well:
+// checksPerSecond is how many checks an API server gets from all load balancers together at most, while it is healthy:
 // each is a TLS handshake, of about a millisecond.
 const checksPerSecond = 250
 
@@ -187,7 +187,7 @@ func health(c *cluster.Cluster) string {
 	for _, s := range servers(c) {
 		line(
 			"    server %[1]s %[2]s ssl sni str(%[3]s) verify required verifyhost %[3]s ca-file %[4]s track "+
-				"apiservers/%[1]s", s.name, s.address, c.Endpoint.Name, authorityPath)
+				"apiservers/%[1]s", s.name, s.address, c.Endpoint.Name, caPath)
 	}
 	return b.String()
 }

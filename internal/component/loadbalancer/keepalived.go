@@ -186,7 +186,7 @@ ready() {
 ready || { sleep 1 && ready; }
 `
 
-// rules are those of nftables. VRRP comes from the other holders alone: whoever else could say that he holds the
+// rules are those of nftables. VRRP comes from the other VRRP hosts alone: whoever else could say that he holds the
 // address would have it. Where an API server has the API's port, what comes to the address there is led to the load
 // balancer beside it; without that it would reach the API server of the host, which is no harm either.
 func rules(c *cluster.Cluster, h v1alpha1.Host) string {
@@ -291,7 +291,7 @@ WantedBy=multi-user.target
 `
 }
 
-// problems are what stands in the way of a virtual IP, by what hosts are.
+// problems are what blocks a virtual IP, by what hosts are.
 func problems(in component.Context) []plan.Finding {
 	var list []plan.Finding
 	blocks := func(host, remedy, format string, args ...any) {

@@ -1,4 +1,4 @@
-// Package loadbalancer gives workers and people a way to the API that no single machine's death closes: a HAProxy in
+// Package loadbalancer gives workers and users a way to the API that no single machine's death closes: a HAProxy in
 // front of all API servers, on loopback of each worker, or on several hosts one of which holds a virtual IP; or a
 // configuration for a load balancer of the user's. It decides by the model and does nothing itself.
 package loadbalancer
@@ -23,9 +23,8 @@ import (
 // Step is the name of the step on each host.
 const Step = "endpoint"
 
-// Steps are a step for each host that answered and has a load balancer or is led to one, and what stands in the way of
-// a virtual IP. In a new cluster, whether an API server answers through a load balancer is not theirs to say: there is
-// none yet.
+// Steps are a step for each host that answered and has a load balancer or is led to one, and what blocks a virtual IP.
+// In a new cluster, whether an API server answers through a load balancer is not theirs to say: there is none yet.
 func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 	held := held(in)
 	var steps []plan.Step
@@ -119,6 +118,6 @@ func Way(c *cluster.Cluster) systemd.HTTPAnswers {
 
 // answers asks for an API server by the name that is in all certificates from the first day, whatever the address.
 func answers(c *cluster.Cluster, who, address string) systemd.HTTPAnswers {
-	return systemd.HTTPAnswers{Name: who, URL: "https://" + address + c.Health("/readyz"), CA: authorityPath,
+	return systemd.HTTPAnswers{Name: who, URL: "https://" + address + c.Health("/readyz"), CA: caPath,
 		ServerName: c.Endpoint.Name}
 }

@@ -59,7 +59,7 @@ type plugin struct {
 	hint string
 	// ports that it has on each node.
 	ports []component.Port
-	// problems are what people have to know; may be nil.
+	// problems are what users have to know; may be nil.
 	problems func(in component.Context) []plan.Finding
 }
 
@@ -86,7 +86,7 @@ func Overhead(c *cluster.Cluster, to netip.Addr) int {
 	return pluginOf(c).overhead4
 }
 
-// Steps are one step for the cluster and one for each node that answered, and what stands in their way.
+// Steps are one step for the cluster and one for each node that answered, and what blocks them.
 func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 	p := pluginOf(in.Cluster)
 	var objects []kubeapi.Object

@@ -82,7 +82,7 @@ func mtuOf(in component.Context, h v1alpha1.Host) int {
 }
 
 // routedConfiguration has the names that flannel's has (its network is cbr0, plugin bridge's interface cni0): the
-// addresses that Pods have stay taken when the plugin changes. A node that was registered anew may have another range,
+// addresses that Pods have stay taken when the plugin changes. A node that was re-registered may have another range,
 // and then its bridge has another address (forceAddress).
 func routedConfiguration(mtu int) string {
 	size := ""
@@ -181,7 +181,7 @@ func routesWanted(in component.Context) []plan.Finding {
 		who = fmt.Sprintf("%s and %d others", strings.Join(names[:7], ", "), len(names)-7)
 	}
 	return []plan.Finding{{Message: "routers have to know the way to the Pods of " + who +
-		": network.plugin is routed, and each node gets a range of its own",
+		": network.plugin is routed, and each node gets its own Pod CIDR",
 		Remedy: "Put the routes that \"kubewright network routes\" prints on your routers once the nodes are " +
 			"registered, from another terminal while \"kubewright apply\" waits for CoreDNS: before, Pods reach " +
 			"neither Pods nor API servers on other nodes"}}

@@ -16,7 +16,7 @@ import (
 // Route is the way to the Pods of a node.
 type Route struct {
 	Node string `json:"node"`
-	// To is a range of its Pods.
+	// To is a Pod CIDR of the node.
 	To netip.Prefix `json:"to"`
 	// Via is the node's address of the same family.
 	Via netip.Addr `json:"via"`
@@ -26,17 +26,17 @@ type Route struct {
 func Routes(nodes []kubeapi.NodeFound) (routes []Route, without []string) {
 	for _, n := range nodes {
 		if len(n.PodRanges) == 0 {
-			without = append(without, n.Name+" has no range of Pods yet")
+			without = append(without, n.Name+" has no Pod CIDR yet")
 		}
 		for _, text := range n.PodRanges {
 			to, err := netip.ParsePrefix(text)
 			if err != nil {
-				without = append(without, fmt.Sprintf("%s has the range %q, which is none", n.Name, text))
+				without = append(without, fmt.Sprintf("%s has the invalid Pod CIDR %q", n.Name, text))
 				continue
 			}
 			via := addressFor(to, n.Addresses)
 			if !via.IsValid() {
-				without = append(without, fmt.Sprintf("%s has no address of the family of its range %s", n.Name, to))
+				without = append(without, fmt.Sprintf("%s has no address of the family of its Pod CIDR %s", n.Name, to))
 				continue
 			}
 			routes = append(routes, Route{n.Name, to, via})

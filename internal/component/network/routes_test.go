@@ -15,8 +15,8 @@ func TestRoutes(t *testing.T) {
 		{Name: "w1", PodRanges: []string{"10.244.2.0/24", "fd00:1:0:2::/64"}, Addresses: []string{"10.0.0.21"}},
 		{Name: "w3", Addresses: []string{"10.0.0.23"}},
 	})
-	if want := []string{"w1 has no address of the family of its range fd00:1:0:2::/64",
-		"w3 has no range of Pods yet"}; !slices.Equal(without, want) {
+	if want := []string{"w1 has no address of the family of its Pod CIDR fd00:1:0:2::/64",
+		"w3 has no Pod CIDR yet"}; !slices.Equal(without, want) {
 		t.Errorf("without one there are %q, not %q", without, want)
 	}
 	for format, want := range map[string]string{

@@ -81,7 +81,7 @@ timeout: 10
 `
 
 // containerdConfig is config.toml in the version that containerd 2.4 has (docs/man/containerd-config.toml.5.md). What
-// it leaves out is as containerd has it; people may add to it in /etc/containerd/conf.d, which is named in it:
+// it leaves out is as containerd has it; users may add to it in /etc/containerd/conf.d, which is named in it:
 // containerd reads no other by itself then.
 func containerdConfig(c *cluster.Cluster, f facts.Host, pause string) string {
 	var b strings.Builder

@@ -33,9 +33,9 @@ type engine struct {
 	packages func(facts.Host) []string
 	// programs of the bundle that make it up, in the order in which they come.
 	programs []string
-	// resources are what it is on a host, after its programs.
+	// resources are what it is on a host, after its binaries.
 	resources func(in component.Context, f facts.Host, pause string) []resource.Resource
-	// ensures is what has to be well then.
+	// ensures is what has to be healthy then.
 	ensures []resource.Probe
 	// images are loaded into it.
 	images func(in component.Context, images []containerd.Image) resource.Resource
@@ -52,7 +52,7 @@ func needed(h v1alpha1.Host) bool {
 	return slices.ContainsFunc(h.Roles, func(r v1alpha1.Role) bool { return r != v1alpha1.LoadBalancer })
 }
 
-// Steps are two steps for each host that answered and carries containers, and what stands in their way.
+// Steps are two steps for each host that answered and carries containers, and what blocks them.
 func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 	e := engineOf(in.Cluster)
 	programs, pause, problems := parts(in.Bundle, e)
@@ -77,7 +77,7 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 			Requires:  []plan.Condition{plan.After(id)},
 			Provides:  []plan.Goal{component.Images(h.Name)},
 		}
-		if !in.Drains(h) { // or the programs wait until it is drained
+		if !in.Drains(h) { // or the binaries wait until it is drained
 			// of the same blobs as layers of images, which travel once then
 			load.Needs = []plan.Goal{component.Binaries(h.Name)}
 		}
@@ -89,7 +89,7 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 	return steps, problems
 }
 
-// parts are the programs of an engine, and the image that holds a Pod's namespaces.
+// parts are the binaries of an engine, and the image that holds a Pod's namespaces.
 func parts(b *bundle.Bundle, e engine) (programs []resource.Resource, pause string, problems []plan.Finding) {
 	lacks := func(what string) {
 		problems = append(problems,

@@ -158,8 +158,8 @@ func TestPasswordsAreSecret(t *testing.T) {
 	}
 }
 
-// What people put beside the settings is read; without being named it is not. A table takes in all that comes after it.
-func TestSettingsOfPeopleAreRead(t *testing.T) {
+// What users put beside the settings is read; without being named it is not. A table takes in all that comes after it.
+func TestSettingsOfUsersAreRead(t *testing.T) {
 	config := containerdConfig(load(t, ""), server, "pause")
 	imports, table := strings.Index(config, `imports = ["/etc/containerd/conf.d/*.toml"]`), strings.Index(config, "\n[")
 	if imports < 0 || table < imports {

@@ -13,7 +13,7 @@ import (
 // maxOffset is how far clocks may be apart.
 const maxOffset = 2 * time.Second
 
-// off says whether a clock is certainly off from this computer's.
+// off says whether a clock is certainly off from this workstation's.
 func off(f facts.Host) bool { return f.ClockOffset.Abs()-f.ClockError/2 > maxOffset }
 
 // Problems are what is wrong with clocks.
@@ -29,7 +29,7 @@ func Problems(in Input) []plan.Finding {
 		if !answered {
 			continue
 		}
-		is := "its clock is " + offset(f.ClockOffset) + " this computer's"
+		is := "its clock is " + offset(f.ClockOffset) + " this workstation's"
 		wrong := off(f) && !ours
 		t := in.Cluster.TimeSync
 		follows := in.runs(f)
@@ -92,7 +92,7 @@ func someRight(in Input, servers []v1alpha1.Host) bool {
 	})
 }
 
-// oursIsOff says whether several hosts agree with each other, and only this computer does not with any of them.
+// oursIsOff says whether several hosts agree with each other, and only this workstation does not with any of them.
 func oursIsOff(in Input) (bool, plan.Finding) {
 	var first, last, slack time.Duration
 	n := 0
@@ -115,8 +115,8 @@ func oursIsOff(in Input) (bool, plan.Finding) {
 	}
 	return true, plan.Finding{
 		Kind:    plan.KindClock,
-		Message: fmt.Sprintf("the clocks of all hosts agree, and are %s this computer's", offset(first)),
-		Remedy:  "Set the clock of this computer",
+		Message: fmt.Sprintf("the clocks of all hosts agree, and are %s this workstation's", offset(first)),
+		Remedy:  "Set the clock of this workstation",
 	}
 }
 

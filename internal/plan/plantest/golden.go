@@ -20,7 +20,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
 )
 
-var update = flag.Bool("update", false, "write the golden files anew")
+var update = flag.Bool("update", false, "rewrite the golden files")
 
 // Golden compares steps and problems with testdata/NAME.golden.
 func Golden(t *testing.T, name string, steps []plan.Step, problems []plan.Finding) {
@@ -42,7 +42,7 @@ func Golden(t *testing.T, name string, steps []plan.Step, problems []plan.Findin
 	}
 }
 
-// Render writes down steps and problems: resources as they travel, the content of files, and objects as people read
+// Render writes down steps and problems: resources as they travel, the content of files, and objects as users read
 // them.
 func Render(t *testing.T, steps []plan.Step, problems []plan.Finding) string {
 	t.Helper()

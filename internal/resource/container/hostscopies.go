@@ -19,7 +19,7 @@ import (
 // HostsCopies is that Pods which share the machine's network and ask the API by its name know names by the addresses
 // that /etc/hosts has for them. When the kubelet creates a container of such a Pod, it gives it a copy of that file,
 // and never writes it again (ensureHostsFile in pkg/kubelet/kubelet_pods.go of Kubernetes): the Pod would ask the old
-// address for ever, while the node looks well. So its containers are stopped. The kubelet starts them again at once,
+// address for ever, while the node looks healthy. So its containers are stopped. The kubelet starts them again at once,
 // with the file as it is then, and with the node's address as it is then.
 type HostsCopies struct {
 	// Addresses by name: {"api.prod.internal": "127.0.0.1"}. Of several it is the first; it is empty if name servers
@@ -165,7 +165,7 @@ func (h HostsCopies) Apply(ctx context.Context, env *resource.Env, _ resource.Ob
 		resource.StopTime); err != nil {
 		return resource.TransientError{
 			Err: fmt.Errorf(
-				"stopping containers that have an old copy of /etc/hosts, so that the kubelet starts them anew: %w",
+				"stopping containers that have an old copy of /etc/hosts, so that the kubelet restarts them: %w",
 				err)}
 	}
 	return nil

@@ -167,7 +167,7 @@ func (c containerOf) ofSystem() bool {
 	return slices.Contains(systemNamespaces, c.pod.GetMetadata().GetNamespace())
 }
 
-// source says for people whose log it is.
+// source says for humans whose log it is.
 func (c containerOf) source() string {
 	return fmt.Sprintf("container %s of Pod %s/%s (%s, attempt %d)", c.GetMetadata().GetName(),
 		c.pod.GetMetadata().GetNamespace(), c.pod.GetMetadata().GetName(), state(c.Container),
@@ -204,7 +204,7 @@ func state(c *cri.Container) string {
 }
 
 // readContainerLog reads a log from an offset, or as much of its end as is told, and says where it ended. A log that is
-// shorter than that was begun anew.
+// shorter than that was rotated.
 func readContainerLog(env *resource.Env, path string, from, most int64) (lines []string, end int64, err error) {
 	i, err := env.Files.Stat(path)
 	if errors.Is(err, fs.ErrNotExist) {

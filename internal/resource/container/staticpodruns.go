@@ -116,7 +116,7 @@ func (p StaticPodRuns) containers(ctx context.Context, env *resource.Env, pod st
 		case c.GetState() == cri.ContainerState_CONTAINER_EXITED:
 			return p.ended(ctx, env, c, ""), nil
 		case running && (before == nil || age < 0 || age > systemd.CrashPause):
-			// a clock that was put back says nothing
+			// a clock that was set back says nothing
 		case before != nil:
 			return p.ended(ctx, env, before, ", and was restarted just now"), nil
 		default:

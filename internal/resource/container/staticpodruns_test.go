@@ -38,7 +38,7 @@ func TestStaticPodRuns(t *testing.T) {
 		c.CreatedAt = time.Now().Add(-ago).UnixNano()
 		return c
 	}
-	well := []*cri.Container{aContainer("c1", exited, 0), aContainer("c2", running, 1)}
+	healthy := []*cri.Container{aContainer("c1", exited, 0), aContainer("c2", running, 1)}
 	const notStarted = `the kubelet has not started etcd; "journalctl -u kubelet" says why`
 	for _, c := range []struct {
 		name       string
@@ -48,17 +48,17 @@ func TestStaticPodRuns(t *testing.T) {
 	}{
 		{"no Pod", nil, nil, notStarted},
 		{"of the API", []*cri.PodSandbox{changed(pod("p1", ready, "now", 1),
-			func(p *cri.PodSandbox) { p.Annotations["kubernetes.io/config.source"] = "api" })}, well, notStarted},
+			func(p *cri.PodSandbox) { p.Annotations["kubernetes.io/config.source"] = "api" })}, healthy, notStarted},
 		{"of another name", []*cri.PodSandbox{changed(pod("p1", ready, "now", 1),
-			func(p *cri.PodSandbox) { p.Metadata.Name = "etcdctl-m1" })}, well, notStarted},
+			func(p *cri.PodSandbox) { p.Metadata.Name = "etcdctl-m1" })}, healthy, notStarted},
 		{"of another namespace", []*cri.PodSandbox{changed(pod("p1", ready, "now", 1),
-			func(p *cri.PodSandbox) { p.Labels = nil })}, well, notStarted},
-		{"well", []*cri.PodSandbox{pod("p1", ready, "now", 1)}, well, ""},
-		{"old one", []*cri.PodSandbox{pod("p1", ready, "before", 1)}, well, "etcd still runs by an older manifest"},
-		{"old one ended", []*cri.PodSandbox{pod("p1", notReady, "before", 1)}, well, notStarted},
-		{"new one beside", []*cri.PodSandbox{pod("p0", ready, "before", 1), pod("p1", ready, "now", 2)}, well, ""},
-		{"after a reboot", []*cri.PodSandbox{pod("p1", ready, "now", 10), pod("p0", notReady, "now", 9)}, well, ""},
-		{"stopped", []*cri.PodSandbox{pod("p1", notReady, "now", 1)}, well,
+			func(p *cri.PodSandbox) { p.Labels = nil })}, healthy, notStarted},
+		{"well", []*cri.PodSandbox{pod("p1", ready, "now", 1)}, healthy, ""},
+		{"old one", []*cri.PodSandbox{pod("p1", ready, "before", 1)}, healthy, "etcd still runs by an older manifest"},
+		{"old one ended", []*cri.PodSandbox{pod("p1", notReady, "before", 1)}, healthy, notStarted},
+		{"new one beside", []*cri.PodSandbox{pod("p0", ready, "before", 1), pod("p1", ready, "now", 2)}, healthy, ""},
+		{"after a reboot", []*cri.PodSandbox{pod("p1", ready, "now", 10), pod("p0", notReady, "now", 9)}, healthy, ""},
+		{"stopped", []*cri.PodSandbox{pod("p1", notReady, "now", 1)}, healthy,
 			"the Pod of etcd stopped, and the kubelet has not started it again"},
 		{"no container", []*cri.PodSandbox{pod("p1", ready, "now", 1)}, nil,
 			`no container of etcd was started yet; its image may be missing: "journalctl -u kubelet" says more`},

@@ -176,11 +176,11 @@ func TestProgramNoticesWhatHappensToIt(t *testing.T) {
 			}
 			m.Apply(t, p)
 			if got := m.Files.Tree(t)[p.Path]; got != "-rwxr-xr-x first" {
-				t.Errorf("mended, it is %q", got)
+				t.Errorf("repaired, it is %q", got)
 			}
 			m.Files.Opened = nil
 			if m.Observe(t, p); slices.Contains(m.Files.Opened, p.Path) {
-				t.Error("mended, it is read at each look")
+				t.Error("repaired, it is read at each look")
 			}
 		})
 	}

@@ -40,7 +40,7 @@ func (b BootstrapToken) Secrets() []string { return []string{credential.Bootstra
 // token asks for the token.
 func (b BootstrapToken) token(ctx context.Context, env *resource.Env) (id, secret string, err error) {
 	if env.Secret == nil {
-		return "", "", errors.New("nobody is there to ask for the token that kubelets join with")
+		return "", "", errors.New("cannot get the bootstrap token for kubelets: no client is connected")
 	}
 	value, err := env.Secret(ctx, b.ID(), credential.BootstrapTokenSecret)
 	if err != nil {

@@ -9,10 +9,10 @@ import (
 )
 
 // LeavingAnnotation of a node says that its cordon was made for it to leave the cluster (Drain). If it stays after all,
-// Node takes both away; cordons that people made it leaves.
+// Node takes both away; cordons that users made it leaves.
 const LeavingAnnotation = "kubewright.dev/leaving"
 
-// Cordon has no Pods be put on a node, or has them be again, as kubectl cordon and uncordon do. It is what people want:
+// Cordon has no Pods be put on a node, or has them be again, as kubectl cordon and uncordon do. It is what users want:
 // a cordon that was made for the node to leave becomes theirs.
 type Cordon struct {
 	API      `json:"api"`

@@ -11,7 +11,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/resourcetest"
 )
 
-// How a node may be cordoned: by nobody, by people, or for it to leave.
+// How a node may be cordoned: by nobody, by users, or for it to leave.
 var (
 	free     = aNode
 	cordoned = strings.Replace(aNode, "}}", "}, spec: {unschedulable: true}}", 1)
@@ -55,7 +55,7 @@ func TestCordon(t *testing.T) {
 	}
 }
 
-// A node that stays is uncordoned if it was to leave, and never if people cordoned it.
+// A node that stays is uncordoned if it was to leave, and never if users cordoned it.
 func TestNodeThatStays(t *testing.T) {
 	for _, c := range []struct {
 		name, node, words string

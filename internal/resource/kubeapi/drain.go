@@ -16,7 +16,7 @@ import (
 )
 
 // Drain has a node carry nothing that could run elsewhere: it is cordoned, so that no Pods are put on it, and those on
-// it are evicted, as their PodDisruptionBudgets allow; their controllers make them anew on other nodes. Pods of
+// it are evicted, as their PodDisruptionBudgets allow; their controllers re-create them on other nodes. Pods of
 // DaemonSets, static Pods and those that have ended stay. It is for a node that leaves: the cordon that it makes bears
 // LeavingAnnotation, by which Node takes it away again if the node stays after all. A node that was cordoned before it
 // leaves as it is.

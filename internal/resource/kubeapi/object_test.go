@@ -164,7 +164,7 @@ func TestPodsAreReplaced(t *testing.T) {
 	}
 	for _, c := range []struct {
 		name, live, want string
-		disturbs         bool
+		disrupts         bool
 	}{
 		{"first", "", workload("", "", "i:1"), false},
 		{"template", workload("", "", "i:1"), workload("", "", "i:2"), true},
@@ -183,7 +183,7 @@ func TestPodsAreReplaced(t *testing.T) {
 		}
 		changes := k.Diff(o)
 		if got := slices.ContainsFunc(changes, func(c resource.Change) bool { return c.Disturbs }); len(changes) == 0 ||
-			got != c.disturbs {
+			got != c.disrupts {
 			t.Errorf("%s: it disturbs: %t, by\n%s", c.name, got, resourcetest.InWords(changes))
 		}
 	}

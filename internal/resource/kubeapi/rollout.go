@@ -60,7 +60,7 @@ func (p Rollout) Check(ctx context.Context, env *resource.Env) (string, error) {
 		return unanswered(ctx, err)
 	}
 	why, err := p.look(limited, env, c, false)
-	if err == nil && why == "" { // it may have been well before it was applied, and nodes may have come since
+	if err == nil && why == "" { // it may have been healthy before it was applied, and nodes may have come since
 		why, err = p.look(limited, env, c, true)
 	}
 	if err != nil {
@@ -72,10 +72,10 @@ func (p Rollout) Check(ctx context.Context, env *resource.Env) (string, error) {
 // lister reads objects by labels: kube.Client's List or ListCached.
 type lister func(ctx context.Context, of kube.Ref, labels string) ([]unstructured.Unstructured, error)
 
-// look reads it, its nodes and its Pods: anew, or as the API server has them in its memory.
-func (p Rollout) look(ctx context.Context, env *resource.Env, c *kube.Client, anew bool) (string, error) {
+// look reads it, its nodes and its Pods: fresh, or from the API server's cache.
+func (p Rollout) look(ctx context.Context, env *resource.Env, c *kube.Client, fresh bool) (string, error) {
 	get, list := c.GetCached, lister(c.ListCached)
-	if anew {
+	if fresh {
 		get, list = c.Get, c.List
 	}
 	u, err := get(ctx, p.ref())
@@ -107,7 +107,7 @@ func (p Rollout) look(ctx context.Context, env *resource.Env, c *kube.Client, an
 	return why, nil
 }
 
-// said is what a container said before it crashed, if that is to be had: its kubelet has the log.
+// said is what a container said before it crashed, if that is available: its kubelet has the log.
 func (p Rollout) said(ctx context.Context, c *kube.Client, of crash) string {
 	if of.container == "" {
 		return ""

@@ -43,7 +43,7 @@ func (r RolloutUnseen) Observe(ctx context.Context, env *resource.Env) (resource
 	return resource.Observed{State: resource.Present, Values: map[string]string{"seen": resource.YesNo(seen > 0)}}, nil
 }
 
-// Diff says that it has to be looked at anew.
+// Diff says that it has to be looked at again.
 func (r RolloutUnseen) Diff(o resource.Observed) []resource.Change {
 	if o.Value("seen") != "yes" {
 		return nil

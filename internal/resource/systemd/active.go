@@ -28,7 +28,7 @@ func (p UnitActive) Check(ctx context.Context, env *resource.Env) (string, error
 		return "", fmt.Errorf("systemd knows no unit %s", p.Name)
 	}
 	active := u.Active == "active" || u.Active == "reloading" || u.Active == "refreshing"
-	// A clock that was put back says nothing.
+	// A clock that was set back says nothing.
 	if age := env.Kernel.Now().Sub(u.Since); active && (age < 0 || age > CrashPause) {
 		return "", nil
 	}

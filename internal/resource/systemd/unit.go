@@ -24,7 +24,7 @@ type Unit struct {
 	Masked bool `json:"masked,omitempty"`
 	// RestartOn are resources of the same step that it reads only when it starts.
 	RestartOn []resource.ID `json:"restartOn,omitempty"`
-	// ReloadOn are resources of the same step that it reads again when it is told to, without disturbing anybody.
+	// ReloadOn are resources of the same step that it reads again when it is told to, without disrupting anybody.
 	ReloadOn []resource.ID `json:"reloadOn,omitempty"`
 	// EndFirst are static Pods that a kubelet would kill after its restart. They end gracefully instead, in this order,
 	// while it is stopped and cannot start them again.
@@ -96,7 +96,7 @@ func (u Unit) Diff(o resource.Observed) []resource.Change {
 	return changes
 }
 
-// stateIn is a value for people: of a unit that is absent, that.
+// stateIn is a value for humans: of a unit that is absent, that.
 func stateIn(o resource.Observed, name string) string {
 	if o.State == resource.Absent {
 		return "absent"
@@ -117,7 +117,7 @@ func (u Unit) restarts(by []resource.ID) bool {
 	return slices.ContainsFunc(by, func(id resource.ID) bool { return !slices.Contains(u.ReloadOn, id) })
 }
 
-// Trigger is the restart, which disturbs if the unit runs, or the reload, which does not. Of a unit of which nothing
+// Trigger is the restart, which disrupts if the unit runs, or the reload, which does not. Of a unit of which nothing
 // was observed, everything is as it shall be.
 func (u Unit) Trigger(o resource.Observed, by []resource.ID) resource.Change {
 	var changes, changed []string

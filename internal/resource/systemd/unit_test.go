@@ -101,7 +101,7 @@ func TestUnitTrigger(t *testing.T) {
 		o        resource.Observed
 		by       []resource.ID
 		why      string
-		disturbs bool
+		disrupts bool
 	}{
 		{resource.Observed{State: resource.Present, Values: active}, []resource.ID{a}, "because /a changes", true},
 		{resource.Observed{State: resource.Present, Values: active}, []resource.ID{a, b}, "because /a, /b change",
@@ -116,7 +116,7 @@ func TestUnitTrigger(t *testing.T) {
 		{resource.Observed{}, []resource.ID{a}, "because /a changes", true}, // nothing was to be said of it: it runs
 	} {
 		got := u.Trigger(c.o, c.by)
-		if got.What != "restart" || got.Why != c.why || got.Disturbs != c.disturbs {
+		if got.What != "restart" || got.Why != c.why || got.Disturbs != c.disrupts {
 			t.Errorf("%v, %v: %+v", c.o, c.by, got)
 		}
 	}

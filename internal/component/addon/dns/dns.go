@@ -26,7 +26,7 @@ var manifest string
 // cmd/kubeadm/app/constants).
 const serviceAddress = 10
 
-// Steps are one step, and what stands in its way.
+// Steps are one step, and what blocks it.
 func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 	step := plan.Step{StepID: plan.StepID{Host: in.Executor, Name: Step}, Needs: []plan.Goal{component.Access,
 		component.NodeImages}, Provides: []plan.Goal{component.Networked}}

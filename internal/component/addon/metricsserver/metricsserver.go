@@ -23,7 +23,7 @@ const (
 //go:embed metrics-server.yaml
 var manifest string
 
-// Steps are one step, and what stands in its way.
+// Steps are one step, and what blocks it.
 func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 	step := plan.Step{StepID: plan.StepID{Host: in.Executor, Name: Step}, Needs: []plan.Goal{component.Access,
 		component.NodeImages}}
@@ -61,7 +61,7 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 }
 
 // onHosts are values where API servers reach no Pods but those that have the network of their host. The kubelet has
-// upstream's port there. One host has room for one of them, so an old one goes before a new one comes.
+// upstream's port there. Only one of them fits on a host, so an old one goes before a new one comes.
 func onHosts(replicas, nodes int) map[string]any {
 	return map[string]any{
 		"replicas": min(replicas, nodes), "unavailable": 1, "surge": 0, "hostNetwork": true,

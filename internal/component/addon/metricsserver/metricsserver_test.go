@@ -43,7 +43,7 @@ func TestSteps(t *testing.T) {
 	for _, c := range []struct{ name, text string }{
 		{"standard", file},
 		{"no-workers", alone + "addons: {metricsServer: {replicas: 2}}\n"},
-		// a host has room for one
+		// only one fits on a host
 		{"standalone", file + "controlPlane: {standalone: true}\naddons: {metricsServer: {replicas: 3}}\n"},
 		{"disabled", file + "addons: {metricsServer: {disabled: true}}\n"},
 	} {
