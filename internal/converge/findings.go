@@ -63,6 +63,7 @@ func (v *seen) findings(s Status) []plan.Finding {
 	v.ofCluster(f, s)
 	v.ofPodNetwork(f, s.PodNetwork)
 	v.ofBackups(f, s.Backups)
+	v.ofUpgrade(f)
 	ofVersions(f, s)
 	v.ofCertificates(f, s)
 	return f.sorted()
@@ -478,6 +479,17 @@ func (v *seen) ofCluster(f *found, s Status) {
 				r.Name, r.Signer, r.Since.Format(time.RFC3339)),
 			"\"kubectl -n kube-system logs deployment/kubewright-approver\" shows why it is not approved; "+
 				"if it is legitimate: \"kubectl certificate approve "+r.Name+"\"")
+	}
+}
+
+// ofUpgrade says that an upgrade to another minor version has not passed its first stage on all control planes.
+func (v *seen) ofUpgrade(f *found) {
+	for _, s := range (Wish{Cluster: v.cluster, Hosts: v.hosts}).servers() {
+		if s.behaves < minor(s.version) {
+			f.warn(s.host,
+				fmt.Sprintf("an upgrade is in progress: its API server %s emulates 1.%d", s.version, s.behaves),
+				"\"kubewright plan\" shows what it waits for, and whether it can go back")
+		}
 	}
 }
 

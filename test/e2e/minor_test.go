@@ -16,7 +16,8 @@ import (
 // minors are the newest version of Kubernetes that there is a bundle of, and the newest of some minor versions before.
 func minors(t testing.TB, apart int) (older, newer string) {
 	t.Helper()
-	all := slices.CompactFunc(versions(t), func(a, b string) bool { return semver.MajorMinor(a) == semver.MajorMinor(b) })
+	all := slices.CompactFunc(versions(t),
+		func(a, b string) bool { return semver.MajorMinor(a) == semver.MajorMinor(b) })
 	if len(all) <= apart {
 		t.Fatalf("there are bundles of %q, and %d minor versions are needed; \"kubewright bundle build --kubernetes "+
 			"VERSION\" builds one", all, apart+1)
@@ -44,6 +45,9 @@ func TestMinorUpgrade(t *testing.T) {
 	o.staged(t)
 	if r := o.run(t, "plan", "--detailed-exitcode"); r.code != 0 || !strings.Contains(r.stdout, "waits for another") {
 		t.Errorf("while it waits, plan exits with %d and says:\n%s%s", r.code, r.stdout, r.stderr)
+	}
+	if said := o.must(t, "status"); !strings.Contains(said, "an upgrade is in progress") {
+		t.Errorf("while it waits, status says:\n%s", said)
 	}
 	l.unnoticed(t, "control planes ahead")
 	o.upgradedTo(t, older)
