@@ -31,7 +31,8 @@ func TestPreview(t *testing.T) {
 	var bundles []*bundle.Bundle
 	for _, v := range []string{"v1.37.3", "v1.37.1", "v1.36.8"} {
 		bundles = append(bundles, &bundle.Bundle{Kubernetes: v, Parts: []bundle.Part{{Kind: bundle.Image,
-			Blobs: []bundle.Blob{{Digest: v1.Hash{Hex: "shared"}, Size: 10 * mib}, {Digest: v1.Hash{Hex: v}, Size: 25 * mib}},
+			Blobs: []bundle.Blob{{Digest: v1.Hash{Hex: "shared"}, Size: 10 * mib},
+				{Digest: v1.Hash{Hex: v}, Size: 25 * mib}},
 		}}})
 	}
 	disk, nodes := kernel.RoomReport{}.ID(), kubeapi.NodesReport{}.ID()
@@ -70,7 +71,8 @@ func TestPreview(t *testing.T) {
 			v.found[host] = found
 		}
 		got := v.findings()
-		if c.says == "" && len(got) > 0 || c.says != "" && (len(got) != 1 || !strings.Contains(got[0].Message, c.says)) {
+		if c.says == "" && len(got) > 0 ||
+			c.says != "" && (len(got) != 1 || !strings.Contains(got[0].Message, c.says)) {
 			t.Errorf("%s: it says %+v; want %q", c.name, got, c.says)
 		}
 	}
@@ -78,9 +80,13 @@ func TestPreview(t *testing.T) {
 
 // What only a version on the way lacks would stop the upgrade in the middle.
 func TestSettingsOnTheWay(t *testing.T) {
-	w := runningAt(t, "v1.35.12", "kubernetesVersion: v1.37.3\nscheduler: {extraArgs: {feature-gates: New=true}}\n")
+	w := runningAt(t, "v1.35.12",
+		"kubernetesVersion: v1.37.3\nscheduler: {extraArgs: {feature-gates: New=true, newer: x}}\n")
 	for _, v := range []string{"v1.37.3", "v1.36.8", "v1.35.12"} {
 		known := &bundle.Settings{Flags: map[string]map[string]bundle.Flag{"kube-scheduler": {"feature-gates": {}}}}
+		if v != "v1.35.12" { // whose binary never gets it
+			known.Flags["kube-scheduler"]["newer"] = bundle.Flag{}
+		}
 		if v != "v1.36.8" {
 			known.Gates = map[string]bundle.Gate{"New": {Stage: "ALPHA"}}
 		}

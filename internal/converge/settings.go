@@ -71,6 +71,7 @@ func (s *settingsCheck) flags(of, program, field string, args map[string]string)
 		at := field + "." + name
 		flag, found := known.Flags[program][name]
 		switch {
+		case s.emulated && of == "kubernetes": // the newer binary reads the flags
 		case !found:
 			s.refuse(at, fmt.Sprintf("Take it out, or name one that it has: \"%s --help\" lists them", program),
 				"%s has no flag --%s and would not start", who, name)

@@ -101,8 +101,8 @@ func (w Wish) stage(wanted *bundle.Bundle) (stage, []plan.Finding) {
 		for _, b := range append(via, wanted) {
 			way += " → " + b.Kubernetes
 		}
-		problems = slices.Insert(problems, 0, plan.Finding{Careful: true, Message: "no minor version can be skipped, so " +
-			"apply goes " + way + ", with all stages and drains for each"})
+		problems = slices.Insert(problems, 0, plan.Finding{Careful: true,
+			Message: "no minor version can be skipped, so apply goes " + way + ", with all stages and drains for each"})
 	}
 	return now, problems
 }
