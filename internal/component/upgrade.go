@@ -61,8 +61,8 @@ func (c Context) Drains(h v1alpha1.Host) bool {
 			return t.Effect != v1alpha1.PreferNoSchedule && !slices.Contains(cluster.TaintsOf(h), t)
 		})
 	}
-	return c.Outdated(h) && (len(c.Hosts[h.Name].Kubernetes.Manifests) == 0 || c.ManagesPods(h)) &&
-		slices.ContainsFunc(c.Cluster.Nodes(), takes)
+	staticPods := len(c.Hosts[h.Name].Kubernetes.Manifests) > 0 || c.Cluster.Carries(h)
+	return c.Outdated(h) && (!staticPods || c.ManagesPods(h)) && slices.ContainsFunc(c.Cluster.Nodes(), takes)
 }
 
 // ControlPlane is the name of the step by which a host is one.

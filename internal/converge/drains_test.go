@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/kubewright/kubewright/internal/bundle"
+	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/facts"
 	"github.com/kubewright/kubewright/internal/plan"
 	"github.com/kubewright/kubewright/internal/resource/systemd"
@@ -64,6 +65,8 @@ func TestDrains(t *testing.T) {
 		{"all", planesFile + workerFile + w2 + to, "v1.37.1", "v1.36.8", "cp1 cp2 cp3 w1 w2"},
 		{"a patch", planesFile + workerFile + w2 + to, "v1.37.1", "v1.37.0", ""},
 		{"the first stage", planesFile + workerFile + w2 + to, "v1.36.8", "v1.36.8", ""},
+		{"workers become control planes", planesFile + strings.ReplaceAll(workerFile+w2, "[", "[control-plane, ") + to,
+			"v1.37.1", "v1.36.8", "cp1 cp2 cp3"},
 		{"one worker", planesFile + workerFile + to, "v1.37.1", "v1.36.8", "cp1 cp2 cp3"},
 		{"workers with the same taint", planesFile + tainted(workerFile+w2) + to, "v1.37.1", "v1.36.8",
 			"cp1 cp2 cp3 w1 w2"},
@@ -118,8 +121,10 @@ func TestNewKubeletRestartsStaticPods(t *testing.T) {
 				ends = append(ends, p.Name)
 			}
 		}
-		for _, p := range s.Ensures {
-			asks = append(asks, p.ID().Name)
+		for _, p := range s.Restores {
+			if answers, is := p.(systemd.HTTPAnswers); is {
+				asks = append(asks, answers.Name)
+			}
 		}
 		for what, names := range map[string][]string{"ends": ends, "ensures": asks} {
 			names = slices.DeleteFunc(names, func(n string) bool { return n != "kube-apiserver" && n != "etcd" })
@@ -127,5 +132,14 @@ func TestNewKubeletRestartsStaticPods(t *testing.T) {
 				t.Errorf("after a kubelet %s, the step %s %q; want %q", kubelet, what, got, want)
 			}
 		}
+	}
+}
+
+// The group of etcd hosts may span two etcd clusters, so it does not guard the quorum of either.
+func TestNewKubeletAsksTheEtcdMembers(t *testing.T) {
+	steps, _ := Standard(everything())(topologies(t)["running, upgrade of kubelets with dedicated etcd"].wish(t))
+	s := steps[slices.IndexFunc(steps, func(s plan.Step) bool { return s.String() == "e1 kubelet" })]
+	if !slices.Equal(s.OtherGroups, []string{cluster.MainMembers}) {
+		t.Errorf("it asks %q", s.OtherGroups)
 	}
 }

@@ -348,7 +348,8 @@ func (f *upgradeFleet) undisturbed(s plan.Step) {
 			others = append(others, step)
 		}
 	}
-	network := s.Name == "kube-proxy" || s.Name == "pod network" || f.busy["cp1 kube-proxy"] || f.busy["cp1 pod network"]
+	network := s.Name == "kube-proxy" || s.Name == "pod network" ||
+		f.busy["cp1 kube-proxy"] || f.busy["cp1 pod network"]
 	if restarts := len(kubelets) + len(others); len(kubelets) > 0 && restarts > 1 ||
 		len(drains) > 0 && (restarts > 0 || network) {
 		f.t.Errorf("%s begins beside %v", s.StepID, f.busy)

@@ -3,8 +3,6 @@ package plan
 import (
 	"slices"
 	"strings"
-
-	"github.com/kubewright/kubewright/internal/resource"
 )
 
 // Goal is what steps wait for by name, whoever brings it about. Its values are the same wherever it is named.
@@ -24,12 +22,12 @@ func (g Goal) String() string { return strings.TrimSpace(g.Host + " " + g.Name) 
 // Wire makes conditions of what steps need and provide. A goal that no step provides holds already: the one that would
 // provide it has nothing to do, so those that need it have no case for that.
 func Wire(steps []Step) []Step {
-	by, ensures := map[Goal][]StepID{}, map[StepID][]resource.Probe{}
-	for _, s := range steps {
+	by, index := map[Goal][]StepID{}, map[StepID]int{}
+	for i, s := range steps {
 		for _, g := range s.Provides {
 			by[g] = append(by[g], s.StepID)
 		}
-		ensures[s.StepID] = s.Ensures
+		index[s.StepID] = i
 	}
 	wired := make([]Step, len(steps))
 	for i, s := range steps {
@@ -42,17 +40,15 @@ func Wire(steps []Step) []Step {
 		}
 		for _, g := range s.Restarts {
 			for _, id := range by[g] {
-				s.Ensures = slices.Concat(s.Ensures, slices.DeleteFunc(slices.Clone(ensures[id]), follows))
+				provider := steps[index[id]]
+				s.Restores = append(s.Restores, provider.Ensures...)
+				if provider.Group != s.Group && !slices.Contains(s.OtherGroups, provider.Group) {
+					s.OtherGroups = append(s.OtherGroups, provider.Group)
+				}
 			}
 		}
 		s.Needs, s.Provides, s.Restarts = nil, nil, nil
 		wired[i] = s
 	}
 	return wired
-}
-
-// follows says whether a probe fails until its own step has run. Another step would count as unhealthy by it.
-func follows(p resource.Probe) bool {
-	_, is := p.(resource.Follower)
-	return is
 }

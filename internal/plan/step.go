@@ -29,9 +29,12 @@ type Step struct {
 	// Needs are goals that have to be reached before it starts, and Provides those that it is part of. Wire makes
 	// conditions of them.
 	Needs, Provides []Goal
-	// Restarts are goals of its own host that it interrupts. Wire has it ensure what their providers do, so that they
-	// are back before the next host's turn.
+	// Restarts are goals of its own host that it interrupts. Wire makes Restores and OtherGroups of their providers.
 	Restarts []Goal
+	// Restores has to be healthy again before it is done. Unlike Ensures, it says nothing of the step beforehand.
+	Restores []resource.Probe
+	// OtherGroups have to admit it besides Group.
+	OtherGroups []string
 	// Steady has the next steps on its host wait until that stayed healthy. After others they begin as soon as it is
 	// healthy.
 	Steady bool

@@ -123,19 +123,12 @@ func (g *group) broken(host, step string) []string {
 
 // refusal says why a member that is healthy may not be disrupted now by a step; empty if it may.
 func (g *group) refusal(host, step string) string {
-	others := 0
-	for m := range g.unhealthy {
-		if m != host && g.countsOn(m) {
-			others++
-		}
-	}
-	broken := g.broken(host, step)
+	broken, tooFew := g.broken(host, step), g.tooFew(host)
 	switch {
 	case g.StopAfter > 0 && len(broken) >= g.StopAfter:
 		return few(broken) + " failed, so no further one is disrupted"
-	case others < g.MinHealthy:
-		return fmt.Sprintf("%d of the other %s are healthy, and %d have to be while it is disrupted", others, g.Name,
-			g.MinHealthy)
+	case tooFew != "":
+		return tooFew
 	case len(g.disrupted) >= g.AtOnce:
 		return fmt.Sprintf("%d of the %s may be disrupted at once", g.AtOnce, g.Name)
 	case g.Canary && !g.succeeded && len(g.disrupted) > 0:
@@ -146,6 +139,24 @@ func (g *group) refusal(host, step string) string {
 	return ""
 }
 
+// tooFew says that the others are not enough without a member; empty if they are.
+func (g *group) tooFew(host string) string {
+	others := 0
+	for m := range g.unhealthy {
+		if others >= g.MinHealthy {
+			break
+		}
+		if m != host && g.countsOn(m) {
+			others++
+		}
+	}
+	if others >= g.MinHealthy {
+		return ""
+	}
+	return fmt.Sprintf("%d of the other %s are healthy, and %d have to be while it is disrupted", others, g.Name,
+		g.MinHealthy)
+}
+
 // few names some hosts.
 func few(hosts []string) string {
 	const most = 5
@@ -154,8 +165,6 @@ func few(hosts []string) string {
 	}
 	return strings.Join(hosts, ", ")
 }
-
-func (g *group) admits(host, step string) bool { return g.refusal(host, step) == "" }
 
 // begin notes that a step that disrupts something begins, and says whether it disrupts a member that was healthy. What
 // was unhealthy before is not disrupted by it.

@@ -23,14 +23,15 @@ const (
 // healthyNow waits until what a step ensures is healthy, and says why it is not yet. On a member that was healthy
 // before it has to stay so for a while.
 func (e *execution) healthyNow(ctx context.Context, h Host, n *node) error {
-	if len(n.Ensures) == 0 {
+	probes := slices.Concat(n.Ensures, n.Restores)
+	if len(probes) == 0 {
 		return nil
 	}
 	lasting, within := time.Duration(0), e.o.HealthyWithin
 	if n.disrupts {
 		lasting = e.o.HealthyFor
 	}
-	for _, p := range n.Ensures {
+	for _, p := range probes {
 		if slow, ok := p.(resource.Slow); ok {
 			within = max(within, slow.Takes())
 		}
@@ -40,7 +41,7 @@ func (e *execution) healthyNow(ctx context.Context, h Host, n *node) error {
 	pause, said, patience := shortestPause, "", time.Now().Add(e.o.RemediateAfter)
 	var since time.Time // when it was found healthy, and without a gap since
 	for {
-		unhealthy, err := h.Check(ctx, n.Ensures)
+		unhealthy, err := h.Check(ctx, probes)
 		healthy := err == nil && len(unhealthy) == 0
 		switch {
 		case !healthy && !since.IsZero():
@@ -62,7 +63,7 @@ func (e *execution) healthyNow(ctx context.Context, h Host, n *node) error {
 			said = why
 			e.event(event.Event{Kind: event.StepWaiting, Host: n.Host, Step: n.Name, Message: why})
 		}
-		if fixes := fixesOf(n.Ensures, unhealthy); len(fixes) > 0 && !patience.IsZero() && time.Now().After(patience) {
+		if fixes := fixesOf(probes, unhealthy); len(fixes) > 0 && !patience.IsZero() && time.Now().After(patience) {
 			patience = time.Time{}
 			if err := h.Apply(ctx, plan.Step{StepID: n.StepID, Resources: fixes}, e.progress(n)); err != nil {
 				return err

@@ -102,6 +102,7 @@ const (
 type node struct {
 	plan.Step
 	change *plan.StepChange // nil if there is nothing to do
+	groups []*group
 	state  state
 	err    error
 	// known says that the plan told about the failure, for the host as a whole.
@@ -258,11 +259,14 @@ func newExecution(p *plan.Plan, o Options) *execution {
 		}
 	}
 	for _, n := range e.order {
-		// What a run before disrupted until a step that is left counts as before.
-		until, g := e.nodes[n.Until], e.groups[n.Group]
-		if n.state == idle && g != nil && until != nil && until.state == waiting {
-			g.begin(n.Member(), n.trial())
-			until.ends = append(until.ends, n)
+		for _, name := range append([]string{n.Group}, n.OtherGroups...) {
+			if g := e.groups[name]; g != nil {
+				n.groups = append(n.groups, g)
+			}
+		}
+		// A node that a run or a user drained before waits for its slot like any other: what follows disrupts it.
+		if until := e.nodes[n.Until]; n.state == idle && until != nil && until.state == waiting {
+			n.state = waiting
 		}
 	}
 	for _, g := range e.groups {
@@ -301,6 +305,10 @@ func (e *execution) run(ctx context.Context) error {
 				n := e.next()
 				if n == nil {
 					break
+				}
+				if n.resumed() {
+					e.end(ending{node: n})
+					continue
 				}
 				inHand++
 				n.state = running
@@ -374,7 +382,7 @@ func (e *execution) holdBack() bool {
 	}
 	e.ready = nil
 	for _, n := range refused {
-		e.skip(n, errors.New(e.groups[n.Group].refusal(n.Member(), n.trial())))
+		e.skip(n, errors.New(e.refusal(n)))
 	}
 	return len(e.ready) > 0
 }
@@ -454,33 +462,6 @@ func (e *execution) giveUp(host string) {
 	}
 }
 
-// next is a step that may start, if there is one: those that disrupt nothing first.
-func (e *execution) next() *node {
-	for i, n := range e.ready {
-		if e.free(n) {
-			e.ready = slices.Delete(e.ready, i, i+1)
-			if g := e.groups[n.Group]; g != nil && n.change.Disturbs() {
-				n.disrupts = g.begin(n.Member(), n.trial())
-			}
-			return n
-		}
-	}
-	for i, n := range e.ready {
-		if g := e.groups[n.Group]; g.admits(n.Member(), n.trial()) {
-			e.ready = slices.Delete(e.ready, i, i+1)
-			n.disrupts = g.begin(n.Member(), n.trial())
-			return n
-		}
-	}
-	return nil
-}
-
-// free says whether a step disrupts nothing that is healthy.
-func (e *execution) free(n *node) bool {
-	g := e.groups[n.Group]
-	return g == nil || !n.change.Disturbs() || !g.isHealthy(n.Member())
-}
-
 func (e *execution) end(end ending) {
 	n := end.node
 	lost, _ := errors.AsType[*agent.LostError](end.err)
@@ -496,7 +477,9 @@ func (e *execution) end(end ending) {
 	case end.err == nil:
 		n.state = done
 		e.over(n, true)
-		e.result.Done++
+		if !n.resumed() {
+			e.result.Done++
+		}
 		for _, other := range n.blocks {
 			e.consider(other, n)
 		}
@@ -510,21 +493,6 @@ func (e *execution) end(end ending) {
 	if lost != nil && lost.Host == n.Host { // the run itself may be lost, too: its locks
 		e.giveUp(n.Host)
 	}
-}
-
-// restored notes that a member is no longer disrupted by a step, and whether it became healthy again.
-func (e *execution) restored(n *node, healthy bool) {
-	if g := e.groups[n.Group]; g != nil {
-		g.end(n.Member(), n.trial(), n.change == nil || n.change.Disturbs(), healthy)
-	}
-}
-
-// over notes for steps that disrupt until this one has ended that it has.
-func (e *execution) over(n *node, success bool) {
-	for _, before := range n.ends {
-		e.restored(before, success)
-	}
-	n.ends = nil
 }
 
 func (e *execution) fail(n *node, err error) {

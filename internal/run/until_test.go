@@ -13,15 +13,16 @@ import (
 // than one here.
 func TestDisruptedUntilAnotherStep(t *testing.T) {
 	for before, want := range map[string]string{
-		"":   "drain w1, kubelet, node w1, drain w2, kubelet, node w2, drain w3, kubelet, node w3",
-		"w3": "kubelet, node w3, drain w1, kubelet, node w1, drain w2, kubelet, node w2",
+		"":      "drain w1, kubelet, node w1, drain w2, kubelet, node w2, drain w3, kubelet, node w3",
+		"w3":    "kubelet, node w3, drain w1, kubelet, node w1, drain w2, kubelet, node w2",
+		"w2 w3": "kubelet, node w2, kubelet, node w3, drain w1, kubelet, node w1",
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			l := &lab{groups: []plan.Group{{Name: "workers", Members: []string{"w1", "w2", "w3"}, AtOnce: 1,
 				StopAfter: 1}}}
 			for _, w := range []string{"w1", "w2", "w3"} {
 				drain := plan.Step{StepID: id("cp", "drain "+w), Group: "workers", About: w, Until: id("cp", "node "+w)}
-				if w == before {
+				if strings.Contains(before, w) {
 					l.steps = append(l.steps, drain)
 				} else {
 					l.step(drain, disrupts)
@@ -43,4 +44,30 @@ func TestDisruptedUntilAnotherStep(t *testing.T) {
 			}
 		})
 	}
+}
+
+// A node that a user drained must not hold the slot which others need before its own turn can come.
+func TestDrainedNodeLetsOthersGoFirst(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := &lab{groups: []plan.Group{{Name: "planes", Members: []string{"cp1", "cp2"}, AtOnce: 1}}}
+		l.step(plan.Step{StepID: id("cp2", "etcd"), Group: "planes"}, disrupts)
+		l.steps = append(l.steps, plan.Step{StepID: id("cp1", "drain cp1"), Group: "planes",
+			Requires: after(id("cp2", "etcd")), Until: id("cp1", "node")})
+		l.step(plan.Step{StepID: id("cp1", "node"), Requires: after(id("cp1", "drain cp1"), id("cp2", "etcd"))}, adds)
+		if r, err := l.run(t, t.Context()); err != nil || r.Done != 2 {
+			t.Error(err, r)
+		}
+	})
+}
+
+func TestEachGroupHasToAdmitAStep(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := &lab{groups: []plan.Group{{Name: "hosts", Members: []string{"e1", "e2"}, AtOnce: 1},
+			{Name: "members", Members: []string{"e1", "e2"}, AtOnce: 1, MinHealthy: 2}}}
+		l.step(plan.Step{StepID: id("e1", "kubelet"), Group: "hosts", OtherGroups: []string{"members"}}, disrupts)
+		r, err := l.run(t, t.Context())
+		if err != nil || len(r.Skipped) != 1 || !strings.Contains(r.Skipped[0].Err.Error(), "1 of the other members") {
+			t.Error(err, r)
+		}
+	})
 }

@@ -45,8 +45,8 @@ func (e *execution) waits(inHand int) []Wait {
 			w.Why = "the run is interrupted"
 		case n.state == waiting:
 			w.For, w.Of = e.lacks(n)
-		case !e.free(n) && !e.groups[n.Group].admits(n.Member(), n.trial()):
-			w.Why = e.groups[n.Group].refusal(n.Member(), n.trial())
+		case e.refusal(n) != "":
+			w.Why = e.refusal(n)
 		default:
 			w.Why = fmt.Sprintf("%d steps are in progress, on all hosts together", inHand)
 		}
