@@ -1,5 +1,8 @@
 package converge
 
+// flexVolume is the reason of what differs from one minor version only.
+const flexVolume = "only kubeadm 1.35 mounts drivers for FlexVolume, which is deprecated"
+
 // deliberate is the table of what differs from what kubeadm makes, with the reason of each. The page
 // docs/kubeadm-differences.md is made of it, in this order.
 func deliberate() []difference {
@@ -85,6 +88,8 @@ func deliberate() []difference {
 		{manager, "--kube-api-qps", "", "100", leads},
 		{manager, "--kube-api-burst", "", "200", leads},
 		{manager, "--node-cidr-mask-size", "", "24", pods},
+		{manager, "spec.containers[kube-controller-manager].volumeMounts[flexvolume-dir]", something, "", flexVolume},
+		{manager, "spec.volumes[flexvolume-dir]", something, "", flexVolume},
 
 		{"/etc/kubernetes/pki/sa.pub", "permissions", "-rw-------", "-rw-r--r--", "it is public, as certificates are"},
 

@@ -48,6 +48,8 @@ type release struct {
 // releases are those that there are bundles of.
 func releases() []release {
 	return []release{
+		{"1.35", []string{"v1.37.1", "v1.35.12", "etcd:3.7.3-0", "etcd:3.6.17-0", "coredns:v1.14.6", "coredns:v1.13.1"},
+			"3.6.6-0"},
 		{"1.36", []string{"v1.37.1", "v1.36.4", "etcd:3.7.3-0", "etcd:3.6.16-0", "coredns:v1.14.6", "coredns:v1.14.2"},
 			"3.6.8-0"},
 		{"1.37", nil, "3.7.0-0"},
