@@ -351,8 +351,9 @@ func (v *seen) ofProbes(f *found) {
 		if len(failed) == 0 {
 			continue
 		}
-		_, elsewhere := component.List{loadbalancer.Component(), network.Component()}.Health(v.cluster, h)
-		for _, p := range elsewhere { // ofEndpoint and ofNodes have more to say of these
+		_, elsewhere := component.List{loadbalancer.Component(), network.Component(),
+			controlplane.Component()}.Health(v.cluster, h)
+		for _, p := range elsewhere { // the findings of the endpoint, of nodes and of control planes say more
 			delete(failed, p.ID().String())
 		}
 		for _, one := range v.all {

@@ -392,3 +392,17 @@ func TestStatusReportsTheFirstFailedProbe(t *testing.T) {
 		}
 	}
 }
+
+// A scheduler that hangs has a running container.
+func TestStatusAsksTheScheduler(t *testing.T) {
+	w := newWorld(t)
+	_, probes := w.all.Health(w.cluster, *w.cluster.Host("cp2"))
+	for _, p := range probes {
+		if p.ID().Name == "kube-scheduler" {
+			w.unhealthy["cp2"][p.ID().String()] = "kube-scheduler does not answer within 3s"
+		}
+	}
+	if s := w.look(); s.Healthy || s.ControlPlanes[1].Scheduler.State != Unhealthy || len(s.Findings) != 1 {
+		t.Errorf("it is %+v, and the findings are %v", s.ControlPlanes[1].Scheduler, s.Findings)
+	}
+}

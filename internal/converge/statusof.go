@@ -70,8 +70,8 @@ func (v *seen) program(host, name string) ProgramStatus {
 			continue
 		}
 		s := ProgramStatus{State: Healthy, Version: tag(p.Image)}
-		if p.Unhealthy != "" {
-			s.State, s.Why = Unhealthy, p.Unhealthy
+		if why := cmp.Or(p.Unhealthy, v.unhealthy[host][systemd.HTTPAnswers{Name: name}.ID().String()]); why != "" {
+			s.State, s.Why = Unhealthy, why
 		}
 		return s
 	}

@@ -6,13 +6,15 @@ import (
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/component"
+	"github.com/kubewright/kubewright/internal/resource"
 )
 
 // Component is the API server, the controller manager and the scheduler.
 func Component() component.Component {
 	return component.Component{
-		Steps: Steps,
-		Ports: ports,
+		Steps:  Steps,
+		Ports:  ports,
+		Probes: probes,
 		Images: component.On(func(_ *cluster.Cluster, h v1alpha1.Host) bool {
 			return slices.Contains(h.Roles, v1alpha1.ControlPlane)
 		}, component.ControlPlanePods()...),
@@ -30,4 +32,13 @@ func ports(in component.Context, h v1alpha1.Host) []component.Port {
 		return []component.Port{component.TCP(api, "")}
 	}
 	return nil
+}
+
+// probes ask the controller manager and the scheduler. Whether the API server is ready is a fact of its host.
+func probes(c *cluster.Cluster, h v1alpha1.Host) []resource.Probe {
+	if !slices.Contains(h.Roles, v1alpha1.ControlPlane) {
+		return nil
+	}
+	return []resource.Probe{healthy(controllerManager, c.ControllerManager.ExtraArgs, controllerManagerPort),
+		healthy(scheduler, c.Scheduler.ExtraArgs, schedulerPort)}
 }

@@ -194,9 +194,7 @@ func controlPlane(in component.Context, h v1alpha1.Host, f facts.Host, images ma
 	if in.Restore != nil {
 		return s, nil
 	}
-	s.Ensures = append(s.Ensures,
-		healthy(controllerManager, c.ControllerManager.ExtraArgs, controllerManagerPort),
-		healthy(scheduler, c.Scheduler.ExtraArgs, schedulerPort))
+	s.Ensures = append(s.Ensures, probes(c, h)...)
 	return s, nil
 }
 
