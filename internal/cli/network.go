@@ -31,7 +31,7 @@ func newNetworkRoutes(components Components) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "routes",
 		Short: "Print the route to each node's Pod CIDR, as the nodes have it now",
-		Long: `Prints a route for each node, from the range of its Pods to its address, as the API knows them. With "network: {plugin: routed}" in the cluster file, your routers have to hold
+		Long: `Prints a route for each node, from its Pod CIDR to its address, as the API knows them. With "network: {plugin: routed}" in the cluster file, your routers have to hold
 these; with flannel they let others than nodes reach Pods. The routers are those that nodes send by: a node sends what is for Pods of others to its gateway, the router there to the other node.
 
 Put them on your routers as soon as nodes are registered, from another terminal while the first "kubewright apply" waits for CoreDNS, and again when

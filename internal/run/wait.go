@@ -20,7 +20,7 @@ type Wait struct {
 }
 
 // Turn is what a step waits for whose conditions hold.
-const Turn = "a turn"
+const Turn = "a slot"
 
 // waitsEvery is how often somebody is told of waits, at most.
 const waitsEvery = 250 * time.Millisecond

@@ -45,12 +45,12 @@ func TestWaits(t *testing.T) {
 		}
 		same(t, "told", told,
 			// m1 a and m4 a have begun: those that disrupt nothing go first.
-			"0: m2 a for a turn [] 2 steps are in progress, on all hosts together; m3 a for a turn [] 2 steps are in "+
+			"0: m2 a for a slot [] 2 steps are in progress, on all hosts together; m3 a for a slot [] 2 steps are in "+
 				"progress, on all hosts together; m5 a for one [m1 a m2 a]",
-			"2: m2 a for a turn [] 2 steps are in progress, on all hosts together; m3 a for a turn [] 2 steps are in "+
+			"2: m2 a for a slot [] 2 steps are in progress, on all hosts together; m3 a for a slot [] 2 steps are in "+
 				"progress, on all hosts together; m5 a for m1 b, m2 a [m1 b m2 a]",
-			"4: m3 a for a turn [] 1 of the members may be disrupted at once; m5 a for m1 b, m2 a [m2 a]",
-			"8: m3 a for a turn [] 1 of the members may be disrupted at once; m5 a for m1 b, m2 a [m2 a]",
+			"4: m3 a for a slot [] 1 of the members may be disrupted at once; m5 a for m1 b, m2 a [m2 a]",
+			"8: m3 a for a slot [] 1 of the members may be disrupted at once; m5 a for m1 b, m2 a [m2 a]",
 			"9: ", "10: ", "13: ", "17: ")
 	})
 }
@@ -79,7 +79,7 @@ func TestWaitsOfAnInterruptedRun(t *testing.T) {
 		if r, err := l.run(t, context.Background()); err != nil || r.Done != 0 || !r.Interrupted {
 			t.Errorf("%+v, %v", r, err)
 		}
-		same(t, "told", told, "2: m1 a for a turn: the run is interrupted")
+		same(t, "told", told, "2: m1 a for a slot: the run is interrupted")
 	})
 }
 

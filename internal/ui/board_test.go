@@ -138,7 +138,7 @@ func manyHosts() *story {
 			waits = append(waits, run.Wait{Step: plan.StepID{Host: h, Name: "kubelet"}, For: "cp1 cluster objects",
 				Of: []plan.StepID{{Host: "cp1", Name: "cluster objects"}}})
 		default:
-			waits = append(waits, run.Wait{Step: plan.StepID{Host: h, Name: "container runtime"}, For: "a turn",
+			waits = append(waits, run.Wait{Step: plan.StepID{Host: h, Name: "container runtime"}, For: "a slot",
 				Why: "49 of the workers may be disrupted at once"})
 		}
 	}
@@ -290,8 +290,8 @@ func TestHosts(t *testing.T) {
 		}, "7s|kubelet|waits for cp joining: c2 etcd: in progress"},
 		{"waits for whose turn it is not", func(s *story) {
 			s.say(of(event.HostConnected, "m", ""))
-			s.waits([]run.Wait{waits, {Step: other, For: "a turn", Why: "one at once"}})
-		}, "7s|kubelet|waits for cp joining: cp joining waits for a turn: one at once"},
+			s.waits([]run.Wait{waits, {Step: other, For: "a slot", Why: "one at once"}})
+		}, "7s|kubelet|waits for cp joining: cp joining waits for a slot: one at once"},
 		{"waits for who does not answer", func(s *story) {
 			s.say(of(event.HostConnected, "m", ""), erring(of(event.HostFailed, "cp", ""), "no route"))
 			s.waits([]run.Wait{waits})

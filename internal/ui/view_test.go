@@ -77,13 +77,13 @@ func TestLongWaits(t *testing.T) {
 		time.Sleep(time.Minute)
 		p.Close()
 		j.Close()
-		const want = "   5.0s  m3: kubelet\n  10.0s  m2: kubelet: waits for a turn: one at once\n" +
-			"  15.0s  m5: kubelet: waits for a turn: one at once\n  70.0s  interrupted: finishing\n"
+		const want = "   5.0s  m3: kubelet\n  10.0s  m2: kubelet: waits for a slot: one at once\n" +
+			"  15.0s  m5: kubelet: waits for a slot: one at once\n  70.0s  interrupted: finishing\n"
 		if plain.String() != want {
 			t.Errorf("plain lines are\n%s\nwant\n%s", plain.String(), want)
 		}
 		if n := strings.Count(lines.String(),
-			`"kind":"host-waiting","host":"m2","step":"kubelet","message":"a turn: one at once"`); n != 1 ||
+			`"kind":"host-waiting","host":"m2","step":"kubelet","message":"a slot: one at once"`); n != 1 ||
 			strings.Count(lines.String(), "\n") != 4 {
 			t.Errorf("JSON says\n%s", lines.String())
 		}
