@@ -138,6 +138,12 @@ func (w Wish) minorStage(wanted *bundle.Bundle, servers []server, reached int, a
 	if lacks != nil && !began {
 		return stage{bundle: wanted}, lacks
 	}
+	if on := w.olderKubelet(reached); on != "" && !began &&
+		!slices.ContainsFunc(servers, func(s server) bool { return minor(s.version) > reached }) {
+		return stage{bundle: before}, []plan.Finding{{Careful: true, Message: fmt.Sprintf(
+			"the upgrade to %s is finished first: the kubelet of %s is older. Then it becomes %s in two stages, after "+
+				"which only a backup leads back", before.Kubernetes, on, next.Kubernetes)}}
+	}
 	waits := w.waits(servers)
 	if began || ahead && waits == nil {
 		now := stage{bundle: next}
@@ -196,6 +202,16 @@ func (w Wish) canGoBack(wanted *bundle.Bundle, servers []server) ([]server, []pl
 				wanted.Kubernetes)}}
 	}
 	return others, newer
+}
+
+// olderKubelet is a reachable host whose kubelet is older than a minor version; empty if there is none.
+func (w Wish) olderKubelet(than int) string {
+	for _, h := range w.Cluster.Hosts {
+		if is := w.Hosts[h.Name].Kubernetes.KubeletVersion; is != "" && minor(is) < than && w.Cluster.HasKubelet(h) {
+			return h.Name
+		}
+	}
+	return ""
 }
 
 // newerEtcd is a host with a member of etcd of a newer minor version than that of a bundle; empty if there is none.

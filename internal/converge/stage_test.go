@@ -105,3 +105,17 @@ func TestStages(t *testing.T) {
 		}
 	}
 }
+
+// An upgrade that stopped at a node must not take the control planes a minor version further with the next apply.
+func TestNodesComeBeforeTheNextMinor(t *testing.T) {
+	w := runningAt(t, "v1.36.8", "kubernetesVersion: v1.37.1\n")
+	w.Bundles = []*bundle.Bundle{everything(), everythingOf("v1.36.8")}
+	w.Hosts["w1"] = facts.Host{Kubernetes: facts.Kubernetes{KubeletVersion: "v1.35.12"}}
+	if got, says := w.stage(w.Bundles[0]); got != (stage{bundle: w.Bundles[1]}) {
+		t.Errorf("beside an older kubelet it says %v", says)
+	}
+	delete(w.Hosts, "w1")
+	if got, says := w.stage(w.Bundles[0]); got.ahead == nil {
+		t.Errorf("beside a worker that is off it says %v", says)
+	}
+}

@@ -124,6 +124,9 @@ func TestTwoMinors(t *testing.T) {
 		}
 		l.unnoticed(t, "killed at "+at.what)
 	}
+	if said := o.kube(t, "get --raw /version"); !strings.Contains(said, between) {
+		t.Errorf("workers are of %s still, and the API server says %s", oldest, said)
+	}
 	o.staged(t)
 	l.unnoticed(t, "on to "+newest)
 	o.upgradedTo(t, newest)
