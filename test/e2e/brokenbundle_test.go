@@ -16,11 +16,11 @@ import (
 // brokenVersion is that of a bundle whose API server does not start: its image has no such program.
 const brokenVersion = "v1.37.99"
 
-// brokenBundle is a store that has all that there is, and that.
-func brokenBundle(t *testing.T, of string) string {
+// copyOfStore has all bundles that there are, for a test to add its own.
+func copyOfStore(t *testing.T) string {
 	t.Helper()
-	all := filepath.Join(os.Getenv("XDG_DATA_HOME"), "kubewright", "bundles")
-	dir, err := os.MkdirTemp(filepath.Dir(all), "broken-") // blobs are linked, so it has to be on the same file system
+	all := store(t)
+	dir, err := os.MkdirTemp(filepath.Dir(all), "copy-") // blobs are linked, so it has to be on the same file system
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -30,6 +30,13 @@ func brokenBundle(t *testing.T, of string) string {
 		}
 	})
 	must(t, "cp", "-al", all+"/.", dir)
+	return dir
+}
+
+// brokenBundle is a store that has that of brokenVersion, too.
+func brokenBundle(t *testing.T, of string) string {
+	t.Helper()
+	dir := copyOfStore(t)
 	store, err := bundle.Open(dir)
 	if err != nil {
 		t.Fatal(err)

@@ -3,6 +3,7 @@ package e2e
 import (
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -60,13 +61,14 @@ func (o operator) upgraded(t *testing.T, from, to string) {
 	}
 }
 
-// TestUpgrade upgrades a cluster under load to another patch, and back. No Pod is moved, no request fails, and no write
-// is missing.
+// TestUpgrade upgrades a cluster under load to another patch, and back, and then etcd alone. No Pod is moved, no request
+// fails, and no write is missing.
 func TestUpgrade(t *testing.T) {
 	f := newFixture(t, "upgrade")
 	f.machines(t, "up", "--count", "5")
 	o := newOperator(t, f, "")
 	older, newer := patches(t)
+	newerEtcd := withEtcdOf(t, older, newer)
 	o.write(t, filepath.Join(o.dir, "cluster.yaml"), o.file(t, "kubernetesVersion: "+older+"\n"))
 	o.must(t, "apply", "--yes")
 	o.ready(t)
@@ -79,7 +81,26 @@ func TestUpgrade(t *testing.T) {
 		o.upgraded(t, from, to)
 		l.unnoticed(t, "to "+to)
 	}
+	const members = "get pods -n kube-system -l component=etcd -o jsonpath={.items[*].spec.containers[0].image}"
+	before := strings.Fields(o.kube(t, members))[0]
+	o.must(t, "apply", "--yes", "--store", newerEtcd)
+	l.unnoticed(t, "etcd alone")
+	o.eventually(t, "no member to be "+before, kubectl+members+" | xargs -n1 | grep -cvF "+before, "3")
 	l.end(t)
+}
+
+// withEtcdOf is a store whose bundle of an older patch has the etcd of the newest.
+func withEtcdOf(t *testing.T, older, newest string) string {
+	t.Helper()
+	store, distro := copyOfStore(t), t.TempDir()
+	must(t, "cp", "-r", "../../distro/.", distro)
+	etcd, file := regexp.MustCompile(`\n  etcd:(\n    .*)+`), filepath.Join(distro, older+".yaml")
+	newer := etcd.FindString(must(t, "cat", filepath.Join(distro, semver.MajorMinor(newest)+".yaml")))
+	if err := os.WriteFile(file, []byte(etcd.ReplaceAllLiteralString(must(t, "cat", file), newer)), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	must(t, kubewright, "bundle", "build", "--kubernetes", older, "--distro", distro, "--store", store)
+	return store
 }
 
 // TestUpgradeKilled upgrades a cluster while the operator's program is killed over and over, each run going on where
