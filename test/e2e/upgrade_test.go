@@ -61,8 +61,8 @@ func (o operator) upgraded(t *testing.T, from, to string) {
 	}
 }
 
-// TestUpgrade upgrades a cluster under load to another patch, and back, and then etcd alone. No Pod is moved, no request
-// fails, and no write is missing.
+// TestUpgrade upgrades a cluster under load to another patch, and back, and then etcd alone. No Pod is moved, no
+// request fails, and no write is missing.
 func TestUpgrade(t *testing.T) {
 	f := newFixture(t, "upgrade")
 	f.machines(t, "up", "--count", "5")
