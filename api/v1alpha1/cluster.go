@@ -134,45 +134,6 @@ type Taint struct {
 	Effect TaintEffect `json:"effect"`
 }
 
-// Handling says what becomes of something that a host already has.
-type Handling string
-
-// What can become of a firewall: Open opens the ports that the cluster needs, Disable stops it, Leave does not change
-// it. Of SELinux: Permissive lets all happen and logs it, Leave does not change it.
-const (
-	Open       Handling = "open"
-	Disable    Handling = "disable"
-	Leave      Handling = "leave"
-	Permissive Handling = "permissive"
-)
-
-// HostPreparation is what is made true of every host.
-type HostPreparation struct {
-	// Hostname says whether a host's name is set to its name here; true by default.
-	Hostname *bool `json:"hostname,omitempty"`
-	// Swap says whether swap may stay; false by default: it is off now and after restarts.
-	Swap *bool `json:"swap,omitempty"`
-	// Firewall is what becomes of a firewall that runs: open (default), disable or leave.
-	Firewall Handling `json:"firewall,omitempty"`
-	// SELinux is what becomes of SELinux where it is enforcing: permissive (default) or leave.
-	SELinux Handling `json:"selinux,omitempty"`
-	// Packages are installed in addition to those that clusters need, by Debian's names, such as xfsprogs for volumes
-	// with XFS. The bundle has to have them: "kubewright bundle show --packages" lists what it has.
-	Packages []string `json:"packages,omitempty"`
-	// KernelModules are loaded in addition to those that clusters need.
-	KernelModules []string `json:"kernelModules,omitempty"`
-	// Sysctls are set in addition to those that clusters need, and instead of them where they have the same name. An
-	// empty value leaves one as it is. fs.nr_open is openFiles at least.
-	Sysctls map[string]string `json:"sysctls,omitempty"`
-	// OpenFiles is the limit of open files of services, sessions and containers, 1024 to 1073741824; 1048576 by
-	// default. They begin with 1024, and may raise it so far.
-	OpenFiles int `json:"openFiles,omitempty"`
-	// TimeZone of hosts, such as Europe/Berlin; unchanged by default.
-	TimeZone string `json:"timeZone,omitempty"`
-	// JournalSize is the disk space that the journal may take, such as 1G (default).
-	JournalSize string `json:"journalSize,omitempty"`
-}
-
 // TimeSync is how clocks are kept together. Certificates and leases need clocks that agree within two seconds.
 type TimeSync struct {
 	// Mode is chrony, or leave for hosts whose clocks are somebody else's business; a clock that is off is refused all

@@ -12,7 +12,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"time"
 	_ "time/tzdata" // time zones can be checked on any computer
 	"unicode"
 )
@@ -406,41 +405,6 @@ func (v *validation) checkTaints(field string, taints []Taint) {
 			v.say(at, "", "%s with this effect is given twice", t.Key)
 		}
 	}
-}
-
-func (v *validation) checkPreparation(p HostPreparation) {
-	const field = "hostPreparation"
-	oneOf(v, field+".firewall", p.Firewall, Open, Disable, Leave)
-	oneOf(v, field+".selinux", p.SELinux, Permissive, Leave)
-	for i, name := range p.Packages {
-		v.matches(fmt.Sprintf("%s.packages[%d]", field, i), name, packageName,
-			"the name of a package, such as xfsprogs")
-	}
-	for i, m := range p.KernelModules {
-		v.matches(fmt.Sprintf("%s.kernelModules[%d]", field, i), m, moduleName, "the name of a module, such as ip_vs")
-	}
-	for _, name := range slices.Sorted(maps.Keys(p.Sysctls)) {
-		at := join(field+".sysctls", name)
-		v.matches(at, name, sysctlName, "a name such as net.ipv4.ip_forward")
-		if strings.ContainsAny(p.Sysctls[name], "\n\r") {
-			v.say(at, "one line", "the value has several")
-		}
-		if value := strings.TrimSpace(p.Sysctls[name]); value != "" && (name == "fs.nr_open" || name == "fs/nr_open") {
-			least := cmp.Or(p.OpenFiles, defaultOpenFiles)
-			if n, err := strconv.ParseUint(value, 10, 64); err != nil || n < uint64(max(least, 0)) {
-				v.say(at, fmt.Sprintf("at least %d, as hostPreparation.openFiles is", least),
-					"%q is less than processes may open", value)
-			}
-		}
-	}
-	v.between(field+".openFiles", p.OpenFiles, 1024, 1<<30)
-	if p.TimeZone != "" {
-		if _, err := time.LoadLocation(p.TimeZone); err != nil || p.TimeZone == "Local" {
-			v.say(field+".timeZone", "a name of the time zone database, such as Europe/Berlin", "%q is none",
-				p.TimeZone)
-		}
-	}
-	v.matches(field+".journalSize", p.JournalSize, journalBytes, "a size such as 500M or 1G")
 }
 
 func (v *validation) checkTimeSync(t TimeSync) {
