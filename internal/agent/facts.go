@@ -66,13 +66,7 @@ func Gather(ctx context.Context, env *resource.Env) (facts.Host, error) {
 	f.LoadModules = capabilities&(1<<unix.CAP_SYS_MODULE) != 0 && err == nil
 	f.SELinux = g.selinux()
 	f.AppArmor = g.text("/sys/module/apparmor/parameters/enabled") == "Y" // as containerd asks (its pkg/apparmor)
-	switch {
-	case g.there("/usr/bin/apt-get"):
-		f.Packages = "apt"
-	case g.there("/usr/bin/dnf"):
-		f.Packages = "dnf"
-	}
-	f.Chrony = g.there("/usr/sbin/chronyd")
+	g.programs(&f)
 	f.Addresses, f.Interfaces, err = addresses()
 	g.note(err)
 	for _, dir := range []string{"/", "/var/lib"} {

@@ -278,14 +278,15 @@ func (l *ownedList) drop(id resource.ID, left []string) error {
 }
 
 // unwanted are the resources that are there and not wanted, in the order in which they go: what runs by means of
-// others, then last ones first, but what ran before and reads others goes after these.
+// others, then last ones first, but what ran before and reads others goes after these; at the end what all may
+// have needed for that.
 func (l *ownedList) unwanted(wanted map[resource.ID]bool) ([]resource.ID, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if err := l.load(); err != nil {
 		return nil, err
 	}
-	var first, ids []resource.ID
+	var first, ids, end []resource.ID
 	after := map[resource.ID][]resource.ID{} // what goes once the resource has gone
 	for _, e := range slices.Backward(l.entries) {
 		if wanted[e.ID] {
@@ -296,6 +297,10 @@ func (l *ownedList) unwanted(wanted map[resource.ID]bool) ([]resource.ID, error)
 				first = append(first, e.ID)
 				continue
 			}
+			if _, ok := r.(resource.UndoneLast); ok {
+				end = append(append(end, e.ID), after[e.ID]...)
+				continue
+			}
 		}
 		if last := l.lastTrigger(e, wanted); last != (resource.ID{}) {
 			after[last] = append(after[last], e.ID)
@@ -304,7 +309,7 @@ func (l *ownedList) unwanted(wanted map[resource.ID]bool) ([]resource.ID, error)
 		ids = append(ids, e.ID)
 		ids = append(ids, after[e.ID]...)
 	}
-	return append(first, ids...), nil
+	return slices.Concat(first, ids, end), nil
 }
 
 // lastTrigger is the unwanted resource that goes last of those that a resource reads which ran before; none for others.

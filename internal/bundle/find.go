@@ -43,3 +43,7 @@ func ProgramPath(name string) string {
 	}
 	return "/usr/local/bin/" + name
 }
+
+// LaunchersDir is where a host image has scripts that run its programs with its own libraries, but among the files of
+// the host.
+const LaunchersDir = "/host/bin"

@@ -57,8 +57,12 @@ type Host struct {
 	SELinux string `json:"selinux,omitempty"`
 	// AppArmor says that the kernel confines programs by it.
 	AppArmor bool `json:"appArmor,omitempty"`
-	// Packages is the package manager: "apt", "dnf", or empty.
+	// Packages is the package manager: "apt", "dnf", "zypper", or empty.
 	Packages string `json:"packages,omitempty"`
+	// Brought are the packages that Kubewright installed and that are still there, sorted.
+	Brought []string `json:"brought,omitempty"`
+	// Lacks are programs and files that most hosts have: Mount, CACertificates.
+	Lacks []string `json:"lacks,omitempty"`
 	// Clocks are the units that keep the clock and are active: "chrony.service", "systemd-timesyncd.service".
 	Clocks []string `json:"clocks,omitempty"`
 	// Chrony says that chronyd is installed.

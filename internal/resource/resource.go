@@ -75,6 +75,12 @@ type Runs interface {
 	Runs()
 }
 
+// UndoneLast is a resource that others need while they are undone, whenever it came.
+type UndoneLast interface {
+	// UndoneLast says so.
+	UndoneLast()
+}
+
 // OfCluster is a resource that is not the machine's but the cluster's, whichever machine applies it: an object of the
 // API. It stays when the machine leaves.
 type OfCluster interface {

@@ -1,7 +1,8 @@
 package hostprep
 
 import (
-	"maps"
+	"cmp"
+	"fmt"
 	"slices"
 	"strings"
 
@@ -9,30 +10,10 @@ import (
 	"github.com/kubewright/kubewright/internal/bundle"
 	"github.com/kubewright/kubewright/internal/component"
 	"github.com/kubewright/kubewright/internal/facts"
+	"github.com/kubewright/kubewright/internal/plan"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/ospackage"
 )
-
-// hostPackages are packages that every host needs, by Debian's names, and why.
-var hostPackages = map[string]string{
-	"conntrack":  "kube-proxy and people look at connections; kubeadm asks for it",
-	"e2fsprogs":  "volumes with ext4",
-	"ethtool":    "offloading of virtual network cards is set by it",
-	"iproute2":   "interfaces and routes",
-	"iptables":   "the kubelet and network plugins write rules by it",
-	"kmod":       "kernel modules",
-	"mount":      "the kubelet mounts volumes by it",
-	"nftables":   "network plugins and kube-proxy write rules by it",
-	"procps":     "sysctl, and ps for people",
-	"util-linux": "losetup and nsenter, for volumes",
-}
-
-// needed are the packages of a host, sorted.
-func needed(in component.Context, h v1alpha1.Host) []string {
-	names := slices.Concat(slices.Collect(maps.Keys(hostPackages)), in.Cluster.HostPreparation.Packages, in.Packages(h))
-	slices.Sort(names)
-	return slices.Compact(names)
-}
 
 // distribution is a host's operating system as bundles name it: "debian-12".
 func distribution(o facts.OS) string { return o.ID + "-" + o.Version }
@@ -88,7 +69,7 @@ func lacking(b *bundle.Bundle, o facts.OS, packages []string) []string {
 
 // packages come from the bundle; on hosts that it has none for, they have to be there already (see problems).
 func packages(in component.Context, h v1alpha1.Host, f facts.Host) []resource.Resource {
-	if !Provides(in.Bundle, f) {
+	if !Provides(in.Bundle, f) || len(needed(in, h)) == 0 {
 		return nil
 	}
 	p := ospackage.Packages{Names: needed(in, h), Repository: repository(in.Bundle, f.OS).Digest.String(),
@@ -104,4 +85,23 @@ func packages(in component.Context, h v1alpha1.Host, f facts.Host) []resource.Re
 		}
 	}
 	return []resource.Resource{p}
+}
+
+// unavailable are packages that a host is to have, and cannot get.
+func unavailable(in component.Context, h v1alpha1.Host, f facts.Host) []plan.Finding {
+	if len(needed(in, h)) == 0 {
+		return nil
+	}
+	if !Provides(in.Bundle, f) {
+		return []plan.Finding{{Remedy: "Install them by its own means",
+			Message: fmt.Sprintf("it is %s, and the bundle has packages for %s; these have to be there: %s",
+				cmp.Or(f.OS.Name, "an unknown system"), repositories(in.Bundle), strings.Join(needed(in, h), ", "))}}
+	}
+	if none := lacking(in.Bundle, f.OS, in.Cluster.HostPreparation.Packages); len(none) > 0 {
+		return []plan.Finding{{Blocks: true,
+			Message: "hostPreparation.packages asks for what the bundle does not have: " + strings.Join(none, ", "),
+			Remedy: "\"kubewright bundle show --packages\" lists what it has; a bundle with more is built with them " +
+				"in distro/" + distribution(f.OS) + ".yaml"}}
+	}
+	return nil
 }

@@ -45,8 +45,9 @@ func problems(in component.Context) []plan.Finding {
 		if !answered {
 			continue
 		}
-		for _, p := range slices.Concat(system(in, h, f), size(h, f), addresses(h, f), left(in, h, f), inUse(f),
-			rewritten(f), firewalled(in, h, f), twice(boots, identities, h, f)) {
+		for _, p := range slices.Concat(system(in, f), unavailable(in, h, f), lacks(in, h, f), size(h, f),
+			addresses(h, f), left(in, h, f), inUse(f), rewritten(f), firewalled(in, h, f),
+			twice(boots, identities, h, f)) {
 			p.Host = h.Name
 			list = append(list, p)
 		}
@@ -54,8 +55,8 @@ func problems(in component.Context) []plan.Finding {
 	return list
 }
 
-// system is wrong with its kernel, systemd, architecture or distribution.
-func system(in component.Context, h v1alpha1.Host, f facts.Host) []plan.Finding {
+// system is wrong with its kernel, systemd or architecture.
+func system(in component.Context, f facts.Host) []plan.Finding {
 	var list []plan.Finding
 	blocks := func(remedy, format string, args ...any) {
 		list = append(list, plan.Finding{Blocks: true, Message: fmt.Sprintf(format, args...), Remedy: remedy})
@@ -93,24 +94,7 @@ func system(in component.Context, h v1alpha1.Host, f facts.Host) []plan.Finding 
 		warns("", "its kernel is %s, and Kubernetes is tested with %d.%d and newer", f.Kernel, testedKernel[0],
 			testedKernel[1])
 	}
-	if !Provides(in.Bundle, f) {
-		warns("Install them by its own means",
-			"it is %s, and the bundle has packages for %s; these have to be there: %s",
-			orUnknown(f.OS.Name), repositories(in.Bundle), strings.Join(needed(in, h), ", "))
-	} else if none := lacking(in.Bundle, f.OS, in.Cluster.HostPreparation.Packages); len(none) > 0 {
-		blocks(
-			"\"kubewright bundle show --packages\" lists what it has; a bundle with more is built with them in distro/"+
-				distribution(f.OS)+".yaml",
-			"hostPreparation.packages asks for what the bundle does not have: %s", strings.Join(none, ", "))
-	}
 	return list
-}
-
-func orUnknown(s string) string {
-	if s == "" {
-		return "an unknown system"
-	}
-	return s
 }
 
 // size is too small. A host that was prepared already is not stopped from being repaired.

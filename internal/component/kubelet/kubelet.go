@@ -153,7 +153,7 @@ func resources(in component.Context, h v1alpha1.Host, f facts.Host, program file
 	written := []files.File{
 		files.NewFile(dir+"/config.yaml", config),
 		files.NewFile(dir+"/kubeadm-flags.env", environment(in.Cluster, h)),
-		files.NewFile("/etc/systemd/system/"+unit, service(in.RuntimeUnit)),
+		files.NewFile("/etc/systemd/system/"+unit, service(in.RuntimeUnit, in.ToolsInPath())),
 		files.NewFile("/etc/systemd/system/"+unit+".d/10-kubeadm.conf", dropIn(f, program, in.Cluster.Standalone(h))),
 	}
 	list := []resource.Resource{

@@ -12,7 +12,7 @@ const unit = "kubelet.service"
 
 // service is the unit of Kubernetes' own packages (cmd/krel/templates/latest/kubelet/kubelet.service in
 // kubernetes/release), which start it without its container runtime and let it wait.
-func service(runtime string) string {
+func service(runtime, path string) string {
 	return `# Kubewright wrote this, and writes it again when it is changed here: change kubelet in the cluster file, or put more beside it with "systemctl edit".
 [Unit]
 Description=kubelet: The Kubernetes Node Agent
@@ -22,7 +22,7 @@ After=network-online.target ` + runtime + `
 StartLimitIntervalSec=0
 
 [Service]
-ExecStart=` + bundle.ProgramPath("kubelet") + `
+` + path + `ExecStart=` + bundle.ProgramPath("kubelet") + `
 Restart=always
 RestartSec=10
 
@@ -32,7 +32,8 @@ WantedBy=multi-user.target
 }
 
 // userFlags are where packages have users put flags, by package manager.
-var userFlags = map[string]string{"apt": "/etc/default/kubelet", "dnf": "/etc/sysconfig/kubelet"}
+var userFlags = map[string]string{"apt": "/etc/default/kubelet", "dnf": "/etc/sysconfig/kubelet",
+	"zypper": "/etc/sysconfig/kubelet"}
 
 // dropIn is what the packages of kubeadm add to it (cmd/krel/templates/latest/kubeadm/10-kubeadm.conf), by which
 // kubeadm knows a kubelet. It names the program's content, so that another program is another drop-in: the unit is

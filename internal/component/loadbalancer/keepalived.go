@@ -36,14 +36,15 @@ const (
 var healthAddress = net.JoinHostPort("127.0.0.1", strconv.Itoa(v1alpha1.HealthPort))
 
 // holder is what a host needs besides a load balancer to hold the virtual IP.
-func holder(c *cluster.Cluster, h v1alpha1.Host, f facts.Host) []resource.Resource {
+func holder(in component.Context, h v1alpha1.Host, f facts.Host) []resource.Resource {
+	c := in.Cluster
 	rules := files.NewFile(rulesPath, rules(c, h))
 	health := files.NewFile(healthScript, healthText)
 	health.Mode = 0o755
 	config := files.NewFile(keepalivedPath, keepalivedConfig(c, h, f))
 	unit := files.NewFile("/etc/systemd/system/"+AddressUnit, addressService(c, h, f))
-	return append(kernel.NftablesRules(RulesUnit, "Rules for the address of the Kubernetes API that wanders", rules,
-		tables(c)...),
+	return append(kernel.NftablesRules(in.Nft(h.Name), RulesUnit,
+		"Rules for the address of the Kubernetes API that wanders", rules, tables(c)...),
 		health, config, unit,
 		systemd.Unit{Name: AddressUnit, Active: true, Enabled: true, RestartOn: []resource.ID{unit.ID()},
 			ReloadOn: []resource.ID{config.ID()}},

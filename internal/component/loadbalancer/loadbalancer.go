@@ -39,7 +39,7 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 				[]resource.Probe{systemd.UnitActive{Name: Unit}}
 		}
 		if in.Cluster.HoldsVIP(h) {
-			s.Resources = append(s.Resources, holder(in.Cluster, h, f)...)
+			s.Resources = append(s.Resources, holder(in, h, f)...)
 			s.Ensures = append(s.Ensures, systemd.UnitActive{Name: RulesUnit}, systemd.UnitActive{Name: AddressUnit})
 		}
 		// what comes last goes first: it ends connections while there is an address to say so from, or clients would

@@ -35,7 +35,7 @@ func containerdEngine() engine {
 		programs: []string{"runc", "containerd-shim-runc-v2", "containerd", "ctr", "crictl", "cni"},
 		resources: func(in component.Context, f facts.Host, pause string) []resource.Resource {
 			config := files.NewFile("/etc/containerd/config.toml", containerdConfig(in.Cluster, f, pause))
-			unit := files.NewFile("/etc/systemd/system/"+containerdUnit, containerdService(in.Cluster, f))
+			unit := files.NewFile("/etc/systemd/system/"+containerdUnit, containerdService(in, f))
 			list := []resource.Resource{
 				// containerd makes these itself, with these modes; here they stand so that they go with it.
 				files.Directory{Path: in.Cluster.Runtime.Root, Mode: 0o700, Purge: true},
@@ -122,7 +122,7 @@ func containerdConfig(c *cluster.Cluster, f facts.Host, pause string) string {
 
 // containerdService is upstream's unit (containerd.service of v2.4), with the limit of open files that the cluster file
 // says.
-func containerdService(c *cluster.Cluster, f facts.Host) string {
+func containerdService(in component.Context, f facts.Host) string {
 	spared := "OOMScoreAdjust=-999\n"
 	if !f.RaisePriority {
 		spared = "" // systemd would not start it
@@ -134,7 +134,7 @@ Documentation=https://containerd.io
 After=network.target local-fs.target dbus.service
 
 [Service]
-ExecStartPre=-/sbin/modprobe overlay
+` + in.ToolsInPath() + `ExecStartPre=-/sbin/modprobe overlay
 ExecStart=` + bundle.ProgramPath("containerd") + `
 
 Type=notify
@@ -148,7 +148,7 @@ RestartSec=5
 LimitNPROC=infinity
 LimitCORE=infinity
 # Containers inherit these. Programs that need more than the first raise it themselves, as containerd does.
-` + cluster.LimitFiles(c.HostPreparation) + `TasksMax=infinity
+` + cluster.LimitFiles(in.Cluster.HostPreparation) + `TasksMax=infinity
 ` + spared + `
 [Install]
 WantedBy=multi-user.target

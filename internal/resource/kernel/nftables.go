@@ -8,11 +8,12 @@ import (
 
 // NftablesRules are a file with rules of nftables, and a unit that loads them, at boot as well, and again when
 // nftables.service took them away with all others. Tables are what the unit takes away when it ends, each with its
-// family: "ip kubewright_endpoint". The file has to be of a kind that can be loaded twice.
-func NftablesRules(unit, description string, rules files.File, tables ...string) []resource.Resource {
+// family: "ip kubewright_endpoint". The file has to be of a kind that can be loaded twice. Nft is the path of the
+// program.
+func NftablesRules(nft, unit, description string, rules files.File, tables ...string) []resource.Resource {
 	end := ""
 	for _, t := range tables {
-		end += "ExecStop=-/usr/sbin/nft delete table " + t + "\n"
+		end += "ExecStop=-" + nft + " delete table " + t + "\n"
 	}
 	text := files.NewFile("/etc/systemd/system/"+unit,
 		`# Kubewright wrote this, and writes it again when it is changed here: put more beside it with "systemctl edit".
@@ -25,8 +26,8 @@ ReloadPropagatedFrom=nftables.service
 [Service]
 Type=oneshot
 RemainAfterExit=yes
-ExecStart=/usr/sbin/nft -f `+rules.Path+`
-ExecReload=/usr/sbin/nft -f `+rules.Path+`
+ExecStart=`+nft+` -f `+rules.Path+`
+ExecReload=`+nft+` -f `+rules.Path+`
 `+end+`
 [Install]
 WantedBy=multi-user.target

@@ -14,11 +14,12 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/kubewright/kubewright/internal/facts"
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
 // programDirs are where binaries are. A connection's own list may lack those of root.
-var programDirs = []string{"/usr/local/sbin", "/usr/local/bin", "/usr/sbin", "/usr/bin", "/sbin", "/bin"}
+var programDirs = append(strings.Split(facts.SystemPath, ":"), facts.ToolsDir)
 
 // leftOpen is how long somebody may keep the output of a killed program open.
 const leftOpen = 2 * time.Second

@@ -761,3 +761,14 @@ func refusedPackages(stderr string) []string {
 	_, list, _ := strings.Cut(stderr, "Errors were encountered while processing:\n")
 	return strings.Fields(list)
 }
+
+// Brought are the packages that came by Packages and are still installed, sorted.
+func Brought(ctx context.Context, env *resource.Env) ([]string, error) {
+	r, err := packagesRecord.Read(env)
+	if err != nil || len(r.Brought) == 0 {
+		return nil, err
+	}
+	there, err := listPackages(ctx, env)
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(r.Brought)),
+		func(name string) bool { return there[name].status != "installed" }), err
+}

@@ -1,0 +1,43 @@
+package agent
+
+import (
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/kubewright/kubewright/internal/facts"
+	"github.com/kubewright/kubewright/internal/resource/ospackage"
+)
+
+// caFiles are where programs in Go look for the CAs that a host trusts (crypto/x509, root_linux.go).
+var caFiles = []string{"/etc/ssl/certs/ca-certificates.crt", "/etc/pki/tls/certs/ca-bundle.crt",
+	"/etc/ssl/ca-bundle.pem", "/etc/pki/ca-trust/extracted/pem/tls-ca-bundle.pem", "/etc/ssl/cert.pem"}
+
+// programs says what the machine has of its distribution.
+func (g *gathering) programs(f *facts.Host) {
+	switch {
+	case g.there("/usr/bin/apt-get"):
+		f.Packages = "apt"
+	case g.there("/usr/bin/dnf"):
+		f.Packages = "dnf"
+	case g.there("/usr/bin/zypper"):
+		f.Packages = "zypper"
+	}
+	f.Chrony = g.there("/usr/sbin/chronyd")
+	f.Lacks = slices.DeleteFunc([]string{facts.Nft, facts.AppArmorParser, facts.Mount, facts.Modprobe, facts.MkfsExt4},
+		g.hasProgram)
+	if !slices.ContainsFunc(caFiles, g.there) {
+		f.Lacks = append(f.Lacks, facts.CACertificates)
+	}
+	var err error
+	f.Brought, err = ospackage.Brought(g.ctx, g.env)
+	g.note(err)
+}
+
+func (g *gathering) hasProgram(name string) bool {
+	if path.IsAbs(name) {
+		return g.there(name)
+	}
+	return slices.ContainsFunc(strings.Split(facts.SystemPath, ":"),
+		func(dir string) bool { return g.there(path.Join(dir, name)) })
+}
