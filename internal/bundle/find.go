@@ -44,6 +44,9 @@ func ProgramPath(name string) string {
 	return "/usr/local/bin/" + name
 }
 
+// HostImagePrefix begins the short names of images that hosts run without a container runtime.
+const HostImagePrefix = "host-"
+
 // LaunchersDir is where a host image has scripts that run its programs with its own libraries, but among the files of
 // the host.
 const LaunchersDir = "/host/bin"

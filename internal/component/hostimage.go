@@ -3,6 +3,7 @@ package component
 import (
 	"slices"
 
+	"github.com/kubewright/kubewright/internal/bundle"
 	"github.com/kubewright/kubewright/internal/facts"
 	"github.com/kubewright/kubewright/internal/resource/files"
 )
@@ -16,7 +17,7 @@ func (c Context) HostImage(name string) (image files.HostImage, found bool) {
 	if c.Bundle == nil {
 		return image, false
 	}
-	part, found := c.Bundle.Image("host-" + name)
+	part, found := c.Bundle.Image(bundle.HostImagePrefix + name)
 	if !found {
 		return image, false
 	}

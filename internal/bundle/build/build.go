@@ -161,6 +161,12 @@ func (b *builder) run(ctx context.Context, w *wanted, update bool) (*bundle.Bund
 			return nil, err
 		}
 		parts = append(parts, part)
+		for name := range d.HostImages {
+			if part, err = hostImage(b.store, d, name, w.platform, got); err != nil {
+				return nil, err
+			}
+			parts = append(parts, part)
+		}
 	}
 	for _, c := range w.components {
 		built, err := b.component(ctx, c)

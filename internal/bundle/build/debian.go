@@ -65,6 +65,12 @@ func (d debian) collect(ctx context.Context, store *bundle.Store, t toolchain, d
 			return got, fmt.Errorf("layer %s: %w", name, err)
 		}
 	}
+	for _, name := range slices.Sorted(maps.Keys(d.HostImages)) {
+		say("unpacking packages for the host image " + name)
+		if got.Layers[bundle.HostImagePrefix+name], err = a.hostLayer(ctx, store, d.HostImages[name]); err != nil {
+			return got, fmt.Errorf("host image %s: %w", name, err)
+		}
+	}
 	return got, nil
 }
 
@@ -316,120 +322,4 @@ func (a apt) describe(ctx context.Context, store *bundle.Store, d debian, reposi
 		in("no-start/deb-systemd-helper"): {mode: 0o755, content: []byte(noStart)},
 		in("no-start/update-rc.d"):        {mode: 0o755, content: []byte(noStart)},
 	})
-}
-
-// layer unpacks packages into a layer, without documentation, and with what their scripts would have made.
-func (a apt) layer(ctx context.Context, store *bundle.Store, r LayerRecipe) (osLayer, error) {
-	files, err := a.fetchAlone(ctx, r.Alone)
-	if err != nil {
-		return osLayer{}, err
-	}
-	if len(r.Packages) > 0 {
-		more, err := a.fetch(ctx, r.Packages)
-		if err != nil {
-			return osLayer{}, err
-		}
-		files = append(files, more...)
-	}
-	entries := map[string]entry{}
-	var caFiles, packages []string
-	for _, f := range files {
-		p, err := readPackage(ctx, f)
-		if err != nil {
-			return osLayer{}, err
-		}
-		packages = append(packages, p.name+" "+p.Version)
-		err = eachFile(ctx, f, func(h *tar.Header, content io.Reader) error {
-			name := merged(path.Clean(h.Name))
-			if name == "." || unread(name, h.Typeflag) {
-				return nil
-			}
-			switch h.Typeflag {
-			case tar.TypeDir:
-				if _, linked := mergedDirs[name]; !linked {
-					entries[name] = entry{dir: true, mode: h.Mode & 0o7777}
-				}
-			case tar.TypeSymlink:
-				entries[name] = entry{link: h.Linkname}
-			case tar.TypeLink:
-				entries[name] = entries[merged(path.Clean(h.Linkname))]
-			case tar.TypeReg:
-				b, err := io.ReadAll(content)
-				if err != nil {
-					return err
-				}
-				entries[name] = entry{mode: h.Mode & 0o7777, content: b}
-				if strings.HasPrefix(name, "usr/share/ca-certificates/") && strings.HasSuffix(name, ".crt") {
-					caFiles = append(caFiles, name)
-				}
-			}
-			return nil
-		})
-		if err != nil {
-			return osLayer{}, err
-		}
-	}
-	addMade(entries, caFiles)
-	l, err := putLayer(store, entries)
-	return osLayer{l, packages}, err
-}
-
-// mergedDirs are links in every Debian since 12, whose packages still name what they link to by the old names.
-var mergedDirs = map[string]string{"bin": "usr/bin", "sbin": "usr/sbin", "lib": "usr/lib", "lib64": "usr/lib64"}
-
-// merged is where a file lies that a package names by an old name.
-func merged(name string) string {
-	first, rest, below := strings.Cut(name, "/")
-	if to, ok := mergedDirs[first]; ok && below {
-		return to + "/" + rest
-	}
-	return name
-}
-
-// unread says what is left out of images: documentation, except for copyrights, and translations.
-func unread(name string, kind byte) bool {
-	for _, dir := range []string{"usr/share/doc", "usr/share/man", "usr/share/info", "usr/share/locale",
-		"usr/share/lintian", "usr/share/bug", "var/log", "var/cache"} {
-		if name == dir || strings.HasPrefix(name, dir+"/") {
-			return !(strings.HasPrefix(name, "usr/share/doc/") && path.Base(name) == "copyright" && kind == tar.TypeReg)
-		}
-	}
-	return false
-}
-
-// addMade adds what scripts of the packages make on a host.
-func addMade(entries map[string]entry, caFiles []string) {
-	for dir, to := range mergedDirs {
-		entries[dir] = entry{link: to}
-		entries[to] = entry{dir: true, mode: 0o755}
-	}
-	if len(caFiles) > 0 { // update-ca-certificates
-		slices.Sort(caFiles)
-		var all []byte
-		for _, name := range caFiles {
-			all = append(append(all, bytes.TrimSpace(entries[name].content)...), '\n')
-		}
-		entries["etc/ssl/certs/ca-certificates.crt"] = entry{mode: 0o644, content: all}
-	}
-	if _, ok := entries["etc/debian_version"]; ok { // base-files and base-passwd
-		for _, f := range []struct{ name, content string }{
-			{"etc/passwd",
-				"root:x:0:0:root:/root:/sbin/nologin\nnobody:x:65534:65534:nobody:/nonexistent:/sbin/nologin\n" +
-					"nonroot:x:65532:65532:nonroot:/home/nonroot:/sbin/nologin\n"},
-			{"etc/group", "root:x:0:\nnogroup:x:65534:\nnonroot:x:65532:\n"},
-			{"etc/nsswitch.conf", "hosts: files dns\n"},
-		} {
-			entries[f.name] = entry{mode: 0o644, content: []byte(f.content)}
-		}
-		entries["tmp"] = entry{dir: true, mode: 0o1777}
-	}
-	// update-alternatives: the variants of iptables that write nftables, as on a host.
-	const multi = "usr/sbin/xtables-nft-multi"
-	if _, ok := entries[multi]; ok {
-		for _, family := range []string{"iptables", "ip6tables"} {
-			for _, command := range []string{"", "-save", "-restore"} {
-				entries["usr/sbin/"+family+command] = entry{link: path.Base(multi)}
-			}
-		}
-	}
 }

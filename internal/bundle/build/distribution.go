@@ -17,10 +17,11 @@ import (
 
 // Distribution says what hosts and images need of a distribution: distro/NAME.yaml.
 type Distribution struct {
-	Collector string                 `json:"collector"` // the family: "debian"
-	Release   string                 `json:"release"`   // "bookworm"
-	Hosts     []string               `json:"hosts"`     // packages that hosts may need
-	Layers    map[string]LayerRecipe `json:"layers"`    // for images
+	Collector  string                     `json:"collector"` // the family: "debian"
+	Release    string                     `json:"release"`   // "bookworm"
+	Hosts      []string                   `json:"hosts"`     // packages that users may ask for
+	Layers     map[string]LayerRecipe     `json:"layers"`    // for images
+	HostImages map[string]HostImageRecipe `json:"hostImages"`
 
 	name, file string
 }
@@ -94,6 +95,11 @@ func readDistribution(distro, name string) (*Distribution, error) {
 	}
 	if collectors[d.Collector] == nil || d.Release == "" || len(d.Hosts) == 0 {
 		return nil, invalid("%s: expected collector: debian, release and hosts", d.file)
+	}
+	for name, r := range d.HostImages {
+		if len(r.Packages) == 0 {
+			return nil, invalid("%s: expected packages for the host image %s", d.file, name)
+		}
 	}
 	return d, nil
 }

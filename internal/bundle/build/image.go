@@ -10,6 +10,7 @@ import (
 	"path"
 	"slices"
 	"strings"
+	"time"
 
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 	"github.com/google/go-containerregistry/pkg/v1/empty"
@@ -49,11 +50,7 @@ func image(store *bundle.Store, c Component, i ImageRecipe, platform v1.Platform
 			continue
 		}
 		layer := layers[l]
-		packages := strings.Join(layer.Packages, ", ")
-		add(layer.Layer, map[string]string{
-			bundle.TitleAnnotation: l, bundle.SourceAnnotation: "packages of the distribution: " + packages,
-			bundle.LicencesAnnotation: "see usr/share/doc/*/copyright in it",
-		}, "packages "+packages)
+		add(layer.Layer, layer.annotations(l), "packages "+strings.Join(layer.Packages, ", "))
 	}
 	for _, p := range i.Programs {
 		if !slices.Contains(i.Layers, p) {
@@ -72,6 +69,49 @@ func image(store *bundle.Store, c Component, i ImageRecipe, platform v1.Platform
 		add(layer, map[string]string{bundle.TitleAnnotation: "links", bundle.LicencesAnnotation: "Apache-2.0",
 			bundle.SourceAnnotation: "kubewright"}, "links to "+strings.Join(i.Programs, ", "))
 	}
+	d, err := putImage(store, name, i, platform, created, about, adds...)
+	if err == nil {
+		c.choice(d.Annotations)
+	}
+	return d, err
+}
+
+// hostImage stores an image that hosts run without a container runtime. It has no date and nothing of the bundle, so it
+// is the same, and restarts nothing, for as long as its packages are.
+func hostImage(store *bundle.Store, d *Distribution, name string, platform v1.Platform,
+	got collection) (v1.Descriptor, error) {
+	title := bundle.HostImagePrefix + name
+	layer, version := got.Layers[title], ""
+	for _, p := range layer.Packages {
+		if v, is := strings.CutPrefix(p, d.HostImages[name].Packages[0]+" "); is {
+			version = v
+		}
+	}
+	about := map[string]string{
+		bundle.TitleAnnotation: title, bundle.ComponentAnnotation: d.name, bundle.VersionAnnotation: version,
+		bundle.LicencesAnnotation: "LicenseRef-see-usr-share-doc-of-the-image", bundle.VendorAnnotation: "Kubewright",
+		bundle.SourceAnnotation: d.Collector + " " + d.Release, bundle.ChoiceAnnotation: newestPackages,
+	}
+	epoch := v1.Time{Time: time.Unix(0, 0).UTC()}
+	return putImage(store, "kubewright.dev/"+title+":"+d.name, ImageRecipe{}, platform, epoch, about, mutate.Addendum{
+		Layer: storedLayer{layer.Layer, store}, MediaType: types.OCILayerZStd, Annotations: layer.annotations(title),
+		History: v1.History{Created: epoch, CreatedBy: "kubewright bundle build"},
+	})
+}
+
+// newestPackages is why packages have the versions that they have.
+const newestPackages = "the newest in the package sources of the computer that collected them"
+
+func (l osLayer) annotations(title string) map[string]string {
+	return map[string]string{
+		bundle.TitleAnnotation: title, bundle.LicencesAnnotation: "see usr/share/doc/*/copyright in it",
+		bundle.SourceAnnotation: "packages of the distribution: " + strings.Join(l.Packages, ", "),
+	}
+}
+
+// putImage stores the configuration and the manifest of an image, whose layers are stored.
+func putImage(store *bundle.Store, name string, i ImageRecipe, platform v1.Platform, created v1.Time,
+	about map[string]string, adds ...mutate.Addendum) (v1.Descriptor, error) {
 	img, err := mutate.ConfigFile(mutate.ConfigMediaType(mutate.MediaType(empty.Image, types.OCIManifestSchema1),
 		types.OCIConfigJSON), &v1.ConfigFile{
 		OS: platform.OS, Architecture: platform.Architecture, Created: created, Author: "Kubewright",
@@ -100,7 +140,6 @@ func image(store *bundle.Store, c Component, i ImageRecipe, platform v1.Platform
 		return v1.Descriptor{}, err
 	}
 	about[bundle.RefNameAnnotation] = name
-	c.choice(about)
 	return putManifest(store, manifest, v1.Descriptor{MediaType: types.OCIManifestSchema1, Platform: &platform,
 		Annotations: about})
 }
@@ -185,7 +224,7 @@ func packages(store *bundle.Store, d *Distribution, platform v1.Platform, got co
 			bundle.TitleAnnotation: d.name, bundle.ComponentAnnotation: d.name, bundle.DistributionAnnotation: d.name,
 			bundle.LicencesAnnotation: "LicenseRef-each-package-its-own", bundle.SourceAnnotation: d.Collector + " " +
 				d.Release,
-			bundle.ChoiceAnnotation: "the newest in the package sources of the computer that collected them",
+			bundle.ChoiceAnnotation: newestPackages,
 		}})
 }
 

@@ -30,6 +30,7 @@ type entry struct {
 	link       string // or the target of a symbolic link
 	dir        bool   // or it is a directory
 	capability string
+	from       string // the package that has it
 }
 
 // capabilities are those that a file may grant, by their numbers (linux/capability.h).
