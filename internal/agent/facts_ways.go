@@ -17,6 +17,10 @@ func (g *gathering) ways() facts.Ways {
 	if e.Balancer {
 		e.Ports = bound(g.text(facts.BalancerConfig))
 	}
+	e.Packaged = slices.ContainsFunc([]string{facts.BalancerUnit, facts.AddressUnit}, func(unit string) bool {
+		text := g.text(facts.UnitDir + "/" + unit)
+		return text != "" && !strings.Contains(text, "\nRootDirectory=")
+	})
 	return e
 }
 

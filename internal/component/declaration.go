@@ -19,7 +19,8 @@ type Component struct {
 	PreparesHosts bool
 	// Ports are those that it has on a host, for firewall rules and "kubewright check". There may be no bundle.
 	Ports func(Context, v1alpha1.Host) []Port
-	// Packages are those that it needs of a host's distribution, by Debian's names.
+	// Packages are those that it needs of a host's distribution, by Debian's names, with a bundle that has no host
+	// images. With others they are never installed, and stay where they came before.
 	Packages func(Context, v1alpha1.Host) []string
 	// Replaces are packages that may have to be removed, by the one of its own that takes their place.
 	Replaces map[string][]string

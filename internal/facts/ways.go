@@ -9,6 +9,8 @@ type Ways struct {
 	Ports []int `json:"ports,omitempty"`
 	// Address says that it may hold the virtual IP (AddressUnit).
 	Address bool `json:"address,omitempty"`
+	// Packaged says that one of these units runs a program of the distribution, and not of a host image.
+	Packaged bool `json:"packaged,omitempty"`
 }
 
 // Units of ways to the API, in UnitDir, and the configuration of the load balancer.

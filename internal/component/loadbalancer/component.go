@@ -43,8 +43,11 @@ func ports(in component.Context, h v1alpha1.Host) []component.Port {
 }
 
 // packages are for what a host is to have, and for what others still use: packages are the first thing that changes.
+// With host images they go in the round after the one that restarted the units.
 func packages(in component.Context, h v1alpha1.Host) []string {
 	switch has := in.Hosts[h.Name].Ways; {
+	case in.HasHostImages() && !has.Packaged:
+		return nil
 	case in.Cluster.HoldsVIP(h) || has.Address:
 		return []string{"haproxy", "keepalived"}
 	case in.Cluster.Balancer(h) || has.Balancer:

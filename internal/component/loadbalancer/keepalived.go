@@ -18,7 +18,6 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/files"
 	"github.com/kubewright/kubewright/internal/resource/kernel"
-	"github.com/kubewright/kubewright/internal/resource/systemd"
 )
 
 // Files and units of hosts that may hold the virtual IP; the package's keepalived.service and /etc/keepalived belong to
@@ -41,14 +40,12 @@ func holder(in component.Context, h v1alpha1.Host, f facts.Host) []resource.Reso
 	rules := files.NewFile(rulesPath, rules(c, h))
 	health := files.NewFile(healthScript, healthText)
 	health.Mode = 0o755
-	config := files.NewFile(keepalivedPath, keepalivedConfig(c, h, f))
-	unit := files.NewFile("/etc/systemd/system/"+AddressUnit, addressService(c, h, f))
-	return append(kernel.NftablesRules(in.Nft(h.Name), RulesUnit,
+	p := programOf(in, "keepalived")
+	config := files.NewFile(keepalivedPath, keepalivedConfig(c, h, f, p))
+	unit := files.NewFile("/etc/systemd/system/"+AddressUnit, addressService(c, h, f, p))
+	return slices.Concat(kernel.NftablesRules(in.Nft(h.Name), RulesUnit,
 		"Rules for the address of the Kubernetes API that wanders", rules, tables(c)...),
-		health, config, unit,
-		systemd.Unit{Name: AddressUnit, Active: true, Enabled: true, RestartOn: []resource.ID{unit.ID()},
-			ReloadOn: []resource.ID{config.ID()}},
-	)
+		[]resource.Resource{health}, p.runs(AddressUnit, config, unit))
 }
 
 // tables of nftables that RulesUnit loads.
@@ -100,7 +97,7 @@ func priority(c *cluster.Cluster, h v1alpha1.Host) int {
 //     these alone. No password stands in them, which anybody on the network could read (RFC 5798 has none, either).
 //   - They come every 300 ms, not 2 s: another host takes over after 0.9 to 1.2 s.
 //   - It runs the script, and itself, as a user that may do nothing else.
-func keepalivedConfig(c *cluster.Cluster, h v1alpha1.Host, f facts.Host) string {
+func keepalivedConfig(c *cluster.Cluster, h v1alpha1.Host, f facts.Host, p program) string {
 	var b strings.Builder
 	line := func(format string, args ...any) { fmt.Fprintf(&b, format+"\n", args...) }
 	k := c.Endpoint.Keepalived
@@ -115,7 +112,11 @@ func keepalivedConfig(c *cluster.Cluster, h v1alpha1.Host, f facts.Host) string 
 	line("    vrrp_check_unicast_src")
 	line("    vrrp_garp_master_delay 1")
 	line("    vrrp_garp_master_refresh 60")
-	line("    script_user haproxy")
+	if p.packaged() {
+		line("    script_user haproxy")
+	} else {
+		line("    script_user root # so it keeps the user that it has, which is not root")
+	}
 	line("    enable_script_security")
 	line("    max_auto_priority -1")
 	line("}")
@@ -125,7 +126,6 @@ func keepalivedConfig(c *cluster.Cluster, h v1alpha1.Host, f facts.Host) string 
 	line("    timeout 5") // the script is done within 3 s
 	line("    fall 1")    // what may pass by itself is asked about twice by the script
 	line("    rise 2")
-	line("    init_fail")
 	line("}")
 	line("\nvrrp_instance endpoint {")
 	line("    state BACKUP")
@@ -202,10 +202,12 @@ func rules(c *cluster.Cluster, h v1alpha1.Host) string {
 	line("table %s %s {", family, table)
 	line("    chain input {")
 	line("        type filter hook input priority -10; policy accept;")
+	// by the virtual router ID, the second byte (RFC 5798, 5.1): users may run a keepalived of their own
+	ours := fmt.Sprintf("meta l4proto %d @th,8,8 %d", vrrp, c.Endpoint.Keepalived.RouterID)
 	if list := peers(c, h); len(list) > 0 {
-		line("        meta l4proto %d %s saddr != { %s } drop", vrrp, family, strings.Join(list, ", "))
+		line("        %s %s saddr != { %s } drop", ours, family, strings.Join(list, ", "))
 	} else {
-		line("        meta l4proto %d drop", vrrp)
+		line("        %s drop", ours)
 	}
 	line("    }")
 	if port := c.BalancerPort(h); port != c.Cluster.APIServer.Port {
@@ -238,58 +240,6 @@ func family(c *cluster.Cluster) string {
 		return "ip"
 	}
 	return "ip6"
-}
-
-// addressService is keepalived without what only root may do but for addresses and raw packets, and choosing groups,
-// which it does before each run of the script although it has them already. It is the user that the package of HAProxy
-// brings, under which nothing of ours runs: keepalived wants one with a name. An address that it leaves behind when it
-// dies is taken away, since another host has it by then.
-func addressService(c *cluster.Cluster, h v1alpha1.Host, f facts.Host) string {
-	after := ""
-	if name, _, known := f.InterfaceOf(addressOf(c, h)); known {
-		after = "ExecStopPost=-+/sbin/ip address delete " + address(c, name, true) + "\n"
-	}
-	return `# Kubewright wrote this, and writes it again when it is changed here: put more beside it with "systemctl edit".
-[Unit]
-Description=Address of the Kubernetes API that wanders
-Documentation=man:keepalived(8)
-After=network-online.target ` + RulesUnit + ` ` + Unit + `
-Wants=network-online.target ` + RulesUnit + `
-StartLimitIntervalSec=0
-
-[Service]
-ExecStart=/usr/sbin/keepalived --dont-fork --log-console --no-syslog --vrrp --use-file=` + keepalivedPath +
-		` --pid=/run/kubewright-endpoint/keepalived.pid --vrrp_pid=/run/kubewright-endpoint/vrrp.pid
-ExecReload=/usr/sbin/keepalived --config-test --use-file=` + keepalivedPath + `
-ExecReload=/bin/kill -HUP $MAINPID
-` + after + `Type=notify
-NotifyAccess=all
-KillMode=mixed
-Restart=always
-RestartSec=1
-
-User=haproxy
-Group=haproxy
-RuntimeDirectory=kubewright-endpoint
-AmbientCapabilities=CAP_NET_ADMIN CAP_NET_RAW CAP_SETGID
-CapabilityBoundingSet=CAP_NET_ADMIN CAP_NET_RAW CAP_SETGID
-LockPersonality=yes
-MemoryDenyWriteExecute=yes
-NoNewPrivileges=yes
-PrivateDevices=yes
-PrivateTmp=yes
-ProtectControlGroups=yes
-ProtectHome=yes
-ProtectKernelModules=yes
-ProtectKernelTunables=yes
-ProtectSystem=strict
-RestrictAddressFamilies=AF_UNIX AF_INET AF_INET6 AF_NETLINK AF_PACKET
-RestrictNamespaces=yes
-SystemCallArchitectures=native
-
-[Install]
-WantedBy=multi-user.target
-`
 }
 
 // problems are what blocks a virtual IP, by what hosts are.

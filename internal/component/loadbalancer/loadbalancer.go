@@ -45,7 +45,7 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 		// what comes last goes first: it ends connections while there is an address to say so from, or clients would
 		// wait for 45 s
 		if in.Cluster.Balancer(h) {
-			s.Resources = append(s.Resources, balancer(in.Cluster, h)...)
+			s.Resources = append(s.Resources, balancer(in, h)...)
 		}
 		if in.Cluster.UsesLoadBalancer(h) {
 			s.Resources = append(s.Resources, name(in, h)...)
@@ -81,18 +81,15 @@ func name(in component.Context, h v1alpha1.Host) []resource.Resource {
 }
 
 // balancer is what a HAProxy is on a host.
-func balancer(c *cluster.Cluster, h v1alpha1.Host) []resource.Resource {
-	config := files.NewFile(configPath, haproxyConfig(c, h))
-	unit := files.NewFile("/etc/systemd/system/"+Unit, service(c, h))
-	list := []resource.Resource{config, unit}
-	restart := []resource.ID{unit.ID()}
+func balancer(in component.Context, h v1alpha1.Host) []resource.Resource {
+	c, p := in.Cluster, programOf(in, "haproxy")
+	restartOn := []resource.Resource{files.NewFile("/etc/systemd/system/"+Unit, service(c, h, p))}
 	if c.HoldsVIP(h) && c.Endpoint.Keepalived.Statistics.Wanted() {
 		password := files.NewFile(passwordPath, environment(c.StatisticsPassword))
 		password.Mode, password.Secret = 0o600, true
-		list, restart = append(list, password), append(restart, password.ID())
+		restartOn = append(restartOn, password)
 	}
-	return append(list, systemd.Unit{Name: Unit, Active: true, Enabled: true, RestartOn: restart,
-		ReloadOn: []resource.ID{config.ID()}})
+	return p.runs(Unit, files.NewFile(configPath, haproxyConfig(c, h)), restartOn...)
 }
 
 // Probes ask whether the load balancer of a host runs, and whether an API server answers through it; of one that may

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/bundle"
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/component"
 	"github.com/kubewright/kubewright/internal/facts"
@@ -102,9 +103,15 @@ func TestSteps(t *testing.T) {
 		{"keepalived-control-planes", onControlPlanes},
 		{"keepalived-balancers", onBalancers},
 		{"keepalived-ipv6", ofIPv6},
+		{"packages", ofIPv6},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			in := component.Context{Cluster: load(t, c.file), Hosts: only}
+			in := component.Context{Cluster: load(t, c.file), Hosts: only, Bundle: &bundle.Bundle{}}
+			for _, name := range []string{"host-haproxy", "host-keepalived", "host-tools"} {
+				if c.name != "packages" {
+					in.Bundle.Parts = append(in.Bundle.Parts, bundle.Part{Kind: bundle.Image, Name: name, Digest: "d"})
+				}
+			}
 			steps, problems := Steps(in)
 			if err := plan.Check(steps, []plan.Group{{Name: cluster.Workers, AtOnce: 1}, {Name: cluster.ControlPlanes,
 				AtOnce: 1}, {Name: cluster.Balancers, AtOnce: 1}}); err != nil {
@@ -259,7 +266,7 @@ func TestPasswordInTheEnvironment(t *testing.T) {
 	}
 	c := load(t, onBalancers)
 	for _, h := range c.VRRPHosts() {
-		if text := haproxyConfig(c, h) + service(c, h); strings.Contains(text, c.StatisticsPassword) ||
+		if text := haproxyConfig(c, h) + service(c, h, program{}); strings.Contains(text, c.StatisticsPassword) ||
 			!strings.Contains(text, passwordPath) {
 			t.Errorf("%s:\n%s", h.Name, text)
 		}

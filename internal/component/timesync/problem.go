@@ -33,10 +33,10 @@ func Problems(in Input) []plan.Finding {
 		wrong := off(f) && !ours
 		t := in.Cluster.TimeSync
 		follows := in.runs(f)
-		if follows && !f.Chrony && in.Provided != nil && !in.Provided(h.Name) {
+		if follows && !in.HasHostImages() && !f.Chrony && in.Provided != nil && !in.Provided(h.Name) {
 			list = append(list, plan.Finding{Host: h.Name, Blocks: true,
 				Message: "it shall have chrony, which is not there, and the bundle has no packages for it",
-				Remedy:  "Install chrony by its own means first, or let timeSync.mode be leave"})
+				Remedy:  "Build the bundle again, which brings one for all hosts, or let timeSync.mode be leave"})
 			continue
 		}
 		switch {

@@ -13,8 +13,6 @@ import (
 	"github.com/kubewright/kubewright/internal/facts"
 	"github.com/kubewright/kubewright/internal/plan"
 	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/resource/files"
-	"github.com/kubewright/kubewright/internal/resource/systemd"
 )
 
 // Step is the name of the step on each host.
@@ -50,10 +48,11 @@ func Steps(in Input) ([]plan.Step, []plan.Finding) {
 		if !answered || !in.runs(f) {
 			continue
 		}
+		d := daemonOf(in.Context, f)
 		s := plan.Step{
 			StepID:    plan.StepID{Host: h.Name, Name: Step},
-			Resources: resources(in.Cluster.TimeSync, h, f, servers, serves[h.Name]),
-			Ensures:   []resource.Probe{right(serves[h.Name])},
+			Resources: d.resources(configuration(in.Cluster.TimeSync, h, servers, serves[h.Name], d.drift)),
+			Ensures:   []resource.Probe{d.right(serves[h.Name])},
 			Needs:     []plan.Goal{component.Prepared(h.Name)},
 		}
 		if !serves[h.Name] && len(asked) > 0 {
@@ -62,16 +61,6 @@ func Steps(in Input) ([]plan.Step, []plan.Finding) {
 		steps = append(steps, s)
 	}
 	return steps, Problems(in)
-}
-
-// right asks whether a clock is right. Of one that others follow, it is enough that chrony answers: when nobody outside
-// does, its own time is right, which chronyc does not call synchronised. The others have found somebody to follow, and
-// at most 2 seconds to correct; chronyc looks once, and is asked again.
-func right(serves bool) resource.Probe {
-	if serves {
-		return systemd.Answers{Name: "chrony", Command: []string{"chronyc", "-n", "tracking"}}
-	}
-	return systemd.Answers{Name: "clock", Command: []string{"chronyc", "-n", "waitsync", "1", "2"}}
 }
 
 // runs says whether chrony is to run on a host that answered: where the clock may be set, and there is somebody to ask.
@@ -102,34 +91,6 @@ func (in *Input) isServer(h v1alpha1.Host) bool {
 	}
 	f, answered := in.Hosts[h.Name]
 	return !answered || f.SetClock
-}
-
-// family is where a family of distributions has chrony.
-type family struct{ unit, config, drift string }
-
-var families = map[string]family{
-	"apt": {"chrony.service", "/etc/chrony/chrony.conf", "/var/lib/chrony/chrony.drift"},
-	"dnf": {"chronyd.service", "/etc/chrony.conf", "/var/lib/chrony/drift"},
-}
-
-// others are units that keep clocks, too; two of them would set it against each other. They are off whether they run or
-// not: otherwise they would be wanted again as soon as they do not.
-var others = []string{"systemd-timesyncd.service", "ntp.service", "ntpd.service", "ntpsec.service", "openntpd.service"}
-
-// resources of a host.
-func resources(t v1alpha1.TimeSync, h v1alpha1.Host, f facts.Host, servers []v1alpha1.Host,
-	serves bool) []resource.Resource {
-	where, known := families[f.Packages]
-	if !known {
-		where = families["apt"]
-	}
-	var list []resource.Resource
-	for _, unit := range others {
-		list = append(list, systemd.Unit{Name: unit})
-	}
-	config := files.NewFile(where.config, configuration(t, h, servers, serves, where.drift))
-	return append(list, config, systemd.Unit{Name: where.unit, Active: true, Enabled: true,
-		RestartOn: []resource.ID{config.ID()}})
 }
 
 // configuration is chrony.conf(5) of a host.

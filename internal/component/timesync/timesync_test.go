@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/bundle"
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/component"
 	"github.com/kubewright/kubewright/internal/facts"
@@ -68,11 +69,15 @@ func TestSteps(t *testing.T) {
 			map[string]facts.Host{"cp1": server, "w": server}},
 		{"containers", mode, map[string]facts.Host{"cp": container, "w": container}},
 		{"some-containers", mode, map[string]facts.Host{"cp": container, "w": server}},
+		{"host-image", mode, map[string]facts.Host{"cp1": rpm}},
 		{"leave", "", map[string]facts.Host{"cp": server, "w": container}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			model := load(t, c.more)
 			in := Input{Context: component.Context{Cluster: model, Hosts: fleet(model, c.hosts)}}
+			if c.name == "host-image" {
+				in.Bundle = &bundle.Bundle{Parts: []bundle.Part{{Kind: bundle.Image, Name: "host-chrony", Digest: "d"}}}
+			}
 			steps, problems := Steps(in)
 			if err := plan.Check(steps, nil); err != nil {
 				t.Error(err)

@@ -1,0 +1,95 @@
+package converge
+
+import (
+	"maps"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/kubewright/kubewright/internal/bundle"
+	"github.com/kubewright/kubewright/internal/resource/files"
+)
+
+// oldestSystemd is that of RHEL 8, the oldest in docs/hosts.md.
+const oldestSystemd = 239
+
+// directives are those that we write, by the version of systemd that brought them: "Added in version" in the manual
+// pages of systemd 257, and 0 where these name none. One that got more values later stands here with its value, and a
+// command with its prefix.
+var directives = map[int]string{
+	0: "CapabilityBoundingSet Environment EnvironmentFile ExecReload ExecStart ExecStartPre ExecStop ExecStopPost " +
+		"Group IOSchedulingClass IOSchedulingPriority LimitCORE LimitNOFILE LimitNPROC Nice NotifyAccess=all " +
+		"OOMScoreAdjust PrivateTmp=yes RemainAfterExit Restart=always RestartSec RootDirectory SystemMaxUse " +
+		"Type=notify Type=oneshot User",
+	186: "Storage",
+	187: "KillMode=process NoNewPrivileges",
+	188: "TimeoutStartSec",
+	189: "SuccessExitStatus",
+	197: "OnCalendar",
+	198: "DefaultLimitNOFILE",
+	201: "After Before DefaultDependencies Description Documentation PartOf ReloadPropagatedFrom WantedBy Wants",
+	208: "CPUAccounting MemoryAccounting Slice",
+	209: "AccuracySec KillMode=mixed PrivateDevices SystemCallArchitectures",
+	211: "RestrictAddressFamilies RuntimeDirectory",
+	212: "Persistent",
+	214: "ProtectHome=yes ProtectSystem=full",
+	218: "Delegate=yes",
+	227: "TasksAccounting TasksMax",
+	229: "AmbientCapabilities StartLimitIntervalSec",
+	231: "ExecStopPost+ MemoryDenyWriteExecute",
+	232: "DynamicUser ProtectControlGroups=yes ProtectKernelModules ProtectKernelTunables ProtectSystem=strict",
+	233: "BindReadOnlyPaths MountAPIVFS RestrictNamespaces",
+	235: "LockPersonality",
+}
+
+// broughtBy is the version of systemd that understands a line.
+func broughtBy(line string) (version int, known bool) {
+	name, value, _ := strings.Cut(line, "=")
+	if strings.HasPrefix(name, "Exec") {
+		prefix, _, _ := strings.Cut(value, "/")
+		name += strings.Trim(prefix, "-")
+	}
+	for version, names := range directives {
+		if all := strings.Fields(names); slices.Contains(all, name) || slices.Contains(all, line) {
+			return version, true
+		}
+	}
+	return 0, false
+}
+
+// An older systemd passes over what it does not know, and the service runs without it.
+func TestOldestSystemdKnowsAllDirectives(t *testing.T) {
+	clusters := slices.Collect(maps.Values(topologies(t)))
+	clusters = append(clusters, recorded{file: planesFile + workerFile + "timeSync: {mode: chrony}\n" +
+		"network: {plugin: routed}\n"})
+	lines := map[string]string{} // with a file that has it
+	for _, r := range clusters {
+		for _, b := range []*bundle.Bundle{everything(), withoutHostImages(everything())} {
+			steps, _ := Standard(b)(r.wish(t))
+			for _, s := range steps {
+				for _, r := range s.Resources {
+					if f, is := r.(files.File); is && strings.HasPrefix(f.Path, "/etc/systemd/") {
+						for line := range strings.SplitSeq(string(f.Content), "\n") {
+							lines[line] = f.Path
+						}
+					}
+				}
+			}
+		}
+	}
+	for _, line := range []string{"MountAPIVFS=yes", "ProtectSystem=full", "User=haproxy", "Persistent=true"} {
+		if lines[line] == "" {
+			t.Errorf("no cluster of the test has the unit with %s", line)
+		}
+	}
+	for line, file := range lines {
+		if line == "" || line[0] == '#' || line[0] == '[' {
+			continue
+		}
+		if version, known := broughtBy(line); !known {
+			t.Errorf("%s has %q: look up which systemd brought it, and add it to the table", file, line)
+		} else if version > oldestSystemd {
+			t.Errorf("%s has %q, which came with systemd %d", file, line, version)
+		}
+	}
+}

@@ -1,0 +1,73 @@
+package converge
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/kubewright/kubewright/internal/bundle"
+	"github.com/kubewright/kubewright/internal/facts"
+	"github.com/kubewright/kubewright/internal/resource/files"
+	"github.com/kubewright/kubewright/internal/resource/ospackage"
+)
+
+// withoutHostImages is a bundle as the first release built them.
+func withoutHostImages(b *bundle.Bundle) *bundle.Bundle {
+	b.Parts = slices.DeleteFunc(b.Parts,
+		func(p bundle.Part) bool { return strings.HasPrefix(p.ShortName(), bundle.HostImagePrefix) })
+	return b
+}
+
+func TestWhereProgramsComeFrom(t *testing.T) {
+	const images = "chrony haproxy keepalived tools"
+	brought := []string{"apparmor", "haproxy", "iptables", "keepalived", "libip6tc2"}
+	for name, c := range map[string]struct {
+		bundle                 *bundle.Bundle
+		is                     func(*facts.Host)
+		images, packages, says string
+	}{
+		"a fresh host": {bundle: everything(), images: images},
+		"an older bundle": {bundle: withoutHostImages(everything()), packages: "ca-certificates chrony conntrack " +
+			"e2fsprogs ethtool haproxy iproute2 iptables keepalived kmod mount nftables procps util-linux"},
+		"units still run packages": {bundle: everything(), images: images, packages: "haproxy iptables keepalived",
+			is: func(f *facts.Host) { f.Brought, f.Ways.Packaged = brought, true }},
+		"they run images by now": {bundle: everything(), images: images, packages: "apparmor iptables",
+			is: func(f *facts.Host) { f.Brought, f.AppArmor = brought, true }},
+		"a stranger": {bundle: everything(), images: images, is: func(f *facts.Host) {
+			f.OS, f.Packages, f.Lacks = facts.OS{ID: "rocky"}, "", []string{facts.Nft, facts.AppArmorParser}
+		}},
+		"AppArmor without its parser": {bundle: everything(), images: images,
+			says: "it has no /sbin/apparmor_parser, so AppArmor does not confine containers",
+			is:   func(f *facts.Host) { f.AppArmor, f.Lacks = true, []string{facts.AppArmorParser} }},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := recorded{file: planesFile + "endpoint: {kind: keepalived, address: 10.0.0.100}\n" +
+				"timeSync: {mode: chrony}\n"}.wish(t)
+			if f := w.Hosts["cp1"]; c.is != nil {
+				c.is(&f)
+				w.Hosts["cp1"] = f
+			}
+			steps, findings := Standard(c.bundle)(w)
+			var images, packages, says []string
+			for _, s := range steps {
+				for _, r := range s.Resources {
+					if i, is := r.(files.HostImage); is && s.Host == "cp1" {
+						images = append(images, i.Name)
+					} else if p, is := r.(ospackage.Packages); is && s.Host == "cp1" {
+						packages = append(packages, p.Names...)
+					}
+				}
+			}
+			for _, f := range findings {
+				if f.Host == "cp1" {
+					says = append(says, f.Message)
+				}
+			}
+			slices.Sort(images)
+			got := [3]string{strings.Join(images, " "), strings.Join(packages, " "), strings.Join(says, " ")}
+			if want := [3]string{c.images, c.packages, c.says}; got != want {
+				t.Errorf("images, packages and findings are\n%q, want\n%q", got, want)
+			}
+		})
+	}
+}

@@ -1,0 +1,74 @@
+package files
+
+import (
+	"archive/tar"
+	"bytes"
+	"os"
+	"strings"
+	"testing"
+
+	"github.com/klauspost/compress/zstd"
+
+	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/resourcetest"
+)
+
+func TestHostImageComesIsRepairedAndGoes(t *testing.T) {
+	m := resourcetest.NewRootMachine(t)
+	h := HostImage{Name: "x", Content: "sha256:0123456789abcdef", Layers: []string{
+		m.Blobs.Add(resourcetest.ArchiveOf(t, [2]string{"bin/"}, [2]string{"bin/x", "lower"})),
+		m.Blobs.Add(resourcetest.ArchiveOf(t, [2]string{"bin/x", "upper"})),
+	}}
+	const program = "/opt/kubewright/images/x-0123456789ab/bin/x"
+	before := m.Apply(t, h)
+	for name, damage := range map[string]func(string) error{
+		"removed": os.Remove, "emptied": func(p string) error { return os.Truncate(p, 0) },
+		"not executable": func(p string) error { return os.Chmod(p, 0o644) },
+	} {
+		if err := damage(m.Files.At(program)); err != nil {
+			t.Fatal(err)
+		}
+		if got := m.Differs(t, h); len(got) != 1 || !strings.Contains(got[0], "bin/x in it is not") {
+			t.Errorf("%s, it differs by %q", name, got)
+		}
+		if m.Apply(t, h); m.Files.Tree(t)[program] != "-rwxr-xr-x upper" {
+			t.Errorf("%s and repaired, it is %q", name, m.Files.Tree(t))
+		}
+	}
+	if err := h.Undo(t.Context(), m.Env, before); err != nil || len(m.Files.Tree(t)) > 0 {
+		t.Errorf("Undo left %q: %v", m.Files.Tree(t), err)
+	}
+}
+
+func TestHostImageStaysInItsDirectory(t *testing.T) {
+	for name, entries := range map[string][]tar.Header{
+		"upwards":   {{Name: "../out"}},
+		"absolute":  {{Name: "/out"}},
+		"by a link": {{Name: "l", Typeflag: tar.TypeSymlink, Linkname: ".."}, {Name: "l/out"}},
+		"by a link above": {{Name: "l/", Mode: 0o755}, {Name: "l/images/", Mode: 0o755},
+			{Name: "l", Typeflag: tar.TypeSymlink, Linkname: "../.."}, {Name: "l/images/out"}},
+		"a device": {{Name: "out", Typeflag: tar.TypeChar}},
+	} {
+		var archive bytes.Buffer
+		w := tar.NewWriter(&archive)
+		for _, e := range entries {
+			if err := w.WriteHeader(&e); err != nil {
+				t.Fatal(err)
+			}
+		}
+		z, err := zstd.NewWriter(nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		m := resourcetest.NewRootMachine(t)
+		h := HostImage{Name: "x", Layers: []string{m.Blobs.Add(z.EncodeAll(archive.Bytes(), nil))}}
+		if err := resource.Ensure(t.Context(), m.Env, h); err == nil || m.Observe(t, h).State != resource.Absent {
+			t.Errorf("%s: it counts as unpacked", name)
+		}
+		for file := range m.Files.Tree(t) {
+			if strings.HasSuffix(file, "/out") {
+				t.Errorf("%s: it wrote %s", name, file)
+			}
+		}
+	}
+}
