@@ -47,6 +47,7 @@ The first time on a computer it builds a root file system from the Debian packag
 	c.Flags().Float64Var(&o.CPUs, "cpus", o.CPUs, "CPUs that each may use; 0 is no limit")
 	c.Flags().Var(&memory, "memory", "memory that each may use; 0 is no limit")
 	c.Flags().Var(&disk, "disk", "size of each new machine's disk; it takes up what is written only")
+	c.Flags().IntVar(&o.Debian, "debian", machines.DefaultDebian, "version of Debian on new machines: 12 or 13")
 	return c
 }
 

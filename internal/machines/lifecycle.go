@@ -20,6 +20,7 @@ type UpOptions struct {
 	Count      int    // how many machines, named NamePrefix1, NamePrefix2, …; 1 to 100
 	NamePrefix string // lower-case letters, digits and hyphens
 	Hardware          // of new machines
+	Debian     int    // the version on new machines; 0 is DefaultDebian
 	// SetCPUs and SetMemory give existing machines, too, the CPUs and the memory of new ones.
 	SetCPUs, SetMemory bool
 }
@@ -45,6 +46,9 @@ func (s *Set) Up(ctx context.Context, o UpOptions) error {
 	if err := checkName("machine", names[o.Count-1]); err != nil {
 		return err
 	}
+	if releaseOf(o.Debian) == "" {
+		return invalid("Debian %d: expected 12 or 13", o.Debian)
+	}
 	if o.Disk < 1<<30 {
 		return invalid("a disk of %d bytes: expected at least 1 GiB", o.Disk)
 	}
@@ -63,7 +67,7 @@ func (s *Set) Up(ctx context.Context, o UpOptions) error {
 		return err
 	}
 	defer release()
-	rootfs, err := s.ensureRootFS(ctx)
+	rootfs, err := s.ensureRootFS(ctx, releaseOf(o.Debian))
 	if err != nil {
 		return err
 	}
@@ -107,7 +111,7 @@ func (s *Set) order(names []string, o UpOptions, rootfs string) ([]machine, erro
 			wanted = append(wanted, m)
 			continue
 		}
-		m := machine{Name: name, Hardware: o.Hardware, RootFS: rootfs}
+		m := machine{Name: name, Hardware: o.Hardware, Debian: o.Debian, RootFS: rootfs}
 		for slices.ContainsFunc(all, func(other machine) bool { return other.Index == m.Index }) {
 			m.Index++
 		}
@@ -359,9 +363,12 @@ func (s *Set) Reset(ctx context.Context, names ...string) error {
 		return err
 	}
 	return s.change(ctx, names, func(st state, picked []machine) error {
-		rootfs, err := s.ensureRootFS(ctx)
-		if err != nil {
-			return err
+		for i, m := range picked {
+			rootfs, err := s.ensureRootFS(ctx, releaseOf(m.Debian))
+			if err != nil {
+				return err
+			}
+			picked[i].RootFS = rootfs
 		}
 		if err := s.kill(ctx, picked); err != nil {
 			return err
@@ -372,7 +379,6 @@ func (s *Set) Reset(ctx context.Context, names ...string) error {
 			}
 			st.Cuts = withoutMachine(st.Cuts, m.Name)
 			picked[i].LinkRate = 0
-			picked[i].RootFS = rootfs
 			if err := writeJSON(s.machineFile(m.Name, "machine.json"), picked[i]); err != nil {
 				return err
 			}

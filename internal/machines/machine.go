@@ -22,6 +22,7 @@ type machine struct {
 	Name  string `json:"name"`
 	Index int    `json:"index"` // place in the address range, from 0
 	Hardware
+	Debian   int    `json:"debian,omitempty"`   // its version; 0 is DefaultDebian
 	RootFS   string `json:"rootfs"`             // the root file system it was installed from
 	LinkRate int64  `json:"linkRate,omitempty"` // bits per second in each direction; 0 is no limit
 }

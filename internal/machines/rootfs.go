@@ -2,6 +2,8 @@ package machines
 
 import (
 	"bufio"
+	"bytes"
+	"cmp"
 	"context"
 	"crypto/sha256"
 	_ "embed"
@@ -28,7 +30,14 @@ var rootfsPackages = []string{
 	"sudo", "systemd", "systemd-sysv", "tzdata",
 }
 
-const rootfsRelease = "bookworm"
+// DefaultDebian is the version of Debian that machines have unless another is asked for.
+const DefaultDebian = 12
+
+// releases are the code names of the versions that they may have.
+var releases = map[int]string{12: "bookworm", 13: "trixie"}
+
+// releaseOf is the code name of a version, of which 0 is the default; empty if machines cannot have it.
+func releaseOf(debian int) string { return releases[cmp.Or(debian, DefaultDebian)] }
 
 // packages are those of the set's root file system, sorted.
 func (s *Set) packages() []string {
@@ -39,17 +48,17 @@ func (s *Set) packages() []string {
 
 // rootfsKind begins the names of those root file systems that one for this set takes the place of: a set with packages
 // of its own leaves the one for all other sets in the cache.
-func (s *Set) rootfsKind() string {
+func (s *Set) rootfsKind(release string) string {
 	if len(s.config.Packages) > 0 {
-		return "rootfs+"
+		return "rootfs+" + release
 	}
-	return "rootfs-"
+	return "rootfs-" + release
 }
 
 // rootfsName changes whenever what is built would.
-func (s *Set) rootfsName() string {
-	sum := sha256.Sum256([]byte(rootfsRelease + "\n" + strings.Join(s.packages(), ",") + "\n" + rootfsScript))
-	return fmt.Sprintf("%s%s-%s-%x", s.rootfsKind(), rootfsRelease, runtime.GOARCH, sum[:6])
+func (s *Set) rootfsName(release string) string {
+	sum := sha256.Sum256([]byte(release + "\n" + strings.Join(s.packages(), ",") + "\n" + rootfsScript))
+	return fmt.Sprintf("%s-%s-%x", s.rootfsKind(release), runtime.GOARCH, sum[:6])
 }
 
 func (s *Set) rootfsPath(name string) string { return filepath.Join(s.config.CacheDir, name) }
@@ -57,8 +66,8 @@ func (s *Set) rootfsPath(name string) string { return filepath.Join(s.config.Cac
 // ensureRootFS builds the root file system that new machines start from, unless it is in the cache, and returns its
 // name. It is built beside its place by Debian's own packages from the sources that this computer is configured with,
 // and moved there when complete.
-func (s *Set) ensureRootFS(ctx context.Context) (string, error) {
-	name := s.rootfsName()
+func (s *Set) ensureRootFS(ctx context.Context, release string) (string, error) {
+	name := s.rootfsName(release)
 	path := s.rootfsPath(name)
 	if _, err := os.Stat(path); err == nil {
 		return name, nil
@@ -67,21 +76,21 @@ func (s *Set) ensureRootFS(ctx context.Context) (string, error) {
 	if err := errors.Join(os.MkdirAll(s.config.CacheDir, 0o700), os.Chmod(s.config.CacheDir, 0o700)); err != nil {
 		return "", err
 	}
-	release, err := s.lockFile(ctx, filepath.Join(s.config.CacheDir, "rootfs.lock"), "the root file system of machines")
+	unlock, err := s.lockFile(ctx, filepath.Join(s.config.CacheDir, "rootfs.lock"), "the root file system of machines")
 	if err != nil {
 		return "", err
 	}
-	defer release()
+	defer unlock()
 	if _, err := os.Stat(path); err == nil {
 		return name, nil // the one that we waited for built it
 	}
-	if err := s.dropStaleRootFS(name); err != nil {
+	if err := s.dropStaleRootFS(release, name); err != nil {
 		return "", err
 	}
 	start := time.Now()
 	s.config.Progress("", "building the root file system of machines, once (about 20 s with a near package source)")
 	unfinished := path + unfinishedSuffix
-	if err := s.debootstrap(ctx, unfinished); err != nil {
+	if err := s.debootstrap(ctx, release, unfinished); err != nil {
 		return "", err
 	}
 	if err := syncFS(unfinished); err != nil {
@@ -98,7 +107,7 @@ const unfinishedSuffix = ".unfinished"
 
 // dropStaleRootFS removes what an interrupted build left, and older root file systems of the same kind that no machine
 // of any set is installed from. The caller holds the lock of the cache.
-func (s *Set) dropStaleRootFS(current string) error {
+func (s *Set) dropStaleRootFS(release, current string) error {
 	used := []string{current}
 	files, err := filepath.Glob(filepath.Join(s.config.StateDir, "*", "machines", "*", "machine.json"))
 	if err != nil {
@@ -111,12 +120,17 @@ func (s *Set) dropStaleRootFS(current string) error {
 		}
 		used = append(used, m.RootFS)
 	}
-	found, err := filepath.Glob(filepath.Join(s.config.CacheDir, s.rootfsKind()+"*"))
+	found, err := filepath.Glob(filepath.Join(s.config.CacheDir, s.rootfsKind(release)+"*"))
 	if err != nil {
 		return err
 	}
 	for _, dir := range found {
 		if slices.Contains(used, filepath.Base(dir)) {
+			continue
+		}
+		// Whoever just built one has not written down its machines yet.
+		if i, err := os.Stat(dir); err == nil && time.Since(i.ModTime()) < time.Hour &&
+			!strings.Contains(filepath.Base(dir), unfinishedSuffix) {
 			continue
 		}
 		if err := os.RemoveAll(dir); err != nil {
@@ -142,7 +156,7 @@ func packageSources() (string, error) {
 
 // debootstrap runs mmdebstrap in mount and PID namespaces of its own, so that its mounts and whatever it started end
 // with it, and it with this process.
-func (s *Set) debootstrap(ctx context.Context, dir string) error {
+func (s *Set) debootstrap(ctx context.Context, release, dir string) error {
 	sources, err := packageSources()
 	if err != nil {
 		return err
@@ -157,9 +171,20 @@ func (s *Set) debootstrap(ctx context.Context, dir string) error {
 	if err := os.WriteFile(script, []byte(rootfsScript), 0o700); err != nil {
 		return err
 	}
+	text, err := os.ReadFile(sources)
+	if err != nil {
+		return err
+	}
+	for _, other := range releases { // the same servers have all of them
+		text = bytes.ReplaceAll(text, []byte(" "+other), []byte(" "+release))
+	}
+	ofRelease := filepath.Join(work, filepath.Base(sources))
+	if err := os.WriteFile(ofRelease, text, 0o644); err != nil {
+		return err
+	}
 	cmd := exec.CommandContext(ctx, "unshare", "--mount", "--pid", "--fork", "--kill-child", "--mount-proc",
 		"mmdebstrap", "--mode=root", "--variant=minbase", "--include="+strings.Join(s.packages(), ","),
-		"--customize-hook="+script, rootfsRelease, dir, sources)
+		"--customize-hook="+script, release, dir, ofRelease)
 	cmd.Env = append(os.Environ(), "TMPDIR="+work)
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL, Setpgid: true}
 	out, w := io.Pipe()

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 )
 
 func testSet(t *testing.T) *Set {
@@ -206,18 +207,25 @@ func TestLockEndsWithTheContext(t *testing.T) {
 
 func TestStaleRootFileSystemsGo(t *testing.T) {
 	s := testSet(t)
-	if _, err := s.order([]string{"m1"}, UpOptions{}, "rootfs-used"); err != nil {
+	if _, err := s.order([]string{"m1"}, UpOptions{}, "rootfs-a-used"); err != nil {
 		t.Fatal(err)
 	}
-	for _, dir := range []string{"rootfs-current", "rootfs-used", "rootfs-old", "rootfs-current.unfinished",
-		"rootfs+current", "rootfs+old", "vm"} {
+	for _, dir := range []string{"rootfs-a-current", "rootfs-a-used", "rootfs-a-old", "rootfs-a-current.unfinished",
+		"rootfs+a-current", "rootfs+a-old",
+		"rootfs-a-young", "rootfs-b", "vm"} {
 		if err := os.MkdirAll(filepath.Join(s.config.CacheDir, dir), 0o755); err != nil {
+			t.Fatal(err)
+		}
+		if dir == "rootfs-a-young" || strings.HasSuffix(dir, unfinishedSuffix) {
+			continue
+		}
+		if err := os.Chtimes(filepath.Join(s.config.CacheDir, dir), time.Time{}, time.Unix(1, 0)); err != nil {
 			t.Fatal(err)
 		}
 	}
 	drop := func(current string, want ...string) {
 		t.Helper()
-		if err := s.dropStaleRootFS(current); err != nil {
+		if err := s.dropStaleRootFS("a", current); err != nil {
 			t.Fatal(err)
 		}
 		left, err := os.ReadDir(s.config.CacheDir)
@@ -232,18 +240,20 @@ func TestStaleRootFileSystemsGo(t *testing.T) {
 			t.Errorf("left: %q, want %q", names, want)
 		}
 	}
-	drop("rootfs-current", "rootfs+current", "rootfs+old", "rootfs-current", "rootfs-used", "vm")
+	drop("rootfs-a-current", "rootfs+a-current", "rootfs+a-old", "rootfs-a-current", "rootfs-a-used",
+		"rootfs-a-young", "rootfs-b", "vm")
 	s.config.Packages = []string{"python3"}
-	drop("rootfs+current", "rootfs+current", "rootfs-current", "rootfs-used", "vm")
+	drop("rootfs+a-current", "rootfs+a-current", "rootfs-a-current", "rootfs-a-used",
+		"rootfs-a-young", "rootfs-b", "vm")
 }
 
 func TestPackagesOfASetMakeItsRootFileSystemAnother(t *testing.T) {
 	s := testSet(t)
-	plain := s.rootfsName()
+	plain := s.rootfsName("bookworm")
 	s.config.Packages = []string{"python3", "ethtool"}
-	with := s.rootfsName()
+	with := s.rootfsName("bookworm")
 	s.config.Packages = []string{"ethtool", "python3", "systemd"}
-	if again := s.rootfsName(); with == plain || with != again {
+	if again := s.rootfsName("bookworm"); with == plain || with != again {
 		t.Errorf("without, with and in another order it is called %s, %s, %s", plain, with, again)
 	}
 }
