@@ -20,8 +20,7 @@ func TestEndpoint(t *testing.T) {
 	f := newFixture(t, "endpoint")
 	f.machines(t, "up", "--count", "6")
 	o := newOperator(t, f, "")
-	m1 := o.address(t, "m1")
-	address := m1[:strings.LastIndex(m1, ".")] + ".100"
+	address := o.virtualIP(t)
 	cluster := func(balancers, endpoint string) {
 		o.write(t, filepath.Join(o.dir, "cluster.yaml"), o.fileWith(t, map[string]string{"control-plane": "m1 m2 m3",
 			"loadbalancer": balancers, "worker": "m6"})+endpoint)
