@@ -30,6 +30,7 @@ type validation struct {
 var (
 	dnsLabel     = form(`^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?$`)
 	dnsName      = form(`^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?(\.[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?)*$`)
+	hostAlias    = form(`^\w[-\w]{0,62}(\.\w[-\w]{0,62})*$`) // a DNS name, or a Host of ~/.ssh/config
 	labelName    = form(`^[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$`)
 	userName     = form(`^[A-Za-z_][A-Za-z0-9_.-]{0,31}$`)
 	ownerName    = form(`^[a-z_][a-z0-9_-]{0,31}:[a-z_][a-z0-9_-]{0,31}$`)
@@ -359,7 +360,7 @@ func (v *validation) expandAddressField(field, value string) []string {
 			continue
 		}
 		// What looks like an address and is none, 10.0.0.256, must not be taken for a name.
-		if len(one) > 253 || !dnsName().MatchString(one) || strings.Trim(one, "0123456789.") == "" {
+		if len(one) > 253 || !hostAlias().MatchString(one) || strings.Trim(one, "0123456789.") == "" {
 			v.say(field, want, "%q is invalid", one)
 			return nil
 		}
