@@ -109,7 +109,7 @@ func TestInitLooksInVain(t *testing.T) {
 	args := []string{"init", "--look", "--hosts", "10.0.0.1,10.0.0.2", "--key", "no-such-key"}
 	out, err := said(args...)
 	if err == nil || exitCode(err) != exitFailed || !strings.Contains(err.Error(), "no host answered") ||
-		!strings.Contains(out, "10.0.0.2: the key no-such-key does not exist") {
+		!strings.Contains(out, "10.0.0.2: FAILED: misconfigured: the key no-such-key does not exist") {
 		t.Errorf("%s%v", out, err)
 	}
 	if _, err := os.Stat("cluster.yaml"); !errors.Is(err, fs.ErrNotExist) {

@@ -56,44 +56,94 @@ func (i *identities) close() {
 	i.conns = nil
 }
 
-// signers are the keys for a route, in the order in which ssh(1) tries them: files, by the agent where it holds them,
-// then what else the agent has. Tried says for users what there is, and what there is not.
-func (i *identities) signers(r *route) (list []ssh.Signer, tried []string) {
-	var held []ssh.Signer
+// login has the keys for a route in the order in which they are tried: certificates, files (by the agent where it holds
+// them), then what else the agent has.
+func (i *identities) login(r *route) *login {
+	l := &login{}
+	var held, keys []ssh.Signer
 	if r.agent != "" {
 		answer := i.askAgent(r.agent)
 		if held = answer.keys; answer.err != nil {
-			tried = append(tried, "ssh-agent ("+answer.err.Error()+")")
+			l.tried = append(l.tried, "ssh-agent ("+answer.err.Error()+")")
 		}
 	}
-	same := func(a, b ssh.PublicKey) bool { return string(a.Marshal()) == string(b.Marshal()) }
+	certificates := slices.Clone(r.certificates)
+	var named []ssh.PublicKey
 	for _, file := range r.keys {
-		signer, public, err := i.readKey(file)
-		if n := slices.IndexFunc(held,
-			func(s ssh.Signer) bool { return public != nil && same(s.PublicKey(), public) }); n >= 0 {
-			list, tried = append(list, held[n]), append(tried, file+" (by ssh-agent)")
-			continue
+		if beside := strings.TrimSuffix(file, ".pub") + "-cert.pub"; len(r.certificates) == 0 && exists(beside) {
+			certificates = append(certificates, beside)
+		}
+		signer, public, err := i.readKey(file, &l.locked)
+		if public != nil {
+			named = append(named, public)
+			if s := signerOf(held, public); s != nil {
+				signer, file, err = s, file+" (by ssh-agent)", nil
+			}
 		}
 		if err != nil {
-			tried = append(tried, file+" ("+err.Error()+")")
+			l.tried = append(l.tried, file+" ("+err.Error()+")")
 			continue
 		}
-		list, tried = append(list, signer), append(tried, file)
+		keys, l.tried = append(keys, signer), append(l.tried, file)
 	}
-	if r.only {
-		return list, tried
-	}
-	others := 0
-	for _, s := range held {
-		if !slices.ContainsFunc(list, func(l ssh.Signer) bool { return same(l.PublicKey(), s.PublicKey()) }) {
-			list = append(list, s)
-			others++
+	for _, file := range certificates {
+		signer, note := readCertificate(file, slices.Concat(keys, held))
+		if l.tried = append(l.tried, file+note); signer != nil {
+			l.signers = append(l.signers, signer)
 		}
 	}
-	if others > 0 {
-		tried = append(tried, fmt.Sprintf("%d of ssh-agent", others))
+	var others []ssh.Signer
+	before := len(l.signers)
+	for _, s := range held {
+		switch public := s.PublicKey(); {
+		case signerOf(keys, public) != nil || signerOf(l.signers, public) != nil:
+		case slices.ContainsFunc(named, func(k ssh.PublicKey) bool { return sameKey(k, plainKey(public)) }):
+			l.signers = append(l.signers, s) // a certificate of a key that is named
+		case !r.only:
+			others = append(others, s)
+		}
 	}
-	return list, tried
+	if n := len(l.signers) - before + len(others); n > 0 {
+		l.tried = append(l.tried, fmt.Sprintf("%d of ssh-agent", n))
+	}
+	l.signers = slices.Concat(l.signers, keys, others)
+	return l
+}
+
+// signerOf finds the private half of a key; nil if it is not there.
+func signerOf(signers []ssh.Signer, key ssh.PublicKey) ssh.Signer {
+	if n := slices.IndexFunc(signers, func(s ssh.Signer) bool { return sameKey(s.PublicKey(), key) }); n >= 0 {
+		return signers[n]
+	}
+	return nil
+}
+
+// readCertificate joins a user certificate with its key, and notes what is wrong with it. One that has expired by
+// this clock is offered all the same: the host's clock counts.
+func readCertificate(file string, keys []ssh.Signer) (signer ssh.Signer, note string) {
+	cert, ok := readPublic(file).(*ssh.Certificate)
+	if !ok {
+		return nil, " (no certificate can be read there)"
+	}
+	if cert.ValidBefore <= uint64(time.Now().Unix()) {
+		note = " (expired " + time.Unix(int64(cert.ValidBefore), 0).UTC().Format(time.RFC3339) + ")"
+	}
+	if held := signerOf(keys, cert); held != nil {
+		return held, note
+	}
+	for _, key := range keys {
+		if signer, err := ssh.NewCertSigner(cert, key); err == nil {
+			return signer, note
+		}
+	}
+	return nil, " (its private key is missing)"
+}
+
+// readPublic reads a public key or a certificate; nil if the file has none.
+func readPublic(file string) ssh.PublicKey {
+	b, _ := os.ReadFile(file)
+	key, _, _, _, _ := ssh.ParseAuthorizedKey(b)
+	return key
 }
 
 // askAgent asks an agent for its keys, once. It does not wait for long.
@@ -147,23 +197,25 @@ func (e passphraseNeededError) Error() string { return e.file + " has a passphra
 type lockedKey struct {
 	public ssh.PublicKey
 	file   string
+	said   *error // keeps that it was to sign
 }
 
 func (k lockedKey) PublicKey() ssh.PublicKey { return k.public }
 
 func (k lockedKey) Sign(io.Reader, []byte) (*ssh.Signature, error) {
-	return nil, passphraseNeededError{k.file}
+	*k.said = passphraseNeededError{k.file}
+	return nil, *k.said
 }
 
 func (k lockedKey) SignWithAlgorithm(io.Reader, []byte, string) (*ssh.Signature, error) {
-	return nil, passphraseNeededError{k.file}
+	return k.Sign(nil, nil)
 }
 
 // readKey reads a private key, or a public one whose private half an agent may hold.
-func (i *identities) readKey(file string) (ssh.Signer, ssh.PublicKey, error) {
+func (i *identities) readKey(file string, said *error) (ssh.Signer, ssh.PublicKey, error) {
 	b, err := os.ReadFile(file)
 	if err != nil {
-		return nil, nil, err
+		return nil, readPublic(file + ".pub"), err
 	}
 	if public, _, _, _, err := ssh.ParseAuthorizedKey(b); err == nil {
 		return nil, public, errors.New("it is a public key, and ssh-agent does not hold the private one")
@@ -172,15 +224,13 @@ func (i *identities) readKey(file string) (ssh.Signer, ssh.PublicKey, error) {
 	var locked *ssh.PassphraseMissingError
 	if !errors.As(err, &locked) {
 		if err != nil {
-			return nil, nil, err
+			return nil, readPublic(file + ".pub"), err
 		}
 		return signer, signer.PublicKey(), nil
 	}
 	public := locked.PublicKey
 	if public == nil { // an older format
-		if b, err := os.ReadFile(strings.TrimSuffix(file, ".pub") + ".pub"); err == nil {
-			public, _, _, _, _ = ssh.ParseAuthorizedKey(b)
-		}
+		public = readPublic(file + ".pub")
 	}
 	i.mu.Lock()
 	defer i.mu.Unlock()
@@ -195,7 +245,7 @@ func (i *identities) readKey(file string) (ssh.Signer, ssh.PublicKey, error) {
 		return nil, nil,
 			errors.New("it has a passphrase, and no public key lies beside it: add it to ssh-agent with ssh-add")
 	}
-	return lockedKey{public, file}, public, nil
+	return lockedKey{public, file, said}, public, nil
 }
 
 // unlock asks for the passphrase of a key, a few times if it is wrong.

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"net"
 	"os"
 	"path/filepath"
@@ -21,10 +20,14 @@ import (
 type Config struct {
 	// Home is the directory that ~ stands for; the user's if empty.
 	Home string
+	// Dir is where a relative Target.Key is looked for, before the working directory.
+	Dir string
 	// Settings is the file with the user's settings; ~/.ssh/config if empty.
 	Settings string
-	// KnownHosts are the files with the keys of known hosts; ~/.ssh/known_hosts and /etc/ssh/ssh_known_hosts if empty.
-	// New ones are added to the first.
+	// System is the directory with the system's ssh_config and ssh_known_hosts; /etc/ssh if empty.
+	System string
+	// KnownHosts are the user's files of known hosts, unless settings name others; ~/.ssh/known_hosts and known_hosts2
+	// if empty. New hosts are added to the first.
 	KnownHosts []string
 	// Agent is the socket of ssh-agent; that of the environment if empty, and none if NoAgent.
 	Agent string
@@ -39,28 +42,30 @@ type Config struct {
 	// KeepAlive is how often a host has to show that it is there; 5 s if 0. It is given up after three times without an
 	// answer.
 	KeepAlive time.Duration
-	// Notice is told what a user should know; may be nil.
+	// Notice is told what a user should know, each thing once; may be nil.
 	Notice func(message string)
 }
 
 // Dialer makes connections. Its methods may be called from many goroutines at once.
 type Dialer struct {
-	config   Config
-	settings settings
-	keys     *identities
-	ctx      context.Context // of bastions, which outlive who asked for them first
-	stop     context.CancelFunc
+	config Config
+	local  *workstation
+	hosts  *hostKeys
+	keys   *identities
+	ctx    context.Context // of bastions, which outlive who asked for them first
+	stop   context.CancelFunc
 
 	mu       sync.Mutex
-	hosts    map[string]*hostKeys // by the files that they are of
-	bastions map[string]*Client   // by their routes' id
+	bastions map[string]*Client // by their routes' id
 	joining  singleflight.Group
+
+	authorized once[error] // bastions, by their routes' id
 }
 
 // NoAgent is a Config.Agent that stands for none.
 const NoAgent = "none"
 
-// NewDialer reads what is needed to make connections.
+// NewDialer makes a Dialer. Files are read when they are needed.
 func NewDialer(c Config) (*Dialer, error) {
 	if c.Home == "" {
 		home, err := os.UserHomeDir()
@@ -70,27 +75,26 @@ func NewDialer(c Config) (*Dialer, error) {
 		c.Home = home
 	}
 	c.Settings = cmp.Or(c.Settings, filepath.Join(c.Home, ".ssh", "config"))
+	c.System = cmp.Or(c.System, "/etc/ssh")
 	if len(c.KnownHosts) == 0 {
-		c.KnownHosts = []string{filepath.Join(c.Home, ".ssh", "known_hosts"), "/etc/ssh/ssh_known_hosts"}
+		c.KnownHosts = []string{"~/.ssh/known_hosts", "~/.ssh/known_hosts2"}
 	}
 	if c.Agent = cmp.Or(c.Agent, os.Getenv("SSH_AUTH_SOCK")); c.Agent == NoAgent {
 		c.Agent = ""
 	}
 	c.Timeout = cmp.Or(c.Timeout, 15*time.Second)
 	c.KeepAlive = cmp.Or(c.KeepAlive, 5*time.Second)
-	if c.Notice == nil {
-		c.Notice = func(string) {}
+	var told sync.Map
+	notice := c.Notice
+	c.Notice = func(message string) {
+		if _, again := told.LoadOrStore(message, true); !again && notice != nil {
+			notice(message)
+		}
 	}
-	d := &Dialer{config: c, keys: newIdentities(c.Passphrase, c.Timeout), hosts: map[string]*hostKeys{},
+	d := &Dialer{config: c, keys: newIdentities(c.Passphrase, c.Timeout), hosts: newHostKeys(c),
 		bastions: map[string]*Client{}}
 	d.ctx, d.stop = context.WithCancel(context.Background())
-	var err error
-	if d.settings, err = readSettings(c.Settings); err != nil {
-		c.Notice(err.Error())
-	}
-	if _, err = d.hostKeys(nil); err != nil {
-		return nil, err
-	}
+	d.local = newWorkstation(d.ctx, c)
 	return d, nil
 }
 
@@ -106,52 +110,38 @@ func (d *Dialer) Close() {
 	d.keys.close()
 }
 
-// hostKeys are those of some files; of the configured ones if there are none.
-func (d *Dialer) hostKeys(files []string) (*hostKeys, error) {
-	if len(files) == 0 {
-		files = d.config.KnownHosts
-	}
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	id := strings.Join(files, "\n")
-	if h := d.hosts[id]; h != nil {
-		return h, nil
-	}
-	h, err := newHostKeys(files, d.config.FirstContact)
+// Dial connects to a host. What fails is an *Error, unless the context ended.
+func (d *Dialer) Dial(ctx context.Context, t Target) (*Client, error) {
+	r, err := d.route(ctx, t)
 	if err != nil {
 		return nil, err
 	}
-	d.hosts[id] = h
-	return h, nil
+	return d.dial(ctx, r, nil)
 }
 
-// Dial connects to a host. What fails is an *Error, unless the context ended.
-func (d *Dialer) Dial(ctx context.Context, t Target) (*Client, error) {
-	r, err := resolve(t, d.settings, d.config.Home, d.config.Agent,
-		func(file string) bool { _, err := os.Stat(file); return err == nil })
-	if err != nil {
+func (d *Dialer) route(ctx context.Context, t Target) (*route, error) {
+	r, err := d.local.resolve(ctx, t, 0)
+	if err != nil && ctx.Err() == nil {
 		return nil, &Error{Host: t.Name, Address: t.Address, Reason: Misconfigured, Err: err}
 	}
-	return d.dial(ctx, r)
+	return r, ctx.Err()
 }
 
 // maxTries bounds how often a connection is tried again, after somebody was asked something or a bastion went away.
 const maxTries = 5
 
-// dial connects. What a person must be asked is asked between handshakes, which would not wait for an answer.
-func (d *Dialer) dial(ctx context.Context, r *route) (*Client, error) {
-	hosts, err := d.hostKeys(r.known)
-	if err != nil {
-		return nil, &Error{Host: r.name, Address: r.address, Reason: Misconfigured, Err: err}
-	}
+// dial connects, with keys if the password is nil. What a person must be asked is asked between handshakes, which would
+// not wait for an answer.
+func (d *Dialer) dial(ctx context.Context, r *route, password []byte) (*Client, error) {
+	var err error
 	for range maxTries {
 		var c *Client
-		c, err = d.connect(ctx, r, hosts)
+		c, err = d.connect(ctx, r, password)
 		var unknown unknownKeyError
 		var locked passphraseNeededError
 		switch {
 		case errors.As(err, &unknown):
-			err = hosts.meet(ctx, r, unknown)
+			err = d.hosts.meet(ctx, r, unknown)
 		case errors.As(err, &locked):
 			err = d.keys.unlock(ctx, locked.file)
 		case errors.Is(err, errBastionEnded) && ctx.Err() == nil:
@@ -170,18 +160,22 @@ func (d *Dialer) dial(ctx context.Context, r *route) (*Client, error) {
 		maxTries, err)}
 }
 
-func (d *Dialer) connect(ctx context.Context, r *route, hosts *hostKeys) (*Client, error) {
+func (d *Dialer) connect(ctx context.Context, r *route, password []byte) (*Client, error) {
 	fails := func(reason Reason, err error, fix string) error {
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}
-		return &Error{Host: r.name, Address: r.address, Reason: reason, Err: err, Remedy: fix}
+		return r.fails(reason, err, fix)
 	}
-	// Before the clock starts: neither is the host's fault.
-	signers, tried := d.keys.signers(r)
+	// Before the clock starts: none of this is the host's fault.
+	login := d.keys.login(r)
+	login.password = password
+	trust, err := d.hosts.trust(r)
+	if err != nil {
+		return nil, err
+	}
 	var bastion *Client
 	if r.via != nil {
-		var err error
 		if bastion, err = d.bastion(ctx, r.via); err != nil {
 			return nil, err
 		}
@@ -194,22 +188,24 @@ func (d *Dialer) connect(ctx context.Context, r *route, hosts *hostKeys) (*Clien
 			port(r.address)+" from you?")
 	}
 	conn := &listening{Conn: raw}
-	algorithms, known := hosts.algorithms(r.knownAs)
+	algorithms, known := trust.algorithms()
 	// What callbacks say is wrapped by the library in words that cannot be told apart, so it is kept here.
-	var key, locked error
-	for i, s := range signers {
-		if k, ok := s.(lockedKey); ok {
-			signers[i] = noted{k, &locked}
-		}
-	}
+	var key error
+	var verified ssh.PublicKey
 	config := &ssh.ClientConfig{
-		User: r.user, Auth: []ssh.AuthMethod{ssh.PublicKeys(signers...)}, HostKeyAlgorithms: algorithms,
-		HostKeyCallback: func(_ string, remote net.Addr, k ssh.PublicKey) error {
-			key = hosts.check(r.knownAs, remote, k)
+		User: r.user, HostKeyAlgorithms: algorithms,
+		HostKeyCallback: func(_ string, _ net.Addr, k ssh.PublicKey) error {
+			if verified != nil && sameKey(verified, k) { // rekeying, perhaps after a certificate has expired
+				return nil
+			}
+			if key = cmp.Or(checkRevoked(within, r, k), trust.check(k)); key == nil {
+				verified = k
+			}
 			return key
 		},
 		BannerCallback: func(string) error { return nil },
 	}
+	login.configure(config)
 	// The connection is closed when the time is over, which ends the handshake.
 	stop := context.AfterFunc(within, func() { _ = conn.Close() })
 	c, channels, requests, err := ssh.NewClientConn(conn, r.address, config)
@@ -221,34 +217,27 @@ func (d *Dialer) connect(ctx context.Context, r *route, hosts *hostKeys) (*Clien
 	}
 	_ = conn.Close()
 	var negotiation *ssh.AlgorithmNegotiationError
+	proxy, _ := raw.(*proxied)
 	switch {
 	case ctx.Err() != nil:
 		return nil, ctx.Err()
-	case locked != nil:
-		return nil, locked
-	case errors.As(key, &unknownKeyError{}):
-		return nil, key
+	case login.locked != nil:
+		return nil, login.locked
 	case key != nil:
-		return nil, explainKey(r.name, r.knownAs, key)
+		return nil, key
 	case errors.As(err, &negotiation) && known && strings.Contains(negotiation.What, "host key"):
-		return nil, keyChanged(r.name, r.knownAs,
+		return nil, keyChanged(r,
 			fmt.Errorf("it offers keys of the kinds %s, and is known by one of %s",
 				strings.Join(negotiation.RequestedAlgorithms, ", "), strings.Join(algorithms, ", ")))
+	case proxy != nil && verified == nil:
+		return nil, fails(Unreachable, fmt.Errorf("through its ProxyCommand, which said %q: %w", &proxy.stderr,
+			cmp.Or(within.Err(), err)), "Does ssh reach the host without asking anything?")
 	case within.Err() != nil:
 		return nil, fails(Unreachable, fmt.Errorf("it took the connection, but said nothing for %s: %w",
 			d.config.Timeout, within.Err()), "Is it sshd that answers there, and is it healthy?")
-	case strings.Contains(err.Error(), "oo many authentication failures"):
-		return nil, fails(LoginRefused, fmt.Errorf("it takes no more keys of %s; keys tried: %s", r.user,
-			strings.Join(tried, ", ")),
-			"Say in the cluster file which key to use, or IdentitiesOnly yes in ~/.ssh/config")
-	case strings.Contains(err.Error(), "unable to authenticate"):
-		what := "no keys were found"
-		if len(tried) > 0 {
-			what = "keys tried: " + strings.Join(tried, ", ")
-		}
-		return nil, fails(LoginRefused, fmt.Errorf("%s may not log in; %s", r.user, what),
-			"Put a public key into ~"+r.user+
-				"/.ssh/authorized_keys there, or say in the cluster file which user and key to use")
+	}
+	if refusal := login.refusal(r, err); refusal != nil {
+		return nil, refusal
 	}
 	return nil, fails(Unreachable, err, "Is it sshd that answers there?")
 }
@@ -257,8 +246,11 @@ func (d *Dialer) connect(ctx context.Context, r *route, hosts *hostKeys) (*Clien
 // one, is gone.
 var errBastionEnded = errors.New("the connection to the bastion has ended")
 
-// reach opens a connection to a host, through its bastion if it has one.
+// reach opens a connection to a host, through its bastion or its ProxyCommand if it has one.
 func reach(ctx context.Context, r *route, bastion *Client) (net.Conn, error) {
+	if r.proxy != "" {
+		return startProxy(ctx, r.proxy)
+	}
 	if bastion == nil {
 		return (&net.Dialer{}).DialContext(ctx, "tcp", r.address)
 	}
@@ -277,24 +269,6 @@ func reach(ctx context.Context, r *route, bastion *Client) (net.Conn, error) {
 		return nil, fmt.Errorf("through %s: %w", r.via.name, err)
 	}
 	return conn, nil
-}
-
-// noted keeps what a key says when it is to sign.
-type noted struct {
-	lockedKey
-	said *error
-}
-
-func (n noted) Sign(r io.Reader, b []byte) (*ssh.Signature, error) {
-	s, err := n.lockedKey.Sign(r, b)
-	*n.said = err
-	return s, err
-}
-
-func (n noted) SignWithAlgorithm(r io.Reader, b []byte, algorithm string) (*ssh.Signature, error) {
-	s, err := n.lockedKey.SignWithAlgorithm(r, b, algorithm)
-	*n.said = err
-	return s, err
 }
 
 func port(address string) string {
@@ -321,7 +295,7 @@ func (d *Dialer) bastion(ctx context.Context, r *route) (*Client, error) {
 		if b := live(); b != nil {
 			return b, nil
 		}
-		b, err := d.dial(d.ctx, r)
+		b, err := d.dial(d.ctx, r, nil)
 		if err != nil {
 			return nil, err
 		}

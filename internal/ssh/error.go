@@ -24,6 +24,12 @@ type Error struct {
 	Reason        Reason
 	Err           error
 	Remedy        string
+
+	takesPassword bool // the host refused keys, and offers a login by password
+}
+
+func (r *route) fails(reason Reason, err error, fix string) *Error {
+	return &Error{Host: r.name, Address: r.address, Reason: reason, Err: err, Remedy: fix}
 }
 
 func (e *Error) Error() string {

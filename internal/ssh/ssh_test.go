@@ -10,7 +10,6 @@ import (
 	"net"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -34,6 +33,7 @@ func newPerson(t testing.TB) *person {
 	t.Setenv("SSH_AUTH_SOCK", "")
 	p := &person{t: t, home: t.TempDir()}
 	p.config = Config{Home: p.home, KnownHosts: []string{p.file("known_hosts")}, Timeout: 5 * time.Second,
+		System: p.file("etc"),
 		FirstContact: func(context.Context, FirstContact) (bool, error) {
 			p.asked.Add(1)
 			return true, nil
@@ -126,6 +126,8 @@ func TestLogin(t *testing.T) {
 	s.allow("admin", other)
 	target := s.target()
 	target.User, target.Key = "admin", "~/.ssh/cluster"
+	connects(t, p.dialer(), target, "admin ran true")
+	p.config.Dir, target.Key = p.home, ".ssh/cluster"
 	connects(t, p.dialer(), target, "admin ran true")
 
 	target.Key = "" // the key of root is no key of admin
@@ -335,21 +337,15 @@ func TestTwoKeysAtFirstContact(t *testing.T) {
 		return true, nil
 	}
 	d := p.dialer()
-	hosts, err := d.hostKeys(nil)
+	r, err := d.route(t.Context(), s.target())
 	if err != nil {
 		t.Fatal(err)
 	}
 	first, second := make(chan error, 1), make(chan error, 1)
-	remote := &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1), Port: s.port}
-	go func() {
-		first <- hosts.meet(t.Context(), &route{name: "m1", knownAs: s.address},
-			unknownKeyError{remote, s.key.PublicKey()})
-	}()
+	go func() { first <- d.hosts.meet(t.Context(), r, unknownKeyError{key: s.key.PublicKey()}) }()
 	<-asked
 	_, other := newKey(t, "")
-	go func() {
-		second <- hosts.meet(t.Context(), &route{name: "m1", knownAs: s.address}, unknownKeyError{remote, other})
-	}()
+	go func() { second <- d.hosts.meet(t.Context(), r, unknownKeyError{key: other}) }()
 	close(go2)
 	if err := <-first; err != nil {
 		t.Error(err)
@@ -388,8 +384,8 @@ func TestKnownHostInOtherWords(t *testing.T) {
 	fails(t, p.dialer(), s.target(), HostKeyUnknown)
 	p.write("config", "Host 127.0.0.1\n  UserKnownHostsFile /dev/null\n")
 	fails(t, p.dialer(), s.target(), Misconfigured, "/dev/null")
-	p.write("config", "Host 127.0.0.1\n  ProxyCommand nc %h %p\n")
-	fails(t, p.dialer(), s.target(), Misconfigured, "ProxyJump")
+	p.write("config", "Host 127.0.0.1\n  ProxyCommand echo no way to %h >&2\n")
+	fails(t, p.dialer(), s.target(), Unreachable, "ProxyCommand", "no way to 127.0.0.1")
 	p.write("config", "")
 
 	// Known by one kind of key, it offers another only.
@@ -567,34 +563,33 @@ Host loop
   ProxyJump loop
 Host locked
   IdentityAgent none
+  IdentityFile none
 Host *.example
   User all
 `)
-	s, err := readSettings(p.file("config"))
-	if err != nil {
-		t.Fatal(err)
+	for _, key := range []string{"web", "id_rsa", "k"} {
+		p.write(key, "")
 	}
-	exists := func(file string) bool {
-		return slices.Contains([]string{"/home/.ssh/web", "/home/.ssh/id_rsa", "/keys/k"}, file)
-	}
+	p.config.Agent = "/agent"
+	d := p.dialer()
 	show := func(r *route) string {
 		var b strings.Builder
 		for ; r != nil; r = r.via {
 			fmt.Fprintf(&b, "%s@%s keys=%s only=%t agent=%s; ", r.user, r.address, strings.Join(r.keys, ","), r.only,
 				r.agent)
 		}
-		return strings.TrimSuffix(b.String(), "; ")
+		return strings.TrimSuffix(strings.ReplaceAll(b.String(), p.home, "/home"), "; ")
 	}
 	for _, c := range []struct {
 		target Target
 		want   string
 	}{
 		{Target{Address: "192.0.2.7"}, "root@192.0.2.7:22 keys=/home/.ssh/id_rsa only=false agent=/agent"},
-		{Target{Address: "web"}, "deploy@192.0.2.1:2200 keys=/home/.ssh/web,/home/.ssh/id_rsa only=true agent=/agent"},
-		{Target{Address: "web", User: "u", Port: 1, Key: "/keys/k"},
-			"u@192.0.2.1:1 keys=/keys/k only=true agent=/agent"},
+		{Target{Address: "web"}, "deploy@192.0.2.1:2200 keys=/home/.ssh/web only=true agent=/agent"},
+		{Target{Address: "web", User: "u", Port: 1, Key: "~/.ssh/k"},
+			"u@192.0.2.1:1 keys=/home/.ssh/k only=true agent=/agent"},
 		{Target{Address: "a.example"}, "all@a.example:22 keys=/home/.ssh/id_rsa only=false agent=/agent"},
-		{Target{Address: "locked"}, "root@locked:22 keys=/home/.ssh/id_rsa only=false agent="},
+		{Target{Address: "locked"}, "root@locked:22 keys= only=false agent="},
 		{Target{Address: "fd00:0::1", Bastion: "[fd00::2]:2200"},
 			"root@[fd00::1]:22 keys=/home/.ssh/id_rsa only=false agent=/agent; root@[fd00::2]:2200 " +
 				"keys=/home/.ssh/id_rsa only=false agent=/agent"},
@@ -603,24 +598,15 @@ Host *.example
 				"keys=/home/.ssh/id_rsa only=false agent=/agent; first@192.0.2.8:22 keys=/home/.ssh/id_rsa " +
 				"only=false agent=/agent"},
 	} {
-		r, err := resolve(c.target, s, "/home", "/agent", exists)
+		r, err := d.route(t.Context(), c.target)
 		if err != nil || show(r) != c.want {
 			t.Errorf("%+v is reached as\n%s, %v, not as\n%s", c.target, show(r), err, c.want)
 		}
 	}
 	for _, bad := range []Target{{Address: "loop"}, {Address: "x", Bastion: "a@"}, {Address: "x", Bastion: "a:b"},
 		{Address: "x", Key: "/keys/none"}} {
-		if r, err := resolve(bad, s, "/home", "", exists); err == nil {
+		if r, err := d.route(t.Context(), bad); err == nil {
 			t.Errorf("%+v is reached as %s", bad, show(r))
 		}
-	}
-
-	// What is not understood is said, and not used.
-	p.write("config", "Match exec true\n  User y\n")
-	var said []string
-	p.config.Notice = func(m string) { said = append(said, m) }
-	p.dialer()
-	if len(said) != 1 || !strings.Contains(said[0], "is not used") {
-		t.Errorf("it says %q", said)
 	}
 }

@@ -1,0 +1,126 @@
+package ssh
+
+import (
+	"errors"
+	"fmt"
+	"net/netip"
+	"strings"
+)
+
+// block is a Host or Match line of an ssh_config(5) file with the options below it. A file begins with Host *.
+type block struct {
+	head     option
+	criteria []criterion // of Match
+	options  []option
+}
+
+// option is a line of such a file.
+type option struct {
+	place   string // file:line
+	keyword string // in lower case
+	args    []string
+	err     error // why it is not understood
+}
+
+// criterion is one of the conditions of a Match line.
+type criterion struct {
+	name, arg string
+	negated   bool
+}
+
+// parseConfig takes a file apart. Lines that are not understood stay, with the reason.
+func parseConfig(file, content string) []block {
+	blocks := []block{{head: option{keyword: "host", args: []string{"*"}}}}
+	for i, line := range strings.Split(content, "\n") {
+		if line = strings.TrimSpace(line); line == "" || line[0] == '#' {
+			continue
+		}
+		o := parseOption(line)
+		o.place = fmt.Sprintf("%s:%d", file, i+1)
+		if o.keyword != "host" && o.keyword != "match" {
+			last := &blocks[len(blocks)-1]
+			last.options = append(last.options, o)
+			continue
+		}
+		b := block{head: o}
+		if o.keyword == "match" && o.err == nil {
+			b.criteria, b.head.err = parseCriteria(o.args)
+		}
+		blocks = append(blocks, b)
+	}
+	return blocks
+}
+
+func parseOption(line string) option {
+	end := strings.IndexAny(line+" ", " \t=")
+	o, rest := option{keyword: strings.ToLower(line[:end])}, strings.TrimLeft(line[end:], " \t=")
+	if o.keyword == "proxycommand" { // a shell takes it apart
+		o.args = []string{rest}
+	} else if o.args, o.err = splitArguments(rest); o.err != nil {
+		return o
+	}
+	if len(o.args) == 0 || o.args[0] == "" {
+		o.err = errors.New("a value is missing")
+		return o
+	}
+	o.err = checkOption(o.keyword, o.args)
+	return o
+}
+
+// splitArguments goes by quotes, backslashes and comments as ssh(1) does.
+func splitArguments(s string) ([]string, error) {
+	var args []string
+	for {
+		if s = strings.TrimLeft(s, " \t"); s == "" || s[0] == '#' {
+			return args, nil
+		}
+		var arg []byte
+		var quote byte
+		for ; s != "" && (quote != 0 || s[0] != ' ' && s[0] != '\t'); s = s[1:] {
+			switch c := s[0]; {
+			case c == '\\' && len(s) > 1 && (strings.Contains(`'"\`, s[1:2]) || quote == 0 && s[1] == ' '):
+				s = s[1:]
+				arg = append(arg, s[0])
+			case quote == 0 && (c == '"' || c == '\''):
+				quote = c
+			case c == quote:
+				quote = 0
+			default:
+				arg = append(arg, c)
+			}
+		}
+		if quote != 0 {
+			return nil, errors.New("a quote is not closed")
+		}
+		args = append(args, string(arg))
+	}
+}
+
+func parseCriteria(args []string) ([]criterion, error) {
+	var list []criterion
+	for ; len(args) > 0; args = args[1:] {
+		name, arg, given := strings.Cut(args[0], "=")
+		c := criterion{arg: arg}
+		switch c.name, c.negated = strings.CutPrefix(strings.ToLower(name), "!"); c.name {
+		case "all", "canonical", "final":
+		case "exec", "host", "originalhost", "user", "localuser", "localnetwork", "tagged", "sessiontype":
+			if !given {
+				if args = args[1:]; len(args) == 0 {
+					return nil, fmt.Errorf("%s needs a value", c.name)
+				}
+				c.arg = args[0]
+			}
+		default:
+			return nil, fmt.Errorf("unsupported criterion %q", name)
+		}
+		if c.name == "localnetwork" {
+			for cidr := range strings.SplitSeq(c.arg, ",") {
+				if _, err := netip.ParsePrefix(cidr); err != nil {
+					return nil, fmt.Errorf("%q is not a CIDR", cidr)
+				}
+			}
+		}
+		list = append(list, c)
+	}
+	return list, nil
+}

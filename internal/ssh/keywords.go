@@ -1,0 +1,73 @@
+package ssh
+
+import (
+	"errors"
+	"fmt"
+	"net"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// otherKeywords are patterns for those of ssh_config(5) that have no effect here: sessions, forwarding, algorithms.
+const otherKeywords = `
+addkeystoagent addressfamily applemultipath batchmode canonicalizepermittedcnames casignaturealgorithms
+challengeresponseauthentication channeltimeout checkhostip cipher ciphers clearallforwardings compression
+compressionlevel connectionattempts connecttimeout controlmaster controlpath controlpersist dynamicforward
+enableescapecommandline enablesshkeysign escapechar exitonforwardfailure fingerprinthash forkafterauthentication
+forwardagent forwardx11 forwardx11timeout forwardx11trusted gatewayports gssapi* hostbased* hostkeyalgorithms ipqos
+kbdinteractive* keepalive kexalgorithms localcommand localforward loglevel logverbose macs
+nohostauthenticationforlocalhost numberofpasswordprompts obscurekeystroketiming passwordauthentication
+permitlocalcommand permitremoteopen preferredauthentications protocol pubkeyaccepted* pubkeyauthentication
+rekeylimit remotecommand remoteforward requesttty requiredrsasize rhosts* rsaauthentication securitykeyprovider
+sendenv serveralivecountmax serveraliveinterval sessiontype setenv stdinnull streamlocalbind* syslogfacility
+tcpkeepalive tunnel tunneldevice updatehostkeys usekeychain useprivilegedport useroaming verifyhostkeydns
+versionaddendum visualhostkey warnweakcrypto xauthlocation`
+
+// unsupportedKeywords would change how a host is reached or verified, so users are told where one applies.
+const unsupportedKeywords = "bindaddress bindinterface knownhostscommand pkcs11provider proxyusefdpass refuseconnection"
+
+var errUnknownKeyword = errors.New("unknown keyword")
+
+// checkOption says what is wrong with a keyword, in lower case, and its arguments. It gives choices one spelling.
+func checkOption(keyword string, args []string) error {
+	choice := func(others ...string) error {
+		args[0] = strings.NewReplacer("true", "yes", "false", "no").Replace(strings.ToLower(args[0]))
+		if all := append(others, "yes", "no"); !slices.Contains(all, args[0]) {
+			return fmt.Errorf("expected one of %s", strings.Join(all, ", "))
+		}
+		return nil
+	}
+	var err error
+	switch keyword {
+	case "host", "match", "include", "userknownhostsfile", "globalknownhostsfile", "canonicaldomains", "proxycommand":
+		return nil
+	case "hostname", "user", "hostkeyalias", "identityfile", "certificatefile", "identityagent", "revokedhostkeys",
+		"proxyjump", "ignoreunknown", "tag":
+	case "identitiesonly", "hashknownhosts", "canonicalizefallbacklocal":
+		err = choice()
+	case "stricthostkeychecking":
+		err = choice("ask", "accept-new", "off")
+	case "canonicalizehostname":
+		err = choice("always")
+	case "canonicalizemaxdots":
+		if _, err := strconv.Atoi(args[0]); err != nil {
+			return errors.New("expected a number")
+		}
+	case "port":
+		n, err := net.LookupPort("tcp", args[0])
+		if err != nil || n == 0 {
+			return errors.New("expected a port from 1 to 65535")
+		}
+		args[0] = strconv.Itoa(n)
+	default:
+		if !matchesAny(strings.Fields(otherKeywords+" "+unsupportedKeywords), keyword) {
+			return errUnknownKeyword
+		}
+		return nil
+	}
+	if len(args) > 1 {
+		return errors.New("expected one value")
+	}
+	return err
+}

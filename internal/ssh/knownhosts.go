@@ -1,0 +1,115 @@
+package ssh
+
+import (
+	"bytes"
+	"crypto/hmac"
+	"crypto/sha1"
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"hash"
+	"io/fs"
+	"strings"
+
+	"golang.org/x/crypto/ssh"
+)
+
+// The markers of lines in known_hosts.
+const (
+	markCA      = "@cert-authority"
+	markRevoked = "@revoked"
+)
+
+// knownKey is what a line of known_hosts says of the hosts that it is for.
+type knownKey struct {
+	place  string // file:line
+	marker string
+	key    ssh.PublicKey
+}
+
+// knownLine is such a line. It names hosts by patterns, or one by a hash.
+type knownLine struct {
+	knownKey
+	patterns []string
+	salted   hash.Hash
+	sum      []byte
+}
+
+// knownFile is a known_hosts file that was read. It is for one goroutine at a time.
+type knownFile struct {
+	info  fs.FileInfo
+	lines []knownLine
+	found map[string][]knownKey // by host: a search costs a hash for each hashed line
+}
+
+// parseKnownHosts takes a file apart, and tells of the lines that it skips.
+func parseKnownHosts(file, content string, notice func(string)) *knownFile {
+	f := &knownFile{found: map[string][]knownKey{}}
+	for i, text := range strings.Split(content, "\n") {
+		fields := strings.Fields(text)
+		if len(fields) == 0 || fields[0][0] == '#' {
+			continue
+		}
+		line, err := parseKnownLine(fields)
+		if line.place = fmt.Sprintf("%s:%d", file, i+1); err != nil {
+			notice(fmt.Sprintf("%s: %v; the line is skipped", line.place, err))
+			continue
+		}
+		f.lines = append(f.lines, line)
+	}
+	return f
+}
+
+func parseKnownLine(fields []string) (l knownLine, err error) {
+	if fields[0] == markCA || fields[0] == markRevoked {
+		l.marker, fields = fields[0], fields[1:]
+	}
+	if len(fields) < 3 || fields[0][0] == '@' {
+		return l, errors.New("expected [@cert-authority or @revoked] HOSTS TYPE KEY")
+	}
+	blob, err := base64.StdEncoding.DecodeString(fields[2])
+	if err == nil {
+		l.key, err = ssh.ParsePublicKey(blob)
+	}
+	if err != nil || l.key.Type() != fields[1] {
+		return l, errors.New("invalid key")
+	}
+	hashed, ok := strings.CutPrefix(fields[0], "|1|")
+	if !ok {
+		l.patterns = strings.Split(strings.ToLower(fields[0]), ",")
+		return l, nil
+	}
+	first, second, _ := strings.Cut(hashed, "|")
+	salt, err := base64.StdEncoding.DecodeString(first)
+	if err == nil {
+		l.sum, err = base64.StdEncoding.DecodeString(second)
+	}
+	if err != nil || len(l.sum) != sha1.Size {
+		return l, errors.New("invalid hash of a host name")
+	}
+	l.salted = hmac.New(sha1.New, salt)
+	return l, nil
+}
+
+// find is what the file says of a host, which is written as it is there: host, or [host]:port.
+func (f *knownFile) find(host string) []knownKey {
+	keys, done := f.found[host]
+	if done {
+		return keys
+	}
+	name, sum := []byte(host), make([]byte, 0, sha1.Size)
+	for i := range f.lines {
+		l := &f.lines[i]
+		fits := matchesAny(l.patterns, host)
+		if l.salted != nil {
+			l.salted.Reset()
+			_, _ = l.salted.Write(name)
+			fits = bytes.Equal(l.salted.Sum(sum), l.sum)
+		}
+		if fits {
+			keys = append(keys, l.knownKey)
+		}
+	}
+	f.found[host] = keys
+	return keys
+}

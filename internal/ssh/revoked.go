@@ -1,0 +1,53 @@
+package ssh
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"os"
+	"os/exec"
+
+	"golang.org/x/crypto/ssh"
+)
+
+// checkRevoked looks for a host's key in RevokedHostKeys. As with ssh(1), a file that cannot be read refuses all keys.
+func checkRevoked(ctx context.Context, r *route, shown ssh.PublicKey) error {
+	for _, file := range r.revoked {
+		if revoked, err := revokedIn(ctx, file, shown); err != nil {
+			return r.fails(Misconfigured, fmt.Errorf("reading RevokedHostKeys: %w", err), "")
+		} else if revoked {
+			return keyRevoked(r, file)
+		}
+	}
+	return nil
+}
+
+// revokedIn looks in a list of public keys, or has ssh-keygen look in a key revocation list (KRL).
+func revokedIn(ctx context.Context, file string, shown ssh.PublicKey) (bool, error) {
+	content, err := os.ReadFile(file)
+	if err != nil {
+		return false, err
+	}
+	if bytes.HasPrefix(content, []byte("SSHKRL\n")) {
+		cmd := exec.CommandContext(ctx, "ssh-keygen", "-Qf", file, "/dev/stdin")
+		cmd.Stdin = bytes.NewReader(ssh.MarshalAuthorizedKey(shown))
+		out, err := cmd.CombinedOutput()
+		if err != nil && !bytes.Contains(out, []byte(": REVOKED")) {
+			return false, fmt.Errorf("ssh-keygen -Qf %s: %w: %s", file, err, bytes.TrimSpace(out))
+		}
+		return err != nil, nil
+	}
+	for i, line := range bytes.Split(content, []byte("\n")) {
+		if line = bytes.TrimSpace(line); len(line) == 0 || line[0] == '#' {
+			continue
+		}
+		key, _, _, _, err := ssh.ParseAuthorizedKey(line)
+		if err != nil {
+			return false, fmt.Errorf("%s:%d: invalid key", file, i+1)
+		}
+		if revokes(key, shown) {
+			return true, nil
+		}
+	}
+	return false, nil
+}

@@ -1,0 +1,100 @@
+package ssh
+
+import (
+	"cmp"
+	"crypto/sha1"
+	"fmt"
+	"os"
+	"slices"
+	"strconv"
+	"strings"
+	"unicode"
+)
+
+// purpose is what a text with tokens is for.
+type purpose int
+
+const (
+	forName purpose = iota
+	forShell
+)
+
+// expand writes out the tokens of ssh_config(5), and ${VARIABLE} unless a shell will.
+func (s *settings) expand(text string, p purpose) (string, error) {
+	var out strings.Builder
+	for text != "" {
+		value, rest := text[:1], text[1:]
+		var ok bool
+		switch {
+		case text[0] == '%':
+			token := text[:min(2, len(text))]
+			if value, ok = s.token(token); !ok {
+				return "", fmt.Errorf("unknown token %q", token)
+			}
+			// Addresses and users also come from records on hosts, which must not run commands here.
+			if p == forShell && strings.Contains("hjknr", token[1:]) && !plainWord(value) {
+				return "", fmt.Errorf("%s is %q, which is not safe in a command", token, value)
+			}
+			rest = text[2:]
+		case p == forName && strings.HasPrefix(text, "${"):
+			var name string
+			name, rest, _ = strings.Cut(text[2:], "}")
+			if value, ok = os.LookupEnv(name); !ok {
+				return "", fmt.Errorf("the environment variable %s is not set", name)
+			}
+		}
+		out.WriteString(value)
+		text = rest
+	}
+	return out.String(), nil
+}
+
+// plainWord says whether a shell leaves a word as it is, and no program takes it for a flag.
+func plainWord(word string) bool {
+	return !strings.HasPrefix(word, "-") && !strings.ContainsFunc(word, func(r rune) bool {
+		return !unicode.IsLetter(r) && !unicode.IsDigit(r) && !strings.ContainsRune("-_.:@%+/", r)
+	})
+}
+
+func (s *settings) token(name string) (string, bool) {
+	short, _, _ := strings.Cut(s.on.hostname, ".")
+	jump := ""
+	if s.enabled("proxyjump") {
+		_, last := cutLast(s.value("proxyjump"))
+		_, jump, _, _ = splitBastion(last) // what is wrong with it is said when it is used
+	}
+	value, ok := map[string]string{
+		"%%": "%", "%d": s.on.Home, "%h": s.host(), "%i": strconv.Itoa(os.Getuid()), "%j": jump,
+		"%k": cmp.Or(s.value("hostkeyalias"), s.original), "%L": short, "%l": s.on.hostname, "%n": s.original,
+		"%p": s.port(), "%r": s.user(), "%u": s.on.user,
+		"%C": fmt.Sprintf("%x", sha1.Sum([]byte(s.on.hostname+s.host()+s.port()+s.user()+jump))),
+	}[name]
+	return value, ok
+}
+
+// path writes out the name of a file.
+func (s *settings) path(name string) (string, error) {
+	name, err := s.expand(name, forName)
+	return s.on.expandHome(name), err
+}
+
+// paths are the files that a keyword names, or the defaults if no line that is understood names any, or "none".
+func (s *settings) paths(keyword string, defaults ...string) []string {
+	var list []string
+	for _, o := range s.options[keyword] {
+		for _, name := range o.args {
+			path, err := s.path(name)
+			if err != nil {
+				s.skip(o, err)
+				continue
+			}
+			if defaults = nil; !isNoFile(path) && !slices.Contains(list, path) {
+				list = append(list, path)
+			}
+		}
+	}
+	for _, name := range defaults {
+		list = append(list, s.on.expandHome(name))
+	}
+	return list
+}
