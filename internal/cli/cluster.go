@@ -8,10 +8,8 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"os/exec"
 	"os/user"
 	"path/filepath"
-	"strings"
 	"sync"
 	"time"
 
@@ -67,11 +65,16 @@ func (f *clusterFlags) addOutput(c *cobra.Command, shorthand string) {
 
 // addHosts adds those about connecting to hosts alone: a command that has no others needs no bundle.
 func (f *clusterFlags) addHosts(c *cobra.Command) {
-	c.Flags().BoolVar(&f.accept, "accept-new-host-keys", false,
-		"take hosts that answer for the first time for what they say they are; changed keys are refused all the same")
+	f.addAccept(c)
 	c.Flags().StringVar(&f.sudoCommand, "sudo-password-command", "",
 		"command (of /bin/sh) that prints the password that sudo wants; KUBEWRIGHT_HOST says on which host. By "+
 			"default it is asked for")
+}
+
+// addAccept adds the flag about hosts that are not known yet.
+func (f *clusterFlags) addAccept(c *cobra.Command) {
+	c.Flags().BoolVar(&f.accept, "accept-new-host-keys", false,
+		"take hosts that answer for the first time for what they say they are; changed keys are refused all the same")
 }
 
 // addLockTimeout adds the flag of commands that change hosts.
@@ -230,10 +233,8 @@ func (f *clusterFlags) open(c *cobra.Command, in input, doing string) (w *work, 
 	}
 	w.close = append(w.close, func() { _ = binary.Close() })
 	asking := &asking{c: c, view: w.view}
-	dialer, err := ssh.NewDialer(ssh.Config{
-		FirstContact: asking.firstContact(f.accept), Passphrase: asking.passphrase,
-		Notice: func(m string) { w.event(event.Event{Kind: event.Note, Message: m}) },
-	})
+	dialer, err := asking.dialer(in.dir, f.accept,
+		func(m string) { w.event(event.Event{Kind: event.Note, Message: m}) })
 	if err != nil {
 		return nil, err
 	}
@@ -418,6 +419,15 @@ type asking struct {
 	password []byte // that sudo wants, once it was asked for
 }
 
+// dialer makes connections for the cluster file in dir, and asks the person if there is one.
+func (a *asking) dialer(dir string, accept bool, notice func(string)) (*ssh.Dialer, error) {
+	config := ssh.Config{Dir: dir, FirstContact: a.firstContact(accept), Notice: notice}
+	if _, ok := person(a.c); ok {
+		config.Passphrase = a.passphrase
+	}
+	return ssh.NewDialer(config)
+}
+
 func (a *asking) firstContact(accept bool) func(context.Context, ssh.FirstContact) (bool, error) {
 	if accept {
 		return func(_ context.Context, f ssh.FirstContact) (bool, error) {
@@ -492,14 +502,7 @@ func (a *asking) read(ctx context.Context, in *os.File, prompt string) ([]byte, 
 func (a *asking) sudo(command string) func(ctx context.Context, host string) ([]byte, error) {
 	if command != "" {
 		return func(ctx context.Context, host string) ([]byte, error) {
-			cmd := exec.CommandContext(ctx, "/bin/sh", "-c", command)
-			cmd.Env = append(os.Environ(), "KUBEWRIGHT_HOST="+host)
-			cmd.Stderr = a.c.ErrOrStderr()
-			out, err := cmd.Output()
-			if err != nil {
-				return nil, fmt.Errorf("the command of --sudo-password-command: %w", err)
-			}
-			return []byte(strings.TrimRight(string(out), "\r\n")), nil
+			return a.passwordFrom(ctx, "--sudo-password-command", command, "KUBEWRIGHT_HOST="+host)
 		}
 	}
 	return func(ctx context.Context, _ string) ([]byte, error) {

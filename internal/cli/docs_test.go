@@ -28,6 +28,7 @@ var needNothing = []string{"backup key", "bundle list", "completion", "endpoint 
 // needMachines are all others, with the test in test/e2e that runs them.
 var needMachines = []struct{ command, test string }{
 	{"apply", "TestCluster"},
+	{"authorize", "TestAuthorize"},
 	{"backup get", "TestBackups"},
 	{"backup list", "TestBackups"},
 	{"backup now", "TestBackups"},

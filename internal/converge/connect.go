@@ -10,13 +10,18 @@ import (
 	"github.com/kubewright/kubewright/internal/ssh"
 )
 
+// SSHTarget is how a host is connected to.
+func SSHTarget(h v1alpha1.Host) ssh.Target {
+	return ssh.Target{Name: h.Name, Address: h.Address, Port: h.SSH.Port, User: h.SSH.User, Key: h.SSH.Key,
+		Bastion: h.SSH.Bastion}
+}
+
 // OverSSH connects by SSH and starts the agent there. password is asked what sudo wants; see agent.LaunchOptions.
 func OverSSH(d *ssh.Dialer, binary *agent.Binary, password func(ctx context.Context, host string) ([]byte,
 	error)) Connect {
 	return func(ctx context.Context, h v1alpha1.Host, progress func(string)) (io.ReadWriteCloser, error) {
 		progress("connecting")
-		c, err := d.Dial(ctx, ssh.Target{Name: h.Name, Address: h.Address, Port: h.SSH.Port, User: h.SSH.User,
-			Key: h.SSH.Key, Bastion: h.SSH.Bastion})
+		c, err := d.Dial(ctx, SSHTarget(h))
 		if err != nil {
 			return nil, err
 		}

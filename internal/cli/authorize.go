@@ -1,0 +1,115 @@
+package cli
+
+import (
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+	"golang.org/x/sync/errgroup"
+
+	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/converge"
+	"github.com/kubewright/kubewright/internal/event"
+	"github.com/kubewright/kubewright/internal/ui"
+)
+
+// authorization is what became of one host.
+type authorization struct {
+	Host      string `json:"host"`
+	Installed string `json:"installed,omitempty"` // the fingerprint of the key, if the host needed one
+	Error     string `json:"error,omitempty"`
+}
+
+// authorizeAtOnce is how many hosts are worked on at a time.
+const authorizeAtOnce = 32
+
+func newAuthorize() *cobra.Command {
+	var f clusterFlags
+	var command string
+	c := &cobra.Command{
+		Use:   "authorize [FILE]",
+		Short: "Install your SSH key on hosts that know only a password",
+		Long: `Tries your keys on each host of a cluster file, cluster.yaml by default, and on its bastions. Where none is
+accepted, it logs in with a password, adds your public key to ~/.ssh/authorized_keys, and checks that the key logs in.
+Other hosts are not changed.
+
+The key is ssh.key of the cluster file, or else the first of ~/.ssh/config, ~/.ssh/id_* and ssh-agent. A password is
+sent only after the host key is verified. One that you type is tried on the other hosts of that user, too; where it is
+refused, you are asked again. Exits with 1 if a host still accepts no key.`,
+		Example: "  kubewright authorize\n" +
+			"  kubewright authorize prod.yaml --password-command 'pass show hosts/$KUBEWRIGHT_HOST'",
+		Args: cobra.MaximumNArgs(1),
+		RunE: func(c *cobra.Command, args []string) error {
+			if f.output != "text" && f.output != "json" {
+				return usageError{fmt.Errorf("--output %q: expected text or json", f.output)}
+			}
+			in, err := readInput(c, args, false)
+			if err != nil {
+				return err
+			}
+			spec, _, err := v1alpha1.ParseWithWarnings(in.name, in.content)
+			if err != nil {
+				return err
+			}
+			list, err := authorize(c, spec.Hosts, in.dir, f.accept, command)
+			if err != nil {
+				return err
+			}
+			failed := slices.ContainsFunc(list, func(a authorization) bool { return a.Error != "" })
+			return f.answer(c, map[string]any{"hosts": list}, !failed, func(w io.Writer) error {
+				for _, a := range list {
+					fmt.Fprintln(w, a)
+				}
+				return nil
+			})
+		},
+	}
+	f.addOutput(c, "o")
+	f.addAccept(c)
+	c.Flags().StringVar(&command, "password-command", "", "command (of /bin/sh) that prints the password of "+
+		"KUBEWRIGHT_USER on KUBEWRIGHT_HOST. By default it is asked for")
+	return c
+}
+
+func (a authorization) String() string {
+	switch {
+	case strings.HasPrefix(a.Error, a.Host+" ("), strings.HasPrefix(a.Error, a.Host+": "):
+		return a.Error
+	case a.Error != "":
+		return a.Host + ": " + a.Error
+	case a.Installed != "":
+		return a.Host + ": installed the key " + a.Installed + ", and logged in with it"
+	}
+	return a.Host + ": accepts a key already"
+}
+
+func authorize(c *cobra.Command, hosts []v1alpha1.Host, dir string, accept bool,
+	command string) ([]authorization, error) {
+	view := ui.New(c.ErrOrStderr(), false)
+	defer view.Close()
+	asking := &asking{c: c, view: view}
+	dialer, err := asking.dialer(dir, accept, func(m string) {
+		view.Event(event.Event{Time: time.Now(), Kind: event.Note, Message: m})
+	})
+	if err != nil {
+		return nil, err
+	}
+	defer dialer.Close()
+	passwords := asking.passwords(command)
+	list := make([]authorization, len(hosts))
+	var group errgroup.Group
+	group.SetLimit(authorizeAtOnce)
+	for i, h := range hosts {
+		group.Go(func() error {
+			key, err := dialer.Authorize(c.Context(), converge.SSHTarget(h), passwords)
+			if list[i] = (authorization{Host: h.Name, Installed: key}); err != nil {
+				list[i].Error = err.Error()
+			}
+			return c.Context().Err()
+		})
+	}
+	return list, group.Wait()
+}

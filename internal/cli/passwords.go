@@ -1,0 +1,95 @@
+package cli
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"sync"
+
+	"github.com/kubewright/kubewright/internal/ssh"
+)
+
+// passwordFrom runs the command of a flag, which prints a password.
+func (a *asking) passwordFrom(ctx context.Context, flag, command string, env ...string) ([]byte, error) {
+	cmd := exec.CommandContext(ctx, "/bin/sh", "-c", command)
+	cmd.Env = append(os.Environ(), env...)
+	cmd.Stderr = a.c.ErrOrStderr()
+	out, err := cmd.Output()
+	if err != nil {
+		return nil, fmt.Errorf("the command of %s: %w", flag, err)
+	}
+	return out[:len(bytes.TrimRight(out, "\r\n"))], nil
+}
+
+// passwords finds those to log in with: by a command, or from the person.
+func (a *asking) passwords(command string) ssh.Passwords {
+	if _, ok := person(a.c); ok && command == "" {
+		return (&typedPasswords{ask: a.secret, worked: map[ssh.Account][]byte{}}).login
+	}
+	return func(ctx context.Context, of ssh.Account, try func([]byte) error) error {
+		if command == "" {
+			return fmt.Errorf("%s@%s needs a password: %w: use --password-command", of.User, of.Host, errNonInteractive)
+		}
+		password, err := a.passwordFrom(ctx, "--password-command", command, "KUBEWRIGHT_HOST="+of.Host,
+			"KUBEWRIGHT_USER="+of.User)
+		if err != nil {
+			return err
+		}
+		if len(password) == 0 {
+			return fmt.Errorf("the command of --password-command printed nothing for %s@%s", of.User, of.Host)
+		}
+		return try(password)
+	}
+}
+
+// typedPasswords asks a person. A password goes to other hosts only after one has accepted it, so that a typing error
+// does not lock an account.
+type typedPasswords struct {
+	ask func(ctx context.Context, prompt string) ([]byte, error)
+
+	mu     sync.Mutex // held from a question until the host has judged the answer
+	worked map[ssh.Account][]byte
+}
+
+func (p *typedPasswords) login(ctx context.Context, of ssh.Account, try func([]byte) error) error {
+	shared := of
+	if !of.Bastion { // a bastion's password is its own
+		shared.Host = ""
+	}
+	var err error
+	p.mu.Lock()
+	if known := p.worked[shared]; known != nil {
+		p.mu.Unlock()
+		if err = try(known); !errors.Is(err, ssh.ErrWrongPassword) {
+			return err
+		}
+		p.mu.Lock()
+	}
+	defer p.mu.Unlock()
+	for range 3 {
+		if ctx.Err() != nil {
+			return ctx.Err()
+		}
+		prompt := fmt.Sprintf("Password of %s@%s (Enter skips it): ", of.User, of.Host)
+		if err != nil {
+			prompt = "Refused. " + prompt
+		}
+		var password []byte
+		if password, err = p.ask(ctx, prompt); err != nil {
+			return err
+		}
+		if len(password) == 0 {
+			return fmt.Errorf("no password was given for %s@%s", of.User, of.Host)
+		}
+		if err = try(password); err == nil {
+			p.worked[shared] = password
+		}
+		if !errors.Is(err, ssh.ErrWrongPassword) {
+			break
+		}
+	}
+	return err
+}
