@@ -20,7 +20,7 @@ func (o operator) virtualIP(t testing.TB) string {
 // TestDistributions makes one cluster of Debian 12 (m1), Debian 13 (m2, m3) and strangers (m4, m5), by sudo. Each kind
 // is a control plane and holds the virtual IP for a while. No package comes, and a reset leaves nothing.
 func TestDistributions(t *testing.T) {
-	f := newFixture(t, "distributions", "firewalld")
+	f := newFixture(t, "distributions", "firewalld", "netbase")
 	f.machines(t, "up", "--count", "1")
 	f.machines(t, "up", "--count", "3", "--debian", "13")
 	all := machines.UpOptions{Count: 5, NamePrefix: "m", Hardware: machines.DefaultHardware()}

@@ -112,11 +112,7 @@ func keepalivedConfig(c *cluster.Cluster, h v1alpha1.Host, f facts.Host, p progr
 	line("    vrrp_check_unicast_src")
 	line("    vrrp_garp_master_delay 1")
 	line("    vrrp_garp_master_refresh 60")
-	if p.packaged() {
-		line("    script_user haproxy")
-	} else {
-		line("    script_user root # so it keeps the user that it has, which is not root")
-	}
+	line("    script_user %s", p.user())
 	line("    enable_script_security")
 	line("    max_auto_priority -1")
 	line("}")

@@ -91,12 +91,24 @@ SystemCallArchitectures=native
 WantedBy=multi-user.target
 `
 
-// addressService is keepalived without what only root may do but for addresses and raw packets. An address that it
-// leaves behind when it dies is taken away, since another host has it by then.
+// user is that of keepalived. It cannot be a dynamic one: keepalived looks the name up, and if that fails goes on
+// without its health check.
+func (p program) user() string {
+	if p.packaged() {
+		return "haproxy"
+	}
+	return "nobody"
+}
+
+// addressService is keepalived without what only root may do but for addresses and raw packets, and choosing groups,
+// which it does before each run of the script although it has them already. An address that it leaves behind when it
+// dies is taken away, since another host has it by then.
 func addressService(c *cluster.Cluster, h v1alpha1.Host, f facts.Host, p program) string {
-	user, capabilities, ip := "DynamicUser=yes", "CAP_NET_ADMIN CAP_NET_RAW", "/sbin/ip"
+	// With a configuration that fails this test, it would start and hold the address without a health check.
+	check := "ExecStartPre=/usr/sbin/keepalived --config-test --use-file=" + keepalivedPath + "\n"
+	user, ip := "User="+p.user(), "/sbin/ip"
 	if p.packaged() { // as it runs on such hosts: another unit would restart it
-		user, capabilities, ip = "User=haproxy\nGroup=haproxy", capabilities+" CAP_SETGID", "+"+ip
+		user, ip, check = user+"\nGroup="+p.user(), "+"+ip, ""
 	}
 	after := ""
 	if name, _, known := f.InterfaceOf(addressOf(c, h)); known {
@@ -111,7 +123,7 @@ Wants=network-online.target ` + RulesUnit + `
 StartLimitIntervalSec=0
 
 [Service]
-` + p.root + `ExecStart=/usr/sbin/keepalived --dont-fork --log-console --no-syslog --vrrp --use-file=` +
+` + p.root + check + `ExecStart=/usr/sbin/keepalived --dont-fork --log-console --no-syslog --vrrp --use-file=` +
 		keepalivedPath +
 		` --pid=/run/kubewright-endpoint/keepalived.pid --vrrp_pid=/run/kubewright-endpoint/vrrp.pid
 ExecReload=/usr/sbin/keepalived --config-test --use-file=` + keepalivedPath + `
@@ -124,8 +136,8 @@ RestartSec=1
 
 ` + user + `
 RuntimeDirectory=kubewright-endpoint
-AmbientCapabilities=` + capabilities + `
-CapabilityBoundingSet=` + capabilities + `
+AmbientCapabilities=CAP_NET_ADMIN CAP_NET_RAW CAP_SETGID
+CapabilityBoundingSet=CAP_NET_ADMIN CAP_NET_RAW CAP_SETGID
 LockPersonality=yes
 MemoryDenyWriteExecute=yes
 NoNewPrivileges=yes
