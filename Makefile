@@ -33,7 +33,7 @@ e2e-test = TestApply TestCluster
 GROUPS = race simulation fuzz machines ssh distributions bundles kills members memberskilled endpoint topologies etcdmoves backups restore trouble settings upgrades released older oldest demo chaos vm
 e2e-machines = TestMachines TestNothingLeaves TestTwoSets TestDiskIsFull TestKilled TestKilledSupervisor TestKilledBuild TestRefusals
 e2e-distributions = TestDistributions TestPackagesBecomeImages
-e2e-ssh = TestSSH TestLikeSSH TestAuthorize TestLaunch TestPackagesReplace
+e2e-ssh = TestSSH TestLikeSSH TestAuthorize TestLaunch TestPackagesReplace TestPackageManagers
 e2e-bundles = TestBundles TestBundleIsReadByOthers TestImagesRunAsUpstreams TestExportedBundle TestBuildFailsWell TestKilledBundle \
 	TestBuildIsReproducible TestProgramsOnAMachine TestPauseOnAMachine TestPackagesOnAMachine TestControlPlaneAnswers
 e2e-kills = TestUnlucky TestDisturbed

@@ -32,9 +32,12 @@ type HostPreparation struct {
 	Firewall Handling `json:"firewall,omitempty"`
 	// SELinux is what becomes of SELinux where it is enforcing: permissive (default) or leave.
 	SELinux Handling `json:"selinux,omitempty"`
-	// Packages are installed in addition to those that clusters need, by Debian's names, such as xfsprogs for volumes
-	// with XFS. The bundle has to have them: "kubewright bundle show --packages" lists what it has.
+	// Packages are installed by each host's package manager, such as xfsprogs for volumes with XFS. They come from the
+	// bundle ("kubewright bundle show --packages" lists what it has) unless packageManagers says otherwise. A host
+	// that neither covers only gets a warning.
 	Packages []string `json:"packages,omitempty"`
+	// PackageManagers names more packages, and the source of all, for hosts with apt, dnf or zypper.
+	PackageManagers PackageManagers `json:"packageManagers,omitempty"`
 	// KernelModules are loaded in addition to those that clusters need.
 	KernelModules []string `json:"kernelModules,omitempty"`
 	// Sysctls are set in addition to those that clusters need, and instead of them where they have the same name. An
@@ -56,6 +59,10 @@ func (v *validation) checkPreparation(p HostPreparation) {
 	for i, name := range p.Packages {
 		v.matches(fmt.Sprintf("%s.packages[%d]", field, i), name, packageName,
 			"the name of a package, such as xfsprogs")
+	}
+	managers := p.PackageManagers.ByName()
+	for _, name := range slices.Sorted(maps.Keys(managers)) {
+		v.checkPackageManager(name, managers[name])
 	}
 	for i, m := range p.KernelModules {
 		v.matches(fmt.Sprintf("%s.kernelModules[%d]", field, i), m, moduleName, "the name of a module, such as ip_vs")

@@ -304,7 +304,8 @@ func TestExpand(t *testing.T) {
 // Every field has a name in files, and is documented where it is defined, with its default if it may be left out.
 func TestFieldsAreDocumented(t *testing.T) {
 	var source []byte
-	for _, file := range []string{"cluster.go", "hostpreparation.go", "kubernetes.go", "backup.go"} {
+	for _, file := range []string{"cluster.go", "hostpreparation.go", "kubernetes.go", "backup.go",
+		"packagemanagers.go"} {
 		b, err := os.ReadFile(file)
 		if err != nil {
 			t.Fatal(err)

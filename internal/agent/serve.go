@@ -711,26 +711,9 @@ func (a *agent) apply(r *applyRequest, s grpc.ServerStream) (err error) {
 			return err
 		}
 		id := each.ID()
-		said := make(chan struct{})
-		// What a resource says while it works must not make it wait for the client.
-		messages := make(chan string, 1)
-		go func() {
-			defer close(said)
-			for m := range messages {
-				_ = s.SendMsg(&Progress{Resource: id, Phase: At, Message: m})
-			}
-		}()
-		env.Progress = func(message string) {
-			select {
-			case messages <- message:
-			default:
-			}
-		}
-		_ = s.SendMsg(&Progress{Resource: id, Phase: Begin})
+		ended := announce(env, s, id)
 		before, changed, err := a.applyResource(env, each, st.resources, boot)
-		env.Progress = nil
-		close(messages)
-		<-said
+		ended()
 		if errors.Is(err, context.Canceled) && a.quit.Err() != nil {
 			return a.over(s) // not because somebody wanted it to end
 		}
@@ -803,6 +786,31 @@ func (a *agent) applyResource(env *resource.Env, r resource.Resource, step []res
 	return before, true, nil
 }
 
+// announce tells the client that work on a resource begins, and passes on what it says until that has ended.
+func announce(env *resource.Env, s grpc.ServerStream, id resource.ID) (ended func()) {
+	said := make(chan struct{})
+	// What a resource says while it works must not make it wait for the client.
+	messages := make(chan string, 1)
+	go func() {
+		defer close(said)
+		for m := range messages {
+			_ = s.SendMsg(&Progress{Resource: id, Phase: At, Message: m})
+		}
+	}()
+	env.Progress = func(message string) {
+		select {
+		case messages <- message:
+		default:
+		}
+	}
+	_ = s.SendMsg(&Progress{Resource: id, Phase: Begin})
+	return func() {
+		env.Progress = nil
+		close(messages)
+		<-said
+	}
+}
+
 // remove undoes resources, in the order that is given.
 func (a *agent) remove(r *removeRequest, s grpc.ServerStream) error {
 	done, err := a.begin()
@@ -821,8 +829,9 @@ func (a *agent) remove(r *removeRequest, s grpc.ServerStream) error {
 		if err := a.over(s); err != nil {
 			return err
 		}
-		_ = s.SendMsg(&Progress{Resource: id, Phase: Begin})
+		ended := announce(env, s, id)
 		err := a.undo(env, id, r.All)
+		ended()
 		if err != nil {
 			return explainError(fmt.Errorf("taking away %s: %w", id, err))
 		}

@@ -31,6 +31,8 @@ type Cluster struct {
 	AuditPolicy []byte
 	// Corefile is the content of addons.coreDNS.corefile; nil for Kubewright's own.
 	Corefile []byte
+	// PackageKeys are the public keys that hostPreparation.packageManagers names, by package manager.
+	PackageKeys map[string]string
 	// EtcdAccess is how control planes come to an etcd of the user's; empty if there is none.
 	EtcdAccess EtcdAccess
 	// Stores are those of backup.s3.
@@ -123,6 +125,9 @@ func Load(ctx context.Context, spec *v1alpha1.Cluster, dir string) (*Cluster, er
 	}
 	if c.Corefile, err = readCorefile(dir, spec.Addons.CoreDNS.Corefile); err != nil {
 		wrong = append(wrong, fmt.Errorf("addons.coreDNS.corefile: %w", err))
+	}
+	if c.PackageKeys, err = readPackageKeys(dir, spec.HostPreparation.PackageManagers); err != nil {
+		wrong = append(wrong, err)
 	}
 	return c, errors.Join(wrong...)
 }

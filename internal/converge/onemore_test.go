@@ -146,8 +146,9 @@ func TestOneMoreComponent(t *testing.T) {
 	if got := planned[kernel.FirewallPorts](steps, "w1").Ports; !slices.Contains(got, "9100/tcp") {
 		t.Errorf("its port is not opened: %q", got)
 	}
-	if got := planned[ospackage.Packages](steps, "w1").Names; !slices.Contains(got, "agent-tools") {
-		t.Errorf("its package is not installed: %q", got)
+	older, _ := w.build(withoutHostImages(everything()), all)
+	if got := planned[ospackage.Packages](older, "w1").Names; !slices.Contains(got, "agent-tools") {
+		t.Errorf("with a bundle without host images, its package is not installed: %q", got)
 	}
 	if got := planned[containerd.Images](steps, "w1").Images; !slices.Contains(got, image) {
 		t.Errorf("its image is not loaded: %v", got)

@@ -202,6 +202,12 @@ func NamedFiles(spec *v1alpha1.Cluster) []NamedFile {
 				f.copied})
 		}
 	}
+	for _, name := range []string{"apt", "dnf", "zypper"} {
+		if m := spec.HostPreparation.PackageManagers.ByName()[name]; m.Key != "" {
+			list = append(list, NamedFile{"hostPreparation.packageManagers." + name + ".key", m.Key,
+				"the public key of " + m.Source})
+		}
+	}
 	if spec.Audit.Policy != "" {
 		list = append(list, NamedFile{"audit.policy", spec.Audit.Policy, "control planes have it as " +
 			controlplane.AuditPolicyFile})

@@ -377,9 +377,12 @@ func (r *resetting) reset(ctx context.Context, m *member) error {
 	defer r.end(name)
 	// What is in progress is finished: not the context ends it, but Finish.
 	err = c.Reset(context.WithoutCancel(ctx), func(p agent.Progress) {
-		if p.Phase == agent.Begin {
-			r.fleet.event(event.Event{Kind: event.ResourceStarted, Host: name, Step: resetStep,
-				Resource: p.Resource.String()})
+		v := event.Event{Kind: event.ResourceStarted, Host: name, Step: resetStep, Resource: p.Resource.String()}
+		if p.Phase == agent.At {
+			v.Kind, v.Message = event.ResourceProgress, p.Message
+		}
+		if p.Phase != agent.End {
+			r.fleet.event(v)
 		}
 	})
 	if err != nil {

@@ -21,7 +21,7 @@ import (
 )
 
 // keeper makes and installs a package that keeps the clock as systemd-timesyncd does, whose configuration the
-// administrator changes then.
+// administrator changes then. The machine's sources have it.
 const keeper = `set -e
 d=/root/keeper; mkdir -p $d/DEBIAN $d/etc/systemd/timesyncd.conf.d $d/lib/systemd/system $d/lib/systemd
 cat >$d/DEBIAN/control <<.
@@ -50,6 +50,9 @@ printf '#!/bin/sh\nsystemctl daemon-reload\n' >$d/DEBIAN/postrm
 chmod 755 $d/DEBIAN/p*
 dpkg-deb --build $d /root/keeper.deb
 dpkg --install /root/keeper.deb
+cp /root/keeper.deb /srv; cd /srv
+{ cat $d/DEBIAN/control; printf 'Filename: ./keeper.deb\nSize: %s\nSHA256: %.64s\n' $(stat -c %s keeper.deb) "$(sha256sum keeper.deb)"; } >Packages
+echo 'deb [trusted=yes] file:/srv ./' >/etc/apt/sources.list
 apt-mark auto systemd-timesyncd
 echo NTP=mine >>/etc/systemd/timesyncd.conf`
 
@@ -66,8 +69,8 @@ func (w withFile) Open(digest string) (io.ReadCloser, error) {
 	return w.blobsOf.Open(digest)
 }
 
-// TestPackagesReplace has chrony take the place of systemd-timesyncd, from the bundle alone, and puts it back: when
-// nothing asks for chrony any more, and by a reset.
+// TestPackagesReplace has chrony take the place of systemd-timesyncd, from the bundle alone, and puts it back: from the
+// machine's sources when nothing asks for chrony any more, and by a reset from the file that the first release kept.
 func TestPackagesReplace(t *testing.T) {
 	f := newFixture(t, "replace")
 	f.machines(t, "up", "--count", "1")
@@ -183,21 +186,22 @@ find /etc /usr /var/lib/systemd /var/lib/chrony -not -name '*-' -not -path '*/ld
 		f.on(t, "m1", "apt-get check && dpkg --audit")
 		apply(step, later)
 	}
+	// The first release noted no names.
+	f.on(t, "m1", `cd /var/lib/kubewright && sed -i 's/"names":[^]]*],//' packages.json && mkdir replaced &&
+mv /srv/keeper.deb replaced/systemd-timesyncd.deb && : >/srv/Packages`)
 	if err := client.Reset(t.Context(), progress); err != nil {
 		t.Fatal(err)
 	}
 	if after := f.on(t, "m1", look+" || true"); after != before {
 		t.Errorf("it is not as it was:\n%s", strings.Join(resource.DiffLines(before, after), "\n"))
 	}
-	// The next version asks nothing, and keeps what the administrator changed.
-	f.on(t, "m1",
-		"apt-get check && dpkg --audit && sed -i s/252.1-1/252.1-2/ /root/keeper/DEBIAN/control && dpkg-deb --build "+
-			"/root/keeper /root/keeper.deb && dpkg --install /root/keeper.deb </dev/null")
-	if got := f.on(t, "m1",
-		"cat /etc/systemd/timesyncd.conf; ls /etc/systemd/timesyncd.*; dpkg-query --show --showformat "+
-			"'${Version}${Conffiles}' systemd-timesyncd"); strings.Contains(got, "dpkg-") ||
-		strings.Contains(got, "obsolete") || !strings.HasPrefix(got, "NTP=a\nNTP=mine\n") ||
-		!strings.Contains(got, "252.1-2") {
-		t.Errorf("after an update there is %s", got)
+	// With neither, a reset says so, and the next one goes on.
+	apply(step, later)
+	if err := client.Reset(t.Context(), progress); err == nil ||
+		!strings.Contains(err.Error(), "systemd-timesyncd, which was replaced, could not be installed again") {
+		t.Errorf("without a source, a reset says %v", err)
+	}
+	if err := client.Reset(t.Context(), progress); err != nil {
+		t.Error(err)
 	}
 }

@@ -39,7 +39,7 @@ func tools(in component.Context) []resource.Resource {
 
 // lacks names what nearly every server has, this one has not, and no host image can stand in for.
 func lacks(in component.Context, h v1alpha1.Host, f facts.Host) []plan.Finding {
-	node, coming := in.Cluster.IsNode(h), needed(in, h)
+	node, coming := in.Cluster.IsNode(h), slices.Concat(needed(in, h), requested(in, f))
 	var list []plan.Finding
 	for _, l := range []struct {
 		what, debian, so string

@@ -202,7 +202,39 @@ hosts:
 #  kernelModules: []
 #  # openFiles is the limit of open files of services, sessions and containers, 1024 to 1073741824; 1048576 by default. They begin with 1024, and may raise it so far.
 #  openFiles: 1048576
-#  # packages are installed in addition to those that clusters need, by Debian's names, such as xfsprogs for volumes with XFS. The bundle has to have them: "kubewright bundle show --packages" lists what it has.
+#  # packageManagers names more packages, and the source of all, for hosts with apt, dnf or zypper.
+#  packageManagers:
+#    # apt is for Debian and Ubuntu.
+#    apt:
+#      # key is a file with the armored OpenPGP public key that signatures are checked with. A URL requires it.
+#      key: ""
+#      # packages are installed on these hosts in addition to hostPreparation.packages.
+#      packages: []
+#      # source is bundle (apt only), host for the sources that the host is configured with, or the URL of a repository. Without it, the bundle is used where it has packages for the host's distribution, and otherwise host.
+#      source: ""
+#      # suite is what follows the URL in apt's sources.list, such as "bookworm main". A flat repository has none.
+#      suite: ""
+#    # dnf is for RHEL, Rocky, Alma and openEuler.
+#    dnf:
+#      # key is a file with the armored OpenPGP public key that signatures are checked with. A URL requires it.
+#      key: ""
+#      # packages are installed on these hosts in addition to hostPreparation.packages.
+#      packages: []
+#      # source is bundle (apt only), host for the sources that the host is configured with, or the URL of a repository. Without it, the bundle is used where it has packages for the host's distribution, and otherwise host.
+#      source: ""
+#      # suite is what follows the URL in apt's sources.list, such as "bookworm main". A flat repository has none.
+#      suite: ""
+#    # zypper is for SLES and openSUSE.
+#    zypper:
+#      # key is a file with the armored OpenPGP public key that signatures are checked with. A URL requires it.
+#      key: ""
+#      # packages are installed on these hosts in addition to hostPreparation.packages.
+#      packages: []
+#      # source is bundle (apt only), host for the sources that the host is configured with, or the URL of a repository. Without it, the bundle is used where it has packages for the host's distribution, and otherwise host.
+#      source: ""
+#      # suite is what follows the URL in apt's sources.list, such as "bookworm main". A flat repository has none.
+#      suite: ""
+#  # packages are installed by each host's package manager, such as xfsprogs for volumes with XFS. They come from the bundle ("kubewright bundle show --packages" lists what it has) unless packageManagers says otherwise. A host that neither covers only gets a warning.
 #  packages: []
 #  # selinux is what becomes of SELinux where it is enforcing: permissive (default) or leave.
 #  selinux: "permissive"

@@ -1,0 +1,142 @@
+package ospackage
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/kubewright/kubewright/internal/resource"
+)
+
+const systemPath = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
+
+// installDebs installs Kubewright's own packages, then the user's.
+func (j *job) installDebs(ctx context.Context) error {
+	// The bundle has stand-ins for the programs by which packages start their services.
+	noStart := path.Join(j.Dir, "no-start") + ":" + systemPath
+	interrupted := noStart
+	if missing := j.missing(); len(j.Names) > 0 && len(without(missing, j.Requested)) == 0 {
+		interrupted = systemPath
+	}
+	if err := j.recoverDpkg(ctx, interrupted); err != nil {
+		return err
+	}
+	var bundle *Source
+	own := without(j.missing(), j.Requested)
+	if err := j.aptInstall(ctx, own, bundle, noStart); err != nil {
+		return bundle.failed(own, err)
+	}
+	names := j.missing()
+	return j.Source.failed(names, j.aptInstall(ctx, names, j.Source, systemPath))
+}
+
+// recoverDpkg finishes what was interrupted, since apt does nothing before. Packages that came and cannot be finished
+// are removed, to be installed again if they are still asked for. Of other broken packages apt complains, if they
+// matter.
+func (j *job) recoverDpkg(ctx context.Context, programs string) error {
+	configure := program{env: j.env, name: "dpkg", vars: []string{"PATH=" + programs}}
+	if _, err := configure.run(ctx, "--force-confdef", "--force-confold", "--configure", "-a"); isTransient(err) {
+		return err
+	}
+	if err := j.look(ctx); err != nil {
+		return err
+	}
+	broken, err := j.removable(ctx, only(slices.Sorted(maps.Keys(j.record.Brought)),
+		func(name string) bool { return j.there[name].present() && !j.there[name].installed() }))
+	if err != nil || len(broken) == 0 {
+		return err
+	}
+	return errors.Join(j.db.remove(ctx, broken, nil), j.look(ctx))
+}
+
+// aptGet uses the machine's sources. Its notes of what came as a dependency are kept apart from the machine's, so that
+// nobody's autoremove takes it. The scripts of packages have programs for PATH.
+func (j *job) aptGet(programs string) program {
+	return program{env: j.env, name: "apt-get", args: []string{"--quiet", "--yes",
+		"-oAPT::Install-Recommends=false", "-oAPT::Get::AutomaticRemove=false", "-oDPkg::Path=" + programs,
+		"-oDPkg::Options::=--force-confdef", "-oDPkg::Options::=--force-confold",
+		"-oDir::State::extended_states=" + path.Join(j.Dir, "extended_states")}}
+}
+
+// aptFrom is aptGet for a source.
+func (j *job) aptFrom(ctx context.Context, s *Source, programs string) (program, error) {
+	apt := j.aptGet(programs)
+	switch {
+	case s == nil:
+		apt.vars = []string{"APT_CONFIG=" + path.Join(j.Dir, "apt.conf")}
+		return apt, j.unpackRepository(ctx)
+	case s.URL == "":
+		return apt, j.env.Files.Mkdir(j.Dir, resource.Attributes{Mode: 0o755})
+	}
+	apt.args = append(apt.args, "-oDir::Etc::SourceList="+j.sourceFile("sources.list"),
+		"-oDir::Etc::SourceParts=/dev/null", "-oDir::State::Lists="+j.sourceFile("cache"),
+		"-oDir::Cache::pkgcache=", "-oDir::Cache::srcpkgcache=", "-oAcquire::Languages=none",
+		"-oAcquire::AllowInsecureRepositories=false", "-oAPT::Get::AllowUnauthenticated=false")
+	return apt, j.writeSource("sources.list",
+		fmt.Sprintf("deb [signed-by=%s] %s %s\n", j.sourceFile(keyFile), s.URL, cmp.Or(s.Suite, "./")))
+}
+
+// simulate updates apt's lists and asks what it would do. A source that fails matters only if the others lack
+// something.
+func simulate(ctx context.Context, apt program, names ...string) (transaction, error) {
+	update, err := apt.run(ctx, "update")
+	if isTransient(err) {
+		return transaction{}, err
+	}
+	out, err := apt.run(ctx, append([]string{"install", "--simulate"}, names...)...)
+	if err != nil && update.Stderr != "" {
+		err = fmt.Errorf("%w (apt-get update: %s)", err, complaint(update))
+	}
+	return parseApt(out.Stdout), err
+}
+
+// parseApt reads lines such as "Inst NAME (VERSION …)" and "Remv NAME [VERSION]".
+func parseApt(out string) (t transaction) {
+	for line := range strings.Lines(out) {
+		switch f := strings.Fields(line); {
+		case len(f) < 2:
+		case f[0] == "Inst" || f[0] == "Conf" && !slices.Contains(t.comes, withoutArch(f[1])):
+			t.comes = append(t.comes, withoutArch(f[1]))
+		case f[0] == "Remv" || f[0] == "Purg":
+			t.goes = append(t.goes, withoutArch(f[1]))
+		}
+	}
+	return t
+}
+
+func (j *job) aptInstall(ctx context.Context, names []string, s *Source, programs string) error {
+	if len(names) == 0 {
+		return nil
+	}
+	apt, err := j.aptFrom(ctx, s, programs)
+	if err != nil {
+		return err
+	}
+	t, err := simulate(ctx, apt, names...)
+	if err != nil {
+		return err
+	}
+	takers := j.takers(names)
+	if err := j.admit(names, t, slices.Collect(maps.Keys(takers))); err != nil {
+		return err
+	}
+	apt.args = slices.Concat(apt.args, []string{"install"}, names)
+	if s == nil {
+		err = j.fetch(ctx, t.comes)
+	} else if len(t.goes) > 0 { // nothing goes before its replacement is here
+		_, err = apt.run(ctx, "--download-only")
+	}
+	if err != nil {
+		return err
+	}
+	if err := j.replace(ctx, t.goes, takers); err != nil {
+		return err
+	}
+	_, err = apt.run(ctx, "--no-remove")
+	return errors.Join(err, j.look(ctx))
+}

@@ -1,0 +1,143 @@
+package ospackage
+
+import (
+	"cmp"
+	"context"
+	"encoding/xml"
+	"errors"
+	"fmt"
+	"path"
+	"slices"
+	"strings"
+)
+
+// installRPMs installs what is missing with dnf or zypper.
+func (j *job) installRPMs(ctx context.Context) error {
+	names := j.missing()
+	if len(names) == 0 {
+		return nil
+	}
+	j.Source = cmp.Or(j.Source, &Source{}) // bundles have no RPMs
+	install := j.dnfInstall
+	if j.Manager == "zypper" {
+		install = j.zypperInstall
+	}
+	var t transaction
+	err := j.writeRepo(ctx)
+	if err == nil {
+		t, err = install(ctx, names)
+	}
+	// The key is trusted for this installation alone, however it ended.
+	if err := cmp.Or(err, j.remove(ctx, only(j.unasked(), isKey))); err != nil {
+		return j.Source.failed(names, err)
+	}
+	// Presets enable sockets such as iscsid's for the next boot, but nothing starts them.
+	came := only(t.comes, func(name string) bool { return !j.there[name].present() })
+	out, err := run(ctx, j.env, "rpm", append([]string{"--query", "--list"}, came...)...)
+	return errors.Join(err, eachEnabled(ctx, j.env, out.Stdout, ".socket", j.env.Systemd.Start))
+}
+
+// writeRepo describes a URL as both read it, and has rpm trust its key. The key counts as a package that came, so
+// it is also removed after an interruption.
+func (j *job) writeRepo(ctx context.Context) error {
+	if j.Source.URL == "" {
+		return nil
+	}
+	if err := j.writeSource("repos/kubewright.repo", fmt.Sprintf("[kubewright]\nname=kubewright\nbaseurl=%s\n"+
+		"enabled=1\nskip_if_unavailable=0\ngpgcheck=1\npkg_gpgcheck=1\nrepo_gpgcheck=0\ngpgkey=file://%s\n",
+		j.Source.URL, j.sourceFile(keyFile))); err != nil {
+		return err
+	}
+	_, failed := run(ctx, j.env, "rpm", "--import", j.sourceFile(keyFile))
+	now, err := j.db.list(ctx)
+	for name := range now {
+		if isKey(name) && !j.there[name].present() {
+			j.record.Brought[name], j.there[name] = false, now[name]
+		}
+	}
+	return errors.Join(failed, err, j.save())
+}
+
+func (j *job) dnfInstall(ctx context.Context, names []string) (transaction, error) {
+	dnf := program{env: j.env, name: "dnf", args: append([]string{"install", "--setopt=install_weak_deps=0",
+		"--setopt=exit_on_lock=1", "--setopt=color=never", "--setopt=debuglevel=2"}, names...)}
+	if j.Source.URL != "" {
+		dnf.args = append(dnf.args, "--setopt=reposdir="+j.sourceFile("repos"), "--repo=kubewright",
+			"--setopt=cachedir="+j.sourceFile("cache"))
+	}
+	out, err := dnf.run(ctx, "--assumeno")
+	t := parseDnf(out.Stdout)
+	if err != nil && !strings.Contains(out.Stderr, "Operation aborted") {
+		return t, err
+	}
+	if err := j.admit(names, t, nil); err != nil {
+		return t, err
+	}
+	_, err = dnf.run(ctx, "--assumeyes")
+	return t, err
+}
+
+// parseDnf reads dnf's table: headings, a row for each package behind one space, and further in what it replaces and
+// what did not fit into its row.
+func parseDnf(out string) (t transaction) {
+	var section *[]string
+	for line := range strings.Lines(out) {
+		switch f := strings.Fields(line); {
+		case len(f) == 0:
+		case line[0] != ' ':
+			section = map[string]*[]string{"Installing": &t.comes, "Upgrading": &t.comes, "Downgrading": &t.comes,
+				"Removing": &t.goes}[strings.TrimSuffix(f[0], ":")]
+		case section == nil:
+		case line[1] != ' ':
+			*section = append(*section, f[0])
+		case f[0] == "replacing" && len(f) > 1:
+			t.goes = append(t.goes, strings.TrimSuffix(f[1], path.Ext(f[1]))) // NAME.ARCH
+		}
+	}
+	t.goes = without(t.goes, t.comes)
+	return t
+}
+
+func (j *job) zypperInstall(ctx context.Context, names []string) (t transaction, err error) {
+	zypper := program{env: j.env, name: "zypper", args: []string{"--non-interactive"}}
+	install := []string{"install", "--no-recommends", "--no-force-resolution"}
+	if j.Source.URL != "" {
+		zypper.args = append(zypper.args, "--reposd-dir", j.sourceFile("repos"), "--cache-dir", j.sourceFile("cache"))
+		install = append(install, "--repo", "kubewright")
+	}
+	dry := slices.Concat(install, []string{"--dry-run"}, names)
+	out, err := zypper.run(ctx, append([]string{"--xmlout"}, dry...)...)
+	if err != nil {
+		_, readable := zypper.run(ctx, dry...)
+		return t, cmp.Or(readable, err)
+	}
+	if t, err = parseZypper(out.Stdout); err != nil {
+		return t, fmt.Errorf("reading what zypper would do: %w", err)
+	}
+	if err := j.admit(names, t, nil); err != nil {
+		return t, err
+	}
+	_, err = zypper.run(ctx, slices.Concat(install, names)...)
+	return t, err
+}
+
+func parseZypper(out string) (t transaction, err error) {
+	type solvable struct {
+		Name string `xml:"name,attr"`
+		Type string `xml:"type,attr"`
+	}
+	var said struct {
+		Comes []solvable `xml:"install-summary>to-install>solvable"`
+		Goes  []solvable `xml:"install-summary>to-remove>solvable"`
+	}
+	err = xml.Unmarshal([]byte(out), &said)
+	for _, s := range said.Comes {
+		if s.Type == "package" {
+			t.comes = append(t.comes, s.Name)
+		}
+	}
+	for _, s := range said.Goes {
+		t.goes = append(t.goes, s.Name)
+	}
+	return t, err
+}

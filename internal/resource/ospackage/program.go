@@ -1,0 +1,99 @@
+package ospackage
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"path"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/kubewright/kubewright/internal/resource"
+)
+
+// program is a package manager with the arguments and environment that all its calls have.
+type program struct {
+	env        *resource.Env
+	name       string
+	args, vars []string
+}
+
+// noQuestions keeps apt and dpkg from asking, and from restarting other services.
+var noQuestions = []string{
+	"DEBIAN_FRONTEND=noninteractive", "DEBCONF_NOWARNINGS=yes", "APT_LISTCHANGES_FRONTEND=none", "NEEDRESTART_MODE=l",
+}
+
+// locked is what apt, dpkg, rpm, dnf and zypper say of a lock that another program holds.
+var locked = []string{"Could not get lock", "locked by another", "was locked by", "create transaction lock",
+	"already locked by", "Failed to obtain rpm transaction lock", "System management is locked"}
+
+// run returns what the program said, also if it failed. A lock is a transient error: the step is tried again.
+func (p program) run(ctx context.Context, args ...string) (resource.Output, error) {
+	out, err := p.env.Exec.Run(ctx, resource.Command{Name: p.name, Args: slices.Concat(p.args, args),
+		Env: slices.Concat(noQuestions, p.vars)})
+	if err != nil {
+		return out, fmt.Errorf("running %s: %w", p.name, err)
+	}
+	// zypper(8) has codes for successes: a reboot is due, zypper was updated, a repository was skipped.
+	if out.Code == 0 || p.name == "zypper" && slices.Contains([]int{102, 103, 106}, out.Code) {
+		return out, nil
+	}
+	for line := range strings.Lines(out.Stderr + out.Stdout) {
+		if slices.ContainsFunc(locked, func(s string) bool { return strings.Contains(line, s) }) {
+			return out, resource.TransientError{Err: fmt.Errorf("another program%s installs packages: %s",
+				lockHolder(p.env, line), strings.TrimSpace(line))}
+		}
+	}
+	return out, fmt.Errorf("%s: %s", p.name, complaint(out))
+}
+
+func run(ctx context.Context, env *resource.Env, name string, args ...string) (resource.Output, error) {
+	return program{env: env, name: name}.run(ctx, args...)
+}
+
+func isTransient(err error) bool { return errors.As(err, &resource.TransientError{}) }
+
+// complaint is why a program failed, in one line. Conflicts and failed scripts are reported on standard output.
+func complaint(out resource.Output) string {
+	const most = 800
+	said := ""
+	for line := range strings.Lines(out.Stdout) {
+		if slices.ContainsFunc([]string{"Depends: ", "Conflicts: ", "Breaks: ", "Problem: ", "dpkg: error", "NOKEY"},
+			func(s string) bool { return strings.Contains(line, s) }) {
+			said += line
+		}
+	}
+	said = cmp.Or(strings.Join(strings.Fields(said+out.Stderr), " "), out.Last())
+	if len(said) > most {
+		said = strings.ToValidUTF8(said[:most/2]+" … "+said[len(said)-most/2:], "")
+	}
+	return strings.TrimSuffix(said, ".")
+}
+
+// lockHolder is the name of the process that dpkg names by its number, in brackets; nothing if it is gone.
+func lockHolder(env *resource.Env, line string) string {
+	_, pid, _ := strings.Cut(strings.TrimSpace(line), "another process with pid ")
+	name, err := resource.ReadFile(env, path.Join("/proc", pid, "comm"))
+	if err != nil {
+		return ""
+	}
+	return " (" + strings.TrimSpace(string(name)) + ")"
+}
+
+// eachEnabled does something to the enabled units of a kind (".socket"; all if empty) among files, one a line.
+func eachEnabled(ctx context.Context, env *resource.Env, list, kind string,
+	do func(context.Context, string) error) error {
+	unit := regexp.MustCompile(`(?m)/lib/systemd/system/([^/@\n]+\.(?:service|socket|timer|path|target|mount))$`)
+	for _, m := range unit.FindAllStringSubmatch(list, -1) {
+		s, err := env.Systemd.Unit(ctx, m[1])
+		if err == nil && s.File == "enabled" && strings.HasSuffix(m[1], kind) {
+			err = do(ctx, m[1])
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
