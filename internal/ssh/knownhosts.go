@@ -106,7 +106,7 @@ func (f *knownFile) find(host string) []knownKey {
 			_, _ = l.salted.Write(name)
 			fits = bytes.Equal(l.salted.Sum(sum), l.sum)
 		}
-		if fits {
+		if fits || l.marker == markRevoked { // a stolen key is no better under another name
 			keys = append(keys, l.knownKey)
 		}
 	}

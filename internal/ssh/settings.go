@@ -22,6 +22,7 @@ type settings struct {
 	options   map[string][]option
 	final     bool // this is the second pass
 	wantFinal bool
+	unsafe    error // why a line could not be followed, without which another host might answer and be trusted
 }
 
 // source is how a file came to be read.
@@ -117,8 +118,18 @@ func (s *settings) canonical(ctx context.Context) (string, error) {
 	return host, nil
 }
 
-// skip tells the user that a line does not count.
-func (s *settings) skip(o option, why error) {
+// guards says whether a line decides where a connection leads, or which keys are refused.
+func guards(o option) bool {
+	return o.keyword == "proxycommand" || o.keyword == "proxyjump" || o.keyword == "revokedhostkeys"
+}
+
+// skip tells the user that a line does not count, nor those of its block. The host fails if that was understood and
+// guards it.
+func (s *settings) skip(o option, why error, block ...option) {
+	if o.err == nil && (guards(o) || slices.ContainsFunc(block, guards)) {
+		s.unsafe = fmt.Errorf("%s: %.40q: %w", o.place, o.keyword, why)
+		return
+	}
 	what := "line"
 	if o.keyword == "host" || o.keyword == "match" {
 		what = "block"
@@ -135,7 +146,7 @@ func (s *settings) apply(ctx context.Context, glob string, from source) {
 			in.foreign = from.foreign || file.foreign
 			applies, err := s.applies(ctx, b, in)
 			if err != nil && ctx.Err() == nil {
-				s.skip(b.head, err)
+				s.skip(b.head, err, b.options...)
 			}
 			in.inactive = !applies
 			for j := range b.options {

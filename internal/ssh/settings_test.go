@@ -190,3 +190,25 @@ func BenchmarkFleet(b *testing.B) {
 		})
 	}
 }
+
+// Without such a line a private address would be dialled directly, or a revoked key trusted.
+func TestGuardsAreNotSkipped(t *testing.T) {
+	for _, config := range []string{"ProxyCommand true", "Match exec true\nProxyJump gate", "RevokedHostKeys ${NONE}"} {
+		p := newPerson(t)
+		p.write("config", config)
+		if err := os.Chmod(p.file("config"), 0o666); err != nil {
+			t.Fatal(err)
+		}
+		if r, err := p.dialer().route(t.Context(), Target{Address: "web"}); err == nil {
+			t.Errorf("with %q it goes to %s", config, r.address)
+		}
+	}
+}
+
+func TestRevokedUnderAnotherName(t *testing.T) {
+	f := knownFile{lines: make([]knownLine, 1), found: map[string][]knownKey{}}
+	f.lines[0].patterns, f.lines[0].marker = []string{"old"}, markRevoked
+	if len(marked(f.find("new"), markRevoked)) != 1 {
+		t.Error("the key is not revoked")
+	}
+}

@@ -121,6 +121,9 @@ func (s *settings) route(name string) (*route, error) {
 			"~/.ssh/id_ecdsa_sk"),
 		certificates: s.paths("certificatefile"), only: s.enabled("identitiesonly"), agent: s.agent(),
 	}
+	if s.unsafe != nil {
+		return nil, s.unsafe
+	}
 	if r.knownAs = r.principal; s.value("hostkeyalias") == "" && s.port() != "22" {
 		r.knownAs = "[" + r.principal + "]:" + s.port()
 	}
