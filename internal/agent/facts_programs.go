@@ -24,8 +24,8 @@ func (g *gathering) programs(f *facts.Host) {
 		f.Packages = "zypper"
 	}
 	f.Chrony = g.there("/usr/sbin/chronyd")
-	f.Lacks = slices.DeleteFunc([]string{facts.Nft, facts.AppArmorParser, facts.Mount, facts.Modprobe, facts.MkfsExt4},
-		g.hasProgram)
+	f.Lacks = slices.DeleteFunc([]string{facts.Nft, facts.AppArmorParser, facts.Mount, facts.Modprobe, facts.MkfsExt4,
+		facts.HAProxy, facts.Keepalived}, g.hasProgram)
 	if !slices.ContainsFunc(caFiles, g.there) {
 		f.Lacks = append(f.Lacks, facts.CACertificates)
 	}

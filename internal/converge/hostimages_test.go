@@ -36,9 +36,11 @@ func TestWhereProgramsComeFrom(t *testing.T) {
 		"a stranger": {bundle: everything(), images: images, is: func(f *facts.Host) {
 			f.OS, f.Packages, f.Lacks = facts.OS{ID: "rocky"}, "", []string{facts.Nft, facts.AppArmorParser}
 		}},
-		"AppArmor without its parser": {bundle: everything(), images: images,
+		"a stripped Debian 12": {bundle: everything(), images: images, packages: "apparmor",
+			is: func(f *facts.Host) { f.AppArmor, f.Lacks = true, []string{facts.AppArmorParser, facts.HAProxy} }},
+		"a stripped Debian 13": {bundle: everything(), images: images,
 			says: "it has no /sbin/apparmor_parser, so AppArmor does not confine containers",
-			is:   func(f *facts.Host) { f.AppArmor, f.Lacks = true, []string{facts.AppArmorParser} }},
+			is:   func(f *facts.Host) { f.OS.Version, f.AppArmor, f.Lacks = "13", true, []string{facts.AppArmorParser} }},
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := recorded{file: planesFile + "endpoint: {kind: keepalived, address: 10.0.0.100}\n" +
@@ -69,5 +71,16 @@ func TestWhereProgramsComeFrom(t *testing.T) {
 				t.Errorf("images, packages and findings are\n%q, want\n%q", got, want)
 			}
 		})
+	}
+}
+
+// Its unit would be restarted with a program that is not there.
+func TestOlderBundleOnAnotherDistribution(t *testing.T) {
+	w := wishOf(t, planesFile+workerFile, func(_ string, f *facts.Host) {
+		f.OS.Version, f.Lacks = "13", []string{facts.HAProxy, facts.Keepalived}
+	})
+	_, findings := Standard(withoutHostImages(everything()))(w)
+	if got := blocking(findings); len(got) != 1 || !strings.Contains(got[0], facts.HAProxy) {
+		t.Errorf("blockers are %q", got)
 	}
 }

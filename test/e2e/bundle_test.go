@@ -126,6 +126,8 @@ func TestBundleIsReadByOthers(t *testing.T) {
 			made := "Built by Kubewright from upstream's module"
 			if p.Component == "approver" {
 				made = "Kubewright's own"
+			} else if strings.HasPrefix(p.ShortName(), bundle.HostImagePrefix) {
+				made = "from packages"
 			}
 			says := got.Labels["org.opencontainers.image.description"]
 			if got.Labels["org.opencontainers.image.version"] != p.Version || !strings.Contains(says, made) {
@@ -158,7 +160,11 @@ func TestImagesRunAsUpstreams(t *testing.T) {
 		name, _, _ = strings.Cut(name, ":")
 		want := map[string]string{"pause": "65535:65535", "coredns": "65532:65532",
 			"kubewright-approver": "65532:65532", "metrics-server": "65534"}[name]
-		if got.Config.User != want || len(got.Config.Entrypoint) != 1 {
+		entrypoints := 1
+		if strings.HasPrefix(name, bundle.HostImagePrefix) { // units name what they run
+			entrypoints = 0
+		}
+		if got.Config.User != want || len(got.Config.Entrypoint) != entrypoints {
 			t.Errorf("%s runs %q as %q, not as %q", p.Name, got.Config.Entrypoint, got.Config.User, want)
 		}
 	}
@@ -214,7 +220,7 @@ func TestBuildIsReproducible(t *testing.T) {
 			t.Fatalf("%v\n%s", err, out)
 		}
 		b := showJSON(t, "--store", to)
-		if len(b.Parts) != 4 {
+		if len(b.Parts) != 8 {
 			t.Fatalf("built were %+v", b.Parts)
 		}
 		digests = append(digests, b.Digest)

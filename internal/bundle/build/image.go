@@ -91,6 +91,7 @@ func hostImage(store *bundle.Store, d *Distribution, name string, platform v1.Pl
 		bundle.TitleAnnotation: title, bundle.ComponentAnnotation: d.name, bundle.VersionAnnotation: version,
 		bundle.LicencesAnnotation: "LicenseRef-see-usr-share-doc-of-the-image", bundle.VendorAnnotation: "Kubewright",
 		bundle.SourceAnnotation: d.Collector + " " + d.Release, bundle.ChoiceAnnotation: newestPackages,
+		bundle.AboutAnnotation: "Built by Kubewright from packages of the distribution, for systemd to run",
 	}
 	epoch := v1.Time{Time: time.Unix(0, 0).UTC()}
 	return putImage(store, "kubewright.dev/"+title+":"+d.name, ImageRecipe{}, platform, epoch, about, mutate.Addendum{

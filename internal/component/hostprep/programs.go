@@ -16,12 +16,17 @@ import (
 var basePackages = []string{"conntrack", "e2fsprogs", "ethtool", "iproute2", "iptables", "kmod", "mount", "nftables",
 	"procps", "util-linux"}
 
-// needed are the packages of a host, sorted: those that the cluster file asks for, and no others unless an older
-// bundle is in use or was.
+// needed are the packages of a host, sorted: those that the cluster file asks for, and on a usual server no others
+// unless an older bundle is in use or was.
 func needed(in component.Context, h v1alpha1.Host) []string {
-	names := slices.Concat(basePackages, in.Packages(h))
+	f, names := in.Hosts[h.Name], slices.Concat(basePackages, in.Packages(h))
 	if in.HasHostImages() { // what came once stays: volumes and people may rely on it
-		names = slices.DeleteFunc(names, func(n string) bool { return !slices.Contains(in.Hosts[h.Name].Brought, n) })
+		names = slices.DeleteFunc(names, func(n string) bool { return !slices.Contains(f.Brought, n) })
+	}
+	if Provides(in.Bundle, f) {
+		for _, m := range missing(in, h, f) {
+			names = append(names, m.debian)
+		}
 	}
 	names = append(names, in.Cluster.HostPreparation.Packages...)
 	slices.Sort(names)
@@ -37,23 +42,37 @@ func tools(in component.Context) []resource.Resource {
 	return []resource.Resource{image, files.Link{Path: facts.ToolsDir, Target: image.Dir() + bundle.LaunchersDir}}
 }
 
-// lacks names what nearly every server has, this one has not, and no host image can stand in for.
-func lacks(in component.Context, h v1alpha1.Host, f facts.Host) []plan.Finding {
-	node, coming := in.Cluster.IsNode(h), slices.Concat(needed(in, h), requested(in, f))
-	var list []plan.Finding
-	for _, l := range []struct {
-		what, debian, so string
-		matters, blocks  bool
-	}{
+// ownProgram is something that has to be the host's own.
+type ownProgram struct {
+	what, debian    string // as facts name it; its package
+	so              string // what follows without it
+	matters, blocks bool
+}
+
+// missing is what a host has not, needs, and gets from no host image.
+func missing(in component.Context, h v1alpha1.Host, f facts.Host) []ownProgram {
+	c, node, older := in.Cluster, in.Cluster.IsNode(h), !in.HasHostImages()
+	masquerades := node && c.Network.Plugin == v1alpha1.Routed && *c.Network.Masquerade
+	const rebuild = "this bundle will not do for it until it is built again"
+	return slices.DeleteFunc([]ownProgram{
 		{facts.Mount, "mount", "Pods get no volumes and no tokens", node, true},
 		{facts.Modprobe, "kmod", "kernel modules cannot be loaded", f.LoadModules, true},
 		{facts.AppArmorParser, "apparmor", "AppArmor does not confine containers", node && f.AppArmor, false},
 		{facts.MkfsExt4, "e2fsprogs", "the kubelet cannot format volumes with ext4", node, false},
 		{facts.CACertificates, "ca-certificates", "it trusts no public registry", node, false},
-	} {
-		if l.matters && slices.Contains(f.Lacks, l.what) && !slices.Contains(coming, l.debian) {
-			list = append(list, plan.Finding{Blocks: l.blocks, Message: "it has no " + l.what + ", so " + l.so,
-				Remedy: "Install the package that Debian calls " + l.debian + ", or name it in hostPreparation.packages"})
+		{facts.HAProxy, "haproxy", rebuild, older && c.Balancer(h), true},
+		{facts.Keepalived, "keepalived", rebuild, older && c.HoldsVIP(h), true},
+		{facts.Nft, "nftables", rebuild, older && (c.HoldsVIP(h) || masquerades), true},
+	}, func(p ownProgram) bool { return !p.matters || !slices.Contains(f.Lacks, p.what) })
+}
+
+// lacks names what is missing, and does not come as a package either.
+func lacks(in component.Context, h v1alpha1.Host, f facts.Host) (list []plan.Finding) {
+	for _, m := range missing(in, h, f) {
+		if coming, _ := divide(in, h, f); !slices.Contains(coming.Names, m.debian) {
+			list = append(list, plan.Finding{Blocks: m.blocks, Message: "it has no " + m.what + ", so " + m.so,
+				Remedy: "Install the package that Debian calls " + m.debian +
+					", or name it in hostPreparation.packageManagers"})
 		}
 	}
 	return list
