@@ -17,27 +17,29 @@ func (o operator) virtualIP(t testing.TB) string {
 	return m1[:strings.LastIndex(m1, ".")] + ".100"
 }
 
-// TestDistributions makes one cluster of Debian 12 (m1), Debian 13 (m2, m3) and strangers (m4, m5), by sudo. Each kind
+// TestDistributions makes one cluster of Debian 12 (m1), Debian 13 (m2, m4) and strangers (m3, m5), by sudo. Each kind
 // is a control plane and holds the virtual IP for a while. No package comes, and a reset leaves nothing.
 func TestDistributions(t *testing.T) {
 	f := newFixture(t, "distributions", "firewalld", "netbase")
 	f.machines(t, "up", "--count", "1")
-	f.machines(t, "up", "--count", "3", "--debian", "13")
-	all := machines.UpOptions{Count: 5, NamePrefix: "m", Hardware: machines.DefaultHardware()}
-	if err := f.Up(t.Context(), all); err != nil {
-		t.Fatal(err)
+	for _, count := range []int{2, 4} { // only those that the fixture makes have its packages
+		f.machines(t, "up", "--count", fmt.Sprint(count), "--debian", "13")
+		more := machines.UpOptions{Count: count + 1, NamePrefix: "m", Hardware: machines.DefaultHardware()}
+		if err := f.Up(t.Context(), more); err != nil {
+			t.Fatal(err)
+		}
 	}
 	o := newOperator(t, f, "")
-	for _, m := range []string{"m4", "m5"} {
+	for _, m := range []string{"m3", "m5"} {
 		o.on(t, m, must(t, "cat", "testdata/stranger.sh"))
 		f.machines(t, "kill", m)
 		f.machines(t, "start", m)
 		o.eventuallyOn(t, m, "firewalld to run", "firewall-cmd --state && echo runs", "runs")
 	}
 	cluster := func(priority int) {
-		file := o.fileWith(t, map[string]string{"control-plane": "m1 m2 m4", "worker": "m3 m5"})
+		file := o.fileWith(t, map[string]string{"control-plane": "m1 m2 m3", "worker": "m4 m5"})
 		o.write(t, filepath.Join(o.dir, "cluster.yaml"), strings.Replace(file, "user: root", "user: admin", 1)+
-			fmt.Sprintf("endpoint: {kind: keepalived, address: %s, keepalived: {priorities: {m4: %d}}}\n",
+			fmt.Sprintf("endpoint: {kind: keepalived, address: %s, keepalived: {priorities: {m3: %d}}}\n",
 				o.virtualIP(t), priority))
 	}
 	const packages = "cat /var/lib/dpkg/status 2>&1 | md5sum"
@@ -56,8 +58,8 @@ func TestDistributions(t *testing.T) {
 			t.Errorf("the packages of %s changed", m)
 		}
 	}
-	o.connected(t, "m3", "m5")
-	for _, m := range []string{"m3", "m5"} { // the CNI plugin calls iptables, which neither has
+	o.connected(t, "m4", "m5")
+	for _, m := range []string{"m4", "m5"} { // the CNI plugin calls iptables, which neither has
 		o.kube(t, fmt.Sprintf(`run port-%s --image=%s --override-type=strategic --overrides='{"spec": {"nodeName": `+
 			`"%[1]s", "containers": [{"name": "port-%[1]s", "ports": [{"containerPort": 8080, "hostPort": 8081}]}]}}' `+
 			"-- serve 8080", m, testImage))
@@ -67,7 +69,7 @@ func TestDistributions(t *testing.T) {
 	o.reloadedWithinImages(t, func() { cluster(51) })
 	o.heldByEach(t)
 
-	o.on(t, "m4", "rm /opt/kubewright/images/haproxy-*/usr/sbin/haproxy")
+	o.on(t, "m3", "rm /opt/kubewright/images/haproxy-*/usr/sbin/haproxy")
 	if got := o.must(t, "apply", "--yes"); !strings.Contains(got, "usr/sbin/haproxy in it is not") {
 		t.Errorf("of a damaged image, apply says:\n%s", got)
 	}
@@ -92,16 +94,16 @@ func TestDistributions(t *testing.T) {
 func (o operator) reloadedWithinImages(t *testing.T, edit func()) {
 	t.Helper()
 	const main = "systemctl show -p MainPID kubewright-endpoint kubewright-endpoint-address"
-	for _, m := range []string{"m2", "m4"} {
+	for _, m := range []string{"m2", "m3"} {
 		o.on(t, m, "sed -i '$a listen more\\n bind 127.0.0.1:7777' /etc/kubewright/endpoint.cfg && "+
 			"systemctl reload kubewright-endpoint kubewright-endpoint-address")
 		o.eventuallyOn(t, m, "HAProxy to read its new file", "ss -ltn", ":7777")
 	}
-	before := o.on(t, "m4", main)
+	before := o.on(t, "m3", main)
 	edit()
 	o.must(t, "apply", "--yes")
-	o.eventuallyOn(t, "m4", "HAProxy to read the right file", "ss -ltn | grep -q :7777 || echo closed", "closed")
-	if after := o.on(t, "m4", main); after != before {
+	o.eventuallyOn(t, "m3", "HAProxy to read the right file", "ss -ltn | grep -q :7777 || echo closed", "closed")
+	if after := o.on(t, "m3", main); after != before {
 		t.Errorf("a reload restarted something:\n%s\n%s", before, after)
 	}
 }
@@ -110,7 +112,7 @@ func (o operator) reloadedWithinImages(t *testing.T, edit func()) {
 // of that one, which must not leave the address behind.
 func (o operator) heldByEach(t *testing.T) {
 	t.Helper()
-	holders := []string{"m1", "m2", "m4"}
+	holders := []string{"m1", "m2", "m3"}
 	for _, m := range holders {
 		o.on(t, m, "systemctl start kubewright-endpoint")
 		for _, other := range holders {
@@ -122,7 +124,7 @@ func (o operator) heldByEach(t *testing.T) {
 		o.eventuallyOn(t, "m5", "the API to answer by "+m,
 			"kubectl --kubeconfig /etc/kubernetes/kubelet.conf --request-timeout 3s get --raw /readyz", "ok")
 	}
-	left := o.on(t, "m4", "systemctl kill -s KILL kubewright-endpoint-address; "+
+	left := o.on(t, "m3", "systemctl kill -s KILL kubewright-endpoint-address; "+
 		"systemctl stop kubewright-endpoint-address; ip -brief address")
 	if strings.Contains(left, o.virtualIP(t)) {
 		t.Errorf("a keepalived that was killed left its address:\n%s", left)
