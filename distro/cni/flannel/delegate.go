@@ -17,6 +17,8 @@ type network struct {
 	Delegate      map[string]any  `json:"delegate"`      // what to set for the delegate; type bridge if it has none
 	RuntimeConfig map[string]any  `json:"runtimeConfig"` // of the runtime, handed on
 	PrevResult    json.RawMessage `json:"prevResult"`    // of ADD, for CHECK
+
+	Valid json.RawMessage `json:"cni.dev/valid-attachments"` // for GC
 }
 
 func readNetwork(b []byte) (network, error) {
@@ -62,13 +64,13 @@ func readDelegate(config []byte) (delegate, error) {
 	return delegate{t.Type, config}, nil
 }
 
-// withResult adds the result of ADD, which CHECK has to be given.
-func (d delegate) withResult(result json.RawMessage) (delegate, error) {
+// with adds what the runtime gave for one command.
+func (d delegate) with(key string, value json.RawMessage) (delegate, error) {
 	var config map[string]any
 	if err := json.Unmarshal(d.config, &config); err != nil {
 		return d, err
 	}
-	config["prevResult"] = result
+	config[key] = value
 	b, err := json.Marshal(config)
 	return delegate{d.plugin, b}, err
 }

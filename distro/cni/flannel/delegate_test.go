@@ -165,7 +165,17 @@ func TestCommands(t *testing.T) {
 		t.Errorf("CHECK called: %s", got)
 	}
 
+	const valid = `"cni.dev/valid-attachments":[{"containerID":"c1","ifname":"eth0"}]`
+	err := gc(t.Context(), &skel.CmdArgs{StdinData: []byte("{" + valid + "," + conf[1:])})
+	if got := called(); err != nil || !strings.HasPrefix(got, "GC ") || !strings.Contains(got, valid) {
+		t.Errorf("GC called: %s, %v", got, err)
+	}
+
 	t.Setenv("FAIL", "1")
+	err = add(t.Context(), args)
+	if got := called(); code(err) != types.ErrTryAgainLater || got != "ADD "+added+"DEL "+added {
+		t.Errorf("ADD that fails called: %s, %v", got, err)
+	}
 	if err := del(t.Context(), args); code(err) != types.ErrTryAgainLater || !strings.Contains(err.Error(), "the plugin bridge could not detach the container") {
 		t.Errorf("DEL that fails: %v", err)
 	}

@@ -1,7 +1,7 @@
 // Flannel is the CNI plugin "flannel": it makes the configuration of another plugin, bridge unless told otherwise, from what flanneld says
 // of this host's subnet, and has that plugin do the work. Upstream's (flannel-io/cni-plugin) cannot be had as a module; this one reads and
 // writes the same files and takes the same configuration. Besides, it answers STATUS, so that a runtime knows that it cannot yet give
-// addresses, and CHECK. It has nothing to do for GC: the runtime calls DEL for what it knows, and nobody else has more.
+// addresses, CHECK and GC.
 package main
 
 import (
@@ -28,7 +28,7 @@ func main() {
 	with := func(do func(context.Context, *skel.CmdArgs) error) func(*skel.CmdArgs) error {
 		return func(args *skel.CmdArgs) error { return do(ctx, args) }
 	}
-	skel.PluginMainFuncs(skel.CNIFuncs{Add: with(add), Del: with(del), Check: with(check), Status: with(status)},
+	skel.PluginMainFuncs(skel.CNIFuncs{Add: with(add), Del: with(del), Check: with(check), Status: with(status), GC: with(gc)},
 		version.All, buildversion.BuildString("flannel")+", Kubewright's own")
 }
 
@@ -50,6 +50,9 @@ func add(ctx context.Context, args *skel.CmdArgs) error {
 	}
 	result, err := invoke.DelegateAdd(ctx, d.plugin, d.config, nil)
 	if err != nil {
+		// It may hold an address by now (CNI specification 1.1.0, "Delegated plugin execution procedure"). If this
+		// fails, too, the configuration stays for the runtime's DEL.
+		_ = del(ctx, args)
 		return delegateError(d, "attach the container", err)
 	}
 	return result.Print()
@@ -97,7 +100,7 @@ func check(ctx context.Context, args *skel.CmdArgs) error {
 	if err != nil {
 		return fmt.Errorf("%s is damaged: %w", n.kept(args), err)
 	}
-	if d, err = d.withResult(n.PrevResult); err != nil {
+	if d, err = d.with("prevResult", n.PrevResult); err != nil {
 		return err
 	}
 	if err := invoke.DelegateCheck(ctx, d.plugin, d.config, nil); err != nil {
@@ -118,6 +121,26 @@ func status(ctx context.Context, args *skel.CmdArgs) error {
 	}
 	if err := invoke.DelegateStatus(ctx, d.plugin, d.config, nil); err != nil {
 		return delegateError(d, "say that it is ready", err)
+	}
+	return nil
+}
+
+// gc has the delegate release what belongs to no valid attachment. Kept configurations stay: bridge and host-local
+// ignore GC so far, and then only a DEL releases an address, which needs them.
+func gc(ctx context.Context, args *skel.CmdArgs) error {
+	n, err := readNetwork(args.StdinData)
+	if err != nil {
+		return err
+	}
+	d, err := n.current()
+	if err != nil {
+		return types.NewError(types.ErrTryAgainLater, err.Error(), "")
+	}
+	if d, err = d.with("cni.dev/valid-attachments", n.Valid); err != nil {
+		return err
+	}
+	if err := invoke.DelegateGC(ctx, d.plugin, d.config, nil); err != nil {
+		return delegateError(d, "collect garbage", err)
 	}
 	return nil
 }
