@@ -122,6 +122,9 @@ func flannelTold(in component.Context, h v1alpha1.Host) resource.Resource {
 // (/run/flannel/subnet.env) and has bridge do the work. flanneld masquerades, or nobody does: where it does not, the
 // plugin would have bridge do so. The MTU is what flanneld found out, unless the cluster file says one. A node that was
 // registered again has another Pod CIDR, and then its bridge has another address (forceAddress).
+//
+// With CNI 1.1.0 the runtime asks for STATUS, so a node is not Ready before flanneld has a subnet. The plugins of all
+// bundles answer it. Older readers of this file, which know no cniVersions, stay with 1.0.0.
 func flannelFiles(in component.Context, _ v1alpha1.Host) []resource.Resource {
 	mtu := ""
 	if n := in.Cluster.Network; n.MTU > 0 {
@@ -130,6 +133,7 @@ func flannelFiles(in component.Context, _ v1alpha1.Host) []resource.Resource {
 	directory := files.Directory{Path: "/run/flannel", Purge: true}
 	return []resource.Resource{directory, files.NewFile(configurations+flannelConflist, `{
   "cniVersion": "1.0.0",
+  "cniVersions": ["1.0.0", "1.1.0"],
   "name": "`+cniNetwork+`",
   "plugins": [
     {
