@@ -3,6 +3,7 @@ package runtime
 import (
 	"encoding/base64"
 	"fmt"
+	"net"
 	"net/url"
 	"strings"
 
@@ -42,18 +43,24 @@ func registries(c *cluster.Cluster) []resource.Resource {
 // hosts is the hosts.toml of a registry. The registry itself is what stands before the first host; where it is,
 // containerd knows. A mirror that is a registry of the cluster file itself is reached as is said there, too: with its
 // CAs and credentials. The credentials of a registry are for nobody else.
+//
+// A fixed header hides a Pod's imagePullSecrets, which containerd sends only after a 401. But it asks the next host
+// after any refusal. So what has a login is listed twice: with the header, then without.
 func hosts(r cluster.Registry, byHost map[string]cluster.Registry) string {
 	var b strings.Builder
 	line := func(format string, args ...any) { fmt.Fprintf(&b, format+"\n", args...) }
-	header := func(of cluster.Registry, table string) {
-		if of.Credentials != nil {
-			line("\n[%s]", table)
-			line("Authorization = %s", quote(basic(of)))
+	withLogin := func(address string, of cluster.Registry, settings func()) {
+		if of.Credentials == nil {
+			return
 		}
+		table := "host." + quote(address+"#login") // keys have to differ; containerd drops the fragment
+		line("\n[%s]", table)
+		settings()
+		line("\n[%s.header]", table)
+		line("Authorization = %s", quote(basic(of)))
 	}
 	line("# Kubewright wrote this, and writes it again when it is changed here: change registries in the cluster file.")
 	trust(line, []cluster.Registry{r}, r.Insecure)
-	header(r, "header")
 	seen := map[string]bool{}
 	for _, m := range r.Mirrors {
 		u, err := url.Parse(m)
@@ -61,25 +68,45 @@ func hosts(r cluster.Registry, byHost map[string]cluster.Registry) string {
 			continue // the cluster file was checked
 		}
 		seen[m] = true
-		table := "host." + quote(m)
-		line("\n[%s]", table)
-		line(`capabilities = ["pull", "resolve"]`)
-		if strings.HasPrefix(u.Path, "/v2/") {
-			line("override_path = true") // it is the path of the API already, as proxies of Harbor have it
-		}
 		own, known := byHost[u.Host]
-		if u.Scheme == "https" { // with something to trust, containerd would try https where http was asked for
-			of := []cluster.Registry{r}
-			if known && own.Host != r.Host {
-				of = append(of, own)
+		settings := func() {
+			line(`capabilities = ["pull", "resolve"]`)
+			if strings.HasPrefix(u.Path, "/v2/") {
+				line("override_path = true") // it is the path of the API already, as proxies of Harbor have it
 			}
-			trust(line, of, known && own.Insecure)
+			if u.Scheme == "https" { // with something to trust, containerd would try https where http was asked for
+				of := []cluster.Registry{r}
+				if known && own.Host != r.Host {
+					of = append(of, own)
+				}
+				trust(line, of, own.Insecure)
+			}
 		}
-		if known {
-			header(own, table+".header")
-		}
+		withLogin(m, own, settings)
+		line("\n[host.%s]", quote(m))
+		settings()
 	}
+	address, unverified := serverOf(r.Host)
+	if seen[address] {
+		address += "#server" // it is its own mirror, too
+	}
+	withLogin(address, r, func() { trust(line, []cluster.Registry{r}, r.Insecure || unverified) })
 	return b.String()
+}
+
+// serverOf is where containerd looks for a registry by itself, and whether it takes any certificate there
+// (ConfigureHosts in its core/remotes/docker/config). With http and unverified, it tries https first.
+func serverOf(host string) (address string, unverified bool) {
+	name, port, _ := strings.Cut(host, ":")
+	switch {
+	case host == "docker.io":
+		return "https://registry-1.docker.io", false
+	case name != "localhost" && !net.ParseIP(name).IsLoopback():
+		return "https://" + host, false
+	case port == "" || port == "443":
+		return "https://" + host, true
+	}
+	return "http://" + host, port != "80"
 }
 
 // trust says by whose certificates a host is known.
