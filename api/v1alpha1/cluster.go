@@ -103,6 +103,9 @@ type Host struct {
 	// default, if that is an IP address, and otherwise found out on the host. The first is its node's. Ranges as in
 	// address.
 	InternalAddresses []string `json:"internalAddresses,omitempty"`
+	// KubeletSANs are further DNS names and IP addresses that the serving certificate of its kubelet may hold: those
+	// that a cloud controller manager gives its node. A request for any other is not approved. Ranges as in address.
+	KubeletSANs []string `json:"kubeletSANs,omitempty"`
 	// SSH overrides how it is reached.
 	SSH SSH `json:"ssh,omitempty"`
 	// Roles of the host, at least one. A control plane carries a member of etcd unless some host has the role etcd.
@@ -153,10 +156,25 @@ type Runtime struct {
 	// Name is containerd.
 	Name string `json:"name,omitempty"`
 	// Root is the directory of images and containers, and for nothing else, such as /data/containerd where /data is
-	// mounted; /var/lib/containerd by default.
+	// mounted; /var/lib/containerd by default. If it is changed later, each host stops its Pods while its images are
+	// copied there.
 	Root string `json:"root,omitempty"`
 	// MaxConcurrentDownloads of layers of one image; 3 by default.
 	MaxConcurrentDownloads int `json:"maxConcurrentDownloads,omitempty"`
+	// Proxy is an HTTP proxy that images are pulled through. Pods and kubelets do not use it.
+	Proxy *Proxy `json:"proxy,omitempty"`
+}
+
+// Proxy is an HTTP proxy that images are pulled through.
+type Proxy struct {
+	// URL of the proxy, for both HTTP and HTTPS: http://proxy.example:3128, or https://.
+	URL string `json:"url"`
+	// Credentials to log in to the proxy with.
+	Credentials *Credentials `json:"credentials,omitempty"`
+	// NoProxy are registries and mirrors that are reached directly: domains with their subdomains, IP addresses, either
+	// with or without a port, or CIDRs. Kubewright adds loopback, the host itself, the API endpoint, Pod and Service
+	// CIDRs, .svc and the cluster's DNS domain. It adds no other hosts, so that a new host restarts nothing.
+	NoProxy []string `json:"noProxy,omitempty"`
 }
 
 // Registry is what is to be known of an image registry.
@@ -169,7 +187,8 @@ type Registry struct {
 	CA string `json:"ca,omitempty"`
 	// Insecure says that its certificate is not verified; false by default.
 	Insecure bool `json:"insecure,omitempty"`
-	// Credentials to log in with.
+	// Credentials that hosts log in with, for all Pods. If the registry refuses them an image, the Pod's
+	// imagePullSecrets are tried.
 	Credentials *Credentials `json:"credentials,omitempty"`
 }
 
@@ -189,7 +208,9 @@ type Credentials struct {
 type File struct {
 	// Source is the file here, relative to the cluster file.
 	Source string `json:"source"`
-	// Path is where hosts have it.
+	// Path is where hosts have it. containerd or the kubelet is restarted when one of its files comes, changes or goes:
+	// drop-ins below /etc/systemd/system, files in /etc/containerd/conf.d, /etc/default/kubelet,
+	// /etc/sysconfig/kubelet.
 	Path string `json:"path"`
 	// Mode is its permissions in octal; "0644" by default.
 	Mode string `json:"mode,omitempty"`

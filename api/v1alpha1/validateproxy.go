@@ -1,0 +1,43 @@
+package v1alpha1
+
+import (
+	"fmt"
+	"net"
+	"net/netip"
+	"net/url"
+	"strconv"
+	"strings"
+)
+
+func (v *validation) checkProxy(p *Proxy) {
+	if p == nil {
+		return
+	}
+	u, err := url.Parse(p.URL)
+	if err != nil || u.Scheme != "http" && u.Scheme != "https" || !isHostAndPort(u.Host) ||
+		strings.TrimSuffix(p.URL, "/") != u.Scheme+"://"+u.Host {
+		v.wrongOrMissing("runtime.proxy.url", withoutSecrets(p.URL[max(0, strings.LastIndex(p.URL, "@")):]),
+			"http://host[:port], or https://; a login goes into runtime.proxy.credentials")
+	}
+	if p.Credentials != nil {
+		v.checkCredentials("runtime.proxy.credentials", *p.Credentials)
+	}
+	for i, entry := range p.NoProxy {
+		host := strings.TrimPrefix(strings.TrimPrefix(entry, "*."), ".")
+		if _, err := netip.ParsePrefix(entry); err != nil && !isHostAndPort(host) {
+			v.wrongOrMissing(fmt.Sprintf("runtime.proxy.noProxy[%d]", i), withoutSecrets(entry),
+				"one domain, IP address or CIDR, such as example.com, 10.0.0.5:5000 or 10.0.0.0/8")
+		}
+	}
+}
+
+// isHostAndPort says whether a text is a DNS name or an IP address, with or without a port.
+func isHostAndPort(s string) bool {
+	if host, port, err := net.SplitHostPort(s); err == nil {
+		if _, err := strconv.ParseUint(port, 10, 16); err != nil {
+			return false
+		}
+		s = host
+	}
+	return net.ParseIP(strings.Trim(s, "[]")) != nil || dnsName().MatchString(strings.ToLower(s))
+}
