@@ -118,10 +118,11 @@ func Replace(file string, content []byte, name, address, as string) ([]byte, err
 	if was.Address == address && as == name {
 		return content, nil
 	}
-	if len(it.value("internalAddresses").Content) > 0 {
-		return nil,
-			fmt.Errorf("%s has internalAddresses, and those of the other machine are not known here: change both in %s",
-				name, file)
+	for _, key := range addressLists() {
+		if len(it.value(key).Content) > 0 {
+			return nil, fmt.Errorf("%s has %s, and those of the other machine are not known here: change both in %s",
+				name, key, file)
+		}
 	}
 	want[as] = v1alpha1.Host{Name: as}
 	var lines []string
@@ -224,6 +225,9 @@ func read(file string, content []byte) (*text, error) {
 	return f, nil
 }
 
+// addressLists are the fields of a host that list further addresses of its machine.
+func addressLists() []string { return []string{"internalAddresses", "kubeletSANs"} }
+
 // value is that of a field of the host; an empty node if it is not said.
 func (it *item) value(key string) *yaml.Node {
 	for i := 0; i+1 < len(it.node.Content); i += 2 {
@@ -265,8 +269,10 @@ func (f *text) part(it *item, i, j int, say map[string]string) ([]string, error)
 	}
 	err := errors.Join(of(it.value("name"), "name", v1alpha1.PartOfNames), of(it.value("address"), "address",
 		v1alpha1.PartOfAddresses))
-	for _, n := range it.value("internalAddresses").Content {
-		err = errors.Join(err, of(n, "internalAddresses", v1alpha1.PartOfAddresses))
+	for _, key := range addressLists() {
+		for _, n := range it.value(key).Content {
+			err = errors.Join(err, of(n, key, v1alpha1.PartOfAddresses))
+		}
 	}
 	if err != nil {
 		return nil, err

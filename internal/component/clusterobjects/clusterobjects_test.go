@@ -1,6 +1,7 @@
 package clusterobjects
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
@@ -145,5 +146,14 @@ func TestJoining(t *testing.T) {
 		if got := joining(component.Context{Cluster: load(t, ""), Hosts: tt.hosts}); got != tt.want {
 			t.Errorf("%s: %t", tt.name, got)
 		}
+	}
+}
+
+func TestKubeletSANsAreOfOneHostEach(t *testing.T) {
+	got, err := inventory(load(t, `- {name: "a[1-2]", address: "10.0.3.[1-2]", roles: [worker],
+   kubeletSANs: ["ip-[1-2].example", "192.0.2.[8-9]"]}`))
+	const want = `{"name":"a2","addresses":["10.0.3.2","192.0.2.9"],"dnsNames":["a2","ip-2.example"]}`
+	if err != nil || !strings.Contains(got, want) {
+		t.Errorf("the inventory is %s, %v; want %s in it", got, err, want)
 	}
 }

@@ -38,13 +38,15 @@ func inventory(c *cluster.Cluster) (string, error) {
 }
 
 // nodeOf is what the cluster file says that a host is reached by. A cloud controller manager may tell the kubelet its
-// public address, too.
+// public address, too. The addresses of its Node count for nothing: a kubelet can write them itself.
 func nodeOf(h v1alpha1.Host) node {
 	names, addresses := []string{h.Name}, slices.Clone(h.InternalAddresses)
-	if a, err := netip.ParseAddr(h.Address); err != nil {
-		names = append(names, h.Address)
-	} else {
-		addresses = append(addresses, a.String())
+	for _, san := range append([]string{h.Address}, h.KubeletSANs...) {
+		if a, err := netip.ParseAddr(san); err != nil {
+			names = append(names, san)
+		} else {
+			addresses = append(addresses, a.String())
+		}
 	}
 	slices.Sort(names)
 	slices.Sort(addresses)
