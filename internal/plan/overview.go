@@ -209,7 +209,11 @@ func dangers(p *Plan) []*danger {
 				add(color, s.Host, "all that the cluster stored there is lost")
 				continue
 			case r.Action == Remove:
-				add(color, s.Host, fmt.Sprintf("%s is removed", r.Resource))
+				what := fmt.Sprintf("%s is removed", r.Resource)
+				if len(r.Changes) > 0 && r.Changes[0].Why != "" {
+					what, color = what+" ("+r.Changes[0].Why+")", yellow
+				}
+				add(color, s.Host, what)
 				continue
 			}
 			host := s.Host

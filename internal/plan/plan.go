@@ -211,13 +211,26 @@ func Make(in Input) (*Plan, error) {
 			c := StepChange{Step: s, ID: s.StepID}
 			for _, id := range d.removals {
 				c.Changes = append(c.Changes, ResourceChange{Resource: id, Action: Remove,
-					Changes: []resource.Change{{What: "present", Old: "present", New: "as it was before"}}})
+					Changes: []resource.Change{{What: "present", Old: "present", New: "as it was before",
+						Why: afterRemoval(byHost[h], id)}}})
 			}
 			p.Steps = append(p.Steps, c)
 			p.Graph = append(p.Graph, s)
 		}
 	}
 	return p, nil
+}
+
+// afterRemoval names the restart that follows in the next round once a resource is gone; empty if none does.
+func afterRemoval(steps []Step, id resource.ID) string {
+	for _, s := range steps {
+		for _, r := range s.Resources {
+			if resource.Reads(r, id) {
+				return r.ID().String() + " restarts afterwards"
+			}
+		}
+	}
+	return ""
 }
 
 // reset is what comes of resetting a host.

@@ -163,6 +163,11 @@ func (u Unit) Apply(ctx context.Context, env *resource.Env, _ resource.Observed)
 
 // Fire makes it so, and if it shall run restarts it, or has it read again where that is enough.
 func (u Unit) Fire(ctx context.Context, env *resource.Env, by []resource.ID) error {
+	if slices.ContainsFunc(by, u.Reads) { // systemd does not notice a drop-in whose directory is new
+		if err := env.Systemd.DaemonReload(ctx); err != nil {
+			return err
+		}
+	}
 	if u.restarts(by) {
 		return u.set(ctx, env, func(ctx context.Context, _ string) error { return u.restart(ctx, env) })
 	}
