@@ -3,6 +3,8 @@ package plan
 import (
 	"slices"
 	"strings"
+
+	"github.com/kubewright/kubewright/internal/resource"
 )
 
 // Goal is what steps wait for by name, whoever brings it about. Its values are the same wherever it is named.
@@ -41,7 +43,12 @@ func Wire(steps []Step) []Step {
 		for _, g := range s.Restarts {
 			for _, id := range by[g] {
 				provider := steps[index[id]]
-				s.Restores = append(s.Restores, provider.Ensures...)
+				for _, p := range provider.Ensures {
+					// A provider that is not waited for may have yet to write what such a probe follows.
+					if _, follows := p.(resource.Follower); !follows || slices.Contains(s.Needs, g) {
+						s.Restores = append(s.Restores, p)
+					}
+				}
 				if provider.Group != s.Group && !slices.Contains(s.OtherGroups, provider.Group) {
 					s.OtherGroups = append(s.OtherGroups, provider.Group)
 				}

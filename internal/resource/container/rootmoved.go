@@ -1,0 +1,221 @@
+package container
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/kubewright/kubewright/internal/resource"
+)
+
+// ConfigPath is the configuration of containerd.
+const ConfigPath = "/etc/containerd/config.toml"
+
+// RootIn is the root that a configuration names, if Kubewright wrote it.
+func RootIn(config []byte) string {
+	if !bytes.HasPrefix(config, []byte("# Kubewright wrote this")) {
+		return ""
+	}
+	root, _ := strconv.Unquote(quotedRoot(config)) // empty if there is none
+	return root
+}
+
+const rootKey = "\nroot = "
+
+func quotedRoot(config []byte) string {
+	_, rest, _ := strings.Cut(string(config), rootKey)
+	quoted, _ := strconv.QuotedPrefix(rest)
+	return quoted
+}
+
+// RootMoved is that containerd has its data in another directory than before. A containerd that is merely restarted
+// with an empty one has no images, and knows nothing of the containers that still run and hold their ports.
+//
+// Pods stop, the data is copied, and only then the configuration names the copy: wherever that is interrupted, the
+// configured root is complete. The old directory is left to the resource that made it.
+type RootMoved struct {
+	// To is the new root, which exists by the time this is applied.
+	To string `json:"to"`
+	// Pods are what runs from the old one.
+	Pods Pods `json:"pods"`
+	// Socket is where the runtime listens: "unix:///run/containerd/containerd.sock".
+	Socket string `json:"socket"`
+}
+
+// spare marks a directory that a move may empty: an unfinished copy, or a root that was left. So there is a way back.
+const spare = "/kubewright-spare-copy"
+
+func markSpare(env *resource.Env, dir string) error {
+	return env.Files.Write(dir+spare, resource.Attributes{Mode: 0o600}, strings.NewReader(""))
+}
+
+// ID is the same everywhere.
+func (RootMoved) ID() resource.ID { return resource.ID{Kind: "runtime-root", Name: "containerd"} }
+
+// Observe finds the root that data has to be moved "from", if there is one.
+func (r RootMoved) Observe(_ context.Context, env *resource.Env) (resource.Observed, error) {
+	o := resource.Observed{State: resource.Present}
+	config, err := resource.ReadIfThere(env, ConfigPath)
+	from := RootIn(config)
+	if err != nil || from == "" || from == r.To {
+		return o, err
+	}
+	if used, err := holdsData(env, from); err != nil || !used {
+		return o, err
+	}
+	o.Values = map[string]string{"from": from}
+	taken, err := holdsData(env, r.To)
+	if err != nil {
+		return o, err
+	}
+	if _, unmarked := env.Files.Stat(r.To + spare); taken && unmarked != nil || strings.HasPrefix(r.To, from+"/") {
+		o.Blocked = fmt.Sprintf("the data of containerd cannot move to %s, which is not an empty directory outside "+
+			"of %s; name one that is in runtime.root, or %[2]s again", r.To, from)
+	}
+	return o, nil
+}
+
+func holdsData(env *resource.Env, dir string) (bool, error) {
+	names, err := env.Files.List(dir)
+	if errors.Is(err, fs.ErrNotExist) {
+		return false, nil
+	}
+	return slices.ContainsFunc(names, func(name string) bool { return name != "lost+found" }), err
+}
+
+// Diff is the move.
+func (r RootMoved) Diff(o resource.Observed) []resource.Change {
+	if o.Value("from") == "" {
+		return nil
+	}
+	return []resource.Change{{What: "directory", Old: o.Value("from"), New: r.To, Why: "all Pods restart",
+		Disturbs: true}}
+}
+
+// Apply moves the data. Whatever fails, the runtime and the kubelet are started again.
+func (r RootMoved) Apply(ctx context.Context, env *resource.Env, o resource.Observed) (err error) {
+	from := o.Value("from")
+	if err := r.makeRoom(ctx, env, from); err != nil {
+		return err
+	}
+	if err := r.tryOverlay(ctx, env, from); err != nil {
+		return err
+	}
+	start := func(unit string) { err = errors.Join(err, env.Systemd.Start(context.WithoutCancel(ctx), unit)) }
+	kubelet, err := env.Systemd.Unit(ctx, r.Pods.Kubelet)
+	if err != nil {
+		return fmt.Errorf("asking systemd for %s: %w", r.Pods.Kubelet, err)
+	}
+	if kubelet.Runs() || kubelet.MayStart() {
+		defer start(r.Pods.Kubelet)
+		if err := env.Systemd.Stop(ctx, r.Pods.Kubelet); err != nil {
+			return err
+		}
+	}
+	r.endContainers(ctx, env)
+	if err := r.Pods.stop(ctx, env); err != nil {
+		return err
+	}
+	defer start(r.Pods.Runtime)
+	if err := env.Systemd.Stop(ctx, r.Pods.Runtime); err != nil {
+		return err
+	}
+	return r.move(ctx, env, from)
+}
+
+// makeRoom removes a spare copy, and fails before anything stops if a whole one does not fit.
+func (r RootMoved) makeRoom(ctx context.Context, env *resource.Env, from string) error {
+	if err := env.Files.Clear(r.To); err != nil {
+		return err
+	}
+	// Its exit code is ignored: files of running containers vanish while it counts.
+	out, err := env.Exec.Run(ctx, resource.Command{Name: "du", Args: []string{"-sk", from + "/."}})
+	if err != nil {
+		return fmt.Errorf("measuring %s: %w", from, err)
+	}
+	var kib int64
+	if _, err := fmt.Sscan(out.Stdout, &kib); err != nil {
+		return fmt.Errorf("measuring %s: %s", from, out.Last())
+	}
+	return resource.NeedRoom(env, r.To, kib<<10, "the copy of "+from)
+}
+
+// tryOverlay fails if containers could not start from the new root, as on NFS. containerd itself runs there without a
+// complaint.
+func (r RootMoved) tryOverlay(ctx context.Context, env *resource.Env, from string) (err error) {
+	if used, err := holdsData(env, from+"/io.containerd.snapshotter.v1.overlayfs/snapshots"); err != nil || !used {
+		return err
+	}
+	if err := markSpare(env, r.To); err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, env.Files.Clear(r.To)) }()
+	// The mount ends with its namespace.
+	const try = `cd "$0" && mkdir l u w m && mount -t overlay -o lowerdir=l,upperdir=u,workdir=w overlay m && : >m/f`
+	out, err := env.Exec.Run(ctx, resource.Command{Name: "unshare", Args: []string{"--mount", "sh", "-c", try, r.To}})
+	if err != nil {
+		return fmt.Errorf("trying an overlay mount in %s: %w", r.To, err)
+	}
+	if out.Code != 0 {
+		why, _, _ := strings.Cut(out.Stderr, "\n")
+		return resource.BlockedError{Reason: fmt.Sprintf("containers need overlay mounts, which fail in %s (%s); "+
+			"name a directory on ext4 or XFS in runtime.root", r.To, why)}
+	}
+	return nil
+}
+
+// maxGrace bounds how long one container keeps all others of its host down.
+const maxGrace = 2 * time.Minute
+
+// endContainers gives containers their grace period; etcd comes last, since an API server hangs without it. Errors do
+// not matter: what is left is removed by force, and that is checked.
+func (r RootMoved) endContainers(ctx context.Context, env *resource.Env) {
+	env.Tell("stopping Pods")
+	ctx, cancel := context.WithTimeout(ctx, 2*maxGrace)
+	defer cancel()
+	pods, _ := env.CRI.Pods(ctx, r.Socket, nil)
+	for _, etcd := range []bool{false, true} {
+		var ending sync.WaitGroup
+		for _, pod := range pods {
+			if strings.HasPrefix(pod.GetMetadata().GetName(), "etcd-") != etcd {
+				continue
+			}
+			containers, _ := env.CRI.Containers(ctx, r.Socket, pod.GetId())
+			for _, c := range containers {
+				grace, _ := time.ParseDuration(c.GetAnnotations()["io.kubernetes.pod.terminationGracePeriod"] + "s")
+				ending.Go(func() { _ = env.CRI.StopContainer(ctx, r.Socket, c.GetId(), min(grace, maxGrace)) })
+			}
+		}
+		ending.Wait()
+	}
+}
+
+// move copies the data of a stopped runtime, and has the configuration name the copy.
+func (r RootMoved) move(ctx context.Context, env *resource.Env, from string) error {
+	if err := markSpare(env, r.To); err != nil {
+		return err
+	}
+	env.Tell("copying " + from + " to " + r.To)
+	// Layers have hard links, whiteouts and extended attributes.
+	for _, command := range [][]string{{"cp", "-a", from + "/.", r.To}, {"sync", "-f", r.To}} {
+		if _, err := env.Output(ctx, command[0], command[1:]...); err != nil {
+			return errors.Join(fmt.Errorf("%w; containerd stays in %s", err, from), env.Files.Clear(r.To))
+		}
+	}
+	config, err := resource.ReadFile(env, ConfigPath)
+	if err != nil {
+		return err
+	}
+	moved := strings.Replace(string(config), rootKey+quotedRoot(config), rootKey+strconv.Quote(r.To), 1)
+	if err := env.Files.Write(ConfigPath, resource.Attributes{Mode: 0o644}, strings.NewReader(moved)); err != nil {
+		return err
+	}
+	return errors.Join(env.Files.Remove(r.To+spare), markSpare(env, from))
+}

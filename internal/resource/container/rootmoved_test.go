@@ -1,0 +1,73 @@
+package container_test
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/container"
+	"github.com/kubewright/kubewright/internal/resource/resourcetest"
+)
+
+// However a move ends, the configuration names a whole root, and the runtime and the kubelet run.
+func TestRootMoves(t *testing.T) {
+	for _, c := range []struct {
+		name, to, size string
+		there          map[string]string
+		fails          string // an operation
+		err, root      string
+		podsStay       bool
+	}{
+		{name: "to a new disk", to: "/new", size: "1", root: "/new"},
+		{name: "after an interruption", to: "/new", size: "1", root: "/new",
+			there: map[string]string{"/new/half": "", "/new/kubewright-spare-copy": ""}},
+		{name: "onto files of others", to: "/new", size: "1", there: map[string]string{"/new/theirs": ""},
+			err: "not an empty directory", root: "/old", podsStay: true},
+		{name: "into itself", to: "/old/in", size: "1", err: "outside of /old", root: "/old", podsStay: true},
+		{name: "to a small disk", to: "/new", size: "999999999", err: "are free", root: "/old", podsStay: true},
+		{name: "the copy fails", to: "/new", size: "1", fails: "run cp", err: "stays in /old", root: "/old"},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			m, env := podHost(t, nil)
+			m.SetProgram("crictl", removes(env, "a", "b"))
+			m.SetProgram("du", says(c.size+"\t/old/.\n"))
+			m.SetProgram("cp", says(""))
+			m.SetProgram("sync", says(""))
+			resourcetest.All(resourcetest.Write("/old/meta.db", ""), resourcetest.Write(c.to+"/lost+found/x", ""),
+				resourcetest.Write(container.ConfigPath, "# Kubewright wrote this\nroot = \"/old\"\n"))(t, m, env)
+			for path, content := range c.there {
+				resourcetest.Write(path, content)(t, m, env)
+			}
+			m.Before = func(op string) error {
+				if c.fails != "" && strings.HasPrefix(op, c.fails) {
+					return errors.New("I/O error")
+				}
+				return nil
+			}
+			err := resource.Ensure(t.Context(), env, container.RootMoved{To: c.to, Pods: pods})
+			if (err == nil) != (c.err == "") || !strings.Contains(fmt.Sprint(err), c.err) {
+				t.Errorf("the error is %v; want %q", err, c.err)
+			}
+			if config, _ := resource.ReadFile(env, container.ConfigPath); container.RootIn(config) != c.root {
+				t.Errorf("the configuration is %s; want the root %s", config, c.root)
+			}
+			if tasks, _ := env.Files.List(pods.Tasks); len(tasks) > 0 != c.podsStay {
+				t.Errorf("the containers are %q", tasks)
+			}
+			if _, err := env.Files.Stat("/new/half"); err == nil {
+				t.Error("an unfinished copy is left")
+			}
+			back, err := container.RootMoved{To: "/old"}.Observe(t.Context(), env)
+			if err != nil || back.Blocked != "" {
+				t.Errorf("there is no way back: %s, %v", back.Blocked, err)
+			}
+			for _, unit := range []string{pods.Kubelet, pods.Runtime} {
+				if s, err := env.Systemd.Unit(t.Context(), unit); err != nil || !s.Runs() {
+					t.Errorf("%s is %s, %v", unit, s.Active, err)
+				}
+			}
+		})
+	}
+}
