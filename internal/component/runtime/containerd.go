@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/bundle"
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/component"
@@ -33,8 +34,9 @@ func containerdEngine() engine {
 			return []string{"ca-certificates"}
 		},
 		programs: []string{"runc", "containerd-shim-runc-v2", "containerd", "ctr", "crictl", "cni"},
-		resources: func(in component.Context, f facts.Host, pause string) []resource.Resource {
-			config := files.NewFile("/etc/containerd/config.toml", containerdConfig(in.Cluster, f, pause))
+		resources: func(in component.Context, h v1alpha1.Host, pause string) []resource.Resource {
+			f := in.Hosts[h.Name]
+			config := files.NewFile(container.ConfigPath, containerdConfig(in.Cluster, f, pause))
 			unit := files.NewFile("/etc/systemd/system/"+containerdUnit, containerdService(in, f))
 			list := []resource.Resource{
 				// containerd makes these itself, with these modes; here they stand so that they go with it.
@@ -44,24 +46,23 @@ func containerdEngine() engine {
 				files.Directory{Path: "/etc/cni/net.d", Purge: true}, // network plugins put their configuration there
 				files.Directory{Path: "/var/lib/cni", Purge: true},   // and remember there which addresses Pods have
 				files.Directory{Path: "/etc/containerd"},
-				config,
 			}
-			list = append(list, registries(in.Cluster)...)
+			if rootMoves(in, h) {
+				list = append(list, container.RootMoved{To: in.Cluster.Runtime.Root, Pods: containerdPods(),
+					Socket: "unix://" + containerdSocket})
+			}
+			list = append(append(list, config), registries(in.Cluster)...)
+			restart := []resource.ID{config.ID(), unit.ID(), files.Program{Name: "containerd"}.ID()}
+			read := append(proxyFiles(in.Cluster, h), component.DropIns(in.Cluster, h, containerdUnit)...)
+			for _, file := range read {
+				list, restart = append(list, file), append(restart, file.ID())
+			}
 			return append(list,
 				files.NewFile("/etc/crictl.yaml", crictlConfig),
 				unit,
-				systemd.Unit{Name: containerdUnit, Active: true, Enabled: true,
-					RestartOn: []resource.ID{config.ID(), unit.ID(), files.Program{Name: "containerd"}.ID()}},
+				systemd.Unit{Name: containerdUnit, Active: true, Enabled: true, RestartOn: restart},
 				podNetwork(in),
-				container.Pods{
-					Kubelet: kubeletUnit, Runtime: containerdUnit,
-					Remove: []string{bundle.ProgramPath("crictl"), "--runtime-endpoint",
-						"unix://" + containerdSocket, "--timeout", "2m", "rmp", "--all", "--force"},
-					Tasks:      "/run/containerd/io.containerd.runtime.v2.task/k8s.io",
-					Mounts:     []string{kubeletRoot, "/run/containerd"},
-					Namespaces: "/run/netns/cni-", // pkg/netns of containerd
-					Slice:      "kubepods.slice",
-				},
+				containerdPods(),
 			)
 		},
 		ensures: []resource.Probe{
@@ -71,6 +72,18 @@ func containerdEngine() engine {
 		images: func(in component.Context, images []containerd.Image) resource.Resource {
 			return containerd.Images{Images: images, Socket: containerdSocket, Root: in.Cluster.Runtime.Root}
 		},
+	}
+}
+
+func containerdPods() container.Pods {
+	return container.Pods{
+		Kubelet: kubeletUnit, Runtime: containerdUnit,
+		Remove: []string{bundle.ProgramPath("crictl"), "--runtime-endpoint",
+			"unix://" + containerdSocket, "--timeout", "2m", "rmp", "--all", "--force"},
+		Tasks:      "/run/containerd/io.containerd.runtime.v2.task/k8s.io",
+		Mounts:     []string{kubeletRoot, "/run/containerd"},
+		Namespaces: "/run/netns/cni-", // pkg/netns of containerd
+		Slice:      "kubepods.slice",
 	}
 }
 
@@ -134,7 +147,7 @@ Documentation=https://containerd.io
 After=network.target local-fs.target dbus.service
 
 [Service]
-` + in.ToolsInPath() + `ExecStartPre=-/sbin/modprobe overlay
+` + in.ToolsInPath() + proxySetting(in.Cluster) + `ExecStartPre=-/sbin/modprobe overlay
 ExecStart=` + bundle.ProgramPath("containerd") + `
 
 Type=notify

@@ -34,7 +34,7 @@ type engine struct {
 	// programs of the bundle that make it up, in the order in which they come.
 	programs []string
 	// resources are what it is on a host, after its binaries.
-	resources func(in component.Context, f facts.Host, pause string) []resource.Resource
+	resources func(in component.Context, h v1alpha1.Host, pause string) []resource.Resource
 	// ensures is what has to be healthy then.
 	ensures []resource.Probe
 	// images are loaded into it.
@@ -68,8 +68,11 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 		id := plan.StepID{Host: h.Name, Name: Step}
 		s := plan.Step{
 			StepID: id, Group: cluster.GroupOf(h),
-			Resources: slices.Concat(programs, e.resources(in, f, pause)), Ensures: e.ensures,
+			Resources: slices.Concat(programs, e.resources(in, h, pause)), Ensures: e.ensures,
 			Needs: []plan.Goal{component.Prepared(h.Name)},
+		}
+		if rootMoves(in, h) {
+			s.Restarts, problems = stoppedByMove(in, h), append(problems, moveWarning(in, h))
 		}
 		load := plan.Step{
 			StepID:    plan.StepID{Host: h.Name, Name: Images},

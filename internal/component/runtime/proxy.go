@@ -1,0 +1,50 @@
+package runtime
+
+import (
+	"fmt"
+	"net/url"
+	"slices"
+	"strings"
+
+	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/cluster"
+	"github.com/kubewright/kubewright/internal/resource/files"
+)
+
+// proxyPath holds the variables. They are not in the unit: systemd shows those of a unit to every user.
+const proxyPath = "/etc/containerd/proxy.env"
+
+// proxySetting is the line of the runtime's unit that reads them; empty without a proxy.
+func proxySetting(c *cluster.Cluster) string {
+	if c.Runtime.Proxy == nil {
+		return ""
+	}
+	return "EnvironmentFile=" + proxyPath + "\n"
+}
+
+// proxyFiles has the file with the variables, if there is a proxy.
+func proxyFiles(c *cluster.Cluster, h v1alpha1.Host) []files.File {
+	p := c.Runtime.Proxy
+	if p == nil {
+		return nil
+	}
+	address := p.URL
+	if p.Credentials != nil { // quotes and line ends are percent-encoded
+		login := url.UserPassword(p.Credentials.Username, c.ProxyPassword)
+		address = strings.Replace(address, "://", "://"+login.String()+"@", 1)
+	}
+	f := files.NewFile(proxyPath, fmt.Sprintf(
+		"# Kubewright wrote this, and writes it again when it is changed here: change runtime in the cluster file.\n"+
+			"HTTP_PROXY='%s'\nHTTPS_PROXY='%s'\nNO_PROXY='%s'\n", address, address, strings.Join(noProxy(c, h), ",")))
+	f.Mode, f.Secret = 0o600, true
+	return []files.File{f}
+}
+
+// noProxy is what a host reaches directly. CNI plugins inherit the variables, and some of them ask the API. Other
+// hosts are not in it: one that comes or goes must not restart the runtimes of all.
+func noProxy(c *cluster.Cluster, h v1alpha1.Host) []string {
+	list := slices.Concat([]string{"localhost", "127.0.0.0/8", "::1", h.Name}, h.InternalAddresses,
+		[]string{c.Endpoint.Name, c.Endpoint.Address, ".svc", "." + c.Network.DNSDomain},
+		c.Network.PodRanges, c.Network.ServiceRanges, c.Runtime.Proxy.NoProxy)
+	return slices.DeleteFunc(list, func(entry string) bool { return entry == "" })
+}

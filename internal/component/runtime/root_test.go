@@ -1,0 +1,33 @@
+package runtime
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/kubewright/kubewright/internal/cluster"
+	"github.com/kubewright/kubewright/internal/component"
+	"github.com/kubewright/kubewright/internal/facts"
+	"github.com/kubewright/kubewright/internal/plan"
+	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/container"
+	"github.com/kubewright/kubewright/internal/resource/systemd"
+)
+
+// A host that moves its root is done when its etcd answers again, by whichever manifest: a new one comes later.
+func TestMoveWaitsForEtcd(t *testing.T) {
+	c, f := load(t, settings), server
+	f.Kubernetes.Manifests = map[string]string{"etcd.yaml": "etcd:3"}
+	answers := systemd.HTTPAnswers{Name: "etcd"}
+	member := plan.Step{Group: cluster.ControlPlanes, Provides: []plan.Goal{component.Member(c.MainEtcd(), "cp1")},
+		Ensures: []resource.Probe{container.StaticPodRuns{Name: "etcd"}, answers}}
+	for before, want := range map[string][]resource.Probe{settings: nil, "": {answers}} {
+		f.Kubernetes.RuntimeRoot = container.RootIn([]byte(containerdConfig(load(t, before), f, "pause")))
+		steps, warnings := Steps(component.Context{Cluster: c, Hosts: map[string]facts.Host{"cp1": f},
+			Bundle: testBundle()})
+		got := plan.Wire(append(steps, member))[0].Restores
+		same := slices.EqualFunc(got, want, func(a, b resource.Probe) bool { return a.ID() == b.ID() })
+		if !same || len(warnings) != len(want) {
+			t.Errorf("from %q it waits for %v and warns of %v", f.Kubernetes.RuntimeRoot, got, warnings)
+		}
+	}
+}
