@@ -17,37 +17,10 @@ import (
 // imageName is what Pods name.
 const imageName = "kubewright.dev/testserver:1"
 
-// writeImage writes an image whose only file is this program.
+// writeImage writes the image as an archive.
 func writeImage(w io.Writer) error {
-	program, err := os.ReadFile("/proc/self/exe")
+	image, err := ownImage()
 	if err != nil {
-		return err
-	}
-	var files bytes.Buffer
-	t := tar.NewWriter(&files)
-	if err := t.WriteHeader(&tar.Header{Name: "testserver", Mode: 0o755, Size: int64(len(program))}); err != nil {
-		return err
-	}
-	if _, err := t.Write(program); err != nil {
-		return err
-	}
-	if err := t.Close(); err != nil {
-		return err
-	}
-	layer, err := tarball.LayerFromOpener(func() (io.ReadCloser, error) {
-		return io.NopCloser(bytes.NewReader(files.Bytes())), nil
-	})
-	if err != nil {
-		return err
-	}
-	image, err := mutate.ConfigFile(empty.Image, &v1.ConfigFile{
-		Architecture: runtime.GOARCH, OS: "linux",
-		Config: v1.Config{Entrypoint: []string{"/testserver"}}, RootFS: v1.RootFS{Type: "layers"},
-	})
-	if err != nil {
-		return err
-	}
-	if image, err = mutate.AppendLayers(image, layer); err != nil {
 		return err
 	}
 	tag, err := name.NewTag(imageName)
@@ -55,4 +28,37 @@ func writeImage(w io.Writer) error {
 		return err
 	}
 	return tarball.Write(tag, image, w)
+}
+
+// ownImage is an image whose only file is this program.
+func ownImage() (v1.Image, error) {
+	program, err := os.ReadFile("/proc/self/exe")
+	if err != nil {
+		return nil, err
+	}
+	var files bytes.Buffer
+	t := tar.NewWriter(&files)
+	if err := t.WriteHeader(&tar.Header{Name: "testserver", Mode: 0o755, Size: int64(len(program))}); err != nil {
+		return nil, err
+	}
+	if _, err := t.Write(program); err != nil {
+		return nil, err
+	}
+	if err := t.Close(); err != nil {
+		return nil, err
+	}
+	layer, err := tarball.LayerFromOpener(func() (io.ReadCloser, error) {
+		return io.NopCloser(bytes.NewReader(files.Bytes())), nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	image, err := mutate.ConfigFile(empty.Image, &v1.ConfigFile{
+		Architecture: runtime.GOARCH, OS: "linux",
+		Config: v1.Config{Entrypoint: []string{"/testserver"}}, RootFS: v1.RootFS{Type: "layers"},
+	})
+	if err != nil {
+		return nil, err
+	}
+	return mutate.AppendLayers(image, layer)
 }

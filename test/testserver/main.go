@@ -17,6 +17,8 @@ const usage = `usage:
   testserver serve PORT                    answers /hostname and /healthz
   testserver connect HOST:PORT             ends well if somebody listens there
   testserver deny PORT CERTIFICATE KEY     an admission webhook that refuses every request
+  testserver registry PORT PASSWORDFILE    a registry with logins that has the image of this program
+  testserver proxy PORT TO PASSWORDFILE    an HTTP proxy with a login that leads to the local port TO
   testserver image                         writes an image of this program, for "ctr images import"`
 
 func main() {
@@ -42,6 +44,15 @@ func run(args []string) error {
 	case len(args) == 4 && args[0] == "deny":
 		http.HandleFunc("/", deny)
 		return http.ListenAndServeTLS(":"+args[1], args[2], args[3], nil)
+	case len(args) == 3 && args[0] == "registry", len(args) == 4 && args[0] == "proxy":
+		password, err := os.ReadFile(args[len(args)-1])
+		if err != nil {
+			return err
+		}
+		if args[0] == "proxy" {
+			return serveProxy(args[1], args[2], string(password))
+		}
+		return serveRegistry(args[1], string(password))
 	case len(args) == 1 && args[0] == "image":
 		return writeImage(os.Stdout)
 	}

@@ -1,0 +1,119 @@
+package main
+
+import (
+	"cmp"
+	"encoding/base64"
+	"fmt"
+	"io"
+	"log"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"path"
+	"strconv"
+	"strings"
+
+	v1 "github.com/google/go-containerregistry/pkg/v1"
+)
+
+// serveRegistry serves the image of this program as USER/basic and USER/token, by the way to log in. Each user may read
+// only its own. The certificate is one that nobody trusts.
+func serveRegistry(port, password string) error {
+	image, err := ownImage()
+	if err != nil {
+		return err
+	}
+	content, err := contentOf(image)
+	if err != nil {
+		return err
+	}
+	mux := http.NewServeMux()
+	mux.HandleFunc("GET /token", func(w http.ResponseWriter, r *http.Request) {
+		token := strings.TrimPrefix(r.Header.Get("Authorization"), "Basic ")
+		_, _ = fmt.Fprintf(w, `{"token": %q}`, cmp.Or(token, "anonymous"))
+	})
+	mux.HandleFunc("GET /v2/{owner}/{way}/", func(w http.ResponseWriter, r *http.Request) {
+		scheme := map[string]string{"basic": "Basic", "token": "Bearer"}[r.PathValue("way")]
+		user := userOf(r.Header.Get("Authorization"), scheme, password)
+		log.Printf("%s %s as %q", r.Method, r.URL, user)
+		switch user {
+		case "":
+			w.Header().Set("WWW-Authenticate", scheme+` realm="https://`+r.Host+`/token"`)
+			w.WriteHeader(http.StatusUnauthorized)
+		case r.PathValue("owner"):
+			b, isBlob := content[path.Base(r.URL.Path)]
+			if !isBlob {
+				b = content["manifest"]
+				w.Header().Set("Content-Type", "application/vnd.docker.distribution.manifest.v2+json")
+			}
+			w.Header().Set("Content-Length", strconv.Itoa(len(b)))
+			_, _ = w.Write(b)
+		default:
+			w.WriteHeader(http.StatusForbidden)
+		}
+	})
+	listener, err := net.Listen("tcp", ":"+port)
+	if err != nil {
+		return err
+	}
+	(&httptest.Server{Listener: listener, Config: &http.Server{Handler: mux}}).StartTLS()
+	select {}
+}
+
+// contentOf is the "manifest" of an image, and its blobs by digest.
+func contentOf(image v1.Image) (map[string][]byte, error) {
+	m, err := image.Manifest()
+	if err != nil {
+		return nil, err
+	}
+	content := map[string][]byte{}
+	for _, d := range append(m.Layers, m.Config) {
+		blob, err := image.LayerByDigest(d.Digest)
+		if err != nil {
+			return nil, err
+		}
+		r, err := blob.Compressed()
+		if err != nil {
+			return nil, err
+		}
+		if content[d.Digest.String()], err = io.ReadAll(r); err != nil {
+			return nil, err
+		}
+	}
+	content["manifest"], err = image.RawManifest()
+	return content, err
+}
+
+// userOf is who logs in by a header; empty if nobody does, or with another password.
+func userOf(header, scheme, password string) string {
+	login, err := base64.StdEncoding.DecodeString(strings.TrimPrefix(header, scheme+" "))
+	if user, given, _ := strings.Cut(string(login), ":"); err == nil && given == password {
+		return user
+	}
+	return ""
+}
+
+// serveProxy leads every CONNECT to one port of this machine, whichever host is asked for.
+func serveProxy(port, to, password string) error {
+	return http.ListenAndServe(":"+port, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		log.Print(r.Method, " ", r.Host)
+		if userOf(r.Header.Get("Proxy-Authorization"), "Basic", password) == "" {
+			w.WriteHeader(http.StatusProxyAuthRequired)
+			return
+		}
+		server, err := net.Dial("tcp", "127.0.0.1:"+to)
+		if err != nil {
+			w.WriteHeader(http.StatusBadGateway)
+			return
+		}
+		defer func() { _ = server.Close() }()
+		client, _, err := http.NewResponseController(w).Hijack()
+		if err != nil {
+			return
+		}
+		defer func() { _ = client.Close() }()
+		_, _ = io.WriteString(client, "HTTP/1.1 200 OK\r\n\r\n")
+		go func() { _, _ = io.Copy(client, server) }() // until both are closed
+		_, _ = io.Copy(server, client)
+	}))
+}
