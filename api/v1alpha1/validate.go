@@ -283,7 +283,7 @@ func (v *validation) expandHost(field string, h Host) []Host {
 	for i, n := range names {
 		list[i] = h
 		list[i].Name = n
-		list[i].Address, list[i].InternalAddresses = "", nil
+		list[i].Address, list[i].InternalAddresses, list[i].KubeletSANs = "", nil, nil
 	}
 	spread := func(field, value string, set func(h *Host, address string)) []string {
 		addresses := v.expandAddressField(field, value)
@@ -301,6 +301,10 @@ func (v *validation) expandHost(field string, h Host) []Host {
 		return addresses
 	}
 	spread(field+".address", h.Address, func(h *Host, a string) { h.Address = a })
+	for i, value := range h.KubeletSANs {
+		spread(fmt.Sprintf("%s.kubeletSANs[%d]", field, i), value,
+			func(h *Host, a string) { h.KubeletSANs = append(h.KubeletSANs, a) })
+	}
 	families := map[bool]bool{}
 	for i, value := range h.InternalAddresses {
 		at := fmt.Sprintf("%s.internalAddresses[%d]", field, i)
@@ -448,6 +452,7 @@ func (v *validation) checkRuntime(r Runtime) {
 		v.checkOwnDirectory("runtime.root", r.Root, defaultRuntimeRoot)
 	}
 	v.between("runtime.maxConcurrentDownloads", r.MaxConcurrentDownloads, 1, 100)
+	v.checkProxy(r.Proxy)
 }
 
 // checkOwnDirectory checks a directory that belongs to one program, which usually has another.

@@ -27,6 +27,7 @@ import (
 	"github.com/kubewright/kubewright/internal/facts"
 	"github.com/kubewright/kubewright/internal/pki"
 	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/container"
 	"github.com/kubewright/kubewright/internal/resource/credential"
 	"github.com/kubewright/kubewright/internal/resource/etcdmember"
 	"github.com/kubewright/kubewright/internal/resource/systemd"
@@ -94,6 +95,7 @@ func (g *gathering) kubernetes() facts.Kubernetes {
 	if server := serverOf(g.content("/etc/kubernetes/admin.conf")); server != "" {
 		k.Settings[facts.Endpoint] = server
 	}
+	k.RuntimeRoot = container.RootIn(g.content(container.ConfigPath))
 	k.Etcd = g.etcd(facts.MainEtcd, of[facts.MainEtcd])
 	k.Events = g.etcd(facts.EventsEtcd, of[facts.EventsEtcd])
 	k.Joined = g.there("/etc/kubernetes/kubelet.conf") &&

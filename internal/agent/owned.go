@@ -341,7 +341,7 @@ func (l *ownedList) mark(changes resource.ID, readers []resource.Resource, boot 
 	dirty := false
 	for _, r := range readers {
 		t, ok := r.(resource.Triggered)
-		if !ok || !slices.Contains(t.TriggeredBy(), changes) {
+		if !ok || !slices.Contains(t.TriggeredBy(), changes) && !resource.Reads(r, changes) {
 			continue
 		}
 		i := slices.IndexFunc(l.marks, func(m mark) bool { return m.ID == r.ID() })

@@ -39,6 +39,8 @@ type Cluster struct {
 	Stores []Store
 	// StatisticsPassword is what endpoint.keepalived.statistics wants to be shown; a secret.
 	StatisticsPassword string
+	// ProxyPassword is that of runtime.proxy; a secret.
+	ProxyPassword string
 }
 
 // Registry is an image registry with what its references lead to.
@@ -118,6 +120,11 @@ func Load(ctx context.Context, spec *v1alpha1.Cluster, dir string) (*Cluster, er
 	if s := spec.Endpoint.Keepalived.Statistics; s.Wanted() {
 		if c.StatisticsPassword, err = password(ctx, s.Credentials, dir); err != nil {
 			wrong = append(wrong, fmt.Errorf("endpoint.keepalived.statistics.credentials: %w", err))
+		}
+	}
+	if p := spec.Runtime.Proxy; p != nil && p.Credentials != nil {
+		if c.ProxyPassword, err = password(ctx, *p.Credentials, dir); err != nil {
+			wrong = append(wrong, fmt.Errorf("runtime.proxy.credentials: %w", err))
 		}
 	}
 	if c.AuditPolicy, err = readAuditPolicy(dir, spec.Audit.Policy); err != nil {

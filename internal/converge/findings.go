@@ -479,6 +479,7 @@ func (v *seen) ofCluster(f *found, s Status) {
 			fmt.Sprintf("the certificate signing request (CSR) %s (%s) is pending since %s",
 				r.Name, r.Signer, r.Since.Format(time.RFC3339)),
 			"\"kubectl -n kube-system logs deployment/kubewright-approver\" shows why it is not approved; "+
+				"further names and addresses of a host belong in its kubeletSANs; "+
 				"if it is legitimate: \"kubectl certificate approve "+r.Name+"\"")
 	}
 }

@@ -28,6 +28,8 @@ type Kubernetes struct {
 	// Settings are the flags of its components that are fixed at cluster creation, by the names below; those that have
 	// none are left out.
 	Settings map[string]string `json:"settings,omitempty"`
+	// RuntimeRoot is where the runtime that Kubewright set up has its images; empty if there is none.
+	RuntimeRoot string `json:"runtimeRoot,omitempty"`
 	// Joined says that its kubelet has credentials of its own that have not expired.
 	Joined bool `json:"joined,omitempty"`
 	// KubeletVersion is that of the kubelet that was started last ("v1.37.1"); empty if it does not remember

@@ -140,9 +140,8 @@ func usersFiles(c *cluster.Cluster, h v1alpha1.Host, ours []resource.Resource) (
 	var list []resource.Resource
 	var wrong []plan.Finding
 	for _, f := range c.Files {
-		if len(f.Roles) > 0 && !slices.ContainsFunc(f.Roles, func(r v1alpha1.Role) bool {
-			return slices.Contains(h.Roles, r)
-		}) {
+		file, wanted := component.UsersFile(f, h)
+		if !wanted || component.IsDropIn(c, h, f.Path) {
 			continue
 		}
 		if taken[f.Path] {
@@ -151,12 +150,7 @@ func usersFiles(c *cluster.Cluster, h v1alpha1.Host, ours []resource.Resource) (
 				Remedy: "Take it out of files; hostPreparation says what can be set there"})
 			continue
 		}
-		owner, group, _ := strings.Cut(f.Owner, ":")
-		list = append(list, files.File{
-			Path: f.Path, Mode: f.Permissions(), Owner: owner, Group: group,
-			Digest: resource.DigestOf(f.Content), Content: f.Content,
-			Secret: f.Permissions()&0o004 == 0, // what not everybody there may read is nothing for plans
-		})
+		list = append(list, file)
 	}
 	return list, wrong
 }

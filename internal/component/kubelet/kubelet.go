@@ -154,7 +154,7 @@ func resources(in component.Context, h v1alpha1.Host, f facts.Host, program file
 		files.NewFile(dir+"/config.yaml", config),
 		files.NewFile(dir+"/kubeadm-flags.env", environment(in.Cluster, h)),
 		files.NewFile("/etc/systemd/system/"+unit, service(in.RuntimeUnit, in.ToolsInPath())),
-		files.NewFile("/etc/systemd/system/"+unit+".d/10-kubeadm.conf", dropIn(f, program, in.Cluster.Standalone(h))),
+		files.NewFile(systemd.KubeadmDropIn, dropIn(f, program, in.Cluster.Standalone(h))),
 	}
 	list := []resource.Resource{
 		files.Directory{Path: staticpod.Dir, Mode: 0o700}, // as kubeadm makes it
@@ -169,7 +169,7 @@ func resources(in component.Context, h v1alpha1.Host, f facts.Host, program file
 		files.NewFile(dir+"/instance-config.yaml", fmt.Sprintf("containerRuntimeEndpoint: %q\n", in.RuntimeEndpoint)),
 	}
 	var restart []resource.ID
-	for _, file := range written {
+	for _, file := range append(written, component.DropIns(in.Cluster, h, unit)...) {
 		list, restart = append(list, file), append(restart, file.ID())
 	}
 	credentials, joined := credentials(in.Cluster, h)
