@@ -3,9 +3,11 @@ package timesync
 import (
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/bundle"
+	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/component"
 	"github.com/kubewright/kubewright/internal/facts"
 	"github.com/kubewright/kubewright/internal/plan"
+	"github.com/kubewright/kubewright/internal/resource"
 )
 
 // Component is time synchronisation. provides says whether a bundle has packages for a host.
@@ -15,6 +17,7 @@ func Component(provides func(*bundle.Bundle, facts.Host) bool) component.Compone
 		Steps: func(c component.Context) ([]plan.Step, []plan.Finding) {
 			return Steps(Input{c, func(host string) bool { return provides(c.Bundle, c.Hosts[host]) }})
 		},
+		Probes:   probes,
 		Ports:    ports,
 		Packages: packages,
 		Replaces: Replaces(),
@@ -33,4 +36,15 @@ func packages(c component.Context, h v1alpha1.Host) []string {
 		return nil
 	}
 	return []string{"chrony"}
+}
+
+// probes are asked without facts, so each host tells by itself whether it got our chrony.
+func probes(c *cluster.Cluster, h v1alpha1.Host) []resource.Probe {
+	if c.TimeSync.Mode != chrony {
+		return nil
+	}
+	in := Input{Context: component.Context{Cluster: c}}
+	p := daemon{client: client}.right(in.isServer(h))
+	p.IfInstalled = true
+	return []resource.Probe{p}
 }

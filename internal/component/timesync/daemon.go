@@ -1,6 +1,8 @@
 package timesync
 
 import (
+	"path"
+
 	"github.com/kubewright/kubewright/internal/bundle"
 	"github.com/kubewright/kubewright/internal/component"
 	"github.com/kubewright/kubewright/internal/facts"
@@ -15,6 +17,9 @@ const Unit = "kubewright-chrony.service"
 // stateDir has what chrony learned of the clock.
 const stateDir = "/var/lib/kubewright-chrony"
 
+// client is chronyc of the bundle, in one place whatever its version.
+const client = "/opt/kubewright/chrony/chronyc"
+
 // daemon is where a host has chrony.
 type daemon struct {
 	unit, config, drift, client string
@@ -24,8 +29,7 @@ type daemon struct {
 
 func daemonOf(in component.Context, f facts.Host) daemon {
 	if image, found := in.HostImage("chrony"); found {
-		return daemon{Unit, "/etc/kubewright/chrony.conf", stateDir + "/drift",
-			image.Dir() + bundle.LaunchersDir + "/chronyc", &image}
+		return daemon{Unit, "/etc/kubewright/chrony.conf", stateDir + "/drift", client, &image}
 	}
 	if f.Packages == "dnf" {
 		return daemon{"chronyd.service", "/etc/chrony.conf", "/var/lib/chrony/drift", "chronyc", nil}
@@ -48,6 +52,7 @@ func (d daemon) resources(configuration string) []resource.Resource {
 	if d.image != nil {
 		service := files.NewFile(facts.UnitDir+"/"+Unit, d.service())
 		list = append(list, *d.image, files.Directory{Path: stateDir, Owner: "nobody", Purge: true}, service,
+			files.Link{Path: path.Dir(client), Target: d.image.Dir() + bundle.LaunchersDir},
 			systemd.Unit{Name: "chrony.service"}, systemd.Unit{Name: "chronyd.service"})
 		unit.RestartOn = append(unit.RestartOn, service.ID())
 	} else {
@@ -96,7 +101,7 @@ WantedBy=multi-user.target
 // right asks whether a clock is right. Of one that others follow, it is enough that chrony answers: when nobody outside
 // does, its own time is right, which chronyc does not call synchronised. The others have found somebody to follow, and
 // at most 2 seconds to correct; chronyc looks once, and is asked again.
-func (d daemon) right(serves bool) resource.Probe {
+func (d daemon) right(serves bool) systemd.Answers {
 	if serves {
 		return systemd.Answers{Name: "chrony", Command: []string{d.client, "-n", "tracking"}}
 	}

@@ -15,6 +15,8 @@ type Answers struct {
 	Name string `json:"name"`
 	// Command is the program and its arguments.
 	Command []string `json:"command"`
+	// IfInstalled says that a host without the program is healthy.
+	IfInstalled bool `json:"ifInstalled,omitempty"`
 }
 
 // ID names who answers.
@@ -33,6 +35,8 @@ func (p Answers) Check(ctx context.Context, env *resource.Env) (string, error) {
 		return "", ctx.Err()
 	case limited.Err() != nil:
 		return fmt.Sprintf("%s does not answer within %v", p.Name, resource.AnswerTime), nil
+	case errors.Is(err, fs.ErrNotExist) && p.IfInstalled:
+		return "", nil
 	case errors.Is(err, fs.ErrNotExist):
 		return "", fmt.Errorf("there is no program %s to ask %s with: %w", p.Command[0], p.Name, err)
 	case err != nil:

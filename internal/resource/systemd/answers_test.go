@@ -2,12 +2,14 @@ package systemd_test
 
 import (
 	"context"
+	"io/fs"
 	"strings"
 	"testing"
 	"testing/synctest"
 
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/fake"
+	"github.com/kubewright/kubewright/internal/resource/resourcetest"
 	"github.com/kubewright/kubewright/internal/resource/systemd"
 )
 
@@ -57,4 +59,16 @@ func TestAnswersInTime(t *testing.T) {
 			t.Error("a check that was called off says that all is healthy")
 		}
 	})
+}
+
+func TestAnswersIfInstalled(t *testing.T) {
+	for want, err := range map[string]error{"": fs.ErrNotExist, "clock: no daemon": nil} {
+		run := func(context.Context, resource.Command) (resource.Output, error) {
+			return resource.Output{Code: 1, Stderr: "no daemon"}, err
+		}
+		p := Answers{Name: "clock", Command: []string{"chronyc"}, IfInstalled: true}
+		if got, err := p.Check(t.Context(), &resource.Env{Exec: resourcetest.ExecFunc(run)}); got != want || err != nil {
+			t.Errorf("it says %q, %v; want %q", got, err, want)
+		}
+	}
 }
