@@ -40,7 +40,9 @@ func TestWhereProgramsComeFrom(t *testing.T) {
 			is: func(f *facts.Host) { f.AppArmor, f.Lacks = true, []string{facts.AppArmorParser, facts.HAProxy} }},
 		"a stripped Debian 13": {bundle: everything(), images: images,
 			says: "it has no /sbin/apparmor_parser, so AppArmor does not confine containers",
-			is:   func(f *facts.Host) { f.OS.Version, f.AppArmor, f.Lacks = "13", true, []string{facts.AppArmorParser} }},
+			is: func(f *facts.Host) {
+				f.OS.Version, f.AppArmor, f.Lacks = "13", true, []string{facts.AppArmorParser}
+			}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := recorded{file: planesFile + "endpoint: {kind: keepalived, address: 10.0.0.100}\n" +

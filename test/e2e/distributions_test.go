@@ -32,8 +32,13 @@ func TestDistributions(t *testing.T) {
 	o := newOperator(t, f, "")
 	for _, m := range []string{"m3", "m5"} {
 		o.on(t, m, must(t, "cat", "testdata/stranger.sh"))
-		f.machines(t, "kill", m)
-		f.machines(t, "start", m)
+	}
+	for _, m := range o.names(t) {
+		o.on(t, m, "sync")
+	}
+	f.machines(t, "kill", "--all") // a first boot runs units that no other does
+	f.machines(t, "start", "--all")
+	for _, m := range []string{"m3", "m5"} {
 		o.eventuallyOn(t, m, "firewalld to run", "firewall-cmd --state && echo runs", "runs")
 	}
 	cluster := func(priority int) {
@@ -154,7 +159,8 @@ func TestPackagesBecomeImages(t *testing.T) {
 	writer.more(t, 6)
 	t.Logf("API: %s", writer.end())
 	writer.stop()
-	if _, failed := writer.counts(); failed > 0 || len(writer.missing(t)) > 0 {
+	// The request that is in flight when a load balancer restarts cannot be saved, and there are two of them.
+	if _, failed := writer.counts(); failed > 2 || len(writer.missing(t)) > 0 {
 		t.Errorf("%d requests failed; missing writes: %q", failed, writer.missing(t))
 	}
 	o.nothing(t, "after packages became images")

@@ -35,6 +35,9 @@ func (p program) packaged() bool { return p.image == nil }
 // runs is a unit that is restarted when its image or one of some resources changes, and reloaded for its configuration.
 func (p program) runs(name string, config resource.Resource, restartOn ...resource.Resource) []resource.Resource {
 	unit := systemd.Unit{Name: name, Active: true, Enabled: true, ReloadOn: []resource.ID{config.ID()}}
+	if name == AddressUnit { // connections end while there is an address to say so from, or watches would hang for 45 s
+		unit.Pauses = Unit
+	}
 	for _, r := range slices.Concat(p.image, restartOn) {
 		unit.RestartOn = append(unit.RestartOn, r.ID())
 	}

@@ -66,7 +66,7 @@ func TestAnswersIfInstalled(t *testing.T) {
 		run := func(context.Context, resource.Command) (resource.Output, error) {
 			return resource.Output{Code: 1, Stderr: "no daemon"}, err
 		}
-		p := Answers{Name: "clock", Command: []string{"chronyc"}, IfInstalled: true}
+		p := systemd.Answers{Name: "clock", Command: []string{"chronyc"}, IfInstalled: true}
 		if got, err := p.Check(t.Context(), &resource.Env{Exec: resourcetest.ExecFunc(run)}); got != want || err != nil {
 			t.Errorf("it says %q, %v; want %q", got, err, want)
 		}

@@ -29,6 +29,8 @@ type Unit struct {
 	// EndFirst are static Pods that a kubelet would kill after its restart. They end gracefully instead, in this order,
 	// while it is stopped and cannot start them again.
 	EndFirst []resource.StaticPod `json:"endFirst,omitempty"`
+	// Pauses is another unit that, if it runs, is stopped while this one restarts.
+	Pauses string `json:"pauses,omitempty"`
 }
 
 // ID is its name.
@@ -150,6 +152,9 @@ func (u Unit) Trigger(o resource.Observed, by []resource.ID) resource.Change {
 	for _, p := range u.EndFirst {
 		pods = append(pods, p.Name)
 	}
+	if u.Pauses != "" {
+		pods = append(pods, u.Pauses)
+	}
 	if len(pods) > 0 {
 		why = append(why, "it restarts "+strings.Join(pods, ", "))
 	}
@@ -176,6 +181,16 @@ func (u Unit) Fire(ctx context.Context, env *resource.Env, by []resource.ID) err
 
 // restart never leaves the unit stopped, whatever becomes of the Pods or of the run.
 func (u Unit) restart(ctx context.Context, env *resource.Env) error {
+	if u.Pauses != "" {
+		other, err := env.Systemd.Unit(ctx, u.Pauses)
+		if err != nil {
+			return fmt.Errorf("asking systemd for %s: %w", u.Pauses, err)
+		}
+		if sd, anyway := env.Systemd, context.WithoutCancel(ctx); other.Runs() {
+			return errors.Join(sd.Stop(ctx, u.Pauses), sd.Stop(ctx, u.Name), sd.Start(anyway, u.Pauses),
+				sd.Start(anyway, u.Name))
+		}
+	}
 	if len(u.EndFirst) == 0 {
 		return env.Systemd.Restart(ctx, u.Name)
 	}

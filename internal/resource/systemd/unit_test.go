@@ -311,3 +311,30 @@ func TestPodsEndWhileTheUnitIsStopped(t *testing.T) {
 		}
 	}
 }
+
+func TestUnitPausesAnother(t *testing.T) {
+	m := fake.New("m", nil)
+	env := m.Env(nil)
+	u := systemd.Unit{Name: "a.service", Active: true, Pauses: "b.service"}
+	for _, each := range []systemd.Unit{u, {Name: "b.service", Active: true}} {
+		resourcetest.Write("/etc/systemd/system/"+each.Name, resourcetest.UnitText)(t, m, env)
+		if err := resource.Ensure(t.Context(), env, each); err != nil {
+			t.Fatal(err)
+		}
+	}
+	var did []string
+	m.Before = func(op string) error {
+		if strings.HasPrefix(op, "stop ") || strings.HasPrefix(op, "start ") {
+			did = append(did, op)
+		}
+		if op == "stop a.service" {
+			return errors.New("it hangs")
+		}
+		return nil
+	}
+	err := u.Fire(t.Context(), env, []resource.ID{{Kind: "file", Name: "/a"}})
+	const want = "stop b.service, stop a.service, start b.service, start a.service"
+	if got := strings.Join(did, ", "); got != want || err == nil {
+		t.Errorf("it does %q and says %v", got, err)
+	}
+}

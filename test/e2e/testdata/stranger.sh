@@ -16,4 +16,3 @@ sed -i 's,secure_path=.*,secure_path=/sbin:/bin:/usr/sbin:/usr/bin,' /etc/sudoer
 echo PATH=/usr/local/bin:/usr/bin:/usr/local/sbin:/usr/sbin >/etc/environment
 echo 'f /run/NetworkManager/resolv.conf' >/etc/tmpfiles.d/resolver.conf
 ln -sf /run/NetworkManager/resolv.conf /etc/resolv.conf
-sync
