@@ -60,7 +60,7 @@ func Gather(ctx context.Context, env *resource.Env) (facts.Host, error) {
 	}
 	f.Kubernetes = g.kubernetes()
 	f.Ways = g.ways()
-	f.NameServers = g.nameServers()
+	f.NameServers, f.DNS = g.nameServers(), g.dns(f.Resolver)
 	f.WritesHosts, f.HostsTemplate = g.writesHosts(f.OS)
 	_, err = env.Files.Stat("/lib/modules/" + f.Kernel)
 	f.LoadModules = capabilities&(1<<unix.CAP_SYS_MODULE) != 0 && err == nil

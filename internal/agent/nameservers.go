@@ -1,13 +1,94 @@
 package agent
 
-import "strings"
+import (
+	"context"
+	"slices"
+	"strings"
+	"time"
 
-// nameServers are those that programs ask, as resolv.conf(5) has them.
-func (g *gathering) nameServers() []string {
+	"github.com/kubewright/kubewright/internal/facts"
+)
+
+const (
+	resolvConf = "/etc/resolv.conf"
+	// wildcardTime is what a dead name server costs each look at a host that has search domains.
+	wildcardTime = 500 * time.Millisecond
+)
+
+// nameServers are those that programs ask.
+func (g *gathering) nameServers() []string { return parseResolvConf(g.text(resolvConf)).Servers }
+
+// dns is what Pods would inherit.
+func (g *gathering) dns(resolved bool) facts.DNS {
+	file := resolvConf
+	if resolved {
+		file = facts.ResolvedConf
+	}
+	d := parseResolvConf(g.text(file))
+	if d.Loops() {
+		d.Forwarders = facts.DNS{Servers: g.forwarders()}.Reachable()
+	}
+	d.Wildcards = g.wildcards(d.Search)
+	return d
+}
+
+// wildcards are the domains that have an address for a name that nobody gave. Without an answer a domain stays what it
+// was: a lost packet must not restart the kubelet.
+func (g *gathering) wildcards(domains []string) []string {
+	ctx, cancel := context.WithTimeout(g.ctx, wildcardTime)
+	defer cancel()
 	var list []string
-	for line := range strings.Lines(g.text("/etc/resolv.conf")) {
-		if words := strings.Fields(line); len(words) > 1 && words[0] == "nameserver" {
-			list = append(list, words[1])
+	for _, domain := range domains {
+		found, err := g.env.Measure.Resolves(ctx, "kubewright.invalid."+strings.TrimSuffix(domain, ".")+".")
+		if found || err != nil && slices.Contains(parseResolvConf(g.text(facts.PodsResolvConf)).Wildcards, domain) {
+			list = append(list, domain)
+		}
+	}
+	return list
+}
+
+// parseResolvConf reads resolv.conf(5).
+func parseResolvConf(text string) facts.DNS {
+	var d facts.DNS
+	for line := range strings.Lines(text) {
+		words := strings.Fields(line)
+		if len(words) < 2 {
+			continue
+		}
+		switch words[0] {
+		case "nameserver":
+			d.Servers = append(d.Servers, words[1])
+		case "search":
+			d.Search = words[1:]
+		case "options":
+			d.Options = append(d.Options, words[1:]...)
+		case facts.WildcardMark:
+			d.Wildcards = words[1:]
+		}
+	}
+	return d
+}
+
+// forwarders are what NetworkManager, dnsmasq and unbound are told to ask. Those for one domain or at another port are
+// no plain addresses there.
+func (g *gathering) forwarders() []string {
+	list := parseResolvConf(g.settings("/run/NetworkManager/no-stub-resolv.conf", "/run/dnsmasq/resolv.conf")).Servers
+	for line := range strings.Lines(g.settings("/etc/dnsmasq.conf", "/etc/dnsmasq.d")) {
+		switch key, value := setting(line, "="); key {
+		case "server":
+			list = append(list, value)
+		case "resolv-file":
+			list = append(list, parseResolvConf(g.settings(value)).Servers...)
+		}
+	}
+	zone := ""
+	unbound := g.settings("/etc/unbound/unbound.conf", "/etc/unbound/unbound.conf.d", "/etc/unbound/conf.d")
+	for line := range strings.Lines(unbound) {
+		switch key, value := setting(line, ":"); {
+		case key == "name":
+			zone = value
+		case key == "forward-addr" && zone == ".":
+			list = append(list, value)
 		}
 	}
 	return list

@@ -1,8 +1,14 @@
 package agent
 
 import (
+	"context"
 	"slices"
+	"strings"
 	"testing"
+
+	"github.com/kubewright/kubewright/internal/facts"
+	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/fake"
 )
 
 func TestNameServers(t *testing.T) {
@@ -21,5 +27,36 @@ func TestNameServers(t *testing.T) {
 	}
 	if f := gather(t, nil); f.NameServers != nil {
 		t.Errorf("without the file they are %q", f.NameServers)
+	}
+}
+
+func TestForwarders(t *testing.T) {
+	for file, text := range map[string]string{
+		"/run/NetworkManager/no-stub-resolv.conf": "nameserver 10.0.0.2\n",
+		"/etc/dnsmasq.d/site":                     "#server=10.0.0.9\nserver=/corp/10.0.0.8\nserver=10.0.0.7#5353\nserver=10.0.0.2 # a\n",
+		"/etc/unbound/unbound.conf": "forward-zone:\n name: corp\n forward-addr: 10.0.0.8\n" +
+			"forward-zone:\n name: \".\"\n forward-addr: 10.0.0.7@853\n forward-addr: 10.0.0.2\n",
+	} {
+		f := gather(t, map[string]string{resolvConf: "nameserver 127.0.0.1\n", file: text})
+		if !slices.Equal(f.DNS.Forwarders, []string{"10.0.0.2"}) {
+			t.Errorf("by %s they are %q", file, f.DNS.Forwarders)
+		}
+	}
+}
+
+func TestWildcardsOutliveADeadNameServer(t *testing.T) {
+	m := fake.New("m", nil)
+	g := gathering{ctx: t.Context(), env: m.Env(nil)}
+	was := strings.NewReader(facts.WildcardMark + " old.test\n")
+	if err := g.env.Files.Write(facts.PodsResolvConf, resource.Attributes{}, was); err != nil {
+		t.Fatal(err)
+	}
+	for want, found := range map[string]fake.Measured{
+		"new.test": {Names: []string{"kubewright.invalid.new.test."}}, "old.test": {Err: context.DeadlineExceeded},
+	} {
+		m.SetMeasured(found)
+		if got := g.wildcards([]string{"old.test", "new.test"}); !slices.Equal(got, []string{want}) {
+			t.Errorf("they are %q; want %s", got, want)
+		}
 	}
 }

@@ -240,7 +240,7 @@ func newCluster(t *testing.T, of release) ([]plan.Step, *keyring) {
 	for i, h := range c.Hosts {
 		c.Hosts[i].InternalAddresses = []string{h.Address}
 		f := debian(h)
-		f.NameServers = []string{"10.0.0.2"}
+		f.DNS.Servers = []string{"10.0.0.2"}
 		w.Hosts[h.Name] = f
 	}
 	b, its := everything(), strings.NewReplacer(of.images...)

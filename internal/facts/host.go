@@ -47,6 +47,8 @@ type Host struct {
 	Carries []string `json:"carries,omitempty"`
 	// NameServers are those that /etc/resolv.conf names.
 	NameServers []string `json:"nameServers,omitempty"`
+	// DNS is what Pods would inherit.
+	DNS DNS `json:"dns,omitzero"`
 	// WritesHosts is the file that has cloud-init write /etc/hosts at each boot, and how: "/etc/cloud/cloud.cfg:
 	// manage_etc_hosts: true". Empty if it does not.
 	WritesHosts string `json:"writesHosts,omitempty"`

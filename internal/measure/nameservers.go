@@ -52,3 +52,12 @@ func askNameServer(ctx context.Context, server, name string, limit time.Duration
 	}
 	return n
 }
+
+// Resolves says whether the machine's name servers have an address for a name. An error is that they do not say.
+func Resolves(ctx context.Context, name string) (bool, error) {
+	_, err := (&net.Resolver{PreferGo: true}).LookupHost(ctx, name)
+	if failed, ok := errors.AsType[*net.DNSError](err); ok && failed.IsNotFound {
+		return false, nil
+	}
+	return err == nil, err
+}

@@ -14,6 +14,7 @@ type Measure interface {
 	Rooms(dirs ...string) ([]measure.Room, error)
 	Listeners() ([]measure.Listener, error)
 	NameServers(ctx context.Context, servers []string, name string, limit time.Duration) []measure.NameServer
+	Resolves(ctx context.Context, name string) (bool, error)
 	Paths(ctx context.Context, to []netip.Addr) []measure.Path
 	Conflicts(ctx context.Context, own []netip.Addr, wait time.Duration) []measure.Conflict
 	Reach(ctx context.Context, namespace string, targets []measure.Target) ([]measure.Reached, error)

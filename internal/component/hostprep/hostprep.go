@@ -36,6 +36,7 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 		s := plan.Step{StepID: plan.StepID{Host: h.Name, Name: Step}}
 		for _, part := range [][]resource.Resource{
 			name(in.Cluster, h, f, controlPlanes),
+			resolvConf(in.Cluster, h, f.DNS),
 			tools(in),
 			packages(in, h, f),
 			swap(in.Cluster.HostPreparation),

@@ -94,7 +94,10 @@ func ofHost(f facts.Host) map[string]any {
 	if f.Resolver {
 		// /etc/resolv.conf names an address on loopback, where Pods would ask themselves (mutateResolverConfig in
 		// cmd/kubeadm/app/componentconfigs/kubelet_unix.go).
-		config["resolvConf"] = "/run/systemd/resolve/resolv.conf"
+		config["resolvConf"] = facts.ResolvedConf
+	}
+	if f.DNS.Corrected() {
+		config["resolvConf"] = facts.PodsResolvConf
 	}
 	return config
 }

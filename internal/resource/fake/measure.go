@@ -3,6 +3,7 @@ package fake
 import (
 	"context"
 	"net/netip"
+	"slices"
 	"time"
 
 	"github.com/kubewright/kubewright/internal/measure"
@@ -16,6 +17,8 @@ type Measured struct {
 	NameServers []measure.NameServer
 	Paths       []measure.Path
 	Conflicts   []measure.Conflict
+	// Names have an address.
+	Names []string
 	// Unreached are targets that are not reached, by network namespace; all others are.
 	Unreached map[string][]measure.Reached
 	// Err fails what can fail.
@@ -69,4 +72,8 @@ func (r measurements) Reach(_ context.Context, namespace string, targets []measu
 		}
 	}
 	return list, found.Err
+}
+
+func (r measurements) Resolves(_ context.Context, name string) (bool, error) {
+	return slices.Contains(r.found().Names, name), r.found().Err
 }

@@ -42,3 +42,8 @@ func (Measure) Conflicts(ctx context.Context, own []netip.Addr, wait time.Durati
 func (Measure) Reach(ctx context.Context, namespace string, targets []measure.Target) ([]measure.Reached, error) {
 	return measure.Reach(ctx, namespace, targets)
 }
+
+// Resolves is measure.Resolves.
+func (Measure) Resolves(ctx context.Context, name string) (bool, error) {
+	return measure.Resolves(ctx, name)
+}

@@ -38,7 +38,7 @@ func input(t *testing.T, more string, servers map[string][]string) component.Con
 		API: kubeapi.API{Servers: []string{"10.0.0.11:6443"}},
 	}
 	for name, list := range servers {
-		in.Hosts[name] = facts.Host{NameServers: list}
+		in.Hosts[name] = facts.Host{NameServers: list, DNS: facts.DNS{Servers: list}}
 	}
 	return in
 }
@@ -81,5 +81,27 @@ func TestWithoutImage(t *testing.T) {
 	steps, problems := Steps(in)
 	if len(steps) != 0 || len(problems) != 1 || !problems[0].Blocks {
 		t.Errorf("there are %v, %v", steps, problems)
+	}
+}
+
+func TestCoreDNSNeverAsksItself(t *testing.T) {
+	stub := []string{"127.0.0.53"}
+	for _, c := range []struct {
+		name, more, want string
+		dns              facts.DNS
+	}{
+		{"systemd-resolved without upstream", "", "", facts.DNS{}},
+		{"systemd-resolved", "", "/etc/resolv.conf", facts.DNS{Servers: []string{"10.0.0.2"}}},
+		{"a recursive resolver", "", "", facts.DNS{Servers: stub}},
+		{"a forwarder", "", "10.0.0.2", facts.DNS{Servers: stub, Forwarders: []string{"10.0.0.2"}}},
+		{"a fallback", "", "10.0.0.2", facts.DNS{Servers: []string{"::1", "fe80::1%eth0", "10.0.0.2"}}},
+		{"the user's file", "kubelet: {config: {resolvConf: /etc/pods}}\n", "/etc/resolv.conf",
+			facts.DNS{Servers: stub}},
+	} {
+		in := input(t, c.more, nil)
+		in.Hosts["w1"] = facts.Host{NameServers: stub, DNS: c.dns}
+		if got, notes := upstream(in); got != c.want || (len(notes) > 0) != (got == "") {
+			t.Errorf("%s: it asks %q, with %v; want %q", c.name, got, notes, c.want)
+		}
 	}
 }

@@ -1,0 +1,31 @@
+package agent
+
+import "strings"
+
+// settings is the text of other programs' files, and of those in directories. What cannot be read is left out: it is no
+// reason to give up a host.
+func (g *gathering) settings(paths ...string) string {
+	var text strings.Builder
+	read := func(path string) {
+		if b, err := (&ownedList{files: g.env.Files}).content(path); err == nil {
+			text.WriteString(string(b) + "\n")
+		}
+	}
+	for _, path := range paths {
+		names, err := g.env.Files.List(path)
+		if err != nil {
+			read(path)
+		}
+		for _, name := range names {
+			read(path + "/" + name)
+		}
+	}
+	return text.String()
+}
+
+// setting splits a line such as `key = "value" # comment`.
+func setting(line, separator string) (key, value string) {
+	line, _, _ = strings.Cut(line, " #")
+	key, value, _ = strings.Cut(line, separator)
+	return strings.TrimSpace(key), strings.Trim(value, " \t\r\n\"")
+}
