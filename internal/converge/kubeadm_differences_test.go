@@ -93,6 +93,7 @@ func deliberate() []difference {
 
 		{"/etc/kubernetes/pki/sa.pub", "permissions", "-rw-------", "-rw-r--r--", "it is public, as certificates are"},
 
+		{kubelet, "failSwapOn", "", "false", "swap that cannot be turned off does not cost the node"},
 		{kubelet, "maxPods", "", "110", pods},
 		{kubelet, "serverTLSBootstrap", "", "true", serving},
 		{"/var/lib/kubelet/kubeadm-flags.env", "--hostname-override", "", "cp1",
@@ -112,6 +113,7 @@ func deliberate() []difference {
 		{kubeadmConfig, "data.ClusterConfiguration.controllerManager.extraArgs", "", something, upgrade},
 		{kubeadmConfig, "data.ClusterConfiguration.etcd.local.extraArgs", "", something, upgrade},
 
+		{kubeletObject, "data.kubelet.failSwapOn", "", "false", "swap that cannot be turned off does not cost the node"},
 		{kubeletObject, "data.kubelet.maxPods", "", "110", pods},
 		{kubeletObject, "data.kubelet.serverTLSBootstrap", "", "true", serving},
 		{kubeletObject, hash, something, "", users},

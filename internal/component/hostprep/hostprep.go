@@ -90,7 +90,7 @@ func etcHosts(c *cluster.Cluster, h v1alpha1.Host, known []v1alpha1.Host) string
 	return text.String()
 }
 
-// swap is off, now and after restarts: the kubelet does not start with it, unless it is told how Pods may use it.
+// swap is off, now and after restarts, unless the cluster file lets it stay.
 func swap(p v1alpha1.HostPreparation) []resource.Resource {
 	if *p.Swap {
 		return nil

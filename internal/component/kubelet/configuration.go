@@ -62,6 +62,8 @@ func common(c *cluster.Cluster) map[string]any {
 		// kubeadm leaves kubelets serve by certificates of their own making, which nobody can verify.
 		"serverTLSBootstrap": true,
 		"maxPods":            c.Kubelet.MaxPods,
+		// A container cannot turn its host's swap off, and a service may turn some on at boot.
+		"failSwapOn": false,
 	}
 	for name, values := range map[string]map[string]string{
 		"systemReserved": c.Kubelet.SystemReserved, "kubeReserved": c.Kubelet.KubeReserved,
@@ -76,7 +78,6 @@ func common(c *cluster.Cluster) map[string]any {
 	}
 	if *c.HostPreparation.Swap {
 		// Swap may stay, for what is no Pod; those may use it by swapBehavior: LimitedSwap.
-		config["failSwapOn"] = false
 		config["memorySwap"] = map[string]any{"swapBehavior": "NoSwap"}
 	}
 	return config

@@ -24,13 +24,13 @@ type Swap struct{}
 func (Swap) ID() resource.ID { return resource.ID{Kind: "swap", Name: "all"} }
 
 // swapUnits turn swap on: patterns of units that systemd makes of fstab, of partitions and of zram-generator's
-// configuration, and the services of Debian and Raspberry Pi OS.
+// configuration, and the services of Debian, Ubuntu and Raspberry Pi OS.
 func swapUnits(ctx context.Context, env *resource.Env) ([]string, error) {
 	names, err := env.Systemd.Loaded(ctx, "*.swap", "systemd-zram-setup@*.service")
 	if err != nil {
 		return nil, fmt.Errorf("asking systemd for units that turn swap on: %w", err)
 	}
-	return append(names, "dphys-swapfile.service", "zramswap.service"), nil
+	return append(names, "dphys-swapfile.service", "zramswap.service", "zram-config.service"), nil
 }
 
 // Prefixes of the names of what is observed.
