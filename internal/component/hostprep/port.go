@@ -1,6 +1,7 @@
 package hostprep
 
 import (
+	"net/netip"
 	"slices"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
@@ -57,6 +58,17 @@ func security(in component.Context, h v1alpha1.Host, f facts.Host) []resource.Re
 		rules := kernel.FirewallPorts{Tool: f.Firewall, Sources: podRanges(in.Cluster, h)}
 		rules.Ports, rules.Protocols = openPorts(in, h)
 		list = append(list, rules)
+		address, _ := netip.ParseAddr(cluster.NodeAddress(h))
+		if name, _, found := f.InterfaceOf(address); found && f.Firewall == "firewalld" {
+			// Besides the default zone, by which clients may come in on another interface.
+			rules.Interface, rules.Sources = name, nil
+			list = append(list, rules)
+		}
+	}
+	if p.Firewall != v1alpha1.Leave && f.Firewall == "" && len(f.OtherFirewalls) == 0 {
+		for _, r := range podRanges(in.Cluster, h) {
+			list = append(list, kernel.Forwarding{Range: r})
+		}
 	}
 	return list
 }

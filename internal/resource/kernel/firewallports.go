@@ -8,11 +8,13 @@ import (
 	"io/fs"
 	"maps"
 	"net/netip"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/files"
 )
 
 // FirewallPorts is what a firewall of the machine lets in. Where the firewall is not there, everything is let in. What
@@ -25,10 +27,45 @@ type FirewallPorts struct {
 	Protocols []string `json:"protocols,omitempty"`
 	// Sources are addresses or ranges (CIDR) that may reach all ports, and what the machine forwards from and to them.
 	Sources []string `json:"sources,omitempty"`
+	// Interface has firewalld let them in by the zone of that interface, and do nothing if that is the default zone.
+	Interface string `json:"interface,omitempty"`
 }
 
 // ID is the tool.
-func (f FirewallPorts) ID() resource.ID { return resource.ID{Kind: "firewall", Name: f.Tool} }
+func (f FirewallPorts) ID() resource.ID { return resource.ID{Kind: "firewall", Name: f.name()} }
+
+func (f FirewallPorts) name() string {
+	if f.Interface != "" {
+		return f.Tool + "-interface"
+	}
+	return f.Tool
+}
+
+// within is what is wanted in the zone that was found.
+func (f FirewallPorts) within(zone string) FirewallPorts {
+	if f.Interface != "" && zone == "" {
+		f.Ports, f.Protocols, f.Sources = nil, nil, nil
+	}
+	return f
+}
+
+// zone is the one of firewalld that gets the ports; empty for an interface in the default zone.
+func (f FirewallPorts) zone(ctx context.Context, env *resource.Env) (string, error) {
+	standard, err := env.Output(ctx, "firewall-cmd", "--get-default-zone")
+	if standard = strings.TrimSpace(standard); err != nil || f.Interface == "" {
+		return standard, err
+	}
+	said, err := env.Exec.Run(ctx,
+		resource.Command{Name: "firewall-cmd", Args: []string{"--get-zone-of-interface=" + f.Interface}})
+	switch own := strings.TrimSpace(said.Stdout); {
+	case err != nil, own == standard, strings.Contains(said.Stdout+said.Stderr, "no zone"):
+		return "", err
+	case said.Code != 0:
+		return "", fmt.Errorf("asking firewalld for the zone of %s: %s", f.Interface, said.Last())
+	default:
+		return own, nil
+	}
+}
 
 // How far something is let in, as observed.
 const (
@@ -111,7 +148,7 @@ type letIn struct {
 
 func (f FirewallPorts) record() resource.Record[letIn] {
 	return resource.Record[letIn]{
-		Path: resource.Dir + "/firewall-" + f.Tool + ".json", IfRemoved: "what was let in stays so",
+		Path: resource.Dir + "/firewall-" + f.name() + ".json", IfRemoved: "what was let in stays so",
 	}
 }
 
@@ -153,12 +190,19 @@ func (f FirewallPorts) observeFirewalld(ctx context.Context, env *resource.Env) 
 	if state.Code == firewalldStopped {
 		return resource.Observed{State: resource.Absent}, nil
 	}
-	zone, err := env.Output(ctx, "firewall-cmd", "--get-default-zone")
+	zone, err := f.zone(ctx, env)
 	if err != nil {
 		return resource.Observed{}, err
 	}
-	zone = strings.TrimSpace(zone)
+	in, err := f.record().Read(env)
+	if err != nil {
+		return resource.Observed{}, err
+	}
 	o := resource.Observed{State: resource.Present, Values: map[string]string{"zone": zone}}
+	f, zone = f.within(zone), cmp.Or(zone, in.Zone)
+	if len(f.rules())+len(in.Was) == 0 {
+		return o, nil
+	}
 	open := map[bool][]string{}
 	for _, permanent := range []bool{false, true} {
 		for _, what := range [][]string{{"--zone=" + zone, "--list-ports"}, {"--zone=" + zone, "--list-protocols"},
@@ -175,10 +219,6 @@ func (f FirewallPorts) observeFirewalld(ctx context.Context, env *resource.Env) 
 	}
 	for _, r := range f.rules() {
 		o.Values[r.key()] = r.howFar(open[false], open[true])
-	}
-	in, err := f.record().Read(env)
-	if err != nil {
-		return resource.Observed{}, err
 	}
 	for _, r := range f.unwanted(in) {
 		o.Values[noMore+r.key()] = r.howFar(open[false], open[true])
@@ -253,6 +293,11 @@ func (f FirewallPorts) observeUFW(ctx context.Context, env *resource.Env) (resou
 	o := resource.Observed{State: resource.Present, Values: map[string]string{}}
 	for _, r := range f.rules() {
 		o.Values[r.key()] = r.amongUFW(added)
+		if r.what == "vrrp" && o.Value(r.key()) == firewallClosed {
+			if err := r.observeVRRP(ctx, env, &o); err != nil {
+				return resource.Observed{}, err
+			}
+		}
 	}
 	in, err := f.record().Read(env)
 	if err != nil {
@@ -262,6 +307,23 @@ func (f FirewallPorts) observeUFW(ctx context.Context, env *resource.Env) (resou
 		o.Values[noMore+r.key()] = r.amongUFW(added)
 	}
 	return o, nil
+}
+
+// observeVRRP is for ufw before 0.36.2, which has no command for that protocol: it takes a rule by hand.
+func (r rule) observeVRRP(ctx context.Context, env *resource.Env, o *resource.Observed) error {
+	said, err := env.Exec.Run(ctx, resource.Command{Name: "ufw", Args: append([]string{"--dry-run"}, r.ufw()...)})
+	if err != nil || !strings.Contains(said.Stderr, "Unsupported protocol") {
+		return err
+	}
+	const path = "/etc/ufw/before.rules"
+	before, err := files.ReadText(env, path)
+	if regexp.MustCompile(`(?m)^-[AI] ufw-before-input .*-p (112|vrrp) .*-j ACCEPT`).MatchString(before.Text) {
+		o.Values[r.key()] = firewallOpen
+	} else {
+		o.Blocked = "this ufw is too old to let VRRP in: add \"-A ufw-before-input -p 112 -j ACCEPT\" before COMMIT " +
+			"in " + path + " (for IPv6 also with ufw6-before-input in before6.rules), and run \"ufw reload\""
+	}
+	return err
 }
 
 // amongUFW says whether a rule is among those that "ufw show added" lists.
@@ -297,7 +359,7 @@ func (f FirewallPorts) Diff(o resource.Observed) []resource.Change {
 		return nil
 	}
 	var changes []resource.Change
-	for _, r := range f.rules() {
+	for _, r := range f.within(o.Value("zone")).rules() {
 		if was := o.Value(r.key()); was != firewallOpen {
 			changes = append(changes, resource.Change{What: r.key(), Old: was, New: firewallOpen})
 		}
@@ -317,9 +379,10 @@ func (f FirewallPorts) Apply(ctx context.Context, env *resource.Env, o resource.
 	if err != nil {
 		return err
 	}
+	f = f.within(o.Value("zone"))
 	gone := f.unwanted(in)
 	if in.Zone != "" && in.Zone != o.Value("zone") {
-		gone = in.rulesOf() // all of it is in a zone that is not the default any more
+		gone = in.rulesOf() // all of it is in a zone that does not count any more
 	}
 	// What goes goes first: it may have been what let in others, as ranges do.
 	if len(gone) > 0 {

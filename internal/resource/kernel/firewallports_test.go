@@ -208,3 +208,24 @@ func TestFirewallPortsWithADamagedRecord(t *testing.T) {
 		t.Errorf("it changed to %v", after)
 	}
 }
+
+func TestUFWWithoutVRRP(t *testing.T) {
+	const rule = "-A ufw-before-input -p 112 -j ACCEPT"
+	m := fake.New("m", nil)
+	m.SetProgram("ufw", func(_ context.Context, c resource.Command) (resource.Output, error) {
+		if slices.Contains(c.Args, "vrrp") {
+			return resource.Output{Code: 1, Stderr: "ERROR: Unsupported protocol 'vrrp'\n"}, nil
+		}
+		return resource.Output{}, nil
+	})
+	env, f := m.Env(nil), kernel.FirewallPorts{Tool: "ufw", Protocols: []string{"vrrp"}}
+	if o, err := f.Observe(t.Context(), env); err != nil || !strings.Contains(o.Blocked, rule) {
+		t.Errorf("it finds %+v, %v", o, err)
+	}
+	if err := env.Files.Write("/etc/ufw/before.rules", resource.Attributes{}, strings.NewReader(rule)); err != nil {
+		t.Fatal(err)
+	}
+	if err := resource.Ensure(t.Context(), env, f); err != nil {
+		t.Errorf("after the fix: %v", err)
+	}
+}

@@ -52,7 +52,7 @@ var resourceKinds = kindsOf[resource.Resource](
 	files.OwnProgram{}, files.HostImage{},
 	systemd.Unit{}, systemd.UnitStopped{},
 	kernel.Sysctl{}, kernel.SysctlFile{}, kernel.Module{}, kernel.Swap{}, kernel.FstabSwap{},
-	kernel.Hostname{}, kernel.SELinux{}, kernel.NftablesTables{}, kernel.FirewallPorts{},
+	kernel.Hostname{}, kernel.SELinux{}, kernel.NftablesTables{}, kernel.FirewallPorts{}, kernel.Forwarding{},
 	ospackage.Packages{}, containerd.Images{},
 	container.Pods{}, container.PodNetwork{}, container.PodRestart{}, container.HostsCopies{},
 	container.StaticPodStarted{}, container.StaticPodsGone{}, container.ManifestCopies{},
