@@ -58,6 +58,9 @@ func Gather(ctx context.Context, env *resource.Env) (facts.Host, error) {
 	if held, err := env.Files.List(manifests); err == nil && len(held) > 0 {
 		f.Carries = append(f.Carries, manifests)
 	}
+	if f.Identity.Cluster == "" { // it takes a look at every open file, and nodes have many
+		f.Listeners = g.listeners()
+	}
 	f.Kubernetes = g.kubernetes()
 	f.Ways = g.ways()
 	f.NameServers, f.DNS = g.nameServers(), g.dns(f.Resolver)
@@ -269,7 +272,21 @@ var otherFirewalls = []string{"nftables.service", "netfilter-persistent.service"
 
 // carriers are units that run containers, or a cluster's Pods.
 var carriers = []string{"kubelet.service", "docker.service", "containerd.service", "crio.service", "k3s.service",
-	"k3s-agent.service", "rke2-server.service", "rke2-agent.service"}
+	"k3s-agent.service", "rke2-server.service", "rke2-agent.service", "docker.socket", "k0scontroller.service",
+	"k0sworker.service", "snap.docker.dockerd.service", "snap.microk8s.daemon-kubelite.service",
+	"snap.microk8s.daemon-containerd.service", "snap.k8s.kubelet.service", "snap.k8s.containerd.service"}
+
+func (g *gathering) listeners() map[string]string {
+	list, err := g.env.Measure.Listeners()
+	g.note(err)
+	found := map[string]string{}
+	for _, l := range list {
+		if l.PID != 0 {
+			found[fmt.Sprintf("%d/%s", l.Port, l.Network)] = fmt.Sprintf("%s (process %d)", l.Process, l.PID)
+		}
+	}
+	return found
+}
 
 // manifests is where kubelets find Pods of their own.
 const manifests = "/etc/kubernetes/manifests"

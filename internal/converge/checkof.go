@@ -408,14 +408,17 @@ func (v *surveyed) name(a netip.Addr) string {
 }
 
 func (v *surveyed) ports(h v1alpha1.Host, _ facts.Host) []Check {
+	if v.plan != nil && slices.ContainsFunc(v.plan.Problems,
+		func(p plan.Finding) bool { return p.Kind == plan.KindPorts && p.Host == h.Name }) {
+		return nil // the plan says it
+	}
 	var list []measure.Listener
 	if why := v.found[h.Name].Get(kernel.ListenersReport{}.ID(), &list); why != "" {
 		return unfound(why)
 	}
 	needed := portsOf(component.Context{Cluster: v.cluster, Hosts: v.hosts, All: v.all}, h)
 	if who := taken(needed, list); len(who) > 0 {
-		return fail("", 0, "ports that it needs are in use: "+strings.Join(who, "; "),
-			"Stop these processes, or have them use other ports")
+		return fail("", 0, portsMessage+strings.Join(who, "; "), portsRemedy)
 	}
 	return pass(fmt.Sprintf("%d are free, or the cluster's already", len(needed)), 0)
 }
@@ -464,6 +467,9 @@ func ofProblems(problems []plan.Finding) []Check {
 		}
 		if p.Kind == plan.KindClock || p.Kind == plan.KindClockSync {
 			c.Name = checkClock
+		}
+		if p.Kind == plan.KindPorts {
+			c.Name = checkPorts
 		}
 		c.Severity = "" // the outcome says it
 		list = append(list, c)

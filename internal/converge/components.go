@@ -87,6 +87,9 @@ func executor(c *cluster.Cluster, hosts map[string]facts.Host) string {
 
 // componentSteps are the steps and problems of the components that prepare hosts, or of the others.
 func componentSteps(c component.Context, preparesHosts bool) (steps []plan.Step, problems []plan.Finding) {
+	if preparesHosts {
+		problems = slices.Concat(portsInUse(c), sharedAddresses(c.Cluster, c.Hosts), smallMTU(c.Cluster, c.Hosts))
+	}
 	for _, one := range c.All {
 		if one.PreparesHosts == preparesHosts {
 			s, p := one.Steps(c)

@@ -82,7 +82,7 @@ func identify(c *cluster.Cluster, hosts map[string]facts.Host, fresh string) (id
 					Message: fmt.Sprintf(
 						"it and %s have the same /etc/machine-id: they are one machine under two names, or clones",
 						machines[m]),
-					Remedy: "Give a clone its own: rm /etc/machine-id && systemd-machine-id-setup, and restart it",
+					Remedy: "Give a clone its own: " + facts.NewMachineID + ", and restart it",
 					Blocks: true})
 		} else {
 			machines[m] = h.Name

@@ -8,6 +8,7 @@ import (
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/component"
 	"github.com/kubewright/kubewright/internal/measure"
+	"github.com/kubewright/kubewright/internal/plan"
 )
 
 // portsOf are the single ports that processes of the cluster listen on at a host, once each.
@@ -40,3 +41,32 @@ func taken(needed []component.Port, listeners []measure.Listener) []string {
 	}
 	return list
 }
+
+// portsInUse blocks new hosts on which a process has a port that they need. None is the cluster's yet, whatever its
+// name. One that listens on a single address may be in nobody's way, so it can be overridden.
+func portsInUse(c component.Context) []plan.Finding {
+	var list []plan.Finding
+	for _, h := range c.Cluster.Hosts {
+		has := c.Hosts[h.Name].Listeners
+		if len(has) == 0 {
+			continue
+		}
+		var who []string
+		for _, p := range portsOf(c, h) {
+			if process := has[p.String()]; process != "" {
+				who = append(who, p.String()+" by "+process)
+			}
+		}
+		if len(who) > 0 {
+			list = append(list, plan.Finding{Host: h.Name, Kind: plan.KindPorts, Blocks: true,
+				Message: portsMessage + strings.Join(who, "; "), Remedy: portsRemedy,
+				Loss: "what needs these ports on " + h.Name + " may not start"})
+		}
+	}
+	return list
+}
+
+const (
+	portsMessage = "ports that it needs are in use: "
+	portsRemedy  = "Stop these processes, or have them use other ports"
+)

@@ -14,6 +14,7 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
@@ -268,28 +269,21 @@ func (s *Session) steps(ctx context.Context, hosts map[string]facts.Host) (plan.
 }
 
 // complete is the cluster with the addresses that other hosts reach each by, where the file leaves them to be found
-// out: the first of each family. A host that does not answer has those that control planes remember: the others must
-// not forget it because of that.
+// out. A host that does not answer has those that control planes remember: the others must not forget it.
 func complete(c *cluster.Cluster, hosts map[string]facts.Host) *cluster.Cluster {
 	spec := *c.Cluster
 	spec.Hosts = slices.Clone(spec.Hosts)
+	choose := sync.OnceValue(func() func(v1alpha1.Host) []string { return addressChooser(c, hosts) })
 	for i := range spec.Hosts {
 		h := &spec.Hosts[i]
 		if len(h.InternalAddresses) > 0 {
 			continue
 		}
-		f, answered := hosts[h.Name]
-		if !answered {
+		if _, answered := hosts[h.Name]; !answered {
 			h.InternalAddresses = remembered(hosts, *h)
 			continue
 		}
-		families := map[bool]bool{}
-		for _, a := range f.Addresses {
-			if !families[a.Is4()] {
-				families[a.Is4()] = true
-				h.InternalAddresses = append(h.InternalAddresses, a.String())
-			}
-		}
+		h.InternalAddresses = choose()(*h)
 	}
 	whole := *c
 	whole.Cluster = &spec

@@ -45,6 +45,8 @@ type Host struct {
 	// Carries is what else runs or shall run containers on it: active units such as "docker.service", and
 	// "/etc/kubernetes/manifests" if that holds something.
 	Carries []string `json:"carries,omitempty"`
+	// Listeners are the processes that have ports, as long as it belongs to no cluster: {"80/tcp": "nginx (process 7)"}.
+	Listeners map[string]string `json:"listeners,omitempty"`
 	// NameServers are those that /etc/resolv.conf names.
 	NameServers []string `json:"nameServers,omitempty"`
 	// DNS is what Pods would inherit.
@@ -135,6 +137,9 @@ type Identity struct {
 	// ClusterName is what users call the cluster.
 	ClusterName string `json:"clusterName,omitempty"`
 }
+
+// NewMachineID is the command that gives a clone an ID of its own. systemd would take the old one from D-Bus's copy.
+const NewMachineID = "rm -f /etc/machine-id /var/lib/dbus/machine-id && systemd-machine-id-setup"
 
 // Inventory is what is remembered of all hosts of a cluster, on every control plane, so that hosts that left the
 // cluster file can still be reached.

@@ -9,6 +9,7 @@ const (
 	KindClockSync     Kind = "clock-sync"      // what keeps a clock that is right, or that nothing does
 	KindSwap          Kind = "swap"            // swap is on, or comes back
 	KindKernel        Kind = "kernel"          // a kernel module or parameter
+	KindPorts         Kind = "ports"           // a port is in use
 	KindNoImage       Kind = "no-image"        // an image is missing or incomplete
 	KindNoNameServers Kind = "no-name-servers" // no name server is configured
 	KindFull          Kind = "full"            // the database of etcd has reached its quota

@@ -242,7 +242,7 @@ func twice(boots, identities same, h v1alpha1.Host, f facts.Host) []plan.Finding
 	if others := identities.others(f.Identity.Machine, h.Name); len(others) > 0 {
 		return []plan.Finding{{Blocks: true, Message: "it has the identity of " + strings.Join(others, ", ") +
 			": it is the same machine, or its disk is a copy",
-			Remedy: "Correct its address, or remove /var/lib/kubewright on the copy"}}
+			Remedy: "Correct its address, or give the copy its own: " + facts.NewMachineID + ", and restart it"}}
 	}
 	return nil
 }

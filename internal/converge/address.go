@@ -1,0 +1,68 @@
+package converge
+
+import (
+	"net/netip"
+	"slices"
+
+	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/cluster"
+	"github.com/kubewright/kubewright/internal/facts"
+	"github.com/kubewright/kubewright/internal/plan"
+)
+
+// addressChooser finds the addresses that other hosts reach a host by: the first of each family that no other host has.
+// Behind NAT, as with Vagrant, all have the same on the default route's interface. A host keeps an address that is
+// remembered of it alone, so that the choice does not depend on which others answer.
+func addressChooser(c *cluster.Cluster, hosts map[string]facts.Host) func(v1alpha1.Host) []string {
+	known := remembers(hosts)
+	have, had := map[netip.Addr]int{}, map[string]int{}
+	for _, h := range c.Hosts {
+		for _, a := range slices.Compact(slices.SortedFunc(slices.Values(hosts[h.Name].Addresses), netip.Addr.Compare)) {
+			have[a]++
+		}
+		for _, a := range known[h.Name].InternalAddresses {
+			had[a]++
+		}
+	}
+	return func(h v1alpha1.Host) []string {
+		var candidates []netip.Addr
+		for _, s := range known[h.Name].InternalAddresses {
+			if a, _ := netip.ParseAddr(s); had[s] == 1 && slices.Contains(hosts[h.Name].Addresses, a) {
+				candidates = append(candidates, a)
+			}
+		}
+		for _, a := range hosts[h.Name].Addresses {
+			if have[a] == 1 {
+				candidates = append(candidates, a)
+			}
+		}
+		var list []string
+		families := map[bool]bool{}
+		for _, a := range candidates {
+			if !families[a.Is4()] {
+				families[a.Is4()], list = true, append(list, a.String())
+			}
+		}
+		return list
+	}
+}
+
+// sharedAddresses blocks new hosts that would reach themselves instead of another.
+func sharedAddresses(c *cluster.Cluster, hosts map[string]facts.Host) []plan.Finding {
+	owners := map[string]string{}
+	for _, h := range c.Hosts {
+		owners[cluster.NodeAddress(h)] = h.Name
+	}
+	var list []plan.Finding
+	for _, h := range c.Hosts {
+		f := hosts[h.Name]
+		for _, a := range f.Addresses {
+			if other := owners[a.String()]; other != "" && other != h.Name && f.Identity.Cluster == "" {
+				list = append(list, plan.Finding{Host: h.Name, Blocks: true,
+					Message: "it has the address " + a.String() + " itself, at which it shall reach " + other,
+					Remedy:  "Set internalAddresses of " + other + " to an address that no other host has"})
+			}
+		}
+	}
+	return list
+}
