@@ -76,6 +76,11 @@ func Gather(ctx context.Context, env *resource.Env) (facts.Host, error) {
 		f.Free[dir], err = env.Files.Free(dir)
 		g.note(err)
 	}
+	for _, dir := range append(facts.ProgramDirs(), facts.VolumesDir) {
+		if env.Measure.NoExec(dir) || g.there(facts.UnitDir+"/"+facts.ExecUnit(dir)) {
+			f.NoExec = append(f.NoExec, dir)
+		}
+	}
 	f.Clock = env.Kernel.Now() // last, so that its offset is known best
 	return f, errors.Join(g.failed...)
 }

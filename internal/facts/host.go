@@ -81,6 +81,8 @@ type Host struct {
 	Interfaces []Interface `json:"interfaces,omitempty"`
 	// Free is the disk space in bytes on the file systems of some directories: "/var/lib", "/".
 	Free map[string]uint64 `json:"free,omitempty"`
+	// NoExec are those of ProgramDirs and VolumesDir that are mounted noexec, or would be without their ExecUnit.
+	NoExec []string `json:"noExec,omitempty"`
 	// Clock is its time when it was asked.
 	Clock time.Time `json:"clock"`
 	// ClockOffset is how far its clock is ahead of the operator's, give or take half of ClockError. Filled in by who

@@ -12,6 +12,7 @@ import (
 type Measure interface {
 	Sync(ctx context.Context, dir string, limit time.Duration) (measure.Syncs, error)
 	Rooms(dirs ...string) ([]measure.Room, error)
+	NoExec(dir string) bool
 	Listeners() ([]measure.Listener, error)
 	NameServers(ctx context.Context, servers []string, name string, limit time.Duration) []measure.NameServer
 	Resolves(ctx context.Context, name string) (bool, error)

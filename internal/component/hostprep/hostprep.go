@@ -37,6 +37,7 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 		for _, part := range [][]resource.Resource{
 			name(in.Cluster, h, f, controlPlanes),
 			resolvConf(in.Cluster, h, f.DNS),
+			executable(f),
 			tools(in),
 			packages(in, h, f),
 			swap(in.Cluster.HostPreparation),

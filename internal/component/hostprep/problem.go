@@ -47,7 +47,7 @@ func problems(in component.Context) []plan.Finding {
 		}
 		for _, p := range slices.Concat(system(in, f), unavailable(in, h, f), lacks(in, h, f), size(h, f),
 			addresses(h, f), left(in, h, f), inUse(f), rewritten(f), firewalled(in, h, f),
-			twice(boots, identities, h, f), wildcards(in.Cluster, h, f.DNS)) {
+			twice(boots, identities, h, f), wildcards(in.Cluster, h, f.DNS), noExec(in.Cluster, h, f)) {
 			p.Host = h.Name
 			list = append(list, p)
 		}

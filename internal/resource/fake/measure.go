@@ -77,3 +77,5 @@ func (r measurements) Reach(_ context.Context, namespace string, targets []measu
 func (r measurements) Resolves(_ context.Context, name string) (bool, error) {
 	return slices.Contains(r.found().Names, name), r.found().Err
 }
+
+func (measurements) NoExec(string) bool { return false }

@@ -47,3 +47,6 @@ func (Measure) Reach(ctx context.Context, namespace string, targets []measure.Ta
 func (Measure) Resolves(ctx context.Context, name string) (bool, error) {
 	return measure.Resolves(ctx, name)
 }
+
+// NoExec is measure.NoExec.
+func (Measure) NoExec(dir string) bool { return measure.NoExec(dir) }
