@@ -67,6 +67,7 @@ func Gather(ctx context.Context, env *resource.Env) (facts.Host, error) {
 	f.WritesHosts, f.HostsTemplate = g.writesHosts(f.OS)
 	_, err = env.Files.Stat("/lib/modules/" + f.Kernel)
 	f.LoadModules = capabilities&(1<<unix.CAP_SYS_MODULE) != 0 && err == nil
+	f.SysctlConf = parseSysctlConf(g.settings("/etc/sysctl.conf"))
 	f.SELinux = g.selinux()
 	f.AppArmor = g.text("/sys/module/apparmor/parameters/enabled") == "Y" // as containerd asks (its pkg/apparmor)
 	g.programs(&f)

@@ -1,6 +1,10 @@
 package agent
 
-import "strings"
+import (
+	"strings"
+
+	"github.com/kubewright/kubewright/internal/resource/files"
+)
 
 // settings is the text of other programs' files, and of those in directories. What cannot be read is left out: it is no
 // reason to give up a host.
@@ -28,4 +32,17 @@ func setting(line, separator string) (key, value string) {
 	line, _, _ = strings.Cut(line, " #")
 	key, value, _ = strings.Cut(line, separator)
 	return strings.TrimSpace(key), strings.Trim(value, " \t\r\n\"")
+}
+
+// parseSysctlConf reads sysctl.conf(5), without Kubewright's block.
+func parseSysctlConf(text string) map[string]string {
+	before, rest, _ := strings.Cut(text, files.BlockBegin)
+	_, after, _ := strings.Cut(rest, files.BlockEnd)
+	values := map[string]string{}
+	for line := range strings.Lines(before + after) {
+		if name, value := setting(line, "="); value != "" && !strings.ContainsAny(name, "#;") {
+			values[strings.TrimPrefix(name, "-")] = value
+		}
+	}
+	return values
 }

@@ -57,6 +57,8 @@ type Host struct {
 	// HostsTemplate is the file of which it does so: "/etc/cloud/templates/hosts.debian.tmpl". Empty if it does not,
 	// or has none.
 	HostsTemplate string `json:"hostsTemplate,omitempty"`
+	// SysctlConf are the kernel parameters that others set in /etc/sysctl.conf.
+	SysctlConf map[string]string `json:"sysctlConf,omitempty"`
 	// SELinux is "enforcing", "permissive", or empty where there is none.
 	SELinux string `json:"selinux,omitempty"`
 	// AppArmor says that the kernel confines programs by it.

@@ -6,6 +6,7 @@ package hostprep
 
 import (
 	"fmt"
+	"io/fs"
 	"slices"
 	"strings"
 
@@ -43,6 +44,7 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 			swap(in.Cluster.HostPreparation),
 			modules(in.Cluster.HostPreparation, f), // before the parameters that they bring
 			sysctls(in.Cluster, h),
+			sysctlConf(in.Cluster, h, f.SysctlConf),
 			limits(in.Cluster.HostPreparation, f), // after fs.nr_open, above which none can be set
 			security(in, h, f),
 			timeZone(in.Cluster.HostPreparation, f),
@@ -120,7 +122,7 @@ func journal(p v1alpha1.HostPreparation) []resource.Resource {
 	settings := files.NewFile("/etc/systemd/journald.conf.d/90-kubewright.conf", header("hostPreparation.journalSize")+
 		"[Journal]\nStorage=persistent\nSystemMaxUse="+p.JournalSize+"\n")
 	return []resource.Resource{
-		files.Directory{Path: dir, Group: "systemd-journal", Purge: true},
+		files.Directory{Path: dir, Mode: 0o755 | fs.ModeSetgid, Group: "systemd-journal", Purge: true},
 		settings,
 		systemd.Unit{Name: "systemd-journald.service", Active: true, Enabled: true,
 			RestartOn: []resource.ID{settings.ID()}},

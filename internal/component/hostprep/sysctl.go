@@ -10,6 +10,7 @@ import (
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/files"
 	"github.com/kubewright/kubewright/internal/resource/kernel"
 )
 
@@ -192,4 +193,30 @@ func sysctls(c *cluster.Cluster, h v1alpha1.Host) []resource.Resource {
 	}
 	// The file comes last, so it is the first to go: a restart in the middle of a reset must not set them again.
 	return append(now, boot)
+}
+
+// sysctlConf has the last word in /etc/sysctl.conf where that file contradicts: "sysctl --system" reads it after all
+// others, "sysctl -p" alone, and hardening guides turn forwarding off there.
+func sysctlConf(c *cluster.Cluster, h v1alpha1.Host, theirs map[string]string) []resource.Resource {
+	block := files.Block{Path: "/etc/sysctl.conf", Name: "parameters"}
+	if len(theirs) == 0 {
+		return nil
+	}
+	for _, f := range c.Files {
+		if f.Path == block.Path {
+			return nil
+		}
+	}
+	for _, q := range wanted(c, h) {
+		value, set := theirs[q.name]
+		has, _ := strconv.ParseInt(value, 10, 64)
+		want, _ := strconv.ParseInt(q.value, 10, 64)
+		if set && value != q.value && (!q.limit || has < want) {
+			block.Text += q.name + " = " + q.value + "\n"
+		}
+	}
+	if block.Text == "" {
+		return nil
+	}
+	return []resource.Resource{block}
 }

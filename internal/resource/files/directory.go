@@ -18,7 +18,7 @@ import (
 // mode and owner are theirs.
 type Directory struct {
 	Path string `json:"path"`
-	// Mode is its permissions; 0755 if 0.
+	// Mode is its permissions; 0755 if 0. fs.ModeSetgid is set with them, and not compared.
 	Mode fs.FileMode `json:"mode,omitempty"`
 	// Owner and Group by name; root if empty.
 	Owner string `json:"owner,omitempty"`

@@ -195,10 +195,10 @@ func (l Local) own(in string, a resource.Attributes) error {
 			return err
 		}
 	}
-	if fi.Mode()&fs.ModeSymlink != 0 || fi.Mode().Perm() == a.Mode.Perm() {
+	if fi.Mode()&fs.ModeSymlink != 0 || fi.Mode().Perm() == a.Mode.Perm() && a.Mode&fs.ModeSetgid == 0 {
 		return nil // links have no mode of their own
 	}
-	return l.tree.Chmod(in, a.Mode.Perm())
+	return l.tree.Chmod(in, a.Mode&(fs.ModePerm|fs.ModeSetgid))
 }
 
 // SetAttributes changes what differs.
