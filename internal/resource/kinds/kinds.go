@@ -55,7 +55,7 @@ var resourceKinds = kindsOf[resource.Resource](
 	kernel.Hostname{}, kernel.SELinux{}, kernel.NftablesTables{}, kernel.FirewallPorts{}, kernel.Forwarding{},
 	ospackage.Packages{}, containerd.Images{},
 	container.Pods{}, container.PodNetwork{}, container.PodRestart{}, container.HostsCopies{},
-	container.StaticPodStarted{}, container.StaticPodsGone{}, container.ManifestCopies{},
+	container.StaticPodStarted{}, container.StaticPodsGone{}, container.ManifestCopies{}, container.PodRules{},
 	credential.CA{}, credential.Certificate{}, credential.Kubeconfig{}, credential.SharedFile{},
 	credential.KubeletIdentity{}, credential.KubeletBootstrap{}, credential.KubeletJoined{},
 	kubeapi.Object{}, kubeapi.Objects{}, kubeapi.BootstrapToken{}, kubeapi.RolloutUnseen{},
