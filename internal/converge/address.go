@@ -17,7 +17,8 @@ func addressChooser(c *cluster.Cluster, hosts map[string]facts.Host) func(v1alph
 	known := remembers(hosts)
 	have, had := map[netip.Addr]int{}, map[string]int{}
 	for _, h := range c.Hosts {
-		for _, a := range slices.Compact(slices.SortedFunc(slices.Values(hosts[h.Name].Addresses), netip.Addr.Compare)) {
+		own := slices.SortedFunc(slices.Values(hosts[h.Name].Addresses), netip.Addr.Compare)
+		for _, a := range slices.Compact(own) { // one may be on two interfaces
 			have[a]++
 		}
 		for _, a := range known[h.Name].InternalAddresses {

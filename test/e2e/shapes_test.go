@@ -267,6 +267,14 @@ func TestRouted(t *testing.T) {
 		strings.Contains(got, "10.244.0.0/24 via") {
 		t.Errorf("there is an overlay, or routes of ours:\n%s", got)
 	}
+	file := filepath.Join(o.dir, "cluster.yaml")
+	o.write(t, file, strings.Replace(must(t, "cat", file), "routed}", "routed, masquerade: true}", 1))
+	o.must(t, "apply", "--yes")
+	o.on(t, "m2", "systemctl start nftables") // its configuration flushes all rules
+	mentions(t, o.run(t, "status").stdout, "somebody flushed its rules")
+	o.succeedsSoon(t, "m2", "pgrep --older 31 kube-proxy")
+	o.must(t, "apply", "--yes")
+	mentions(t, o.on(t, "m2", "nft list tables"), "kubewright_pods")
 	// What is reserved is not given to Pods: of 4 GiB, 200 and 100 MiB, and 100 MiB before the node is full.
 	got := o.kube(t,
 		"get node m2 -o jsonpath='{.status.capacity.cpu} {.status.allocatable.cpu} {.status.capacity.memory} "+
