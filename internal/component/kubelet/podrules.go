@@ -14,10 +14,12 @@ func podRules(in component.Context) []resource.Resource {
 	}
 	var list []resource.Resource
 	if !in.Cluster.KubeProxy.Disabled {
-		list = append(list, container.PodRules{App: "kube-proxy", Chain: "KUBE-SERVICES", Socket: in.RuntimeEndpoint})
+		list = append(list,
+			container.PodRules{Label: "k8s-app", App: "kube-proxy", Chain: "KUBE-SERVICES", Socket: in.RuntimeEndpoint})
 	}
 	if in.Cluster.Network.Plugin == v1alpha1.Flannel {
-		list = append(list, container.PodRules{App: "flannel", Chain: "FLANNEL-FWD", Socket: in.RuntimeEndpoint})
+		list = append(list,
+			container.PodRules{Label: "app", App: "flannel", Chain: "FLANNEL-FWD", Socket: in.RuntimeEndpoint})
 	}
 	return list
 }

@@ -15,8 +15,9 @@ import (
 // PodRules is that a Pod which runs has its rules of nftables. After "nft flush ruleset", with which /etc/nftables.conf
 // begins, kube-proxy and flannel run on without them. So its containers are stopped, and the kubelet restarts them.
 type PodRules struct {
-	// App is its label k8s-app, with which the names of its tables begin.
-	App string `json:"app"`
+	// App is the value of its Label, with which the names of its tables begin.
+	Label string `json:"label"`
+	App   string `json:"app"`
 	// Chain is what it has instead as long as it runs with iptables.
 	Chain string `json:"chain"`
 	// Socket is where the container runtime answers.
@@ -36,7 +37,7 @@ func (r PodRules) without(ctx context.Context, env *resource.Env) []*cri.PodSand
 			return nil
 		}
 	}
-	pods, _ := env.CRI.Pods(ctx, r.Socket, map[string]string{"k8s-app": r.App})
+	pods, _ := env.CRI.Pods(ctx, r.Socket, map[string]string{r.Label: r.App})
 	return slices.DeleteFunc(pods, func(p *cri.PodSandbox) bool {
 		containers, _ := env.CRI.Containers(ctx, r.Socket, p.GetId())
 		return !slices.ContainsFunc(containers, func(c *cri.Container) bool {
