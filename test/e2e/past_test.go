@@ -180,7 +180,7 @@ systemd-run dnsmasq -k --bind-interfaces --listen-address=127.0.0.1`)
 	works(t)
 
 	t.Run("settings", func(t *testing.T) {
-		mentions(t, o.on(t, "m3", "grep 'open files' /proc/$(pgrep -xo testserver)/limits; stat -c %A /var/log/journal;"+
+		mentions(t, o.on(t, "m3", "grep 'open files' /proc/$(pgrep -xo pause)/limits; stat -c %A /var/log/journal;"+
 			"sysctl --system >/dev/null; sysctl net.ipv4.ip_forward; nft list chain ip filter FORWARD; "+
 			"findmnt -no VFS-OPTIONS /opt/cni"),
 			"open files 1024 ", "drwxr-sr-x", "ip_forward = 1", "policy drop", "nosuid")
