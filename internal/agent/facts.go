@@ -58,12 +58,16 @@ func Gather(ctx context.Context, env *resource.Env) (facts.Host, error) {
 	if held, err := env.Files.List(manifests); err == nil && len(held) > 0 {
 		f.Carries = append(f.Carries, manifests)
 	}
+	if f.Identity.Cluster == "" { // it takes a look at every open file, and nodes have many
+		f.Listeners = g.listeners()
+	}
 	f.Kubernetes = g.kubernetes()
 	f.Ways = g.ways()
-	f.NameServers = g.nameServers()
+	f.NameServers, f.DNS = g.nameServers(), g.dns(f.Resolver)
 	f.WritesHosts, f.HostsTemplate = g.writesHosts(f.OS)
 	_, err = env.Files.Stat("/lib/modules/" + f.Kernel)
 	f.LoadModules = capabilities&(1<<unix.CAP_SYS_MODULE) != 0 && err == nil
+	f.SysctlConf = parseSysctlConf(g.settings("/etc/sysctl.conf"))
 	f.SELinux = g.selinux()
 	f.AppArmor = g.text("/sys/module/apparmor/parameters/enabled") == "Y" // as containerd asks (its pkg/apparmor)
 	g.programs(&f)
@@ -72,6 +76,11 @@ func Gather(ctx context.Context, env *resource.Env) (facts.Host, error) {
 	for _, dir := range []string{"/", "/var/lib"} {
 		f.Free[dir], err = env.Files.Free(dir)
 		g.note(err)
+	}
+	for _, dir := range append(facts.ProgramDirs(), facts.VolumesDir) {
+		if env.Measure.NoExec(dir) || g.there(facts.UnitDir+"/"+facts.ExecUnit(dir)) {
+			f.NoExec = append(f.NoExec, dir)
+		}
 	}
 	f.Clock = env.Kernel.Now() // last, so that its offset is known best
 	return f, errors.Join(g.failed...)
@@ -269,7 +278,21 @@ var otherFirewalls = []string{"nftables.service", "netfilter-persistent.service"
 
 // carriers are units that run containers, or a cluster's Pods.
 var carriers = []string{"kubelet.service", "docker.service", "containerd.service", "crio.service", "k3s.service",
-	"k3s-agent.service", "rke2-server.service", "rke2-agent.service"}
+	"k3s-agent.service", "rke2-server.service", "rke2-agent.service", "docker.socket", "k0scontroller.service",
+	"k0sworker.service", "snap.docker.dockerd.service", "snap.microk8s.daemon-kubelite.service",
+	"snap.microk8s.daemon-containerd.service", "snap.k8s.kubelet.service", "snap.k8s.containerd.service"}
+
+func (g *gathering) listeners() map[string]string {
+	list, err := g.env.Measure.Listeners()
+	g.note(err)
+	found := map[string]string{}
+	for _, l := range list {
+		if l.PID != 0 {
+			found[fmt.Sprintf("%d/%s", l.Port, l.Network)] = fmt.Sprintf("%s (process %d)", l.Process, l.PID)
+		}
+	}
+	return found
+}
 
 // manifests is where kubelets find Pods of their own.
 const manifests = "/etc/kubernetes/manifests"

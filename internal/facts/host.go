@@ -45,14 +45,20 @@ type Host struct {
 	// Carries is what else runs or shall run containers on it: active units such as "docker.service", and
 	// "/etc/kubernetes/manifests" if that holds something.
 	Carries []string `json:"carries,omitempty"`
+	// Listeners are the processes that have ports, while it belongs to no cluster: {"80/tcp": "nginx (process 7)"}.
+	Listeners map[string]string `json:"listeners,omitempty"`
 	// NameServers are those that /etc/resolv.conf names.
 	NameServers []string `json:"nameServers,omitempty"`
+	// DNS is what Pods would inherit.
+	DNS DNS `json:"dns,omitzero"`
 	// WritesHosts is the file that has cloud-init write /etc/hosts at each boot, and how: "/etc/cloud/cloud.cfg:
 	// manage_etc_hosts: true". Empty if it does not.
 	WritesHosts string `json:"writesHosts,omitempty"`
 	// HostsTemplate is the file of which it does so: "/etc/cloud/templates/hosts.debian.tmpl". Empty if it does not,
 	// or has none.
 	HostsTemplate string `json:"hostsTemplate,omitempty"`
+	// SysctlConf are the kernel parameters that others set in /etc/sysctl.conf.
+	SysctlConf map[string]string `json:"sysctlConf,omitempty"`
 	// SELinux is "enforcing", "permissive", or empty where there is none.
 	SELinux string `json:"selinux,omitempty"`
 	// AppArmor says that the kernel confines programs by it.
@@ -77,6 +83,8 @@ type Host struct {
 	Interfaces []Interface `json:"interfaces,omitempty"`
 	// Free is the disk space in bytes on the file systems of some directories: "/var/lib", "/".
 	Free map[string]uint64 `json:"free,omitempty"`
+	// NoExec are those of ProgramDirs and VolumesDir that are mounted noexec, or would be without their ExecUnit.
+	NoExec []string `json:"noExec,omitempty"`
 	// Clock is its time when it was asked.
 	Clock time.Time `json:"clock"`
 	// ClockOffset is how far its clock is ahead of the operator's, give or take half of ClockError. Filled in by who
@@ -133,6 +141,9 @@ type Identity struct {
 	// ClusterName is what users call the cluster.
 	ClusterName string `json:"clusterName,omitempty"`
 }
+
+// NewMachineID is the command that gives a clone an ID of its own. systemd would take the old one from D-Bus's copy.
+const NewMachineID = "rm -f /etc/machine-id /var/lib/dbus/machine-id && systemd-machine-id-setup"
 
 // Inventory is what is remembered of all hosts of a cluster, on every control plane, so that hosts that left the
 // cluster file can still be reached.

@@ -12,8 +12,10 @@ import (
 type Measure interface {
 	Sync(ctx context.Context, dir string, limit time.Duration) (measure.Syncs, error)
 	Rooms(dirs ...string) ([]measure.Room, error)
+	NoExec(dir string) bool
 	Listeners() ([]measure.Listener, error)
 	NameServers(ctx context.Context, servers []string, name string, limit time.Duration) []measure.NameServer
+	Resolves(ctx context.Context, name string) (bool, error)
 	Paths(ctx context.Context, to []netip.Addr) []measure.Path
 	Conflicts(ctx context.Context, own []netip.Addr, wait time.Duration) []measure.Conflict
 	Reach(ctx context.Context, namespace string, targets []measure.Target) ([]measure.Reached, error)

@@ -6,6 +6,7 @@ package hostprep
 
 import (
 	"fmt"
+	"io/fs"
 	"slices"
 	"strings"
 
@@ -36,11 +37,14 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 		s := plan.Step{StepID: plan.StepID{Host: h.Name, Name: Step}}
 		for _, part := range [][]resource.Resource{
 			name(in.Cluster, h, f, controlPlanes),
+			resolvConf(in.Cluster, h, f.DNS),
+			executable(f),
 			tools(in),
 			packages(in, h, f),
 			swap(in.Cluster.HostPreparation),
 			modules(in.Cluster.HostPreparation, f), // before the parameters that they bring
 			sysctls(in.Cluster, h),
+			sysctlConf(in.Cluster, h, f.SysctlConf),
 			limits(in.Cluster.HostPreparation, f), // after fs.nr_open, above which none can be set
 			security(in, h, f),
 			timeZone(in.Cluster.HostPreparation, f),
@@ -89,7 +93,7 @@ func etcHosts(c *cluster.Cluster, h v1alpha1.Host, known []v1alpha1.Host) string
 	return text.String()
 }
 
-// swap is off, now and after restarts: the kubelet does not start with it, unless it is told how Pods may use it.
+// swap is off, now and after restarts, unless the cluster file lets it stay.
 func swap(p v1alpha1.HostPreparation) []resource.Resource {
 	if *p.Swap {
 		return nil
@@ -118,7 +122,7 @@ func journal(p v1alpha1.HostPreparation) []resource.Resource {
 	settings := files.NewFile("/etc/systemd/journald.conf.d/90-kubewright.conf", header("hostPreparation.journalSize")+
 		"[Journal]\nStorage=persistent\nSystemMaxUse="+p.JournalSize+"\n")
 	return []resource.Resource{
-		files.Directory{Path: dir, Group: "systemd-journal", Purge: true},
+		files.Directory{Path: dir, Mode: 0o755 | fs.ModeSetgid, Group: "systemd-journal", Purge: true},
 		settings,
 		systemd.Unit{Name: "systemd-journald.service", Active: true, Enabled: true,
 			RestartOn: []resource.ID{settings.ID()}},

@@ -47,7 +47,7 @@ func problems(in component.Context) []plan.Finding {
 		}
 		for _, p := range slices.Concat(system(in, f), unavailable(in, h, f), lacks(in, h, f), size(h, f),
 			addresses(h, f), left(in, h, f), inUse(f), rewritten(f), firewalled(in, h, f),
-			twice(boots, identities, h, f)) {
+			twice(boots, identities, h, f), wildcards(in.Cluster, h, f.DNS), noExec(in.Cluster, h, f)) {
 			p.Host = h.Name
 			list = append(list, p)
 		}
@@ -242,7 +242,7 @@ func twice(boots, identities same, h v1alpha1.Host, f facts.Host) []plan.Finding
 	if others := identities.others(f.Identity.Machine, h.Name); len(others) > 0 {
 		return []plan.Finding{{Blocks: true, Message: "it has the identity of " + strings.Join(others, ", ") +
 			": it is the same machine, or its disk is a copy",
-			Remedy: "Correct its address, or remove /var/lib/kubewright on the copy"}}
+			Remedy: "Correct its address, or give the copy its own: " + facts.NewMachineID + ", and restart it"}}
 	}
 	return nil
 }

@@ -62,6 +62,8 @@ func common(c *cluster.Cluster) map[string]any {
 		// kubeadm leaves kubelets serve by certificates of their own making, which nobody can verify.
 		"serverTLSBootstrap": true,
 		"maxPods":            c.Kubelet.MaxPods,
+		// A container cannot turn its host's swap off, and a service may turn some on at boot.
+		"failSwapOn": false,
 	}
 	for name, values := range map[string]map[string]string{
 		"systemReserved": c.Kubelet.SystemReserved, "kubeReserved": c.Kubelet.KubeReserved,
@@ -76,7 +78,6 @@ func common(c *cluster.Cluster) map[string]any {
 	}
 	if *c.HostPreparation.Swap {
 		// Swap may stay, for what is no Pod; those may use it by swapBehavior: LimitedSwap.
-		config["failSwapOn"] = false
 		config["memorySwap"] = map[string]any{"swapBehavior": "NoSwap"}
 	}
 	return config
@@ -94,7 +95,10 @@ func ofHost(f facts.Host) map[string]any {
 	if f.Resolver {
 		// /etc/resolv.conf names an address on loopback, where Pods would ask themselves (mutateResolverConfig in
 		// cmd/kubeadm/app/componentconfigs/kubelet_unix.go).
-		config["resolvConf"] = "/run/systemd/resolve/resolv.conf"
+		config["resolvConf"] = facts.ResolvedConf
+	}
+	if f.DNS.Corrected() {
+		config["resolvConf"] = facts.PodsResolvConf
 	}
 	return config
 }

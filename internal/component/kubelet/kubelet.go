@@ -184,6 +184,7 @@ func resources(in component.Context, h v1alpha1.Host, f facts.Host, program file
 	}
 	if f.Kubernetes.Joined && in.Cluster.IsNode(h) { // one that joins now registers its node by itself
 		list = append(list, kubeapi.NodeRegistered{Node: h.Name, API: asked(in.Cluster, h)})
+		list = append(list, podRules(in)...)
 	}
 	if in.Cluster.IsNode(h) {
 		list = append(list, copies(in, h))

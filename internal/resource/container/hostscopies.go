@@ -1,6 +1,7 @@
 package container
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -39,6 +40,9 @@ const (
 // which are told that name because they have to work without Services. Packets find their way while these restart.
 var askers = []string{"kube-proxy", "flannel", "kubewright-approver", "metrics-server", "cilium", "calico-node"}
 
+// appOf is that label; the Pods of flannel call it app.
+func appOf(p *cri.PodSandbox) string { return cmp.Or(p.GetLabels()["k8s-app"], p.GetLabels()["app"]) }
+
 // ID are the names.
 func (h HostsCopies) ID() resource.ID {
 	return resource.ID{Kind: "hosts-copies", Name: strings.Join(slices.Sorted(maps.Keys(h.Addresses)), " ")}
@@ -49,7 +53,7 @@ func (h HostsCopies) Observe(ctx context.Context, env *resource.Env) (resource.O
 	o := resource.Observed{State: resource.Present, Values: map[string]string{}}
 	old, err := h.old(ctx, env)
 	for pod, says := range old {
-		o.Values[pod.GetLabels()["k8s-app"]] = says
+		o.Values[appOf(pod)] = says
 	}
 	return o, err
 }
@@ -80,7 +84,7 @@ func (h HostsCopies) old(ctx context.Context, env *resource.Env) (map[*cri.PodSa
 	old := map[*cri.PodSandbox]string{}
 	for _, p := range pods {
 		uid := p.GetLabels()["io.kubernetes.pod.uid"]
-		if !slices.Contains(suspects, uid) || !slices.Contains(askers, p.GetLabels()["k8s-app"]) {
+		if !slices.Contains(suspects, uid) || !slices.Contains(askers, appOf(p)) {
 			continue
 		}
 		containers, err := env.CRI.Containers(ctx, h.Socket, p.GetId())
