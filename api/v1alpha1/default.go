@@ -107,7 +107,6 @@ func (c *Cluster) setKubernetesDefaults() {
 	if c.Endpoint.Kind == KeepalivedEndpoint {
 		c.Endpoint.Keepalived.setDefaults(c)
 	}
-	c.KubeProxy.Mode = cmp.Or(c.KubeProxy.Mode, NFTables)
 	c.Kubelet.MaxPods = cmp.Or(c.Kubelet.MaxPods, 110)
 	c.Certificates.Algorithm = cmp.Or(c.Certificates.Algorithm, ECDSAP256)
 	c.Upgrade.Soak = cmp.Or(c.Upgrade.Soak, "0s")

@@ -254,7 +254,9 @@ type Program struct {
 type KubeProxy struct {
 	// Disabled says that there is none, because a network plugin does its work; false by default.
 	Disabled bool `json:"disabled,omitempty"`
-	// Mode is nftables (default), iptables or ipvs.
+	// Mode is nftables, iptables or ipvs. Without it, a new cluster gets nftables, or iptables if a node's kernel is
+	// older than 5.13, and keeps that. With nftables, NodePorts answer only at a node's internal addresses, unless
+	// config has nodePortAddresses.
 	Mode string `json:"mode,omitempty"`
 	// Config are fields of KubeProxyConfiguration (kubeproxy.config.k8s.io/v1alpha1). They take the place of
 	// Kubewright's own, field by field.

@@ -95,7 +95,6 @@ func TestDefaults(t *testing.T) {
 		Etcd: EtcdOptions{Quota: "8Gi", CompactionRetention: "8h", CompactionMode: "periodic",
 			DataDir: "/var/lib/etcd", ClientPort: 2379, PeerPort: 2380},
 		APIServer:    APIServer{Port: 6443},
-		KubeProxy:    KubeProxy{Mode: NFTables},
 		Kubelet:      Kubelet{MaxPods: 110},
 		Certificates: Certificates{Algorithm: ECDSAP256, Validity: "8760h", AuthorityValidity: "87600h"},
 		Encryption:   Encryption{Provider: Secretbox, Resources: []string{"secrets"}},

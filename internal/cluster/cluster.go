@@ -37,6 +37,8 @@ type Cluster struct {
 	Stores []Store
 	// StatisticsPassword is what endpoint.keepalived.statistics wants to be shown; a secret.
 	StatisticsPassword string
+	// defaultProxyMode is kube-proxy's mode where the cluster file names none.
+	defaultProxyMode string
 }
 
 // Registry is an image registry with what its references lead to.

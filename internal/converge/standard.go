@@ -43,6 +43,7 @@ func (w Wish) contents() component.List {
 		authority.Component(), loadbalancer.Component(), kubelet.Component(),
 		etcd.Component(), {Steps: w.External.Steps}, controlplane.Component(),
 		{Steps: clusterObjects}, {Steps: node.Steps}, {Steps: leaving}, backups.Component(), approver.Component(),
+		{Steps: kubeproxy.DefaultModeSteps, PreparesHosts: true},
 		kubeproxy.Component(), network.Component(), dns.Component(), metricsserver.Component(),
 	}
 }
@@ -50,7 +51,7 @@ func (w Wish) contents() component.List {
 // build makes steps of components, and looks for what blocks them.
 func (w Wish) build(b *bundle.Bundle, contents component.List) ([]plan.Step, []plan.Finding) {
 	c, onTheWay := w.context(b)
-	c.All = contents
+	c.All, c.Cluster = contents, c.Cluster.WithDefaultProxyMode(kubeproxy.DefaultMode(c))
 	steps, problems := componentSteps(c, true)
 	keys, unknown := w.Keys()
 	problems = slices.Concat(problems, w.guards(c), onTheWay, w.settingsOnTheWay(c, b), unknown)

@@ -20,7 +20,7 @@ func configuration(in component.Context) (string, error) {
 		"bindAddress":      bindAddress(in.Cluster),
 		"clientConnection": map[string]any{"kubeconfig": "/var/lib/kube-proxy/kubeconfig.conf"},
 		"clusterCIDR":      strings.Join(in.Cluster.Network.PodRanges, ","),
-		"mode":             in.Cluster.KubeProxy.Mode,
+		"mode":             in.Cluster.ProxyMode(),
 	}
 	if shared(in) {
 		// A machine that shares its kernel may not set how many connections are followed, and for how long; kube-proxy

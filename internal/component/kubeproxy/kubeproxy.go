@@ -6,7 +6,6 @@ import (
 	_ "embed"
 	"fmt"
 
-	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/component"
 	"github.com/kubewright/kubewright/internal/plan"
 	"github.com/kubewright/kubewright/internal/resource"
@@ -59,22 +58,4 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 	step.Resources = kubeapi.OnlyObjects(in.API, owner, objects)
 	step.Ensures = component.AsProbes(rollouts(in.Cluster, in.API))
 	return []plan.Step{step}, problems
-}
-
-// unfit are nodes whose kernel cannot do what the mode needs. Of others it is found out when their modules are loaded,
-// as hostPreparation.kernelModules says.
-func unfit(in component.Context) []plan.Finding {
-	if in.Cluster.KubeProxy.Mode != v1alpha1.IPVS {
-		return nil
-	}
-	var list []plan.Finding
-	for _, h := range in.Cluster.Nodes() {
-		if f := in.Hosts[h.Name]; f.Container {
-			list = append(list, plan.Finding{Host: h.Name, Blocks: true,
-				Message: "kube-proxy's mode ipvs needs kernel modules of its own, and it shares its kernel with " +
-					"others (" + f.Virtualization + "), so none can be loaded",
-				Remedy: "Say kubeProxy.mode: nftables in the cluster file"})
-		}
-	}
-	return list
 }
