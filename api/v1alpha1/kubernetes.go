@@ -274,6 +274,11 @@ type Kubelet struct {
 	SystemReserved map[string]string `json:"systemReserved,omitempty"`
 	// KubeReserved is what it keeps for Kubernetes itself; nothing by default.
 	KubeReserved map[string]string `json:"kubeReserved,omitempty"`
+	// EnforceNodeAllocatable names what cgroups limit: pods to what is not reserved, kube-reserved the kubelet and the
+	// container runtime (runtime.slice) to kubeReserved, system-reserved all other services (system.slice) to
+	// systemReserved. kube-reserved-compressible and system-reserved-compressible set only the CPU weight. Without it,
+	// only Pods are limited.
+	EnforceNodeAllocatable []string `json:"enforceNodeAllocatable,omitempty"`
 	// EvictionHard are thresholds at which Pods are evicted, by signal: {memory.available: 500Mi, nodefs.available:
 	// 10%}; the kubelet's own by default.
 	EvictionHard map[string]string `json:"evictionHard,omitempty"`

@@ -256,6 +256,7 @@ func (v *validation) checkKubelet(c *Cluster) {
 	v.checkClusterDNS(k.ClusterDNS, c.Network.ServiceRanges)
 	v.checkReserved("kubelet.systemReserved", k.SystemReserved)
 	v.checkReserved("kubelet.kubeReserved", k.KubeReserved)
+	v.checkEnforced(k)
 	for _, signal := range slices.Sorted(maps.Keys(k.EvictionHard)) {
 		at := join("kubelet.evictionHard", signal)
 		oneOf(v, at, signal, evictionSignals...)
@@ -274,6 +275,40 @@ func (v *validation) checkReserved(field string, reserved map[string]string) {
 		at := join(field, name)
 		oneOf(v, at, name, reservable...)
 		v.quantity(at, reserved[name], "an amount such as 500m or 1Gi")
+	}
+}
+
+// checkEnforced refuses what no kubelet starts with (ValidateKubeletConfiguration, enforceExistingCgroup).
+func (v *validation) checkEnforced(k Kubelet) {
+	if len(k.EnforceNodeAllocatable) == 0 {
+		return
+	}
+	seen := map[string]bool{}
+	for i, entry := range k.EnforceNodeAllocatable {
+		at := fmt.Sprintf("kubelet.enforceNodeAllocatable[%d]", i)
+		oneOf(v, at, entry, "pods", "kube-reserved", "system-reserved", "kube-reserved-compressible",
+			"system-reserved-compressible")
+		name := strings.TrimSuffix(entry, "-compressible")
+		switch {
+		case entry == "":
+			v.wrongOrMissing(at, entry, "pods, kube-reserved or system-reserved")
+		case seen[name]:
+			v.say(at, "", "%s is given twice", name)
+		case name == "kube-reserved" && len(k.KubeReserved) == 0:
+			v.say(at, "amounts in kubelet.kubeReserved", "nothing is reserved")
+		case name == "system-reserved" && len(k.SystemReserved) == 0:
+			v.say(at, "amounts in kubelet.systemReserved", "nothing is reserved")
+		}
+		seen[name] = true
+	}
+	conflicts := []string{"enforceNodeAllocatable"}
+	if seen["kube-reserved"] || seen["system-reserved"] {
+		conflicts = append(conflicts, "kubeReservedCgroup", "systemReservedCgroup", "reservedSystemCPUs")
+	}
+	for _, field := range conflicts {
+		if _, set := k.Config[field]; set {
+			v.say(join("kubelet.config", field), "only one of them", "it conflicts with kubelet.enforceNodeAllocatable")
+		}
 	}
 }
 

@@ -154,7 +154,8 @@ func resources(in component.Context, h v1alpha1.Host, f facts.Host, program file
 		files.NewFile(dir+"/config.yaml", config),
 		files.NewFile(dir+"/kubeadm-flags.env", environment(in.Cluster, h)),
 		files.NewFile("/etc/systemd/system/"+unit, service(in.RuntimeUnit, in.ToolsInPath())),
-		files.NewFile("/etc/systemd/system/"+unit+".d/10-kubeadm.conf", dropIn(f, program, in.Cluster.Standalone(h))),
+		files.NewFile("/etc/systemd/system/"+unit+".d/10-kubeadm.conf",
+			dropIn(f, program, in.Cluster.Standalone(h))+in.Cluster.RuntimeSliceDirective()),
 	}
 	list := []resource.Resource{
 		files.Directory{Path: staticpod.Dir, Mode: 0o700}, // as kubeadm makes it
@@ -171,6 +172,10 @@ func resources(in component.Context, h v1alpha1.Host, f facts.Host, program file
 	var restart []resource.ID
 	for _, file := range written {
 		list, restart = append(list, file), append(restart, file.ID())
+	}
+	for _, r := range in.Cluster.EnforcedReservations() {
+		file, service := reservationUnit(r, f)
+		list, restart = append(list, file, service), append(restart, service.ID())
 	}
 	credentials, joined := credentials(in.Cluster, h)
 	if credentials != nil {

@@ -79,6 +79,12 @@ kubelet:
   evictionHard: {memory.available: 500Mi}
 cloudProvider: external
 `, map[string]facts.Host{"cp1": {Hostname: "ip-10-0-0-11", Packages: "dnf", Cgroup: 1, Resolver: true}}},
+		{"enforced", hosts, `
+kubelet:
+  kubeReserved: {cpu: "1", memory: 2Gi}
+  systemReserved: {cpu: "1"}
+  enforceNodeAllocatable: [pods, kube-reserved, system-reserved-compressible]
+`, map[string]facts.Host{"w1": {Cgroup: 1}}},
 		{"standalone", `
 - {name: cp1, address: 10.0.0.11, internalAddresses: [10.0.0.11], roles: [control-plane], labels: {rack: a}}
 - {name: e1, address: 10.0.0.31, internalAddresses: [10.0.0.31], roles: [etcd]}

@@ -1,0 +1,61 @@
+package kubelet
+
+import (
+	"fmt"
+
+	k8slabels "k8s.io/apimachinery/pkg/labels"
+
+	"github.com/kubewright/kubewright/internal/cluster"
+	"github.com/kubewright/kubewright/internal/facts"
+	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/files"
+	"github.com/kubewright/kubewright/internal/resource/systemd"
+)
+
+// enforcement are the fields by which a kubelet enforces reservations. They are not for nodes that join by kubeadm,
+// which lack the slices.
+func enforcement(c *cluster.Cluster) map[string]any {
+	if len(c.Kubelet.EnforceNodeAllocatable) == 0 {
+		return nil
+	}
+	config := map[string]any{"enforceNodeAllocatable": c.Kubelet.EnforceNodeAllocatable}
+	for _, r := range c.EnforcedReservations() {
+		config[r.For+"ReservedCgroup"] = "/" + r.Slice
+	}
+	return config
+}
+
+// reservationUnit does what the kubelet leaves undone: it only sets limits, on a cgroup that has to exist with all
+// controllers, and never lifts one. The unit names the amounts, so that it is restarted when one of them goes.
+func reservationUnit(r cluster.Reservation, f facts.Host) (files.File, systemd.Unit) {
+	// With cgroup v2 the slice has the controllers of its sibling kubepods.slice, which the kubelet makes first.
+	controllers := "ExecStart=/bin/true\n"
+	if f.Cgroup == 1 {
+		dirs := fmt.Sprintf("/sys/fs/cgroup/cpuset/%[1]s /sys/fs/cgroup/hugetlb/%[1]s\n", r.Slice)
+		controllers = "# systemd leaves these out (cpuacct if it is mounted apart from cpu); a kernel may lack one.\n" +
+			"ExecStart=-/bin/mkdir -p /sys/fs/cgroup/cpuacct/" + r.Slice + " " + dirs +
+			"ExecStop=-/bin/rmdir " + dirs
+	}
+	name := "kubewright-" + r.For + "-reserved.service"
+	file := files.NewFile("/etc/systemd/system/"+name,
+		`# Kubewright wrote this, and writes it again when it is changed here: change kubelet in the cluster file.
+[Unit]
+Description=`+r.Slice+` for `+r.Entry+` (`+k8slabels.Set(r.Amounts).String()+`)
+Before=`+unit+`
+
+[Service]
+Type=oneshot
+RemainAfterExit=yes
+Slice=`+r.Slice+`
+CPUAccounting=yes
+MemoryAccounting=yes
+TasksAccounting=yes
+`+controllers+`# The limits that the kubelet set would stay until the next boot.
+ExecStop=/bin/rm -rf /run/systemd/system.control/`+r.Slice+`.d
+ExecStop=/bin/systemctl daemon-reload
+
+[Install]
+WantedBy=multi-user.target
+`)
+	return file, systemd.Unit{Name: name, Active: true, Enabled: true, RestartOn: []resource.ID{file.ID()}}
+}
