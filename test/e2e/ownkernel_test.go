@@ -5,17 +5,13 @@ package e2e
 import (
 	"encoding/json"
 	"fmt"
-	"net/netip"
 	"os"
 	"path/filepath"
 	"regexp"
-	"runtime"
 	"slices"
 	"strings"
 	"testing"
 	"time"
-
-	"golang.org/x/sys/unix"
 
 	"github.com/kubewright/kubewright/internal/bundle"
 )
@@ -30,7 +26,7 @@ const (
 )
 
 // TestOwnKernel makes the computer that it runs on a host of a cluster and takes that back: what local machines, which
-// share a kernel, cannot show. The computer is a virtual one that is thrown away (see TestOtherControlGroups): hence
+// share a kernel, cannot show. The computer is a virtual one that is thrown away (see TestVirtualHost): hence
 // the build tag.
 func TestOwnKernel(t *testing.T) {
 	timeIsRight := ownComputer(t)
@@ -129,78 +125,8 @@ modprobe -r br_netfilter
 ls /proc/sys/fs/binfmt_misc >/dev/null`) // whoever looks mounts it
 	begin := time.Now() // with the monotonic clock, which stays right
 	now := func() time.Time { return begin.Round(0).Add(time.Since(begin)) }
-	serveTime(t, now)
+	serveTime(t, "/run/netns/other", otherAddress, now)
 	return func() time.Duration { return time.Now().Round(0).Sub(now()) }
-}
-
-// serveTime answers whoever asks for the time at the other address.
-func serveTime(t *testing.T, now func() time.Time) {
-	t.Helper()
-	opened := make(chan error)
-	var socket int
-	go func() {
-		runtime.LockOSThread() // and never unlocked: the thread ends, and with it its being elsewhere
-		opened <- func() error {
-			netns, err := os.Open("/run/netns/other")
-			if err != nil {
-				return err
-			}
-			defer func() { _ = netns.Close() }()
-			if err := unix.Setns(int(netns.Fd()), unix.CLONE_NEWNET); err != nil {
-				return err
-			}
-			if socket, err = unix.Socket(unix.AF_INET, unix.SOCK_DGRAM|unix.SOCK_CLOEXEC, 0); err != nil {
-				return err
-			}
-			return unix.Bind(socket, &unix.SockaddrInet4{Port: 123, Addr: netip.MustParseAddr(otherAddress).As4()})
-		}()
-	}()
-	if err := <-opened; err != nil {
-		t.Fatal(err)
-	}
-	done := make(chan struct{})
-	go func() {
-		defer close(done)
-		packet := make([]byte, 256)
-		for {
-			n, from, err := unix.Recvfrom(socket, packet, 0)
-			if err != nil || n == 0 {
-				return // it was shut down
-			}
-			if n >= 48 {
-				_ = unix.Sendto(socket, timeAnswer(packet[:48], now), 0, from) // who gets none asks again
-			}
-		}
-	}()
-	t.Cleanup(func() {
-		_ = unix.Shutdown(socket, unix.SHUT_RDWR) // says that it is not connected, and wakes the reader all the same
-		<-done
-		_ = unix.Close(socket)
-	})
-}
-
-// timeAnswer answers a question of NTP (RFC 5905, section 7.3) as a server that has an atomic clock.
-func timeAnswer(question []byte, now func() time.Time) []byte {
-	stamp := func() (b [8]byte) {
-		t := now()
-		seconds := uint64(t.Unix() + 2208988800) // since 1900
-		v := seconds<<32 | uint64(t.Nanosecond())<<32/1e9
-		for i := range b {
-			b[i] = byte(v >> (56 - 8*i))
-		}
-		return b
-	}
-	received := stamp()
-	a := make([]byte, 48)
-	a[0] = question[0]&0o70 | 4             // the version asked in; a server's answer
-	a[1], a[2], a[3] = 1, question[2], 0xec // stratum 1; its interval; it is good to a microsecond
-	copy(a[12:], "TEST")                    // who it has the time from
-	copy(a[16:], received[:])               // when its clock was set
-	copy(a[24:], question[40:48])           // when the question left, as it says
-	copy(a[32:], received[:])               // when it came
-	sent := stamp()
-	copy(a[40:], sent[:])
-	return a
 }
 
 // ownOperator is a person on this computer with a cluster file whose one host is this computer.
@@ -373,12 +299,13 @@ func ownClockIsRight(t *testing.T, offset func() time.Duration) {
 		t.Logf("the clock was off by 10 s, and is by %s", off)
 	}
 	expect(t, "what keeps the clock", "active enabled inactive",
-		"systemctl is-active chrony; systemctl is-enabled chrony; systemctl is-active systemd-timesyncd || true")
+		"systemctl is-active kubewright-chrony; systemctl is-enabled kubewright-chrony; "+
+			"systemctl is-active systemd-timesyncd || true")
 	expect(t, "whether the kernel takes the clock for right", "yes",
 		"timedatectl show --value --property=NTPSynchronized")
 	expect(t, "the time zone", "/usr/share/zoneinfo/Europe/Berlin Europe/Berlin",
 		"readlink /etc/localtime; cat /etc/timezone")
-	if got := shell(t, "chronyc -n tracking"); !strings.Contains(got, otherAddress) {
+	if got := shell(t, chronyc+" -n tracking"); !strings.Contains(got, otherAddress) {
 		t.Errorf("chrony says:\n%s", got)
 	}
 }

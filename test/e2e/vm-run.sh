@@ -21,13 +21,16 @@
 #   VM_CGROUP   v2 or v1: which control groups the VM has
 #   VM_TMP      scratch space for the VM's disks (/var/tmp)
 #   VM_LOG      keep the kernel's and systemd's console output in this file
+#   VM_TAP      a tap device that becomes its eth0; without one it has no network
+#   VM_NETNS    the file of the network namespace that has this device
+#   VM_REBOOT   if set, a reboot keeps the disks and runs COMMAND again; otherwise it ends the VM
 set -euo pipefail
 
 cache=${VM_CACHE:-/var/cache/kubewright/vm}
 suite=bookworm
 packages=systemd,systemd-sysv,udev,dbus,systemd-container,nftables,iproute2,\
 iputils-ping,fdisk,kmod,procps,openssh-client,mmdebstrap,util-linux,e2fsprogs,mount,\
-ca-certificates,openssh-server,systemd-timesyncd,ufw
+ca-certificates,openssh-server,systemd-timesyncd,ufw,apparmor
 sources=/etc/apt/sources.list.d/debian.sources
 [ -e "$sources" ] || sources=/etc/apt/sources.list
 
@@ -190,13 +193,18 @@ v1) groups="systemd.unified_cgroup_hierarchy=0 SYSTEMD_CGROUP_ENABLE_LEGACY_FORC
 *) die "VM_CGROUP=$VM_CGROUP: want v1 or v2" ;;
 esac
 drive=if=virtio,format=raw,cache=unsafe
+options=()
+[ -n "${VM_REBOOT:-}" ] || options+=(-no-reboot)
+[ -z "${VM_TAP:-}" ] || options+=(-netdev "tap,id=net,ifname=$VM_TAP,script=no,downscript=no"
+	-device virtio-net-pci,netdev=net,romfile=)
 
 # ttyS0: console, into a file. ttyS1: output of the command, through cat, for
 # qemu makes its stdout non-blocking, which others might share.
 exec {out}> >(exec cat)
 cat=$!
-TMPDIR=$tmp bg TERM timeout -k 5 "${VM_TIMEOUT:-1800}" qemu-system-x86_64 "${accel[@]}" \
-	-smp "${VM_CPUS:-2}" -m "${VM_MEM:-4096}" -nodefaults -display none -no-reboot \
+TMPDIR=$tmp bg TERM timeout -k 5 "${VM_TIMEOUT:-1800}" ${VM_NETNS:+nsenter "--net=$VM_NETNS"} \
+	qemu-system-x86_64 "${accel[@]}" \
+	-smp "${VM_CPUS:-2}" -m "${VM_MEM:-4096}" -nodefaults -display none "${options[@]}" \
 	-kernel "$cache/vmlinuz" -initrd "$cache/initrd" \
 	-append "console=ttyS0 panic=-1 mitigations=off audit=0 $groups net.ifnames=0" \
 	-drive "$drive,snapshot=on,file=$cache/root.ext4" \

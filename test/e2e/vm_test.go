@@ -17,18 +17,8 @@ import (
 
 // TestOtherControlGroups runs the tests of machines on a computer whose control groups are of the other version: a
 // virtual machine with Debian's kernel, which also has its parts as modules, and systemd as its own first process.
-// There it is made a host of a cluster, too, by TestOwnKernel.
 func TestOtherControlGroups(t *testing.T) {
-	var fsinfo unix.Statfs_t
-	if err := unix.Statfs("/sys/fs/cgroup", &fsinfo); err != nil {
-		t.Fatal(err)
-	}
-	version := "v2"
-	if fsinfo.Type == unix.CGROUP2_SUPER_MAGIC {
-		version = "v1"
-	}
-	// What is available there: the program, the tests, a bundle, and the root file system, which would take long to
-	// build.
+	// The root file system would take long to build there.
 	f := newFixture(t, "vm")
 	f.machines(t, "up", "--count", "1", "--memory", "1G")
 	f.machines(t, "down", "--all")
@@ -39,17 +29,6 @@ func TestOtherControlGroups(t *testing.T) {
 		t.Fatalf("no root file system in the cache: %v", err)
 	}
 	must(t, "cp", append([]string{"--archive", "--target-directory=" + dir}, rootfs...)...)
-	smallBundle(t, filepath.Join(dir, "data", "kubewright", "bundles"))
-	for _, args := range [][]string{
-		{"test", "-c", "-tags", "ownkernel", "-o", filepath.Join(dir, "e2e.test"), "."},
-		{"build", "-trimpath", "-ldflags=-s -w", "-o", filepath.Join(dir, "hosts"), "./hosts"},
-	} {
-		compile := exec.Command("go", args...)
-		compile.Env = append(os.Environ(), "CGO_ENABLED=0")
-		if out, err := compile.CombinedOutput(); err != nil {
-			t.Fatalf("%v\n%s", err, out)
-		}
-	}
 	// What depends on control groups and on the kernel. The rest takes long where each instruction is emulated.
 	tests := "-test.short -test.run " +
 		"'^TestMachines$/^(list|fresh_servers|limits|the_kernel_outside_is_out_of_reach)$|^TestKilledSupervisor$'"
@@ -57,12 +36,39 @@ func TestOtherControlGroups(t *testing.T) {
 		// Not TestKilledBuild, which needs package sources, and not this one.
 		tests = "-test.run '^(TestMachines|TestNothingLeaves|TestTwoSets|TestDiskIsFull|TestKilled|TestKilledSupervisor|TestRefusals)$'"
 	}
-	// TestOwnKernel goes last: it leaves what it made of the virtual machine, such as addresses and swap.
-	const ownKernel = "-test.run '^TestOwnKernel$'"
-	vm := exec.CommandContext(t.Context(), "./vm-run.sh", dir,
-		"mkdir -p /var/cache/kubewright && mv /work-in/rootfs-* /var/cache/kubewright/ && export "+
-			"KUBEWRIGHT=/work-in/kubewright XDG_DATA_HOME=/work-in/data && "+
-			"./e2e.test -test.v -test.failfast "+tests+" && KUBEWRIGHT=/work-in/hosts ./e2e.test -test.v "+ownKernel)
+	testInVM(t, dir, "mkdir -p /var/cache/kubewright && mv /work-in/rootfs-* /var/cache/kubewright/ && "+
+		"./e2e.test -test.v -test.failfast "+tests, "TestMachines")
+}
+
+// TestVirtualHost runs TestOwnKernel in a virtual machine.
+func TestVirtualHost(t *testing.T) {
+	dir := t.TempDir()
+	smallBundle(t, filepath.Join(dir, "data", "kubewright", "bundles"))
+	must(t, "cp", operator{}.hostsOnly(t).program, filepath.Join(dir, "kubewright"))
+	testInVM(t, dir, "XDG_DATA_HOME=/work-in/data ./e2e.test -test.v -test.run '^TestOwnKernel$'", "TestOwnKernel")
+}
+
+// otherCgroups is the version of control groups that this computer does not have, as vm-run.sh takes it.
+func otherCgroups(t *testing.T) string {
+	t.Helper()
+	var fsinfo unix.Statfs_t
+	if err := unix.Statfs("/sys/fs/cgroup", &fsinfo); err != nil {
+		t.Fatal(err)
+	}
+	if fsinfo.Type == unix.CGROUP2_SUPER_MAGIC {
+		return "v1"
+	}
+	return "v2"
+}
+
+// testInVM puts these tests beside the kubewright in a directory, and runs a command there in a virtual machine, by
+// which a test has to pass.
+func testInVM(t *testing.T, dir, command, test string) {
+	t.Helper()
+	must(t, "env", "CGO_ENABLED=0", "go", "test", "-c", "-trimpath", "-tags", "ownkernel", "-o",
+		filepath.Join(dir, "e2e.test"), ".")
+	version := otherCgroups(t)
+	vm := exec.CommandContext(t.Context(), "./vm-run.sh", dir, "export KUBEWRIGHT=/work-in/kubewright; "+command)
 	vm.Env = append(os.Environ(), "VM_CGROUP="+version, "VM_TIMEOUT=2400")
 	out, err := vm.CombinedOutput()
 	said := strings.ReplaceAll(string(out), "\r", "")
@@ -72,8 +78,7 @@ func TestOtherControlGroups(t *testing.T) {
 			t.Log("control groups " + version + ": " + strings.TrimRight(line, "\n"))
 		}
 	}
-	if err != nil || !strings.Contains(said, "--- PASS: TestMachines ") ||
-		!strings.Contains(said, "--- PASS: TestOwnKernel ") {
+	if err != nil || !strings.Contains(said, "--- PASS: "+test+" ") {
 		t.Errorf("%v\n%s", err, said)
 	}
 }

@@ -1,0 +1,221 @@
+package e2e
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/netip"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+)
+
+// TestVirtualNode has a worker with a kernel of its own, for what local machines lack: swap, AppArmor, IPVS, a clock
+// that may be set, and cgroup v2 whatever this computer has. The control plane is a local machine, since emulation is
+// slow, and no node, since it has no IPVS.
+func TestVirtualNode(t *testing.T) {
+	f := newFixture(t, "node")
+	f.machines(t, "up", "--count", "1")
+	o := newOperator(t, f, "")
+	vm := o.virtualMachine(t)
+	serveTime(t, f.network(), vm.gateway, time.Now)
+	// On a computer with 2 CPUs the reservations would leave none for the control plane.
+	o.on(t, "m1", "echo KUBELET_EXTRA_ARGS=--kube-reserved=cpu=100m,memory=2Gi >/etc/default/kubelet")
+	o.write(t, filepath.Join(o.dir, "cluster.yaml"), o.file(t, `- {name: vm, address: `+vm.address+`, roles: [worker]}
+controlPlane: {standalone: true}
+addons: {metricsServer: {disabled: true}}
+hostPreparation: {swap: true}
+timeSync: {servers: [`+vm.gateway+`]}
+kubeProxy: {mode: ipvs}
+kubelet:
+  kubeReserved: {cpu: "1", memory: 2Gi, ephemeral-storage: 1Gi}
+  systemReserved: {cpu: "1", memory: 1Gi, ephemeral-storage: 1Gi}
+  evictionHard: {memory.available: 500Mi, nodefs.available: 10%}
+  enforceNodeAllocatable: [pods, kube-reserved, system-reserved]
+  config: {memorySwap: {swapBehavior: LimitedSwap}}
+`))
+	vm.must(t, "date --set '90 seconds ago'")
+	if off := vm.clockError(t); off < time.Minute {
+		t.Errorf("the clock was set back, and is off by only %s", off)
+	}
+	o.must(t, "apply", "--yes")
+	vm.must(t, "ctr --namespace k8s.io images import /work-in/testserver.tar")
+	o.on(t, "m1", kubectl+"apply -f - <<'END'\n"+confinedWorkload+"END")
+	t.Run("after apply", vm.isNode)
+
+	boot := vm.must(t, "cat /proc/sys/kernel/random/boot_id; systemd-run --quiet --on-active=1 systemctl reboot")
+	vm.await(t, "another boot", "! grep "+boot+" /proc/sys/kernel/random/boot_id")
+	t.Run("after a reboot", vm.isNode)
+	o.planEmpty(t)
+}
+
+// confinedWorkload is burstable, so that it may swap. The kubelet would refuse it without AppArmor.
+const confinedWorkload = `apiVersion: v1
+kind: Pod
+metadata: {name: web, labels: {app: web}}
+spec:
+  securityContext: {appArmorProfile: {type: RuntimeDefault}}
+  containers:
+  - {name: web, image: "` + testImage + `", args: [serve, "8080"], resources: {requests: {memory: 512Mi}}}
+---
+apiVersion: v1
+kind: Service
+metadata: {name: web}
+spec: {type: NodePort, clusterIP: 10.96.0.80, selector: {app: web}, ports: [{port: 8080, nodePort: 30080}]}
+`
+
+// isNode compares the kernel with what the cluster file asks for.
+func (vm virtualMachine) isNode(t *testing.T) {
+	vm.o.eventually(t, "a Pod to reach a Service by its name",
+		kubectl+"exec web -- /testserver connect web:8080 && echo reached", "reached")
+	vm.o.eventually(t, "the NodePort",
+		"exec 3<>/dev/tcp/"+vm.address+`/30080 && printf 'GET /hostname HTTP/1.0\r\n\r\n' >&3 && cat <&3`, "web")
+	memory, err := strconv.Atoi(vm.must(t, "awk '/^MemTotal/ {print $2}' /proc/meminfo")) // KiB
+	if err != nil {
+		t.Fatal(err)
+	}
+	const pod = "/proc/$(pgrep -xo testserver)"
+	for _, c := range []struct{ what, command, want string }{
+		{"swap", "swapon --show=NAME --noheadings", "/swap"},
+		{"MiB of swap for the Pod", "echo $(($(cat .$(cut -d: -f3 " + pod + "/cgroup)/memory.swap.max) >> 20))",
+			fmt.Sprint(256 * (512 << 10) / memory)},
+		{"AppArmor", "cat " + pod + "/attr/current", "cri-containerd.apparmor.d (enforce)"},
+		{"connections by IPVS to 10.96.0.80:8080", "grep -om1 '0A600050 1F90' /proc/net/ip_vs_conn", "0A600050 1F90"},
+		{"cgroups", "cat /proc/{$(pgrep -xo kubelet),$(pgrep -xo containerd)}/cgroup",
+			"0::/runtime.slice/kubelet.service 0::/runtime.slice/containerd.service"},
+		{"memory limits", "cat {runtime,system,kubepods}.slice/memory.max",
+			fmt.Sprint(2<<30, 1<<30, memory<<10-3<<30)},
+		// The kubelet makes these of 1, 1 and 2 CPUs; systemd's default is 100.
+		{"CPU weights", "cat {runtime,system,kubepods}.slice/cpu.weight", "39 39 79"},
+		{"chrony's source", chronyc + " -n waitsync 60 1 0 1 >&2; " + chronyc +
+			" -nc tracking | cut -d, -f2", vm.gateway},
+	} {
+		r := vm.run(t, "cd /sys/fs/cgroup; "+c.command)
+		got := strings.Join(strings.Fields(r.stdout), " ")
+		t.Logf("%s: %s", c.what, got)
+		if got != c.want {
+			t.Errorf("%s: expected %s\n%s", c.what, c.want, r.stderr)
+		}
+	}
+	got := vm.o.kube(t, "get node vm -o jsonpath='{.status.allocatable.cpu} {.status.allocatable.memory}'")
+	if want := fmt.Sprintf("2 %dKi", memory-3<<20-500<<10); got != want {
+		t.Errorf("allocatable are %s, not %s", got, want)
+	}
+	if off := vm.clockError(t); off > time.Second {
+		t.Errorf("the clock is off by %s", off)
+	}
+}
+
+// virtualMachine is one at the switch of an operator's local machines.
+type virtualMachine struct {
+	o                operator
+	address, gateway string
+	// ended is closed when it runs no more.
+	ended chan struct{}
+}
+
+// firstBoot gives it swap, a network and keys for SSH. The machine runs as long as this does.
+const firstBoot = `set -e
+if [ ! -e /swap ]; then
+	fallocate -l 256M /swap; chmod 600 /swap; mkswap -q /swap
+	echo '/swap none swap sw 0 0' >>/etc/fstab; swapon --all
+	install -D -m 600 id_ed25519.pub /root/.ssh/authorized_keys
+	cp ssh_host_ed25519_key* /etc/ssh/
+	: >/etc/resolv.conf
+	install -m 644 eth0.network /etc/systemd/network/
+	systemctl restart ssh
+	systemctl enable -q --now systemd-networkd
+fi
+exec sleep infinity`
+
+// virtualMachine starts one with 4 CPUs, 6 GiB and the image of test/testserver in /work-in; it ends with the test.
+func (o operator) virtualMachine(t *testing.T) virtualMachine {
+	t.Helper()
+	at := func(host byte) string {
+		a := netip.MustParseAddr(o.address(t, "m1")).As4()
+		return netip.AddrFrom4([4]byte{a[0], a[1], a[2], host}).String()
+	}
+	vm := virtualMachine{o: o, address: at(2), gateway: at(1), ended: make(chan struct{})}
+	dir, keys := t.TempDir(), filepath.Dir(o.SSHConfig())
+	o.write(t, dir+"/eth0.network",
+		"[Match]\nName=eth0\n[Network]\nAddress="+vm.address+"/25\nGateway="+vm.gateway+"\n")
+	o.write(t, dir+"/id_ed25519.pub", must(t, "ssh-keygen", "-y", "-f", keys+"/id_ed25519"))
+	must(t, "ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", dir+"/ssh_host_ed25519_key")
+	o.write(t, o.home+"/.ssh/known_hosts",
+		must(t, "cat", keys+"/known_hosts")+vm.address+" "+must(t, "cat", dir+"/ssh_host_ed25519_key.pub"))
+	o.write(t, dir+"/testserver.tar", must(t, "env", "CGO_ENABLED=0", "go", "run", "-trimpath", "../testserver", "image"))
+	must(t, "nsenter", "--net="+o.network(), "sh", "-c", "ip tuntap add vm mode tap && ip link set vm master switch up")
+
+	cmd := exec.Command("./vm-run.sh", dir, firstBoot)
+	cmd.Env = append(os.Environ(), "VM_NETNS="+o.network(), "VM_TAP=vm", "VM_REBOOT=yes", "VM_CGROUP=v2", "VM_CPUS=4",
+		"VM_MEM=6144")
+	cmd.Stdout, cmd.Stderr = t.Output(), t.Output()
+	if err := cmd.Start(); err != nil {
+		t.Fatal(err)
+	}
+	go func() {
+		defer close(vm.ended)
+		_ = cmd.Wait() // it is terminated
+	}()
+	t.Cleanup(func() {
+		if t.Failed() {
+			t.Log(vm.run(t, "systemctl --failed; crictl ps -a; journalctl -n 20 -u kubewright-*; "+
+				"journalctl -n 40 -u kubelet; tail -n 8 /var/log/containers/*").stdout)
+		}
+		_ = cmd.Process.Signal(syscall.SIGTERM) // it may have ended
+		<-vm.ended
+	})
+	vm.await(t, "the virtual machine", "true")
+	return vm
+}
+
+func (vm virtualMachine) run(t *testing.T, command string) output {
+	t.Helper()
+	return run(t, "ssh", "-F", "none", "-o", "BatchMode=yes", "-o", "ConnectTimeout=30", "-o", "ServerAliveInterval=10",
+		"-o", "UserKnownHostsFile="+vm.o.home+"/.ssh/known_hosts",
+		"-i", filepath.Join(filepath.Dir(vm.o.SSHConfig()), "id_ed25519"), "root@"+vm.address, command)
+}
+
+func (vm virtualMachine) must(t *testing.T, command string) string {
+	t.Helper()
+	r := vm.run(t, command)
+	if r.code != 0 {
+		t.Fatalf("on the virtual machine: %s: exit code %d\n%s%s", command, r.code, r.stdout, r.stderr)
+	}
+	return strings.TrimSpace(r.stdout)
+}
+
+// await waits until a command succeeds.
+func (vm virtualMachine) await(t *testing.T, what, command string) {
+	t.Helper()
+	start := time.Now()
+	wait(t, what, func(context.Context) error {
+		select {
+		case <-vm.ended:
+			t.Fatal("the virtual machine has ended")
+		default:
+		}
+		if r := vm.run(t, command); r.code != 0 {
+			return errors.New(r.stdout + r.stderr)
+		}
+		return nil
+	})
+	t.Logf("%5.1fs  until %s", time.Since(start).Seconds(), what)
+}
+
+// clockError is by how much its clock is off at least, however long it takes to ask.
+func (vm virtualMachine) clockError(t *testing.T) time.Duration {
+	t.Helper()
+	before := time.Now()
+	nanoseconds, err := strconv.ParseInt(vm.must(t, "date +%s%N"), 10, 64)
+	if err != nil {
+		t.Fatal(err)
+	}
+	its := time.Unix(0, nanoseconds)
+	return max(0, before.Sub(its), time.Until(its))
+}
