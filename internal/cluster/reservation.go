@@ -32,11 +32,16 @@ func (c *Cluster) EnforcedReservations() []Reservation {
 	return list
 }
 
-// RuntimeSliceDirective is the line that puts the unit of the kubelet or of the container runtime into their slice;
+// RuntimeSliceDirective is what puts the unit of the kubelet or of the container runtime into their slice;
 // empty if no reservation is enforced. They move for system-reserved alone, too: its limits are not meant for them.
 func (c *Cluster) RuntimeSliceDirective() string {
 	if len(c.EnforcedReservations()) == 0 {
 		return ""
 	}
-	return "Slice=" + runtimeSlice + "\n"
+	return `Slice=` + runtimeSlice + `
+# A unit keeps its old cgroup while processes are left in it, as the shims of Pods are: they move first.
+ExecStopPost=-/bin/sh -c 'for d in /sys/fs/cgroup /sys/fs/cgroup/*; do \
+  old=$$d/system.slice/%n new=$$d/` + runtimeSlice + `/%n; [ -d $$old ] && mkdir -p $$new && \
+  for p in $$(cat $$old/cgroup.procs); do echo $$p >$$new/cgroup.procs; done; done 2>/dev/null; true'
+`
 }

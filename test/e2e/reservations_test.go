@@ -47,6 +47,6 @@ done; true`
 	apply("pods, kube-reserved-compressible, system-reserved")
 	has("with only the CPU of kube-reserved", "runtime.slice runtime.slice system=1")
 	apply("pods")
-	has("with neither", "system.slice system.slice")
+	has("with neither", "system.slice runtime.slice") // its shims keep containerd there until a boot
 	o.nothing(t, "with neither")
 }
