@@ -198,8 +198,8 @@ ufw --force enable`)
 }
 
 // ownSnapshot is what this computer is, with what only a kernel of one's own has; but for modules that iptables and nft
-// have loaded for rules, which the kernel keeps.
-const ownSnapshot = snapshotScript + `
+// have loaded for rules, which the kernel keeps. Most of /usr is only listed: to read it takes long in emulation.
+var ownSnapshot = strings.Replace(snapshotScript, " /usr ", " /usr/local /usr/lib/systemd/system ", 1) + `
 lsmod | awk 'NR > 1 && $1 !~ /^(xt|nft)_/ {print "module", $1}'
 systemctl show --property=Id,ActiveState,UnitFileState swap1.swap swap2.swap swap3.swap systemd-timesyncd ufw | paste -s -d ' ' | sed 's/^/state /'
 ufw status verbose | sed 's/^/ufw /'
@@ -335,7 +335,8 @@ func ownContainers(t *testing.T, o operator) {
 	}
 	pause := ""
 	for _, p := range showJSON(t, all[0].Kubernetes).Parts { // the newest, which is what apply takes
-		if p.Kind != bundle.Image || p.Test || strings.Contains(p.Name, "metrics-server") {
+		if p.Kind != bundle.Image || p.Test || strings.Contains(p.Name, "metrics-server") ||
+			strings.Contains(p.Name, "/"+bundle.HostImagePrefix) {
 			continue
 		}
 		if strings.Contains(p.Name, "/pause:") {

@@ -24,8 +24,16 @@ func TestVirtualNode(t *testing.T) {
 	o := newOperator(t, f, "")
 	vm := o.virtualMachine(t)
 	serveTime(t, f.network(), vm.gateway, time.Now)
-	// On a computer with 2 CPUs the reservations would leave none for the control plane.
-	o.on(t, "m1", "echo KUBELET_EXTRA_ARGS=--kube-reserved=cpu=100m,memory=2Gi >/etc/default/kubelet")
+	// On a computer with 2 CPUs the reservations would leave none for the control plane, and with cgroup v1
+	// its kubelet would refuse LimitedSwap.
+	o.on(t, "m1", `mkdir /etc/kubelet.d
+echo KUBELET_EXTRA_ARGS=--config-dir=/etc/kubelet.d >/etc/default/kubelet
+cat >/etc/kubelet.d/local.conf <<END
+apiVersion: kubelet.config.k8s.io/v1beta1
+kind: KubeletConfiguration
+kubeReserved: {cpu: 100m}
+memorySwap: {swapBehavior: NoSwap}
+END`)
 	o.write(t, filepath.Join(o.dir, "cluster.yaml"), o.file(t, `- {name: vm, address: `+vm.address+`, roles: [worker]}
 controlPlane: {standalone: true}
 addons: {metricsServer: {disabled: true}}
@@ -43,7 +51,9 @@ kubelet:
 	if off := vm.clockError(t); off < time.Minute {
 		t.Errorf("the clock was set back, and is off by only %s", off)
 	}
-	o.must(t, "apply", "--yes")
+	if r := o.run(t, "apply", "--yes"); r.code != 0 {
+		t.Errorf("apply exits with %d:\n%s", r.code, r.stderr) // what follows tells more
+	}
 	vm.must(t, "ctr --namespace k8s.io images import /work-in/testserver.tar")
 	o.on(t, "m1", kubectl+"apply -f - <<'END'\n"+confinedWorkload+"END")
 	t.Run("after apply", vm.isNode)

@@ -3,6 +3,7 @@ package e2e
 import (
 	"bytes"
 	"encoding/json"
+	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -70,16 +71,11 @@ func testInVM(t *testing.T, dir, command, test string) {
 	version := otherCgroups(t)
 	vm := exec.CommandContext(t.Context(), "./vm-run.sh", dir, "export KUBEWRIGHT=/work-in/kubewright; "+command)
 	vm.Env = append(os.Environ(), "VM_CGROUP="+version, "VM_TIMEOUT=2400")
-	out, err := vm.CombinedOutput()
-	said := strings.ReplaceAll(string(out), "\r", "")
-	for line := range strings.Lines(said) {
-		if strings.Contains(line, "---") || strings.Contains(line, " after ") ||
-			strings.Contains(line, "s  kubewright ") {
-			t.Log("control groups " + version + ": " + strings.TrimRight(line, "\n"))
-		}
-	}
-	if err != nil || !strings.Contains(said, "--- PASS: "+test+" ") {
-		t.Errorf("%v\n%s", err, said)
+	var said strings.Builder
+	vm.Stdout = io.MultiWriter(&said, t.Output()) // as it comes, or a timeout would leave nothing to read
+	vm.Stderr = vm.Stdout
+	if err := vm.Run(); err != nil || !strings.Contains(said.String(), "--- PASS: "+test+" ") {
+		t.Errorf("%s did not pass with control groups %s: %v", test, version, err)
 	}
 }
 
@@ -116,7 +112,7 @@ func smallBundle(t *testing.T, dir string) {
 	var kept []v1.Descriptor
 	for i, m := range index.Manifests {
 		if name := parts[i].Name; parts[i].Kind != bundle.Image || strings.Contains(name, "/pause:") ||
-			strings.Contains(name, "/etcd:") {
+			strings.Contains(name, "/etcd:") || strings.Contains(name, "/"+bundle.HostImagePrefix) {
 			kept = append(kept, m)
 		}
 	}
