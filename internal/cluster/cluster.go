@@ -31,6 +31,8 @@ type Cluster struct {
 	AuditPolicy []byte
 	// Corefile is the content of addons.coreDNS.corefile; nil for Kubewright's own.
 	Corefile []byte
+	// PackageKeys are the public keys that hostPreparation.packageManagers names, by package manager.
+	PackageKeys map[string]string
 	// EtcdAccess is how control planes come to an etcd of the user's; empty if there is none.
 	EtcdAccess EtcdAccess
 	// Stores are those of backup.s3.
@@ -39,6 +41,8 @@ type Cluster struct {
 	StatisticsPassword string
 	// defaultProxyMode is kube-proxy's mode where the cluster file names none.
 	defaultProxyMode string
+	// ProxyPassword is that of runtime.proxy; a secret.
+	ProxyPassword string
 }
 
 // Registry is an image registry with what its references lead to.
@@ -120,11 +124,19 @@ func Load(ctx context.Context, spec *v1alpha1.Cluster, dir string) (*Cluster, er
 			wrong = append(wrong, fmt.Errorf("endpoint.keepalived.statistics.credentials: %w", err))
 		}
 	}
+	if p := spec.Runtime.Proxy; p != nil && p.Credentials != nil {
+		if c.ProxyPassword, err = password(ctx, *p.Credentials, dir); err != nil {
+			wrong = append(wrong, fmt.Errorf("runtime.proxy.credentials: %w", err))
+		}
+	}
 	if c.AuditPolicy, err = readAuditPolicy(dir, spec.Audit.Policy); err != nil {
 		wrong = append(wrong, fmt.Errorf("audit.policy: %w", err))
 	}
 	if c.Corefile, err = readCorefile(dir, spec.Addons.CoreDNS.Corefile); err != nil {
 		wrong = append(wrong, fmt.Errorf("addons.coreDNS.corefile: %w", err))
+	}
+	if c.PackageKeys, err = readPackageKeys(dir, spec.HostPreparation.PackageManagers); err != nil {
+		wrong = append(wrong, err)
 	}
 	return c, errors.Join(wrong...)
 }
