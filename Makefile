@@ -46,14 +46,14 @@ e2e-backups = TestBackups TestBadBackups
 e2e-restore = TestRestoreKilled TestRestoreOnto
 e2e-trouble = TestRenamedHost TestNodesChangedByHand TestFullEtcd TestEtcdElection TestEtcdWithUsers TestPodNetwork
 e2e-hosts = TestPastIsTold TestHostsWithAPast TestRuntime
-e2e-settings = TestBadSettings
+e2e-settings = TestBadSettings TestReservations
 e2e-upgrades = TestUpgrade TestUpgradeKilled TestBrokenBundle
 e2e-released = TestReleased
 e2e-older = TestOlderKubernetes TestMinorUpgrade
 e2e-oldest = TestTwoMinors
 e2e-demo = TestDemo
 e2e-chaos = TestChaos
-e2e-vm = TestOtherControlGroups
+e2e-vm = TestOtherControlGroups TestVirtualHost TestVirtualNode
 
 .PHONY: help
 help: ## list the targets

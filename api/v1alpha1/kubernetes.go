@@ -254,7 +254,9 @@ type Program struct {
 type KubeProxy struct {
 	// Disabled says that there is none, because a network plugin does its work; false by default.
 	Disabled bool `json:"disabled,omitempty"`
-	// Mode is nftables (default), iptables or ipvs.
+	// Mode is nftables, iptables or ipvs. Without it, a new cluster gets nftables, or iptables if a node's kernel is
+	// older than 5.13, and keeps that. With nftables, NodePorts answer only at a node's internal addresses, unless
+	// config has nodePortAddresses.
 	Mode string `json:"mode,omitempty"`
 	// Config are fields of KubeProxyConfiguration (kubeproxy.config.k8s.io/v1alpha1). They take the place of
 	// Kubewright's own, field by field.
@@ -272,6 +274,11 @@ type Kubelet struct {
 	SystemReserved map[string]string `json:"systemReserved,omitempty"`
 	// KubeReserved is what it keeps for Kubernetes itself; nothing by default.
 	KubeReserved map[string]string `json:"kubeReserved,omitempty"`
+	// EnforceNodeAllocatable names what cgroups limit: pods to what is not reserved, kube-reserved the kubelet and the
+	// container runtime (runtime.slice) to kubeReserved, system-reserved all other services (system.slice) to
+	// systemReserved. kube-reserved-compressible and system-reserved-compressible set only the CPU weight. Without it,
+	// only Pods are limited.
+	EnforceNodeAllocatable []string `json:"enforceNodeAllocatable,omitempty"`
 	// EvictionHard are thresholds at which Pods are evicted, by signal: {memory.available: 500Mi, nodefs.available:
 	// 10%}; the kubelet's own by default.
 	EvictionHard map[string]string `json:"evictionHard,omitempty"`

@@ -34,7 +34,7 @@ func TestExplain(t *testing.T) {
 				"network.flannel.backend: text (vxlan, host-gw); default: vxlan\n  backend is vxlan, or host-gw:"}},
 		{"network.masquerade", []string{"network.masquerade: true or false; default: true\n"}},
 		{"kubeProxy", []string{"disabled: true or false; default: false\n",
-			"mode: text (nftables, iptables, ipvs); default: nftables\n"}},
+			"mode: text (nftables, iptables, ipvs)\n"}},
 		{"network.podRanges", []string{"list of texts; default: [10.244.0.0/16]\n", "by default.\n"}},
 		{"kubelet.config", []string{"kubelet.config: object of anything\n"}},
 		{"hostPreparation.packages", []string{"list of texts\n", "xfsprogs"}},

@@ -39,6 +39,8 @@ type Cluster struct {
 	Stores []Store
 	// StatisticsPassword is what endpoint.keepalived.statistics wants to be shown; a secret.
 	StatisticsPassword string
+	// defaultProxyMode is kube-proxy's mode where the cluster file names none.
+	defaultProxyMode string
 	// ProxyPassword is that of runtime.proxy; a secret.
 	ProxyPassword string
 }

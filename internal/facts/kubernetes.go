@@ -35,6 +35,8 @@ type Kubernetes struct {
 	// KubeletVersion is that of the kubelet that was started last ("v1.37.1"); empty if it does not remember
 	// (KubeletVersionFile).
 	KubeletVersion string `json:"kubeletVersion,omitempty"`
+	// DefaultIPTables says that it remembers iptables as the default mode of kube-proxy (DefaultIPTablesFile).
+	DefaultIPTables bool `json:"defaultIPTables,omitempty"`
 	// Kubelet says that its kubelet says that it is healthy; asked only where there are static Pods.
 	Kubelet bool `json:"kubelet,omitempty"`
 	// Unchanged is for how long its API server is to be as it is; 0 if it has none.
@@ -55,6 +57,9 @@ type Restoring struct {
 
 // KubeletVersionFile is where a machine remembers of which version its kubelet is.
 const KubeletVersionFile = "/var/lib/kubewright/kubelet-version"
+
+// DefaultIPTablesFile exists on the hosts of a cluster whose kube-proxy has iptables as its default mode.
+const DefaultIPTablesFile = "/var/lib/kubewright/kube-proxy-iptables"
 
 // RestoringFile is where a machine remembers that: Restoring as JSON.
 const RestoringFile = "/var/lib/kubewright/restoring.json"

@@ -42,7 +42,7 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 			tools(in),
 			packages(in, h, f),
 			swap(in.Cluster.HostPreparation),
-			modules(in.Cluster.HostPreparation, f), // before the parameters that they bring
+			modules(in.Cluster, h, f), // before the parameters that they bring
 			sysctls(in.Cluster, h),
 			sysctlConf(in.Cluster, h, f.SysctlConf),
 			limits(in.Cluster.HostPreparation, f), // after fs.nr_open, above which none can be set

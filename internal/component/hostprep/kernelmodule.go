@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/facts"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/files"
@@ -40,13 +41,17 @@ var kernelModules = []module{
 
 // modules are loaded now and at boot. Where nothing can be loaded, there is nothing to say for the next boot: systemd
 // would only fail on it.
-func modules(p v1alpha1.HostPreparation, f facts.Host) []resource.Resource {
+func modules(c *cluster.Cluster, h v1alpha1.Host, f facts.Host) []resource.Resource {
+	p := c.HostPreparation
 	var now []resource.Resource
 	var boot strings.Builder
 	boot.WriteString(header("hostPreparation.kernelModules"))
 	for _, m := range kernelModules {
 		if slices.Contains(p.KernelModules, m.name) {
 			continue // asked for: it is not optional then
+		}
+		if m.name == "ip_vs" && c.ProxyMode() == v1alpha1.IPVS && !c.KubeProxy.Disabled && c.IsNode(h) {
+			m.harmless = ""
 		}
 		now = append(now, kernel.Module{Name: m.name, Optional: m.harmless})
 		boot.WriteString("# " + m.why + "\n" + m.name + "\n")

@@ -19,6 +19,7 @@ func configuration(in component.Context, h v1alpha1.Host, f facts.Host) (string,
 	own := common(in.Cluster)
 	maps.Copy(own, ofHost(f))
 	own["containerRuntimeEndpoint"] = in.RuntimeEndpoint // kubeadm puts it in from instance-config.yaml
+	maps.Copy(own, enforcement(in.Cluster))
 	all := merge(own, in.Cluster.Kubelet.Config)
 	if in.Cluster.Standalone(h) {
 		all = alone(all)

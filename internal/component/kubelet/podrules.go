@@ -9,7 +9,7 @@ import (
 
 // podRules have the kubelet restart Pods whose rules of nftables were flushed. With iptables they notice it themselves.
 func podRules(in component.Context) []resource.Resource {
-	if in.Cluster.KubeProxy.Mode != v1alpha1.NFTables {
+	if in.Cluster.ProxyMode() != v1alpha1.NFTables {
 		return nil
 	}
 	var list []resource.Resource

@@ -92,7 +92,7 @@ const overhead = 50
 func flannelConfiguration(c *cluster.Cluster) flannelConfig {
 	n := c.Network
 	// Rules are of the kind that kube-proxy's are of, so that one tool shows them all.
-	config := flannelConfig{EnableNFTables: c.KubeProxy.Mode == v1alpha1.NFTables,
+	config := flannelConfig{EnableNFTables: c.ProxyMode() == v1alpha1.NFTables,
 		Backend: flannelBackend{Type: n.Flannel.Backend}}
 	for _, r := range n.PodRanges {
 		if strings.Contains(r, ":") {

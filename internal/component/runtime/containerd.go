@@ -162,7 +162,7 @@ LimitNPROC=infinity
 LimitCORE=infinity
 # Containers inherit these. Programs that need more than the first raise it themselves, as containerd does.
 ` + cluster.LimitFiles(in.Cluster.HostPreparation) + `TasksMax=infinity
-` + spared + `
+` + spared + in.Cluster.RuntimeSliceDirective() + `
 [Install]
 WantedBy=multi-user.target
 `
