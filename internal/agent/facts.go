@@ -28,7 +28,7 @@ const InventoryFile = Dir + "/inventory.json"
 
 // clocks are units that keep the clock, by the names that they have in distributions.
 var clocks = []string{"chrony.service", "chronyd.service", "systemd-timesyncd.service", "ntp.service", "ntpd.service",
-	"ntpsec.service", "openntpd.service"}
+	"ntpsec.service", "openntpd.service", "kubewright-chrony.service"}
 
 // resolver is the unit that answers for names on loopback.
 const resolver = "systemd-resolved.service"

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/kubewright/kubewright/internal/bundle"
+	"github.com/kubewright/kubewright/internal/facts"
 	"github.com/kubewright/kubewright/internal/resource/files"
 )
 
@@ -61,11 +62,20 @@ func broughtBy(line string) (version int, known bool) {
 func TestOldestSystemdKnowsAllDirectives(t *testing.T) {
 	clusters := slices.Collect(maps.Values(topologies(t)))
 	clusters = append(clusters, recorded{file: planesFile + workerFile + "timeSync: {mode: chrony}\n" +
-		"network: {plugin: routed}\n"})
+		`network: {plugin: routed}
+runtime: {proxy: {url: "http://10.0.0.1:3128"}}
+kubelet:
+  kubeReserved: {memory: 500Mi}
+  enforceNodeAllocatable: [pods, kube-reserved]
+`})
 	lines := map[string]string{} // with a file that has it
 	for _, r := range clusters {
 		for _, b := range []*bundle.Bundle{everything(), withoutHostImages(everything())} {
-			steps, _ := Standard(b)(r.wish(t))
+			w := r.wish(t)
+			f := w.Hosts["cp1"]
+			f.NoExec = facts.ProgramDirs()
+			w.Hosts["cp1"] = f
+			steps, _ := Standard(b)(w)
 			for _, s := range steps {
 				for _, r := range s.Resources {
 					if f, is := r.(files.File); is && strings.HasPrefix(f.Path, "/etc/systemd/") {
@@ -77,7 +87,8 @@ func TestOldestSystemdKnowsAllDirectives(t *testing.T) {
 			}
 		}
 	}
-	for _, line := range []string{"MountAPIVFS=yes", "ProtectSystem=full", "User=haproxy", "Persistent=true"} {
+	for _, line := range []string{"MountAPIVFS=yes", "ProtectSystem=full", "User=haproxy", "Persistent=true",
+		"[Slice]", "Before=sysinit.target"} {
 		if lines[line] == "" {
 			t.Errorf("no cluster of the test has the unit with %s", line)
 		}

@@ -10,6 +10,7 @@ import (
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/component/loadbalancer"
 	"github.com/kubewright/kubewright/internal/component/runtime"
+	"github.com/kubewright/kubewright/internal/component/timesync"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/container"
 )
@@ -32,8 +33,11 @@ type LogOf struct {
 // unitsOf are components that are units of systemd.
 func unitsOf(c *cluster.Cluster) map[string]string {
 	return map[string]string{"kubelet": kubeletUnit, strings.TrimSuffix(runtime.Unit(c), ".service"): runtime.Unit(c),
-		"endpoint": loadbalancer.Unit, "time": "chrony.service"}
+		"endpoint": loadbalancer.Unit, "time": timesync.Unit}
 }
+
+// packagedChrony keeps the time on hosts that have no chrony of ours.
+const packagedChrony = "chrony.service"
 
 // Log reads what a component said. It needs nothing of a host but its agent: neither an API server nor a kubelet.
 func (s *Session) Log(ctx context.Context, of LogOf) (container.LogFound, error) {
@@ -53,6 +57,10 @@ func (s *Session) Log(ctx context.Context, of LogOf) (container.LogFound, error)
 	}
 	var l container.LogFound
 	if why := found.Get(report.ID(), &l); why != "" {
+		if of.Component == "time" {
+			of.Component = packagedChrony
+			return s.Log(ctx, of)
+		}
 		return l, fmt.Errorf("%s: %s", of.Host, why)
 	}
 	return l, nil
@@ -68,7 +76,7 @@ func (s *Session) Logs(ctx context.Context, host string) ([]container.NamedLog, 
 		return nil, err
 	}
 	report := container.LogsReport{Socket: runtime.Endpoint(s.o.Cluster), Lines: logLines}
-	report.Units = slices.Sorted(maps.Values(unitsOf(s.o.Cluster)))
+	report.Units = append(slices.Sorted(maps.Values(unitsOf(s.o.Cluster))), packagedChrony)
 	found, err := client.Look(ctx, []resource.Report{report})
 	if err != nil {
 		return nil, err
