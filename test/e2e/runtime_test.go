@@ -36,7 +36,7 @@ func TestRuntime(t *testing.T) {
 		t.Helper()
 		o.write(t, filepath.Join(o.dir, "cluster.yaml"), file+more)
 		plan := o.must(t, "plan")
-		mentions(t, "the plan", strings.Join(strings.Fields(plan), " "), planned...)
+		mentions(t, strings.Join(strings.Fields(plan), " "), planned...)
 		said := o.must(t, "apply", "--yes")
 		if strings.Contains(plan+said, "hunter2") {
 			t.Errorf("a password is shown:\n%s%s", plan, said)
@@ -75,7 +75,7 @@ func TestRuntime(t *testing.T) {
 		o.write(t, filepath.Join(o.dir, "mine.conf"), "[Service]\nEnvironment=MINE=1\n")
 		apply(t, dropIns, "containerd.service restarts", "kubelet.service restarts")
 		for _, unit := range []string{"containerd", "kubelet"} {
-			mentions(t, "the environment of "+unit, environment(t, unit), "MINE=1")
+			mentions(t, environment(t, unit), "MINE=1")
 		}
 	})
 
@@ -102,7 +102,7 @@ func TestRuntime(t *testing.T) {
 		// Outside of /var/lib, local machines have a file system that containers cannot start from.
 		before := o.containers(t, "m1") + o.containers(t, "m2")
 		o.write(t, filepath.Join(o.dir, "cluster.yaml"), file+"runtime: {root: /data/containerd}")
-		mentions(t, "apply", o.run(t, "apply", "--yes").stderr, "containers need overlay mounts")
+		mentions(t, o.run(t, "apply", "--yes").stderr, "containers need overlay mounts")
 		if o.containers(t, "m1")+o.containers(t, "m2") != before {
 			t.Error("containers were stopped for a move that could not work")
 		}
@@ -117,20 +117,11 @@ func TestRuntime(t *testing.T) {
 		if got := environment(t, "containerd"); strings.Contains(got, "PROXY") {
 			t.Errorf("a proxy that is gone is in effect:\n%s", got)
 		}
-		mentions(t, "status", o.must(t, "status"), " is healthy")
+		mentions(t, o.must(t, "status"), " is healthy")
 	})
 
 	o.must(t, "reset", "--all", "--yes")
 	o.on(t, "m2", "! ls -d /data && ! ls -d /var/lib/images && ! ls -d /etc/containerd")
-}
-
-func mentions(t *testing.T, what, text string, wanted ...string) {
-	t.Helper()
-	for _, want := range wanted {
-		if !strings.Contains(text, want) {
-			t.Errorf("%s lacks %q:\n%s", what, want, text)
-		}
-	}
 }
 
 // servesRegistry starts the registry and the proxy on m1.
@@ -176,7 +167,7 @@ func (o operator) logins(t *testing.T, m1 string) {
 func (o operator) cniStatus(t *testing.T) {
 	o.on(t, "m2", "mv /run/flannel/subnet.env /root")
 	o.try(t, "m1", kubectl+"wait node/m2 --for=condition=Ready=false --timeout=1m")
-	mentions(t, "the node", o.kube(t, "get node m2 -o jsonpath={.status.conditions}"), "flanneld has not got a subnet")
+	mentions(t, o.kube(t, "get node m2 -o jsonpath={.status.conditions}"), "flanneld has not got a subnet")
 	o.on(t, "m2", "mv /root/subnet.env /run/flannel")
 	o.kube(t, "wait node/m2 --for=condition=Ready --timeout=1m")
 }
@@ -197,10 +188,10 @@ func (o operator) cniDelegation(t *testing.T) {
 			" CNI_CONTAINERID=test CNI_NETNS=/run/netns/test CNI_IFNAME=eth0 CNI_PATH=/opt/cni/bin "+
 			"/root/cni/flannel && echo succeeded").Stdout
 	}
-	mentions(t, "ADD", call("ADD", "bridge"), "failed to add route")
+	mentions(t, call("ADD", "bridge"), "failed to add route")
 	o.on(t, "m2", "! ip link show master test0 | grep veth && ! ls /var/lib/cni/flannel/test")
-	mentions(t, "GC", call("GC", "bridge"), "succeeded")
-	mentions(t, "GC", call("GC", "missing"), "the plugin missing could not collect garbage")
+	mentions(t, call("GC", "bridge"), "succeeded")
+	mentions(t, call("GC", "missing"), "the plugin missing could not collect garbage")
 }
 
 // servingRequest is a command that asks for a serving certificate of m2 with a further name and address.
