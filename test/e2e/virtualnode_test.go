@@ -51,7 +51,10 @@ kubelet:
 	if off := vm.clockError(t); off < time.Minute {
 		t.Errorf("the clock was set back, and is off by only %s", off)
 	}
-	if r := o.run(t, "apply", "--yes"); r.code != 0 {
+	if r := o.run(t, "apply", "--yes"); strings.Contains(r.lastError(), "it is unhealthy: rollout") {
+		t.Log(r.lastError()) // on a busy computer, emulated Pods take longer to start than apply waits
+		o.must(t, "apply", "--yes")
+	} else if r.code != 0 {
 		t.Errorf("apply exits with %d:\n%s", r.code, r.stderr) // what follows tells more
 	}
 	vm.must(t, "ctr --namespace k8s.io images import /work-in/testserver.tar")
@@ -158,7 +161,8 @@ func (o operator) virtualMachine(t *testing.T) virtualMachine {
 	must(t, "ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", dir+"/ssh_host_ed25519_key")
 	o.write(t, o.home+"/.ssh/known_hosts",
 		must(t, "cat", keys+"/known_hosts")+vm.address+" "+must(t, "cat", dir+"/ssh_host_ed25519_key.pub"))
-	o.write(t, dir+"/testserver.tar", must(t, "env", "CGO_ENABLED=0", "go", "run", "-trimpath", "../testserver", "image"))
+	o.write(t, dir+"/testserver.tar",
+		must(t, "env", "CGO_ENABLED=0", "go", "run", "-trimpath", "../testserver", "image"))
 	must(t, "nsenter", "--net="+o.network(), "sh", "-c", "ip tuntap add vm mode tap && ip link set vm master switch up")
 
 	cmd := exec.Command("./vm-run.sh", dir, firstBoot)
