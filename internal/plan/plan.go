@@ -14,9 +14,6 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/files"
 )
 
-// CleanUp is the name of the step that takes away what is no longer wanted on a host.
-const CleanUp = "no longer wanted"
-
 // Action is what happens to a resource.
 type Action string
 
@@ -176,7 +173,7 @@ func Make(in Input) (*Plan, error) {
 		return nil, fmt.Errorf("internal error, please report it: the steps contradict each other: %w", err)
 	}
 	p := &Plan{Steps: []StepChange{}, Problems: in.Problems, Missing: in.Missing, Hosts: in.Hosts, Groups: in.Groups,
-		Graph: in.Steps}
+		Graph: slices.Clone(in.Steps)}
 	byHost := map[string][]Step{}
 	replaced := map[resource.ID][]StepID{}
 	for _, s := range in.Steps {
@@ -197,40 +194,9 @@ func Make(in Input) (*Plan, error) {
 			}
 			continue
 		}
-		if len(d.removals) > 0 {
-			s := Step{StepID: StepID{h, CleanUp}}
-			for _, before := range byHost[h] {
-				s.Requires = append(s.Requires, After(before.StepID))
-			}
-			for _, id := range d.removals {
-				if by := replaced[id]; len(by) > 0 {
-					s.Requires = append(s.Requires, Condition{Name: "nothing needs " + id.String() + " any more",
-						Of: by})
-				}
-			}
-			c := StepChange{Step: s, ID: s.StepID}
-			for _, id := range d.removals {
-				c.Changes = append(c.Changes, ResourceChange{Resource: id, Action: Remove,
-					Changes: []resource.Change{{What: "present", Old: "present", New: "as it was before",
-						Why: afterRemoval(byHost[h], id)}}})
-			}
-			p.Steps = append(p.Steps, c)
-			p.Graph = append(p.Graph, s)
-		}
+		p.cleanUp(h, byHost[h], p.removeDropIns(h, d), replaced)
 	}
 	return p, nil
-}
-
-// afterRemoval names the restart that follows in the next round once a resource is gone; empty if none does.
-func afterRemoval(steps []Step, id resource.ID) string {
-	for _, s := range steps {
-		for _, r := range s.Resources {
-			if resource.Reads(r, id) {
-				return r.ID().String() + " restarts afterwards"
-			}
-		}
-	}
-	return ""
 }
 
 // reset is what comes of resetting a host.

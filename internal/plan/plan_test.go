@@ -615,3 +615,20 @@ func TestNeeded(t *testing.T) {
 		}
 	}
 }
+
+func TestDropInOfAUnitThatIsDownGoesFirst(t *testing.T) {
+	steps := []plan.Step{{StepID: id("m1", "kubelet"),
+		Resources: []resource.Resource{systemd.Unit{Name: "kubelet.service", Active: true}}}}
+	for state, first := range map[string]bool{"activating": true, "active": false} {
+		p, err := plan.Make(plan.Input{Steps: steps, Hosts: []string{"m1"},
+			Found: compared(steps, map[string]plan.Observation{"m1": {
+				Resources: map[string]resource.Observed{"unit kubelet.service": present("active", state)},
+				Removals:  []resource.ID{{Kind: "file", Name: "/etc/default/kubelet"}}}})})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if g := p.Graph; len(g) != 2 || len(g[0].Requires) > 0 != first || len(g[1].Requires) > 0 == first {
+			t.Errorf("with a unit that is %s, the steps are %+v", state, g)
+		}
+	}
+}

@@ -71,6 +71,14 @@ func TestRuntime(t *testing.T) {
 - {source: mine.conf, path: /etc/systemd/system/containerd.service.d/mine.conf, roles: [worker]}
 - {source: mine.conf, path: /etc/systemd/system/kubelet.service.d/mine.conf, roles: [worker]}
 `
+	t.Run("a broken drop-in is taken out again", func(t *testing.T) {
+		o.write(t, filepath.Join(o.dir, "broken.toml"), "[")
+		o.write(t, filepath.Join(o.dir, "cluster.yaml"),
+			file+"files: [{path: /etc/containerd/conf.d/x.toml, source: broken.toml, roles: [worker]}]")
+		mentions(t, o.run(t, "apply", "--yes").stderr, "containerd")
+		apply(t, "", "drop-ins no longer wanted")
+	})
+
 	t.Run("drop-ins", func(t *testing.T) {
 		o.write(t, filepath.Join(o.dir, "mine.conf"), "[Service]\nEnvironment=MINE=1\n")
 		apply(t, dropIns, "containerd.service restarts", "kubelet.service restarts")

@@ -1,0 +1,77 @@
+package plan
+
+import (
+	"slices"
+
+	"github.com/kubewright/kubewright/internal/resource"
+)
+
+// CleanUp is the name of the step that takes away what is no longer wanted on a host.
+const CleanUp = "no longer wanted"
+
+// cleanUp adds the step that removes resources after all other steps of their host, and after those that replace them.
+func (p *Plan) cleanUp(host string, steps []Step, ids []resource.ID, replaced map[resource.ID][]StepID) {
+	if len(ids) == 0 {
+		return
+	}
+	s := Step{StepID: StepID{host, CleanUp}}
+	for _, before := range steps {
+		s.Requires = append(s.Requires, After(before.StepID))
+	}
+	for _, id := range ids {
+		if by := replaced[id]; len(by) > 0 {
+			s.Requires = append(s.Requires, Condition{Name: "nothing needs " + id.String() + " any more", Of: by})
+		}
+	}
+	p.remove(s, ids, steps)
+}
+
+// removeDropIns has files go first whose unit is to be started or restarted anyway: they may be why it is down, and
+// then the clean-up would never come. It returns the other removals.
+func (p *Plan) removeDropIns(host string, d Difference) (later []resource.ID) {
+	first := Step{StepID: StepID{host, "drop-ins " + CleanUp}}
+	var ids []resource.ID
+	for _, id := range d.removals {
+		i := slices.IndexFunc(d.steps, func(c StepChange) bool { return c.changesReaderOf(id) })
+		if i < 0 {
+			later = append(later, id)
+			continue
+		}
+		reader := &p.Graph[slices.IndexFunc(p.Graph, func(s Step) bool { return s.StepID == d.steps[i].StepID })]
+		reader.Requires = append(slices.Clip(reader.Requires), After(first.StepID))
+		ids = append(ids, id)
+	}
+	if len(ids) > 0 {
+		p.remove(first, ids, nil)
+	}
+	return later
+}
+
+func (s *StepChange) changesReaderOf(id resource.ID) bool {
+	return slices.ContainsFunc(s.Resources, func(r resource.Resource) bool {
+		return resource.Reads(r, id) &&
+			slices.ContainsFunc(s.Changes, func(c ResourceChange) bool { return c.Resource == r.ID() })
+	})
+}
+
+// remove adds a step that removes resources, which some steps before it may read.
+func (p *Plan) remove(s Step, ids []resource.ID, before []Step) {
+	c := StepChange{Step: s, ID: s.StepID}
+	for _, id := range ids {
+		c.Changes = append(c.Changes, ResourceChange{Resource: id, Action: Remove, Changes: []resource.Change{
+			{What: "present", Old: "present", New: "as it was before", Why: afterRemoval(before, id)}}})
+	}
+	p.Steps, p.Graph = append(p.Steps, c), append(p.Graph, s)
+}
+
+// afterRemoval names the restart that follows in the next round once a resource is gone; empty if none does.
+func afterRemoval(steps []Step, id resource.ID) string {
+	for _, s := range steps {
+		for _, r := range s.Resources {
+			if resource.Reads(r, id) {
+				return r.ID().String() + " restarts afterwards"
+			}
+		}
+	}
+	return ""
+}
