@@ -29,6 +29,7 @@ func (g *gathering) dns(resolved bool) facts.DNS {
 		d.Forwarders = facts.DNS{Servers: g.forwarders()}.Reachable()
 	}
 	d.Wildcards = g.wildcards(d.Search)
+	d.LeavesOut = len(parseResolvConf(g.text(facts.PodsResolvConf)).Wildcards) > 0
 	return d
 }
 

@@ -52,9 +52,11 @@ func (w Wish) contents() component.List {
 func (w Wish) build(b *bundle.Bundle, contents component.List) ([]plan.Step, []plan.Finding) {
 	c, onTheWay := w.context(b)
 	c.All, c.Cluster = contents, c.Cluster.WithDefaultProxyMode(kubeproxy.DefaultMode(c))
+	var searched []plan.Finding
+	c.Hosts, searched = hostprep.KeepSearchDomains(c)
 	steps, problems := componentSteps(c, true)
 	keys, unknown := w.Keys()
-	problems = slices.Concat(problems, w.guards(c), onTheWay, w.settingsOnTheWay(c, b), unknown)
+	problems = slices.Concat(problems, searched, w.guards(c), onTheWay, w.settingsOnTheWay(c, b), unknown)
 	if c.Executor == "" {
 		return steps, problems // no control plane answered; the problems say so
 	}

@@ -23,6 +23,8 @@ type DNS struct {
 	Forwarders []string `json:"forwarders,omitempty"`
 	// Wildcards are the search domains in which every name has an address.
 	Wildcards []string `json:"wildcards,omitempty"`
+	// LeavesOut says that PodsResolvConf leaves such a domain out already.
+	LeavesOut bool `json:"leavesOut,omitempty"`
 }
 
 // Loops says that a Pod would ask itself.

@@ -456,3 +456,15 @@ func TestLimitsOfSessionsCanBeSet(t *testing.T) {
 		}
 	}
 }
+
+func TestRunningClustersKeepSearchDomains(t *testing.T) {
+	for _, c := range []struct{ joined, leavesOut, keeps bool }{{}, {true, true, false}, {true, false, true}} {
+		hosts, warnings := KeepSearchDomains(component.Context{Cluster: load(t, ""), Hosts: map[string]facts.Host{
+			"cp1": {Kubernetes: facts.Kubernetes{Joined: c.joined}, DNS: facts.DNS{LeavesOut: c.leavesOut}},
+			"w1":  {DNS: facts.DNS{Wildcards: []string{"corp.example"}}},
+		}})
+		if hosts["w1"].DNS.Corrected() == c.keeps || len(warnings) > 0 != c.keeps {
+			t.Errorf("%+v: a new node has %+v, with %v", c, hosts["w1"].DNS, warnings)
+		}
+	}
+}

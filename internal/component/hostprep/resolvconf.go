@@ -1,11 +1,13 @@
 package hostprep
 
 import (
+	"maps"
 	"slices"
 	"strings"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/cluster"
+	"github.com/kubewright/kubewright/internal/component"
 	"github.com/kubewright/kubewright/internal/facts"
 	"github.com/kubewright/kubewright/internal/plan"
 	"github.com/kubewright/kubewright/internal/resource"
@@ -49,4 +51,31 @@ func wildcards(c *cluster.Cluster, h v1alpha1.Host, d facts.DNS) []plan.Finding 
 	}
 	return []plan.Finding{{Message: "every name has an address in its search domain " +
 		strings.Join(d.Wildcards, ", ") + " (wildcard DNS), so new Pods do not search there"}}
+}
+
+// KeepSearchDomains gives hosts without their wildcards, and warnings instead, if Pods of the cluster search there
+// already: they may rely on short names.
+func KeepSearchDomains(in component.Context) (map[string]facts.Host, []plan.Finding) {
+	runs, wild := false, false
+	for _, f := range in.Hosts {
+		if f.DNS.LeavesOut {
+			return in.Hosts, nil
+		}
+		runs, wild = runs || f.Kubernetes.Joined, wild || len(f.DNS.Wildcards) > 0
+	}
+	if !runs || !wild {
+		return in.Hosts, nil
+	}
+	hosts := maps.Clone(in.Hosts)
+	var list []plan.Finding
+	for _, h := range in.Cluster.Hosts {
+		if f := hosts[h.Name]; len(wildcards(in.Cluster, h, f.DNS)) > 0 {
+			list = append(list, plan.Finding{Host: h.Name, Message: "every name has an address in its search domain " +
+				strings.Join(f.DNS.Wildcards, ", ") + " (wildcard DNS), so Pods get wrong addresses for outside names",
+				Remedy: "Take it out of the host's resolv.conf, or name a file without it in kubelet.config.resolvConf"})
+			f.DNS.Wildcards = nil
+			hosts[h.Name] = f
+		}
+	}
+	return hosts, list
 }

@@ -105,3 +105,12 @@ func TestCoreDNSNeverAsksItself(t *testing.T) {
 		}
 	}
 }
+
+func TestOddNodeAddsNoServer(t *testing.T) {
+	in := input(t, "", nil)
+	in.Hosts["cp1"] = facts.Host{DNS: facts.DNS{Servers: []string{"10.0.0.2"}}}
+	in.Hosts["w1"] = facts.Host{DNS: facts.DNS{Servers: []string{"127.0.0.1"}, Forwarders: []string{"1.2.3.4"}}}
+	if got, _ := upstream(in); got != "10.0.0.2" {
+		t.Errorf("it asks %q", got)
+	}
+}

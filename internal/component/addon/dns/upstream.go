@@ -1,6 +1,7 @@
 package dns
 
 import (
+	"maps"
 	"slices"
 	"strings"
 
@@ -13,29 +14,32 @@ const maxUpstreams = 15
 
 // upstream is who is asked for names outside of the cluster, as the plugin forward takes it: the user's name servers,
 // or what the Pod inherits from its node. CoreDNS v1.14 exits if that is nobody, or loopback. So if any node is like
-// that, the servers that nodes know are named; nobody, if they know none.
+// that, the servers are named that most other nodes ask, or else most resolvers on loopback; nobody, if there are none.
+// Lists are never mixed: a public server would deny the site's own names.
 func upstream(in component.Context) (string, []plan.Finding) {
 	if servers := in.Cluster.Addons.CoreDNS.Upstream; len(servers) > 0 {
 		return strings.Join(servers, " "), nil
 	}
 	inherits := true
-	var known []string
+	nodes := map[bool]map[string]int{true: {}, false: {}} // by whether they are fit, and by their servers
 	for _, h := range in.Answered(in.Cluster.Nodes()) {
 		f := in.Hosts[h.Name]
 		fit := len(f.DNS.Servers) > 0 && !f.DNS.Loops()
 		if in.Cluster.Kubelet.Config["resolvConf"] != nil { // what the user's file holds is unknown
 			fit = len(f.NameServers) > 0
 		}
-		inherits, known = inherits && fit, append(known, f.DNS.Reachable()...)
+		inherits = inherits && fit
+		if servers := f.DNS.Reachable(); len(servers) > 0 {
+			nodes[fit][strings.Join(servers[:min(len(servers), maxUpstreams)], " ")]++
+		}
 	}
 	if inherits {
 		return "/etc/resolv.conf", nil
 	}
+	known := nodes[len(nodes[true]) > 0]
 	if len(known) == 0 {
 		return "", []plan.Finding{{Message: "no host has a name server that Pods can reach, and " +
 			"addons.coreDNS.upstream says none, so that Pods find names of the cluster alone"}}
 	}
-	slices.Sort(known)
-	known = slices.Compact(known)
-	return strings.Join(known[:min(len(known), maxUpstreams)], " "), nil
+	return slices.MaxFunc(slices.Sorted(maps.Keys(known)), func(a, b string) int { return known[a] - known[b] }), nil
 }
