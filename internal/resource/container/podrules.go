@@ -55,12 +55,12 @@ func (r PodRules) Observe(ctx context.Context, env *resource.Env) (resource.Obse
 	return resource.Observed{State: resource.Present}, nil
 }
 
-// Diff is the restart. It disrupts nothing that still works.
+// Diff is the restart. It goes by the rule of the group, in case Pods are only slow to start.
 func (r PodRules) Diff(o resource.Observed) []resource.Change {
 	if o.State != resource.Absent {
 		return nil
 	}
-	return []resource.Change{{What: "restart of " + r.App, Why: "its rules of nftables are gone"}}
+	return []resource.Change{{What: "restart of " + r.App, Why: "its rules of nftables are gone", Disturbs: true}}
 }
 
 // Apply stops its containers.

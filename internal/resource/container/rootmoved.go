@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"path"
 	"slices"
 	"strconv"
 	"strings"
@@ -79,6 +80,13 @@ func (r RootMoved) Observe(_ context.Context, env *resource.Env) (resource.Obser
 		o.Blocked = fmt.Sprintf("the data of containerd cannot move to %s, which is not an empty directory outside "+
 			"of %s; name one that is in runtime.root, or %[2]s again", r.To, from)
 	}
+	namespaces, _ := env.Files.List(path.Dir(r.Pods.Tasks)) // none while containerd has not run
+	for _, name := range namespaces {
+		dir := path.Join(path.Dir(r.Pods.Tasks), name)
+		if used, _ := holdsData(env, dir); used && r.Pods.Tasks != "" && dir != r.Pods.Tasks {
+			o.Blocked = fmt.Sprintf("containers in the namespace %s of containerd run from %s; stop them", name, from)
+		}
+	}
 	return o, nil
 }
 
@@ -144,7 +152,15 @@ func (r RootMoved) makeRoom(ctx context.Context, env *resource.Env, from string)
 	if _, err := fmt.Sscan(out.Stdout, &kib); err != nil {
 		return fmt.Errorf("measuring %s: %s", from, out.Last())
 	}
-	return resource.NeedRoom(env, r.To, kib<<10, "the copy of "+from)
+	rooms, err := env.Measure.Rooms(r.To)
+	if err != nil {
+		return err
+	}
+	needed := kib << 10
+	for _, room := range rooms { // or the kubelet evicts Pods and deletes images, of which none is in use by then
+		needed += int64(room.Size / 100 * 15)
+	}
+	return resource.NeedRoom(env, r.To, needed, "the copy of "+from+", with 15 % of the disk left free,")
 }
 
 // tryOverlay fails if containers could not start from the new root, as on NFS. containerd itself runs there without a

@@ -3,13 +3,22 @@ package container_test
 import (
 	"errors"
 	"fmt"
+	"path"
 	"strings"
 	"testing"
 
+	"github.com/kubewright/kubewright/internal/measure"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/container"
 	"github.com/kubewright/kubewright/internal/resource/resourcetest"
 )
+
+type diskOf struct {
+	resource.Measure
+	size uint64
+}
+
+func (d diskOf) Rooms(...string) ([]measure.Room, error) { return []measure.Room{{Size: d.size}}, nil }
 
 // However a move ends, the configuration names a whole root, and the runtime and the kubelet run.
 func TestRootMoves(t *testing.T) {
@@ -19,6 +28,7 @@ func TestRootMoves(t *testing.T) {
 		fails          string // an operation
 		err, root      string
 		podsStay       bool
+		disk           uint64
 	}{
 		{name: "to a new disk", to: "/new", size: "1", root: "/new"},
 		{name: "after an interruption", to: "/new", size: "1", root: "/new",
@@ -27,12 +37,17 @@ func TestRootMoves(t *testing.T) {
 			err: "not an empty directory", root: "/old", podsStay: true},
 		{name: "into itself", to: "/old/in", size: "1", err: "outside of /old", root: "/old", podsStay: true},
 		{name: "to a small disk", to: "/new", size: "999999999", err: "are free", root: "/old", podsStay: true},
+		{name: "to a disk that would be full", to: "/new", size: "1", disk: 1 << 50, err: "15 %", root: "/old",
+			podsStay: true},
+		{name: "under containers of others", to: "/new", size: "1", err: "namespace moby", root: "/old", podsStay: true,
+			there: map[string]string{path.Dir(pods.Tasks) + "/moby/c/pid": ""}},
 		{name: "the copy fails", to: "/new", size: "1", fails: "run cp", err: "stays in /old", root: "/old"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			m, env := podHost(t, nil)
 			m.SetProgram("crictl", removes(env, "a", "b"))
 			m.SetProgram("du", says(c.size+"\t/old/.\n"))
+			env.Measure = diskOf{size: c.disk}
 			m.SetProgram("cp", says(""))
 			m.SetProgram("sync", says(""))
 			resourcetest.All(resourcetest.Write("/old/meta.db", ""), resourcetest.Write(c.to+"/lost+found/x", ""),

@@ -504,3 +504,8 @@ func (f FirewallPorts) Undo(ctx context.Context, env *resource.Env, _ resource.O
 	}
 	return env.Files.Remove(f.record().Path)
 }
+
+// Empty is Undo where there was nothing to do at first: rules may have come since.
+func (f FirewallPorts) Empty(ctx context.Context, env *resource.Env, previous resource.Observed) error {
+	return f.Undo(ctx, env, previous)
+}

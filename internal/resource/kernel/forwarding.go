@@ -83,3 +83,8 @@ func (f Forwarding) change(ctx context.Context, env *resource.Env, verb string, 
 	}
 	return nil
 }
+
+// Empty is Undo where there was nothing to do at first: rules may have come since.
+func (f Forwarding) Empty(ctx context.Context, env *resource.Env, previous resource.Observed) error {
+	return f.Undo(ctx, env, previous)
+}

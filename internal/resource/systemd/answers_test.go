@@ -67,7 +67,8 @@ func TestAnswersIfInstalled(t *testing.T) {
 			return resource.Output{Code: 1, Stderr: "no daemon"}, err
 		}
 		p := systemd.Answers{Name: "clock", Command: []string{"chronyc"}, IfInstalled: true}
-		if got, err := p.Check(t.Context(), &resource.Env{Exec: resourcetest.ExecFunc(run)}); got != want || err != nil {
+		got, err := p.Check(t.Context(), &resource.Env{Exec: resourcetest.ExecFunc(run)})
+		if got != want || err != nil {
 			t.Errorf("it says %q, %v; want %q", got, err, want)
 		}
 	}
