@@ -162,15 +162,15 @@ type Runtime struct {
 	// MaxConcurrentDownloads of layers of one image; 3 by default.
 	MaxConcurrentDownloads int `json:"maxConcurrentDownloads,omitempty"`
 	// Proxy is an HTTP proxy that images are pulled through. Pods and kubelets do not use it.
-	Proxy *Proxy `json:"proxy,omitempty"`
+	Proxy Proxy `json:"proxy,omitempty"`
 }
 
 // Proxy is an HTTP proxy that images are pulled through.
 type Proxy struct {
 	// URL of the proxy, for both HTTP and HTTPS: http://proxy.example:3128, or https://.
-	URL string `json:"url"`
+	URL string `json:"url,omitempty"`
 	// Credentials to log in to the proxy with.
-	Credentials *Credentials `json:"credentials,omitempty"`
+	Credentials Credentials `json:"credentials,omitempty"`
 	// NoProxy are registries and mirrors that are reached directly: domains with their subdomains, IP addresses, either
 	// with or without a port, or CIDRs. Kubewright adds loopback, the host itself, the API endpoint, Pod and Service
 	// CIDRs, .svc and the cluster's DNS domain. It adds no other hosts, so that a new host restarts nothing.

@@ -9,8 +9,10 @@ import (
 	"strings"
 )
 
-func (v *validation) checkProxy(p *Proxy) {
-	if p == nil {
+func (v *validation) checkProxy(p Proxy) {
+	c := p.Credentials
+	login := c.Username+c.PasswordFile+c.PasswordEnv != "" || len(c.PasswordCommand) > 0
+	if p.URL == "" && !login && len(p.NoProxy) == 0 {
 		return
 	}
 	u, err := url.Parse(p.URL)
@@ -19,8 +21,8 @@ func (v *validation) checkProxy(p *Proxy) {
 		v.wrongOrMissing("runtime.proxy.url", withoutSecrets(p.URL[max(0, strings.LastIndex(p.URL, "@")):]),
 			"http://host[:port], or https://; a login goes into runtime.proxy.credentials")
 	}
-	if p.Credentials != nil {
-		v.checkCredentials("runtime.proxy.credentials", *p.Credentials)
+	if login {
+		v.checkCredentials("runtime.proxy.credentials", c)
 	}
 	for i, entry := range p.NoProxy {
 		host := strings.TrimPrefix(strings.TrimPrefix(entry, "*."), ".")

@@ -124,8 +124,8 @@ func Load(ctx context.Context, spec *v1alpha1.Cluster, dir string) (*Cluster, er
 			wrong = append(wrong, fmt.Errorf("endpoint.keepalived.statistics.credentials: %w", err))
 		}
 	}
-	if p := spec.Runtime.Proxy; p != nil && p.Credentials != nil {
-		if c.ProxyPassword, err = password(ctx, *p.Credentials, dir); err != nil {
+	if p := spec.Runtime.Proxy; p.Credentials.Username != "" {
+		if c.ProxyPassword, err = password(ctx, p.Credentials, dir); err != nil {
 			wrong = append(wrong, fmt.Errorf("runtime.proxy.credentials: %w", err))
 		}
 	}

@@ -79,7 +79,7 @@ kubelet:
 			for _, s := range steps {
 				for _, r := range s.Resources {
 					if f, is := r.(files.File); is && strings.HasPrefix(f.Path, "/etc/systemd/") {
-						for line := range strings.SplitSeq(string(f.Content), "\n") {
+						for line := range strings.SplitSeq(strings.ReplaceAll(string(f.Content), "\\\n", ""), "\n") {
 							lines[line] = f.Path
 						}
 					}
@@ -88,7 +88,7 @@ kubelet:
 		}
 	}
 	for _, line := range []string{"MountAPIVFS=yes", "ProtectSystem=full", "User=haproxy", "Persistent=true",
-		"[Slice]", "Before=sysinit.target"} {
+		"Slice=runtime.slice", "Before=sysinit.target"} {
 		if lines[line] == "" {
 			t.Errorf("no cluster of the test has the unit with %s", line)
 		}

@@ -290,7 +290,7 @@ func TestStandardKeepsTheBalancerThatIsThere(t *testing.T) {
 	f.Ways.Balancer = true
 	w.Hosts["w1"] = f
 	w.Keys = func() (Keys, []plan.Finding) { return newKeyring(machines{}.fetch).see(model, w.Hosts) }
-	steps, _ := Standard(everything())(w)
+	steps, _ := Standard(withoutHostImages(everything()))(w)
 	var have []string
 	for _, s := range steps {
 		for _, r := range s.Resources {

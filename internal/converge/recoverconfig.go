@@ -170,7 +170,7 @@ func NamedFiles(spec *v1alpha1.Cluster) []NamedFile {
 				" is logged in to with: put yours there. A changed path is shown by plan, and remembered by apply"})
 		}
 	}
-	if p := spec.Runtime.Proxy; p != nil && p.Credentials != nil && p.Credentials.PasswordFile != "" {
+	if p := spec.Runtime.Proxy; p.Credentials.PasswordFile != "" {
 		list = append(list, NamedFile{"runtime.proxy.credentials.passwordFile", p.Credentials.PasswordFile,
 			"the password of " + p.Credentials.Username + " at " + p.URL})
 	}

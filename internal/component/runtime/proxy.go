@@ -16,7 +16,7 @@ const proxyPath = "/etc/containerd/proxy.env"
 
 // proxySetting is the line of the runtime's unit that reads them; empty without a proxy.
 func proxySetting(c *cluster.Cluster) string {
-	if c.Runtime.Proxy == nil {
+	if c.Runtime.Proxy.URL == "" {
 		return ""
 	}
 	return "EnvironmentFile=" + proxyPath + "\n"
@@ -25,11 +25,11 @@ func proxySetting(c *cluster.Cluster) string {
 // proxyFiles has the file with the variables, if there is a proxy.
 func proxyFiles(c *cluster.Cluster, h v1alpha1.Host) []files.File {
 	p := c.Runtime.Proxy
-	if p == nil {
+	if p.URL == "" {
 		return nil
 	}
 	address := p.URL
-	if p.Credentials != nil { // quotes and line ends are percent-encoded
+	if p.Credentials.Username != "" { // quotes and line ends are percent-encoded
 		login := url.UserPassword(p.Credentials.Username, c.ProxyPassword)
 		address = strings.Replace(address, "://", "://"+login.String()+"@", 1)
 	}

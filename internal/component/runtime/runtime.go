@@ -84,7 +84,7 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 			// of the same blobs as layers of images, which travel once then
 			load.Needs = []plan.Goal{component.Binaries(h.Name)}
 		}
-		// Where control planes are no nodes, the first rollouts would time out while slow workers are prepared.
+		// With standalone control planes, the first rollouts would time out while slow workers are prepared.
 		if f.Kubernetes.Joined || !in.Running && in.Cluster.ControlPlane.Standalone && in.Cluster.IsNode(h) {
 			load.Provides = append(load.Provides, component.NodeImages)
 		}

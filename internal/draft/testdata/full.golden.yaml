@@ -251,8 +251,8 @@ hosts:
 #  config: {}
 #  # disabled says that there is none, because a network plugin does its work; false by default.
 #  disabled: false
-#  # mode is nftables (default), iptables or ipvs.
-#  mode: "nftables"
+#  # mode is nftables, iptables or ipvs. Without it, a new cluster gets nftables, or iptables if a node's kernel is older than 5.13, and keeps that. With nftables, NodePorts answer only at a node's internal addresses, unless config has nodePortAddresses.
+#  mode: ""
 
 ## kubelet are the options of kubelets.
 #kubelet:
@@ -260,6 +260,8 @@ hosts:
 #  clusterDNS: []
 #  # config are fields of KubeletConfiguration (kubelet.config.k8s.io/v1beta1). They take the place of Kubewright's own, field by field: what fields hold fields keep the others of theirs.
 #  config: {}
+#  # enforceNodeAllocatable names what cgroups limit: pods to what is not reserved, kube-reserved the kubelet and the container runtime (runtime.slice) to kubeReserved, system-reserved all other services (system.slice) to systemReserved. kube-reserved-compressible and system-reserved-compressible set only the CPU weight. Without it, only Pods are limited.
+#  enforceNodeAllocatable: []
 #  # evictionHard are thresholds at which Pods are evicted, by signal: {memory.available: 500Mi, nodefs.available: 10%}; the kubelet's own by default.
 #  evictionHard: {}
 #  # kubeReserved is what it keeps for Kubernetes itself; nothing by default.
@@ -309,7 +311,23 @@ hosts:
 #  maxConcurrentDownloads: 3
 #  # name is containerd.
 #  name: "containerd"
-#  # root is the directory of images and containers, and for nothing else, such as /data/containerd where /data is mounted; /var/lib/containerd by default.
+#  # proxy is an HTTP proxy that images are pulled through. Pods and kubelets do not use it.
+#  proxy:
+#    # credentials to log in to the proxy with.
+#    credentials:
+#      # passwordCommand prints the password: a program and its arguments.
+#      passwordCommand: []
+#      # passwordEnv is the environment variable that holds the password when Kubewright runs.
+#      passwordEnv: ""
+#      # passwordFile holds the password, relative to the cluster file. One of it, passwordEnv and passwordCommand.
+#      passwordFile: ""
+#      # username to log in as.
+#      username: ""
+#    # noProxy are registries and mirrors that are reached directly: domains with their subdomains, IP addresses, either with or without a port, or CIDRs. Kubewright adds loopback, the host itself, the API endpoint, Pod and Service CIDRs, .svc and the cluster's DNS domain. It adds no other hosts, so that a new host restarts nothing.
+#    noProxy: []
+#    # url of the proxy, for both HTTP and HTTPS: http://proxy.example:3128, or https://.
+#    url: ""
+#  # root is the directory of images and containers, and for nothing else, such as /data/containerd where /data is mounted; /var/lib/containerd by default. If it is changed later, each host stops its Pods while its images are copied there.
 #  root: "/var/lib/containerd"
 
 ## scheduler are the options of schedulers.
