@@ -295,15 +295,21 @@ type Certificates struct {
 	Validity string `json:"validity,omitempty"`
 	// AuthorityValidity is that of CAs, such as 87600h (default), ten years.
 	AuthorityValidity string `json:"authorityValidity,omitempty"`
+	// Authorities are the CAs: their generations, and those that you bring.
+	Authorities Authorities `json:"authorities,omitempty"`
+	// ServiceAccounts is the key that signs tokens of service accounts.
+	ServiceAccounts ServiceAccounts `json:"serviceAccounts,omitempty"`
 }
 
 // Encryption is what etcd holds encrypted.
 type Encryption struct {
-	// Provider is secretbox (default), aesgcm, aescbc, or none. It cannot be changed later.
+	// Provider is secretbox (default), aesgcm, aescbc, or none. A running cluster can change to any but aesgcm.
 	Provider string `json:"provider,omitempty"`
 	// Resources that are encrypted, such as secrets or configmaps, "*.apps" for all of a group, or "*.*" for all;
-	// [secrets] by default. They cannot be changed later.
+	// [secrets] by default. When they change, apply rewrites their objects.
 	Resources []string `json:"resources,omitempty"`
+	// Generation counts the keys; 1 by default. A higher one has apply rotate the key.
+	Generation int `json:"generation,omitempty"`
 }
 
 // Audit is the audit log of API servers, in /var/log/kubernetes/audit on control planes.

@@ -45,6 +45,7 @@ func (v *validation) checkKubernetes(stated *Cluster) {
 	v.checkKubelet(c)
 	v.checkCertificates(c.Certificates)
 	v.checkEncryption(c.Encryption)
+	v.checkKeys(c)
 	v.checkBackup(stated.Backup)
 	v.duration("upgrade.soak", c.Upgrade.Soak, 0, maxSoak)
 	v.checkAddons(c.Addons)

@@ -24,9 +24,11 @@ const (
 	Kubernetes = "ca"
 	Etcd       = "etcd/ca"
 	FrontProxy = "front-proxy-ca"
+	// Kubelet is one that kubeadm has not, and that a cluster has only if it asks for it.
+	Kubelet = "kubelet-ca"
 )
 
-// CAs are the names of all CAs that a cluster has.
+// CAs are the names of the CAs that every cluster has.
 func CAs() []string { return []string{Kubernetes, Etcd, FrontProxy} }
 
 // Request is what a certificate shall say.
