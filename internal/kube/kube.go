@@ -176,11 +176,16 @@ func (c *Client) ListOn(ctx context.Context, node string) ([]unstructured.Unstru
 
 // Each reads all objects of a kind, a few hundred at a time: of some there are very many.
 func (c *Client) Each(ctx context.Context, of Ref, do func(*unstructured.Unstructured)) error {
+	return c.EachWith(ctx, of, "", do)
+}
+
+// EachWith is Each for the objects that match a field selector ("status.phase=Running").
+func (c *Client) EachWith(ctx context.Context, of Ref, fields string, do func(*unstructured.Unstructured)) error {
 	api, err := c.resource(of)
 	if err != nil {
 		return err
 	}
-	for o := (metav1.ListOptions{Limit: pageSize}); ; {
+	for o := (metav1.ListOptions{Limit: pageSize, FieldSelector: fields}); ; {
 		l, err := api.List(ctx, o)
 		if err != nil {
 			return c.note(err)

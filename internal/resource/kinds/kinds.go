@@ -62,6 +62,7 @@ var resourceKinds = kindsOf[resource.Resource](
 	kubeapi.Object{}, kubeapi.Objects{}, kubeapi.BootstrapToken{}, kubeapi.RolloutUnseen{},
 	kubeapi.Node{}, kubeapi.NodeRegistered{}, kubeapi.NodeAbsent{}, kubeapi.Cordon{}, kubeapi.Drain{},
 	kubeapi.FlannelSubnet{}, kubeapi.PodAddresses{}, kubeapi.PodRangeFile{},
+	kubeapi.Rewritten{}, kubeapi.AggregationCAs{}, kubeapi.TokenSecrets{}, kubeapi.PodTokens{},
 	etcdmember.Member{}, etcdmember.Vote{}, etcdmember.Absent{}, etcdmember.Restored{}, etcdmember.BackupFetched{},
 	etcdmember.BackupBefore{},
 )
@@ -69,7 +70,7 @@ var resourceKinds = kindsOf[resource.Resource](
 var probeKinds = kindsOf[resource.Probe](
 	systemd.UnitActive{}, systemd.Answers{}, systemd.HTTPAnswers{}, kernel.NftablesTables{},
 	container.RuntimeAnswers{}, container.StaticPodRuns{}, kubeapi.NodeReady{}, kubeapi.Rollout{},
-	etcdmember.ExternalAnswers{},
+	kubeapi.RootCAPublished{}, etcdmember.ExternalAnswers{},
 )
 
 var reportKinds = kindsOf[resource.Report](
@@ -78,7 +79,7 @@ var reportKinds = kindsOf[resource.Report](
 	kernel.ConflictsReport{},
 	container.StaticPodsReport{}, container.LogsReport{}, container.LogReport{}, container.PodReachReport{},
 	kubeapi.NodesReport{}, kubeapi.RequestsReport{}, kubeapi.PodTargetsReport{}, kubeapi.EndingAPIsReport{},
-	kubeapi.DrainsReport{},
+	kubeapi.DrainsReport{}, kubeapi.PodTokensReport{}, kubeapi.HoldersReport{}, kubeapi.CredentialsReport{},
 	etcdmember.Report{}, etcdmember.ExternalReport{}, etcdmember.BackupsReport{},
 )
 

@@ -1,0 +1,55 @@
+package etcd
+
+import (
+	"context"
+	"crypto/tls"
+	"math"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"google.golang.org/grpc"
+)
+
+// valuesAtOnce is how many values a member is asked for. Each may have 1.5 MiB.
+const valuesAtOnce = 64
+
+// Values reads all keys that begin with a prefix and their values, in order, until each returns false. Reads are
+// linearizable, but not of one revision: every value is at least as new as the call.
+func Values(ctx context.Context, config *tls.Config, member, prefix string,
+	each func(key string, value []byte) bool) error {
+	return connected(config, member, func(c *grpc.ClientConn) error {
+		large := func(ctx context.Context, r *pb.RangeRequest, _ ...grpc.CallOption) (*pb.RangeResponse, error) {
+			return pb.NewKVClient(c).Range(ctx, r, grpc.MaxCallRecvMsgSize(math.MaxInt32))
+		}
+		from := []byte(prefix)
+		upTo := func(end []byte) (more bool, err error) {
+			page, err := read(ctx, large, &pb.RangeRequest{Key: from, RangeEnd: end})
+			if err != nil {
+				return false, err
+			}
+			for _, kv := range page.Kvs {
+				if !each(string(kv.Key), kv.Value) {
+					return false, nil
+				}
+			}
+			from = end
+			return true, nil
+		}
+		// For a page with a limit, etcd counts all keys that follow it. So the names cut the range into small ones.
+		// These leave no gaps, even if the names are out of date.
+		n := 0
+		for key, err := range Keys(ctx, config, member, prefix) {
+			if err != nil {
+				return err
+			}
+			if n++; n%valuesAtOnce == 0 {
+				if more, err := upTo([]byte(key.Name)); !more {
+					return err
+				}
+			}
+		}
+		end := []byte(prefix)
+		end[len(end)-1]++
+		_, err := upTo(end)
+		return err
+	})
+}

@@ -1,0 +1,80 @@
+package kube
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/apimachinery/pkg/types"
+)
+
+// BuiltIn discovers the resources that the API server itself serves and that can be changed, by their plural names.
+// Custom resources and aggregated APIs, which may have the same names, are left out.
+func (c *Client) BuiltIn(ctx context.Context) (map[string]schema.GroupVersionResource, error) {
+	services, err := c.List(ctx, Ref{APIVersion: "apiregistration.k8s.io/v1", Kind: "APIService"},
+		"kube-aggregator.kubernetes.io/automanaged=onstart")
+	if err != nil {
+		return nil, err
+	}
+	// The core group is first, since events are stored as its own. The aggregator has no APIService.
+	versions := []schema.GroupVersion{{Version: "v1"}, {Group: "apiregistration.k8s.io", Version: "v1"}}
+	for _, s := range services {
+		if version, group, _ := strings.Cut(s.GetName(), "."); group != "" {
+			versions = append(versions, schema.GroupVersion{Group: group, Version: version})
+		}
+	}
+	found := map[string]schema.GroupVersionResource{}
+	for _, v := range versions {
+		resources, err := c.discover(ctx, v)
+		if err != nil {
+			return nil, c.note(fmt.Errorf("discovering the resources of %s: %w", v, err))
+		}
+		for _, r := range resources {
+			if _, known := found[r.Name]; !known && slices.Contains(r.Verbs, "patch") {
+				found[r.Name] = v.WithResource(r.Name)
+			}
+		}
+	}
+	return found, nil
+}
+
+// discover lists the resources of an API version; none if it is not served.
+func (c *Client) discover(ctx context.Context, v schema.GroupVersion) ([]metav1.APIResource, error) {
+	root := "/apis/"
+	if v.Group == "" {
+		root = "/api/"
+	}
+	r, err := http.NewRequestWithContext(ctx, http.MethodGet, "https://"+c.Server+root+v.String(), nil)
+	if err != nil {
+		return nil, err
+	}
+	answer, err := c.http.Do(r)
+	if err != nil {
+		return nil, err
+	}
+	defer func() { _ = answer.Body.Close() }()
+	switch answer.StatusCode {
+	case http.StatusNotFound:
+		return nil, nil
+	case http.StatusOK:
+		var list metav1.APIResourceList
+		err := json.NewDecoder(answer.Body).Decode(&list)
+		return list.APIResources, err
+	}
+	return nil, errors.New(answer.Status)
+}
+
+// Rewrite updates an object of any resource without changing it. The API server stores it again if it was not read
+// with the key that it writes with (GuaranteedUpdate in k8s.io/apiserver/pkg/storage/etcd3). Immutable objects allow
+// that, too.
+func (c *Client) Rewrite(ctx context.Context, of schema.GroupVersionResource, namespace, name string) error {
+	_, err := c.dynamic.Resource(of).Namespace(namespace).Patch(ctx, name, types.MergePatchType, []byte("{}"),
+		metav1.PatchOptions{FieldManager: FieldManager})
+	return c.note(err)
+}

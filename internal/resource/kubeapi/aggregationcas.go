@@ -1,0 +1,117 @@
+package kubeapi
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"time"
+
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/types"
+
+	"github.com/kubewright/kubewright/internal/kube"
+	"github.com/kubewright/kubewright/internal/resource"
+)
+
+// aggregationTime is twice the minute after which API servers read their CA files again at the latest.
+const aggregationTime = 2 * time.Minute
+
+// AggregationCAs are the CAs by which aggregated API servers authenticate clients. API servers add theirs to a
+// ConfigMap, and remove none before it expires.
+type AggregationCAs struct {
+	API `json:"api"`
+	// Key in the ConfigMap: "client-ca-file" or "requestheader-client-ca-file".
+	Key string `json:"key"`
+	// Certificates that it has to hold, as PEM.
+	Certificates string `json:"certificates"`
+	// Retired are digests of certificates (DER) that it must not hold.
+	Retired []string `json:"retired,omitempty"`
+}
+
+func aggregationRef() kube.Ref {
+	return kube.Ref{APIVersion: "v1", Kind: "ConfigMap", Namespace: "kube-system",
+		Name: "extension-apiserver-authentication"}
+}
+
+// ID is the key.
+func (a AggregationCAs) ID() resource.ID { return resource.ID{Kind: "aggregation-cas", Name: a.Key} }
+
+// Observe finds whether all "current" CAs are there, and whether a "retired" one is (yes or no).
+func (a AggregationCAs) Observe(ctx context.Context, env *resource.Env) (resource.Observed, error) {
+	_, live, err := a.read(ctx, env)
+	if a.unmade(err) || kube.IsNotFound(err) {
+		return resource.Observed{State: resource.Absent}, nil
+	}
+	if err != nil {
+		return resource.Observed{}, err
+	}
+	bundle, _, _ := unstructured.NestedString(live.Object, "data", a.Key)
+	return resource.Observed{State: resource.Present, Values: map[string]string{
+		"current": resource.YesNo(bundleHasAll(bundle, a.Certificates)),
+		"retired": resource.YesNo(bundleHasAny(bundle, a.Retired...)),
+	}}, nil
+}
+
+func (a AggregationCAs) read(ctx context.Context, env *resource.Env) (*kube.Client, *unstructured.Unstructured, error) {
+	c, err := a.open(ctx, env)
+	if err != nil {
+		return nil, nil, err
+	}
+	live, err := c.Get(ctx, aggregationRef())
+	return c, live, passing(err)
+}
+
+// Diff names what comes and goes.
+func (a AggregationCAs) Diff(o resource.Observed) []resource.Change {
+	var changes []resource.Change
+	if o.Value("current") != "yes" {
+		changes = append(changes, resource.Change{What: "current CAs", Old: "absent", New: "present"})
+	}
+	if o.Value("retired") == "yes" {
+		changes = append(changes, resource.Change{What: "retired CAs", Old: "present", New: "absent"})
+	}
+	return changes
+}
+
+// Apply waits for the current CAs before it removes the retired ones, so that the bundle is never empty.
+func (a AggregationCAs) Apply(ctx context.Context, env *resource.Env, _ resource.Observed) error {
+	why, err := resource.Patiently(ctx, env, time.Second, aggregationTime, func(ctx context.Context) (string, error) {
+		why, err := a.prune(ctx, env)
+		if err != nil && kube.MayPass(err) {
+			return err.Error(), nil
+		}
+		return why, err
+	})
+	if err == nil && why != "" {
+		return fmt.Errorf("after %v, %s; check the file that each API server has as --%s", aggregationTime, why, a.Key)
+	}
+	return err
+}
+
+// prune is not done in the round in which it removes a CA: an API server that still trusts it adds it again at once.
+func (a AggregationCAs) prune(ctx context.Context, env *resource.Env) (why string, err error) {
+	c, live, err := a.read(ctx, env)
+	if err != nil {
+		return "", err
+	}
+	bundle, _, _ := unstructured.NestedString(live.Object, "data", a.Key)
+	switch {
+	case !bundleHasAll(bundle, a.Certificates):
+		return fmt.Sprintf("%s lacks a current CA", aggregationRef()), nil
+	case bundleHasAny(bundle, a.Retired...):
+		return fmt.Sprintf("%s holds a retired CA", aggregationRef()),
+			setData(ctx, c, live, a.Key, bundleWithout(bundle, a.Retired))
+	}
+	return "", nil
+}
+
+// setData sets a key of a ConfigMap or Secret, unless that changed since it was read. Nil removes the key.
+func setData(ctx context.Context, c *kube.Client, live *unstructured.Unstructured, key string, value any) error {
+	patch, err := json.Marshal(map[string]any{
+		"metadata": map[string]any{"resourceVersion": live.GetResourceVersion()}, "data": map[string]any{key: value},
+	})
+	if err == nil {
+		_, err = c.Patch(ctx, kube.RefOf(live), types.MergePatchType, patch)
+	}
+	return err
+}

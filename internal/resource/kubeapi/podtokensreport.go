@@ -1,0 +1,88 @@
+package kubeapi
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"io/fs"
+	"path"
+	"slices"
+
+	"github.com/kubewright/kubewright/internal/resource"
+)
+
+const (
+	kubeletPods = "/var/lib/kubelet/pods"
+	// maxToken is in bytes. Tokens have about a thousand; larger files in the same volumes are not read.
+	maxToken = 64 << 10
+)
+
+// PodTokensReport looks for Pods of a node with projected service account tokens of another key. It finds a sorted
+// list of "namespace/pod".
+type PodTokensReport struct {
+	KeyID string `json:"keyID"`
+}
+
+// ID is the same everywhere.
+func (r PodTokensReport) ID() resource.ID { return resource.ID{Kind: "pod-tokens", Name: "node"} }
+
+// Look reads the kubelet's volumes.
+func (r PodTokensReport) Look(ctx context.Context, env *resource.Env) (any, error) {
+	return podsWithOldTokens(ctx, env, r.KeyID)
+}
+
+func podsWithOldTokens(ctx context.Context, env *resource.Env, keyID string) ([]string, error) {
+	uids, err := env.Files.List(kubeletPods)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return nil, err
+	}
+	pods := []string{}
+	for _, uid := range uids {
+		if info, err := env.Files.Stat(path.Join(kubeletPods, uid)); err == nil && info.Type.IsRegular() {
+			continue
+		}
+		err := eachSmallFile(env, path.Join(kubeletPods, uid, "volumes/kubernetes.io~projected"), func(token string) {
+			var claims struct {
+				Of struct {
+					Namespace string
+					Pod       struct{ Name, UID string }
+				} `json:"kubernetes.io"`
+			}
+			// A token that is not bound to this Pod comes from a projected Secret: the kubelet does not renew it.
+			if ofOtherKey(token, keyID) && jwtPart(token, 1, &claims) && claims.Of.Pod.UID == uid {
+				pods = append(pods, claims.Of.Namespace+"/"+claims.Of.Pod.Name)
+			}
+		})
+		if err := cmp.Or(err, ctx.Err()); err != nil {
+			return nil, err
+		}
+	}
+	slices.Sort(pods)
+	return slices.Compact(pods), nil
+}
+
+// eachSmallFile reads the files at and below a path that may be tokens. It follows no links. What is removed meanwhile
+// is no error.
+func eachSmallFile(env *resource.Env, at string, do func(content string)) error {
+	info, err := env.Files.Stat(at)
+	switch {
+	case err != nil:
+	case info.Type.IsDir():
+		var names []string
+		names, err = env.Files.List(at)
+		for _, name := range names {
+			if err := eachSmallFile(env, path.Join(at, name), do); err != nil {
+				return err
+			}
+		}
+	case info.Type.IsRegular() && info.Size <= maxToken:
+		var content []byte
+		if content, err = resource.ReadFile(env, at); err == nil {
+			do(string(content))
+		}
+	}
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	return err
+}

@@ -1,0 +1,210 @@
+package kubeapi
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"strings"
+	"time"
+
+	"k8s.io/apimachinery/pkg/runtime/schema"
+
+	"github.com/kubewright/kubewright/internal/kube"
+	"github.com/kubewright/kubewright/internal/resource"
+)
+
+const (
+	// rewritePause is the least time from one rewrite to the next: each is a write to etcd and an event for watchers.
+	rewritePause = 10 * time.Millisecond
+	// mostRefusals is after how many the rest of a resource is not tried: a webhook that is down takes seconds for each.
+	mostRefusals = 20
+	// repairTime is longer than the 3 minutes after which API servers write their allocations again.
+	repairTime = 4 * time.Minute
+)
+
+// Rewritten has all that etcd stores be encrypted as API servers would encrypt it now, so that no other key is needed
+// to read it. All API servers have to write that way already, and must still be able to read what is there.
+type Rewritten struct {
+	API `json:"api"`
+	// Etcd are client URLs. The first that answers is read.
+	Etcd []string `json:"etcd"`
+	// EtcdCA is the path of the CA's file, EtcdClient that of a client certificate without ".crt" and ".key".
+	EtcdCA     string `json:"etcdCA"`
+	EtcdClient string `json:"etcdClient"`
+	// EventsEtcd are client URLs of a second etcd for events, if there is one. It takes the same credentials.
+	EventsEtcd []string `json:"eventsEtcd,omitempty"`
+	// Prefix of the cluster's keys: "/registry".
+	Prefix string `json:"prefix"`
+	// Marker begins encrypted values: "k8s:enc:secretbox:v1:key-2-ab12:". It is empty if encryption is off.
+	Marker string `json:"marker,omitempty"`
+	// Resources that are encrypted, as in an EncryptionConfiguration: "secrets", "*.apps", "*.", "*.*".
+	Resources []string `json:"resources,omitempty"`
+}
+
+// ID is the same everywhere.
+func (r Rewritten) ID() resource.ID { return resource.ID{Kind: "rewritten", Name: "stored objects"} }
+
+// Observe reads etcd up to the first stale value. It is Present only if it has read all and found none.
+func (r Rewritten) Observe(ctx context.Context, env *resource.Env) (resource.Observed, error) {
+	s, err := r.storage(ctx, env)
+	if r.unmade(err) {
+		return resource.Observed{State: resource.Absent}, nil
+	}
+	if err != nil {
+		return resource.Observed{}, err
+	}
+	stale, err := s.stale(ctx, 1)
+	if err != nil {
+		return resource.Observed{}, err
+	}
+	if len(stale) > 0 {
+		return resource.Observed{State: resource.Absent}, nil
+	}
+	return resource.Observed{State: resource.Present}, nil
+}
+
+// Diff names no objects, since those change all the time.
+func (r Rewritten) Diff(o resource.Observed) []resource.Change {
+	if o.State == resource.Present {
+		return nil
+	}
+	return []resource.Change{{What: "rewritten", Old: "no", New: "yes",
+		Why: "so that all are stored by the current encryption settings"}}
+}
+
+// Apply rewrites the stale objects, and reads etcd again: only that tells whether it worked.
+func (r Rewritten) Apply(ctx context.Context, env *resource.Env, _ resource.Observed) error {
+	s, err := r.storage(ctx, env)
+	if err != nil {
+		return err
+	}
+	stale, err := s.stale(ctx, math.MaxInt)
+	if err != nil {
+		return err
+	}
+	failed, err := rewriteAll(ctx, env, s.api, stale)
+	if err != nil {
+		return err
+	}
+	for _, o := range stale {
+		if o.internal && len(failed) == 0 {
+			if err := s.await(ctx, o); err != nil {
+				return err
+			}
+		}
+	}
+	if stale, err = s.stale(ctx, math.MaxInt); err != nil {
+		return err
+	}
+	return notRewritten(stale, failed)
+}
+
+// rewriteAll returns why some objects could not be rewritten, by their keys.
+func rewriteAll(ctx context.Context, env *resource.Env, c *kube.Client, all []storedObject) (map[string]error, error) {
+	failed, refusals := map[string]error{}, map[schema.GroupVersionResource]int{}
+	versions := map[schema.GroupVersionResource]string{}
+	pace := time.NewTicker(rewritePause)
+	defer pace.Stop()
+	for i, o := range all {
+		if i%500 == 0 {
+			env.Tell(fmt.Sprintf("rewriting objects: %d of %d", i, len(all)))
+		}
+		if o.internal || refusals[o.of] >= mostRefusals {
+			continue
+		}
+		<-pace.C
+		if err := interruption(ctx, env); err != nil {
+			return nil, err
+		}
+		version, known := versions[o.of]
+		if !known {
+			var err error
+			if version, err = servedVersion(ctx, c, o.of); err != nil {
+				return nil, passing(err)
+			}
+			versions[o.of] = version
+		}
+		if version == "" {
+			refusals[o.of]++
+			failed[o.key] = fmt.Errorf("the API serves no version of it; have one served (by its "+
+				"CustomResourceDefinition, or --runtime-config), or delete the key %s from etcd", o.key)
+			continue
+		}
+		err := c.Rewrite(ctx, o.of.GroupResource().WithVersion(version), o.namespace, o.name)
+		if _, lost := errors.AsType[*kube.UnreachableError](err); lost {
+			return nil, passing(fmt.Errorf("rewriting %s: %w", o, err))
+		}
+		if err != nil && !kube.IsNotFound(err) && !kube.IsConflict(err) {
+			refusals[o.of]++
+			if o.of.Resource == "secrets" {
+				err = secretRefusal{err}
+			}
+			failed[o.key] = fmt.Errorf("%w; have the webhook or policy allow an update that changes nothing, "+
+				"or correct or delete the object", err)
+		}
+	}
+	return failed, nil
+}
+
+// interruption is an error once nothing further shall begin.
+func interruption(ctx context.Context, env *resource.Env) error {
+	select {
+	case <-env.Interrupted:
+		return context.Canceled
+	default:
+		return ctx.Err()
+	}
+}
+
+// servedVersion is empty if there is none. Of custom resources it prefers the stored one, which needs no conversion.
+func servedVersion(ctx context.Context, c *kube.Client, of schema.GroupVersionResource) (string, error) {
+	if of.Version != "" || of.Group == unknownGroup {
+		return of.Version, nil
+	}
+	crd, err := c.Get(ctx, kube.Ref{APIVersion: "apiextensions.k8s.io/v1", Kind: "CustomResourceDefinition",
+		Name: of.GroupResource().String()})
+	if kube.IsNotFound(err) {
+		return "", nil
+	}
+	if err != nil {
+		return "", err
+	}
+	version := ""
+	for _, v := range mapsAt(crd.Object, "spec", "versions") {
+		if v["served"] == true && (version == "" || v["storage"] == true) {
+			version, _ = v["name"].(string)
+		}
+	}
+	return version, nil
+}
+
+// notRewritten explains objects that are still stale, with one reason for each resource; nil if there are none.
+func notRewritten(stale []storedObject, failed map[string]error) error {
+	if len(stale) == 0 {
+		return nil
+	}
+	var names, reasons []string
+	explained, mayPass := map[schema.GroupVersionResource]bool{}, true
+	for _, o := range stale {
+		if err := failed[o.key]; err != nil {
+			names, mayPass = append(names, o.String()), mayPass && kube.MayPass(err)
+			if !explained[o.of] {
+				explained[o.of], reasons = true, append(reasons, fmt.Sprintf("%s: %v", o, err))
+			}
+		}
+	}
+	if len(names) == 0 {
+		for _, o := range stale {
+			names = append(names, o.String())
+		}
+		reasons = []string{"The API refused none, but etcd does not hold them as it should. Check that all API " +
+			"servers run with the same encryption configuration. Events left in an etcd that no longer serves " +
+			"them expire by themselves"}
+	}
+	err := fmt.Errorf("not rewritten: %s. %s", someOf(names), strings.Join(reasons, ". "))
+	if mayPass {
+		return resource.TransientError{Err: err}
+	}
+	return err
+}

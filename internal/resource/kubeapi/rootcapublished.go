@@ -1,0 +1,61 @@
+package kubeapi
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+
+	"github.com/kubewright/kubewright/internal/kube"
+	"github.com/kubewright/kubewright/internal/resource"
+)
+
+// rootCAName is that of the ConfigMap from which Pods get the cluster's CAs.
+const rootCAName = "kube-root-ca.crt"
+
+// RootCAPublished asks whether the controller manager has published some CAs in all namespaces.
+type RootCAPublished struct {
+	API API `json:"api"`
+	// Certificates are PEM.
+	Certificates string `json:"certificates"`
+}
+
+// ID names the ConfigMap.
+func (p RootCAPublished) ID() resource.ID {
+	return resource.ID{Kind: "root-ca-published", Name: rootCAName}
+}
+
+// Takes allows for 10,000 namespaces at the controller manager's 20 requests a second.
+func (p RootCAPublished) Takes() time.Duration { return 10 * time.Minute }
+
+// Check leaves out terminating namespaces, in which nothing is published.
+func (p RootCAPublished) Check(ctx context.Context, env *resource.Env) (string, error) {
+	c, err := p.API.open(ctx, env)
+	if err != nil {
+		return unanswered(ctx, err)
+	}
+	// Namespaces first: one that is made meanwhile would seem to lack it.
+	var lacking []string
+	if err := c.Each(ctx, kube.Ref{APIVersion: "v1", Kind: "Namespace"}, func(u *unstructured.Unstructured) {
+		if u.GetDeletionTimestamp() == nil {
+			lacking = append(lacking, u.GetName())
+		}
+	}); err != nil {
+		return unanswered(ctx, err)
+	}
+	published := map[string]bool{}
+	if err := c.EachWith(ctx, kube.Ref{APIVersion: "v1", Kind: "ConfigMap"}, "metadata.name="+rootCAName,
+		func(u *unstructured.Unstructured) {
+			bundle, _, _ := unstructured.NestedString(u.Object, "data", "ca.crt")
+			published[u.GetNamespace()] = bundleHasAll(bundle, p.Certificates)
+		}); err != nil {
+		return unanswered(ctx, err)
+	}
+	if lacking = slices.DeleteFunc(lacking, func(n string) bool { return published[n] }); len(lacking) == 0 {
+		return "", nil
+	}
+	return fmt.Sprintf("the controller manager has not published all CAs in the ConfigMap %s of the %s %s", rootCAName,
+		plural(len(lacking), "namespace", "namespaces"), someOf(lacking)), nil
+}

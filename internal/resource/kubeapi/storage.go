@@ -1,0 +1,121 @@
+package kubeapi
+
+import (
+	"cmp"
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"fmt"
+	"path"
+	"strings"
+	"time"
+
+	"k8s.io/apimachinery/pkg/runtime/schema"
+
+	"github.com/kubewright/kubewright/internal/etcd"
+	"github.com/kubewright/kubewright/internal/kube"
+	"github.com/kubewright/kubewright/internal/resource"
+)
+
+// storage finds the values in etcd that are not as a Rewritten wants them.
+type storage struct {
+	want    Rewritten
+	env     *resource.Env
+	api     *kube.Client
+	tls     *tls.Config
+	prefix  string // ends in a slash
+	builtIn map[string]schema.GroupVersionResource
+}
+
+func (r Rewritten) storage(ctx context.Context, env *resource.Env) (s storage, err error) {
+	// Without its colon, the marker of "key-1" would match values of "key-10".
+	if r.Marker != "" && (!strings.HasPrefix(r.Marker, encryptedPrefix) || !strings.HasSuffix(r.Marker, ":") ||
+		strings.Count(r.Marker, ":") < 5) {
+		return s, fmt.Errorf("the marker %q is not of the form k8s:enc:PROVIDER:VERSION:KEY: and names no key", r.Marker)
+	}
+	s = storage{want: r, env: env, prefix: strings.TrimSuffix(path.Join("/", r.Prefix), "/") + "/"}
+	if s.api, err = r.open(ctx, env); err != nil {
+		return s, err
+	}
+	if s.tls, err = r.etcdCredentials(env); err != nil {
+		return s, fmt.Errorf("etcd cannot be read without credentials: %w", err)
+	}
+	s.builtIn, err = s.api.BuiltIn(ctx)
+	return s, passing(err)
+}
+
+func (r Rewritten) etcdCredentials(env *resource.Env) (*tls.Config, error) {
+	ca, caErr := resource.ReadFile(env, r.EtcdCA)
+	certificate, certificateErr := resource.ReadFile(env, r.EtcdClient+".crt")
+	key, keyErr := resource.ReadFile(env, r.EtcdClient+".key")
+	if err := cmp.Or(caErr, certificateErr, keyErr); err != nil {
+		return nil, err
+	}
+	pair, err := tls.X509KeyPair(certificate, key)
+	if err != nil {
+		return nil, fmt.Errorf("%s.crt and its key: %w", r.EtcdClient, err)
+	}
+	roots := x509.NewCertPool()
+	if !roots.AppendCertsFromPEM(ca) {
+		return nil, fmt.Errorf("%s holds no certificate", r.EtcdCA)
+	}
+	return &tls.Config{RootCAs: roots, Certificates: []tls.Certificate{pair}, MinVersion: tls.VersionTLS12}, nil
+}
+
+// stale finds at most so many stale objects in both etcds.
+func (s storage) stale(ctx context.Context, most int) ([]storedObject, error) {
+	// Finding nothing stale proves nothing in the wrong place. Every cluster has this namespace.
+	landmark := s.prefix + "namespaces/kube-system"
+	if _, read, err := s.scan(ctx, s.want.Etcd, landmark, 1); err != nil {
+		return nil, err
+	} else if read == 0 {
+		return nil, fmt.Errorf("etcd at %s has no key %s; check --etcd-servers and --etcd-prefix of the API servers",
+			someOf(s.want.Etcd), landmark)
+	}
+	found, _, err := s.scan(ctx, s.want.Etcd, s.prefix, most)
+	if err != nil || len(found) == most || len(s.want.EventsEtcd) == 0 {
+		return found, err
+	}
+	events, _, err := s.scan(ctx, s.want.EventsEtcd, s.prefix, most-len(found))
+	return append(found, events...), err
+}
+
+// scan reads the values below a prefix from the first member that answers to the end.
+func (s storage) scan(ctx context.Context, members []string, prefix string, most int) (stale []storedObject, read int,
+	err error) {
+	var reasons []string
+	for _, member := range members {
+		var stopped error
+		stale, read = nil, 0
+		err := etcd.Values(ctx, s.tls, member, prefix, func(key string, value []byte) bool {
+			if o := storedAt(s.prefix, key, s.builtIn); o.stale(value, s.want.Marker, s.want.Resources) {
+				stale = append(stale, o)
+			}
+			if read++; read%20000 == 0 {
+				s.env.Tell(fmt.Sprintf("reading etcd: %d objects", read))
+				stopped = interruption(ctx, s.env)
+			}
+			return len(stale) < most && stopped == nil
+		})
+		if stopped = cmp.Or(stopped, ctx.Err()); err == nil || stopped != nil {
+			return stale, read, stopped
+		}
+		reasons = append(reasons, member+": "+err.Error())
+	}
+	return nil, 0, resource.TransientError{
+		Err: fmt.Errorf("no member of etcd can be read: %s", cmp.Or(strings.Join(reasons, "; "), "none is known"))}
+}
+
+// await waits for API servers to write an internal object again.
+func (s storage) await(ctx context.Context, o storedObject) error {
+	why, err := resource.Patiently(ctx, s.env, 2*time.Second, repairTime, func(ctx context.Context) (string, error) {
+		if stale, _, err := s.scan(ctx, s.want.Etcd, o.key, 1); len(stale) == 0 {
+			return "", err
+		}
+		return "no API server has rewritten " + o.key + " yet", nil
+	})
+	if err == nil && why != "" {
+		return fmt.Errorf("%s, after %v; check that all run with the same encryption configuration", why, repairTime)
+	}
+	return err
+}
