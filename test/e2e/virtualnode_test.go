@@ -98,7 +98,8 @@ func (vm virtualMachine) isNode(t *testing.T) {
 		{"MiB of swap for the Pod", "echo $(($(cat .$(cut -d: -f3 " + pod + "/cgroup)/memory.swap.max) >> 20))",
 			fmt.Sprint(256 * (512 << 10) / memory)},
 		{"AppArmor", "cat " + pod + "/attr/current", "cri-containerd.apparmor.d (enforce)"},
-		{"connections by IPVS to 10.96.0.80:8080", "grep -om1 '0A600050 1F90' /proc/net/ip_vs_conn", "0A600050 1F90"},
+		{"connections by IPVS to 10.96.0.80:8080", // a closed one may be gone from the table
+			"exec 3<>/dev/tcp/10.96.0.80/8080 && grep -om1 '0A600050 1F90' /proc/net/ip_vs_conn", "0A600050 1F90"},
 		{"cgroups", "cat /proc/{$(pgrep -xo kubelet),$(pgrep -xo containerd)}/cgroup",
 			"0::/runtime.slice/kubelet.service 0::/runtime.slice/containerd.service"},
 		{"memory limits", "cat {runtime,system,kubepods}.slice/memory.max",
