@@ -29,8 +29,10 @@ var rows = [][]string{
 	{"internal/backup"},
 	{"internal/kube", "internal/etcd"},
 	{"internal/ssh", "internal/bundle", "internal/machines"},
-	{"internal/cluster", "internal/clusterfile", "internal/draft", "internal/pki", "internal/sizing"},
+	{"internal/cluster", "internal/clusterfile", "internal/draft", "internal/sizing"},
 	{"internal/facts", "internal/event", "internal/measure"},
+	{"internal/rotation"},
+	{"internal/pki"},
 	{"api/v1alpha1"},
 }
 

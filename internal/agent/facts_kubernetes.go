@@ -31,6 +31,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/credential"
 	"github.com/kubewright/kubewright/internal/resource/etcdmember"
 	"github.com/kubewright/kubewright/internal/resource/systemd"
+	"github.com/kubewright/kubewright/internal/rotation"
 	"github.com/kubewright/kubewright/internal/staticpod"
 )
 
@@ -55,6 +56,10 @@ func (g *gathering) kubernetes() facts.Kubernetes {
 		case !errors.Is(err, fs.ErrNotExist):
 			g.note(err)
 		}
+	}
+	record, err := rotation.Parse(g.content(rotation.RecordPath))
+	if k.Keys = record.State; err != nil {
+		g.note(err)
 	}
 	k.External, k.EventsFormed = g.external(), g.there(facts.EventsFormedFile)
 	k.Formed = g.there(facts.ExternalFile) || g.there(facts.FormedFile)
@@ -203,6 +208,7 @@ var settings = map[string]map[string]string{
 		"etcd-servers-overrides": facts.EtcdOverrides,
 		"emulated-version":       facts.Emulated,
 	},
+	"etcd.yaml":                    {facts.KeysAnnotation: facts.EtcdKeys},
 	"kube-controller-manager.yaml": {"cluster-cidr": facts.PodRanges},
 }
 
@@ -240,6 +246,9 @@ func parseManifest(content []byte) (image string, flags map[string]string) {
 		return "", flags
 	}
 	c := pod.Spec.Containers[0]
+	if keys := pod.Annotations[facts.KeysAnnotation]; keys != "" {
+		flags[facts.KeysAnnotation] = keys // it stands for the content of files that flags name
+	}
 	for _, arg := range append(c.Command, c.Args...) {
 		if name, value, ok := strings.Cut(strings.TrimPrefix(arg, "--"), "="); ok {
 			if before, again := flags[name]; again && staticpod.Repeated(name) {

@@ -27,6 +27,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/credential"
 	"github.com/kubewright/kubewright/internal/resource/kinds"
+	"github.com/kubewright/kubewright/internal/rotation"
 )
 
 // Dir is where Kubewright keeps what a machine has to remember.
@@ -388,7 +389,7 @@ func (a *agent) shared(context.Context, *sharedRequest) (*sharedReply, error) {
 		return nil, err
 	}
 	defer done()
-	paths := credential.SharedFiles()
+	paths := append(credential.SharedFiles(), rotation.RecordPath)
 	for _, name := range pki.CAs() {
 		paths = append(paths, credential.PKIDir+"/"+name+".key")
 	}

@@ -18,6 +18,8 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/pki"
+	"github.com/kubewright/kubewright/internal/rotation"
 )
 
 // Cluster is what shall be.
@@ -43,6 +45,10 @@ type Cluster struct {
 	defaultProxyMode string
 	// ProxyPassword is that of runtime.proxy; a secret.
 	ProxyPassword string
+	// OwnCAs are those that the user brings; their keys are secrets.
+	OwnCAs map[rotation.Name]pki.KeyPair
+	// encrypts is nil where the cluster file says it.
+	encrypts *bool
 }
 
 // Registry is an image registry with what its references lead to.
@@ -136,6 +142,9 @@ func Load(ctx context.Context, spec *v1alpha1.Cluster, dir string) (*Cluster, er
 		wrong = append(wrong, fmt.Errorf("addons.coreDNS.corefile: %w", err))
 	}
 	if c.PackageKeys, err = readPackageKeys(dir, spec.HostPreparation.PackageManagers); err != nil {
+		wrong = append(wrong, err)
+	}
+	if c.OwnCAs, err = c.readOwnCAs(dir); err != nil {
 		wrong = append(wrong, err)
 	}
 	return c, errors.Join(wrong...)

@@ -13,6 +13,7 @@ import (
 	"github.com/kubewright/kubewright/internal/plan"
 	"github.com/kubewright/kubewright/internal/resource/etcdmember"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
+	"github.com/kubewright/kubewright/internal/rotation"
 )
 
 // Context is what components make steps of: what shall be and what is.
@@ -52,6 +53,11 @@ type Context struct {
 	Certificates map[string]string
 	// Shared are digests of files that control planes share, by path.
 	Shared map[string]string
+	// Keys is the stage of each key, and Moves are what follows once all hosts are in it. Urgent says that a few
+	// broken workers do not hold that up.
+	Keys   rotation.State
+	Moves  []rotation.Move
+	Urgent bool
 	// Restore is a restore from a backup that is in progress; nil if there is none.
 	Restore *Restore
 }

@@ -32,6 +32,11 @@ var (
 var (
 	KeysPlaced = plan.Goal{Name: "CA keys on all control planes"}          // authority
 	KeysKept   = plan.Goal{Name: "CA keys on a control plane", AtLeast: 1} // authority
+	// authority, unless the record is to go to its next stage
+	KeysRecorded = plan.Goal{Name: "key record on all control planes"}
+	// all that read keys (Context.KeysInUse)
+	KeysInUse     = plan.Goal{Name: "keys of this stage in use"}
+	KeysOnWorkers = plan.Goal{Name: "keys of this stage on workers", Mostly: true}
 	// backups, before an upgrade that only one undoes
 	Saved    = plan.Goal{Name: "a tested backup"}
 	VIPHeld  = plan.Goal{Name: "a holder of the virtual IP", AtLeast: 1} // loadbalancer, on VRRP hosts

@@ -13,6 +13,7 @@ import (
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/facts"
 	"github.com/kubewright/kubewright/internal/plan"
+	"github.com/kubewright/kubewright/internal/rotation"
 )
 
 // APIVersion is the version of Kubernetes of which the API server of a host is to be by now: "v1.37.1"; empty if it has
@@ -80,11 +81,12 @@ func (c Context) UnreachableControlPlanes() []plan.Condition {
 	return list
 }
 
-// ReplacesMember says whether the etcd member beside a healthy API server gets another version.
+// ReplacesMember says whether the etcd member beside a healthy API server gets another version, or other CAs.
 func (c Context) ReplacesMember(f facts.Host) bool {
 	image, _ := c.Bundle.Image("etcd")
 	is := f.Kubernetes.Manifests[facts.MainEtcd+".yaml"]
-	return c.Restore == nil && f.Kubernetes.API && f.Kubernetes.Etcd.Quorum && is != "" && is != image.Name
+	return c.Restore == nil && f.Kubernetes.API && f.Kubernetes.Etcd.Quorum && is != "" &&
+		(is != image.Name || f.Kubernetes.Settings[facts.EtcdKeys] != c.Keys.Accepts(rotation.Etcd))
 }
 
 // olderKubelet says whether the kubelet of a host is to be of a newer minor version.

@@ -64,6 +64,7 @@ func (v *seen) findings(s Status) []plan.Finding {
 	v.ofPodNetwork(f, s.PodNetwork)
 	v.ofBackups(f, s.Backups)
 	v.ofUpgrade(f)
+	v.ofKeys(f)
 	ofVersions(f, s)
 	v.ofCertificates(f, s)
 	return f.sorted()
@@ -552,8 +553,7 @@ func (v *seen) ofCertificates(f *found, s Status) {
 			remedy string
 		}{
 			{func(c CertificateStatus) bool { return c.CA },
-				"Kubewright does not rotate CAs yet: install a new CA while both are trusted, " +
-					"as Kubernetes' \"Manual Rotation of CA Certificates\" describes"},
+				"\"kubewright certificates rotate --ca NAME\" replaces a CA"},
 			{func(c CertificateStatus) bool { return !c.CA && strings.HasPrefix(c.Path, ofKubelet) },
 				"Kubelets renew theirs by themselves: \"journalctl -u kubelet\" on the host shows why this one " +
 					"does not, \"kubectl get csr\" whether its request is pending"},

@@ -20,6 +20,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/credential"
 	"github.com/kubewright/kubewright/internal/resource/etcdmember"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
+	"github.com/kubewright/kubewright/internal/rotation"
 )
 
 // keyring holds what control planes share, in memory alone: what lies on them, fetched when it is needed, or what a new
@@ -29,7 +30,10 @@ type keyring struct {
 	// fetch reads what a control plane shares, by path.
 	fetch func(ctx context.Context, host string) (map[string][]byte, error)
 
+	record *recordKeeper
+
 	mu      sync.Mutex
+	state   rotation.State
 	fresh   map[string][]byte // of a new cluster, by path; made once
 	token   string            // that kubelets join with; made once
 	saved   map[string][]byte // of a backup that is restored, by path
@@ -48,10 +52,16 @@ type Keys struct {
 	Certificates map[string]string
 	// Shared are digests of files that control planes share, by path.
 	Shared map[string]string
+	// Encrypts says that API servers have a configuration of encryption at this stage.
+	Encrypts bool
+	// State, Moves and Urgent are those of component.Context.
+	State  rotation.State
+	Moves  []rotation.Move
+	Urgent bool
 }
 
 func newKeyring(fetch func(ctx context.Context, host string) (map[string][]byte, error)) *keyring {
-	return &keyring{fetch: fetch, files: map[string][]byte{}}
+	return &keyring{fetch: fetch, record: &recordKeeper{fetch: fetch}, files: map[string][]byte{}}
 }
 
 func certificatePath(authority string) string { return credential.PKIDir + "/" + authority + ".crt" }
@@ -77,6 +87,11 @@ func (k *keyring) see(c *cluster.Cluster, hosts map[string]facts.Host) (Keys, []
 	for _, f := range hosts {
 		lived = lived || f.Kubernetes.Formed || f.Kubernetes.Etcd.Data && !besideExternal(c, f)
 	}
+	if k.state = k.record.see(c, hosts); k.state.Serial == 0 && !lived && unreachable == 0 && k.saved == nil {
+		problems = k.firstRecord(c)
+	}
+	keys.State, keys.Encrypts = k.state, encrypts(c, hosts, k.state, k.saved)
+	problems = append(problems, k.takeRecorded(hosts, keys)...)
 	byContent := func(path string, found func(f facts.Host) string) (string, bool) {
 		all := map[string][]string{}
 		for _, name := range slices.Sorted(maps.Keys(hosts)) {
@@ -105,6 +120,9 @@ func (k *keyring) see(c *cluster.Cluster, hosts map[string]facts.Host) (Keys, []
 	}
 	var lacking []string
 	for _, name := range pki.CAs() {
+		if keys.Certificates[name] != "" {
+			continue
+		}
 		content, agree := byContent(certificatePath(name),
 			func(f facts.Host) string { return f.Kubernetes.CAs[name].Certificate })
 		if !agree {
@@ -128,7 +146,10 @@ func (k *keyring) see(c *cluster.Cluster, hosts map[string]facts.Host) (Keys, []
 		}
 	}
 	late := false
-	for _, path := range sharedFiles(c) {
+	for _, path := range credential.SharedFiles() {
+		if keys.Shared[path] != "" || path == credential.EncryptionConfig && !keys.Encrypts {
+			continue
+		}
 		digest, agree := byContent(path, func(f facts.Host) string { return f.Kubernetes.Shared[path] })
 		if !agree {
 			continue
@@ -162,7 +183,7 @@ func (k *keyring) see(c *cluster.Cluster, hosts map[string]facts.Host) (Keys, []
 		return keys, problems
 	case lived || unreachable > 0:
 		problems = append(problems, plan.Finding{Blocks: true, Message: missingMessage(lacking, lived, unreachable),
-			Remedy: missingRemedy(lacking, lived, unreachable)})
+			Remedy: missingRemedy(unreachable)})
 		return keys, problems
 	}
 	if err := k.makeFresh(c); err != nil {
@@ -217,22 +238,11 @@ func missingMessage(lacking []string, lived bool, unreachable int) string {
 			"known", strings.Join(lacking, ", "), unreachable)
 }
 
-func missingRemedy(lacking []string, lived bool, unreachable int) string {
-	switch {
-	case unreachable > 0:
+func missingRemedy(unreachable int) string {
+	if unreachable > 0 {
 		return "Bring all control planes back, or take those out of the file that shall not be in it, and run again"
-	case lived && len(lacking) == 1 && lacking[0] == credential.EncryptionConfig:
-		return "A cluster that was made without encryption cannot be given it yet: say encryption: {provider: none}; " +
-			"or, if it had it, put the file back"
 	}
 	return "Put them back from where you keep them; new ones would make another cluster of it"
-}
-
-// sharedFiles are those that a cluster has.
-func sharedFiles(c *cluster.Cluster) []string {
-	return slices.DeleteFunc(credential.SharedFiles(), func(path string) bool {
-		return path == credential.EncryptionConfig && c.Encryption.Provider == "none"
-	})
 }
 
 // makeFresh makes the keys of a new cluster, unless that was done.
@@ -246,21 +256,19 @@ func (k *keyring) makeFresh(c *cluster.Cluster) error {
 	if err != nil {
 		return fmt.Errorf("certificates.authorityValidity: %w", err)
 	}
-	// The names are kubeadm's (cmd/kubeadm/app/phases/certs/certlist.go of v1.37).
-	names := map[string]string{pki.Kubernetes: "kubernetes", pki.Etcd: "etcd-ca", pki.FrontProxy: "front-proxy-ca"}
-	for _, name := range pki.CAs() {
-		pair, err := pki.NewCA(names[name], algorithm, validity, time.Now())
+	for _, name := range []rotation.Name{rotation.Kubernetes, rotation.Etcd, rotation.FrontProxy} {
+		pair, err := pki.NewCA(name.CommonName(), algorithm, validity, time.Now())
 		if err != nil {
 			return fmt.Errorf("making the CA %s: %w", name, err)
 		}
-		fresh[certificatePath(name)], fresh[keyPath(name)] = pair.Certificate, pair.Key
+		fresh[name.Path()], fresh[name.KeyPath()] = pair.Certificate, pair.Key
 	}
 	fresh[credential.ServiceAccountKey], fresh[credential.ServiceAccountPublic], err = pki.NewServiceAccount(algorithm)
 	if err != nil {
 		return fmt.Errorf("making the keys of service accounts: %w", err)
 	}
 	if c.Encryption.Provider != "none" {
-		if fresh[credential.EncryptionConfig], err = pki.NewEncryption(c.Encryption.Provider,
+		if fresh[credential.EncryptionConfig], err = pki.NewEncryption(c.Encryption.Provider, "key1",
 			c.Encryption.Resources); err != nil {
 			return err
 		}
@@ -329,7 +337,7 @@ func (k *keyring) Sign(ctx context.Context, host string, of resource.ID, request
 
 func (k *keyring) authority(ctx context.Context, name string) (pki.KeyPair, error) {
 	k.mu.Lock()
-	certificate := k.known[name]
+	certificate, chain := k.known[name], k.state.OfCA(name).LeafChain()
 	k.mu.Unlock()
 	if certificate == "" {
 		return pki.KeyPair{}, fmt.Errorf("there is no CA %s", name)
@@ -338,7 +346,7 @@ func (k *keyring) authority(ctx context.Context, name string) (pki.KeyPair, erro
 	if err != nil {
 		return pki.KeyPair{}, err
 	}
-	return pki.KeyPair{Certificate: []byte(certificate), Key: key}, nil
+	return pki.KeyPair{Certificate: []byte(certificate), Key: key, Chain: []byte(chain)}, nil
 }
 
 // Secret is one that a resource uses that a host shall have: the token for all kubelets, everything else for control
@@ -359,6 +367,9 @@ func (k *keyring) Secret(ctx context.Context, host string, of resource.ID, name 
 	k.mu.Unlock()
 	if !plane {
 		return nil, fmt.Errorf("%s is no control plane, and others get no keys", host)
+	}
+	if name == rotation.RecordPath {
+		return k.record.content(ctx, func(path string) ([]byte, error) { return k.live(ctx, path) })
 	}
 	if authority, ok := strings.CutSuffix(name, ".key"); ok && !strings.HasPrefix(name, "/") {
 		return k.content(ctx, keyPath(authority))
@@ -384,7 +395,11 @@ func (k *keyring) joinToken() ([]byte, error) {
 func (k *keyring) content(ctx context.Context, path string) ([]byte, error) {
 	k.mu.Lock()
 	content, at, digest := k.files[path], slices.Clone(k.at[path]), k.digests[path]
+	recorded := digest != "" && digest == k.state.Files[path]
 	k.mu.Unlock()
+	if recorded {
+		return k.recorded(ctx, path)
+	}
 	if content != nil {
 		return content, nil
 	}

@@ -30,19 +30,27 @@ type preview struct {
 // upgradeProblems are what an upgrade will meet. Where there is none, nobody is asked.
 func (s *Session) upgradeProblems(ctx context.Context, c *cluster.Cluster, hosts map[string]facts.Host) ([]plan.Finding,
 	error) {
-	v := preview{Wish: Wish{Cluster: c, Hosts: hosts, Bundles: s.o.Bundles}, to: s.o.Kubernetes,
-		found: map[string]resource.Found{}, lost: map[string]string{}}
+	v := preview{Wish: Wish{Cluster: c, Hosts: hosts, Bundles: s.o.Bundles}, to: s.o.Kubernetes}
 	reports := v.reports()
 	if len(reports) == 0 {
 		return nil, nil
 	}
+	v.found, v.lost = s.askFor(ctx, reports, previewTime)
+	return v.findings(), ctx.Err()
+}
+
+// askFor asks hosts for reports: what each found, and why some said nothing.
+func (s *Session) askFor(ctx context.Context, reports map[string][]resource.Report, limit time.Duration) (
+	all map[string]resource.Found, lost map[string]string,
+) {
+	all, lost = map[string]resource.Found{}, map[string]string{}
 	var mu sync.Mutex
-	err := s.fleet.each(ctx, func(m *member) {
+	_ = s.fleet.each(ctx, func(m *member) {
 		name := m.host.Name
 		if len(reports[name]) == 0 {
 			return
 		}
-		limited, cancel := context.WithTimeout(ctx, previewTime)
+		limited, cancel := context.WithTimeout(ctx, limit)
 		defer cancel()
 		var found resource.Found
 		client, err := s.fleet.connected(limited, name)
@@ -51,11 +59,11 @@ func (s *Session) upgradeProblems(ctx context.Context, c *cluster.Cluster, hosts
 		}
 		mu.Lock()
 		defer mu.Unlock()
-		if v.found[name] = found; err != nil {
-			v.lost[name] = err.Error()
+		if all[name] = found; err != nil {
+			lost[name] = err.Error()
 		}
 	})
-	return v.findings(), err
+	return all, lost
 }
 
 // reports are what each host is asked: for its disk space before any other version, and for what the API knows before

@@ -152,6 +152,12 @@ func (s *Session) openBackup(ctx context.Context, file string, identities []age.
 	for path, saved := range a.Files {
 		s.keys.saved[path] = saved.Content
 	}
+	hosts, _ := s.here()
+	s.keys.record.see(s.o.Cluster, hosts)
+	if err := s.keys.record.restore(ctx, s.keys.saved); err != nil {
+		a.Close()
+		return nil, err
+	}
 	return a, nil
 }
 
@@ -171,6 +177,7 @@ func (s *Session) fits(a *backup.Archive, b *bundle.Bundle) error {
 			"when the backup was taken, Services had addresses of %s, and the cluster file says %s: they cannot change",
 			a.Services, strings.Join(c.Network.ServiceRanges, ","))
 	}
+	keys := s.keys.record.see(c, hosts)
 	for name, f := range hosts {
 		if id := f.Identity.Cluster; id != "" && a.ClusterID != "" && id != a.ClusterID {
 			return fmt.Errorf(
@@ -179,7 +186,7 @@ func (s *Session) fits(a *backup.Archive, b *bundle.Bundle) error {
 		}
 		for path, digest := range f.Kubernetes.Shared {
 			if saved, there := a.Files[path]; there && path != credential.BackupKey &&
-				resource.DigestOf(saved.Content) != digest {
+				resource.DigestOf(saved.Content) != digest && !keys.Knows(path, digest) {
 				return fmt.Errorf(
 					"%s has another %s than the backup: what was encrypted or signed by the one cannot be read by "+
 						"the other. Reset the control planes, and restore onto them as new ones", name, path)

@@ -79,6 +79,8 @@ type Session struct {
 	agreed map[string]bool
 	// wayBack says that control planes remember another cluster file, by which all was healthy.
 	wayBack bool
+	// urgent says that a key is being replaced that was stolen, or has expired.
+	urgent bool
 	// restoring is a restore that is in progress; restored says that it went so far that the rest is what any run does.
 	restoring *component.Restore
 	restored  bool
@@ -234,11 +236,11 @@ func (s *Session) steps(ctx context.Context, hosts map[string]facts.Host) (plan.
 	if s.o.Components != nil {
 		w := Wish{
 			Cluster: c, Hosts: hosts, Leaving: leavers, Restore: s.restoring, Bundles: s.o.Bundles,
-			Keys: func() (Keys, []plan.Finding) { return s.keys.see(c, hosts) },
 			After: func(host string) []plan.Condition {
 				return []plan.Condition{plan.After(plan.StepID{Host: host, Name: identityStep})}
 			},
 		}
+		w.Keys = func() (Keys, []plan.Finding) { return s.seeKeys(ctx, w) }
 		var unasked []plan.Finding
 		var err error
 		if w.External, unasked, err = s.external(ctx, w); err != nil {
@@ -477,7 +479,7 @@ var ErrInterrupted = errors.New(
 	"interrupted: what was in progress is finished, the rest is left; run it again to go on")
 
 // maxRounds bounds how often it is planned and run again; what takes more rounds by nature goes further in each.
-const maxRounds = 50
+const maxRounds = 70
 
 // Apply takes the locks, plans, asks, runs, and again until nothing remains. ask sees the first plan. When the context
 // ends, what is in progress on hosts is finished.
@@ -546,7 +548,7 @@ func (s *Session) apply(ctx context.Context, ask func(*plan.Plan) error) error {
 		if last.Interrupted {
 			return ErrInterrupted
 		}
-		if last.Done == 0 || broken(last) {
+		if last.Done == 0 || broken(last) && !s.pressesOn(ctx) {
 			return &IncompleteError{p, last, s.wayBack}
 		}
 		if settled { // what was left changes nothing else: nobody has to look again
@@ -565,6 +567,11 @@ func (s *Session) apply(ctx context.Context, ask func(*plan.Plan) error) error {
 
 // nothingLeft is how a run ends whose last plan has nothing to do.
 func (s *Session) nothingLeft(p *plan.Plan, last run.Result) error {
+	for _, q := range p.Problems {
+		if q.Kind == plan.KindRotation {
+			s.fleet.event(event.Event{Kind: event.Note, Message: q.String()})
+		}
+	}
 	if p.Empty() {
 		return nil
 	}

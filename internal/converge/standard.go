@@ -42,7 +42,8 @@ func (w Wish) contents() component.List {
 		{Steps: kubelet.ProgramSteps, PreparesHosts: true}, runtime.Component(),
 		authority.Component(), loadbalancer.Component(), kubelet.Component(),
 		etcd.Component(), {Steps: w.External.Steps}, controlplane.Component(),
-		{Steps: clusterObjects}, {Steps: node.Steps}, {Steps: leaving}, backups.Component(), approver.Component(),
+		{Steps: clusterObjects}, {Steps: authority.ObjectSteps},
+		{Steps: node.Steps}, {Steps: leaving}, backups.Component(), approver.Component(),
 		{Steps: kubeproxy.DefaultModeSteps, PreparesHosts: true},
 		kubeproxy.Component(), network.Component(), dns.Component(), metricsserver.Component(),
 	}
@@ -61,7 +62,9 @@ func (w Wish) build(b *bundle.Bundle, contents component.List) ([]plan.Step, []p
 		return steps, problems // no control plane answered; the problems say so
 	}
 	c.Certificates, c.Shared, c.Leaving = keys.Certificates, keys.Shared, etcd.InOrder(c)
+	c.Keys, c.Moves, c.Urgent, c.Cluster = keys.State, keys.Moves, keys.Urgent, c.Cluster.WithEncryption(keys.Encrypts)
 	more, wrong := componentSteps(c, false)
+	authority.MarkWorkloads(c, more)
 	return append(steps, more...), append(problems, wrong...)
 }
 

@@ -1,6 +1,10 @@
 package facts
 
-import "time"
+import (
+	"time"
+
+	"github.com/kubewright/kubewright/internal/rotation"
+)
 
 // Kubernetes is what a machine has of a cluster: what shall be there once, what must never be made twice, and what
 // answers.
@@ -9,6 +13,8 @@ type Kubernetes struct {
 	CAs map[string]CA `json:"authorities,omitempty"`
 	// Shared are digests ("sha256:…") of files that control planes share, by path: "/etc/kubernetes/pki/sa.key".
 	Shared map[string]string `json:"shared,omitempty"`
+	// Keys is the public part of its record of keys.
+	Keys rotation.State `json:"keys,omitzero"`
 	// Etcd is what it has of etcd, and Events what it has of the one for events.
 	Etcd   Etcd `json:"etcd"`
 	Events Etcd `json:"events,omitzero"`
@@ -54,6 +60,9 @@ type Restoring struct {
 	// Bump is by how much it raises etcd's revision, on all members alike.
 	Bump int64 `json:"bump"`
 }
+
+// KeysAnnotation says by which keys a Pod was started, once they were rotated.
+const KeysAnnotation = "kubewright.dev/keys"
 
 // KubeletVersionFile is where a machine remembers of which version its kubelet is.
 const KubeletVersionFile = "/var/lib/kubewright/kubelet-version"
@@ -156,6 +165,7 @@ const (
 	EtcdServers   = "etcd servers"   // of the API server, with commas between
 	EtcdPrefix    = "etcd prefix"    // of the API server: what the names of all begin with that it stores
 	EtcdOverrides = "etcd overrides" // of the API server: what it stores in another etcd
+	EtcdKeys      = "etcd keys"      // KeysAnnotation of the member of the main etcd
 	// Emulated is the minor version as which the API server behaves, where that is not its own: "1.36".
 	Emulated = "emulated version"
 	Endpoint = "endpoint" // the address that kubeconfigs of administrators have: "https://api.prod.internal:6443"

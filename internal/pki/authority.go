@@ -23,6 +23,8 @@ const leafUsage = x509.KeyUsageKeyEncipherment | x509.KeyUsageDigitalSignature
 type KeyPair struct {
 	Certificate []byte
 	Key         []byte
+	// Chain are certificates that its leaves come with; as a rule none.
+	Chain []byte
 }
 
 // NewCA makes a CA that signs itself. kubeadm calls them "kubernetes", "etcd-ca" and "front-proxy-ca", and has the name
@@ -60,7 +62,7 @@ func NewCA(commonName string, a Algorithm, validity time.Duration, now time.Time
 
 // ParseCA makes sure that a certificate is that of a CA, and that the key is its.
 func ParseCA(certificate, key []byte) (KeyPair, error) {
-	pair := KeyPair{certificate, key}
+	pair := KeyPair{Certificate: certificate, Key: key}
 	_, _, err := pair.parse()
 	return pair, err
 }
@@ -72,7 +74,7 @@ func (p KeyPair) parse() (*x509.Certificate, crypto.Signer, error) {
 		return nil, nil, err
 	}
 	c := all[0]
-	if !c.BasicConstraintsValid || !c.IsCA || c.KeyUsage != 0 && c.KeyUsage&x509.KeyUsageCertSign == 0 {
+	if !isCA(c) {
 		return nil, nil, fmt.Errorf("the certificate of %s is not that of a CA", c.Subject.CommonName)
 	}
 	key, err := parseKey(p.Key)
@@ -83,6 +85,10 @@ func (p KeyPair) parse() (*x509.Certificate, crypto.Signer, error) {
 		return nil, nil, fmt.Errorf("the key does not belong to the certificate of the CA %s", c.Subject.CommonName)
 	}
 	return c, key, nil
+}
+
+func isCA(c *x509.Certificate) bool {
+	return c.BasicConstraintsValid && c.IsCA && (c.KeyUsage == 0 || c.KeyUsage&x509.KeyUsageCertSign != 0)
 }
 
 // serial is a random number of 128 bits that is not 0.

@@ -35,12 +35,18 @@ type encryptedResources struct {
 }
 
 // NewEncryption is what API servers encrypt resources with, by a new key; they read what is not encrypted, too.
-func NewEncryption(provider string, resources []string) ([]byte, error) {
-	keys := map[string]any{"keys": []any{map[string]any{"name": "key1", "secret": newEncryptionKey()}}}
+func NewEncryption(provider, keyName string, resources []string) ([]byte, error) {
+	keys := map[string]any{"keys": []any{map[string]any{"name": keyName, "secret": newEncryptionKey()}}}
+	providers := []map[string]any{{provider: keys}, identity()}
+	return writeEncryption([]encryptedResources{{Resources: resources, Providers: providers}})
+}
+
+// identity is the provider that does not encrypt.
+func identity() map[string]any { return map[string]any{"identity": map[string]any{}} }
+
+func writeEncryption(resources []encryptedResources) ([]byte, error) {
 	b, err := yaml.Marshal(encryptionConfiguration{
-		APIVersion: "apiserver.config.k8s.io/v1", Kind: "EncryptionConfiguration",
-		Resources: []encryptedResources{{Resources: resources, Providers: []map[string]any{{provider: keys},
-			{"identity": map[string]any{}}}}},
+		APIVersion: "apiserver.config.k8s.io/v1", Kind: "EncryptionConfiguration", Resources: resources,
 	})
 	if err != nil {
 		return nil, errors.New("writing the configuration of encryption failed") // the reason may quote the key

@@ -15,7 +15,7 @@ func TestNewEncryption(t *testing.T) {
 	secrets := map[string]bool{}
 	for _, provider := range []string{"secretbox", "aesgcm", "aescbc"} {
 		resources := []string{"*.*", "*.apps", "*.", "secrets"}
-		content, err := NewEncryption(provider, resources)
+		content, err := NewEncryption(provider, "key1", resources)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -48,4 +48,8 @@ type Request struct {
 	Algorithm Algorithm `json:"algorithm"`
 	// Validity from now on.
 	Validity time.Duration `json:"validity"`
+	// Trust is what the CA's file holds at this stage of a rotation, and Chain what certificates come with; PEM. A plan
+	// is made before that file changes. Without Trust the file counts.
+	Trust string `json:"trust,omitempty"`
+	Chain string `json:"chain,omitempty"`
 }

@@ -260,7 +260,7 @@ func TestSignRefuses(t *testing.T) {
 			t.Errorf("%s: %v, want %q", name, err, c.want)
 		}
 	}
-	if _, err := Sign(KeyPair{ca.Certificate, newKey(t, ECDSAP256)}, apiServer(), good, now); err == nil {
+	if _, err := Sign(KeyPair{Certificate: ca.Certificate, Key: newKey(t, ECDSAP256)}, apiServer(), good, now); err == nil {
 		t.Error("a CA signs with a key that is not its")
 	}
 }

@@ -9,6 +9,9 @@ import (
 	"time"
 )
 
+// Superseded is the problem of a certificate whose CA signs no more.
+const Superseded = "another CA signs now"
+
 // Problem says in words why a certificate is not what a request asks for, or has to be renewed; nothing if it is fine.
 // Its key, and the certificate of the CA that shall have signed it, are in PEM form, too. Its algorithm does not count:
 // what is there stays until it is renewed.
@@ -21,6 +24,9 @@ func Problem(certificate, key, caPEM []byte, r Request, now time.Time) string {
 		return err.Error()
 	}
 	c := all[0]
+	if r.Trust != "" && !SignedByFirst(certificate, caPEM) {
+		return Superseded
+	}
 	if why := r.differs(c); why != "" {
 		return why
 	}

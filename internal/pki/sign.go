@@ -87,7 +87,7 @@ func Sign(issuer KeyPair, r Request, request []byte, now time.Time) ([]byte, err
 	if err != nil {
 		return nil, fmt.Errorf("signing the certificate of %s: %w", r.CommonName, err)
 	}
-	return encode(certificateBlock, der), nil
+	return append(encode(certificateBlock, der), issuer.Chain...), nil
 }
 
 func orUnknown(a Algorithm) string {

@@ -14,6 +14,7 @@ const (
 	KindNoNameServers Kind = "no-name-servers" // no name server is configured
 	KindFull          Kind = "full"            // the database of etcd has reached its quota
 	KindCertificate   Kind = "certificate"     // certificates are expired or invalid
+	KindRotation      Kind = "rotation"        // the rotation of a key waits for somebody
 	KindManifest      Kind = "manifest"        // a static Pod has a second manifest
 	KindPodRoute      Kind = "pod-route"       // there is no route between Pods of two nodes
 	KindPodFirewall   Kind = "pod-firewall"    // something drops what Pods send to other nodes

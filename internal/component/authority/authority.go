@@ -10,11 +10,11 @@ import (
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/component"
-	"github.com/kubewright/kubewright/internal/pki"
 	"github.com/kubewright/kubewright/internal/plan"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/credential"
 	"github.com/kubewright/kubewright/internal/resource/files"
+	"github.com/kubewright/kubewright/internal/rotation"
 )
 
 // Step is the name of the step on each host.
@@ -31,14 +31,21 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 		// It is the first that puts something there; kubelets put credentials there, too, and all of it goes with the
 		// cluster.
 		s.Resources = []resource.Resource{files.Directory{Path: "/etc/kubernetes", Purge: true}}
-		s.Requires, s.Provides = in.First(h.Name), []plan.Goal{component.CAs(h.Name)}
+		s.Requires, s.Provides = in.First(h.Name), []plan.Goal{component.CAs(h.Name), in.KeysInUse(h)}
 		if slices.Contains(h.Roles, v1alpha1.ControlPlane) {
 			s.Resources = append(s.Resources, controlPlane(in)...)
 			s.Provides = append(s.Provides, component.KeysPlaced, component.KeysKept)
+			if in.Keys.Serial > 0 || len(in.Moves) > 0 {
+				record := recordStep(in, h.Name)
+				if len(in.Moves) == 0 { // it comes first, and so does the directory
+					record.Resources, s.Resources = slices.Concat(s.Resources[:1], record.Resources), s.Resources[1:]
+				}
+				steps, s.Needs = append(steps, record), []plan.Goal{component.KeysRecorded}
+			}
 		} else {
 			s.Resources = append(s.Resources, known(in, h)...)
 			// A CA that others know, and whose key was lost with a run that ended too early, could never be had again.
-			s.Needs = []plan.Goal{component.KeysKept}
+			s.Needs = []plan.Goal{component.KeysKept, component.KeysRecorded}
 		}
 		steps = append(steps, s)
 	}
@@ -48,28 +55,36 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 // known are the certificates of the CAs that a host which is no control plane knows others by: that of the API, and on
 // members of etcd that of etcd.
 func known(in component.Context, h v1alpha1.Host) []resource.Resource {
-	names := []string{pki.Kubernetes}
+	names := []rotation.Name{rotation.Kubernetes}
 	if in.Cluster.HasAnyMember(h) {
-		names = append(names, pki.Etcd)
+		names = append(names, rotation.Etcd)
 	}
+	if in.Cluster.HasKubelet(h) {
+		names = append(names, rotation.Kubelet)
+	}
+	return authorities(in, names, false)
+}
+
+// authorities are those of some keys that are CAs of the cluster.
+func authorities(in component.Context, names []rotation.Name, withKeys bool) []resource.Resource {
 	var list []resource.Resource
 	for _, name := range names {
-		if c := in.Certificates[name]; c != "" {
-			list = append(list, credential.CA{Name: name, Certificate: c})
+		ca := credential.CA{Name: name.CA(), Certificate: in.Certificates[name.CA()], Key: withKeys,
+			Replaces: in.Keys.Former[name.Path()]}
+		if withKeys {
+			ca.Replaces = slices.Concat(ca.Replaces, in.Keys.Former[name.KeyPath()])
+		}
+		if ca.Certificate != "" {
+			list = append(list, ca)
 		}
 	}
 	return list
 }
 
 func controlPlane(in component.Context) []resource.Resource {
-	var list []resource.Resource
-	for _, name := range pki.CAs() {
-		if c := in.Certificates[name]; c != "" {
-			list = append(list, credential.CA{Name: name, Certificate: c, Key: true})
-		}
-	}
+	list := authorities(in, rotation.Names(), true)
 	for _, path := range slices.Sorted(maps.Keys(in.Shared)) {
-		f := credential.SharedFile{Path: path, Secret: path, Digest: in.Shared[path]}
+		f := credential.SharedFile{Path: path, Secret: path, Digest: in.Shared[path], Replaces: in.Keys.Former[path]}
 		if path == credential.ServiceAccountPublic {
 			f.Mode = 0o644
 		}

@@ -25,6 +25,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/credential"
 	"github.com/kubewright/kubewright/internal/resource/etcdmember"
 	"github.com/kubewright/kubewright/internal/resource/files"
+	"github.com/kubewright/kubewright/internal/rotation"
 )
 
 // Step is the name of the step on each control plane.
@@ -84,12 +85,11 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 				files.Directory{Path: backup.Dir, Mode: 0o700, Purge: true},
 				defaultDirectory(),
 				files.OwnProgram{Path: program},
-				credential.Certificate{Path: client, Request: pki.Request{CA: pki.Etcd, CommonName: "kubewright-backup",
-					Client:    true,
-					Algorithm: pki.Algorithm(in.Cluster.Certificates.Algorithm),
-					Validity:  in.Cluster.CertificateValidity()}},
+				credential.Certificate{Path: client,
+					Request: in.Request(pki.Request{CA: pki.Etcd, CommonName: "kubewright-backup", Client: true})},
 				file,
 			}}
+		s.Provides = []plan.Goal{component.KeysInUse}
 		if dir := in.Cluster.Backup.Directory; dir != v1alpha1.DefaultBackups {
 			s.Resources = append(s.Resources, files.Directory{Path: dir, Mode: 0o700})
 		}
@@ -227,5 +227,6 @@ func Files() []string {
 		list = append(list, credential.PKIDir+"/"+name+".crt", credential.PKIDir+"/"+name+".key")
 	}
 	list = append(list, credential.SharedFiles()...)
+	list = append(list, rotation.RecordPath)
 	return append(list, files.IdentityPath, files.ClusterFilePath, files.HealthyFilePath, agent.InventoryFile)
 }

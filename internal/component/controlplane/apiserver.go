@@ -110,7 +110,7 @@ func ownAPIServerFlags(c *cluster.Cluster) map[string]string {
 	if !c.Audit.Disabled {
 		maps.Copy(flags, auditFlags(c))
 	}
-	if encrypts(c) {
+	if c.Encrypts() {
 		flags["encryption-provider-config"] = encryptionFile
 	}
 	return flags
@@ -154,8 +154,6 @@ func serversOf(e cluster.EtcdCluster, h v1alpha1.Host) []string {
 	return list
 }
 
-func encrypts(c *cluster.Cluster) bool { return c.Encryption.Provider != "none" }
-
 func apiServerMounts(c *cluster.Cluster, f facts.Host) []staticpod.Mount {
 	return append(append(trustedCAs(f), keys), ownAPIServerMounts(c)...)
 }
@@ -167,7 +165,7 @@ func ownAPIServerMounts(c *cluster.Cluster) []staticpod.Mount {
 		mounts = append(mounts, file("audit-policy", AuditPolicyFile),
 			staticpod.Mount{Name: "audit-logs", Path: auditDir, Type: corev1.HostPathDirectoryOrCreate, Writable: true})
 	}
-	if encrypts(c) {
+	if c.Encrypts() {
 		mounts = append(mounts, file("encryption", encryptionFile))
 	}
 	return mounts

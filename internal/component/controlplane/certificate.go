@@ -6,38 +6,38 @@ import (
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/cluster"
+	"github.com/kubewright/kubewright/internal/component"
 	"github.com/kubewright/kubewright/internal/pki"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/credential"
+	"github.com/kubewright/kubewright/internal/rotation"
 )
 
 // certificates are those of an API server, as kubeadm has them (cmd/kubeadm/app/phases/certs/certlist.go).
-func certificates(c *cluster.Cluster, h v1alpha1.Host) []resource.Resource {
+func certificates(in component.Context, h v1alpha1.Host) []resource.Resource {
+	c, kubelets := in.Cluster, pki.Kubernetes
+	if in.Keys.HasKubeletCA(rotation.Issuing) {
+		kubelets = pki.Kubelet
+	}
 	server := pki.Request{CA: pki.Kubernetes, CommonName: "kube-apiserver", Server: true}
 	server.DNSNames, server.Addresses = names(c, h)
-	list := []resource.Resource{certificate(c, "apiserver", server)}
+	list := []resource.Resource{certificate(in, "apiserver", server)}
 	for _, client := range []struct{ file, authority, name string }{
-		{"apiserver-kubelet-client", pki.Kubernetes, "kube-apiserver-kubelet-client"},
+		{"apiserver-kubelet-client", kubelets, "kube-apiserver-kubelet-client"},
 		{"front-proxy-client", pki.FrontProxy, "front-proxy-client"},
 		{"apiserver-etcd-client", pki.Etcd, "kube-apiserver-etcd-client"},
 	} {
 		if client.authority == pki.Etcd && c.Etcd.External.Wanted() {
 			continue // it shows the user's
 		}
-		list = append(list, certificate(c, client.file, pki.Request{CA: client.authority, CommonName: client.name,
+		list = append(list, certificate(in, client.file, pki.Request{CA: client.authority, CommonName: client.name,
 			Client: true}))
 	}
 	return list
 }
 
-func certificate(c *cluster.Cluster, file string, r pki.Request) resource.Resource {
-	return credential.Certificate{Path: credential.PKIDir + "/" + file, Request: made(c, r)}
-}
-
-// made is a request for a key and a time that the cluster file says.
-func made(c *cluster.Cluster, r pki.Request) pki.Request {
-	r.Algorithm, r.Validity = pki.Algorithm(c.Certificates.Algorithm), c.CertificateValidity()
-	return r
+func certificate(in component.Context, file string, r pki.Request) resource.Resource {
+	return credential.Certificate{Path: credential.PKIDir + "/" + file, Request: in.Request(r)}
 }
 
 // names are those that an API server is reached by: kubeadm's (GetAPIServerAltNames in cmd/kubeadm/app/util/pkiutil),
@@ -69,7 +69,8 @@ func appendNew[T comparable](list []T, one T) []T {
 // scheduler ask the API server beside them, which is of their version or newer, as they need it; users ask whichever
 // answers. super-admin.conf, with which the API obeys before it has any rules, is on all control planes and not on a
 // first one alone, since there is none.
-func kubeconfigs(c *cluster.Cluster, h v1alpha1.Host) []resource.Resource {
+func kubeconfigs(in component.Context, h v1alpha1.Host) []resource.Resource {
+	c := in.Cluster
 	var list []resource.Resource
 	for _, k := range []struct {
 		file, server, user string
@@ -81,7 +82,7 @@ func kubeconfigs(c *cluster.Cluster, h v1alpha1.Host) []resource.Resource {
 		{schedulerConf, localURL(c, h), "system:kube-scheduler", nil},
 	} {
 		list = append(list, credential.Kubeconfig{Path: kubernetesDir + "/" + k.file, Cluster: c.Name, Server: k.server,
-			Request: made(c, pki.Request{CA: pki.Kubernetes, CommonName: k.user, Organizations: k.groups,
+			Request: in.Request(pki.Request{CA: pki.Kubernetes, CommonName: k.user, Organizations: k.groups,
 				Client: true})})
 	}
 	return list

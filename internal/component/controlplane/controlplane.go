@@ -112,7 +112,7 @@ func needsOfEvents(in component.Context, h v1alpha1.Host) []plan.Goal {
 
 // provides are what comes about with the API server of a host.
 func provides(in component.Context, h v1alpha1.Host, f facts.Host) []plan.Goal {
-	list := []plan.Goal{component.APIServer(h.Name), component.APIReady}
+	list := []plan.Goal{component.APIServer(h.Name), component.APIReady, component.KeysInUse}
 	if !component.Serves(f) {
 		return append(list, component.NewAPIServers)
 	}
@@ -148,7 +148,7 @@ func controlPlane(in component.Context, h v1alpha1.Host, f facts.Host, images ma
 	error) {
 	c, socket := in.Cluster, in.RuntimeEndpoint
 	s := plan.Step{StepID: plan.StepID{Host: h.Name, Name: Step}, Group: cluster.GroupOf(h)}
-	s.Resources = append(certificates(c, h), kubeconfigs(c, h)...)
+	s.Resources = append(certificates(in, h), kubeconfigs(in, h)...)
 	settings := append(auditFiles(c), authenticationFiles(c)...)
 	for _, file := range settings {
 		s.Resources = append(s.Resources, file)
@@ -166,6 +166,7 @@ func controlPlane(in component.Context, h v1alpha1.Host, f facts.Host, images ma
 	}
 	for i := range pods {
 		emulate(&pods[i], in.Emulated())
+		followKeys(&pods[i], in.Keys)
 	}
 	if in.Restore != nil { // what acts on its own account waits until the state of the cluster is put right
 		pods = pods[:1]

@@ -49,20 +49,6 @@ func Guard(c *cluster.Cluster, hosts map[string]facts.Host) []plan.Finding {
 	return append(problems, GuardEncryption(c, hosts)...)
 }
 
-// GuardEncryption says what the file would change of encryption that cannot be changed so.
-func GuardEncryption(c *cluster.Cluster, hosts map[string]facts.Host) []plan.Finding {
-	if c.Encryption.Provider == "none" {
-		if has, on := others(c, hosts, facts.Encryption, ""); has != "" {
-			return []plan.Finding{{Blocks: true,
-				Message: fmt.Sprintf("encryption.provider cannot become none on an existing cluster: its Secrets are "+
-					"encrypted (%s), and nobody could read them without the key", on),
-				Remedy: "Leave it as it was"}}
-		}
-		return nil
-	}
-	return otherEncryption(c, hosts)
-}
-
 // unchangeable is a setting that the file says otherwise than a host has it.
 func unchangeable(field, has, on, want, why string) plan.Finding {
 	return plan.Finding{Blocks: true,

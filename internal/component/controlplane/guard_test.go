@@ -19,12 +19,11 @@ func TestGuard(t *testing.T) {
 	same := has(facts.ServiceRanges, "10.96.0.0/16")
 	begun := has(facts.ServiceRanges, "10.0.0.0/16")
 	begun.Kubernetes.Formed = false
-	const notApplied = "careful: the changed encryption is not applied, which cannot be done yet once there are keys"
 	for name, c := range map[string]struct {
 		more string
 		cp1  facts.Host
 		cp2  facts.Host
-		says string // what blocks, or after "careful: " what does not
+		says string // what blocks
 	}{
 		"bare":                {"", facts.Host{}, facts.Host{}, ""},
 		"the same":            {"", same, same, ""},
@@ -41,20 +40,7 @@ func TestGuard(t *testing.T) {
 				"https://api.test.internal:8443"},
 		"another domain": {"network: {dnsDomain: prod.internal}\n", same, same,
 			"network.dnsDomain cannot be changed"},
-		"no more encryption": {"encryption: {provider: none}\n", same, same,
-			"encryption.provider cannot become none"},
-		"never any encryption":   {"encryption: {provider: none}\n", has(facts.Encryption, ""), facts.Host{}, ""},
-		"no encryption, not yet": {"encryption: {provider: none}\n", facts.Host{}, facts.Host{}, ""},
-		"encryption from now on": {"", has(facts.Encryption, ""), facts.Host{}, ""},
-		"another way of the same": {"encryption: {provider: aesgcm}\n", same, same,
-			notApplied + ": the cluster has secretbox for secrets (cp1), and the file says aesgcm for secrets"},
-		"more that is encrypted": {"encryption: {resources: [secrets, configmaps]}\n", same, same,
-			notApplied + ": the cluster has secretbox for secrets (cp1), and the file says secretbox for secrets, " +
-				"configmaps"},
-		"the same, otherwise said": {"encryption: {resources: [configmaps, secrets]}\n", has(facts.EncryptedResources,
-			"secrets,configmaps"), same, ""},
-		"keys of a first run": {"encryption: {provider: aescbc}\n", begun, begun,
-			notApplied},
+		"other encryption": {"encryption: {provider: none}\n", same, same, ""},
 		"no API server can start": {"", has(facts.EncryptionProvider, ""), same,
 			"API servers cannot start by /etc/kubernetes/encryption.yaml"},
 		"an issuer of the user's": {issuedBy("https://own.example"), same, same, ""},
@@ -73,13 +59,6 @@ func TestGuard(t *testing.T) {
 			"https://kubernetes.default.svc.cluster.local,https://own.example"), facts.Host{}, ""},
 	} {
 		t.Run(name, func(t *testing.T) {
-			for _, h := range []*facts.Host{&c.cp1, &c.cp2} {
-				if h.Kubernetes.Settings[facts.Encryption] == "" {
-					for _, s := range []string{facts.Encryption, facts.EncryptionProvider, facts.EncryptedResources} {
-						delete(h.Kubernetes.Settings, s)
-					}
-				}
-			}
 			problems := Guard(load(t,
 				hosts+
 					"- {name: cp2, address: 10.0.0.12, roles: [control-plane]}\n"+
@@ -87,11 +66,8 @@ func TestGuard(t *testing.T) {
 				map[string]facts.Host{"cp1": c.cp1, "cp2": c.cp2})
 			var said []string
 			for _, p := range problems {
-				if p.Blocks == p.Careful || p.Remedy == "" {
-					t.Errorf("%+v neither blocks nor warns, or says not what to do", p)
-				}
-				if p.Careful {
-					p.Message = "careful: " + p.Message
+				if !p.Blocks || p.Remedy == "" {
+					t.Errorf("%+v does not block, or says not what to do", p)
 				}
 				said = append(said, p.Message)
 			}
@@ -109,6 +85,13 @@ func TestEncryptionByHand(t *testing.T) {
 		Settings: map[string]string{facts.EncryptionProvider: "kms", facts.EncryptedResources: "secrets"}}}
 	problems := Guard(load(t, hosts, ""), map[string]facts.Host{"cp1": by})
 	if len(problems) != 1 || problems[0].Blocks || !strings.Contains(problems[0].Message, "written by hand") {
+		t.Errorf("problems are %+v", problems)
+	}
+}
+
+func TestAESGCMIsWarnedOf(t *testing.T) {
+	problems := Guard(load(t, hosts, "encryption: {provider: aesgcm}\n"), nil)
+	if len(problems) != 1 || problems[0].Blocks || !strings.Contains(problems[0].Remedy, "secretbox") {
 		t.Errorf("problems are %+v", problems)
 	}
 }

@@ -19,6 +19,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/credential"
 	"github.com/kubewright/kubewright/internal/resource/etcdmember"
 	"github.com/kubewright/kubewright/internal/resource/files"
+	"github.com/kubewright/kubewright/internal/rotation"
 )
 
 // Step and Formed are the names of the steps on each host, of the main cluster; those of another begin with its name.
@@ -154,7 +155,9 @@ func member(in Input, h v1alpha1.Host, f facts.Host, image bundle.Part) (plan.St
 	if err != nil {
 		return plan.Step{}, err
 	}
-	manifest, runs, err := manifest(pod(in.Cluster, in.Etcd, h, own, image.Name), in.RuntimeEndpoint, image)
+	pod := pod(in.Cluster, in.Etcd, h, own, image.Name)
+	component.MarkKeys(&pod, in.Keys.Accepts(rotation.Etcd))
+	manifest, runs, err := manifest(pod, in.RuntimeEndpoint, image)
 	if err != nil {
 		return plan.Step{}, err
 	}
@@ -162,8 +165,8 @@ func member(in Input, h v1alpha1.Host, f facts.Host, image bundle.Part) (plan.St
 		StepID: plan.StepID{Host: h.Name, Name: StepOf(in.Etcd)}, Group: group(in.Cluster, in.Etcd),
 		Ensures: []resource.Probe{runs, answers(in.Etcd, h)},
 		Needs: []plan.Goal{component.Images(h.Name), component.StaticPods(h.Name), component.KeysPlaced,
-			component.MemberListed(in.Etcd, h.Name), component.Saved},
-		Provides: []plan.Goal{component.Quorum(in.Etcd), component.Member(in.Etcd, h.Name)},
+			component.MemberListed(in.Etcd, h.Name), component.Saved, component.CAs(h.Name)},
+		Provides: []plan.Goal{component.Quorum(in.Etcd), component.Member(in.Etcd, h.Name), component.KeysInUse},
 	}
 	if in.Etcd.Events() {
 		s.Provides = append(s.Provides, component.AnyMember(in.Etcd))
@@ -176,7 +179,7 @@ func member(in Input, h v1alpha1.Host, f facts.Host, image bundle.Part) (plan.St
 	if in.Members.learner[h.Name] {
 		s.Ensures = []resource.Probe{runs} // it is not ready before it votes
 	}
-	s.Resources = append(s.Resources, certificates(in.Cluster, in.Etcd, h)...)
+	s.Resources = append(s.Resources, certificates(in.Context, in.Etcd, h)...)
 	if in.Members.learner[h.Name] && !f.Kubernetes.EtcdOf(in.Etcd.Name).Log {
 		// What a member leaves that could not begin, or whose log is gone: a new one would take it for its own.
 		s.Resources = append(s.Resources, files.SetAside{Path: in.Etcd.DataDir + "/member", Unless: "wal"})
@@ -195,11 +198,10 @@ func member(in Input, h v1alpha1.Host, f facts.Host, image bundle.Part) (plan.St
 
 // certificates are those of a member, as kubeadm has them (cmd/kubeadm/app/phases/certs/certlist.go, GetEtcdAltNames);
 // etcd reloads them with each connection.
-func certificates(c *cluster.Cluster, e cluster.EtcdCluster, h v1alpha1.Host) []resource.Resource {
+func certificates(in component.Context, e cluster.EtcdCluster, h v1alpha1.Host) []resource.Resource {
 	request := func(r pki.Request) pki.Request {
 		r.CA, r.Client = pki.Etcd, true // etcd's gateway shows the server's certificate as a client
-		r.Algorithm, r.Validity = pki.Algorithm(c.Certificates.Algorithm), c.CertificateValidity()
-		return r
+		return in.Request(r)
 	}
 	// kubeadm names the first of the node's addresses only; a host with two families is reached by both.
 	member := request(pki.Request{CommonName: h.Name, DNSNames: []string{h.Name, "localhost"}, Addresses: addresses(h),

@@ -11,6 +11,7 @@ import (
 	"github.com/kubewright/kubewright/internal/component"
 	"github.com/kubewright/kubewright/internal/facts"
 	"github.com/kubewright/kubewright/internal/resource/credential"
+	"github.com/kubewright/kubewright/internal/rotation"
 	"github.com/kubewright/kubewright/internal/staticpod"
 )
 
@@ -23,6 +24,10 @@ func configuration(in component.Context, h v1alpha1.Host, f facts.Host) (string,
 	all := merge(own, in.Cluster.Kubelet.Config)
 	if in.Cluster.Standalone(h) {
 		all = alone(all)
+	}
+	if in.Keys.HasKubeletCA(rotation.Trusting) {
+		ca := map[string]any{"clientCAFile": rotation.Kubelet.Path()}
+		all = merge(all, map[string]any{"authentication": map[string]any{"x509": ca}})
 	}
 	return written(all)
 }

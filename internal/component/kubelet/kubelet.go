@@ -11,11 +11,9 @@ import (
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/component"
 	"github.com/kubewright/kubewright/internal/facts"
-	"github.com/kubewright/kubewright/internal/pki"
 	"github.com/kubewright/kubewright/internal/plan"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/container"
-	"github.com/kubewright/kubewright/internal/resource/credential"
 	"github.com/kubewright/kubewright/internal/resource/files"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
 	"github.com/kubewright/kubewright/internal/resource/systemd"
@@ -81,7 +79,7 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 		s := plan.Step{
 			StepID: plan.StepID{Host: h.Name, Name: Step}, Group: cluster.GroupOf(h),
 			Resources: resources(in, h, f, program, config),
-			Needs:     needs(in, h), Provides: []plan.Goal{component.Kubelet(h.Name)},
+			Needs:     needs(in, h), Provides: []plan.Goal{component.Kubelet(h.Name), in.KeysInUse(h)},
 			Steady:  true, // one that was just started may miss a manifest that changes
 			Ensures: probes(in.Cluster, h),
 		}
@@ -177,7 +175,10 @@ func resources(in component.Context, h v1alpha1.Host, f facts.Host, program file
 		file, service := reservationUnit(r, f)
 		list, restart = append(list, file, service), append(restart, service.ID())
 	}
-	credentials, joined := credentials(in.Cluster, h)
+	for _, r := range reissued(in, h) {
+		list, restart = append(list, r), append(restart, r.ID())
+	}
+	credentials, joined := credentials(in, h)
 	if credentials != nil {
 		list, restart = append(list, credentials), append(restart, credentials.ID())
 	}
@@ -213,26 +214,4 @@ func asked(c *cluster.Cluster, h v1alpha1.Host) kubeapi.API {
 		return kubeapi.API{Servers: []string{c.APIServer(h)}}
 	}
 	return kubeapi.API{Servers: c.APIServers(h.Name)}
-}
-
-// credentials are what the kubelet of a host begins with, and that it has been let in; neither where it is standalone.
-func credentials(c *cluster.Cluster, h v1alpha1.Host) (credentials, joined resource.Resource) {
-	server := c.EndpointURL()
-	if slices.Contains(h.Roles, v1alpha1.ControlPlane) {
-		// as kubeadm has it, it asks the API server beside it, which is never older than it is
-		server = "https://" + c.APIServer(h)
-	}
-	switch {
-	case c.Standalone(h):
-		return nil, nil
-	case c.Carries(h):
-		// The API lets nobody in before static Pods run.
-		return credential.KubeletIdentity{Cluster: c.Name, Server: server, Request: pki.Request{
-			CA: pki.Kubernetes, CommonName: "system:node:" + h.Name, Organizations: []string{"system:nodes"},
-			Client:    true,
-			Algorithm: pki.Algorithm(c.Certificates.Algorithm), Validity: c.CertificateValidity(),
-		}}, nil
-	}
-	return credential.KubeletBootstrap{Cluster: c.Name, Server: server, Node: h.Name},
-		credential.KubeletJoined{Node: h.Name}
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/files"
 	"github.com/kubewright/kubewright/internal/resource/kernel"
 	"github.com/kubewright/kubewright/internal/resource/systemd"
+	"github.com/kubewright/kubewright/internal/rotation"
 )
 
 // Step is the name of the step on each host.
@@ -51,7 +52,7 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 			s.Resources = append(s.Resources, name(in, h)...)
 			s.Replaces = []resource.ID{systemd.Unit{Name: AddressUnit}.ID()}
 		}
-		s.Needs, s.Provides = needs(in, h), provides(in, h, held)
+		s.Needs, s.Provides = needs(in, h), append(provides(in, h, held), in.KeysInUse(h))
 		steps = append(steps, s)
 	}
 	return steps, problems(in)
@@ -89,7 +90,11 @@ func balancer(in component.Context, h v1alpha1.Host) []resource.Resource {
 		password.Mode, password.Secret = 0o600, true
 		restartOn = append(restartOn, password)
 	}
-	return p.runs(Unit, files.NewFile(configPath, haproxyConfig(c, h)), restartOn...)
+	config := haproxyConfig(c, h)
+	if mark := in.Keys.Accepts(rotation.Kubernetes); mark != "" { // it reads the CAs with its configuration
+		config += "\n# CAs: " + mark + "\n"
+	}
+	return p.runs(Unit, files.NewFile(configPath, config), restartOn...)
 }
 
 // Probes ask whether the load balancer of a host runs, and whether an API server answers through it; of one that may

@@ -3,16 +3,18 @@ package credential
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"github.com/kubewright/kubewright/internal/pki"
 	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/rotation"
 )
 
 // PKIDir is where a machine has keys and certificates, as kubeadm has them.
-const PKIDir = "/etc/kubernetes/pki"
+const PKIDir = rotation.PKIDir
 
 // CA is the certificate of a CA, with its key on those that sign by it: PKIDir/NAME.crt and NAME.key. One that is there
-// already is never replaced by another.
+// already is replaced only in a rotation.
 type CA struct {
 	// Name is that of pki: "ca", "etcd/ca".
 	Name string `json:"name"`
@@ -20,6 +22,8 @@ type CA struct {
 	Certificate string `json:"certificate"`
 	// Key says that its key belongs here, too. It is the secret "NAME.key".
 	Key bool `json:"key,omitempty"`
+	// Replaces are the digests of what its files held at earlier stages of rotations.
+	Replaces []string `json:"replaces,omitempty"`
 }
 
 // ID is its name.
@@ -54,7 +58,7 @@ func (a CA) Observe(ctx context.Context, env *resource.Env) (resource.Observed, 
 			return resource.Observed{}, err
 		}
 		if a.key().was(o).State == resource.Present && o.Blocked == "" {
-			if _, err := pki.ParseCA([]byte(a.Certificate), key); err != nil {
+			if _, err := pki.ParseCA([]byte(a.Certificate), key); err != nil && !a.outdated(&o, a.key(), key) {
 				o.Blocked = fmt.Sprintf(
 					"%s is not the key of the cluster's CA (%v). If the machine belongs to another cluster, reset it "+
 						"there first; otherwise move the file away",
@@ -66,7 +70,8 @@ func (a CA) Observe(ctx context.Context, env *resource.Env) (resource.Observed, 
 	if err != nil {
 		return resource.Observed{}, err
 	}
-	if a.crt().was(o).State == resource.Present && o.Blocked == "" && !pki.Same(certificate, []byte(a.Certificate)) {
+	if a.crt().was(o).State == resource.Present && o.Blocked == "" && !pki.Same(certificate, []byte(a.Certificate)) &&
+		!a.outdated(&o, a.crt(), certificate) {
 		o.Blocked = fmt.Sprintf(
 			"%s is another CA (%s) than the cluster's (%s). If the machine belongs to another cluster, reset it "+
 				"there first; otherwise move the file and its key away",
@@ -75,12 +80,26 @@ func (a CA) Observe(ctx context.Context, env *resource.Env) (resource.Observed, 
 	return o, nil
 }
 
-// Diff says what is missing.
+// outdated notes that a part is of an earlier stage, if it is.
+func (a CA) outdated(o *resource.Observed, p part, content []byte) bool {
+	if !slices.Contains(a.Replaces, resource.DigestOf(content)) {
+		return false
+	}
+	o.Values[p.name] = "outdated"
+	return true
+}
+
+// Diff says what is missing, or outdated.
 func (a CA) Diff(o resource.Observed) []resource.Change {
 	if a.crt().was(o).State == resource.Absent {
 		return []resource.Change{{What: "present", Old: "absent", New: "present"}}
 	}
 	changes := a.crt().changes(o)
+	for _, p := range []part{a.crt(), a.key()} {
+		if o.Value(p.name) != "" {
+			changes = append(changes, resource.Change{What: p.name, Why: rotated})
+		}
+	}
 	if !a.Key {
 		return changes
 	}
@@ -94,7 +113,7 @@ func (a CA) Diff(o resource.Observed) []resource.Change {
 func (a CA) Apply(ctx context.Context, env *resource.Env, o resource.Observed) error {
 	if a.Key {
 		key, err := resource.ReadIfThere(env, a.key().path)
-		if err == nil && key == nil {
+		if err == nil && (key == nil || o.Value(a.key().name) != "") {
 			key, err = a.askKey(ctx, env)
 		}
 		if err != nil {
@@ -108,7 +127,7 @@ func (a CA) Apply(ctx context.Context, env *resource.Env, o resource.Observed) e
 	if err != nil {
 		return err
 	}
-	if certificate == nil {
+	if certificate == nil || o.Value(a.crt().name) != "" {
 		certificate = []byte(a.Certificate)
 	}
 	return a.crt().write(ctx, env, o, certificate)

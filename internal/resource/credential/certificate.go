@@ -45,6 +45,9 @@ func (c Certificate) Observe(ctx context.Context, env *resource.Env) (resource.O
 		return o, err
 	}
 	o.Values["problem"], err = certificateProblem(env, certificate, key, c.Request)
+	if o.Value("problem") == "" && c.Request.Trust != "" && !pki.HasChain(certificate, []byte(c.Request.Chain)) {
+		o.Values["problem"] = "it comes with another chain now"
+	}
 	return o, err
 }
 

@@ -20,9 +20,17 @@ func needCA(env *resource.Env, name string) ([]byte, error) {
 	return authority, err
 }
 
+// trusted are the certificates of a CA as a rotation has them, or else as the machine does; nil if it has none.
+func trusted(env *resource.Env, name, trust string) ([]byte, error) {
+	if trust != "" {
+		return []byte(trust), nil
+	}
+	return resource.ReadIfThere(env, authorityPath(name))
+}
+
 // certificateProblem is why a certificate is not what it shall be; nothing if it is.
 func certificateProblem(env *resource.Env, certificate, key []byte, r pki.Request) (string, error) {
-	authority, err := resource.ReadIfThere(env, authorityPath(r.CA))
+	authority, err := trusted(env, r.CA, r.Trust)
 	switch {
 	case err != nil:
 		return "", err

@@ -37,7 +37,7 @@ func (k Kubeconfig) Keeps() []string { return []string{k.Path} }
 
 // text is the file with a certificate and its key.
 func (k Kubeconfig) text(env *resource.Env, certificate, key []byte) ([]byte, error) {
-	authority, err := needCA(env, k.Request.CA)
+	authority, err := trusted(env, k.Request.CA, k.Request.Trust)
 	if err != nil {
 		return nil, err
 	}
@@ -67,7 +67,7 @@ func (k Kubeconfig) Observe(ctx context.Context, env *resource.Env) (resource.Ob
 	if err != nil || bytes.Equal(text, wanted) {
 		return o, err
 	}
-	authority, err := needCA(env, k.Request.CA)
+	authority, err := trusted(env, k.Request.CA, k.Request.Trust)
 	o.Values["content"] = cmp.Or(found.leads(k.Server, authority), "it was edited")
 	return o, err
 }

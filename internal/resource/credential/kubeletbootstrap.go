@@ -28,6 +28,8 @@ type KubeletBootstrap struct {
 	Server  string `json:"server"`
 	// Node is the name that the certificate has to be for.
 	Node string `json:"node"`
+	// Trust is that of a pki.Request.
+	Trust string `json:"trust,omitempty"`
 }
 
 // ID is the same everywhere.
@@ -55,7 +57,7 @@ func (k KubeletBootstrap) Keeps() []string {
 // Observe looks at the credentials of the kubelet, and whether it could get some by what lies there. Which token that
 // is, is not for plans.
 func (k KubeletBootstrap) Observe(ctx context.Context, env *resource.Env) (resource.Observed, error) {
-	o, err := observeKubelet(ctx, env, k.Node, k.Server)
+	o, err := observeKubelet(ctx, env, k.Node, k.Server, k.Trust)
 	if err != nil {
 		return resource.Observed{}, err
 	}

@@ -72,7 +72,7 @@ func nodeUser(node string) string { return "system:node:" + node }
 
 // observeKubelet looks at the credentials of a kubelet: "certificate" and "conf" are what is wrong with them, or empty,
 // "pairs" the files that there are. Where it leads counts only if a server is given.
-func observeKubelet(ctx context.Context, env *resource.Env, node, server string) (resource.Observed, error) {
+func observeKubelet(ctx context.Context, env *resource.Env, node, server, trust string) (resource.Observed, error) {
 	o := resource.Observed{State: resource.Absent, Values: map[string]string{}}
 	if _, err := currentPairPart().observe(ctx, env, &o); err != nil {
 		return resource.Observed{}, err
@@ -84,7 +84,7 @@ func observeKubelet(ctx context.Context, env *resource.Env, node, server string)
 	if o.Values["certificate"], err = kubeletCertificate(env, node); err != nil {
 		return resource.Observed{}, err
 	}
-	if o.Values["conf"], err = kubeletConfProblem(env, conf, server); err != nil {
+	if o.Values["conf"], err = kubeletConfProblem(env, conf, server, trust); err != nil {
 		return resource.Observed{}, err
 	}
 	pairs, err := kubeletPairs(env)
@@ -95,7 +95,7 @@ func observeKubelet(ctx context.Context, env *resource.Env, node, server string)
 // noPair is a problem of a kubelet.conf by which the kubelet would neither use the pair nor renew it.
 const noPair = "it does not lead to the certificate that the kubelet renews"
 
-func kubeletConfProblem(env *resource.Env, text []byte, server string) (string, error) {
+func kubeletConfProblem(env *resource.Env, text []byte, server, trust string) (string, error) {
 	if text == nil {
 		return noneThere, nil
 	}
@@ -109,7 +109,7 @@ func kubeletConfProblem(env *resource.Env, text []byte, server string) (string, 
 	if server == "" {
 		return "", nil
 	}
-	authority, err := resource.ReadIfThere(env, authorityPath(pki.Kubernetes))
+	authority, err := trusted(env, pki.Kubernetes, trust)
 	return conf.leads(server, authority), err
 }
 

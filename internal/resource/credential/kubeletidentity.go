@@ -1,9 +1,7 @@
 package credential
 
 import (
-	"bytes"
 	"context"
-	"slices"
 	"strings"
 
 	"github.com/kubewright/kubewright/internal/pki"
@@ -36,7 +34,7 @@ func (k KubeletIdentity) node() string { return strings.TrimPrefix(k.Request.Com
 
 // Observe looks at the certificate in use, whoever made it, and at what leads the kubelet to it.
 func (k KubeletIdentity) Observe(ctx context.Context, env *resource.Env) (resource.Observed, error) {
-	return observeKubelet(ctx, env, k.node(), k.Server)
+	return observeKubelet(ctx, env, k.node(), k.Server, k.Request.Trust)
 }
 
 // Diff says why it is re-created.
@@ -53,20 +51,10 @@ func (k KubeletIdentity) Diff(o resource.Observed) []resource.Change {
 	return append([]resource.Change{{What: "renewed", Why: why}}, kubeletConfChanges(o)...)
 }
 
-// Apply makes it as the kubelet's own store does (Update of client-go/util/certificate of v0.37.1): certificate and key
-// in one file that is named after the time, and a link to it.
+// Apply makes what is missing.
 func (k KubeletIdentity) Apply(ctx context.Context, env *resource.Env, o resource.Observed) error {
 	if o.Value("certificate") != "" {
-		certificate, key, err := certify(ctx, env, k.ID(), k.Request)
-		if err != nil {
-			return err
-		}
-		pair := kubeletPKIDir + "/" + pairPrefix + env.Kernel.Now().Format(pairTime) + ".pem"
-		if err := env.Files.Write(pair, resource.Attributes{Mode: 0o600},
-			bytes.NewReader(slices.Concat(certificate, key))); err != nil {
-			return err
-		}
-		if err := env.Files.Link(pair, currentPair); err != nil {
+		if err := newKubeletPair(ctx, env, k.ID(), "client", k.Request); err != nil {
 			return err
 		}
 	}

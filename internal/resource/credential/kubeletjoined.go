@@ -29,7 +29,7 @@ const (
 
 // Observe looks for the certificate, and for the file with the token.
 func (k KubeletJoined) Observe(ctx context.Context, env *resource.Env) (resource.Observed, error) {
-	o, err := observeKubelet(ctx, env, k.Node, "")
+	o, err := observeKubelet(ctx, env, k.Node, "", "")
 	if err != nil {
 		return resource.Observed{}, err
 	}

@@ -5,15 +5,17 @@ import (
 	"context"
 	"fmt"
 	"io/fs"
+	"slices"
 
 	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/rotation"
 )
 
 // Files that control planes share.
 const (
-	ServiceAccountKey    = PKIDir + "/sa.key"
-	ServiceAccountPublic = PKIDir + "/sa.pub"
-	EncryptionConfig     = "/etc/kubernetes/encryption.yaml"
+	ServiceAccountKey    = rotation.ServiceAccountKey
+	ServiceAccountPublic = rotation.ServiceAccountPublic
+	EncryptionConfig     = rotation.EncryptionConfig
 	// BackupKey is the cluster's own key for its backups, of age. Clusters that were made before there were any get one
 	// later.
 	BackupKey = "/etc/kubernetes/backup.key"
@@ -25,7 +27,7 @@ func SharedFiles() []string {
 }
 
 // SharedFile is a file that all control planes have alike, and whose content is a secret that travels through memory
-// alone. One that is there with another content is never replaced.
+// alone. One that is there with another content is replaced only in a rotation.
 type SharedFile struct {
 	Path string `json:"path"`
 	// Mode is its permissions; 0600 if 0.
@@ -34,7 +36,12 @@ type SharedFile struct {
 	Secret string `json:"secret"`
 	// Digest of its content ("sha256:…").
 	Digest string `json:"digest"`
+	// Replaces are the digests that it had at earlier stages of rotations.
+	Replaces []string `json:"replaces,omitempty"`
 }
+
+// rotated is why a key changes.
+const rotated = "a stage of its rotation"
 
 // ID is the path.
 func (s SharedFile) ID() resource.ID { return resource.ID{Kind: "shared-file", Name: s.Path} }
@@ -54,7 +61,11 @@ func (s SharedFile) Observe(ctx context.Context, env *resource.Env) (resource.Ob
 	if err != nil {
 		return resource.Observed{}, err
 	}
-	if o.State == resource.Present && o.Blocked == "" && resource.DigestOf(content) != s.Digest {
+	switch digest := resource.DigestOf(content); {
+	case o.State != resource.Present || o.Blocked != "" || digest == s.Digest:
+	case slices.Contains(s.Replaces, digest):
+		o.Values["outdated"] = "yes"
+	default:
 		o.Blocked = fmt.Sprintf(
 			"%s is not that of the cluster. If the machine belongs to another cluster, reset it there first; "+
 				"otherwise move the file away", s.Path)
@@ -67,13 +78,16 @@ func (s SharedFile) Diff(o resource.Observed) []resource.Change {
 	if o.State == resource.Absent {
 		return []resource.Change{{What: "present", Old: "absent", New: "present"}}
 	}
+	if o.Value("outdated") != "" {
+		return []resource.Change{{What: "content", Why: rotated}}
+	}
 	return s.file().changes(o)
 }
 
-// Apply writes it if it is missing.
+// Apply writes it if it is missing or outdated.
 func (s SharedFile) Apply(ctx context.Context, env *resource.Env, o resource.Observed) error {
 	content, err := resource.ReadIfThere(env, s.Path)
-	if err == nil && o.State == resource.Absent {
+	if err == nil && (o.State == resource.Absent || o.Value("outdated") != "") {
 		content, err = env.Secret(ctx, s.ID(), s.Secret)
 	}
 	if err != nil {

@@ -1,8 +1,11 @@
 package credential
 
 import (
+	"strings"
+
 	"github.com/kubewright/kubewright/internal/pki"
 	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/rotation"
 )
 
 // Signer is the CA of a name as a control plane signs by it now.
@@ -15,5 +18,19 @@ func Signer(env *resource.Env, name string) (pki.KeyPair, error) {
 	if err != nil {
 		return pki.KeyPair{}, err
 	}
-	return pki.ParseCA(certificate, key)
+	pair, err := pki.ParseCA(certificate, key)
+	if err != nil {
+		return pki.KeyPair{}, err
+	}
+	content, err := resource.ReadIfThere(env, rotation.RecordPath)
+	if err != nil {
+		return pki.KeyPair{}, err
+	}
+	record, err := rotation.Parse(content)
+	k := record.OfCA(name)
+	pair.Chain = []byte(k.OldChain) // the files may be a stage behind the record
+	if strings.HasPrefix(string(certificate), k.New) {
+		pair.Chain = []byte(k.LeafChain())
+	}
+	return pair, err
 }

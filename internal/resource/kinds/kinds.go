@@ -59,6 +59,7 @@ var resourceKinds = kindsOf[resource.Resource](
 	container.PodRules{},
 	credential.CA{}, credential.Certificate{}, credential.Kubeconfig{}, credential.SharedFile{},
 	credential.KubeletIdentity{}, credential.KubeletBootstrap{}, credential.KubeletJoined{},
+	credential.KubeletCertificate{}, credential.KeyRecord{},
 	kubeapi.Object{}, kubeapi.Objects{}, kubeapi.BootstrapToken{}, kubeapi.RolloutUnseen{},
 	kubeapi.Node{}, kubeapi.NodeRegistered{}, kubeapi.NodeAbsent{}, kubeapi.Cordon{}, kubeapi.Drain{},
 	kubeapi.FlannelSubnet{}, kubeapi.PodAddresses{}, kubeapi.PodRangeFile{},

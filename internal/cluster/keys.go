@@ -1,0 +1,94 @@
+package cluster
+
+import (
+	"bytes"
+	"fmt"
+	"time"
+
+	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/pki"
+	"github.com/kubewright/kubewright/internal/rotation"
+)
+
+// authorities are those of the cluster file, by name.
+func (c *Cluster) authorities() map[rotation.Name]v1alpha1.Authority {
+	a := c.Certificates.Authorities
+	return map[rotation.Name]v1alpha1.Authority{
+		rotation.Kubernetes: a.Kubernetes, rotation.Etcd: a.Etcd, rotation.FrontProxy: a.FrontProxy,
+		rotation.Kubelet: a.Kubelet,
+	}
+}
+
+// WantedKeys is what the cluster file says of keys.
+func (c *Cluster) WantedKeys() rotation.Wanted {
+	accounts := c.Certificates.ServiceAccounts
+	w := rotation.Wanted{Algorithm: pki.Algorithm(c.Certificates.Algorithm), Keys: map[rotation.Name]rotation.WantedKey{
+		rotation.ServiceAccounts: {Generation: max(1, accounts.Generation), Distrust: accounts.Distrust},
+		rotation.Encryption:      {Generation: max(1, c.Encryption.Generation)},
+	}}
+	w.Validity, _ = time.ParseDuration(c.Certificates.AuthorityValidity) // the cluster file was checked
+	if c.Encryption.Provider != "none" {
+		w.Provider, w.Resources = c.Encryption.Provider, c.Encryption.Resources
+	}
+	for name, a := range c.authorities() {
+		if name != rotation.Kubelet || a != (v1alpha1.Authority{}) {
+			w.Keys[name] = rotation.WantedKey{Generation: max(1, a.Generation), Distrust: a.Distrust, Forget: a.Forget,
+				Own: c.OwnCAs[name]}
+		}
+	}
+	return w
+}
+
+// Encrypts says whether API servers have a configuration of encryption.
+func (c *Cluster) Encrypts() bool {
+	if c.encrypts != nil {
+		return *c.encrypts
+	}
+	return c.Encryption.Provider != "none"
+}
+
+// WithEncryption is a copy of which that is so or not: it follows the cluster file only in stages.
+func (c *Cluster) WithEncryption(encrypts bool) *Cluster {
+	with := *c
+	with.encrypts = &encrypts
+	return &with
+}
+
+// readOwnCAs reads the CAs that the user brings, and checks them.
+func (c *Cluster) readOwnCAs(dir string) (map[rotation.Name]pki.KeyPair, error) {
+	all, purpose := map[rotation.Name]pki.KeyPair{}, map[string]rotation.Name{}
+	for _, name := range rotation.Names() {
+		a := c.authorities()[name]
+		if a.Certificate == "" {
+			continue
+		}
+		pair, err := readOwnCA(dir, a)
+		if err != nil {
+			return nil, fmt.Errorf("%s: %w", name.Field(), err)
+		}
+		pin := pki.KeyID(pair.Certificate)
+		if other := purpose[pin]; other != "" {
+			return nil, fmt.Errorf("%s: %s is also %s: whoever has a certificate of one would be let in by both",
+				name.Field(), a.Certificate, other.Title())
+		}
+		all[name], purpose[pin] = pair, name
+	}
+	return all, nil
+}
+
+func readOwnCA(dir string, a v1alpha1.Authority) (pair pki.KeyPair, err error) {
+	if pair.Certificate, err = readCertificates(dir, a.Certificate); err != nil {
+		return pair, err
+	}
+	if a.Key != "" {
+		if pair.Key, err = readFile(dir, a.Key); err != nil {
+			return pair, fmt.Errorf("%w; leave key out if the cluster has this CA already", err)
+		}
+	}
+	bom := []byte("\ufeff") // it would hide the first block
+	pair.Certificate, pair.Key = bytes.TrimPrefix(pair.Certificate, bom), bytes.TrimPrefix(pair.Key, bom)
+	if err := pki.CheckOwnCA(pair.Certificate, pair.Key); err != nil {
+		return pair, fmt.Errorf("%s: %w", a.Certificate, err)
+	}
+	return pair, nil
+}

@@ -1,0 +1,123 @@
+package authority
+
+import (
+	"cmp"
+	"slices"
+
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+
+	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/cluster"
+	"github.com/kubewright/kubewright/internal/component"
+	"github.com/kubewright/kubewright/internal/facts"
+	"github.com/kubewright/kubewright/internal/pki"
+	"github.com/kubewright/kubewright/internal/plan"
+	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/credential"
+	"github.com/kubewright/kubewright/internal/resource/etcdmember"
+	"github.com/kubewright/kubewright/internal/resource/kubeapi"
+	"github.com/kubewright/kubewright/internal/rotation"
+)
+
+// Names of the steps that replace what the API and Pods have of old keys.
+const (
+	ObjectsStep = "keys in the API"
+	TokensStep  = "tokens of Pods"
+)
+
+// ObjectSteps have what is stored in the API, and the tokens of Pods, follow the stages of keys.
+func ObjectSteps(in component.Context) ([]plan.Step, []plan.Finding) {
+	if !in.Running {
+		return nil, nil
+	}
+	s := plan.Step{StepID: plan.StepID{Host: in.Executor, Name: ObjectsStep}, Provides: []plan.Goal{component.KeysInUse}}
+	for _, h := range in.With(v1alpha1.ControlPlane) {
+		s.Needs = append(s.Needs, component.APIServer(h.Name))
+	}
+	for _, of := range []struct {
+		name rotation.Name
+		key  string
+	}{{rotation.Kubernetes, "client-ca-file"}, {rotation.FrontProxy, "requestheader-client-ca-file"}} {
+		if k := in.Keys.Key(of.name); k.From > 0 {
+			s.Resources = append(s.Resources,
+				kubeapi.AggregationCAs{API: in.API, Key: of.key, Certificates: k.Trust(), Retired: k.Retired})
+		}
+	}
+	if k := in.Keys.Key(rotation.Kubernetes); k.Stage == rotation.Trusting || k.Stage == rotation.Retiring {
+		s.Ensures = append(s.Ensures, kubeapi.RootCAPublished{API: in.API, Certificates: k.Trust()})
+	}
+	if k := in.Keys.Key(rotation.ServiceAccounts); k.Stage == rotation.Retiring {
+		s.Resources = append(s.Resources, kubeapi.TokenSecrets{API: in.API, KeyID: pki.KeyID([]byte(k.New))})
+	}
+	if k := in.Keys.Key(rotation.Encryption); k.Stage == rotation.Issued {
+		s.Resources = append(s.Resources, rewritten(in, k))
+	}
+	steps := tokenSteps(in)
+	if len(s.Resources) > 0 {
+		steps = append(steps, s)
+	}
+	return steps, nil
+}
+
+// rewritten reads etcd as API servers do.
+func rewritten(in component.Context, k rotation.Key) kubeapi.Rewritten {
+	urls := func(e cluster.EtcdCluster) (list []string) {
+		for _, m := range e.Hosts {
+			list = append(list, e.ClientURL(m))
+		}
+		return list
+	}
+	r := kubeapi.Rewritten{
+		API: in.API, Marker: k.Marker, Resources: k.Resources,
+		Prefix: cmp.Or(in.Hosts[in.Executor].Kubernetes.Settings[facts.EtcdPrefix], "/registry"),
+		Etcd:   urls(in.Cluster.MainEtcd()), EventsEtcd: urls(in.Cluster.EventsEtcd()),
+		EtcdCA: rotation.Etcd.Path(), EtcdClient: credential.PKIDir + "/apiserver-etcd-client",
+	}
+	if e := in.Cluster.Etcd.External; e.Wanted() {
+		r.Etcd, r.EtcdCA, r.EtcdClient = e.Endpoints, etcdmember.ExternalDir+"/ca.crt", etcdmember.ExternalDir+"/client"
+	}
+	return r
+}
+
+// tokenSteps have kubelets fetch new tokens now, where the old key cannot wait the hour in which they do by themselves.
+func tokenSteps(in component.Context) []plan.Step {
+	k := in.Keys.Key(rotation.ServiceAccounts)
+	if k.Stage != rotation.Issued || !in.Cluster.WantedKeys().Keys[rotation.ServiceAccounts].Distrusts(k) {
+		return nil
+	}
+	var steps []plan.Step
+	tokens := []resource.Resource{kubeapi.PodTokens{KeyID: pki.KeyID([]byte(k.New))}}
+	for _, h := range in.Answered(in.Cluster.Nodes()) {
+		steps = append(steps, plan.Step{
+			StepID: plan.StepID{Host: h.Name, Name: TokensStep}, Group: cluster.GroupOf(h), Resources: tokens,
+			Needs: []plan.Goal{component.Kubelet(h.Name)}, Provides: []plan.Goal{in.KeysInUse(h)},
+		})
+	}
+	return steps
+}
+
+// MarkWorkloads has Kubewright's own Pods be replaced once a new Kubernetes CA is published: some read it only once.
+func MarkWorkloads(in component.Context, steps []plan.Step) {
+	mark := in.Keys.At(rotation.Kubernetes, rotation.Trusted)
+	if mark == "" {
+		return
+	}
+	for i := range steps {
+		s := &steps[i]
+		for j, r := range s.Resources {
+			o, is := r.(kubeapi.Object)
+			var u unstructured.Unstructured
+			if !is || u.UnmarshalJSON(o.Object) != nil || u.GetKind() != "Deployment" && u.GetKind() != "DaemonSet" {
+				continue
+			}
+			// Neither fails for a workload that was JSON.
+			_ = unstructured.SetNestedField(u.Object, mark, "spec", "template", "metadata", "annotations",
+				facts.KeysAnnotation)
+			s.Resources[j], _ = kubeapi.NewObject(o.API, u.Object)
+			// After an expired CA, which goes without stages, it is published only in this round.
+			if in.Running && in.Keys.Key(rotation.Kubernetes).Stage == rotation.Retiring {
+				s.Requires = append(slices.Clip(s.Requires), plan.After(plan.StepID{Host: in.Executor, Name: ObjectsStep}))
+			}
+		}
+	}
+}

@@ -1,0 +1,45 @@
+package authority
+
+import (
+	"fmt"
+
+	"github.com/kubewright/kubewright/internal/component"
+	"github.com/kubewright/kubewright/internal/plan"
+	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/credential"
+	"github.com/kubewright/kubewright/internal/rotation"
+)
+
+// RecordStep is the name of the step by which a control plane has the record of keys.
+const RecordStep = "key record"
+
+// recordStep either brings the record that this round goes by, before any key is placed, or takes it to the next stage,
+// after all hosts have reached this one. So no two hosts that answer are ever more than a stage apart.
+func recordStep(in component.Context, host string) plan.Step {
+	s := plan.Step{StepID: plan.StepID{Host: host, Name: RecordStep}, Requires: in.First(host)}
+	record := credential.KeyRecord{Serial: in.Keys.Serial}
+	if len(in.Moves) == 0 {
+		s.Provides = []plan.Goal{component.KeysRecorded}
+	} else {
+		record.Serial++
+	}
+	for _, m := range in.Moves {
+		record.Moves = append(record.Moves, change(m))
+		if !m.Begins() && !m.Expired {
+			s.Needs = []plan.Goal{component.KeysInUse, component.KeysOnWorkers}
+		}
+	}
+	s.Resources = []resource.Resource{record}
+	return s
+}
+
+func change(m rotation.Move) resource.Change {
+	c := resource.Change{What: fmt.Sprintf("%s, generation %d", m.Name, m.Generation), New: string(m.To)}
+	switch {
+	case m.Forgets():
+		c.Old, c.New = "with a cross certificate", "without"
+	case !m.Begins():
+		c.Old = string(m.From)
+	}
+	return c
+}

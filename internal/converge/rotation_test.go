@@ -1,0 +1,332 @@
+package converge
+
+import (
+	"bytes"
+	"context"
+	"crypto/x509"
+	"encoding/pem"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"reflect"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/cluster"
+	"github.com/kubewright/kubewright/internal/component/backups"
+	"github.com/kubewright/kubewright/internal/facts"
+	"github.com/kubewright/kubewright/internal/pki"
+	"github.com/kubewright/kubewright/internal/plan"
+	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/credential"
+	"github.com/kubewright/kubewright/internal/resource/fake"
+	"github.com/kubewright/kubewright/internal/resource/kubeapi"
+	"github.com/kubewright/kubewright/internal/rotation"
+)
+
+// keyed is a cluster of machines in memory that have its keys and certificates, and run nothing.
+type keyed struct {
+	*testing.T
+	cluster *cluster.Cluster
+	envs    map[string]*resource.Env
+	off     []string
+	formed  bool
+	said    string // by the last round
+}
+
+func newKeyed(t *testing.T, more string) *keyed {
+	k := &keyed{T: t, envs: map[string]*resource.Env{}}
+	k.wants(more)
+	for _, h := range k.cluster.Hosts {
+		k.envs[h.Name] = fake.New(h.Name, &fake.Contents{}).Env(nil)
+	}
+	k.settle(nil)
+	k.formed = true
+	return k
+}
+
+func (k *keyed) wants(more string) {
+	k.cluster = ringCluster(k.T, more)
+	for i, h := range k.cluster.Hosts {
+		k.cluster.Hosts[i].InternalAddresses = []string{h.Address}
+	}
+}
+
+func (k *keyed) must(err error) {
+	k.Helper()
+	if err != nil {
+		k.Fatal(err)
+	}
+}
+
+func (k *keyed) read(host, path string) []byte {
+	content, err := resource.ReadIfThere(k.envs[host], path)
+	k.must(err)
+	return content
+}
+
+func (k *keyed) state() rotation.State {
+	record, err := rotation.Parse(k.read("cp1", rotation.RecordPath))
+	k.must(err)
+	return record.State
+}
+
+// look gives facts and shared files as agents do.
+func (k *keyed) look() (map[string]facts.Host, machines) {
+	hosts, held := map[string]facts.Host{}, machines{}
+	for _, h := range k.cluster.Hosts {
+		if slices.Contains(k.off, h.Name) {
+			continue
+		}
+		has := map[string][]byte{}
+		for _, path := range backups.Files() {
+			has[path] = k.read(h.Name, path)
+		}
+		record, err := rotation.Parse(has[rotation.RecordPath])
+		k.must(err)
+		f := debian(h)
+		f.Kubernetes = having(has).Kubernetes
+		f.Kubernetes.Keys = record.State
+		if provider, resources, err := pki.Encryption(has[rotation.EncryptionConfig]); err == nil {
+			f.Kubernetes.Settings = map[string]string{facts.EncryptionProvider: provider,
+				facts.EncryptedResources: strings.Join(resources, ",")}
+		}
+		if k.formed && slices.Contains(h.Roles, v1alpha1.ControlPlane) {
+			f.Kubernetes.Formed, f.Kubernetes.Manifests = true, map[string]string{"kube-apiserver.yaml": "api:v1.37.1"}
+		}
+		hosts[h.Name], held[h.Name] = f, has
+	}
+	return hosts, held
+}
+
+// round is that of a new process: it takes the steps in any order that their conditions allow, and with chance is
+// killed on the way. It says whether it changed something.
+func (k *keyed) round(chance *rand.Rand) (changed bool) {
+	hosts, held := k.look()
+	ring := newKeyring(held.fetch)
+	keys, said := ring.see(k.cluster, hosts)
+	r := rotations{cluster: k.cluster, hosts: hosts, keys: keys, wanted: k.cluster.WantedKeys(), now: time.Now()}
+	if k.formed {
+		moves, more := r.moves()
+		keys.Moves, said = moves, append(said, more...)
+	}
+	if k.said = fmt.Sprint(said); blocking(said) != nil {
+		return false
+	}
+	ring.record.plan(keys.Moves, r.wanted)
+	steps, _ := Standard(everything())(Wish{Cluster: k.cluster, Hosts: hosts,
+		Keys: func() (Keys, []plan.Finding) { return keys, nil }})
+	steps = onlyThere(steps, hosts)
+	k.must(plan.Check(steps, groups(k.cluster)))
+	ring.take(steps)
+	done := map[plan.StepID]bool{}
+	for range steps {
+		if chance != nil {
+			chance.Shuffle(len(steps), reflect.Swapper(steps))
+		}
+		s := steps[slices.IndexFunc(steps, func(s plan.Step) bool {
+			return !done[s.StepID] && !slices.ContainsFunc(s.Requires, func(c plan.Condition) bool {
+				return len(slices.DeleteFunc(slices.Clone(c.Of), func(id plan.StepID) bool { return !done[id] })) < c.Needed()
+			})
+		})]
+		done[s.StepID] = true
+		for _, each := range s.Resources {
+			if !k.apply(ring, s.Host, each) {
+				continue
+			}
+			if changed = true; chance != nil {
+				k.workTogether()
+				if chance.IntN(6) == 0 {
+					return true
+				}
+			}
+		}
+	}
+	return changed
+}
+
+// apply applies a resource if it is a key or a certificate, and says whether that changed it.
+func (k *keyed) apply(ring *keyring, host string, r resource.Resource) bool {
+	switch r.(type) {
+	case resource.Certified, credential.CA, credential.SharedFile, credential.KeyRecord:
+	default:
+		return false
+	}
+	env := k.envs[host]
+	env.Sign = func(ctx context.Context, of resource.ID, request []byte) ([]byte, error) {
+		return ring.Sign(ctx, host, of, request)
+	}
+	env.Secret = func(ctx context.Context, of resource.ID, name string) ([]byte, error) {
+		return ring.Secret(ctx, host, of, name)
+	}
+	before, err := r.Observe(k.Context(), env)
+	k.must(errors.Join(err, resource.Ensure(k.Context(), env, r)))
+	return len(r.Diff(before)) > 0
+}
+
+func (k *keyed) settle(chance *rand.Rand) {
+	for rounds := 0; k.round(chance); rounds++ {
+		if rounds > 200 {
+			k.Fatal("it never ends: ", k.said)
+		}
+	}
+}
+
+// accepts verifies a leaf and its chain as Go's TLS does.
+func accepts(cas, leaf []byte) bool {
+	o := x509.VerifyOptions{Roots: x509.NewCertPool(), Intermediates: x509.NewCertPool(),
+		KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageAny}}
+	block, chain := pem.Decode(leaf)
+	o.Roots.AppendCertsFromPEM(cas)
+	o.Intermediates.AppendCertsFromPEM(chain)
+	c, err := x509.ParseCertificate(block.Bytes)
+	if err == nil {
+		_, err = c.Verify(o)
+	}
+	return err == nil
+}
+
+// leaves are one of each CA.
+func leaves() map[rotation.Name]string {
+	const dir = credential.PKIDir
+	return map[rotation.Name]string{rotation.Kubernetes: dir + "/apiserver.crt",
+		rotation.Etcd: dir + "/apiserver-etcd-client.crt", rotation.FrontProxy: dir + "/front-proxy-client.crt"}
+}
+
+// workTogether holds that every host accepts what any control plane shows, signs or encrypts.
+func (k *keyed) workTogether() {
+	for _, by := range []string{"cp1", "cp2", "cp3"} {
+		public, err := pki.PublicKeyOf(k.read(by, rotation.ServiceAccountKey))
+		k.must(err)
+		writes := regexp.MustCompile(`secret: .*`).Find(k.read(by, rotation.EncryptionConfig))
+		for host := range k.envs {
+			for name, leaf := range leaves() {
+				if cas := k.read(host, name.Path()); cas != nil && !accepts(cas, k.read(by, leaf)) {
+					k.Fatalf("%s refuses %s of %s at %v", host, leaf, by, k.state().Key(name).Stage)
+				}
+			}
+			for path, needed := range map[string][]byte{rotation.ServiceAccountPublic: public,
+				rotation.EncryptionConfig: writes} {
+				if has := k.read(host, path); has != nil && !bytes.Contains(has, needed) {
+					k.Fatalf("%s of %s lacks the key of %s", path, host, by)
+				}
+			}
+		}
+	}
+}
+
+func allOf(generation int) string {
+	return strings.ReplaceAll("certificates: {serviceAccounts: N, authorities: {kubernetes: N, etcd: N, frontProxy: N}}",
+		"N", fmt.Sprintf("{generation: %d, distrust: %d}", generation, generation-1)) +
+		fmt.Sprintf("\nencryption: {generation: %d}\n", generation)
+}
+
+func TestRotationsKilledAnywhere(t *testing.T) {
+	for seed := range uint64(2) {
+		k, chance := newKeyed(t, ""), rand.New(rand.NewPCG(seed, 0))
+		k.off = []string{"w2"} // it misses two generations
+		for _, generation := range []int{2, 3} {
+			_, before := k.look()
+			shown := map[rotation.Name][]byte{}
+			for name, leaf := range leaves() {
+				shown[name] = k.read("cp1", leaf)
+			}
+			k.wants(allOf(generation))
+			k.settle(chance)
+			for name, leaf := range shown {
+				if accepts(k.read("cp2", name.Path()), leaf) {
+					t.Errorf("seed %d: %s is not shut out: %s", seed, name, k.said)
+				}
+			}
+			record, err := rotation.Parse(k.read("cp3", rotation.RecordPath))
+			k.must(err)
+			for name, s := range record.Secrets {
+				if s.Old != "" || s.New == string(before["cp1"][name.KeyPath()]) || len(record.Secrets) != 5 {
+					t.Errorf("seed %d: the old key of %s is kept", seed, name)
+				}
+			}
+		}
+		k.off = nil
+		k.settle(chance)
+		if path := rotation.Kubernetes.Path(); !bytes.Equal(k.read("w2", path), k.read("cp1", path)) {
+			t.Errorf("seed %d: the worker that was off keeps its CA", seed)
+		}
+	}
+}
+
+func TestHowFarRotationsGo(t *testing.T) {
+	const second = "certificates: {authorities: {kubernetes: {generation: 2}}}"
+	for _, c := range []struct {
+		name, before, after, off string
+		key                      rotation.Name
+		ends, says               string
+	}{
+		{"a new cluster begins at its generation", allOf(4), allOf(4), "", rotation.Etcd, "4 done", "[]"},
+		{"an old file", allOf(4), "encryption: {provider: none}", "", rotation.Encryption, "4 done", "never go back"},
+		{"a control plane is off", "", allOf(2), "cp3", rotation.Etcd, "1 done", "do not answer: cp3"},
+		{"a worker is off", "", second, "w1", rotation.Kubernetes, "2 issued", "do not answer: w1"},
+		{"holders are unknown", "", second, "", rotation.Kubernetes, "2 issued", "word of who uses the old one"},
+		{"a kubelet CA", "", "certificates: {authorities: {kubelet: {generation: 1}}}", "", rotation.Kubelet, "1 done", "[]"},
+		{"aesgcm", "", "encryption: {provider: aesgcm}", "", rotation.Encryption, "1 done", "aesgcm is refused"},
+		{"encryption comes", "encryption: {provider: none}", "", "", rotation.Encryption, "1 done secrets", "[]"},
+		{"other resources", "", "encryption: {resources: [pods]}", "", rotation.Encryption, "1 done pods", "[]"},
+		{"another order", "encryption: {resources: [secrets, pods]}", "encryption: {resources: [pods, secrets]}", "",
+			rotation.Encryption, "1 done", "[]"},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			k := newKeyed(t, c.before)
+			k.wants(c.after)
+			k.off = []string{c.off}
+			k.settle(nil)
+			key := k.state().Key(c.key)
+			ends := strings.TrimSpace(fmt.Sprint(key.Generation, " ", key.Stage, " ", strings.Join(key.Resources, ",")))
+			if ends != c.ends || !strings.Contains(k.said, c.says) {
+				t.Errorf("it ends at %q, and says %s", ends, k.said)
+			}
+		})
+	}
+}
+
+// A key that somebody added by hand may be the only one that reads some objects.
+func TestEncryptionByHandSurvivesTheRecord(t *testing.T) {
+	k := newKeyed(t, "")
+	k.wants("encryption: {generation: 2}")
+	k.settle(nil)
+	const byHand = "resources: [{resources: [secrets], providers: [{kms: {name: vault}}]}]"
+	for _, host := range []string{"cp1", "cp2", "cp3"} {
+		k.must(k.envs[host].Files.Write(rotation.EncryptionConfig, resource.Attributes{Mode: 0o600},
+			strings.NewReader(byHand)))
+	}
+	for file, says := range map[string]string{"{generation: 2}": "[]", "{generation: 2, provider: none}": "[]",
+		"{generation: 3}": "written by hand"} {
+		k.wants("encryption: " + file)
+		hosts, _ := k.look()
+		if k.round(nil) || !strings.Contains(k.said, says) || !encrypts(k.cluster, hosts, k.state(), nil) {
+			t.Errorf("%s changes it, or says %s", file, k.said)
+		}
+	}
+}
+
+func TestWhoIsBehind(t *testing.T) {
+	now := time.Now()
+	use := func(credential, user, pod string, first, last time.Duration) kubeapi.CredentialUse {
+		return kubeapi.CredentialUse{Credential: credential, User: user, Pod: pod, Program: "p", From: "10.0.0.11",
+			First: now.Add(-first * time.Hour), Last: now.Add(-last * time.Hour)}
+	}
+	r := rotations{cluster: newKeyed(t, "").cluster, now: now}
+	got := r.behind([]kubeapi.CredentialUse{
+		use("a", "idle", "", 50, 40), use("b", "gone", "", 300, 200),
+		use("c", "changed", "", 50, 3), use("d", "changed", "", 2, 1),
+		use("e", "on two servers", "", 50, 40), use("e", "on two servers", "", 1, 0),
+		use("f", "account", "x/reads-once", 50, 0), use("g", "account", "x/quiet", 50, 2),
+		use("h", "kubernetes-admin", "", 50, 40),
+	}, rotation.Key{Since: map[rotation.Stage]time.Time{rotation.Issued: now.Add(-10 * time.Hour)}})
+	slices.Sort(got)
+	if want := []string{"idle (p)", "on two servers (p)", "x/reads-once (p)"}; !slices.Equal(got, want) {
+		t.Errorf("behind are %q; want %q", got, want)
+	}
+}

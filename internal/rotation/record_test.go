@@ -1,0 +1,66 @@
+package rotation
+
+import (
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+)
+
+// A record of format 1 at the stage Issued, with stand-ins for keys.
+const recorded = `{"format": 1, "serial": 5,
+"keys": {"encryption": {"generation": 2, "from": 1, "stage": "issued", "since": {"made": "2026-12-24T00:00:00Z"}},
+"service-accounts": {"generation": 2, "from": 1, "stage": "issued", "since": {}, "old": "old.pub\n", "new": "new.pub\n"}},
+"secrets": {"service-accounts": {"old": "old.key", "new": "new.key"}, "encryption": {
+"old": "resources: [{resources: [secrets], providers: [{old: {}}]}]",
+"new": "resources: [{resources: [secrets], providers: [{new: {}}]}]"}}}`
+
+func TestRestoredReadsButNeverTrustsOldKeys(t *testing.T) {
+	r, err := Parse([]byte(recorded))
+	is := func(public, providers string) map[string][]byte {
+		t.Helper()
+		files, errFiles := r.Contents()
+		reads := regexp.MustCompile(`old|new`).FindAllString(string(files[EncryptionConfig]), -1)
+		if err != nil || errFiles != nil || string(files[ServiceAccountKey]) != "new.key" ||
+			string(files[ServiceAccountPublic]) != public || strings.Join(reads, " ") != providers {
+			t.Fatalf("%v, %v: %s", err, errFiles, files)
+		}
+		return files
+	}
+	backup := is("new.pub\nold.pub\n", "new old")
+	r, err = r.Advance([]Move{{Name: Encryption, From: Issued, To: Retiring},
+		{Name: ServiceAccounts, From: Issued, To: Retiring}}, Wanted{}, nil, time.Now())
+	is("new.pub\n", "new")
+	for range 2 { // a restore may be run again
+		r, err = r.Restored(backup, time.Now())
+		is("new.pub\n", "new old")
+	}
+}
+
+func TestParseRefuses(t *testing.T) {
+	for content, says := range map[string]string{
+		"": "damaged", "{}": "damaged", recorded[:len(recorded)-9]: "damaged", `{"format": 2}`: "later release",
+		strings.Replace(recorded, "issued", "lost", 1): "damaged",
+	} {
+		if _, err := Parse([]byte(content)); err == nil || !strings.Contains(err.Error(), says) {
+			t.Errorf("%.20q: %v", content, err)
+		}
+	}
+}
+
+func FuzzParse(f *testing.F) {
+	f.Add([]byte(recorded))
+	f.Fuzz(func(t *testing.T, content []byte) {
+		r, err := Parse(content)
+		if err != nil {
+			return
+		}
+		for _, name := range Names() {
+			if m, moves := r.Next(name, WantedKey{}, false); moves {
+				if next, err := r.Advance([]Move{m}, Wanted{}, nil, time.Now()); err == nil && next.Key(name).Stage != m.To {
+					t.Errorf("%+v leads to %s", m, next.Key(name).Stage)
+				}
+			}
+		}
+	})
+}
