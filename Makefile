@@ -9,7 +9,7 @@ E2E_TIMEOUT ?= 60m
 MACHINE_PACKAGES = e2fsprogs iproute2 mmdebstrap mount nftables openssh-client systemd-container util-linux
 BUNDLE_PACKAGES = apt-utils ca-certificates gcc libc6-dev libseccomp-dev pkg-config
 TEST_PACKAGES = curl skopeo
-test-long: TEST_PACKAGES += qemu-system-x86
+test-long: TEST_PACKAGES += openssl qemu-system-x86
 
 # What the demo needs besides.
 DEMO_PACKAGES = curl
@@ -30,7 +30,7 @@ e2e-test = TestApply TestCluster
 
 # What takes long, in groups of at most 45 minutes each on two cores. CONTRIBUTING says which packages each covers;
 # groups_test.go holds that every end-to-end test is in one.
-GROUPS = race simulation fuzz machines ssh distributions hosts bundles kills members memberskilled endpoint topologies etcdmoves backups restore trouble settings upgrades released older oldest demo chaos vm
+GROUPS = race simulation fuzz machines ssh distributions hosts bundles kills members memberskilled endpoint topologies etcdmoves backups restore trouble settings renewal rotation rotationkilled rotationrestored keys upgrades released older oldest demo chaos vm
 e2e-machines = TestMachines TestNothingLeaves TestTwoSets TestDiskIsFull TestKilled TestKilledSupervisor TestKilledBuild TestRefusals
 e2e-distributions = TestDistributions TestPackagesBecomeImages
 e2e-ssh = TestSSH TestLikeSSH TestAuthorize TestLaunch TestPackagesReplace TestPackageManagers
@@ -48,6 +48,10 @@ e2e-trouble = TestRenamedHost TestNodesChangedByHand TestFullEtcd TestEtcdElecti
 e2e-hosts = TestPastIsTold TestHostsWithAPast TestRuntime
 e2e-settings = TestBadSettings TestReservations
 e2e-upgrades = TestUpgrade TestUpgradeKilled TestBrokenBundle
+e2e-rotation = TestRotation
+e2e-rotationkilled = TestRotationKilled
+e2e-rotationrestored = TestRotationRestored
+e2e-keys = TestOwnCAs TestEncryptionChanges TestExpiredCAs
 e2e-released = TestReleased
 e2e-older = TestOlderKubernetes TestMinorUpgrade
 e2e-oldest = TestTwoMinors
@@ -97,6 +101,7 @@ group-simulation:
 group-fuzz:
 	$(GO) test -run='^$$' -fuzz=FuzzParse -fuzztime=1m ./api/v1alpha1
 	$(GO) test -run='^$$' -fuzz=FuzzSign -fuzztime=1m ./internal/pki
+	$(GO) test -run='^$$' -fuzz=FuzzParse -fuzztime=1m ./internal/rotation
 	$(GO) test -run='^$$' -fuzz=FuzzRates -fuzztime=1m ./internal/cli
 	$(GO) test -run='^$$' -fuzz=FuzzImport -fuzztime=1m ./internal/bundle
 	$(GO) test -run='^$$' -fuzz=FuzzImportable -fuzztime=1m ./internal/bundle/build

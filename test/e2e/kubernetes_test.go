@@ -432,7 +432,9 @@ func (o operator) secrets(t *testing.T, said string) {
 			line = strings.TrimSpace(line)
 			known := slices.ContainsFunc(slices.Collect(maps.Values(where)),
 				func(files []string) bool { return slices.Contains(files, m+" "+line) })
-			if line != "0" && !known {
+			// The record of rotated keys is on control planes alone.
+			record := line == "/etc/kubernetes/keys.json" && slices.Contains([]string{"m1", "m2", "m3"}, m)
+			if line != "0" && !known && !record {
 				t.Errorf("%s has a secret where it must not be: %s", m, line)
 			}
 		}

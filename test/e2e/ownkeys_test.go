@@ -1,0 +1,135 @@
+package e2e
+
+import (
+	"cmp"
+	"crypto/rand"
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/pem"
+	"fmt"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/kubewright/kubewright/internal/pki"
+)
+
+// small is a cluster of a control plane and a worker whose file changes.
+type small struct{ operator }
+
+func newSmall(t *testing.T, name string) small {
+	t.Helper()
+	f := newFixture(t, name)
+	f.machines(t, "up", "--count", "2")
+	return small{newOperator(t, f, "")}
+}
+
+func (s small) becomes(t *testing.T, more string) {
+	t.Helper()
+	s.write(t, filepath.Join(s.dir, "cluster.yaml"), s.fileOf(t, "m1", "m2")+more+"\n")
+	if waits := s.rotates(t, 0); waits != "" {
+		t.Fatal(waits)
+	}
+	s.kube(t, "-n kube-system logs deployment/coredns --tail=1")
+	s.planEmpty(t)
+}
+
+// verifies says whether OpenSSL accepts the API server by a CA alone.
+func (s small) verifies(t *testing.T, ca, name string) bool {
+	t.Helper()
+	return run(t, "openssl", "s_client", "-verify_return_error", "-no-CApath", "-no-CAstore", "-CAfile",
+		filepath.Join(s.dir, ca), "-verify_hostname", name, "-connect", s.address(t, "m1")+":6443").code == 0
+}
+
+// TestOwnCAs begins with an intermediate CA as companies issue them, changes to that of another root, and gives
+// kubelets a CA of their own.
+func TestOwnCAs(t *testing.T) {
+	s := newSmall(t, "owncas")
+	must(t, "sh", "-ec", "cd "+s.dir+`; for n in 1 2; do
+		openssl req -x509 -newkey rsa:2048 -nodes -days 900 -subj /CN=root$n -keyout root$n.key -out root$n.crt
+		openssl req -x509 -newkey rsa:2048 -nodes -days 800 -subj /O=Example/CN=cluster -CA root$n.crt -CAkey root$n.key \
+			-addext basicConstraints=critical,CA:TRUE,pathlen:0 -keyout own$n.key -out own$n.crt
+		cat root$n.crt >>own$n.crt; done`)
+	s.becomes(t, "certificates: {authorities: {kubernetes: {certificate: own1.crt, key: own1.key}}}")
+	if !s.verifies(t, "root1.crt", "m1") || s.verifies(t, "root1.crt", "api.example.com") {
+		t.Error("the company's root does not verify the API server, or any name")
+	}
+
+	const names = "apiServer: {extraSANs: [api.example.com]}\n"
+	before := s.containers(t, "m1") + s.running(t, "m1")
+	s.becomes(t, names+"certificates: {authorities: {kubernetes: {certificate: own1.crt}}}")
+	if !s.verifies(t, "root1.crt", "api.example.com") || s.containers(t, "m1")+s.running(t, "m1") != before {
+		t.Error("a new name is not served, or restarted something")
+	}
+
+	s.write(t, filepath.Join(s.dir, "old.crt"), s.on(t, "m1", "cat "+pkiDir+"ca.crt"))
+	const next = "certificates: {authorities: {kubelet: {generation: 1}, " +
+		"kubernetes: {generation: 2, certificate: own2.crt, key: own2.key"
+	s.becomes(t, next+"}}}")
+	if !s.verifies(t, "old.crt", "m1") {
+		t.Error("the old CA does not verify the API server")
+	}
+	if r := s.try(t, "m1", kubectl+"--server=https://m2:10250 get --raw /healthz"); !strings.Contains(r.Stderr, "logged in") {
+		t.Errorf("a kubelet answers a certificate of the Kubernetes CA with %+v", r)
+	}
+	s.becomes(t, next+", forget: 1}}}")
+	if s.verifies(t, "old.crt", "m1") || !s.verifies(t, "root2.crt", "m1") {
+		t.Error("the old CA still verifies the API server, or the new root does not")
+	}
+	t.Log(s.must(t, "certificates"))
+	s.must(t, "reset", "--all", "--yes")
+	s.on(t, "m1", "test ! -e /etc/kubernetes")
+}
+
+// TestEncryptionChanges turns encryption on, changes provider and resources, and turns it off.
+func TestEncryptionChanges(t *testing.T) {
+	s := newSmall(t, "encryption")
+	s.becomes(t, "encryption: {provider: none}")
+	s.kube(t, "create secret generic x --from-literal=a=b")
+	s.kube(t, "create configmap x")
+	for _, c := range []struct{ file, secret, configMap string }{
+		{`{provider: aescbc, resources: ["*.*"]}`, "k8s:enc:aescbc", "k8s:enc:aescbc"},
+		{"{provider: secretbox}", "k8s:enc:secretbox", ""},
+		{"{provider: none}", "", ""},
+	} {
+		s.becomes(t, "encryption: "+c.file)
+		for of, want := range map[string]string{"secrets": c.secret, "configmaps": c.configMap} {
+			stored := s.on(t, "m1", etcdctl(pkiDir+"etcd")+"get --print-value-only /registry/"+of+"/default/x")
+			if !strings.HasPrefix(stored, cmp.Or(want, "k8s\x00")) {
+				t.Errorf("with %s, etcd has %.30q among %s", c.file, stored, of)
+			}
+		}
+		s.kube(t, "get secrets,configmaps,all -A")
+	}
+	s.on(t, "m1", "test ! -e /etc/kubernetes/encryption.yaml")
+}
+
+// TestExpiredCAs brings a cluster back whose CAs have ended.
+func TestExpiredCAs(t *testing.T) {
+	s := newSmall(t, "expiredcas")
+	s.becomes(t, "")
+	for _, name := range pki.CAs() {
+		both := []byte(s.on(t, "m1", "cat "+pkiDir+name+".{crt,key}"))
+		pair, err := tls.X509KeyPair(both, both)
+		if err != nil {
+			t.Fatal(err)
+		}
+		ca := pair.Leaf
+		ca.NotAfter = time.Now().Add(-time.Minute)
+		der, err := x509.CreateCertificate(rand.Reader, ca, ca, ca.PublicKey, pair.PrivateKey)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, m := range s.names(t) {
+			s.on(t, m, fmt.Sprintf("[ ! -e %s ] || printf %%s '%s' >%[1]s", pkiDir+name+".crt",
+				pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})))
+		}
+	}
+	s.machines(t, "restart", "--all")
+	mentions(t, s.run(t, "status").stdout, "kubewright certificates rotate")
+	s.run(t, "certificates", "rotate", "--ca", "kubernetes", "--ca", "etcd", "--ca", "front-proxy")
+	s.rotates(t, 0)
+	s.finished(t, 2, "service-accounts 1 done", "encryption 1 done")
+	s.must(t, "status")
+}

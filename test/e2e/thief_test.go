@@ -1,0 +1,98 @@
+package e2e
+
+import (
+	"crypto/tls"
+	"maps"
+	"net/http"
+	"slices"
+	"testing"
+)
+
+// thief has copied all that a control plane had.
+type thief struct {
+	o operator
+	// doors are commands on m1 that succeed if a stolen key opens something.
+	doors map[string]string
+}
+
+const pkiDir = "/etc/kubernetes/pki/"
+
+// etcdctl asks the member on a machine, with the client certificate that lies below a directory.
+func etcdctl(dir string) string {
+	return "crictl exec $(crictl ps -q --name '^etcd$') etcdctl --cacert=" + pkiDir + "etcd/ca.crt --cert=" + dir +
+		"/healthcheck-client.crt --key=" + dir + "/healthcheck-client.key "
+}
+
+func (o operator) robbed(t *testing.T) thief {
+	t.Helper()
+	o.on(t, "m1", "rm -rf /root/stolen; cp -r /etc/kubernetes /root/stolen; "+kubectl+
+		"create token default --duration=24h >/root/stolen/token")
+	as := func(server, credentials, path string) string {
+		return "kubectl --kubeconfig=/dev/null --insecure-skip-tls-verify --server=https://" + server + " " +
+			credentials + " get --raw " + path
+	}
+	const certificate = "--client-certificate=/root/stolen/pki/apiserver-kubelet-client.crt " +
+		"--client-key=/root/stolen/pki/apiserver-kubelet-client.key"
+	m1 := o.address(t, "m1")
+	h := thief{o, map[string]string{
+		"API by certificate": "kubectl --kubeconfig=/root/stolen/super-admin.conf get --raw /api",
+		"API by token":       as(m1+":6443", "--token=$(cat /root/stolen/token)", "/api"),
+		"kubelet":            as(m1+":10250", certificate, "/healthz"),
+		"etcd": "cp -r /root/stolen/pki/etcd /var/lib/etcd/stolen; trap 'rm -r /var/lib/etcd/stolen' EXIT; " +
+			etcdctl("/var/lib/etcd/stolen") + "get x",
+		"aggregated API servers": kubectl + "-n kube-system get configmap extension-apiserver-authentication -o yaml " +
+			`| grep -qF -e "$(sed -n 2p /root/stolen/pki/ca.crt)" -e "$(sed -n 2p /root/stolen/pki/front-proxy-ca.crt)"`,
+		"Secrets in etcd": etcdctl(pkiDir+"etcd") + "get --prefix /registry/secrets/ | " +
+			`grep -qaF ":v1:$(awk '/name:/ {print $NF}' /root/stolen/encryption.yaml):"`,
+	}}
+	h.opens(t, append(slices.Collect(maps.Keys(h.doors)), "API by front proxy")...)
+	return h
+}
+
+// opens holds that these doors are open to the thief, and no others.
+func (h thief) opens(t *testing.T, want ...string) {
+	t.Helper()
+	for door, command := range h.doors {
+		if r := h.o.try(t, "m1", command); (r.Code == 0) != slices.Contains(want, door) {
+			t.Errorf("the thief at the %s: %+v", door, r)
+		}
+	}
+	if code := h.asFrontProxy(t); (code == http.StatusOK) != slices.Contains(want, "API by front proxy") {
+		t.Errorf("the thief as a front proxy gets %d", code)
+	}
+}
+
+func (h thief) asFrontProxy(t *testing.T) int {
+	t.Helper()
+	both := []byte(h.o.on(t, "m1", "cat /root/stolen/pki/front-proxy-client.{crt,key}"))
+	pair, err := tls.X509KeyPair(both, both)
+	if err != nil {
+		t.Fatal(err)
+	}
+	request, err := http.NewRequestWithContext(t.Context(), http.MethodGet, "https://"+h.o.address(t, "m1")+":6443/api", nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	request.Header.Set("X-Remote-User", "thief")
+	reply, err := (&http.Transport{DisableKeepAlives: true, TLSClientConfig: &tls.Config{InsecureSkipVerify: true,
+		GetClientCertificate: func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return &pair, nil },
+	}}).RoundTrip(request)
+	if err != nil {
+		t.Fatal(err)
+	}
+	_ = reply.Body.Close()
+	return reply.StatusCode
+}
+
+// destroyed holds that no control plane keeps a stolen key.
+func (h thief) destroyed(t *testing.T, planes ...string) {
+	t.Helper()
+	keys := h.o.on(t, "m1", "cd /root/stolen; sed -sn 2p pki/{ca,etcd/ca,front-proxy-ca,sa}.key; "+
+		"awk '/secret:/ {print $2}' encryption.yaml")
+	for _, m := range planes {
+		r := h.o.try(t, m, "grep -rlFD skip -f - /etc /var/lib/kubewright /var/log <<'END'\n"+keys+"\nEND")
+		if r.Code != 1 {
+			t.Errorf("%s keeps old keys: %+v", m, r)
+		}
+	}
+}
