@@ -1,4 +1,4 @@
-// Package clusterfile changes which hosts a cluster file names, and leaves the rest of its text as it is: comments,
+// Package clusterfile changes hosts or a number in a cluster file, and leaves the rest of its text as it is: comments,
 // order, and how things are written. What it makes is checked to be a valid file that says what it said before but for
 // what was to change. It works on text alone, and reads and writes no file.
 package clusterfile
