@@ -2,6 +2,7 @@ package cli
 
 import (
 	"cmp"
+	"encoding/pem"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -21,6 +22,7 @@ import (
 
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/pki"
+	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
 	"github.com/kubewright/kubewright/internal/ui"
 )
@@ -70,12 +72,12 @@ With --merge cluster, user and context go into the file that kubectl uses ($KUBE
 				return err
 			}
 			defer w.Close()
-			file, err := k.issue(c, w)
+			file, former, err := k.issue(c, w)
 			if err != nil {
 				return err
 			}
 			w.Close()
-			return k.write(c, file)
+			return k.write(c, file, former...)
 		},
 	}
 	f.addHosts(c)
@@ -166,34 +168,34 @@ func certified(c *cluster.Cluster, server string) bool {
 	return slices.Contains(names, u.Hostname())
 }
 
-// issue makes the kubeconfig, with a new key.
-func (k *kubeconfigFlags) issue(c *cobra.Command, w *work) (*api.Config, error) {
+// issue makes the kubeconfig, with a new key. Former are the digests of the CAs that the cluster ever had.
+func (k *kubeconfigFlags) issue(c *cobra.Command, w *work) (file *api.Config, former []string, err error) {
 	key, err := pki.NewKey(pki.Algorithm(w.cluster.Certificates.Algorithm))
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	request, err := pki.NewUserRequest(key, k.user, k.groups)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	issued, err := w.Issue(c.Context(), request, k.ttl)
 	if err != nil {
-		return nil, fmt.Errorf("the certificate of %s cannot be had: %w", k.user, err)
+		return nil, nil, fmt.Errorf("the certificate of %s cannot be had: %w", k.user, err)
 	}
 	if why := pki.Invalid(issued.Certificate, key, issued.CA, k.user, time.Now()); why != "" {
-		return nil, fmt.Errorf("the certificate that the cluster signed for %s is invalid: %s", k.user, why)
+		return nil, nil, fmt.Errorf("the certificate that the cluster signed for %s is invalid: %s", k.user, why)
 	}
 	address := cmp.Or(k.server, w.cluster.PublicAddress(), issued.Host.Address)
 	server, err := serverURL(address, w.cluster.Cluster.APIServer.Port)
 	if err != nil {
-		return nil, fmt.Errorf("the address of %s: %w", issued.Host.Name, err)
+		return nil, nil, fmt.Errorf("the address of %s: %w", issued.Host.Name, err)
 	}
 	if !certified(w.cluster, server) {
 		fmt.Fprintf(c.ErrOrStderr(),
 			"Warning: the certificates of API servers are not for %s; name it in apiServer.extraSANs of the cluster "+
 				"file, and apply that\n", server)
 	}
-	return kubeconfig(w.cluster.Name, k.user, server, issued.CA, issued.Certificate, key), nil
+	return kubeconfig(w.cluster.Name, k.user, server, issued.CA, issued.Certificate, key), issued.Former, nil
 }
 
 // kubeconfig is one for a user of a cluster. Several of them fit one file: the user bears the cluster's name, too.
@@ -208,7 +210,7 @@ func kubeconfig(cluster, user, server string, ca, certificate, key []byte) *api.
 }
 
 // write prints it, or puts it where it shall be.
-func (k *kubeconfigFlags) write(c *cobra.Command, file *api.Config) error {
+func (k *kubeconfigFlags) write(c *cobra.Command, file *api.Config, former ...string) error {
 	if !k.merge && k.out == "" {
 		text, err := clientcmd.Write(*file)
 		if err != nil {
@@ -228,7 +230,7 @@ func (k *kubeconfigFlags) write(c *cobra.Command, file *api.Config) error {
 		if err != nil {
 			return err
 		}
-		if file, err = mergeKubeconfig(there, file); err != nil {
+		if file, err = mergeKubeconfig(there, file, former); err != nil {
 			return fmt.Errorf("%s: %w", path, err)
 		}
 		if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
@@ -265,12 +267,12 @@ func readKubeconfig(path string) (*api.Config, error) {
 
 // mergeKubeconfig puts cluster, user and context of one kubeconfig into another, whose other content stays, and chooses
 // the context.
-func mergeKubeconfig(there, add *api.Config) (*api.Config, error) {
+func mergeKubeconfig(there, add *api.Config, former []string) (*api.Config, error) {
 	merged := there.DeepCopy()
 	for name, c := range add.Clusters {
 		// Another cluster of the same name must not be lost.
-		if was := merged.Clusters[name]; was != nil && !pki.Same(was.CertificateAuthorityData,
-			c.CertificateAuthorityData) {
+		if was := merged.Clusters[name]; was != nil && !sameCluster(was.CertificateAuthorityData,
+			c.CertificateAuthorityData, former) {
 			return nil,
 				fmt.Errorf(
 					"it has another cluster named %s already, at %s. If that is gone, take it out with \"kubectl "+
@@ -290,4 +292,18 @@ func mergeKubeconfig(there, add *api.Config) (*api.Config, error) {
 	}
 	merged.CurrentContext = add.CurrentContext
 	return merged, nil
+}
+
+// sameCluster says whether one of the CAs of a kubeconfig is among those that a cluster has now, or had before.
+func sameCluster(known, now []byte, former []string) bool {
+	ours := append(pemDigests(now), former...)
+	return slices.ContainsFunc(pemDigests(known), func(digest string) bool { return slices.Contains(ours, digest) })
+}
+
+func pemDigests(text []byte) []string {
+	var digests []string
+	for block, rest := pem.Decode(text); block != nil; block, rest = pem.Decode(rest) {
+		digests = append(digests, resource.DigestOf(block.Bytes))
+	}
+	return digests
 }

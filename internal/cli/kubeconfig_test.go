@@ -2,8 +2,10 @@ package cli
 
 import (
 	"bytes"
+	"encoding/pem"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -12,6 +14,7 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 
 	"github.com/kubewright/kubewright/internal/pki"
+	"github.com/kubewright/kubewright/internal/resource"
 )
 
 func TestServerURL(t *testing.T) {
@@ -138,5 +141,28 @@ func TestKubeconfigToStandardOutput(t *testing.T) {
 	got, err := clientcmd.Load(out.Bytes())
 	if err != nil || got.CurrentContext != "jane@prod" {
 		t.Errorf("it is %+v, %v", got, err)
+	}
+}
+
+func TestMergeKubeconfigAfterRotation(t *testing.T) {
+	old, next := testCA(t), testCA(t)
+	block, _ := pem.Decode(old)
+	former := []string{resource.DigestOf(block.Bytes)}
+	for name, c := range map[string]struct {
+		known, now []byte
+		former     []string
+		same       bool
+	}{
+		"it began":         {old, slices.Concat(next, old), nil, true},
+		"it ended":         {slices.Concat(old, next), next, nil, true},
+		"it was missed":    {old, next, former, true},
+		"another cluster":  {testCA(t), next, former, false},
+		"one without a CA": {nil, next, former, false},
+	} {
+		got, err := mergeKubeconfig(kubeconfig("prod", "jane", "", c.known, nil, nil),
+			kubeconfig("prod", "jane", "", c.now, nil, nil), c.former)
+		if (err == nil) != c.same || c.same && !bytes.Equal(got.Clusters["prod"].CertificateAuthorityData, c.now) {
+			t.Errorf("%s: %v", name, err)
+		}
 	}
 }

@@ -19,6 +19,8 @@ type Issued struct {
 	Certificate, CA []byte
 	// Host is the control plane that had it signed.
 	Host v1alpha1.Host
+	// Former are the digests (resource.DigestOf of the DER form) of all CAs that the cluster ever had.
+	Former []string
 }
 
 // Issue has the API sign a user's certificate: the first control plane asks whose API server is ready; if it dies, the
@@ -28,7 +30,7 @@ func (s *Session) Issue(ctx context.Context, request []byte, ttl time.Duration) 
 	err := s.asking(ctx, func(client *agent.Client, from v1alpha1.Host, api kubeapi.API) error {
 		certificate, err := client.Certify(ctx, kubeapi.UserCertificate{API: api, Request: request, TTL: ttl})
 		if err == nil {
-			issued = Issued{certificate, s.authority(from.Name), from}
+			issued = Issued{Certificate: certificate, CA: s.authority(from.Name), Host: from}
 		}
 		return err
 	})
