@@ -2,8 +2,10 @@ package credential
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/x509"
+	"encoding/hex"
 	"encoding/pem"
 	"errors"
 	"fmt"
@@ -25,6 +27,11 @@ type CertificateFound struct {
 	Path string `json:"path"`
 	// Name is its common name.
 	Name string `json:"name,omitempty"`
+	// Issuer is the common name of who signed it.
+	Issuer string `json:"issuer,omitempty"`
+	// KeyID and IssuerKeyID are the identifiers of both keys in hex, if it has them. They tell CAs of one name apart.
+	KeyID       string `json:"keyID,omitempty"`
+	IssuerKeyID string `json:"issuerKeyID,omitempty"`
 	// CA says that it is that of one.
 	CA bool `json:"authority,omitempty"`
 	// From and Until it is valid.
@@ -51,16 +58,12 @@ func (r CertificatesReport) Look(ctx context.Context, env *resource.Env) (any, e
 		if err == nil {
 			text, err = certificates(text)
 		}
-		c := CertificateFound{Path: file}
 		switch {
 		case err != nil:
-			c.Problem = err.Error()
-		case text == nil:
-			return nil
-		default:
-			c = readCertificate(file, text)
+			found = append(found, CertificateFound{Path: file, Problem: err.Error()})
+		case text != nil:
+			found = append(found, readCertificates(file, text)...)
 		}
-		found = append(found, c)
 		return ctx.Err()
 	}
 	same := func(text []byte) ([]byte, error) { return text, nil }
@@ -96,22 +99,33 @@ func (r CertificatesReport) Look(ctx context.Context, env *resource.Env) (any, e
 	return found, nil
 }
 
-// readCertificate reads the first certificate of a text, which may hold a key, too.
-func readCertificate(file string, text []byte) CertificateFound {
-	for rest := bytes.TrimSpace(text); ; {
-		var block *pem.Block
-		if block, rest = pem.Decode(rest); block == nil {
-			return CertificateFound{Path: file, Problem: "it holds no certificate"}
-		}
+// readCertificates reads all CAs of a text, or its leaf without the chain behind it. It may hold a key, too.
+func readCertificates(file string, text []byte) []CertificateFound {
+	var found []CertificateFound
+	for block, rest := pem.Decode(bytes.TrimSpace(text)); block != nil; block, rest = pem.Decode(rest) {
 		if block.Type != "CERTIFICATE" {
 			continue
 		}
 		c, err := x509.ParseCertificate(block.Bytes)
 		if err != nil {
-			return CertificateFound{Path: file, Problem: "its certificate cannot be read: " +
-				strings.TrimPrefix(err.Error(), "x509: ")}
+			return append(found, CertificateFound{Path: file, Problem: "its certificate cannot be read: " +
+				strings.TrimPrefix(err.Error(), "x509: ")})
 		}
-		return CertificateFound{Path: file, Name: c.Subject.CommonName, CA: c.IsCA, From: c.NotBefore.UTC(),
-			Until: c.NotAfter.UTC()}
+		signer := c.AuthorityKeyId
+		if len(signer) == 0 && c.IsCA && c.CheckSignatureFrom(c) == nil { // a root need not name itself
+			signer = c.SubjectKeyId
+		}
+		found = append(found, CertificateFound{
+			Path: file, Name: c.Subject.CommonName, CA: c.IsCA, From: c.NotBefore.UTC(), Until: c.NotAfter.UTC(),
+			Issuer: cmp.Or(c.Issuer.CommonName, c.Issuer.String()),
+			KeyID:  hex.EncodeToString(c.SubjectKeyId), IssuerKeyID: hex.EncodeToString(signer),
+		})
+		if !found[0].CA {
+			break
+		}
 	}
+	if len(found) == 0 {
+		return []CertificateFound{{Path: file, Problem: "it holds no certificate"}}
+	}
+	return found
 }

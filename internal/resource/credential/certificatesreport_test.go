@@ -47,3 +47,21 @@ func TestCertificatesReport(t *testing.T) {
 		t.Errorf("it finds %q", got)
 	}
 }
+
+func TestCertificatesReportDuringRotation(t *testing.T) {
+	env := fake.New("m", nil).Env(nil)
+	old, next := resourcetest.Ours(), resourcetest.NewCA()
+	leaf, _ := resourcetest.Pair(next, pki.Request{CommonName: "kube-apiserver", Server: true,
+		Algorithm: pki.ECDSAP256, Validity: time.Hour}, 0)
+	resourcetest.Lay(t, env, "/etc/kubernetes/pki/apiserver.crt", leaf+string(next.Certificate))
+	resourcetest.Lay(t, env, "/etc/kubernetes/pki/ca.crt", string(old.Certificate)+string(next.Certificate))
+	found, err := credential.CertificatesReport{}.Look(t.Context(), env)
+	if err != nil {
+		t.Fatal(err)
+	}
+	c := found.([]credential.CertificateFound)
+	if len(c) != 3 || c[0].Issuer != "kubernetes" || c[0].IssuerKeyID != c[2].KeyID || c[1].KeyID == c[2].KeyID ||
+		c[1].IssuerKeyID != c[1].KeyID {
+		t.Errorf("it finds %+v", c)
+	}
+}
