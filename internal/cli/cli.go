@@ -120,7 +120,7 @@ touched; with "plan --detailed-exitcode": there is something to do · 130 interr
 		newJoinCommand(components), newKubeconfig(components), newLogs(components), newMachines(),
 		newNetwork(components), newNode(components), newPlan(components), newRecoverConfig(), newReset(components),
 		newRestore(components), newRuns(), newSchema(), newSize(), newStatus(components), newSupportBundle(components),
-		newValidate(), newAuthorize(), newVersion())
+		newValidate(), newAuthorize(), newCertificates(components), newVersion())
 	markUsageErrors(root)
 	completed(root)
 	narrow(root)

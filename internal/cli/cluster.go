@@ -10,6 +10,7 @@ import (
 	"os"
 	"os/user"
 	"path/filepath"
+	"slices"
 	"sync"
 	"time"
 
@@ -46,7 +47,7 @@ type clusterFlags struct {
 	lockFirst      bool   // the command applies, and does nothing before
 	bundleOptional bool   // the command goes on without a bundle
 	only           string // the one host that it is about; empty for all
-	planes         bool   // it is about the control planes alone
+	planes         bool   // it is about the control planes alone, besides that host
 }
 
 // add adds them; shorthand is that of --output.
@@ -180,11 +181,10 @@ func (f *clusterFlags) open(c *cobra.Command, in input, doing string) (w *work, 
 		return nil, usageError{fmt.Errorf("%s: %w", name, err)}
 	}
 	if f.only != "" {
-		if err := w.limit(f.only); err != nil {
+		if err := w.limit(f.only, f.planes); err != nil {
 			return nil, err
 		}
-	}
-	if f.planes {
+	} else if f.planes {
 		w.limitTo(w.cluster.With(v1alpha1.ControlPlane))
 	}
 	o := converge.Options{Cluster: w.cluster, File: in.content, LockTimeout: f.lockTimeout, LockFirst: f.lockFirst,
@@ -274,17 +274,18 @@ func (f *clusterFlags) answer(c *cobra.Command, found any, healthy bool, show fu
 	return err
 }
 
-// limit has the work be about one host of the cluster.
-func (w *work) limit(host string) error {
-	h := w.cluster.Host(host)
-	if h == nil {
+// limit has the work be about one host of the cluster, and about its control planes if they are wanted.
+func (w *work) limit(host string, planes bool) error {
+	if w.cluster.Host(host) == nil {
 		var names []string
 		for _, h := range w.cluster.Hosts {
 			names = append(names, h.Name)
 		}
 		return usageError{fmt.Errorf("the cluster file has no host %s; it has %s", host, fewNames(names))}
 	}
-	w.limitTo([]v1alpha1.Host{*h})
+	w.limitTo(slices.DeleteFunc(slices.Clone(w.cluster.Hosts), func(other v1alpha1.Host) bool {
+		return other.Name != host && (!planes || !slices.Contains(other.Roles, v1alpha1.ControlPlane))
+	}))
 	return nil
 }
 

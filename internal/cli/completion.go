@@ -45,7 +45,7 @@ func completeFlags(c *cobra.Command) {
 		roles = append(roles, string(r))
 	}
 	for name, of := range map[string]choices{"output": only("text", "json"), "role": only(roles...),
-		"kubernetes": versions, "from": hosts} {
+		"kubernetes": versions, "from": hosts, "host": hosts} {
 		if c.Flag(name) != nil {
 			// a flag that comes from the command above has it already
 			_ = c.RegisterFlagCompletionFunc(name, offer(true, of))

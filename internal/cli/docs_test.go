@@ -43,6 +43,7 @@ var needMachines = []struct{ command, test string }{
 	{"bundle show", "TestBundles"},
 	{"bundle unpack", "TestBundles"},
 	{"bundle verify", "TestBundles"},
+	{"certificates", "TestRotation"},
 	{"check", "TestCluster"},
 	{"doctor", "TestCluster"},
 	{"etcd recover", "TestMembersComeAndGo"},

@@ -13,7 +13,8 @@ const helpColumns = 80
 func narrow(root *cobra.Command) {
 	usage := root.UsageTemplate()
 	root.SetUsageTemplate(strings.NewReplacer(".LocalFlags.FlagUsages", ".LocalFlags.FlagUsagesWrapped 80",
-		".InheritedFlags.FlagUsages", ".InheritedFlags.FlagUsagesWrapped 80").Replace(usage))
+		".InheritedFlags.FlagUsages", ".InheritedFlags.FlagUsagesWrapped 80",
+		"more information about", "more about").Replace(usage))
 	var all func(c *cobra.Command)
 	all = func(c *cobra.Command) {
 		c.Long = folded(c.Long, helpColumns)

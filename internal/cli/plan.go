@@ -72,9 +72,8 @@ Exits with 0 if the plan could be made, 1 if something blocks it: an unreachable
 			if err != nil {
 				return err
 			}
-			n := p.Counts()
-			if len(p.Missing) > 0 || n.Unknown > 0 || n.Blocked > 0 || p.Blocked() {
-				return errors.New("the plan is incomplete: see above what blocks it")
+			if err := checkComplete(p); err != nil {
+				return err
 			}
 			if out != "" {
 				if err := savePlan(p, w.saved, out); err != nil {
@@ -104,6 +103,14 @@ Exits with 0 if the plan could be made, 1 if something blocks it: an unreachable
 	c.MarkFlagsMutuallyExclusive("to", "kubernetes")
 	c.Flags().BoolVar(&full, "full", false, "show all lines of files that change")
 	return c
+}
+
+// checkComplete fails for a plan that something blocks.
+func checkComplete(p *plan.Plan) error {
+	if n := p.Counts(); len(p.Missing) > 0 || n.Unknown > 0 || n.Blocked > 0 || p.Blocked() {
+		return errors.New("the plan is incomplete: see above what blocks it")
+	}
+	return nil
 }
 
 // planJSON is a plan for JSON output. Of each problem it says whether it blocks, which other findings say nothing of.

@@ -1,0 +1,196 @@
+package cli
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+	"maps"
+	"path"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/kubewright/kubewright/internal/converge"
+	"github.com/kubewright/kubewright/internal/resource/credential"
+	"github.com/kubewright/kubewright/internal/rotation"
+	"github.com/kubewright/kubewright/internal/ui"
+)
+
+func newCertificates(components Components) *cobra.Command {
+	f := &clusterFlags{components: components}
+	c := &cobra.Command{
+		Use:     "certificates [FILE]",
+		Aliases: []string{"certs"},
+		Short:   "List keys and certificates; rotate CAs and keys",
+		Long: `Lists the keys of a cluster, and the certificates on its hosts by who signed them. Certificates that are
+alike share a row, with the earliest expiry. FILE is cluster.yaml by default.
+
+Kubelets renew their certificates, a timer on each host renews the others, and CAs are rotated.
+
+Exits with 1 if a certificate is expired or unreadable, or a host is unreachable.`,
+		Example: "  kubewright certificates\n  kubewright certificates prod.yaml --host cp1\n" +
+			"  kubewright certificates rotate --ca kubernetes",
+		Args: cobra.MaximumNArgs(1),
+		RunE: func(c *cobra.Command, args []string) error {
+			in, err := readInput(c, args, false)
+			if err != nil {
+				return err
+			}
+			f.planes = f.only != "" // they know the keys
+			w, err := f.open(c, in, "certificates")
+			if err != nil {
+				return err
+			}
+			defer w.Close()
+			list, err := w.Certificates(c.Context(), f.only)
+			if err != nil {
+				return err
+			}
+			w.Close()
+			return f.answer(c, list, list.Healthy, func(out io.Writer) error {
+				_, err := io.WriteString(out, keyTable(list)+certificateTable(list)+certificateProblems(list))
+				return err
+			})
+		},
+	}
+	f.addOutput(c, "o")
+	f.addHosts(c)
+	c.Flags().StringVar(&f.only, "host", "", "list the certificates of this host alone")
+	c.AddCommand(newCertificatesRotate(components), newCertificatesDistrust(components),
+		newCertificatesForget(components))
+	return c
+}
+
+func keyTable(list converge.CertificateList) string {
+	if list.NoKeys != "" {
+		return paragraph("The keys are unknown: " + list.NoKeys)
+	}
+	const row = "%-16s  %-10v  %s\n"
+	text := fmt.Sprintf(row, "KEY", "GENERATION", "STAGE")
+	for _, k := range list.Keys {
+		stage := string(k.Stage)
+		switch {
+		case k.Generation == 0:
+			continue
+		case k.Stage != rotation.Done:
+			stage += " (rotation in progress)"
+		case k.Bridged:
+			stage += " (cross-signed by an earlier CA)"
+		}
+		text += fmt.Sprintf(row, k.Name, k.Generation, stage)
+	}
+	return text
+}
+
+// certificateRow stands for certificates that are alike; it is the one that expires first.
+type certificateRow struct {
+	converge.ListedCertificate
+	hosts map[string]bool
+}
+
+// certificateRows are ordered by signer, CAs before what they signed.
+func certificateRows(all []converge.ListedCertificate) []certificateRow {
+	rows := map[[5]string]certificateRow{}
+	for _, c := range all {
+		if c.Problem != "" {
+			continue
+		}
+		key := [5]string{c.Issuer, c.IssuerKeyID, "leaf", certificateName(c.Path)}
+		if c.CA {
+			key[2], key[4] = "ca", c.Name+c.KeyID
+		}
+		row, known := rows[key]
+		if !known {
+			row.hosts = map[string]bool{}
+		}
+		if !known || c.Until.Before(row.Until) {
+			row.ListedCertificate = c
+		}
+		row.hosts[c.Host] = true
+		rows[key] = row
+	}
+	var list []certificateRow
+	for _, key := range slices.SortedFunc(maps.Keys(rows),
+		func(a, b [5]string) int { return slices.Compare(a[:], b[:]) }) {
+		list = append(list, rows[key])
+	}
+	return list
+}
+
+// certificateName is a short name of a file: "etcd/peer", "admin.conf", "kubelet-client".
+func certificateName(file string) string {
+	if name, ok := strings.CutPrefix(file, credential.PKIDir+"/"); ok {
+		return strings.TrimSuffix(name, ".crt")
+	}
+	return strings.TrimSuffix(path.Base(file), "-current.pem")
+}
+
+func certificateTable(list converge.CertificateList) string {
+	const row = "%-32s  %5v  %-10s  %-11s  %s\n"
+	var b strings.Builder
+	last := ""
+	for i, r := range certificateRows(list.Certificates) {
+		if i == 0 {
+			fmt.Fprintf(&b, "\n"+row, "CERTIFICATE", "HOSTS", "EXPIRES", "USED BY", "RENEWED BY")
+		}
+		if signer := "Signed by " + ui.Cut(r.Issuer, 54) + keyHint(r.IssuerKeyID) + ":\n"; signer != last {
+			b.WriteString(signer)
+			last = signer
+		}
+		name := certificateName(r.Path)
+		if r.CA && r.KeyID != r.IssuerKeyID { // an intermediate, which heads rows of its own
+			name += keyHint(r.KeyID)
+		}
+		fmt.Fprintf(&b, row, "  "+ui.Cut(name, 30), len(r.hosts), r.Until.Format(time.DateOnly), orDash(r.UsedBy),
+			r.RenewedBy)
+	}
+	return b.String()
+}
+
+// keyHint tells CAs of one name apart.
+func keyHint(id string) string {
+	if id == "" {
+		return ""
+	}
+	return fmt.Sprintf(" (key %.8s)", id)
+}
+
+// certificateProblems has a paragraph for each problem, however many hosts have it.
+func certificateProblems(list converge.CertificateList) string {
+	on := map[string][]string{}
+	for _, c := range list.Certificates {
+		var problem string
+		switch {
+		case c.State != converge.Healthy:
+			problem = "Error: " + c.Path + ": " + cmp.Or(c.Problem, "it is expired")
+		case c.Near:
+			problem = "Warning: " + c.Path + ": it expires soon"
+		default:
+			continue
+		}
+		on[problem] = append(on[problem], c.Host)
+	}
+	text := ""
+	for _, problem := range slices.Sorted(maps.Keys(on)) {
+		text += paragraph(problem + ", on " + fewNames(slices.Compact(on[problem])))
+	}
+	const reasons = 5 // each has its own, with its address
+	unknown := slices.Sorted(maps.Keys(list.Unknown))
+	for _, host := range unknown[:min(reasons, len(unknown))] {
+		text += paragraph("Error: the certificates of " + host + " are unknown: " + list.Unknown[host])
+	}
+	if len(unknown) > reasons {
+		text += paragraph("Error: so are those of " + fewNames(unknown[reasons:]))
+	}
+	if text == "" {
+		return ""
+	}
+	return "\n" + text + "\"kubewright status\" says what to do.\n"
+}
+
+// paragraph is a text within 80 columns, with further lines indented.
+func paragraph(text string) string {
+	return strings.ReplaceAll(folded(text, helpColumns-2), "\n", "\n  ") + "\n"
+}

@@ -1,0 +1,26 @@
+package cli
+
+import (
+	"github.com/spf13/cobra"
+
+	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/converge"
+	"github.com/kubewright/kubewright/internal/rotation"
+)
+
+func newCertificatesDistrust(components Components) *cobra.Command {
+	k := &keyEdit{want: distrustedKey, offered: []rotation.Name{rotation.Kubernetes, rotation.Etcd,
+		rotation.FrontProxy, rotation.Kubelet, rotation.ServiceAccounts}}
+	return k.command(components, &cobra.Command{
+		Use:   "distrust",
+		Short: "Have a rotation stop waiting for users of the old key",
+		Long: `Sets "distrust" of a key in the cluster file, and shows the plan. Once that is applied, the rotation in
+progress blocks the old key: certificates and tokens that it signed stop working. No new key is made.`,
+		Example: "  kubewright certificates distrust --ca kubernetes\n" +
+			"  kubewright certificates distrust --service-accounts --apply",
+	})
+}
+
+func distrustedKey(_ v1alpha1.Authority, has converge.KeyStatus) (v1alpha1.Authority, []string, error) {
+	return v1alpha1.Authority{Generation: has.Generation, Distrust: has.Generation - 1}, nil, checkRotated(has)
+}

@@ -1,0 +1,151 @@
+package cli
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/clusterfile"
+	"github.com/kubewright/kubewright/internal/converge"
+	"github.com/kubewright/kubewright/internal/rotation"
+)
+
+// keyEdit is a command that changes what the cluster file says of keys, by what the cluster has.
+type keyEdit struct {
+	// offered are the keys that can be chosen.
+	offered []rotation.Name
+	// want is what the file shall say of a key at least, and what the user should know.
+	want func(file v1alpha1.Authority, has converge.KeyStatus) (v1alpha1.Authority, []string, error)
+	all  bool
+}
+
+// command gives a command its flags and its work.
+func (k *keyEdit) command(components Components, c *cobra.Command) *cobra.Command {
+	e := newNodeEdit(components, c.Flags().StringP("file", "f", clusterFile, "cluster file"))
+	e.plans = true
+	e.add(c)
+	chosen := k.addChoice(c)
+	c.Args = cobra.NoArgs
+	c.RunE = func(c *cobra.Command, _ []string) error {
+		names, err := chosen()
+		if err != nil {
+			return usageError{err}
+		}
+		return e.edit(c, func(in input) ([]byte, error) {
+			f := clusterFlags{accept: e.f.accept, sudoCommand: e.f.sudoCommand, planes: true}
+			w, err := f.open(c, in, "certificates")
+			if err != nil {
+				return nil, err
+			}
+			keys, err := w.KnownKeys()
+			w.Close()
+			if err != nil {
+				return nil, fmt.Errorf("%s is left as it is: %w", in.name, err)
+			}
+			content, notes, err := k.change(in, names, keys)
+			if err != nil {
+				return nil, usageError{err}
+			}
+			for _, note := range notes {
+				fmt.Fprintln(c.ErrOrStderr(), "Note:", note)
+			}
+			return content, nil
+		})
+	}
+	return c
+}
+
+// addChoice adds the flags that choose keys, and returns what reads them.
+func (k *keyEdit) addChoice(c *cobra.Command) func() ([]rotation.Name, error) {
+	var cas, flags []string
+	others := map[rotation.Name]*bool{}
+	for _, name := range k.offered {
+		if flags = append(flags, name.Flag()); name.CA() != "" {
+			cas = append(cas, string(name))
+		} else {
+			others[name] = c.Flags().Bool(string(name), false, name.Title())
+		}
+	}
+	named := c.Flags().StringSlice("ca", nil, "a CA: "+strings.Join(cas, ", ")+"; may be repeated")
+	_ = c.RegisterFlagCompletionFunc("ca", offer(true, only(cas...))) // the flag is there
+	return func() (names []rotation.Name, _ error) {
+		for _, ca := range *named {
+			if !slices.Contains(cas, ca) {
+				return nil, fmt.Errorf("--ca %q: expected one of %s", ca, strings.Join(cas, ", "))
+			}
+		}
+		for _, name := range k.offered {
+			if slices.Contains(*named, string(name)) || others[name] != nil && *others[name] {
+				names = append(names, name)
+			}
+		}
+		if len(names) == 0 && !k.all {
+			return nil, fmt.Errorf("name a key: %s", strings.Join(flags, ", "))
+		}
+		return names, nil
+	}
+}
+
+// change is the file with what is wanted of the keys. It lowers no number.
+func (k *keyEdit) change(in input, names []rotation.Name, keys []converge.KeyStatus) ([]byte, []string, error) {
+	spec, err := v1alpha1.Parse(in.name, in.content)
+	if err != nil {
+		return nil, nil, err
+	}
+	var notes []string
+	for _, name := range k.offered {
+		has := converge.KeyStatus{Name: name}
+		if i := slices.IndexFunc(keys, func(k converge.KeyStatus) bool { return k.Name == name }); i >= 0 {
+			has = keys[i]
+		}
+		if !slices.Contains(names, name) && (!k.all || has.Generation == 0) {
+			continue
+		}
+		if why := converge.WithoutKey(spec, name); why != "" {
+			return nil, nil, fmt.Errorf("%s: %s", name.Flag(), why)
+		}
+		was := keyInFile(spec, name)
+		want, more, err := k.want(was, has)
+		if err != nil {
+			return nil, nil, fmt.Errorf("%s: %w", name.Flag(), err)
+		}
+		notes = append(notes, more...)
+		for _, f := range []struct {
+			field     string
+			was, want int
+		}{
+			{".generation", was.Generation, want.Generation}, // first: the others must be below it
+			{".distrust", was.Distrust, want.Distrust}, {".forget", was.Forget, want.Forget},
+		} {
+			if f.want <= f.was {
+				continue
+			}
+			if in.content, err = clusterfile.Set(in.name, in.content, name.Field()+f.field, f.want); err != nil {
+				return nil, nil, err
+			}
+		}
+	}
+	return in.content, notes, nil
+}
+
+// keyInFile is what a cluster file says of a key, in the form that has all fields.
+func keyInFile(spec *v1alpha1.Cluster, name rotation.Name) v1alpha1.Authority {
+	cas, accounts := spec.Certificates.Authorities, spec.Certificates.ServiceAccounts
+	return map[rotation.Name]v1alpha1.Authority{
+		rotation.Kubernetes: cas.Kubernetes, rotation.Etcd: cas.Etcd, rotation.FrontProxy: cas.FrontProxy,
+		rotation.Kubelet: cas.Kubelet, rotation.Encryption: {Generation: spec.Encryption.Generation},
+		rotation.ServiceAccounts: {Generation: accounts.Generation, Distrust: accounts.Distrust},
+	}[name]
+}
+
+// checkRotated refuses a key that has no earlier generation.
+func checkRotated(has converge.KeyStatus) error {
+	if has.Generation > 1 {
+		return nil
+	}
+	return fmt.Errorf("%s has no earlier generation in the cluster; \"kubewright certificates rotate %s --apply\" "+
+		"makes a new one", has.Name.Title(), has.Name.Flag())
+}

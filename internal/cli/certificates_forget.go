@@ -1,0 +1,24 @@
+package cli
+
+import (
+	"github.com/spf13/cobra"
+
+	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/converge"
+	"github.com/kubewright/kubewright/internal/rotation"
+)
+
+func newCertificatesForget(components Components) *cobra.Command {
+	k := &keyEdit{want: forgottenKey, offered: []rotation.Name{rotation.Kubernetes, rotation.FrontProxy}}
+	return k.command(components, &cobra.Command{
+		Use:   "forget",
+		Short: "Drop the cross certificate of a rotated CA",
+		Long: `Sets "forget" of a CA in the cluster file, and shows the plan. Once that is applied, API servers stop
+sending the cross certificate, and clients that know only an old CA no longer recognize them.`,
+		Example: "  kubewright certificates forget --ca kubernetes --apply",
+	})
+}
+
+func forgottenKey(_ v1alpha1.Authority, has converge.KeyStatus) (v1alpha1.Authority, []string, error) {
+	return v1alpha1.Authority{Generation: has.Generation, Forget: has.Generation - 1}, nil, checkRotated(has)
+}

@@ -1,0 +1,127 @@
+package cli
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/converge"
+	"github.com/kubewright/kubewright/internal/resource/credential"
+	"github.com/kubewright/kubewright/internal/rotation"
+)
+
+func someKeys() []converge.KeyStatus {
+	return []converge.KeyStatus{
+		{Name: rotation.Kubernetes, Generation: 3, Stage: rotation.Issued},
+		{Name: rotation.Etcd, Generation: 1, Stage: rotation.Done},
+		{Name: rotation.FrontProxy, Generation: 2, Stage: rotation.Done, Bridged: true},
+		{Name: rotation.Kubelet},
+		{Name: rotation.ServiceAccounts, Generation: 1, Stage: rotation.Done},
+		{Name: rotation.Encryption, Generation: 1, Stage: rotation.Done},
+	}
+}
+
+func TestCertificatesOfManyHosts(t *testing.T) {
+	list := converge.CertificateList{Keys: someKeys(), Unknown: map[string]string{}}
+	for i := range 5000 {
+		host := fmt.Sprintf("w%04d", i)
+		if i >= 4900 {
+			list.Unknown[host] = "the host is unreachable: no route to " + host
+			continue
+		}
+		add := func(file, signer, user, renewer string, days int) *converge.ListedCertificate {
+			c := converge.ListedCertificate{UsedBy: user, RenewedBy: renewer}
+			c.Host, c.State = host, converge.Healthy
+			c.CertificateFound = credential.CertificateFound{Path: file, Issuer: "kubernetes", IssuerKeyID: signer,
+				KeyID: signer, CA: renewer == "rotation", Until: time.Date(2027, 1, days, 0, 0, 0, 0, time.UTC)}
+			list.Certificates = append(list.Certificates, c)
+			return &list.Certificates[len(list.Certificates)-1]
+		}
+		signers := []string{"0a1b2c3d4e", "f9e8d7c6b5"}
+		add("/etc/kubernetes/pki/ca.crt", signers[0], "all", "rotation", 1000)
+		add("/etc/kubernetes/pki/ca.crt", signers[1], "all", "rotation", 3000)
+		add("/var/lib/kubelet/pki/kubelet-client-current.pem", signers[i%2], "kubelet", "kubelet",
+			100-i%100).Near = i%100 > 70
+		if i < 2 {
+			c := add("/etc/kubernetes/controller-manager.conf", signers[1], "controllers", "timer", -9)
+			c.State, c.Problem = converge.Unhealthy, []string{"", "it holds no certificate"}[i]
+		}
+	}
+	text := keyTable(list) + certificateTable(list) + certificateProblems(list)
+	sameText(t, "certificates.golden", text)
+	for line := range strings.SplitSeq(text, "\n") {
+		if len(line) > 80 {
+			t.Errorf("too wide: %s", line)
+		}
+	}
+}
+
+func TestKeyEdits(t *testing.T) {
+	const head = "apiVersion: kubewright.dev/v1alpha1\nkind: Cluster\nname: a\n" +
+		"hosts: [{name: m1, address: 10.0.0.11, roles: [control-plane]}]\n"
+	rotate := func(distrust, all bool) keyEdit {
+		return keyEdit{all: all,
+			want: func(file v1alpha1.Authority, has converge.KeyStatus) (v1alpha1.Authority, []string, error) {
+				want, notes := rotatedKey(file, has, distrust)
+				return want, notes, nil
+			}}
+	}
+	plain, distrust, forget := rotate(false, false), keyEdit{want: distrustedKey}, keyEdit{want: forgottenKey}
+	const ahead = "certificates: {authorities: {kubernetes: {generation: 9, distrust: 7}}}"
+	for _, c := range []struct {
+		edit             keyEdit
+		name             rotation.Name
+		file, want, says string // want has generation, distrust and forget
+	}{
+		{plain, rotation.Etcd, "", "etcd 2 0 0;", ""},
+		{plain, rotation.Kubernetes, "", "kubernetes 4 0 0;", "certificates distrust --ca kubernetes"},
+		{plain, rotation.Etcd, "certificates: {authorities: {etcd: {certificate: a.crt}}}", "etcd 2 0 0;", "a.crt"},
+		{rotate(true, false), rotation.Kubernetes, ahead, "kubernetes 9 8 0;", "to 9, follows"},
+		{rotate(true, false), rotation.Kubelet, "", "kubelet 1 0 0;", ""},
+		{rotate(true, true), "", "",
+			"kubernetes 4 3 0;etcd 2 1 0;front-proxy 3 2 0;service-accounts 2 1 0;encryption 2 0 0;", "follows"},
+		{plain, rotation.Encryption, "encryption: {provider: none}", "", "there is no key"},
+		{plain, rotation.Etcd, "etcd: {external: {endpoints: ['https://e:2379'], ca: a, certificate: b, key: c}}", "",
+			"--ca etcd: etcd is external"},
+		{distrust, rotation.Kubernetes, "", "kubernetes 3 2 0;", ""},
+		{distrust, rotation.Kubernetes, ahead, "kubernetes 9 7 0;", ""},
+		{distrust, rotation.ServiceAccounts, "", "", "no earlier generation"},
+		{forget, rotation.FrontProxy, "", "front-proxy 2 0 1;", ""},
+		{forget, rotation.Etcd, "", "", "no earlier generation"},
+	} {
+		c.edit.offered = rotation.Names()
+		in := input{name: clusterFile, content: []byte(head + c.file)}
+		for range 2 { // the second time changes nothing
+			content, notes, err := c.edit.change(in, []rotation.Name{c.name}, someKeys())
+			got, says := "", strings.Join(notes, "\n")
+			if err != nil {
+				says = err.Error()
+			} else if spec, err := v1alpha1.Parse(in.name, content); err == nil {
+				in.content = content
+				for _, name := range rotation.Names() {
+					if k := keyInFile(spec, name); k.Generation > 0 {
+						got += fmt.Sprintf("%s %d %d %d;", name, k.Generation, k.Distrust, k.Forget)
+					}
+				}
+			}
+			if got != c.want || !strings.Contains(says, c.says) || c.says == "" && says != "" {
+				t.Errorf("%s of %q: %q, %q; want %q, %q", c.name, c.file, got, says, c.want, c.says)
+			}
+		}
+	}
+}
+
+func TestCertificatesUsage(t *testing.T) {
+	for args, want := range map[string]string{
+		"rotate": "name a key", "rotate --ca root": "kubernetes, etcd, front-proxy, kubelet",
+		"rotate --all --yes": "--yes is for --apply", "rotate --encryption -f none.yaml": "none.yaml",
+		"distrust --encryption": "unknown flag", "forget --ca etcd": "one of kubernetes, front-proxy",
+	} {
+		if _, err := said(strings.Fields("certs " + args)...); exitCode(err) != exitUsage ||
+			!strings.Contains(err.Error(), want) {
+			t.Errorf("%s: %v", args, err)
+		}
+	}
+}
