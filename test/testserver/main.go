@@ -1,5 +1,5 @@
-// Command testserver is what tests and the demo run in Pods: a web server, a client, and a webhook that refuses
-// everything. It writes its own image, so that nothing has to be built or pulled for it.
+// Command testserver is what tests and the demo run in Pods: a web server, clients, and webhooks. It writes its own
+// image, so that nothing has to be built or pulled for it.
 package main
 
 import (
@@ -17,6 +17,9 @@ const usage = `usage:
   testserver serve PORT                    answers /hostname and /healthz
   testserver connect HOST:PORT             ends well if somebody listens there
   testserver deny PORT CERTIFICATE KEY     an admission webhook that refuses every request
+  testserver admit PORT CERTIFICATE KEY    one that admits every request, with a warning
+  testserver old-client                    in a Pod: asks the API with the token and CA of its start
+  testserver asker POD                     in a Pod: has the API ask a webhook, metrics-server, and for the log of POD
   testserver registry PORT PASSWORDFILE    a registry with logins that has the image of this program
   testserver proxy PORT TO PASSWORDFILE    an HTTP proxy with a login that leads to the local port TO
   testserver image                         writes an image of this program, for "ctr images import"`
@@ -41,8 +44,8 @@ func run(args []string) error {
 			return err
 		}
 		return c.Close()
-	case len(args) == 4 && args[0] == "deny":
-		http.HandleFunc("/", deny)
+	case len(args) == 4 && (args[0] == "deny" || args[0] == "admit"):
+		http.HandleFunc("/", func(w http.ResponseWriter, r *http.Request) { judge(w, r, args[0] == "admit") })
 		return http.ListenAndServeTLS(":"+args[1], args[2], args[3], nil)
 	case len(args) == 3 && args[0] == "registry", len(args) == 4 && args[0] == "proxy":
 		password, err := os.ReadFile(args[len(args)-1])
@@ -53,6 +56,11 @@ func run(args []string) error {
 			return serveProxy(args[1], args[2], string(password))
 		}
 		return serveRegistry(args[1], string(password))
+	case len(args) == 1 && args[0] == "old-client":
+		return oldClient()
+	case len(args) == 2 && args[0] == "asker":
+		asker(args[1])
+		return nil
 	case len(args) == 1 && args[0] == "image":
 		return writeImage(os.Stdout)
 	}
@@ -68,8 +76,8 @@ func hostname(w http.ResponseWriter, _ *http.Request) {
 	_, _ = fmt.Fprint(w, name) // a client that left needs no answer
 }
 
-// deny answers an AdmissionReview (admission.k8s.io/v1).
-func deny(w http.ResponseWriter, r *http.Request) {
+// judge answers an AdmissionReview (admission.k8s.io/v1).
+func judge(w http.ResponseWriter, r *http.Request, allowed bool) {
 	var review struct {
 		APIVersion string `json:"apiVersion"`
 		Kind       string `json:"kind"`
@@ -81,10 +89,14 @@ func deny(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, err.Error(), http.StatusBadRequest)
 		return
 	}
+	response := map[string]any{"uid": review.Request.UID, "allowed": allowed}
+	if allowed {
+		response["warnings"] = []string{"admitted by the test"}
+	} else {
+		response["status"] = map[string]any{"message": "refused by the test"}
+	}
 	w.Header().Set("Content-Type", "application/json")
 	_ = json.NewEncoder(w).Encode(map[string]any{
-		"apiVersion": review.APIVersion, "kind": review.Kind,
-		"response": map[string]any{"uid": review.Request.UID, "allowed": false,
-			"status": map[string]any{"message": "refused by the test"}},
+		"apiVersion": review.APIVersion, "kind": review.Kind, "response": response,
 	})
 }

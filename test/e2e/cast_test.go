@@ -1,0 +1,214 @@
+package e2e
+
+import (
+	"context"
+	"encoding/base64"
+	"fmt"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/kubewright/kubewright/internal/machines"
+	"github.com/kubewright/kubewright/internal/pki"
+)
+
+// castWebhook is all but the clients. It takes the webhook's certificate, its key, and the CA.
+const castWebhook = `apiVersion: v1
+kind: ServiceAccount
+metadata: {name: cast, namespace: default}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata: {name: cast}
+rules:
+- {apiGroups: [""], resources: [serviceaccounts, pods/log], verbs: [get]}
+- {apiGroups: [""], resources: [configmaps], verbs: [create]}
+- {apiGroups: [metrics.k8s.io], resources: [nodes], verbs: [list]}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRoleBinding
+metadata: {name: cast}
+roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: cast}
+subjects: [{kind: ServiceAccount, name: cast, namespace: default}]
+---
+apiVersion: v1
+kind: Secret
+metadata: {name: cast, namespace: default}
+data: {tls.crt: "%s", tls.key: "%s"}
+---
+apiVersion: v1
+kind: Pod
+metadata: {name: webhook, namespace: default, labels: {app: cast}}
+spec:
+  nodeName: m4
+  automountServiceAccountToken: false
+  volumes: [{name: tls, secret: {secretName: cast}}]
+  containers:
+  - name: webhook
+    image: "` + testImage + `"
+    imagePullPolicy: Never
+    args: [admit, "8443", /tls/tls.crt, /tls/tls.key]
+    volumeMounts: [{name: tls, mountPath: /tls}]
+---
+apiVersion: v1
+kind: Service
+metadata: {name: cast, namespace: default}
+spec: {selector: {app: cast}, ports: [{port: 443, targetPort: 8443}]}
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingWebhookConfiguration
+metadata: {name: cast}
+webhooks:
+- name: cast.kubewright.dev
+  admissionReviewVersions: [v1]
+  sideEffects: None
+  failurePolicy: Fail
+  objectSelector: {matchLabels: {cast: asked}}
+  rules: [{apiGroups: [""], apiVersions: [v1], resources: [configmaps], operations: [CREATE]}]
+  clientConfig: {service: {name: cast, namespace: default}, caBundle: "%s"}
+`
+
+// castClient takes the name of a Pod, and its arguments.
+const castClient = `apiVersion: v1
+kind: Pod
+metadata: {name: %s, namespace: default}
+spec:
+  nodeName: m4
+  serviceAccountName: cast
+  terminationGracePeriodSeconds: 1
+  containers:
+  - {name: client, image: "` + testImage + `", imagePullPolicy: Never, args: [%s]}
+`
+
+// cast are those who notice a careless rotation, all on m4: the Pods old-client, webhook and asker.
+type cast struct {
+	o    operator
+	read map[string]int // lines, by log file
+	// by kind of request: how many were made and which failed since the last report; how many succeeded in a row
+	made   map[string]int
+	failed map[string][]string
+	streak map[string]int
+}
+
+func castRequests() []string { return []string{"old-client", "webhook", "aggregated", "logs"} }
+
+// cast starts them, and waits until all their requests succeed. m4 has the image from loaded.
+func (o operator) cast(t testing.TB) *cast {
+	t.Helper()
+	c := &cast{o, map[string]int{}, map[string]int{}, map[string][]string{}, map[string]int{}}
+	c.startWebhook(t)
+	c.startClient(t, "old-client", "old-client")
+	c.startClient(t, "asker", "asker, asker") // it reads its own log
+	wait(t, "the requests of the cast to succeed", func(ctx context.Context) error {
+		return c.counted(ctx, c.streak, 10, castRequests()...) // enough to meet each API server, most likely
+	})
+	c.failures(t) // those of the start do not count
+	return c
+}
+
+func (c *cast) startWebhook(t testing.TB) {
+	t.Helper()
+	file := func(name string) []byte { return []byte(c.o.on(t, "m1", "cat /etc/kubernetes/pki/"+name) + "\n") }
+	made := func(text []byte, err error) []byte {
+		if err != nil {
+			t.Fatalf("making the certificate of the webhook: %v", err)
+		}
+		return text
+	}
+	ca, key := pki.KeyPair{Certificate: file("ca.crt"), Key: file("ca.key")}, made(pki.NewKey(pki.ECDSAP256))
+	certificate := made(pki.Sign(ca, pki.Request{CommonName: "cast", DNSNames: []string{"cast.default.svc"},
+		Server: true, Algorithm: pki.ECDSAP256, Validity: 24 * time.Hour}, made(pki.NewRequest(key)), time.Now()))
+	dir, text := t.TempDir(), base64.StdEncoding.EncodeToString
+	c.o.write(t, filepath.Join(dir, "cast.yaml"),
+		fmt.Sprintf(castWebhook, text(certificate), text(key), text(ca.Certificate)))
+	c.o.copyTo(t, "m1", dir, "/root/cast")
+	c.o.kube(t, "create -f /root/cast/cast.yaml && rm -r /root/cast")
+	// A request succeeds without a webhook, too: only its warning proves that it is asked.
+	c.o.eventually(t, "the webhook to be asked", kubectl+"create --dry-run=server -f - 2>&1 <<'EOF'\n"+
+		"apiVersion: v1\nkind: ConfigMap\nmetadata: {name: cast, namespace: default, labels: {cast: asked}}\nEOF",
+		"admitted by the test")
+}
+
+func (c *cast) startClient(t testing.TB, name, args string) {
+	t.Helper()
+	c.o.kube(t, "create -f - <<'EOF'\n"+fmt.Sprintf(castClient, name, args)+"EOF")
+}
+
+// restartOldClient re-creates its Pod, and waits for its first request. Failures of the former one stay to be reported.
+func (c *cast) restartOldClient(t testing.TB) {
+	t.Helper()
+	wait(t, "the logs of the cast", c.collect) // they go with the Pod
+	c.o.kube(t, "delete pod old-client --timeout=5m")
+	wait(t, "the logs of the cast", c.collect)
+	before := c.made["old-client"]
+	c.startClient(t, "old-client", "old-client")
+	wait(t, "old-client to ask again", func(ctx context.Context) error {
+		return c.counted(ctx, c.made, before+1, "old-client")
+	})
+}
+
+// removeWebhook removes its configuration. Its Pod stays, for API servers that have not heard of that yet.
+func (c *cast) removeWebhook(t testing.TB) {
+	t.Helper()
+	c.o.kube(t, "delete validatingwebhookconfiguration cast")
+}
+
+// failures are those since the last call, with time and text, by kind of request. A kind without any has no entry.
+func (c *cast) failures(t testing.TB) map[string][]string {
+	t.Helper()
+	// The last call may have been a moment ago.
+	ctx, cancel := context.WithTimeout(t.Context(), 45*time.Second)
+	defer cancel()
+	if err := machines.Wait(ctx, "a request of each of the cast", func(ctx context.Context) error {
+		return c.counted(ctx, c.made, 1, castRequests()...)
+	}); err != nil {
+		t.Error(err)
+	}
+	t.Logf("requests of the cast: %v", c.made)
+	failed := c.failed
+	c.made, c.failed = map[string]int{}, map[string][]string{}
+	return failed
+}
+
+// counted collects, and says which kind of request has not come to a number in one of the counts.
+func (c *cast) counted(ctx context.Context, counts map[string]int, least int, kinds ...string) error {
+	if err := c.collect(ctx); err != nil {
+		return err
+	}
+	for _, kind := range kinds {
+		if failed := c.failed[kind]; counts[kind] < least {
+			return fmt.Errorf("%s has %d of %d; its last failure: %q", kind, counts[kind], least,
+				failed[max(0, len(failed)-1):])
+		}
+	}
+	return nil
+}
+
+// collect takes what is new in the logs on the node, since the way through the API is under test.
+func (c *cast) collect(ctx context.Context) error {
+	// The exit code says only that a Pod has no log at the moment.
+	r, err := c.o.Run(ctx, "m4", "cd /var/log/pods && grep -aH '' default_old-client_*/*/*.log default_asker_*/*/*.log")
+	if err != nil {
+		return err
+	}
+	lines := map[string]int{}
+	for line := range strings.Lines(r.Stdout) {
+		file, line, _ := strings.Cut(strings.TrimSpace(line), ":")
+		fields := strings.SplitN(line, " ", 5) // time, stream, F, kind, outcome
+		if lines[file]++; lines[file] <= c.read[file] || len(fields) < 5 {
+			continue
+		}
+		at, err := time.Parse(time.RFC3339Nano, fields[0])
+		if err != nil {
+			return fmt.Errorf("%s: %w", file, err)
+		}
+		c.read[file] = lines[file]
+		kind, outcome := fields[3], fields[4]
+		c.made[kind]++
+		if c.streak[kind]++; outcome != "ok" {
+			c.streak[kind], c.failed[kind] = 0, append(c.failed[kind], at.Local().Format(clock)+" "+outcome)
+		}
+	}
+	return nil
+}

@@ -1,0 +1,115 @@
+package main
+
+import (
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"io"
+	"log"
+	"net"
+	"net/http"
+	"os"
+	"strings"
+	"sync"
+	"syscall"
+	"time"
+)
+
+const inDefault = "/api/v1/namespaces/default/"
+
+// oldClient is a program that never reads its token and its CA again.
+func oldClient() error {
+	c, err := inCluster()
+	if err != nil {
+		return err
+	}
+	repeat("old-client", time.Second/2, func() error {
+		return c.ask(http.MethodGet, inDefault+"serviceaccounts/default", "")
+	})
+	return nil
+}
+
+// asker uses the ways on which an API server is itself a client, with the token and the CA of the moment.
+func asker(pod string) {
+	var all sync.WaitGroup
+	for _, r := range []struct{ name, method, path, body string }{
+		{"webhook", http.MethodPost, inDefault + "configmaps?dryRun=All",
+			`{"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "cast", "labels": {"cast": "asked"}}}`},
+		{"aggregated", http.MethodGet, "/apis/metrics.k8s.io/v1beta1/nodes", ""},
+		{"logs", http.MethodGet, inDefault + "pods/" + pod + "/log?tailLines=1", ""},
+	} {
+		all.Go(func() {
+			repeat(r.name, time.Second, func() error {
+				c, err := inCluster()
+				if err != nil {
+					return err
+				}
+				return c.ask(r.method, r.path, r.body)
+			})
+		})
+	}
+	all.Wait()
+}
+
+// repeat logs a line for each time: "NAME ok", or "NAME" and the error.
+func repeat(name string, every time.Duration, do func() error) {
+	for range time.Tick(every) {
+		outcome := "ok"
+		if err := do(); err != nil {
+			outcome = strings.Join(strings.Fields(err.Error()), " ")
+		}
+		log.Println(name, outcome)
+	}
+}
+
+// apiClient makes a new connection for each request: an open one would outlive the certificates that it was made by.
+type apiClient struct {
+	server, token string
+	http          *http.Client
+}
+
+func inCluster() (apiClient, error) {
+	const dir = "/var/run/secrets/kubernetes.io/serviceaccount/"
+	token, noToken := os.ReadFile(dir + "token")
+	ca, noCA := os.ReadFile(dir + "ca.crt")
+	roots := x509.NewCertPool()
+	roots.AppendCertsFromPEM(ca) // without any, each request says so
+	server := net.JoinHostPort(os.Getenv("KUBERNETES_SERVICE_HOST"), os.Getenv("KUBERNETES_SERVICE_PORT"))
+	return newAPIClient("https://"+server, string(token), roots), errors.Join(noToken, noCA)
+}
+
+func newAPIClient(server, token string, roots *x509.CertPool) apiClient {
+	return apiClient{server, token, &http.Client{Timeout: 20 * time.Second,
+		Transport: &http.Transport{DisableKeepAlives: true, TLSClientConfig: &tls.Config{RootCAs: roots}}}}
+}
+
+// ask retries once after what an API server does while it restarts.
+func (c apiClient) ask(method, path, body string) error {
+	status, err := c.once(method, path, body)
+	if status == http.StatusTooManyRequests || errors.Is(err, syscall.ECONNREFUSED) ||
+		errors.Is(err, syscall.ECONNRESET) {
+		time.Sleep(time.Second) // as client-go backs off
+		_, err = c.once(method, path, body)
+	}
+	return err
+}
+
+func (c apiClient) once(method, path, body string) (status int, err error) {
+	request, err := http.NewRequest(method, c.server+path, strings.NewReader(body))
+	if err != nil {
+		return 0, err
+	}
+	request.Header.Set("Authorization", "Bearer "+c.token)
+	request.Header.Set("Content-Type", "application/json")
+	reply, err := c.http.Do(request)
+	if err != nil {
+		return 0, err
+	}
+	defer func() { _ = reply.Body.Close() }()
+	said, err := io.ReadAll(reply.Body)
+	if reply.StatusCode >= http.StatusMultipleChoices {
+		err = fmt.Errorf("%s: %.600s", reply.Status, said)
+	}
+	return reply.StatusCode, err
+}
