@@ -315,7 +315,8 @@ func ownLimits(t *testing.T, o operator) {
 	t.Helper()
 	ssh := "ssh -F none -o BatchMode=yes -o UserKnownHostsFile=" + o.home + "/.ssh/known_hosts -i " + o.home +
 		"/.ssh/id_ed25519 root@" + ownAddress
-	expect(t, "limits of a session", "1048576 655350 unlimited", ssh+" 'ulimit -n; ulimit -u; ulimit -l'")
+	expect(t, "limits of a session", "1048576 1024 655350 unlimited",
+		ssh+" 'ulimit -Hn; ulimit -Sn; ulimit -u; ulimit -l'")
 	shell(t, "systemctl daemon-reload")
 	// Programs that call select(2) break if they are given more than 1,024 without asking.
 	expect(t, "limits of a service", "1048576 1024",
