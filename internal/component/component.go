@@ -53,8 +53,8 @@ type Context struct {
 	Certificates map[string]string
 	// Shared are digests of files that control planes share, by path.
 	Shared map[string]string
-	// Keys is the stage of each key, and Moves are what follows once all hosts are in it. Urgent says that a few
-	// broken workers do not hold that up.
+	// Keys is the stage of each key, and Moves are what follows once all hosts are in it. Urgent says that a
+	// distrusted key is to go: neither a few broken workers nor the rewriting of objects hold that up.
 	Keys   rotation.State
 	Moves  []rotation.Move
 	Urgent bool

@@ -110,7 +110,8 @@ func (r rotations) waits(m rotation.Move) []plan.Finding {
 	const back = "Bring them back, or take them out of the cluster file, and apply again"
 	w := &waiting{move: m}
 	needed := r.cluster.With(v1alpha1.ControlPlane)
-	if m.Name == rotation.Etcd {
+	// A member that misses the rewriting may be the one from which etcd is recovered.
+	if m.Name == rotation.Etcd || m.Name == rotation.Encryption && m.To == rotation.Retiring {
 		needed = slices.Concat(needed, r.cluster.MainEtcd().Hosts, r.cluster.EventsEtcd().Hosts)
 	}
 	w.on("hosts that do not answer", r.unreachable(needed), back)
@@ -121,7 +122,7 @@ func (r rotations) waits(m rotation.Move) []plan.Finding {
 		}
 	}
 	w.on("hosts to leave", leaving, "It goes on when they have")
-	w.on("another one", r.before(m), "It begins when that is done")
+	w.on("another one", r.before(m), "It goes on when that is done")
 	c := r.concern(m)
 	if w.all != nil || c == (concern{}) {
 		return w.all
@@ -143,11 +144,14 @@ func (r rotations) unreachable(hosts []v1alpha1.Host) (names []string) {
 	return names
 }
 
-// before is the rotation that has to end first: the first kubelet CA takes over from the Kubernetes CA.
+// before is the rotation that has to end first. The first kubelet CA takes over from the Kubernetes CA. Objects
+// are not rewritten while a stolen key is valid: one that a webhook refuses would keep it so.
 func (r rotations) before(m rotation.Move) []string {
 	kubelet := r.keys.State.Key(rotation.Kubelet)
 	other, moves := r.next(rotation.Kubernetes)
 	switch {
+	case m.Name == rotation.Encryption && m.To == rotation.Retiring && r.urgent():
+		return []string{"the distrusted key"}
 	case !m.Begins() || m.Expired:
 	case m.Name == rotation.Kubelet && !kubelet.Recorded() && moves && !other.Forgets():
 		return []string{rotation.Kubernetes.Title()}
@@ -173,7 +177,7 @@ func (r rotations) holders(w *waiting, c concern) {
 	if !w.move.Forgets() {
 		w.on("nodes that are not in the cluster file", slices.DeleteFunc(has.Nodes, func(node string) bool {
 			return r.cluster.Host(node) != nil
-		}), "What they have is not known: have them join again")
+		}), "What they have is not known: delete them, and have them join again afterwards")
 	}
 	if c.copies {
 		w.on("Pods that are older than the new CA", has.Pods, "Restart them, and apply again")
@@ -183,11 +187,13 @@ func (r rotations) holders(w *waiting, c concern) {
 		var uses []kubeapi.CredentialUse
 		for _, h := range r.cluster.With(v1alpha1.ControlPlane) {
 			var here []kubeapi.CredentialUse
-			get(h.Name, kubeapi.CredentialsReport{Tokens: c.tokens}, &here)
+			if !r.cluster.Audit.Disabled {
+				get(h.Name, kubeapi.CredentialsReport{Tokens: c.tokens}, &here)
+			}
 			uses = append(uses, here...)
 		}
 		if r.cluster.Audit.Disabled {
-			unknown = append(unknown, "the audit log (audit.disabled)")
+			w.on("you", []string{"without an audit log nobody knows who uses the old one"}, "Tell your users")
 		}
 		whom, remedy := "users with old kubeconfigs", "Have them use new ones (\"kubewright kubeconfig\")"
 		if c.tokens {

@@ -1,6 +1,7 @@
 package converge
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -11,6 +12,7 @@ import (
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/facts"
+	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/rotation"
 )
 
@@ -116,17 +118,28 @@ func (r *recordKeeper) content(ctx context.Context, live func(path string) ([]by
 }
 
 // restore has the record fit the files of a backup: it is the backup's where control planes have none.
-func (r *recordKeeper) restore(ctx context.Context, backup map[string][]byte) error {
+func (r *recordKeeper) restore(ctx context.Context, c *cluster.Cluster, hosts map[string]facts.Host,
+	backup map[string][]byte) error {
+	r.see(c, hosts)
 	record, err := r.current(ctx)
-	switch {
-	case err != nil:
-	case record.Serial == 0:
-		record, err = rotation.Parse(backup[rotation.RecordPath])
-	default:
+	if err != nil {
+		return err
+	}
+	own, encryption := record.Serial > 0, ""
+	if content := backup[rotation.EncryptionConfig]; !own && content != nil {
+		encryption = resource.DigestOf(content)
+	}
+	for _, h := range c.With(v1alpha1.ControlPlane) {
+		encryption = cmp.Or(encryption, hosts[h.Name].Kubernetes.Shared[rotation.EncryptionConfig])
+	}
+	if !own {
+		if record, err = rotation.Parse(backup[rotation.RecordPath]); err != nil {
+			return err
+		}
+	}
+	if record, err = record.Yields(encryption); err == nil && own {
 		record, err = record.Restored(backup, time.Now())
 	}
-	if err == nil {
-		r.bring(record)
-	}
+	r.bring(record)
 	return err
 }

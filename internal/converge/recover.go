@@ -175,8 +175,9 @@ func (s *Session) recovery(b *bundle.Bundle, name, host string) (etcd.RecoveryIn
 				errors.New("the cluster file has no etcd for events (etcd.events), so there is none to recover")
 		}
 	}
+	keys, _ := keyState(c, hosts)
 	in := etcd.RecoveryInput{Input: etcd.Input{Context: component.Context{Cluster: c, Hosts: every, Bundle: b,
-		RuntimeEndpoint: runtime.Endpoint(c)}, Etcd: of}}
+		RuntimeEndpoint: runtime.Endpoint(c), Keys: keys}, Etcd: of}}
 	again, err := etcd.MayRecover(in.Input, host)
 	if err != nil {
 		return in, EtcdRecovery{}, err

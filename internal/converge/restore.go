@@ -153,8 +153,7 @@ func (s *Session) openBackup(ctx context.Context, file string, identities []age.
 		s.keys.saved[path] = saved.Content
 	}
 	hosts, _ := s.here()
-	s.keys.record.see(s.o.Cluster, hosts)
-	if err := s.keys.record.restore(ctx, s.keys.saved); err != nil {
+	if err := s.keys.record.restore(ctx, s.o.Cluster, hosts, s.keys.saved); err != nil {
 		a.Close()
 		return nil, err
 	}

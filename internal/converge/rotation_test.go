@@ -271,9 +271,12 @@ func TestHowFarRotationsGo(t *testing.T) {
 		{"a worker is off", "", second, "w1", rotation.Kubernetes, "2 issued", "do not answer: w1"},
 		{"holders are unknown", "", second, "", rotation.Kubernetes, "2 issued", "word of who uses the old one"},
 		{"a kubelet CA", "", "certificates: {authorities: {kubelet: {generation: 1}}}", "", rotation.Kubelet, "1 done", "[]"},
-		{"aesgcm", "", "encryption: {provider: aesgcm}", "", rotation.Encryption, "1 done", "aesgcm is refused"},
+		{"aesgcm", "", "encryption: {provider: aesgcm}", "", rotation.Encryption, "1 done", "is refused"},
 		{"encryption comes", "encryption: {provider: none}", "", "", rotation.Encryption, "1 done secrets", "[]"},
-		{"other resources", "", "encryption: {resources: [pods]}", "", rotation.Encryption, "1 done pods", "[]"},
+		{"more resources", "", "encryption: {resources: ['*.']}", "", rotation.Encryption, "1 done *.", "[]"},
+		{"fewer", "", "encryption: {resources: [pods]}", "", rotation.Encryption, "1 done", "stored unencrypted"},
+		{"none", "", "encryption: {provider: none}", "", rotation.Encryption, "1 done", "stored unencrypted"},
+		{"none, and meant", "", "encryption: {provider: none, generation: 2}", "", rotation.Encryption, "2 done", "[]"},
 		{"another order", "encryption: {resources: [secrets, pods]}", "encryption: {resources: [pods, secrets]}", "",
 			rotation.Encryption, "1 done", "[]"},
 	} {
@@ -307,6 +310,16 @@ func TestEncryptionByHandSurvivesTheRecord(t *testing.T) {
 		hosts, _ := k.look()
 		if k.round(nil) || !strings.Contains(k.said, says) || !encrypts(k.cluster, hosts, k.state(), nil) {
 			t.Errorf("%s changes it, or says %s", file, k.said)
+		}
+	}
+	same, held := k.look()
+	for _, onto := range []map[string]facts.Host{same, {"cp1": {}, "cp2": {}, "cp3": {}}} {
+		ring := newKeyring(held.fetch)
+		ring.saved = held["cp1"]
+		k.must(ring.record.restore(t.Context(), k.cluster, onto, ring.saved))
+		keys, said := ring.see(k.cluster, onto)
+		if keys.Shared[rotation.EncryptionConfig] != resource.DigestOf([]byte(byHand)) || len(said) > 0 {
+			t.Errorf("a restore onto %d hosts loses it, or says %v", len(onto), said)
 		}
 	}
 }

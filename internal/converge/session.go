@@ -266,6 +266,11 @@ func (s *Session) steps(ctx context.Context, hosts map[string]facts.Host) (plan.
 	in.Steps, problems = own(c, in.Steps)
 	in.Problems = append(in.Problems, problems...)
 	in.Groups = groups(c)
+	for i, g := range in.Groups {
+		if s.urgent && g.Name == cluster.Workers { // as many may fail as component.KeysOnWorkers allows
+			in.Groups[i].StopAfter = g.AtOnce + 1
+		}
+	}
 	in.Steps = onlyThere(in.Steps, hosts)
 	return in, nil
 }

@@ -89,8 +89,9 @@ func newWorld(t *testing.T) *world {
 		if plane {
 			f.Kubernetes = facts.Kubernetes{
 				API: true, Formed: true, Manifests: map[string]string{"kube-apiserver.yaml": "x", "etcd.yaml": "x"},
-				Etcd: facts.Etcd{Data: true, Log: true},
-				CAs:  map[string]facts.CA{"ca": {Certificate: "x"}},
+				Etcd:   facts.Etcd{Data: true, Log: true},
+				CAs:    map[string]facts.CA{"ca": {Certificate: "x"}},
+				Shared: map[string]string{credential.EncryptionConfig: "sha256:x"},
 			}
 			for _, name := range []string{"kube-apiserver", "kube-controller-manager", "kube-scheduler"} {
 				w.pods[h.Name] = append(w.pods[h.Name], container.StaticPodFound{Name: name, Image: "registry.k8s.io/" +

@@ -11,6 +11,7 @@ import (
 	"github.com/kubewright/kubewright/internal/facts"
 	"github.com/kubewright/kubewright/internal/pki"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
+	"github.com/kubewright/kubewright/internal/rotation"
 )
 
 // Issued is a certificate of a user.
@@ -19,7 +20,7 @@ type Issued struct {
 	Certificate, CA []byte
 	// Host is the control plane that had it signed.
 	Host v1alpha1.Host
-	// Former are the digests (resource.DigestOf of the DER form) of all CAs that the cluster ever had.
+	// Former are the digests (resource.DigestOf of the DER form) of the CAs that the cluster had before.
 	Former []string
 }
 
@@ -30,7 +31,9 @@ func (s *Session) Issue(ctx context.Context, request []byte, ttl time.Duration) 
 	err := s.asking(ctx, func(client *agent.Client, from v1alpha1.Host, api kubeapi.API) error {
 		certificate, err := client.Certify(ctx, kubeapi.UserCertificate{API: api, Request: request, TTL: ttl})
 		if err == nil {
-			issued = Issued{Certificate: certificate, CA: s.authority(from.Name), Host: from}
+			hosts, _ := s.Facts()
+			issued = Issued{Certificate: certificate, CA: s.authority(from.Name), Host: from,
+				Former: hosts[from.Name].Kubernetes.Keys.Key(rotation.Kubernetes).Retired}
 		}
 		return err
 	})

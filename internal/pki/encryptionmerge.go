@@ -42,13 +42,16 @@ func MergeEncryption(writes, reads []byte) ([]byte, error) {
 
 // providers are those of a resource, or of all that a wildcard stands for.
 func (c encryptionConfiguration) providers(name string) []map[string]any {
-	_, group, _ := strings.Cut(name, ".")
 	for _, entry := range c.Resources {
-		if slices.ContainsFunc(entry.Resources, func(r string) bool {
-			return r == name || r == "*."+group || r == "*.*"
-		}) {
+		if Covers(entry.Resources, name) {
 			return entry.Providers
 		}
 	}
 	return []map[string]any{identity()}
+}
+
+// Covers says whether some resources, wildcards among them, include another, or all that a wildcard stands for.
+func Covers(resources []string, name string) bool {
+	_, group, _ := strings.Cut(name, ".")
+	return slices.ContainsFunc(resources, func(r string) bool { return r == name || r == "*."+group || r == "*.*" })
 }

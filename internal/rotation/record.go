@@ -123,3 +123,17 @@ func (r Record) Restored(backup map[string][]byte, now time.Time) (Record, error
 	err = next.settle()
 	return next, err
 }
+
+// Yields is the record of a cluster whose configuration of encryption has this digest. If that was changed by hand
+// after the last rotation, the record no longer decides on it.
+func (r Record) Yields(digest string) (Record, error) {
+	k := r.Key(Encryption)
+	if !k.Recorded() || k.Stage != Done || digest == "" || r.Knows(EncryptionConfig, digest) {
+		return r, nil
+	}
+	next := r.successor()
+	next.Keys[Encryption] = Key{Generation: k.Generation, Stage: Done}
+	delete(next.Secrets, Encryption)
+	err := next.settle()
+	return next, err
+}

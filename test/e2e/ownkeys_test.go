@@ -90,8 +90,8 @@ func TestEncryptionChanges(t *testing.T) {
 	s.kube(t, "create configmap x")
 	for _, c := range []struct{ file, secret, configMap string }{
 		{`{provider: aescbc, resources: ["*.*"]}`, "k8s:enc:aescbc", "k8s:enc:aescbc"},
-		{"{provider: secretbox}", "k8s:enc:secretbox", ""},
-		{"{provider: none}", "", ""},
+		{"{provider: secretbox, generation: 2}", "k8s:enc:secretbox", ""},
+		{"{provider: none, generation: 3}", "", ""},
 	} {
 		s.becomes(t, "encryption: "+c.file)
 		for of, want := range map[string]string{"secrets": c.secret, "configmaps": c.configMap} {

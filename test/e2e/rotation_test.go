@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -27,15 +28,6 @@ func (o operator) rotates(t *testing.T, code int) (waits string) {
 		t.Fatalf("apply exits with %d:\n%s", got, &s.stderr)
 	}
 	return waits
-}
-
-func mentions(t *testing.T, text string, all ...string) {
-	t.Helper()
-	for _, want := range all {
-		if !strings.Contains(text, want) {
-			t.Errorf("%q is not in:\n%s", want, text)
-		}
-	}
 }
 
 // unfinished are the keys that are not at the end of a generation, with their stages.
@@ -74,11 +66,15 @@ func TestRotation(t *testing.T) {
 		"annotations": {"kubernetes.io/service-account.name": "default"}}, "type": "kubernetes.io/service-account-token"}'`)
 	o.must(t, "kubeconfig", "--merge")
 	stolen := o.robbed(t)
-	unnoticed := func(what string, but ...string) {
+	unnoticed := func(what string) {
 		t.Helper()
 		l.unnoticed(t, what)
 		for who, failed := range c.failures(t) {
-			if len(failed) > 0 && !slices.Contains(but, who) {
+			if who == "logs" { // a kubelet that restarts serves none
+				t.Logf("%s: %d requests for logs failed", what, len(failed))
+				failed = slices.DeleteFunc(failed, regexp.MustCompile(`connection re|EOF|does not exist|: 404`).MatchString)
+			}
+			if len(failed) > 0 {
 				t.Errorf("%s: %d requests failed (%s):\n%s", what, len(failed), who,
 					strings.Join(failed[:min(len(failed), 20)], "\n"))
 			}
@@ -113,7 +109,7 @@ func TestRotation(t *testing.T) {
 	o.must(t, "certificates", "distrust", "--service-accounts")
 	o.rotates(t, 0)
 	o.finished(t, 2)
-	unnoticed("old tokens are shut out", "logs") // kubelets restart
+	unnoticed("old tokens are shut out")
 	stolen.opens(t)
 	stolen.destroyed(t, "m1", "m2", "m3")
 	l.end(t)

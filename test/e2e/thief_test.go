@@ -53,7 +53,7 @@ func (o operator) robbed(t *testing.T) thief {
 func (h thief) opens(t *testing.T, want ...string) {
 	t.Helper()
 	for door, command := range h.doors {
-		if r := h.o.try(t, "m1", command); (r.Code == 0) != slices.Contains(want, door) {
+		if r := h.o.try(t, "m1", command); (r.ExitCode == 0) != slices.Contains(want, door) {
 			t.Errorf("the thief at the %s: %+v", door, r)
 		}
 	}
@@ -91,7 +91,7 @@ func (h thief) destroyed(t *testing.T, planes ...string) {
 		"awk '/secret:/ {print $2}' encryption.yaml")
 	for _, m := range planes {
 		r := h.o.try(t, m, "grep -rlFD skip -f - /etc /var/lib/kubewright /var/log <<'END'\n"+keys+"\nEND")
-		if r.Code != 1 {
+		if r.ExitCode != 1 {
 			t.Errorf("%s keeps old keys: %+v", m, r)
 		}
 	}

@@ -49,7 +49,7 @@ func ObjectSteps(in component.Context) ([]plan.Step, []plan.Finding) {
 	if k := in.Keys.Key(rotation.ServiceAccounts); k.Stage == rotation.Retiring {
 		s.Resources = append(s.Resources, kubeapi.TokenSecrets{API: in.API, KeyID: pki.KeyID([]byte(k.New))})
 	}
-	if k := in.Keys.Key(rotation.Encryption); k.Stage == rotation.Issued {
+	if k := in.Keys.Key(rotation.Encryption); k.Stage == rotation.Issued && !in.Urgent {
 		s.Resources = append(s.Resources, rewritten(in, k))
 	}
 	steps := tokenSteps(in)

@@ -19,7 +19,6 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/credential"
 	"github.com/kubewright/kubewright/internal/resource/etcdmember"
 	"github.com/kubewright/kubewright/internal/resource/files"
-	"github.com/kubewright/kubewright/internal/rotation"
 )
 
 // Step and Formed are the names of the steps on each host, of the main cluster; those of another begin with its name.
@@ -155,9 +154,7 @@ func member(in Input, h v1alpha1.Host, f facts.Host, image bundle.Part) (plan.St
 	if err != nil {
 		return plan.Step{}, err
 	}
-	pod := pod(in.Cluster, in.Etcd, h, own, image.Name)
-	component.MarkKeys(&pod, in.Keys.Accepts(rotation.Etcd))
-	manifest, runs, err := manifest(pod, in.RuntimeEndpoint, image)
+	manifest, runs, err := manifest(in.Context, pod(in.Cluster, in.Etcd, h, own, image.Name), image)
 	if err != nil {
 		return plan.Step{}, err
 	}

@@ -12,10 +12,12 @@ import (
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/bundle"
 	"github.com/kubewright/kubewright/internal/cluster"
+	"github.com/kubewright/kubewright/internal/component"
 	"github.com/kubewright/kubewright/internal/facts"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/files"
 	"github.com/kubewright/kubewright/internal/resource/systemd"
+	"github.com/kubewright/kubewright/internal/rotation"
 	"github.com/kubewright/kubewright/internal/staticpod"
 )
 
@@ -44,8 +46,9 @@ func pod(c *cluster.Cluster, e cluster.EtcdCluster, h v1alpha1.Host, own map[str
 }
 
 // manifest is the file of a Pod. An image of the same name with other content is another Pod.
-func manifest(pod corev1.Pod, socket string, image bundle.Part) (files.File, resource.Probe, error) {
-	return staticpod.Manifest(pod, socket, image.Content())
+func manifest(in component.Context, pod corev1.Pod, image bundle.Part) (files.File, resource.Probe, error) {
+	component.MarkKeys(&pod, in.Keys.Accepts(rotation.Etcd))
+	return staticpod.Manifest(pod, in.RuntimeEndpoint, image.Content())
 }
 
 // flags are kubeadm's (getEtcdCommand), and what the cluster file says of quota and compaction. Joins are all members
