@@ -17,10 +17,8 @@ import (
 const (
 	// rewritePause is the least time from one rewrite to the next: each is a write to etcd and an event for watchers.
 	rewritePause = 10 * time.Millisecond
-	// mostRefusals is after how many the rest of a resource is not tried: a webhook that is down takes seconds for each.
+	// mostRefusals is after how many the rest of a resource is not tried: a webhook may be slow to fail.
 	mostRefusals = 20
-	// repairTime is longer than the 3 minutes after which API servers write their allocations again.
-	repairTime = 4 * time.Minute
 )
 
 // Rewritten has all that etcd stores be encrypted as API servers would encrypt it now, so that no other key is needed
@@ -86,13 +84,6 @@ func (r Rewritten) Apply(ctx context.Context, env *resource.Env, _ resource.Obse
 	failed, err := rewriteAll(ctx, env, s.api, stale)
 	if err != nil {
 		return err
-	}
-	for _, o := range stale {
-		if o.internal && len(failed) == 0 {
-			if err := s.await(ctx, o); err != nil {
-				return err
-			}
-		}
 	}
 	if stale, err = s.stale(ctx, math.MaxInt); err != nil {
 		return err

@@ -4,17 +4,16 @@ import (
 	"cmp"
 	"context"
 	"crypto/tls"
-	"crypto/x509"
 	"fmt"
 	"path"
 	"strings"
-	"time"
 
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
 	"github.com/kubewright/kubewright/internal/etcd"
 	"github.com/kubewright/kubewright/internal/kube"
 	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/systemd"
 )
 
 // storage finds the values in etcd that are not as a Rewritten wants them.
@@ -31,35 +30,17 @@ func (r Rewritten) storage(ctx context.Context, env *resource.Env) (s storage, e
 	// Without its colon, the marker of "key-1" would match values of "key-10".
 	if r.Marker != "" && (!strings.HasPrefix(r.Marker, encryptedPrefix) || !strings.HasSuffix(r.Marker, ":") ||
 		strings.Count(r.Marker, ":") < 5) {
-		return s, fmt.Errorf("the marker %q is not of the form k8s:enc:PROVIDER:VERSION:KEY: and names no key", r.Marker)
+		return s, fmt.Errorf("the marker %q names no key (k8s:enc:PROVIDER:VERSION:KEY:)", r.Marker)
 	}
 	s = storage{want: r, env: env, prefix: strings.TrimSuffix(path.Join("/", r.Prefix), "/") + "/"}
 	if s.api, err = r.open(ctx, env); err != nil {
 		return s, err
 	}
-	if s.tls, err = r.etcdCredentials(env); err != nil {
+	if s.tls, err = (systemd.HTTPAnswers{CA: r.EtcdCA, Certificate: r.EtcdClient}).TLS(env); err != nil {
 		return s, fmt.Errorf("etcd cannot be read without credentials: %w", err)
 	}
 	s.builtIn, err = s.api.BuiltIn(ctx)
 	return s, passing(err)
-}
-
-func (r Rewritten) etcdCredentials(env *resource.Env) (*tls.Config, error) {
-	ca, caErr := resource.ReadFile(env, r.EtcdCA)
-	certificate, certificateErr := resource.ReadFile(env, r.EtcdClient+".crt")
-	key, keyErr := resource.ReadFile(env, r.EtcdClient+".key")
-	if err := cmp.Or(caErr, certificateErr, keyErr); err != nil {
-		return nil, err
-	}
-	pair, err := tls.X509KeyPair(certificate, key)
-	if err != nil {
-		return nil, fmt.Errorf("%s.crt and its key: %w", r.EtcdClient, err)
-	}
-	roots := x509.NewCertPool()
-	if !roots.AppendCertsFromPEM(ca) {
-		return nil, fmt.Errorf("%s holds no certificate", r.EtcdCA)
-	}
-	return &tls.Config{RootCAs: roots, Certificates: []tls.Certificate{pair}, MinVersion: tls.VersionTLS12}, nil
 }
 
 // stale finds at most so many stale objects in both etcds.
@@ -104,18 +85,4 @@ func (s storage) scan(ctx context.Context, members []string, prefix string, most
 	}
 	return nil, 0, resource.TransientError{
 		Err: fmt.Errorf("no member of etcd can be read: %s", cmp.Or(strings.Join(reasons, "; "), "none is known"))}
-}
-
-// await waits for API servers to write an internal object again.
-func (s storage) await(ctx context.Context, o storedObject) error {
-	why, err := resource.Patiently(ctx, s.env, 2*time.Second, repairTime, func(ctx context.Context) (string, error) {
-		if stale, _, err := s.scan(ctx, s.want.Etcd, o.key, 1); len(stale) == 0 {
-			return "", err
-		}
-		return "no API server has rewritten " + o.key + " yet", nil
-	})
-	if err == nil && why != "" {
-		return fmt.Errorf("%s, after %v; check that all run with the same encryption configuration", why, repairTime)
-	}
-	return err
 }

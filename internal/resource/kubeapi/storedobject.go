@@ -40,13 +40,8 @@ func storedAt(prefix, key string, builtIn map[string]schema.GroupVersionResource
 	second, afterSecond, _ := strings.Cut(rest, "/")
 	group := unknownGroup
 	switch {
-	case first == "masterleases" || first == "peerserverleases":
-		// They are renewed every 10 s, or expire. Only wildcards match them, as resources of the core group.
+	case first == "masterleases" || first == "peerserverleases" || first == "ranges":
 		o.internal = true
-		return o
-	case first == "ranges":
-		// They are encrypted like Services, and repaired at each start and every 3 minutes.
-		o.internal, o.of.Resource = true, "services"
 		return o
 	case first == "minions":
 		first = "nodes"
@@ -74,10 +69,17 @@ func storedAt(prefix, key string, builtIn map[string]schema.GroupVersionResource
 
 // stale says whether a value is not stored as it would be now: with a marker if it is of these resources, else plain.
 func (o storedObject) stale(value []byte, marker string, resources []string) bool {
-	if marker != "" && slices.ContainsFunc(resources, o.matches) {
-		return !bytes.HasPrefix(value, []byte(marker))
+	encrypted := bytes.HasPrefix(value, []byte(encryptedPrefix))
+	current := marker != "" && bytes.HasPrefix(value, []byte(marker))
+	switch {
+	case o.internal:
+		// These stay plain even with "*.*": only what an API serves is encrypted (CreateRESTOptionsGetter in
+		// k8s.io/apiserver/pkg/server/options). Should that change, they still must not need another key.
+		return encrypted && !current
+	case marker != "" && slices.ContainsFunc(resources, o.matches):
+		return !current
 	}
-	return bytes.HasPrefix(value, []byte(encryptedPrefix))
+	return encrypted
 }
 
 // matches takes a resource as an EncryptionConfiguration names it.
