@@ -106,6 +106,11 @@ group-fuzz:
 	$(GO) test -run='^$$' -fuzz=FuzzImport -fuzztime=1m ./internal/bundle
 	$(GO) test -run='^$$' -fuzz=FuzzImportable -fuzztime=1m ./internal/bundle/build
 
+group-keys:
+	dir=$$(mktemp -d) && trap 'rm -r $$dir' EXIT && bin/kubewright bundle unpack $(lastword $(VERSIONS)) programs $$dir && \
+		$(GO) test -count=1 -tags=programs ./internal/resource/kubeapi -run TestRewritten -programs $$dir/usr/local/bin
+	$(call e2e,$(e2e-keys))
+
 group-older:
 	bin/kubewright bundle build --kubernetes $(OLDER_VERSION)
 	$(call e2e,$(e2e-older))
@@ -132,10 +137,10 @@ pictures: build ## draw docs/pictures/{plan,apply,status}.svg again, of what the
 .PHONY: lint
 lint: ## formatting, vet and linters
 	@test -z "$$(gofmt -l .)" || { echo "not formatted; run gofmt -w on:"; gofmt -l .; exit 1; }
-	$(GO) vet -tags=ownkernel ./...
+	$(GO) vet -tags=ownkernel,programs ./...
 	@for m in $(OWN_MODULES); do $(GO) vet -C distro/$$m ./... || exit; done
-	$(GO) tool -modfile=tools/go.mod staticcheck -tags=ownkernel ./...
-	$(GO) tool -modfile=tools/go.mod errcheck -tags=ownkernel -exclude tools/errcheck.txt ./...
+	$(GO) tool -modfile=tools/go.mod staticcheck -tags=ownkernel,programs ./...
+	$(GO) tool -modfile=tools/go.mod errcheck -tags=ownkernel,programs -exclude tools/errcheck.txt ./...
 
 .PHONY: machine-packages
 machine-packages:

@@ -71,12 +71,14 @@ func (r rotations) reports() map[string][]resource.Report {
 			holders.NewCA, holders.Before = strings.Join(pki.Digests([]byte(k.New)), ""), k.Since[rotation.Trusted]
 			continue
 		}
+		back := lately
 		if c.tokens {
+			back = 24 * time.Hour // each Pod has thirty tokens a day
 			holders.KeyID = pki.KeyID([]byte(k.New))
 			ask(r.cluster.Nodes(), kubeapi.PodTokensReport{KeyID: holders.KeyID})
 		}
 		ask(r.cluster.With(v1alpha1.ControlPlane), kubeapi.CredentialsReport{AuditLog: controlplane.AuditLog,
-			Since: k.Since[rotation.Issuing].Add(-lately), Tokens: c.tokens})
+			Since: k.Since[rotation.Issuing].Add(-back), Tokens: c.tokens})
 	}
 	if holders.API.Servers != nil {
 		by[asks] = append(by[asks], holders)

@@ -1,3 +1,5 @@
+//go:build programs
+
 package kubeapi_test
 
 import (
@@ -45,7 +47,7 @@ const storedObjects = `
 // Two real etcds and an API server go from plain to one key, to another, to fewer resources and back to plain.
 func TestRewritten(t *testing.T) {
 	if *programs == "" {
-		t.Skip("needs -programs DIR/usr/local/bin, after: kubewright bundle unpack VERSION programs DIR")
+		t.Fatal("needs -programs DIR/usr/local/bin, after: kubewright bundle unpack VERSION programs DIR")
 	}
 	dir, env := t.TempDir(), fake.New("m", nil).Env(nil)
 	write := func(name, content string) {
