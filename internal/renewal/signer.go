@@ -1,0 +1,174 @@
+package renewal
+
+import (
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/kubewright/kubewright/internal/pki"
+	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/credential"
+	"github.com/kubewright/kubewright/internal/resource/systemd"
+)
+
+const (
+	// signerName is in the certificates of signers. No host can have it, so no etcd member passes for a signer.
+	signerName = "_signer.kubewright"
+	// etcdCA is what both sides know each other by.
+	etcdCA = credential.PKIDir + "/" + pki.Etcd + ".crt"
+	// exchangeTime limits a connection, which carries one question and its answer; maxMessage either, in bytes.
+	exchangeTime = 5 * time.Second
+	maxMessage   = 64 << 10
+)
+
+type question struct {
+	Of resource.ID `json:"of"`
+	// Request brings the public key. Nothing else of it counts.
+	Request []byte `json:"request"`
+}
+
+type answer struct {
+	Certificate []byte `json:"certificate,omitempty"`
+	Refused     string `json:"refused,omitempty"`
+}
+
+// sign uses the CA keys of the machine.
+func sign(env *resource.Env, r pki.Request, request []byte) ([]byte, error) {
+	ca, err := credential.Signer(env, r.CA)
+	if err != nil {
+		return nil, err
+	}
+	return pki.Sign(ca, r, request, env.Kernel.Now())
+}
+
+// Serve answers one connection of an etcd host on a control plane, and closes it.
+func Serve(env *resource.Env, plain net.Conn) error {
+	defer func() { _ = plain.Close() }()
+	s, err := readSettings(env)
+	if err != nil {
+		return err
+	}
+	config, err := signerTLS(env)
+	if err != nil {
+		return err
+	}
+	if err := plain.SetDeadline(time.Now().Add(exchangeTime)); err != nil {
+		return err
+	}
+	conn := tls.Server(plain, config)
+	var q question
+	if err := json.NewDecoder(io.LimitReader(conn, maxMessage)).Decode(&q); err != nil {
+		return fmt.Errorf("reading the request of %s: %w", plain.RemoteAddr(), err)
+	}
+	peer := conn.ConnectionState().PeerCertificates[0]
+	var a answer
+	r, err := s.granted(peer, q.Of)
+	if err == nil {
+		a.Certificate, err = sign(env, r, q.Request)
+	}
+	if err != nil {
+		a.Refused = err.Error()
+	} else {
+		env.Tell(fmt.Sprintf("signed %s for %s", q.Of, peer.Subject.CommonName))
+	}
+	return errors.Join(err, json.NewEncoder(conn).Encode(a))
+}
+
+// granted is what a peer may have signed. Only certificates of members name a host; those of etcd's clients do not.
+func (s Settings) granted(peer *x509.Certificate, of resource.ID) (pki.Request, error) {
+	host := peer.Subject.CommonName
+	r, ok := s.Grants[host][of.String()]
+	if !ok || !slices.Contains(peer.DNSNames, host) {
+		return pki.Request{}, fmt.Errorf("the last apply recorded no %q for %q", of, host)
+	}
+	return r, nil
+}
+
+// signerTLS has a certificate for this one connection, so that there is none to keep or renew.
+func signerTLS(env *resource.Env) (*tls.Config, error) {
+	trust, err := systemd.HTTPAnswers{CA: etcdCA}.TLS(env)
+	if err != nil {
+		return nil, err
+	}
+	key, err := pki.NewKey(pki.ECDSAP256)
+	if err != nil {
+		return nil, err
+	}
+	request, err := pki.NewRequest(key)
+	if err != nil {
+		return nil, err
+	}
+	certificate, err := sign(env, pki.Request{CA: pki.Etcd, CommonName: signerName, DNSNames: []string{signerName},
+		Server: true, Algorithm: pki.ECDSAP256, Validity: time.Hour}, request)
+	if err != nil {
+		return nil, err
+	}
+	pair, err := tls.X509KeyPair(certificate, key)
+	return &tls.Config{Certificates: []tls.Certificate{pair}, ClientCAs: trust.RootCAs,
+		ClientAuth: tls.RequireAndVerifyClientCert, MinVersion: tls.VersionTLS13, Time: env.Kernel.Now}, err
+}
+
+// askSigners asks one control plane after the other.
+func (s Settings) askSigners(ctx context.Context, env *resource.Env, q question) ([]byte, error) {
+	config, err := s.identity(env)
+	if err != nil {
+		return nil, err
+	}
+	var why []string
+	for _, address := range s.Signers {
+		certificate, err := ask(ctx, config, address, q)
+		if err == nil {
+			return certificate, nil
+		}
+		why = append(why, fmt.Sprintf("%s: %v", address, err))
+	}
+	return nil, fmt.Errorf("no control plane signed it: %s", strings.Join(why, "; "))
+}
+
+// identity is the first that can be used: a crash may have left one with the key of its successor.
+func (s Settings) identity(env *resource.Env) (*tls.Config, error) {
+	var why []string
+	for _, path := range s.Identities {
+		config, err := systemd.HTTPAnswers{CA: etcdCA, Certificate: path, ServerName: signerName}.TLS(env)
+		switch {
+		case err != nil:
+			why = append(why, err.Error())
+		case env.Kernel.Now().After(config.Certificates[0].Leaf.NotAfter):
+			why = append(why, path+".crt has expired")
+		default:
+			config.Time = env.Kernel.Now
+			return config, nil
+		}
+	}
+	return nil, fmt.Errorf("the host cannot authenticate to a control plane: %s; run \"kubewright apply\"",
+		strings.Join(why, ", "))
+}
+
+func ask(ctx context.Context, config *tls.Config, address string, q question) ([]byte, error) {
+	deadline := time.Now().Add(exchangeTime)
+	conn, err := (&tls.Dialer{Config: config, NetDialer: &net.Dialer{Deadline: deadline}}).DialContext(ctx, "tcp",
+		address)
+	if err != nil {
+		return nil, err
+	}
+	defer func() { _ = conn.Close() }()
+	if err := errors.Join(conn.SetDeadline(deadline), json.NewEncoder(conn).Encode(q)); err != nil {
+		return nil, err
+	}
+	var a answer
+	if err := json.NewDecoder(io.LimitReader(conn, maxMessage)).Decode(&a); err != nil {
+		return nil, err
+	}
+	if a.Refused != "" {
+		return nil, errors.New(a.Refused)
+	}
+	return a.Certificate, nil
+}
