@@ -1,0 +1,53 @@
+package renewals
+
+import (
+	"slices"
+
+	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/cluster"
+	"github.com/kubewright/kubewright/internal/component"
+	"github.com/kubewright/kubewright/internal/plan"
+	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/systemd"
+)
+
+// signerPort is where control planes sign for etcd hosts.
+const signerPort = 10270
+
+// Component is the renewal of certificates. Its steps follow from those of all others: StepsAfter makes them.
+func Component() component.Component {
+	return component.Component{
+		Steps:  func(component.Context) ([]plan.Step, []plan.Finding) { return nil, nil },
+		Ports:  ports,
+		Probes: probes,
+	}
+}
+
+func ports(in component.Context, h v1alpha1.Host) []component.Port {
+	if !signs(in.Cluster, h) {
+		return nil
+	}
+	return []component.Port{component.TCP(signerPort, "systemd")}
+}
+
+func probes(c *cluster.Cluster, h v1alpha1.Host) (list []resource.Probe) {
+	if c.Carries(h) {
+		list = append(list, systemd.Activates{Name: timerUnit})
+	}
+	if signs(c, h) {
+		list = append(list, systemd.Activates{Name: socketUnit})
+	}
+	return list
+}
+
+func hasKeys(h v1alpha1.Host) bool { return slices.Contains(h.Roles, v1alpha1.ControlPlane) }
+
+// askers are the hosts that have certificates to renew and no CA keys.
+func askers(c *cluster.Cluster) (list []v1alpha1.Host) {
+	for _, e := range c.EtcdClusters() {
+		list = append(list, e.Hosts...)
+	}
+	return slices.DeleteFunc(list, hasKeys)
+}
+
+func signs(c *cluster.Cluster, h v1alpha1.Host) bool { return hasKeys(h) && len(askers(c)) > 0 }

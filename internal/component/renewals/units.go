@@ -1,0 +1,81 @@
+package renewals
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/files"
+	"github.com/kubewright/kubewright/internal/resource/systemd"
+)
+
+const (
+	unitDir    = "/etc/systemd/system/"
+	timerUnit  = "kubewright-renewal.timer"
+	socketUnit = "kubewright-signer.socket"
+)
+
+// period gives a certificate ten attempts or more in the last third of its time.
+func period(validity time.Duration) time.Duration { return min(validity/30, 15*time.Minute) }
+
+func timer(program string, validity time.Duration) []resource.Resource {
+	return activated("kubewright-renewal.service", fmt.Sprintf(`[Unit]
+Description=Renew the certificates of the host
+After=network-online.target time-sync.target
+
+[Service]
+Type=oneshot
+ExecStart=%s host-renewal run
+SyslogIdentifier=kubewright-renewal
+TimeoutStartSec=15min
+`, program), timerUnit, fmt.Sprintf(`[Unit]
+Description=Renew the certificates of the host
+
+[Timer]
+# Soon after a boot: they may have expired while the host was off.
+OnActiveSec=15s
+OnUnitInactiveSec=%.0fs
+AccuracySec=1s
+
+[Install]
+WantedBy=timers.target
+`, period(validity).Seconds()))
+}
+
+func signer(program string) []resource.Resource {
+	return activated("kubewright-signer@.service", fmt.Sprintf(`[Unit]
+Description=Sign a certificate of an etcd host
+CollectMode=inactive-or-failed
+
+[Service]
+ExecStart=%s host-renewal sign
+StandardInput=socket
+StandardOutput=journal
+SyslogIdentifier=kubewright-signer
+Slice=system.slice
+RuntimeMaxSec=30s
+CapabilityBoundingSet=
+ProtectSystem=strict
+`, program), socketUnit, fmt.Sprintf(`[Unit]
+Description=Sign the certificates of etcd hosts
+
+[Socket]
+ListenStream=%d
+BindIPv6Only=both
+Accept=yes
+MaxConnections=16
+MaxConnectionsPerSource=4
+# A burst of connections must not turn it off.
+TriggerLimitBurst=0
+
+[Install]
+WantedBy=sockets.target
+`, signerPort))
+}
+
+// activated is a service and the unit that starts it.
+func activated(service, serviceText, by, byText string) []resource.Resource {
+	file := files.NewFile(unitDir+by, byText)
+	return []resource.Resource{files.NewFile(unitDir+service, serviceText), file,
+		systemd.Unit{Name: by, Active: true, Enabled: true, RestartOn: []resource.ID{file.ID()}}}
+}
