@@ -1,0 +1,269 @@
+package e2e
+
+import (
+	"context"
+	"crypto/rand"
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/base64"
+	"encoding/pem"
+	"errors"
+	"flag"
+	"fmt"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/kubewright/kubewright/internal/machines"
+)
+
+var untouched = flag.Duration("untouched", 0, "how long TestFourHours leaves its cluster alone: 4h; 0 skips it")
+
+const (
+	renewNow     = "systemctl start kubewright-renewal.service"
+	stopRenewal  = "systemctl stop kubewright-renewal.timer"
+	ourLeaves    = "/etc/kubernetes/*.conf /etc/kubernetes/pki/*.crt /etc/kubernetes/pki/etcd/*.crt"
+	kubeletsOwn  = "/var/lib/kubelet/pki/*-current.pem"
+	neverRestart = "crictl ps -q --name '^(kube-apiserver|etcd)' | sort; systemctl show -p MainPID kubelet"
+)
+
+// TestRenewal has certificates grow old on running clusters, and expire while all machines are off.
+func TestRenewal(t *testing.T) {
+	t.Run("stacked etcd", func(t *testing.T) {
+		planes := []string{"m1", "m2", "m3"}
+		o := renewalMachines(t, "renewal", 3)
+		o.hourly(t, map[string]string{"control-plane, worker": "m1 m2 m3"}, "")
+		o.renewedInTime(t, planes...)
+		o.tookTurns(t, planes...)
+		o.offTooLong(t)
+		o.healthyAgain(t)
+		o.planEmpty(t)
+	})
+	t.Run("dedicated etcd", func(t *testing.T) {
+		o := renewalMachines(t, "signer", 3)
+		before := map[string][]string{"m1": o.snapshot(t, "m1"), "m2": o.snapshot(t, "m2")}
+		o.hourly(t, map[string]string{"control-plane": "m1", "etcd": "m2", "worker": "m3"},
+			"backup: {disabled: true}\netcd: {events: {hosts: [m2]}}\n")
+		o.renewedInTime(t, "m1", "m2")
+		o.healthyAgain(t) // a timer that is off is only a warning
+		o.statusSays(t, "kubewright-renewal.timer is off")
+		o.offTooLong(t)
+		o.eventuallyOn(t, "m2", "renewal to fail", "systemctl is-failed kubewright-renewal.service", "failed")
+		o.statusSays(t, "the last run of kubewright-renewal.service failed")
+		o.must(t, "apply", "--yes")
+		o.healthyAgain(t)
+		o.must(t, "reset", "--all", "--yes")
+		for m, was := range before {
+			for _, line := range difference(was, o.snapshot(t, m)) {
+				if !strings.Contains(line, "network-online.target") && !strings.Contains(line, "/root/.kube") {
+					t.Errorf("%s after reset: %s", m, line)
+				}
+			}
+		}
+	})
+}
+
+// TestFourHours leaves a cluster alone whose certificates last an hour.
+func TestFourHours(t *testing.T) {
+	if *untouched == 0 {
+		t.Skip("it runs in real time: say -untouched 4h -timeout 0")
+	}
+	o := renewalMachines(t, "hours", 5)
+	o.hourly(t, map[string]string{"control-plane": "m1 m2 m3", "etcd, worker": "m4", "worker": "m5"}, "")
+	o.eventually(t, "kubectl top", kubectl+"top nodes", "m1")
+	before := o.on(t, "m1", neverRestart)
+	tick := time.NewTicker(time.Minute)
+	defer tick.Stop()
+	for start := time.Now(); time.Since(start) < *untouched; <-tick.C {
+		for _, m := range o.names(t) {
+			o.validFor(t, m, ourLeaves+" "+kubeletsOwn, time.Minute)
+			// By way of etcd, of the kubelet and of the front proxy.
+			for _, args := range []string{"get --raw /api/v1/nodes/" + m + "/proxy/healthz", "top nodes"} {
+				if r := o.try(t, "m1", kubectl+args); r.ExitCode != 0 {
+					t.Errorf("after %s, kubectl %s: %s", time.Since(start), args, r.Stderr)
+				}
+			}
+		}
+	}
+	if o.on(t, "m1", neverRestart) != before {
+		t.Error("the API server, etcd or the kubelet of m1 was restarted")
+	}
+	o.healthyAgain(t)
+	o.connected(t, "m4", "m5")
+	o.backedUp(t)
+}
+
+func renewalMachines(t *testing.T, name string, count int) operator {
+	t.Helper()
+	f := newFixture(t, name)
+	f.machines(t, "up", "--count", fmt.Sprint(count))
+	return newOperator(t, f, "")
+}
+
+// hourly makes a cluster whose certificates last an hour.
+func (o operator) hourly(t *testing.T, roles map[string]string, more string) {
+	t.Helper()
+	o.write(t, filepath.Join(o.dir, "cluster.yaml"), o.fileWith(t, roles)+"certificates: {validity: 1h}\n"+more)
+	o.must(t, "apply", "--yes")
+	o.nothing(t, "after the first apply")
+}
+
+func (o operator) statusSays(t *testing.T, want string) {
+	t.Helper()
+	if got := o.run(t, "status").stdout; !strings.Contains(strings.Join(strings.Fields(got), " "), want) {
+		t.Errorf("status does not say %q:\n%s", want, got)
+	}
+}
+
+// renewedInTime has hosts find at the same moment that their certificates are due. It leaves their timers stopped.
+func (o operator) renewedInTime(t *testing.T, hosts ...string) {
+	t.Helper()
+	before := map[string]string{}
+	for _, m := range hosts {
+		o.on(t, m, stopRenewal)
+		o.age(t, m, ourLeaves, 18*time.Minute)
+		before[m] = o.on(t, m, neverRestart)
+	}
+	for _, m := range hosts {
+		o.on(t, m, renewNow+" --no-block")
+	}
+	for _, m := range hosts {
+		if r := o.try(t, m, renewNow); r.ExitCode != 0 {
+			t.Errorf("renewal fails on %s", m)
+		}
+		t.Log(o.on(t, m, "journalctl -q -o short-precise -t kubewright-renewal -t kubewright-signer"))
+		o.validFor(t, m, ourLeaves, 50*time.Minute)
+		if o.on(t, m, neverRestart) != before[m] {
+			t.Errorf("renewal restarted the API server, etcd or the kubelet of %s", m)
+		}
+	}
+}
+
+// tookTurns holds that each control plane was healthy again before the next began.
+func (o operator) tookTurns(t *testing.T, planes ...string) {
+	t.Helper()
+	var lines, order []string
+	for _, m := range planes {
+		lines = append(lines, strings.Split(o.on(t, m, "journalctl -q -o short-unix -t kubewright-renewal | "+
+			"awk '/restarting|is healthy/ {print $1, $NF}'"), "\n")...)
+	}
+	slices.Sort(lines)
+	for _, line := range lines {
+		_, what, _ := strings.Cut(line, " ")
+		order = append(order, what)
+	}
+	if !slices.Equal(order, slices.Repeat([]string{"kube-controller-manager", "kube-scheduler", "healthy"},
+		len(planes))) {
+		t.Errorf("control planes did not take turns: %q", lines)
+	}
+}
+
+// offTooLong has all machines boot with expired certificates.
+func (o operator) offTooLong(t *testing.T) {
+	t.Helper()
+	for _, m := range o.names(t) {
+		o.on(t, m, "systemctl stop kubelet")
+		o.age(t, m, ourLeaves+" "+kubeletsOwn, -time.Minute)
+	}
+	o.machines(t, "kill", "--all")
+	o.machines(t, "start", "--all")
+}
+
+// healthyAgain waits until status is content, and the API server reaches every kubelet.
+func (o operator) healthyAgain(t *testing.T) {
+	t.Helper()
+	start := time.Now()
+	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
+	defer cancel()
+	if err := machines.Wait(ctx, "the cluster to be healthy", func(context.Context) error {
+		if r := o.try(t, "m1", "nodes=$("+kubectl+"get nodes -o name) && for n in $nodes; do "+kubectl+
+			"get --raw /api/v1/nodes/${n#*/}/proxy/healthz || exit; done"); r.ExitCode != 0 {
+			return errors.New(r.Stderr)
+		}
+		if r := o.run(t, "status"); r.code != 0 {
+			return errors.New(r.stdout + r.stderr)
+		}
+		return nil
+	}); err != nil {
+		t.Fatalf("%v\n%s\n%s", err, o.run(t, "status").stdout, o.on(t, "m1", "journalctl -qn 40 -u kubewright-renewal"))
+	}
+	t.Logf("%5.1fs  until the cluster is healthy", time.Since(start).Seconds())
+}
+
+// leafFile is a file with a certificate that is no CA's.
+type leafFile struct {
+	*x509.Certificate
+	path string
+	// with is the content of the file with another certificate.
+	with func(der []byte) string
+}
+
+func (o operator) leafFiles(t *testing.T, machine, patterns string) (list []leafFile) {
+	t.Helper()
+	embedded := regexp.MustCompile(`client-certificate-data: (\S+)`)
+	all := o.on(t, machine, "for f in "+patterns+"; do [ ! -e $f ] || { echo @@$f; cat $f; }; done") + "\n"
+	for _, file := range strings.Split(all, "@@")[1:] {
+		path, text, _ := strings.Cut(file, "\n")
+		inner, wrap := []byte(text), func(b []byte) string { return string(b) }
+		if m := embedded.FindStringSubmatch(text); m != nil {
+			inner, _ = base64.StdEncoding.DecodeString(m[1])
+			wrap = func(b []byte) string { return strings.Replace(text, m[1], base64.StdEncoding.EncodeToString(b), 1) }
+		}
+		block, rest := pem.Decode(inner)
+		if block == nil {
+			continue
+		}
+		c, err := x509.ParseCertificate(block.Bytes)
+		if err != nil {
+			t.Fatalf("%s %s: %v", machine, path, err)
+		}
+		if !c.IsCA {
+			list = append(list, leafFile{c, path, func(der []byte) string {
+				return wrap(append(pem.EncodeToMemory(&pem.Block{Type: block.Type, Bytes: der}), rest...))
+			}})
+		}
+	}
+	if len(list) == 0 {
+		t.Fatalf("%s has no certificates in %s", machine, patterns)
+	}
+	return list
+}
+
+func (o operator) validFor(t *testing.T, machine, patterns string, least time.Duration) {
+	t.Helper()
+	for _, l := range o.leafFiles(t, machine, patterns) {
+		if left := time.Until(l.NotAfter); left < least {
+			t.Errorf("%s %s has %s left; want %s", machine, l.path, left, least)
+		}
+	}
+}
+
+// age signs certificates again, so that some time is left of their hour.
+func (o operator) age(t *testing.T, machine, patterns string, left time.Duration) {
+	t.Helper()
+	cas := map[string]tls.Certificate{}
+	for _, name := range []string{"ca", "etcd/ca", "front-proxy-ca"} {
+		both := []byte(o.on(t, "m1", "cd /etc/kubernetes/pki; cat "+name+".crt "+name+".key"))
+		ca, err := tls.X509KeyPair(both, both)
+		if err != nil {
+			t.Fatal(err)
+		}
+		cas[ca.Leaf.Subject.CommonName] = ca
+	}
+	dir, script := t.TempDir(), ""
+	for i, l := range o.leafFiles(t, machine, patterns) {
+		l.NotBefore, l.NotAfter = time.Now().Add(left-time.Hour), time.Now().Add(left)
+		ca := cas[l.Issuer.CommonName]
+		der, err := x509.CreateCertificate(rand.Reader, l.Certificate, ca.Leaf, l.PublicKey, ca.PrivateKey)
+		if err != nil {
+			t.Fatal(err)
+		}
+		o.write(t, filepath.Join(dir, fmt.Sprint(i)), l.with(der))
+		script += fmt.Sprintf("cat /root/aged/%d >%s && sync %[2]s && ", i, l.path)
+	}
+	o.copyTo(t, machine, dir, "/root/aged")
+	o.on(t, machine, script+"rm -r /root/aged")
+}
