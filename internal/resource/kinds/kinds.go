@@ -60,7 +60,7 @@ var resourceKinds = kindsOf[resource.Resource](
 	credential.CA{}, credential.Certificate{}, credential.Kubeconfig{}, credential.SharedFile{},
 	credential.KubeletIdentity{}, credential.KubeletBootstrap{}, credential.KubeletJoined{},
 	credential.KubeletCertificate{}, credential.KeyRecord{},
-	kubeapi.Object{}, kubeapi.Objects{}, kubeapi.BootstrapToken{}, kubeapi.RolloutUnseen{},
+	kubeapi.Object{}, kubeapi.Objects{}, kubeapi.BootstrapToken{}, kubeapi.RolloutUnseen{}, kubeapi.RolloutNotStalled{},
 	kubeapi.Node{}, kubeapi.NodeRegistered{}, kubeapi.NodeAbsent{}, kubeapi.Cordon{}, kubeapi.Drain{},
 	kubeapi.FlannelSubnet{}, kubeapi.PodAddresses{}, kubeapi.PodRangeFile{},
 	kubeapi.Rewritten{}, kubeapi.AggregationCAs{}, kubeapi.TokenSecrets{}, kubeapi.PodTokens{},
@@ -69,7 +69,7 @@ var resourceKinds = kindsOf[resource.Resource](
 )
 
 var probeKinds = kindsOf[resource.Probe](
-	systemd.UnitActive{}, systemd.Answers{}, systemd.HTTPAnswers{}, kernel.NftablesTables{},
+	systemd.UnitActive{}, systemd.Activates{}, systemd.Answers{}, systemd.HTTPAnswers{}, kernel.NftablesTables{},
 	container.RuntimeAnswers{}, container.StaticPodRuns{}, kubeapi.NodeReady{}, kubeapi.Rollout{},
 	kubeapi.RootCAPublished{}, etcdmember.ExternalAnswers{},
 )

@@ -1,0 +1,118 @@
+package kubeapi
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+
+	"github.com/kubewright/kubewright/internal/kube"
+	"github.com/kubewright/kubewright/internal/resource"
+)
+
+// RolloutNotStalled is what cures a Rollout. The controller of a DaemonSet counts Pods on dead nodes as unavailable, so
+// it replaces no others once a tenth of the nodes is dead: in a small cluster, one. This replaces them at its pace.
+type RolloutNotStalled struct {
+	Of Rollout `json:"of"`
+}
+
+// Cure has it go on past dead nodes.
+func (p Rollout) Cure() resource.Resource { return RolloutNotStalled{p} }
+
+// ID names what is rolled out.
+func (r RolloutNotStalled) ID() resource.ID {
+	return resource.ID{Kind: "rollout-not-stalled", Name: r.Of.ref().String()}
+}
+
+// Observe finds it Absent if Pods are due. What cannot be read is for the probe to tell.
+func (r RolloutNotStalled) Observe(ctx context.Context, env *resource.Env) (resource.Observed, error) {
+	if _, due, steady := r.look(ctx, env); len(due) > 0 && steady {
+		return resource.Observed{State: resource.Absent}, nil
+	}
+	return resource.Observed{State: resource.Present}, nil
+}
+
+// Diff says that they are replaced.
+func (r RolloutNotStalled) Diff(o resource.Observed) []resource.Change {
+	if o.State == resource.Present {
+		return nil
+	}
+	return []resource.Change{{What: "Pods", Old: "outdated", New: "replaced", Why: "dead nodes stall the rollout"}}
+}
+
+// Apply replaces some at a time, and stops where their successors do not stay ready.
+func (r RolloutNotStalled) Apply(ctx context.Context, env *resource.Env, _ resource.Observed) error {
+	for {
+		replaced := false
+		_, err := resource.Patiently(ctx, env, time.Second, 2*roundTime, func(ctx context.Context) (string, error) {
+			c, due, steady := r.look(ctx, env)
+			if len(due) > 0 && !steady {
+				return "dead nodes stall the rollout: replacing the Pods of the others in turn", nil
+			}
+			for i := range due {
+				if err := c.DeleteRead(ctx, &due[i]); err != nil {
+					return "", passing(err)
+				}
+				replaced = true
+			}
+			return "", nil
+		})
+		if err != nil || !replaced {
+			return err
+		}
+	}
+}
+
+func (r RolloutNotStalled) look(ctx context.Context, env *resource.Env) (
+	c *kube.Client, due []unstructured.Unstructured, steady bool,
+) {
+	c, err := r.Of.API.open(ctx, env)
+	if err != nil || r.Of.Kind != "DaemonSet" {
+		return nil, nil, false
+	}
+	set, err := c.Get(ctx, r.Of.ref())
+	if err != nil {
+		return nil, nil, false
+	}
+	nodes, errNodes := c.ListCached(ctx, nodeRef(""), "")
+	pods, err := podsOf(ctx, c.List, set)
+	if err != nil || errNodes != nil {
+		return nil, nil, false
+	}
+	due, steady = stalledPods(set, nodes, pods, env.Kernel.Now())
+	return c, due, steady
+}
+
+// stalledPods are the next to be replaced, and whether every ready node has a Pod that has been ready for long enough.
+func stalledPods(set *unstructured.Unstructured, nodes, pods []unstructured.Unstructured, now time.Time) (
+	due []unstructured.Unstructured, steady bool,
+) {
+	alive, atOnce := map[string]bool{}, (len(nodes)+9)/10
+	for _, node := range nodes {
+		if ready, _ := nodeReady(&node); ready {
+			alive[node.GetName()] = true
+		}
+	}
+	if len(nodes)-len(alive) < atOnce {
+		return nil, false
+	}
+	seconds, _, _ := unstructured.NestedInt64(set.Object, "spec", "minReadySeconds")
+	current, served := set.GetAnnotations()["deprecated.daemonset.template.generation"], 0
+	for _, pod := range pods {
+		if on, _, _ := unstructured.NestedString(pod.Object, "spec", "nodeName"); !alive[on] ||
+			pod.GetDeletionTimestamp() != nil {
+			continue
+		}
+		if pod.GetLabels()["pod-template-generation"] != current && len(due) < atOnce {
+			due = append(due, pod)
+		}
+		for _, c := range mapsAt(pod.Object, "status", "conditions") {
+			since, _ := time.Parse(time.RFC3339, fmt.Sprint(c["lastTransitionTime"]))
+			if c["type"] == "Ready" && c["status"] == "True" && now.Sub(since) >= time.Duration(seconds)*time.Second {
+				served++
+			}
+		}
+	}
+	return due, served >= len(alive)
+}
