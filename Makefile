@@ -28,9 +28,9 @@ OLDEST_VERSION = v1.35.12
 # The end-to-end tests of "make test": hosts without a cluster, and the life of a cluster.
 e2e-test = TestApply TestCluster
 
-# What takes long, in groups of at most 45 minutes each on two cores. CONTRIBUTING says which packages each covers;
+# What takes long, in groups of at most 45 minutes each on two cores, but for hours. CONTRIBUTING says which packages each covers;
 # groups_test.go holds that every end-to-end test is in one.
-GROUPS = race simulation fuzz machines ssh distributions hosts bundles kills members memberskilled endpoint topologies etcdmoves backups restore trouble settings renewal rotation rotationkilled rotationrestored keys upgrades released older oldest demo chaos vm
+GROUPS = race simulation fuzz machines ssh distributions hosts bundles kills members memberskilled endpoint topologies etcdmoves backups restore trouble settings renewal rotation rotationkilled rotationrestored keys upgrades released older oldest demo chaos vm hours
 e2e-machines = TestMachines TestNothingLeaves TestTwoSets TestDiskIsFull TestKilled TestKilledSupervisor TestKilledBuild TestRefusals
 e2e-distributions = TestDistributions TestPackagesBecomeImages
 e2e-ssh = TestSSH TestLikeSSH TestAuthorize TestLaunch TestPackagesReplace TestPackageManagers
@@ -44,6 +44,8 @@ e2e-topologies = TestStandalone TestEtcdClusters TestExternal TestRouted
 e2e-etcdmoves = TestEtcdMoves
 e2e-backups = TestBackups TestBadBackups
 e2e-restore = TestRestoreKilled TestRestoreOnto
+e2e-renewal = TestRenewal
+e2e-hours = TestFourHours
 e2e-trouble = TestRenamedHost TestNodesChangedByHand TestFullEtcd TestEtcdElection TestEtcdWithUsers TestPodNetwork
 e2e-hosts = TestPastIsTold TestHostsWithAPast TestRuntime
 e2e-settings = TestBadSettings TestReservations
@@ -105,6 +107,8 @@ group-fuzz:
 	$(GO) test -run='^$$' -fuzz=FuzzRates -fuzztime=1m ./internal/cli
 	$(GO) test -run='^$$' -fuzz=FuzzImport -fuzztime=1m ./internal/bundle
 	$(GO) test -run='^$$' -fuzz=FuzzImportable -fuzztime=1m ./internal/bundle/build
+
+group-hours: E2E_TIMEOUT = 5h
 
 group-keys:
 	dir=$$(mktemp -d) && trap 'rm -r $$dir' EXIT && bin/kubewright bundle unpack $(lastword $(VERSIONS)) programs $$dir && \

@@ -22,7 +22,7 @@ var rows = [][]string{
 	{"internal/converge"},
 	{"internal/component/*", "internal/component/addon/*"},
 	{"internal/component"},
-	{"internal/run"},
+	{"internal/run", "internal/renewal"},
 	{"internal/agent"},
 	{"internal/plan", "internal/staticpod"},
 	{"internal/resource"},

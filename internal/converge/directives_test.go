@@ -21,7 +21,8 @@ var directives = map[int]string{
 	0: "CapabilityBoundingSet Environment EnvironmentFile ExecReload ExecStart ExecStartPre ExecStop ExecStopPost " +
 		"Group IOSchedulingClass IOSchedulingPriority LimitCORE LimitNOFILE LimitNPROC Nice NotifyAccess=all " +
 		"OOMScoreAdjust PrivateTmp=yes RemainAfterExit Restart=always RestartSec RootDirectory SystemMaxUse " +
-		"Type=notify Type=oneshot User",
+		"Type=notify Type=oneshot User Accept BindIPv6Only ListenStream MaxConnections OnActiveSec " +
+		"OnUnitInactiveSec StandardInput=socket StandardOutput=journal SyslogIdentifier",
 	186: "Storage",
 	187: "KillMode=process NoNewPrivileges",
 	188: "TimeoutStartSec",
@@ -36,11 +37,14 @@ var directives = map[int]string{
 	214: "ProtectHome=yes ProtectSystem=full",
 	218: "Delegate=yes",
 	227: "TasksAccounting TasksMax",
-	229: "AmbientCapabilities StartLimitIntervalSec",
+	229: "AmbientCapabilities RuntimeMaxSec StartLimitIntervalSec",
+	230: "TriggerLimitBurst",
 	231: "ExecStopPost+ MemoryDenyWriteExecute",
-	232: "DynamicUser ProtectControlGroups=yes ProtectKernelModules ProtectKernelTunables ProtectSystem=strict",
+	232: "DynamicUser ProtectControlGroups=yes ProtectKernelModules ProtectKernelTunables ProtectSystem=strict " +
+		"MaxConnectionsPerSource",
 	233: "BindReadOnlyPaths MountAPIVFS RestrictNamespaces",
 	235: "LockPersonality",
+	236: "CollectMode",
 }
 
 // broughtBy is the version of systemd that understands a line.

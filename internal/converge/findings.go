@@ -366,7 +366,10 @@ func (v *seen) ofProbes(f *found) {
 				if unit, ok := p.(systemd.UnitActive); ok {
 					remedy = applyRepairs + "; \"journalctl -u " + unit.Name + "\" on the host shows its log"
 				}
-				if why := failed[p.ID().String()]; why != "" {
+				why := failed[p.ID().String()]
+				if _, later := p.(systemd.Activates); later && why != "" {
+					f.warn(h.Name, why, "\"kubewright apply\" turns it on and does what is due; a failed run is retried")
+				} else if why != "" {
 					f.fail(h.Name, why, remedy)
 					break
 				}

@@ -140,7 +140,7 @@ func TestOneMoreComponent(t *testing.T) {
 	if err := plan.Check(steps, groups(w.Cluster)); err != nil {
 		t.Error(err)
 	}
-	if got := order(steps); !strings.HasSuffix(got, "\nagent (w1 w2)\n    kubelet\n") {
+	if got := order(steps); !strings.Contains(got, "\nagent (w1 w2)\n    kubelet\n") {
 		t.Errorf("its step is not in the order:\n%s", got)
 	}
 	if got := planned[kernel.FirewallPorts](steps, "w1").Ports; !slices.Contains(got, "9100/tcp") {

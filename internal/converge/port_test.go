@@ -62,7 +62,7 @@ func TestOpenPortsOfHostsWithoutNodeObjects(t *testing.T) {
 	c := twoHosts(t, "controlPlane: {standalone: true}\n")
 	c.Hosts = append(c.Hosts, v1alpha1.Host{Name: "e1", Roles: []v1alpha1.Role{v1alpha1.Etcd}})
 	for host, want := range map[string]string{
-		"cp1": "6443/tcp", "e1": "2379-2380/tcp",
+		"cp1": "6443/tcp 10270/tcp", "e1": "2379-2380/tcp",
 		"w1": "4443/tcp 8472/udp 10250/tcp 10256/tcp 30000-32767/tcp 30000-32767/udp",
 	} {
 		if got := strings.Join(opened(c, host, facts.Host{}), " "); got != want {

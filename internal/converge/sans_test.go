@@ -72,6 +72,10 @@ func TestNameMoreOfTheAPI(t *testing.T) {
 		"cp1: cluster records: object ConfigMap kube-system/kubeadm-config", // kubeadm finds them there
 		"cp1: control plane: " + serving, "cp2: control plane: " + serving, "cp3: control plane: " + serving,
 	}
+	for _, host := range []string{"cp1", "cp2", "cp3"} {
+		want = append(want, host+": certificate renewal: file /var/lib/kubewright/renewal.json")
+	}
+	slices.Sort(want)
 	if got := changed(t, before, after); !slices.Equal(got, want) {
 		t.Errorf("it changes\n%s\nnot\n%s", strings.Join(got, "\n"), strings.Join(want, "\n"))
 	}

@@ -21,6 +21,7 @@ import (
 	"github.com/kubewright/kubewright/internal/component/loadbalancer"
 	"github.com/kubewright/kubewright/internal/component/network"
 	"github.com/kubewright/kubewright/internal/component/node"
+	"github.com/kubewright/kubewright/internal/component/renewals"
 	"github.com/kubewright/kubewright/internal/component/runtime"
 	"github.com/kubewright/kubewright/internal/component/timesync"
 	"github.com/kubewright/kubewright/internal/plan"
@@ -45,7 +46,7 @@ func (w Wish) contents() component.List {
 		{Steps: clusterObjects}, {Steps: authority.ObjectSteps},
 		{Steps: node.Steps}, {Steps: leaving}, backups.Component(), approver.Component(),
 		{Steps: kubeproxy.DefaultModeSteps, PreparesHosts: true},
-		kubeproxy.Component(), network.Component(), dns.Component(), metricsserver.Component(),
+		kubeproxy.Component(), network.Component(), dns.Component(), metricsserver.Component(), renewals.Component(),
 	}
 }
 
@@ -65,7 +66,8 @@ func (w Wish) build(b *bundle.Bundle, contents component.List) ([]plan.Step, []p
 	c.Keys, c.Moves, c.Urgent, c.Cluster = keys.State, keys.Moves, keys.Urgent, c.Cluster.WithEncryption(keys.Encrypts)
 	more, wrong := componentSteps(c, false)
 	authority.MarkWorkloads(c, more)
-	return append(steps, more...), append(problems, wrong...)
+	timers, failed := renewals.StepsAfter(c, more)
+	return slices.Concat(steps, more, timers), slices.Concat(problems, wrong, failed)
 }
 
 // leaving has a tenth of the workers leave at once.

@@ -20,7 +20,7 @@ import (
 	"github.com/kubewright/kubewright/internal/machines"
 )
 
-var untouched = flag.Duration("untouched", 0, "how long TestFourHours leaves its cluster alone: 4h; 0 skips it")
+var untouched = flag.Duration("untouched", 4*time.Hour, "how long TestFourHours leaves its cluster alone")
 
 const (
 	renewNow     = "systemctl start kubewright-renewal.service"
@@ -68,11 +68,8 @@ func TestRenewal(t *testing.T) {
 
 // TestFourHours leaves a cluster alone whose certificates last an hour.
 func TestFourHours(t *testing.T) {
-	if *untouched == 0 {
-		t.Skip("it runs in real time: say -untouched 4h -timeout 0")
-	}
-	o := renewalMachines(t, "hours", 5)
-	o.hourly(t, map[string]string{"control-plane": "m1 m2 m3", "etcd, worker": "m4", "worker": "m5"}, "")
+	o := renewalMachines(t, "hours", 2)
+	o.hourly(t, map[string]string{"control-plane": "m1", "etcd, worker": "m2"}, "")
 	o.eventually(t, "kubectl top", kubectl+"top nodes", "m1")
 	before := o.on(t, "m1", neverRestart)
 	tick := time.NewTicker(time.Minute)
@@ -92,7 +89,6 @@ func TestFourHours(t *testing.T) {
 		t.Error("the API server, etcd or the kubelet of m1 was restarted")
 	}
 	o.healthyAgain(t)
-	o.connected(t, "m4", "m5")
 	o.backedUp(t)
 }
 

@@ -15,6 +15,7 @@ import (
 	"github.com/kubewright/kubewright/internal/plan"
 	"github.com/kubewright/kubewright/internal/renewal"
 	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/credential"
 	"github.com/kubewright/kubewright/internal/resource/files"
 )
 
@@ -39,9 +40,11 @@ func StepsAfter(in component.Context, others []plan.Step) (steps []plan.Step, pr
 	return steps, nil
 }
 
+// certified leaves out what only follows rotations: kubelets renew that.
 func certified(r resource.Resource) bool {
 	_, is := r.(resource.Certified)
-	return is
+	_, kubelets := r.(credential.KubeletCertificate)
+	return is && !kubelets
 }
 
 // certifying are the steps that have certificates, by host.
@@ -66,7 +69,7 @@ func grants(in component.Context, byHost map[string][]plan.Step) map[string]map[
 		all[h.Name] = map[string]pki.Request{}
 		for _, s := range steps {
 			for _, r := range s.Resources {
-				if c, ok := r.(resource.Certified); ok {
+				if c, ok := anyStage(r).(resource.Certified); ok && certified(r) {
 					all[h.Name][r.ID().String()] = c.Requested()
 				}
 			}
@@ -105,6 +108,7 @@ func step(in component.Context, h v1alpha1.Host, from []plan.Step, grants map[st
 	file.Mode = 0o600
 	program := files.OwnProgram{Path: "/usr/local/bin/kubewright-renewal"}
 	s := plan.Step{StepID: plan.StepID{Host: h.Name, Name: Step}, Resources: []resource.Resource{program}}
+	s.Provides = []plan.Goal{component.KeysInUse} // a certificate may have gone over to the kubelet CA
 	for _, other := range from {
 		s.Requires = append(s.Requires, plan.After(other.StepID))
 		for _, r := range other.Resources {

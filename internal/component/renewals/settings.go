@@ -33,7 +33,8 @@ func settings(in component.Context, h v1alpha1.Host, from []plan.Step, grants ma
 		restarts := false
 		for _, r := range step.Resources {
 			if certified(r) {
-				leaves, s.Certificates = append(leaves, r.ID()), append(s.Certificates, encoded(resource.Encode(r)))
+				leaves = append(leaves, r.ID())
+				s.Certificates = append(s.Certificates, encoded(resource.Encode(anyStage(r))))
 			} else if reader := readerOf(r, leaves); reader != nil {
 				restarts, s.Readers = true, append(s.Readers, encoded(resource.Encode(reader)))
 			}
@@ -56,6 +57,22 @@ func settings(in component.Context, h v1alpha1.Host, from []plan.Step, grants ma
 		s.Signers = append(s.Signers, net.JoinHostPort(cluster.NodeAddress(plane), strconv.Itoa(signerPort)))
 	}
 	return s, failed
+}
+
+// anyStage is a certificate without the stage of a rotation: a timer goes by the CAs that its host has then.
+func anyStage(r resource.Resource) resource.Resource {
+	switch r := r.(type) {
+	case credential.Certificate:
+		r.Request.Trust, r.Request.Chain = "", ""
+		return r
+	case credential.Kubeconfig:
+		r.Request.Trust, r.Request.Chain = "", ""
+		return r
+	case credential.KubeletIdentity:
+		r.Request.Trust, r.Request.Chain = "", ""
+		return r
+	}
+	return r
 }
 
 // readerOf is a resource as far as some certificates trigger it; nil if none does.
