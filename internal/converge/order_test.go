@@ -9,11 +9,13 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/kubewright/kubewright/internal/bundle"
 	"github.com/kubewright/kubewright/internal/facts"
 	"github.com/kubewright/kubewright/internal/plan"
 	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/rotation"
 )
 
 // The order of all steps of a dozen clusters lies in testdata/order, for humans to read what a change does to it: each
@@ -148,6 +150,8 @@ func describe(host string, conditions []plan.Condition) []string {
 
 // recorded is a cluster whose order is.
 type recorded struct {
+	// stage is that of a rotation of all keys, which are distrusted; empty if there is none.
+	stage   rotation.Stage
 	file    string
 	is      map[string]facts.Kubernetes
 	leaving []facts.Leaver
@@ -162,6 +166,9 @@ func (r recorded) wish(t *testing.T) Wish {
 			24)}}}
 	}, r.leaving...)
 	w.Bundles = []*bundle.Bundle{everything(), everythingOf("v1.36.8")}
+	if r.stage != "" {
+		w.Keys = rotating(w.Keys, r.stage)
+	}
 	return w
 }
 
@@ -249,7 +256,11 @@ func topologies(t *testing.T) map[string]recorded {
 			is: running(serves, apart)},
 		"running, etcd for events moves": {file: threeAndTwo + "etcd: {events: {hosts: [cp2]}}\n",
 			is: events},
-		"running, control planes become nodes":             {file: threeAndTwo, is: running(alone, beside)},
+		"running, control planes become nodes": {file: threeAndTwo, is: running(alone, beside)},
+		"running, new keys are trusted": {file: apartFile, is: running(serves, apart),
+			stage: rotation.Trusting},
+		"running, keys were rotated": {file: threeAndTwo, is: running(plane, beside),
+			stage: rotation.Done},
 		"running, upgrade of etcd alone":                   {file: threeAndTwo, is: oldMembers},
 		"running, upgrade of kubelets with dedicated etcd": {file: apartFile, is: oldKubelets},
 		"running, upgrade to another patch": {file: threeAndTwo + "kubernetesVersion: v1.37.1\n",
@@ -317,6 +328,38 @@ func TestGoalsAreProvided(t *testing.T) {
 	for name := range provided {
 		if !needed[name] {
 			t.Errorf("no step of any recorded topology needs %q", name)
+		}
+	}
+}
+
+// rotating has all keys be in a stage.
+func rotating(see func() (Keys, []plan.Finding), stage rotation.Stage) func() (Keys, []plan.Finding) {
+	return func() (Keys, []plan.Finding) {
+		keys, problems := see()
+		keys.Urgent = true
+		keys.State = rotation.State{Serial: 1, Keys: map[rotation.Name]rotation.Key{}, Former: map[string][]string{}}
+		for _, name := range rotation.Names() {
+			keys.State.Former[name.Path()] = []string{"sha256:old"}
+			keys.State.Keys[name] = rotation.Key{Generation: 2, From: 1, Stage: stage,
+				Since: map[rotation.Stage]time.Time{}}
+			if m, moves := keys.State.Next(name, rotation.WantedKey{}, false); moves {
+				keys.Moves = append(keys.Moves, m)
+			}
+		}
+		return keys, problems
+	}
+}
+
+// A rotation may wait for weeks, and meets every other change then.
+func TestOrderBesideRotations(t *testing.T) {
+	for name, r := range topologies(t) {
+		for _, r.stage = range []rotation.Stage{rotation.Trusting, rotation.Issued, rotation.Retiring, rotation.Done} {
+			w := r.wish(t)
+			w.Cluster.Certificates.ServiceAccounts.Distrust = 1
+			steps, _ := Standard(everything())(w)
+			if err := plan.Check(steps, groups(w.Cluster)); err != nil {
+				t.Errorf("%s, at %s: %v", name, r.stage, err)
+			}
 		}
 	}
 }

@@ -39,8 +39,9 @@ func (s *Session) seeKeys(ctx context.Context, w Wish) (Keys, []plan.Finding) {
 		keys.Urgent, problems = r.urgent(), append(problems, said...)
 	}
 	s.urgent = keys.Urgent || slices.ContainsFunc(keys.Moves, func(m rotation.Move) bool {
-		return m.Expired || m.Begins() && r.wanted.Keys[m.Name].Distrust >= keys.State.Key(m.Name).Generation
+		return m.Begins() && r.wanted.Keys[m.Name].Distrust >= keys.State.Key(m.Name).Generation
 	})
+	s.expired = len(keys.Moves) > 0 && keys.Moves[0].Expired
 	s.keys.record.plan(keys.Moves, r.wanted)
 	return keys, problems
 }
@@ -121,7 +122,8 @@ func (r rotations) encryption() (provider string, resources []string) {
 	}
 	for _, h := range r.cluster.With(v1alpha1.ControlPlane) {
 		k := r.hosts[h.Name].Kubernetes
-		if provider := k.Settings[facts.EncryptionProvider]; provider != "" && k.Shared[rotation.EncryptionConfig] == digest {
+		provider := k.Settings[facts.EncryptionProvider]
+		if provider != "" && k.Shared[rotation.EncryptionConfig] == digest {
 			return provider, strings.Split(k.Settings[facts.EncryptedResources], ",")
 		}
 	}

@@ -130,7 +130,8 @@ func (k *keyed) round(chance *rand.Rand) (changed bool) {
 		}
 		s := steps[slices.IndexFunc(steps, func(s plan.Step) bool {
 			return !done[s.StepID] && !slices.ContainsFunc(s.Requires, func(c plan.Condition) bool {
-				return len(slices.DeleteFunc(slices.Clone(c.Of), func(id plan.StepID) bool { return !done[id] })) < c.Needed()
+				met := slices.DeleteFunc(slices.Clone(c.Of), func(id plan.StepID) bool { return !done[id] })
+				return len(met) < c.Needed()
 			})
 		})]
 		done[s.StepID] = true

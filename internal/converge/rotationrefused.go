@@ -36,7 +36,8 @@ func (r rotations) refusals(m rotation.Move) []plan.Finding {
 	for _, other := range rotation.Names() {
 		if pki.KeyID(own.Own.Certificate) == pki.KeyID([]byte(r.keys.Certificates[other.CA()])) &&
 			(other != m.Name || own.Distrust >= r.keys.State.Key(m.Name).Generation) {
-			return refuse(m.Name.Field()+".certificate has the present key of "+other.Title(), "Name one with a new key")
+			return refuse(m.Name.Field()+".certificate has the present key of "+other.Title(),
+				"Name one with a new key")
 		}
 	}
 	return unusableCA(r.cluster, m.Name, r.now)
@@ -49,7 +50,9 @@ func (r rotations) refusedEncryption(m rotation.Move) []plan.Finding {
 			Message: "the change of encryption is refused: " + why, Remedy: remedy}}
 	}
 	provider, resources := r.encryption()
-	plain := slices.DeleteFunc(slices.Clone(resources), func(name string) bool { return pki.Covers(r.wanted.Resources, name) })
+	plain := slices.DeleteFunc(slices.Clone(resources), func(name string) bool {
+		return pki.Covers(r.wanted.Resources, name)
+	})
 	switch has := r.keys.State.Key(m.Name).Generation; {
 	case controlplane.EncryptionByHand(provider):
 		return refuse(rotation.EncryptionConfig+" was written by hand",

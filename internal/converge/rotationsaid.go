@@ -41,20 +41,21 @@ func (r rotations) announce(m rotation.Move) []plan.Finding {
 		return say("clients that know only an earlier generation of " + m.Name.Title() + " no longer accept API servers")
 	case m.Expired:
 		return say(m.Name.Title() + " has expired, and is replaced at once: all that it signed, and all copies of it, " +
-			"are of no use. Then restart your Pods that use the API")
+			"are invalid. Then restart your Pods that use the API")
 	case m.To == rotation.Done:
 		return nil
 	}
-	text := fmt.Sprintf("%s becomes generation %d in stages. ", m.Name.Title(), m.Generation) + map[rotation.Name]string{
+	text := fmt.Sprintf("%s becomes generation %d in stages. ", m.Name.Title(), m.Generation)
+	text += map[rotation.Name]string{
 		rotation.Kubernetes: "Control planes and kubelets restart three times, in turn, and add-ons once. " +
 			"Then certificates of the old CA open nothing, those in your kubeconfigs included",
-		rotation.Etcd: "etcd members and API servers restart twice, one by one. " +
+		rotation.Etcd: "etcd members and control planes restart twice, one by one. " +
 			"Then copies of etcd's client certificates open nothing",
 		rotation.FrontProxy: "Nothing restarts",
-		rotation.Kubelet: "API servers restart once, one by one. Then kubelets accept no other client certificates, " +
+		rotation.Kubelet: "Control planes restart once, one by one. Then kubelets accept no other client certificates, " +
 			"and nodes that joined by kubeadm need " + rotation.Kubelet.Path() + " as their clientCAFile",
-		rotation.ServiceAccounts: "API servers restart three times, one by one. Then old tokens open nothing",
-		rotation.Encryption: "API servers restart three times, one by one, and objects are rewritten: " +
+		rotation.ServiceAccounts: "Control planes restart three times, one by one. Then old tokens open nothing",
+		rotation.Encryption: "Control planes restart three times, one by one, and objects are rewritten: " +
 			r.encrypted(m),
 	}[m.Name]
 	if m.Name == rotation.Encryption && r.keys.Encrypts && !backups.Taken(r.cluster) {

@@ -22,6 +22,7 @@ import (
 	"github.com/kubewright/kubewright/internal/bundle"
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/component"
+	"github.com/kubewright/kubewright/internal/component/authority"
 	"github.com/kubewright/kubewright/internal/component/hostprep"
 	"github.com/kubewright/kubewright/internal/event"
 	"github.com/kubewright/kubewright/internal/facts"
@@ -79,8 +80,8 @@ type Session struct {
 	agreed map[string]bool
 	// wayBack says that control planes remember another cluster file, by which all was healthy.
 	wayBack bool
-	// urgent says that a key is being replaced that was stolen, or has expired.
-	urgent bool
+	// urgent says that a key is being replaced that was stolen; expired that the next move replaces an expired CA.
+	urgent, expired bool
 	// restoring is a restore that is in progress; restored says that it went so far that the rest is what any run does.
 	restoring *component.Restore
 	restored  bool
@@ -200,6 +201,9 @@ func (s *Session) Plan(ctx context.Context) (*plan.Plan, error) {
 	p, err := plan.Make(in)
 	if err == nil {
 		s.wayBack = healthyLast(p)
+		if s.expired { // all else would fail until there is a new CA, and take minutes to
+			p.Steps = slices.DeleteFunc(p.Steps, func(c plan.StepChange) bool { return c.Name != authority.RecordStep })
+		}
 	}
 	return p, err
 }

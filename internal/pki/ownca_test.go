@@ -35,10 +35,13 @@ func companyCA(t *testing.T, change func(*x509.Certificate)) (own, root KeyPair)
 func TestCheckOwnCA(t *testing.T) {
 	good, root := companyCA(t, func(*x509.Certificate) {})
 	named, _ := companyCA(t, func(c *x509.Certificate) { c.PermittedDNSDomains = []string{"example.com"} })
-	servers, _ := companyCA(t, func(c *x509.Certificate) { c.ExtKeyUsage = append(c.ExtKeyUsage, x509.ExtKeyUsageServerAuth) })
+	servers, _ := companyCA(t, func(c *x509.Certificate) {
+		c.ExtKeyUsage = []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth}
+	})
 	leaf, _ := companyCA(t, func(c *x509.Certificate) { c.KeyUsage = leafUsage })
+	windows := bytes.ReplaceAll(good.Certificate, []byte("\n"), []byte("\r\n"))
 	for says, pair := range map[string]KeyPair{
-		"<nil>":            {Certificate: bytes.ReplaceAll(good.Certificate, []byte("\n"), []byte("\r\n")), Key: good.Key},
+		"<nil>":            {Certificate: windows, Key: good.Key},
 		"name constraints": named, "both servers and clients": servers, "not that of a CA": leaf,
 		"does not belong": {Certificate: good.Certificate, Key: root.Key},
 		"comes first":     {Certificate: slices.Concat(root.Certificate, good.Certificate)},
@@ -53,7 +56,8 @@ func TestCheckOwnCA(t *testing.T) {
 func TestAdoptTrustsNoRoot(t *testing.T) {
 	own, root := companyCA(t, func(*x509.Certificate) {})
 	adopted, err := Adopt(own)
-	if err != nil || len(Digests(adopted.Certificate)) != 1 || !SignedByFirst(adopted.Certificate, adopted.Certificate) ||
+	if err != nil || len(Digests(adopted.Certificate)) != 1 ||
+		!SignedByFirst(adopted.Certificate, adopted.Certificate) ||
 		KeyID(adopted.Certificate) != KeyID(own.Certificate) ||
 		!slices.Equal(Digests(adopted.Chain), Digests(own.Certificate)[:1]) {
 		t.Fatalf("%v: it trusts\n%s and sends\n%s", err, adopted.Certificate, adopted.Chain)
@@ -63,7 +67,8 @@ func TestAdoptTrustsNoRoot(t *testing.T) {
 		in      time.Duration
 		bridges bool
 	}{"adopted": {adopted, 0, true}, "may sign no CA": {own, 0, false}, "expired": {adopted, 2 * time.Hour, false}} {
-		if cross, err := CrossSign(c.by, root.Certificate, time.Now().Add(c.in)); err != nil || (cross != nil) != c.bridges {
+		cross, err := CrossSign(c.by, root.Certificate, time.Now().Add(c.in))
+		if err != nil || (cross != nil) != c.bridges {
 			t.Errorf("%s: %v, %s", name, err, cross)
 		}
 	}

@@ -260,7 +260,8 @@ func TestSignRefuses(t *testing.T) {
 			t.Errorf("%s: %v, want %q", name, err, c.want)
 		}
 	}
-	if _, err := Sign(KeyPair{Certificate: ca.Certificate, Key: newKey(t, ECDSAP256)}, apiServer(), good, now); err == nil {
+	unfit := KeyPair{Certificate: ca.Certificate, Key: newKey(t, ECDSAP256)}
+	if _, err := Sign(unfit, apiServer(), good, now); err == nil {
 		t.Error("a CA signs with a key that is not its")
 	}
 }

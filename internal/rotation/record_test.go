@@ -57,7 +57,8 @@ func FuzzParse(f *testing.F) {
 		}
 		for _, name := range Names() {
 			if m, moves := r.Next(name, WantedKey{}, false); moves {
-				if next, err := r.Advance([]Move{m}, Wanted{}, nil, time.Now()); err == nil && next.Key(name).Stage != m.To {
+				next, err := r.Advance([]Move{m}, Wanted{}, nil, time.Now())
+				if err == nil && next.Key(name).Stage != m.To {
 					t.Errorf("%+v leads to %s", m, next.Key(name).Stage)
 				}
 			}

@@ -70,7 +70,8 @@ func TestOwnCAs(t *testing.T) {
 	if !s.verifies(t, "old.crt", "m1") {
 		t.Error("the old CA does not verify the API server")
 	}
-	if r := s.try(t, "m1", kubectl+"--server=https://m2:10250 get --raw /healthz"); !strings.Contains(r.Stderr, "logged in") {
+	r := s.try(t, "m1", kubectl+"--server=https://"+s.address(t, "m2")+":10250 get --raw /healthz")
+	if !strings.Contains(r.Stderr, "logged in") {
 		t.Errorf("a kubelet answers a certificate of the Kubernetes CA with %+v", r)
 	}
 	s.becomes(t, next+", forget: 1}}}")

@@ -69,7 +69,8 @@ func (h thief) asFrontProxy(t *testing.T) int {
 	if err != nil {
 		t.Fatal(err)
 	}
-	request, err := http.NewRequestWithContext(t.Context(), http.MethodGet, "https://"+h.o.address(t, "m1")+":6443/api", nil)
+	url := "https://" + h.o.address(t, "m1") + ":6443/api"
+	request, err := http.NewRequestWithContext(t.Context(), http.MethodGet, url, nil)
 	if err != nil {
 		t.Fatal(err)
 	}

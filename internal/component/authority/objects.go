@@ -30,7 +30,8 @@ func ObjectSteps(in component.Context) ([]plan.Step, []plan.Finding) {
 	if !in.Running {
 		return nil, nil
 	}
-	s := plan.Step{StepID: plan.StepID{Host: in.Executor, Name: ObjectsStep}, Provides: []plan.Goal{component.KeysInUse}}
+	s := plan.Step{StepID: plan.StepID{Host: in.Executor, Name: ObjectsStep},
+		Provides: []plan.Goal{component.KeysInUse}}
 	for _, h := range in.With(v1alpha1.ControlPlane) {
 		s.Needs = append(s.Needs, component.APIServer(h.Name))
 	}
@@ -116,7 +117,8 @@ func MarkWorkloads(in component.Context, steps []plan.Step) {
 			s.Resources[j], _ = kubeapi.NewObject(o.API, u.Object)
 			// After an expired CA, which goes without stages, it is published only in this round.
 			if in.Running && in.Keys.Key(rotation.Kubernetes).Stage == rotation.Retiring {
-				s.Requires = append(slices.Clip(s.Requires), plan.After(plan.StepID{Host: in.Executor, Name: ObjectsStep}))
+				published := plan.After(plan.StepID{Host: in.Executor, Name: ObjectsStep})
+				s.Requires = append(slices.Clip(s.Requires), published)
 			}
 		}
 	}

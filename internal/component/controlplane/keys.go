@@ -9,24 +9,18 @@ import (
 	"github.com/kubewright/kubewright/internal/rotation"
 )
 
-// followKeys has a program restart for the keys that it reads only when it starts.
+// followKeys has a control plane restart for the keys that it reads only when it starts, or keeps connections by. All
+// its Pods are replaced: leaders end with their API server anyway, and the kubelet would wait longer each time before
+// it restarts them.
 func followKeys(pod *corev1.Pod, keys rotation.State) {
-	marks := []string{keys.Content(rotation.Kubernetes)}
-	switch pod.Name {
-	case apiServer:
-		// It reads its client certificate for kubelets again, but keeps connections that it made with the old one.
-		marks = append(marks, keys.At(rotation.Kubelet, rotation.Issuing), keys.Accepts(rotation.Etcd),
-			keys.Content(rotation.ServiceAccounts), keys.Content(rotation.Encryption))
-	case controllerManager:
-		marks = append(marks, keys.Content(rotation.ServiceAccounts)) // its controllers keep their tokens, too
-		command := pod.Spec.Containers[0].Command
-		for i, arg := range command {
-			flag, _, _ := strings.Cut(arg, "=")
-			signs := flag == "--cluster-signing-cert-file" || flag == "--cluster-signing-key-file"
-			if signs && keys.Files[rotation.Signer] != "" {
-				command[i] = flag + "=" + rotation.Signer
-			}
+	component.MarkKeys(pod, keys.Content(rotation.Kubernetes), keys.At(rotation.Kubelet, rotation.Issuing),
+		keys.Accepts(rotation.Etcd), keys.Content(rotation.ServiceAccounts), keys.Content(rotation.Encryption))
+	command := pod.Spec.Containers[0].Command
+	for i, arg := range command {
+		flag, _, _ := strings.Cut(arg, "=")
+		signs := flag == "--cluster-signing-cert-file" || flag == "--cluster-signing-key-file"
+		if signs && keys.Files[rotation.Signer] != "" {
+			command[i] = flag + "=" + rotation.Signer
 		}
 	}
-	component.MarkKeys(pod, marks...)
 }
