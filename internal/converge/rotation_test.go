@@ -153,7 +153,7 @@ func (k *keyed) round(chance *rand.Rand) (changed bool) {
 // apply applies a resource if it is a key or a certificate, and says whether that changed it.
 func (k *keyed) apply(ring *keyring, host string, r resource.Resource) bool {
 	switch r.(type) {
-	case resource.Certified, credential.CA, credential.SharedFile, credential.KeyRecord:
+	case resource.Certified, credential.CA, credential.SharedFile, credential.KeyRecord, credential.NoCAKey:
 	default:
 		return false
 	}
@@ -342,5 +342,17 @@ func TestWhoIsBehind(t *testing.T) {
 	slices.Sort(got)
 	if want := []string{"idle (p)", "on two servers (p)", "x/reads-once (p)"}; !slices.Equal(got, want) {
 		t.Errorf("behind are %q; want %q", got, want)
+	}
+}
+
+func TestKeysMoveWithTheRole(t *testing.T) {
+	k := newKeyed(t, "certificates: {authorities: {kubelet: {generation: 1}}}")
+	was, becomes := &k.cluster.Hosts[2], &k.cluster.Hosts[3]
+	was.Roles, becomes.Roles = becomes.Roles, was.Roles
+	k.settle(nil)
+	for _, name := range []rotation.Name{rotation.Kubernetes, rotation.Etcd, rotation.Kubelet} {
+		if k.read(was.Name, name.KeyPath()) != nil || k.read(becomes.Name, name.KeyPath()) == nil {
+			t.Errorf("%s did not move: %s", name.KeyPath(), k.said)
+		}
 	}
 }

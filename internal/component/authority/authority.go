@@ -10,6 +10,7 @@ import (
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/component"
+	"github.com/kubewright/kubewright/internal/pki"
 	"github.com/kubewright/kubewright/internal/plan"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/credential"
@@ -46,10 +47,24 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 			s.Resources = append(s.Resources, known(in, h)...)
 			// A CA that others know, and whose key was lost with a run that ended too early, could never be had again.
 			s.Needs = []plan.Goal{component.KeysKept, component.KeysRecorded}
+			if in.Hosts[h.Name].Kubernetes.CAs[pki.Kubernetes].Key {
+				steps = append(steps, demoted(h.Name))
+			}
 		}
 		steps = append(steps, s)
 	}
 	return steps, nil
+}
+
+// demoted takes the keys from a former control plane, once all present ones have them. That of Kubernetes is last:
+// by it the next run sees that something is left.
+func demoted(host string) plan.Step {
+	s := plan.Step{StepID: plan.StepID{Host: host, Name: "no CA keys"},
+		Needs: []plan.Goal{component.CAs(host), component.KeysPlaced, component.APIServerGone(host)}}
+	for _, name := range []string{pki.Kubelet, pki.Etcd, pki.Kubernetes} {
+		s.Resources = append(s.Resources, credential.NoCAKey{Name: name})
+	}
+	return s
 }
 
 // known are the certificates of the CAs that a host which is no control plane knows others by: that of the API, and on

@@ -59,7 +59,7 @@ var resourceKinds = kindsOf[resource.Resource](
 	container.PodRules{},
 	credential.CA{}, credential.Certificate{}, credential.Kubeconfig{}, credential.SharedFile{},
 	credential.KubeletIdentity{}, credential.KubeletBootstrap{}, credential.KubeletJoined{},
-	credential.KubeletCertificate{}, credential.KeyRecord{},
+	credential.KubeletCertificate{}, credential.KeyRecord{}, credential.NoCAKey{},
 	kubeapi.Object{}, kubeapi.Objects{}, kubeapi.BootstrapToken{}, kubeapi.RolloutUnseen{}, kubeapi.RolloutNotStalled{},
 	kubeapi.Node{}, kubeapi.NodeRegistered{}, kubeapi.NodeAbsent{}, kubeapi.Cordon{}, kubeapi.Drain{},
 	kubeapi.FlannelSubnet{}, kubeapi.PodAddresses{}, kubeapi.PodRangeFile{},
