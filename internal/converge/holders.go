@@ -197,9 +197,10 @@ func (r rotations) holders(w *waiting, c concern) {
 		if r.cluster.Audit.Disabled {
 			w.on("you", []string{"without an audit log nobody knows who uses the old one"}, "Tell your users")
 		}
-		whom, remedy := "users with old kubeconfigs", "Have them use new ones (\"kubewright kubeconfig\")"
+		whom, remedy := "users with old kubeconfigs", "Unless those have expired, have them use new ones "+
+			"(\"kubewright kubeconfig\") with the same programs"
 		if c.tokens {
-			whom, remedy = "clients whose last request had an old token", "Restart those that read theirs only once"
+			whom, remedy = "clients that use old tokens", "Restart those that read theirs only once"
 		}
 		w.on(whom, r.behind(uses, r.keys.State.Key(w.move.Name)), remedy+", and apply again")
 	}
@@ -217,22 +218,31 @@ func (r rotations) holders(w *waiting, c concern) {
 	w.on("word of who uses the old one from", unknown, "Apply again")
 }
 
-// behind are the clients whose last request came with an old credential. The audit log does not say who signed one: it
-// is old if it was seen before all control planes signed by the new key.
+// behind are the clients that used an old credential, and began to use no new one since. The audit log does not say
+// who signed one: it is old if it was seen before all control planes signed by the new key.
 func (r rotations) behind(uses []kubeapi.CredentialUse, k rotation.Key) []string {
-	issued := k.Since[rotation.Issued]
-	old, last := map[string]bool{}, map[string]kubeapi.CredentialUse{}
+	first := map[string]time.Time{}
 	for _, u := range uses {
-		old[u.Credential] = old[u.Credential] || u.First.Before(issued)
-		client := cmp.Or(u.Pod, u.User) + " (" + u.Program + ")"
-		if u.Last.After(last[client].Last) && !r.ownKubeconfig(u) {
-			last[client] = u
+		if at, seen := first[u.Credential]; !seen || u.First.Before(at) {
+			first[u.Credential] = u.First
+		}
+	}
+	lastOld, newest := map[string]time.Time{}, map[string]time.Time{}
+	for _, u := range uses {
+		client := cmp.Or(u.Pod, u.User) + " (" + u.Program + " from " + u.From
+		age, began := r.now.Sub(u.Last), first[u.Credential]
+		switch old := began.Before(k.Since[rotation.Issued]); {
+		case !old && began.After(newest[client]):
+			newest[client] = began
+		case !old || r.ownKubeconfig(u) || age >= lately || u.Pod != "" && age >= podsLately:
+		case u.Last.After(lastOld[client]):
+			lastOld[client] = u.Last
 		}
 	}
 	var names []string
-	for client, u := range last {
-		if age := r.now.Sub(u.Last); old[u.Credential] && age < lately && (u.Pod == "" || age < podsLately) {
-			names = append(names, client)
+	for client, last := range lastOld {
+		if last.After(newest[client]) {
+			names = append(names, client+" at "+last.UTC().Format("2006-01-02 15:04 MST")+")")
 		}
 	}
 	return names

@@ -337,10 +337,14 @@ func TestWhoIsBehind(t *testing.T) {
 		use("c", "changed", "", 50, 3), use("d", "changed", "", 2, 1),
 		use("e", "on two servers", "", 50, 40), use("e", "on two servers", "", 1, 0),
 		use("f", "account", "x/reads-once", 50, 0), use("g", "account", "x/quiet", 50, 2),
+		use("i", "has two", "", 50, 3), use("j", "has two", "", 5, 1),
 		use("h", "kubernetes-admin", "", 50, 40),
 	}, rotation.Key{Since: map[rotation.Stage]time.Time{rotation.Issued: now.Add(-10 * time.Hour)}})
+	for i := range got {
+		got[i], _, _ = strings.Cut(got[i], " (p from 10.0.0.11 at ")
+	}
 	slices.Sort(got)
-	if want := []string{"idle (p)", "on two servers (p)", "x/reads-once (p)"}; !slices.Equal(got, want) {
+	if want := []string{"has two", "idle", "on two servers", "x/reads-once"}; !slices.Equal(got, want) {
 		t.Errorf("behind are %q; want %q", got, want)
 	}
 }

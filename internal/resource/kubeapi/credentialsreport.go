@@ -125,7 +125,8 @@ func (r CredentialsReport) read(ctx context.Context, env *resource.Env, file str
 		line := lines.Bytes()
 		_, user, _ := bytes.Cut(line, []byte(`"user":{"username":"`))
 		user, _, _ = bytes.Cut(user, []byte(`"`))
-		if !bytes.Contains(line, []byte(kind)) || systemUser(string(user)) {
+		oidc := r.Tokens && !bytes.HasPrefix(user, []byte("system:serviceaccount:")) // their tokens have IDs, too
+		if oidc || !bytes.Contains(line, []byte(kind)) || systemUser(string(user)) {
 			continue
 		}
 		if u := credentialUseIn(line); strings.HasPrefix(u.Credential, kind) && !u.Last.Before(r.Since) && !u.own() {
