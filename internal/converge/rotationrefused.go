@@ -14,13 +14,14 @@ import (
 	"github.com/kubewright/kubewright/internal/rotation"
 )
 
-// refusals say why a rotation does not begin.
+// refusals say why a rotation does not begin. That blocks no other key: one may be urgent.
 func (r rotations) refusals(m rotation.Move) []plan.Finding {
 	if !m.Begins() {
 		return nil
 	}
 	refuse := func(why, remedy string) []plan.Finding {
-		return []plan.Finding{{Blocks: true, Message: m.Name.Title() + " cannot be rotated: " + why, Remedy: remedy}}
+		return []plan.Finding{{Kind: plan.KindRotation, Careful: true,
+			Message: m.Name.Title() + " is NOT rotated: " + why, Remedy: remedy}}
 	}
 	own := r.wanted.Keys[m.Name]
 	switch {
@@ -43,7 +44,7 @@ func (r rotations) refusals(m rotation.Move) []plan.Finding {
 	return unusableCA(r.cluster, m.Name, r.now)
 }
 
-// refusedEncryption does not block: the rest of such a file was always applied, and other keys may be urgent.
+// refusedEncryption does not block: the rest of such a file was always applied.
 func (r rotations) refusedEncryption(m rotation.Move) []plan.Finding {
 	refuse := func(why, remedy string) []plan.Finding {
 		return []plan.Finding{{Kind: plan.KindRotation, Careful: true,

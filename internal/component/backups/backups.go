@@ -89,7 +89,9 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 					Request: in.Request(pki.Request{CA: pki.Etcd, CommonName: "kubewright-backup", Client: true})},
 				file,
 			}}
-		s.Provides = []plan.Goal{component.KeysInUse}
+		if !in.Urgent { // a broken directory for backups must not keep a stolen key valid
+			s.Provides = []plan.Goal{component.KeysInUse}
+		}
 		if dir := in.Cluster.Backup.Directory; dir != v1alpha1.DefaultBackups {
 			s.Resources = append(s.Resources, files.Directory{Path: dir, Mode: 0o700})
 		}

@@ -108,7 +108,9 @@ func step(in component.Context, h v1alpha1.Host, from []plan.Step, grants map[st
 	file.Mode = 0o600
 	program := files.OwnProgram{Path: "/usr/local/bin/kubewright-renewal"}
 	s := plan.Step{StepID: plan.StepID{Host: h.Name, Name: Step}, Resources: []resource.Resource{program}}
-	s.Provides = []plan.Goal{component.KeysInUse} // a certificate may have gone over to the kubelet CA
+	if !in.Urgent { // it waits for backups
+		s.Provides = []plan.Goal{component.KeysInUse} // a certificate may have gone over to the kubelet CA
+	}
 	for _, other := range from {
 		s.Requires = append(s.Requires, plan.After(other.StepID))
 		for _, r := range other.Resources {

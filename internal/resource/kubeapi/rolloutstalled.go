@@ -27,7 +27,7 @@ func (r RolloutNotStalled) ID() resource.ID {
 
 // Observe finds it Absent if Pods are due. What cannot be read is for the probe to tell.
 func (r RolloutNotStalled) Observe(ctx context.Context, env *resource.Env) (resource.Observed, error) {
-	if _, due, steady := r.look(ctx, env); len(due) > 0 && steady {
+	if _, due, _ := r.look(ctx, env); len(due) > 0 {
 		return resource.Observed{State: resource.Absent}, nil
 	}
 	return resource.Observed{State: resource.Present}, nil
@@ -62,6 +62,12 @@ func (r RolloutNotStalled) Apply(ctx context.Context, env *resource.Env, _ resou
 			return err
 		}
 	}
+}
+
+// WhyNot is what keeps a new Pod.
+func (r RolloutNotStalled) WhyNot(ctx context.Context, env *resource.Env) string {
+	why, _ := r.Of.Check(ctx, env)
+	return why
 }
 
 func (r RolloutNotStalled) look(ctx context.Context, env *resource.Env) (

@@ -28,8 +28,10 @@ func TestRolloutNotStalled(t *testing.T) {
 				"labels: {app: x, pod-template-generation: %q}}, "+ready, i, i, on[2], on[1]))
 		}
 		cure := kubeapi.Rollout{API: api, Kind: "DaemonSet", Namespace: "x", Name: "x"}.Cure()
-		if err := resource.Ensure(t.Context(), env, cure); err != nil {
-			t.Fatal(err)
+		interrupted := make(chan struct{}) // as soon as it waits
+		env.Interrupted, env.Progress = interrupted, func(string) { close(interrupted) }
+		if err := resource.Ensure(t.Context(), env, cure); (err != nil) != (c.newPod == "False") {
+			t.Fatal(c.name, err)
 		}
 		for name, want := range map[string]bool{"p0": false, "p1": c.replaces, "p2": false} {
 			pod := a.Object(kube.Ref{APIVersion: "v1", Kind: "Pod", Namespace: "x", Name: name})
