@@ -148,6 +148,8 @@ func renewerOf(c CertificateStatus) string {
 		return "rotation"
 	case strings.HasPrefix(c.Path, ofKubelet):
 		return "kubelet"
+	case c.Path == credential.ExternalEtcdClient || certificateUser(c.Path) == "":
+		return "you"
 	}
 	return "timer"
 }
@@ -161,7 +163,8 @@ func certificateUser(file string) string {
 		return "etcd"
 	case name == "ca.crt":
 		return "all"
-	case strings.HasPrefix(name, "apiserver"), strings.HasPrefix(name, "front-proxy-"):
+	case strings.HasPrefix(name, "apiserver"), strings.HasPrefix(name, "front-proxy-"),
+		file == credential.ExternalEtcdClient:
 		return "API server"
 	case strings.HasPrefix(name, "kubelet"):
 		return "kubelet"

@@ -560,7 +560,11 @@ func (v *seen) ofCertificates(f *found, s Status) {
 			{func(c CertificateStatus) bool { return !c.CA && strings.HasPrefix(c.Path, ofKubelet) },
 				"Kubelets renew theirs by themselves: \"journalctl -u kubelet\" on the host shows why this one " +
 					"does not, \"kubectl get csr\" whether its request is pending"},
-			{func(c CertificateStatus) bool { return !c.CA && !strings.HasPrefix(c.Path, ofKubelet) },
+			{func(c CertificateStatus) bool { return c.Path == credential.ExternalEtcdClient },
+				"Put a new one in place of etcd.external.certificate, and apply"},
+			{func(c CertificateStatus) bool {
+				return !c.CA && !strings.HasPrefix(c.Path, ofKubelet) && c.Path != credential.ExternalEtcdClient
+			},
 				"\"kubewright apply\" renews them"},
 		} {
 			var over, soon []string

@@ -119,9 +119,9 @@ func expired(t *testing.T) string {
 // It reads what the component says that crashes.
 func (o operator) sick(t *testing.T) {
 	t.Helper()
-	const certificate = "/etc/kubernetes/pki/etcd/healthcheck-client.crt" // which nothing in the cluster uses
+	const certificate = "/etc/kubernetes/pki/etcd/left.crt" // which nothing uses, and no timer renews
 	address := o.address(t, "m4")
-	o.on(t, "m3", "cp "+certificate+" /root/was && cat >"+certificate+" <<'END'\n"+expired(t)+"END")
+	o.on(t, "m3", "cat >"+certificate+" <<'END'\n"+expired(t)+"END")
 	o.on(t, "m4",
 		"ip link set eth0 mtu 1400; ctr --namespace k8s.io images rm --sync $(ctr --namespace k8s.io images ls "+
 			"--quiet | grep metrics-server)")
@@ -134,7 +134,7 @@ func (o operator) sick(t *testing.T) {
 	})
 	o.on(t, "m5", "ip address del "+address+"/32 dev eth0; cat /root/was >/etc/resolv.conf; rm /root/was")
 	o.on(t, "m4", "ip link set eth0 mtu 1500")
-	o.on(t, "m3", "cat /root/was >"+certificate+"; rm /root/was")
+	o.on(t, "m3", "rm "+certificate)
 	if !slices.ContainsFunc(d.Causes, func(c converge.Cause) bool {
 		of := strings.HasPrefix(c.Name, "something was changed")
 		return of && slices.ContainsFunc(c.Explains, func(f plan.Finding) bool {

@@ -17,6 +17,9 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
+// ExternalEtcdClient is the certificate for an external etcd, which only the user can renew.
+const ExternalEtcdClient = PKIDir + "/etcd-external/client.crt"
+
 // CertificatesReport looks at the certificates that lie on the machine, those of CAs among them. It finds a list of
 // CertificateFound.
 type CertificatesReport struct{}
@@ -91,7 +94,7 @@ func (r CertificatesReport) Look(ctx context.Context, env *resource.Env) (any, e
 			}
 		}
 	}
-	for _, file := range []string{currentPair, kubeletPKIDir + "/kubelet-server-current.pem"} {
+	for _, file := range []string{currentPair, kubeletPKIDir + "/kubelet-server-current.pem", ExternalEtcdClient} {
 		if err := add(file, same); err != nil {
 			return nil, err
 		}
