@@ -106,6 +106,22 @@ func TestEncryptionChanges(t *testing.T) {
 	s.on(t, "m1", "test ! -e /etc/kubernetes/encryption.yaml")
 }
 
+// TestTokensOfPods rotates the service account key alone: it waits for kubelets to renew tokens, or has them do so.
+func TestTokensOfPods(t *testing.T) {
+	s := newSmall(t, "tokens")
+	s.becomes(t, "")
+	s.must(t, "certificates", "rotate", "--service-accounts")
+	mentions(t, s.rotates(t, 0), "Pods with old tokens: kube-flannel/")
+	s.must(t, "certificates", "distrust", "--service-accounts", "--apply", "--yes")
+	s.finished(t, 1, "service-accounts 2 done")
+	for _, m := range s.names(t) {
+		s.on(t, m, "for f in /var/lib/kubelet/pods/*/volumes/*projected/*/token; do kubectl --kubeconfig=/dev/null "+
+			"--certificate-authority="+pkiDir+"ca.crt --server=https://"+s.address(t, "m1")+":6443 --token=$(cat $f) "+
+			"get --raw /api || exit; done")
+	}
+	s.must(t, "status")
+}
+
 // TestExpiredCAs brings a cluster back whose CAs have ended.
 func TestExpiredCAs(t *testing.T) {
 	s := newSmall(t, "expiredcas")
