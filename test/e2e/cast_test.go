@@ -148,12 +148,6 @@ func (c *cast) restartOldClient(t testing.TB) {
 	})
 }
 
-// removeWebhook removes its configuration. Its Pod stays, for API servers that have not heard of that yet.
-func (c *cast) removeWebhook(t testing.TB) {
-	t.Helper()
-	c.o.kube(t, "delete validatingwebhookconfiguration cast")
-}
-
 // failures are those since the last call, with time and text, by kind of request. A kind without any has no entry.
 func (c *cast) failures(t testing.TB) map[string][]string {
 	t.Helper()
