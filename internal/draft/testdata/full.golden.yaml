@@ -82,8 +82,64 @@ hosts:
 #certificates:
 #  # algorithm of keys: ECDSA-P256 (default), ECDSA-P384, RSA-2048, RSA-3072 or RSA-4096.
 #  algorithm: "ECDSA-P256"
+#  # authorities are the CAs: their generations, and those that you bring.
+#  authorities:
+#    # etcd signs for etcd members and their clients.
+#    etcd:
+#      # certificate is a file with your own CA for this generation, relative to the cluster file; by default Kubewright makes one. An intermediate CA may have its chain behind it.
+#      certificate: ""
+#      # distrust is the newest generation that is shut out without waiting for those who use it; none by default.
+#      distrust:
+#      # forget is the newest generation by which clients need not recognize API servers any more; none by default.
+#      forget:
+#      # generation counts its keys; 1 by default. A higher one has apply rotate it.
+#      generation:
+#      # key is the file with its private key; none by default. It can be left out once the cluster has the CA.
+#      key: ""
+#    # frontProxy signs what API servers show to aggregated API servers.
+#    frontProxy:
+#      # certificate is a file with your own CA for this generation, relative to the cluster file; by default Kubewright makes one. An intermediate CA may have its chain behind it.
+#      certificate: ""
+#      # distrust is the newest generation that is shut out without waiting for those who use it; none by default.
+#      distrust:
+#      # forget is the newest generation by which clients need not recognize API servers any more; none by default.
+#      forget:
+#      # generation counts its keys; 1 by default. A higher one has apply rotate it.
+#      generation:
+#      # key is the file with its private key; none by default. It can be left out once the cluster has the CA.
+#      key: ""
+#    # kubelet signs what API servers show to kubelets, which then accept no other client certificates. It exists once it has a generation or a certificate; by default the Kubernetes CA does its work.
+#    kubelet:
+#      # certificate is a file with your own CA for this generation, relative to the cluster file; by default Kubewright makes one. An intermediate CA may have its chain behind it.
+#      certificate: ""
+#      # distrust is the newest generation that is shut out without waiting for those who use it; none by default.
+#      distrust:
+#      # forget is the newest generation by which clients need not recognize API servers any more; none by default.
+#      forget:
+#      # generation counts its keys; 1 by default. A higher one has apply rotate it.
+#      generation:
+#      # key is the file with its private key; none by default. It can be left out once the cluster has the CA.
+#      key: ""
+#    # kubernetes signs for API servers, kubelets and users.
+#    kubernetes:
+#      # certificate is a file with your own CA for this generation, relative to the cluster file; by default Kubewright makes one. An intermediate CA may have its chain behind it.
+#      certificate: ""
+#      # distrust is the newest generation that is shut out without waiting for those who use it; none by default.
+#      distrust:
+#      # forget is the newest generation by which clients need not recognize API servers any more; none by default.
+#      forget:
+#      # generation counts its keys; 1 by default. A higher one has apply rotate it.
+#      generation:
+#      # key is the file with its private key; none by default. It can be left out once the cluster has the CA.
+#      key: ""
 #  # authorityValidity is that of CAs, such as 87600h (default), ten years.
 #  authorityValidity: "87600h"
+#  # serviceAccounts is the key that signs tokens of service accounts.
+#  serviceAccounts:
+#    # distrust is the newest generation that is shut out without waiting for those who use it; none by default.
+#    distrust:
+#    # generation counts its keys; 1 by default. A higher one has apply rotate it.
+#    generation:
 #  # validity of certificates, such as 8760h (default), one year.
 #  validity: "8760h"
 
@@ -102,9 +158,11 @@ hosts:
 
 ## encryption is what etcd holds encrypted.
 #encryption:
-#  # provider is secretbox (default), aesgcm, aescbc, or none. It cannot be changed later.
+#  # generation counts the keys; 1 by default. A higher one has apply rotate the key.
+#  generation:
+#  # provider is secretbox (default), aesgcm, aescbc, or none. A running cluster can change to any but aesgcm.
 #  provider: "secretbox"
-#  # resources that are encrypted, such as secrets or configmaps, "*.apps" for all of a group, or "*.*" for all; [secrets] by default. They cannot be changed later.
+#  # resources that are encrypted, such as secrets or configmaps, "*.apps" for all of a group, or "*.*" for all; [secrets] by default. When they change, apply rewrites their objects.
 #  resources: ["secrets"]
 
 ## endpoint is where the API is found.
