@@ -60,6 +60,8 @@ type Context struct {
 	Urgent bool
 	// Restore is a restore from a backup that is in progress; nil if there is none.
 	Restore *Restore
+	// Restored is the ID of one whose API servers are back, while the rest follows; empty otherwise.
+	Restored string
 }
 
 // Restore is a restore that is in progress.

@@ -24,6 +24,8 @@ type Wish struct {
 	Leaving []facts.Leaver
 	// Restore is a restore from a backup that is in progress; nil if there is none.
 	Restore *component.Restore
+	// Restored is the ID of one whose API servers are back.
+	Restored string
 	// External is what is found of an etcd of the user's.
 	External etcd.External
 	// Bundles are all that there are, the newest first: an upgrade takes those of minor versions on its way.
@@ -58,7 +60,7 @@ func (w Wish) context(b *bundle.Bundle) (component.Context, []plan.Finding) {
 	now, problems := w.stage(b)
 	c := component.Context{
 		Cluster: w.Cluster, Hosts: w.Hosts, Leaving: w.Leaving, Restore: w.Restore, Begin: w.After, Bundle: now.bundle,
-		Ahead: now.ahead, Leaves: now.leaves,
+		Ahead: now.ahead, Leaves: now.leaves, Restored: w.Restored,
 		Running:         w.running(),
 		RuntimeEndpoint: runtime.Endpoint(w.Cluster), RuntimeUnit: runtime.Unit(w.Cluster),
 		Executor: executor(w.Cluster, w.Hosts),

@@ -366,7 +366,7 @@ func (s *Session) goBack(ctx context.Context, b *bundle.Bundle, r Restoration) e
 	if err := s.putRight(ctx); err != nil {
 		return err
 	}
-	s.restoring, s.restored = nil, true
+	s.restoring, s.restored = nil, s.restoring.ID
 	return s.apply(ctx, func(*plan.Plan) error { return nil })
 }
 

@@ -82,9 +82,9 @@ type Session struct {
 	wayBack bool
 	// urgent says that a key is being replaced that was stolen; expired that the next move replaces an expired CA.
 	urgent, expired bool
-	// restoring is a restore that is in progress; restored says that it went so far that the rest is what any run does.
+	// restoring is a restore that is in progress; restored is its ID once the rest is what any run does.
 	restoring *component.Restore
-	restored  bool
+	restored  string
 	// then are the names of the hosts that the cluster had by the backup.
 	then []string
 }
@@ -232,14 +232,14 @@ func (s *Session) steps(ctx context.Context, hosts map[string]facts.Host) (plan.
 	}
 	id, problems := identify(c, hosts, s.fresh)
 	in.Problems = problems
-	if s.restoring == nil && !s.restored {
+	if s.restoring == nil && s.restored == "" {
 		in.Problems = append(problems, interruptedRestore(c, hosts)...)
 	}
 	in.Steps = identitySteps(c, hosts, id)
 	leavers := s.leavers(id)
 	if s.o.Components != nil {
 		w := Wish{
-			Cluster: c, Hosts: hosts, Leaving: leavers, Restore: s.restoring, Bundles: s.o.Bundles,
+			Cluster: c, Hosts: hosts, Leaving: leavers, Restore: s.restoring, Restored: s.restored, Bundles: s.o.Bundles,
 			After: func(host string) []plan.Condition {
 				return []plan.Condition{plan.After(plan.StepID{Host: host, Name: identityStep})}
 			},

@@ -175,7 +175,7 @@ func resources(in component.Context, h v1alpha1.Host, f facts.Host, program file
 		file, service := reservationUnit(r, f)
 		list, restart = append(list, file, service), append(restart, service.ID())
 	}
-	for _, r := range reissued(in, h) {
+	for _, r := range append(reissued(in, h), restored(in, h)...) {
 		list, restart = append(list, r), append(restart, r.ID())
 	}
 	credentials, joined := credentials(in, h)
