@@ -21,6 +21,8 @@ type Bundle struct {
 	Digest     string `json:"digest"`     // of the index of its parts
 	Size       int64  `json:"size"`       // bytes of all its blobs, each counted once
 	Parts      []Part `json:"parts"`
+	// Optional are the components that it has on request: "calico".
+	Optional []string `json:"optional,omitempty"`
 
 	descriptor v1.Descriptor
 }
@@ -86,6 +88,10 @@ func (s *Store) readBundle(d v1.Descriptor) (*Bundle, error) {
 	b := &Bundle{
 		Kubernetes: index.Annotations[VersionAnnotation], Platform: index.Annotations[PlatformAnnotation],
 		Toolchain: index.Annotations[ToolchainAnnotation], Digest: d.Digest.String(), descriptor: d,
+		Optional: optionalOf(index.Annotations),
+	}
+	if err := printable(b.Optional...); err != nil {
+		return nil, fmt.Errorf("the index %s: %w", d.Digest, err)
 	}
 	if !versionForm.MatchString(b.Kubernetes) || !platformForm.MatchString(b.Platform) {
 		return nil, fmt.Errorf("the index %s is not of a bundle: it is for Kubernetes %q on %q", d.Digest, b.Kubernetes,
@@ -102,6 +108,14 @@ func (s *Store) readBundle(d v1.Descriptor) (*Bundle, error) {
 		b.Size += size
 	}
 	return b, nil
+}
+
+// optionalOf are the optional components that the annotations of a bundle name.
+func optionalOf(annotations map[string]string) []string {
+	if names := annotations[OptionalAnnotation]; names != "" {
+		return strings.Split(names, ",")
+	}
+	return nil
 }
 
 // partName is what a descriptor says of a part, when the part itself cannot be read.

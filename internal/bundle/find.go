@@ -5,9 +5,14 @@ import (
 	"strings"
 )
 
-// ShortName is the last part of an image's name, without its tag: "kube-proxy".
+// ShortName is the last part of an image's name, without its tag: "kube-proxy". An image of Docker Hub keeps its
+// namespace, as in Docker's own short names: "calico/node".
 func (p Part) ShortName() string {
-	name, _, _ := strings.Cut(path.Base(p.Name), ":")
+	name, hub := strings.CutPrefix(p.Name, "docker.io/")
+	if !hub {
+		name = path.Base(name)
+	}
+	name, _, _ = strings.Cut(name, ":")
 	return name
 }
 

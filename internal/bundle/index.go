@@ -77,6 +77,21 @@ func (s *Store) Find(ctx context.Context, kubernetes, platform string) (*Bundle,
 	return b, nil
 }
 
+// Optional returns the optional components of a bundle, or none if the store does not hold it. It reads no blob, so the
+// build that repairs a damaged bundle knows them, too.
+func (s *Store) Optional(ctx context.Context, kubernetes, platform string) ([]string, error) {
+	index, release, err := s.readIndex(ctx)
+	if err != nil {
+		return nil, err
+	}
+	defer release()
+	d, err := s.find(index, kubernetes, platform)
+	if errors.As(err, &NotFoundError{}) {
+		return nil, nil
+	}
+	return optionalOf(d.Annotations), err
+}
+
 func (s *Store) find(index *v1.IndexManifest, kubernetes, platform string) (v1.Descriptor, error) {
 	var found []v1.Descriptor
 	notFound := NotFoundError{Kubernetes: kubernetes, Platform: platform, Dir: s.dir}
@@ -110,6 +125,9 @@ func (s *Store) Publish(ctx context.Context, indexes ...v1.Descriptor) ([]*Bundl
 		}
 		b.descriptor.Annotations = map[string]string{RefNameAnnotation: refName(b.Kubernetes, b.Platform),
 			VersionAnnotation: b.Kubernetes, PlatformAnnotation: b.Platform}
+		if len(b.Optional) > 0 {
+			b.descriptor.Annotations[OptionalAnnotation] = strings.Join(b.Optional, ",")
+		}
 		added = append(added, b)
 	}
 	return added, s.replaceIndex(ctx, func(bundles []v1.Descriptor) []v1.Descriptor {

@@ -54,6 +54,8 @@ const (
 	ToolchainAnnotation = "dev.kubewright.toolchain"
 	// PlatformAnnotation is the platform of a bundle ("linux/amd64").
 	PlatformAnnotation = "dev.kubewright.platform"
+	// OptionalAnnotation lists the optional components that a bundle has, separated by commas ("calico").
+	OptionalAnnotation = "dev.kubewright.optional"
 	// DistributionAnnotation is the family of hosts that packages are for ("debian-12").
 	DistributionAnnotation = "dev.kubewright.distribution"
 )

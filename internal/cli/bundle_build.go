@@ -28,9 +28,13 @@ It needs Go, gcc, libseccomp, and Debian 12 with apt-utils for the packages; it 
 build takes minutes and about 10 GB of caches. What has not changed is not built again, and an interrupted
 build goes on where it was. The same source, compilers and packages give the same digests.
 
-Packages are asked for once: --update-packages asks again, for what is newest then.`,
+Packages are asked for once: --update-packages asks again, for what is newest then.
+
+Calico is optional: --with calico adds it. Later builds of the same version of
+Kubernetes keep it, until --without calico removes it.`,
 		Example: `  kubewright bundle build
   kubewright bundle build --kubernetes v1.36.4
+  kubewright bundle build --with calico
   kubewright bundle build --update-packages`,
 		Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
@@ -58,6 +62,8 @@ Packages are asked for once: --update-packages asks again, for what is newest th
 	p.StringVar(&o.Platform, "platform", runtime.GOOS+"/"+runtime.GOARCH, "platform of the nodes")
 	p.StringVar(&o.Distro, "distro", defaultDistro(),
 		"the directory distro of Kubewright's source (default the clone's, or else that which came with this program)")
+	p.StringSliceVar(&o.With, "with", nil, "optional `components` to add: calico")
+	p.StringSliceVar(&o.Without, "without", nil, "optional `components` to remove")
 	p.BoolVar(&o.UpdatePackages, "update-packages", false, "ask the package sources for the newest packages again")
 	return c
 }

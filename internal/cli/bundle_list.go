@@ -1,7 +1,9 @@
 package cli
 
 import (
+	"cmp"
 	"fmt"
+	"strings"
 	"text/tabwriter"
 
 	"github.com/spf13/cobra"
@@ -38,10 +40,10 @@ func newBundleList(f *bundleFlags) *cobra.Command {
 				return nil
 			}
 			t := tabwriter.NewWriter(c.OutOrStdout(), 0, 0, 3, ' ', 0)
-			fmt.Fprintln(t, "KUBERNETES\tPLATFORM\tPARTS\tSIZE\tBUILT WITH\tDIGEST")
+			fmt.Fprintln(t, "KUBERNETES\tPLATFORM\tPARTS\tSIZE\tBUILT WITH\tDIGEST\tOPTIONAL")
 			for _, b := range list {
-				fmt.Fprintf(t, "%s\t%s\t%d\t%s\t%s\t%s\n", b.Kubernetes, b.Platform, len(b.Parts), size(b.Size),
-					b.Toolchain, b.Digest[:len("sha256:")+12])
+				fmt.Fprintf(t, "%s\t%s\t%d\t%s\t%s\t%s\t%s\n", b.Kubernetes, b.Platform, len(b.Parts), size(b.Size),
+					b.Toolchain, b.Digest[:len("sha256:")+12], cmp.Or(strings.Join(b.Optional, ","), "-"))
 			}
 			if err := t.Flush(); err != nil {
 				return err

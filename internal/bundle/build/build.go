@@ -22,6 +22,8 @@ type Options struct {
 	Kubernetes     string         // version; the newest if empty
 	Platform       string         // "linux/amd64"
 	UpdatePackages bool           // ask the distribution for its packages again
+	With           []string       // optional components to add to those that the store's bundle of this version has
+	Without        []string       // optional components to remove from it
 	Progress       func(Progress) // told what happens; may be nil
 }
 
@@ -67,7 +69,7 @@ func Build(ctx context.Context, store *bundle.Store, o Options) (*Result, error)
 		return nil, err
 	}
 	defer release()
-	w, err := load(distro, o)
+	w, err := load(ctx, store, distro, o)
 	if err != nil {
 		return nil, err
 	}
@@ -89,14 +91,15 @@ func Build(ctx context.Context, store *bundle.Store, o Options) (*Result, error)
 // wanted is all that is declared of a bundle.
 type wanted struct {
 	distro        string
-	release       Release
+	release       Release  // with the optional components that were chosen
+	optional      []string // their names
 	platform      v1.Platform
 	components    []Component
 	distributions []*Distribution
 }
 
 // load reads what is declared of a bundle, and makes sure that it fits together.
-func load(distro string, o Options) (*wanted, error) {
+func load(ctx context.Context, store *bundle.Store, distro string, o Options) (*wanted, error) {
 	releases, err := releasesOf(distro)
 	if err != nil {
 		return nil, err
@@ -110,6 +113,14 @@ func load(distro string, o Options) (*wanted, error) {
 		return nil, InvalidError{err}
 	}
 	w.platform = *platform
+	held, err := store.Optional(ctx, w.release.Kubernetes, platform.String())
+	if err != nil {
+		return nil, err
+	}
+	if w.optional, err = w.release.chooseOptional(held, o.With, o.Without); err != nil {
+		return nil, err
+	}
+	w.release = w.release.with(w.optional)
 	layers := map[string]bool{}
 	for _, name := range w.release.Distributions {
 		d, err := readDistribution(distro, name)
@@ -156,13 +167,16 @@ func (b *builder) run(ctx context.Context, w *wanted, update bool) (*bundle.Bund
 			return nil, fmt.Errorf("packages of %s: %w", d.name, err)
 		}
 		maps.Copy(layers, got.Layers)
-		part, err := packages(b.store, d, w.platform, got)
-		if err != nil {
-			return nil, err
+		if len(d.Hosts) > 0 {
+			part, err := packages(b.store, d, w.platform, got)
+			if err != nil {
+				return nil, err
+			}
+			parts = append(parts, part)
 		}
-		parts = append(parts, part)
 		for name := range d.HostImages {
-			if part, err = hostImage(b.store, d, name, w.platform, got); err != nil {
+			part, err := hostImage(b.store, d, name, w.platform, got)
+			if err != nil {
 				return nil, err
 			}
 			parts = append(parts, part)
@@ -192,7 +206,7 @@ func (b *builder) run(ctx context.Context, w *wanted, update bool) (*bundle.Bund
 			parts = append(parts, part)
 		}
 	}
-	digest, size, err := putIndex(b.store, w.release, w.platform.String(), b.tools.version, parts)
+	digest, size, err := putIndex(b.store, w, b.tools.version, parts)
 	if err != nil {
 		return nil, err
 	}
@@ -324,7 +338,16 @@ func (b *builder) component(ctx context.Context, c Component) (record, error) {
 		if err := os.Mkdir(tools.temp, 0o755); err != nil {
 			return err
 		}
-		built, err := tools.compile(ctx, c, dir, say)
+		say("looking at its modules")
+		upstream, err := tools.download(ctx, c)
+		if err != nil {
+			return err
+		}
+		files, err := c.fileLayers(b.store, os.DirFS(upstream))
+		if err != nil {
+			return err
+		}
+		built, err := tools.compile(ctx, c, upstream, dir, say)
 		if err != nil {
 			return err
 		}
@@ -334,7 +357,7 @@ func (b *builder) component(ctx context.Context, c Component) (record, error) {
 		}
 		say("storing it")
 		r = record{Source: c.Module + " " + c.pin.version, Sum: sum, Toolchain: b.tools.version,
-			Programs: map[string]programRecord{}}
+			Programs: map[string]programRecord{}, Files: files}
 		for _, prog := range c.Programs {
 			l, err := programLayer(b.store, prog, built[prog.Name])
 			if err != nil {

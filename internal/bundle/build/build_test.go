@@ -298,7 +298,7 @@ func TestBuildOlder(t *testing.T) {
 	again()
 
 	// Earlier versions of this program had the name of the pin in the key.
-	w, err := load(distro, Options{Kubernetes: "v1.2.3", Platform: platform()})
+	w, err := load(t.Context(), testStore(t), distro, Options{Kubernetes: "v1.2.3", Platform: platform()})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -151,15 +151,10 @@ func (t toolchain) run(ctx context.Context, dir string, cgo bool, stdout io.Writ
 }
 
 // compile builds all binaries of a component into dir/bin, and returns their paths by name.
-func (t toolchain) compile(ctx context.Context, c Component, dir string, say func(step string)) (map[string]string,
-	error) {
+func (t toolchain) compile(ctx context.Context, c Component, upstream, dir string,
+	say func(step string)) (map[string]string, error) {
 	bin := filepath.Join(dir, "bin")
 	if err := os.Mkdir(bin, 0o755); err != nil {
-		return nil, err
-	}
-	say("looking at its modules")
-	upstream, err := t.download(ctx, c)
-	if err != nil {
 		return nil, err
 	}
 	if err := c.checkDeclared(upstream); err != nil {
@@ -356,6 +351,9 @@ func (t toolchain) checkVersions(ctx context.Context, c Component, built map[str
 			commands = []Command{{Name: p.Name, Version: p.Version}}
 		}
 		for _, cmd := range commands {
+			if cmd.NoVersion {
+				continue
+			}
 			link := filepath.Join(dir, cmd.Name)
 			if err := os.Symlink(built[p.Name], link); err != nil {
 				return err

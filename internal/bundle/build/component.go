@@ -1,6 +1,7 @@
 package build
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
@@ -71,6 +72,8 @@ type Command struct {
 	Package string   `json:"package"`
 	Without []string `json:"without"` // blank imports that are left out
 	Version []string `json:"version"`
+	// NoVersion marks a command that cannot print its version. The build does not run it.
+	NoVersion bool `json:"noVersion"`
 }
 
 // ImageRecipe says what an image consists of.
@@ -83,7 +86,9 @@ type ImageRecipe struct {
 	Links      map[string]string `json:"links"`    // symbolic links to binaries of it, by path
 	Entrypoint []string          `json:"entrypoint"`
 	Command    []string          `json:"command"`
-	User       string            `json:"user"` // root if empty
+	User       string            `json:"user"`  // root if empty
+	Env        []string          `json:"env"`   // besides PATH: "NAME=value"
+	Files      []File            `json:"files"` // in order: a later one replaces an earlier one
 }
 
 // readComponent reads a component and what pins it: the go.mod whose required version of the module is the one of the
@@ -116,7 +121,7 @@ func (c Component) check() error {
 	if c.Module == "" || c.Licence == "" || len(c.Programs) == 0 {
 		say("expected module, licence and programs")
 	}
-	if c.Declared == nil && !strings.HasPrefix(c.version.Version, "v") {
+	if c.Declared == nil && (!strings.HasPrefix(c.version.Version, "v") || c.version.ModuleVersion != "") {
 		say("version %q is not one of a module, so declared is required", c.version.Version)
 	}
 	names := map[string]bool{}
@@ -149,6 +154,11 @@ func (c Component) check() error {
 		for _, p := range i.Programs {
 			if !names[p] {
 				say("image %s: there is no program %s", i.Name, p)
+			}
+		}
+		for _, f := range i.Files {
+			if err := f.check(); err != nil {
+				say("image %s: file %q: %w", i.Name, f.Path, err)
 			}
 		}
 		for link, to := range i.Links {
@@ -205,18 +215,18 @@ func (p pin) sum() string { return strings.TrimSuffix(p.mod, ".mod") + ".sum" }
 
 // findPin finds the go.mod of a component for its version.
 func findPin(distro string, c Component, r Release) (pin, error) {
-	owner, want := c.name, c.version.Version
+	owner, v := c.name, c.version
 	if c.Within != "" {
 		owner = c.Within
-		v, ok := r.Components[owner]
-		if !ok {
+		var ok bool
+		if v, ok = r.Components[owner]; !ok {
 			return pin{}, invalid("component %s is built within %s, which the release %s does not have", c.name, owner,
 				r.Kubernetes)
 		}
-		want = v.Version
 	}
+	want := cmp.Or(v.ModuleVersion, v.Version)
 	dir := filepath.Join(distro, owner)
-	for _, name := range []string{want + ".mod", "go.mod"} {
+	for _, name := range []string{v.Version + ".mod", "go.mod"} {
 		file := filepath.Join(dir, name)
 		b, err := os.ReadFile(file)
 		if errors.Is(err, os.ErrNotExist) {
@@ -238,8 +248,8 @@ func findPin(distro string, c Component, r Release) (pin, error) {
 			}
 		}
 	}
-	return pin{}, invalid("neither go.mod nor %s.mod in %s requires %s %s, which the release %s declares", want, dir,
-		c.Module, want, r.Kubernetes)
+	return pin{}, invalid("neither go.mod nor %s.mod in %s requires %s %s, which the release %s declares", v.Version,
+		dir, c.Module, want, r.Kubernetes)
 }
 
 // executable is the name that the go command gives the program of a package.

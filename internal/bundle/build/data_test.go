@@ -38,6 +38,7 @@ func TestDeclared(t *testing.T) {
 			is.Kubernetes != r.Kubernetes {
 			t.Errorf("%s.yaml is not of %s, but of %q: %v", name, r.Kubernetes, is.Kubernetes, err)
 		}
+		r = r.with(r.offered())
 		layers := map[string]bool{}
 		for _, name := range r.Distributions {
 			d, err := readDistribution(realDistro, name)

@@ -41,23 +41,11 @@ func (d debian) collect(ctx context.Context, store *bundle.Store, t toolchain, d
 	if err := a.prepare(ctx); err != nil {
 		return got, err
 	}
-	say("fetching packages for hosts")
-	files, err := a.fetch(ctx, d.Hosts)
-	if err != nil {
-		return got, err
-	}
-	repository := filepath.Join(dir, "repository")
-	for i, f := range files {
-		say(fmt.Sprintf("storing packages for hosts, %d of %d", i+1, len(files)))
-		p, err := d.store(ctx, store, f, filepath.Join(repository, "pool"))
-		if err != nil {
+	var err error
+	if len(d.Hosts) > 0 {
+		if got.Packages, got.Repository, err = d.repository(ctx, store, a, say); err != nil {
 			return got, err
 		}
-		got.Packages = append(got.Packages, p)
-	}
-	say("describing the repository")
-	if got.Repository, err = a.describe(ctx, store, d, repository); err != nil {
-		return got, err
 	}
 	for _, name := range slices.Sorted(maps.Keys(d.Layers)) {
 		say("unpacking packages for images: " + name)
@@ -72,6 +60,29 @@ func (d debian) collect(ctx context.Context, store *bundle.Store, t toolchain, d
 		}
 	}
 	return got, nil
+}
+
+// repository stores the packages for hosts, and what makes a repository of them.
+func (d debian) repository(ctx context.Context, store *bundle.Store, a apt,
+	say func(string)) ([]hostPackage, Layer, error) {
+	say("fetching packages for hosts")
+	files, err := a.fetch(ctx, d.Hosts)
+	if err != nil {
+		return nil, Layer{}, err
+	}
+	repository := filepath.Join(a.dir, "repository")
+	var stored []hostPackage
+	for i, f := range files {
+		say(fmt.Sprintf("storing packages for hosts, %d of %d", i+1, len(files)))
+		p, err := d.store(ctx, store, f, filepath.Join(repository, "pool"))
+		if err != nil {
+			return nil, Layer{}, err
+		}
+		stored = append(stored, p)
+	}
+	say("describing the repository")
+	lists, err := a.describe(ctx, store, d, repository)
+	return stored, lists, err
 }
 
 // checkHere makes sure that this computer's packages are those of the distribution.

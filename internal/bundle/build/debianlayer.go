@@ -18,6 +18,13 @@ func (a apt) layer(ctx context.Context, store *bundle.Store, r LayerRecipe) (osL
 	if err != nil {
 		return osLayer{}, err
 	}
+	if len(r.Files) > 0 {
+		s, err := selectFiles(entries, r.Files)
+		if err != nil {
+			return osLayer{}, err
+		}
+		return putSelected(store, s.taken, packages)
+	}
 	l, err := putLayer(store, entries)
 	return osLayer{l, packages}, err
 }
@@ -31,6 +38,11 @@ func (a apt) hostLayer(ctx context.Context, store *bundle.Store, r HostImageReci
 	if entries, err = r.choose(entries); err != nil {
 		return osLayer{}, err
 	}
+	return putSelected(store, entries, packages)
+}
+
+// putSelected stores some files of packages, and names only the packages that they are from.
+func putSelected(store *bundle.Store, entries map[string]entry, packages []string) (osLayer, error) {
 	used := map[string]bool{}
 	for _, e := range entries {
 		used[e.from] = true

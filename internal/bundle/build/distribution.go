@@ -30,6 +30,8 @@ type Distribution struct {
 type LayerRecipe struct {
 	Packages []string `json:"packages"` // with what they depend on
 	Alone    []string `json:"alone"`    // without
+	// Files are patterns (path.Match). If there are any, the layer has only these and the libraries that they link.
+	Files []string `json:"files"`
 }
 
 // collector gets packages of a family of distributions.
@@ -53,8 +55,8 @@ func (d *Distribution) collector() collector { return collectors[d.Collector](d)
 // collection is what was collected of a distribution.
 type collection struct {
 	Collected  time.Time          `json:"collected"`
-	Repository Layer              `json:"repository"` // what makes a repository of the packages
-	Packages   []hostPackage      `json:"packages"`   // for hosts
+	Repository Layer              `json:"repository,omitzero"` // what makes a repository of the packages
+	Packages   []hostPackage      `json:"packages"`            // for hosts
 	Layers     map[string]osLayer `json:"layers"`
 }
 
@@ -78,7 +80,10 @@ type hostPackage struct {
 }
 
 func (c collection) blobs() map[v1.Hash]int64 {
-	all := map[v1.Hash]int64{c.Repository.Digest: c.Repository.Size}
+	all := map[v1.Hash]int64{}
+	if c.Repository != (Layer{}) {
+		all[c.Repository.Digest] = c.Repository.Size
+	}
 	for _, p := range c.Packages {
 		all[p.Digest] = p.Size
 	}
@@ -93,8 +98,8 @@ func readDistribution(distro, name string) (*Distribution, error) {
 	if err := readYAML(d.file, d); err != nil {
 		return nil, err
 	}
-	if collectors[d.Collector] == nil || d.Release == "" || len(d.Hosts) == 0 {
-		return nil, invalid("%s: expected collector: debian, release and hosts", d.file)
+	if collectors[d.Collector] == nil || d.Release == "" || len(d.Hosts)+len(d.Layers) == 0 {
+		return nil, invalid("%s: expected collector: debian, release, and hosts or layers", d.file)
 	}
 	for name, r := range d.HostImages {
 		if len(r.Packages) == 0 {

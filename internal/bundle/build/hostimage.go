@@ -37,8 +37,23 @@ type selection struct {
 
 // choose gives the files of the image.
 func (r HostImageRecipe) choose(all map[string]entry) (map[string]entry, error) {
+	s, err := selectFiles(all, slices.Concat(r.Launched, r.Files))
+	if err != nil {
+		return nil, err
+	}
+	for _, dir := range mountPoints {
+		s.taken[dir] = entry{dir: true, mode: 0o755}
+	}
+	for _, program := range r.Launched {
+		s.launch(program, r.Environment)
+	}
+	return s.taken, nil
+}
+
+// selectFiles takes the files that match patterns, with their libraries and copyright files.
+func selectFiles(all map[string]entry, patterns []string) (*selection, error) {
 	s := &selection{all: all, taken: map[string]entry{}}
-	for _, pattern := range slices.Concat(r.Launched, r.Files) {
+	for _, pattern := range patterns {
 		names := s.matching(pattern)
 		if len(names) == 0 {
 			return nil, fmt.Errorf("its packages have no %s", pattern)
@@ -57,13 +72,7 @@ func (r HostImageRecipe) choose(all map[string]entry) (map[string]entry, error) 
 	for dir, to := range mergedDirs {
 		s.taken[dir] = entry{link: to}
 	}
-	for _, dir := range mountPoints {
-		s.taken[dir] = entry{dir: true, mode: 0o755}
-	}
-	for _, program := range r.Launched {
-		s.launch(program, r.Environment)
-	}
-	return s.taken, nil
+	return s, nil
 }
 
 func (s *selection) matching(pattern string) []string {

@@ -57,6 +57,9 @@ func image(store *bundle.Store, c Component, i ImageRecipe, platform v1.Platform
 			program(p)
 		}
 	}
+	if len(i.Files) > 0 {
+		add(built.Files[i.Name], c.layerAnnotations("files", built), "files of "+built.Source)
+	}
 	if len(i.Links) > 0 {
 		links := map[string]entry{}
 		for link, to := range i.Links {
@@ -117,7 +120,7 @@ func putImage(store *bundle.Store, name string, i ImageRecipe, platform v1.Platf
 		types.OCIConfigJSON), &v1.ConfigFile{
 		OS: platform.OS, Architecture: platform.Architecture, Created: created, Author: "Kubewright",
 		Config: v1.Config{
-			Env:        []string{"PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"},
+			Env:        append([]string{"PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"}, i.Env...),
 			Entrypoint: i.Entrypoint, Cmd: i.Command, User: i.User, WorkingDir: "/", Labels: about,
 		},
 		RootFS: v1.RootFS{Type: "layers", DiffIDs: []v1.Hash{}},
@@ -269,20 +272,24 @@ func programLayer(store *bundle.Store, p Program, file string) (Layer, error) {
 }
 
 // putIndex stores the index of a bundle.
-func putIndex(store *bundle.Store, r Release, platform, toolchain string, parts []v1.Descriptor) (v1.Hash, int64,
-	error) {
+func putIndex(store *bundle.Store, w *wanted, toolchain string, parts []v1.Descriptor) (v1.Hash, int64, error) {
 	slices.SortFunc(parts, func(a, b v1.Descriptor) int {
 		return strings.Compare(a.Annotations[bundle.ComponentAnnotation]+a.Annotations[bundle.RefNameAnnotation],
 			b.Annotations[bundle.ComponentAnnotation]+b.Annotations[bundle.RefNameAnnotation])
 	})
+	r, platform := w.release, w.platform.String()
+	about := map[string]string{
+		bundle.TitleAnnotation:    "Kubernetes " + r.Kubernetes + " for " + platform,
+		bundle.VersionAnnotation:  r.Kubernetes,
+		bundle.PlatformAnnotation: platform, bundle.ToolchainAnnotation: toolchain,
+		bundle.VendorAnnotation: "Kubewright",
+	}
+	if len(w.optional) > 0 {
+		about[bundle.OptionalAnnotation] = strings.Join(w.optional, ",")
+	}
 	index, err := json.Marshal(v1.IndexManifest{
 		SchemaVersion: 2, MediaType: types.OCIImageIndex, ArtifactType: bundle.BundleType, Manifests: parts,
-		Annotations: map[string]string{
-			bundle.TitleAnnotation:    "Kubernetes " + r.Kubernetes + " for " + platform,
-			bundle.VersionAnnotation:  r.Kubernetes,
-			bundle.PlatformAnnotation: platform, bundle.ToolchainAnnotation: toolchain,
-			bundle.VendorAnnotation: "Kubewright",
-		},
+		Annotations: about,
 	})
 	if err != nil {
 		return v1.Hash{}, 0, err

@@ -22,13 +22,14 @@ import (
 	"github.com/kubewright/kubewright/internal/bundle"
 )
 
-// entry is a file of a layer, owned by root.
+// entry is a file of a layer.
 type entry struct {
 	mode       int64  // permissions
 	file       string // path of the content on this computer
 	content    []byte // or the content
 	link       string // or the target of a symbolic link
 	dir        bool   // or it is a directory
+	owner      int    // user ID
 	capability string
 	from       string // the package that has it
 }
@@ -44,7 +45,7 @@ type Layer struct {
 }
 
 // putLayer stores entries, by their paths, as a layer: a tar archive, compressed with zstd. Equal entries give equal
-// digests: there are no times, no users and no order but the one of the names.
+// digests: there are no times, no user names and no order but the one of the names.
 func putLayer(store *bundle.Store, entries map[string]entry) (Layer, error) {
 	entries = withParents(entries)
 	r, w := io.Pipe()
@@ -91,7 +92,7 @@ func withParents(entries map[string]entry) map[string]entry {
 }
 
 func writeEntry(t *tar.Writer, name string, e entry) error {
-	h := &tar.Header{Name: name, Mode: e.mode, ModTime: time.Unix(0, 0), Format: tar.FormatPAX}
+	h := &tar.Header{Name: name, Mode: e.mode, Uid: e.owner, ModTime: time.Unix(0, 0), Format: tar.FormatPAX}
 	var content io.Reader = strings.NewReader("")
 	switch {
 	case e.dir:

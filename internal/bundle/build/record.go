@@ -31,6 +31,7 @@ type record struct {
 	Sum       string                   `json:"sum,omitempty"` // of the source, as in go.sum
 	Toolchain string                   `json:"toolchain"`
 	Programs  map[string]programRecord `json:"programs"`
+	Files     map[string]Layer         `json:"files,omitempty"` // of images, by their names
 }
 
 type programRecord struct {
@@ -42,6 +43,9 @@ func (r record) blobs() map[v1.Hash]int64 {
 	all := map[v1.Hash]int64{}
 	for _, p := range r.Programs {
 		all[p.Digest] = p.Size
+	}
+	for _, l := range r.Files {
+		all[l.Digest] = l.Size
 	}
 	return all
 }

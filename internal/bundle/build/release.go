@@ -27,10 +27,11 @@ func invalid(format string, a ...any) error { return InvalidError{fmt.Errorf(for
 // Release says what goes with one version of Kubernetes: a file such as distro/v1.37.yaml, which is of the newest patch
 // of its minor, or distro/v1.37.1.yaml, which is of an older one.
 type Release struct {
-	Kubernetes    string             `json:"kubernetes"`    // "v1.37.1"
-	Platforms     []string           `json:"platforms"`     // "linux/amd64"
-	Distributions []string           `json:"distributions"` // whose packages hosts and images need: distro/NAME.yaml
-	Components    map[string]Version `json:"components"`    // by directory in distro
+	Kubernetes    string              `json:"kubernetes"`    // "v1.37.1"
+	Platforms     []string            `json:"platforms"`     // "linux/amd64"
+	Distributions []string            `json:"distributions"` // whose packages hosts and images need: distro/NAME.yaml
+	Components    map[string]Version  `json:"components"`    // by directory in distro
+	Optional      map[string]Optional `json:"optional"`      // components that a bundle has only on request
 }
 
 // Version is which version of a component goes with a release, and why.
@@ -42,6 +43,8 @@ type Version struct {
 	Kubeadm string    `json:"kubeadm"` // the image tag that kubeadm of the release names, where it is another
 	// Without are blank imports of the component's mains that this version lacks: plugins that came later.
 	Without []string `json:"without"`
+	// ModuleVersion is the pseudo-version of the tag, where the tag is not a version of upstream's module.
+	ModuleVersion string `json:"moduleVersion"`
 }
 
 // commit is what programs report as theirs where the commit is not known.
@@ -105,8 +108,12 @@ func readRelease(file string) (Release, error) {
 	if len(r.Components) == 0 {
 		wrong = append(wrong, errors.New("components: expected at least one"))
 	}
-	for _, name := range slices.Sorted(maps.Keys(r.Components)) {
-		v := r.Components[name]
+	all := r.with(r.offered()).Components
+	if len(all) != len(r.Components)+len(r.Optional) {
+		wrong = append(wrong, errors.New("optional: expected none that is in components, too"))
+	}
+	for _, name := range slices.Sorted(maps.Keys(all)) {
+		v := all[name]
 		if v.Version == "" || v.Source == "" || v.Date.IsZero() {
 			wrong = append(wrong, fmt.Errorf("components.%s: expected version, date and source", name))
 		}

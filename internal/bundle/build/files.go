@@ -1,0 +1,89 @@
+package build
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io/fs"
+	"strings"
+
+	"github.com/kubewright/kubewright/internal/bundle"
+)
+
+// File is a file of an image that is neither compiled nor from a package.
+type File struct {
+	Path     string `json:"path"`     // below the root directory
+	Upstream string `json:"upstream"` // a file or a directory of upstream's module
+	Link     string `json:"link"`     // or the target of a symbolic link
+	Content  string `json:"content"`  // or its text, which may be empty
+	Edits    []Edit `json:"edits"`    // of upstream's file, in order
+	// Executable must be stated, since Go modules have no file modes.
+	Executable bool `json:"executable"`
+	Owner      int  `json:"owner"` // user ID
+}
+
+// Edit replaces a text wherever it occurs. The build fails if it occurs nowhere.
+type Edit struct {
+	Old string `json:"old"`
+	New string `json:"new"`
+}
+
+func (f File) check() error {
+	switch {
+	case !fs.ValidPath(f.Path) || f.Path == ".":
+		return errors.New("expected a path below the root directory")
+	case f.Upstream != "" && f.Link+f.Content != "", f.Link != "" && f.Content != "":
+		return errors.New("expected only one of upstream, link and content")
+	case f.Upstream == "" && len(f.Edits) > 0:
+		return errors.New("edits need upstream")
+	}
+	return nil
+}
+
+// fileLayers stores the files of each image that has some, and returns the layers by the names of the images.
+func (c Component) fileLayers(store *bundle.Store, upstream fs.FS) (map[string]Layer, error) {
+	layers := map[string]Layer{}
+	for _, i := range c.Images {
+		if len(i.Files) == 0 {
+			continue
+		}
+		entries := map[string]entry{}
+		for _, f := range i.Files {
+			if err := f.addTo(entries, upstream); err != nil {
+				return nil, invalid("image %s: %s: %w; adapt component.yaml to this version", i.Name, f.Path, err)
+			}
+		}
+		var err error
+		if layers[i.Name], err = putLayer(store, entries); err != nil {
+			return nil, err
+		}
+	}
+	return layers, nil
+}
+
+func (f File) addTo(entries map[string]entry, upstream fs.FS) error {
+	e := entry{mode: 0o644, owner: f.Owner, link: f.Link, content: []byte(f.Content)}
+	if f.Executable {
+		e.mode = 0o755
+	}
+	if f.Upstream == "" {
+		entries[f.Path] = e
+		return nil
+	}
+	return fs.WalkDir(upstream, f.Upstream, func(name string, d fs.DirEntry, err error) error {
+		if err != nil || d.IsDir() {
+			return err
+		}
+		if e.content, err = fs.ReadFile(upstream, name); err != nil {
+			return err
+		}
+		for _, edit := range f.Edits {
+			if edit.Old == "" || !bytes.Contains(e.content, []byte(edit.Old)) {
+				return fmt.Errorf("upstream's %s does not contain %q", name, edit.Old)
+			}
+			e.content = bytes.ReplaceAll(e.content, []byte(edit.Old), []byte(edit.New))
+		}
+		entries[f.Path+strings.TrimPrefix(name, f.Upstream)] = e
+		return nil
+	})
+}
