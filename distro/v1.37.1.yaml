@@ -61,3 +61,10 @@ components:
     version: v0.1.0
     date: 2026-11-27T00:00:00Z
     source: Kubewright's own, whose version and date change with its program
+optional:
+  calico:
+    version: v3.28.5
+    moduleVersion: v1.11.0-cni-plugin.0.20250813170300-a0db560f0520
+    date: 2025-08-13T17:03:00Z
+    distributions: [debian-12-calico]
+    source: a release that builds from its Go module with a published version of github.com/projectcalico/api
