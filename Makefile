@@ -18,7 +18,7 @@ DEMO_PACKAGES = curl
 BENCH_PACKAGES = ansible-core skopeo
 
 # The directories in distro that hold Go of our own; etcd's main is but a call of it, and of all of etcd.
-OWN_MODULES = approver cni etcd/diskpriority
+OWN_MODULES = approver calico cni etcd/diskpriority
 
 # The versions of Kubernetes that the tests use, a patch apart; the older minors have groups of their own.
 VERSIONS = v1.37.1 v1.37.3

@@ -81,6 +81,7 @@ func (c *Cluster) setKubernetesDefaults() {
 	n.Plugin = cmp.Or(n.Plugin, Flannel)
 	n.Flannel.Backend = cmp.Or(n.Flannel.Backend, VXLAN)
 	n.Flannel.Port = cmp.Or(n.Flannel.Port, 8472)
+	n.Calico.setDefaults(c)
 	if n.Masquerade == nil {
 		n.Masquerade = new(n.Plugin != Routed) // routers have routes to Pods
 	}

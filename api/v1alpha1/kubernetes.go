@@ -84,6 +84,7 @@ type Plugin string
 // The network plugins.
 const (
 	Flannel   Plugin = "flannel"
+	Calico    Plugin = "calico"
 	Routed    Plugin = "routed"
 	NoPlugin  Plugin = "none"
 	VXLAN            = "vxlan"
@@ -116,10 +117,14 @@ type Network struct {
 	NodeMaskIPv6 int `json:"nodeMaskIPv6,omitempty"`
 	// DNSDomain is the domain of the cluster's names; cluster.local by default.
 	DNSDomain string `json:"dnsDomain,omitempty"`
-	// Plugin is flannel (default); routed: your routers have a route to the Pod CIDR of each node, and there is no
-	// overlay ("kubewright network routes" prints the routes); or none: then you install a network plugin before nodes
-	// become ready.
+	// Plugin is flannel (default); calico; routed: your routers have a route to the Pod CIDR of each node, and there is
+	// no overlay ("kubewright network routes" prints the routes); or none: then you install a network plugin before
+	// nodes become ready.
 	Plugin Plugin `json:"plugin,omitempty"`
+	// Policy has Calico enforce NetworkPolicies beside flannel or routed; false by default. A change evicts all Pods.
+	Policy bool `json:"policy,omitempty"`
+	// Calico are its options.
+	Calico CalicoOptions `json:"calico,omitempty"`
 	// Flannel are its options.
 	Flannel FlannelOptions `json:"flannel,omitempty"`
 	// Routed are the options of routed.

@@ -73,11 +73,12 @@ func (v *validation) checkNetwork(c *Cluster) {
 		v.say("network.dnsDomain", "at most 128", "it has %d characters", len(n.DNSDomain))
 	}
 	v.checkPlugin(n, slices.ContainsFunc(pods, func(p netip.Prefix) bool { return p.IsValid() && p.Addr().Is6() }))
+	v.checkCalico(c, pods)
 }
 
 func (v *validation) checkPlugin(n Network, ipv6 bool) {
-	oneOf(v, "network.plugin", n.Plugin, Flannel, Routed, NoPlugin)
-	if (n.Plugin == NoPlugin || n.Plugin == Routed) && v.stated("network.flannel") {
+	oneOf(v, "network.plugin", n.Plugin, Flannel, Calico, Routed, NoPlugin)
+	if (n.Plugin == NoPlugin || n.Plugin == Routed || n.Plugin == Calico) && v.stated("network.flannel") {
 		v.say("network.flannel", "network.plugin flannel, or no options of it", "network.plugin is %s", n.Plugin)
 	}
 	v.checkRouted(n)
@@ -188,7 +189,7 @@ func (v *validation) checkCapacity(c *Cluster, field string, p netip.Prefix) {
 			"%s fits %d nodes with a /%d each, and there are %d", p, 1<<(mask-p.Bits()), mask, nodes)
 	}
 	if most := 1<<min(bits-mask, maxMaskDifference) - notForPods; c.Network.Plugin != NoPlugin &&
-		c.Kubelet.MaxPods > most && c.Kubelet.MaxPods <= mostPods {
+		c.Network.Plugin != Calico && c.Kubelet.MaxPods > most && c.Kubelet.MaxPods <= mostPods {
 		if v.stated("kubelet.maxPods") {
 			at = "kubelet.maxPods"
 		}

@@ -64,6 +64,11 @@ func (g *gathering) kubernetes() facts.Kubernetes {
 	k.External, k.EventsFormed = g.external(), g.there(facts.EventsFormedFile)
 	k.Formed = g.there(facts.ExternalFile) || g.there(facts.FormedFile)
 	k.DefaultIPTables = g.there(facts.DefaultIPTablesFile)
+	if content := g.content(facts.CalicoFile); content != nil {
+		if err := json.Unmarshal(content, &k.Calico); err != nil {
+			g.note(fmt.Errorf("%s is damaged: %w", facts.CalicoFile, err))
+		}
+	}
 	if content := g.content(facts.RestoringFile); content != nil {
 		k.Restoring = &facts.Restoring{}
 		if err := json.Unmarshal(content, k.Restoring); err != nil {

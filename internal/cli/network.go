@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"maps"
@@ -9,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/component/network"
 	"github.com/kubewright/kubewright/internal/ui"
 )
@@ -50,7 +52,11 @@ Nodes that have no range yet are named on standard error, and the exit code is 1
 				return usageError{fmt.Errorf("--format %q: expected %s", format,
 					strings.Join(slices.Sorted(maps.Keys(formats)), ", "))}
 			}
-			nodes, err := f.nodes(c, file, "network routes")
+			nodes, model, err := f.nodes(c, file, "network routes")
+			if err == nil && model.Network.Plugin == v1alpha1.Calico {
+				err = errors.New("with network.plugin calico, nodes take blocks of addresses as they need them: make " +
+					"your routers BGP peers (docs/calico.md). \"kubectl get blockaffinities\" lists the blocks")
+			}
 			if err != nil {
 				return err
 			}

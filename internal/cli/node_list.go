@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
 )
 
@@ -23,7 +24,7 @@ wrong, "kubewright status" says.`,
 			".name'",
 		Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
-			nodes, err := f.nodes(c, *file, "node list")
+			nodes, _, err := f.nodes(c, *file, "node list")
 			if err != nil {
 				return err
 			}
@@ -57,15 +58,16 @@ func yesOrNo(b bool) string {
 }
 
 // nodes are those that the cluster has.
-func (f *clusterFlags) nodes(c *cobra.Command, file, doing string) ([]kubeapi.NodeFound, error) {
+func (f *clusterFlags) nodes(c *cobra.Command, file, doing string) ([]kubeapi.NodeFound, *cluster.Cluster, error) {
 	in, err := readInput(c, []string{file}, false)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	w, err := f.open(c, in, doing)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	defer w.Close()
-	return w.Nodes(c.Context())
+	nodes, err := w.Nodes(c.Context())
+	return nodes, w.cluster, err
 }

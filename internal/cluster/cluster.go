@@ -33,6 +33,8 @@ type Cluster struct {
 	AuditPolicy []byte
 	// Corefile is the content of addons.coreDNS.corefile; nil for Kubewright's own.
 	Corefile []byte
+	// CalicoManifest is the content of network.calico.manifest.
+	CalicoManifest []byte
 	// PackageKeys are the public keys that hostPreparation.packageManagers names, by package manager.
 	PackageKeys map[string]string
 	// EtcdAccess is how control planes come to an etcd of the user's; empty if there is none.
@@ -138,8 +140,11 @@ func Load(ctx context.Context, spec *v1alpha1.Cluster, dir string) (*Cluster, er
 	if c.AuditPolicy, err = readAuditPolicy(dir, spec.Audit.Policy); err != nil {
 		wrong = append(wrong, fmt.Errorf("audit.policy: %w", err))
 	}
-	if c.Corefile, err = readCorefile(dir, spec.Addons.CoreDNS.Corefile); err != nil {
+	if c.Corefile, err = readIfNamed(dir, spec.Addons.CoreDNS.Corefile); err != nil {
 		wrong = append(wrong, fmt.Errorf("addons.coreDNS.corefile: %w", err))
+	}
+	if c.CalicoManifest, err = readIfNamed(dir, spec.Network.Calico.Manifest); err != nil {
+		wrong = append(wrong, fmt.Errorf("network.calico.manifest: %w", err))
 	}
 	if c.PackageKeys, err = readPackageKeys(dir, spec.HostPreparation.PackageManagers); err != nil {
 		wrong = append(wrong, err)
@@ -203,8 +208,8 @@ func readAuditPolicy(dir, name string) ([]byte, error) {
 	return content, nil
 }
 
-// readCorefile reads the configuration of CoreDNS, if one is named.
-func readCorefile(dir, name string) ([]byte, error) {
+// readIfNamed reads a file that must not be empty, if one is named.
+func readIfNamed(dir, name string) ([]byte, error) {
 	if name == "" {
 		return nil, nil
 	}

@@ -4,6 +4,7 @@ package component
 
 import (
 	"slices"
+	"time"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/bundle"
@@ -60,8 +61,15 @@ type Context struct {
 	Urgent bool
 	// Restore is a restore from a backup that is in progress; nil if there is none.
 	Restore *Restore
-	// Restored is the ID of one whose API servers are back, while the rest follows; empty otherwise.
-	Restored string
+	// Restored is one whose API servers are back, while the rest follows; nil otherwise.
+	Restored *Restored
+}
+
+// Restored is a restore whose API servers are back.
+type Restored struct {
+	ID string
+	// What happened between the time of the Backup and At is forgotten.
+	Backup, At time.Time
 }
 
 // Restore is a restore that is in progress.

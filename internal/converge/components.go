@@ -24,8 +24,8 @@ type Wish struct {
 	Leaving []facts.Leaver
 	// Restore is a restore from a backup that is in progress; nil if there is none.
 	Restore *component.Restore
-	// Restored is the ID of one whose API servers are back.
-	Restored string
+	// Restored is one whose API servers are back.
+	Restored *component.Restored
 	// External is what is found of an etcd of the user's.
 	External etcd.External
 	// Bundles are all that there are, the newest first: an upgrade takes those of minor versions on its way.

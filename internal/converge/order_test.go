@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/bundle"
 	"github.com/kubewright/kubewright/internal/facts"
 	"github.com/kubewright/kubewright/internal/plan"
@@ -359,6 +360,38 @@ func TestOrderBesideRotations(t *testing.T) {
 			steps, _ := Standard(everything())(w)
 			if err := plan.Check(steps, groups(w.Cluster)); err != nil {
 				t.Errorf("%s, at %s: %v", name, r.stage, err)
+			}
+		}
+	}
+}
+
+// Calico comes, stays and goes beside every other change.
+func TestOrderWithCalico(t *testing.T) {
+	b := everything()
+	for _, name := range []string{"node", "cni", "kube-controllers", "typha"} {
+		b.Parts = append(b.Parts, bundle.Part{Kind: bundle.Image, Name: "docker.io/calico/" + name + ":v3"})
+	}
+	for name, r := range topologies(t) {
+		for _, how := range []string{"vxlan", "none", "policy", "gone"} {
+			w := r.wish(t)
+			if n := &w.Cluster.Network; how == "vxlan" || how == "none" {
+				n.Plugin, n.Calico.Encapsulation = v1alpha1.Calico, how
+			} else {
+				n.Policy = how == "policy"
+			}
+			for host, f := range w.Hosts {
+				f.Kubernetes.Calico = &facts.Calico{}
+				w.Hosts[host] = f
+			}
+			issued := rotating(w.Keys, rotation.Issued)
+			w.Keys = func() (Keys, []plan.Finding) {
+				keys, problems := issued()
+				keys.Urgent = false
+				return keys, problems
+			}
+			steps, _ := Standard(b)(w)
+			if err := plan.Check(steps, groups(w.Cluster)); err != nil {
+				t.Errorf("%s, %s: %v", name, how, err)
 			}
 		}
 	}

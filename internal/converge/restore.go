@@ -366,7 +366,7 @@ func (s *Session) goBack(ctx context.Context, b *bundle.Bundle, r Restoration) e
 	if err := s.putRight(ctx); err != nil {
 		return err
 	}
-	s.restoring, s.restored = nil, s.restoring.ID
+	s.restoring, s.restored = nil, &component.Restored{ID: s.restoring.ID, Backup: r.Backup.Time, At: time.Now()}
 	return s.apply(ctx, func(*plan.Plan) error { return nil })
 }
 

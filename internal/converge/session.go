@@ -82,9 +82,9 @@ type Session struct {
 	wayBack bool
 	// urgent says that a key is being replaced that was stolen; expired that the next move replaces an expired CA.
 	urgent, expired bool
-	// restoring is a restore that is in progress; restored is its ID once the rest is what any run does.
+	// restoring is a restore that is in progress; restored takes its place once the rest is what any run does.
 	restoring *component.Restore
-	restored  string
+	restored  *component.Restored
 	// then are the names of the hosts that the cluster had by the backup.
 	then []string
 }
@@ -232,7 +232,7 @@ func (s *Session) steps(ctx context.Context, hosts map[string]facts.Host) (plan.
 	}
 	id, problems := identify(c, hosts, s.fresh)
 	in.Problems = problems
-	if s.restoring == nil && s.restored == "" {
+	if s.restoring == nil && s.restored == nil {
 		in.Problems = append(problems, interruptedRestore(c, hosts)...)
 	}
 	in.Steps = identitySteps(c, hosts, id)

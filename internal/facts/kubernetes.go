@@ -43,6 +43,8 @@ type Kubernetes struct {
 	KubeletVersion string `json:"kubeletVersion,omitempty"`
 	// DefaultIPTables says that it remembers iptables as the default mode of kube-proxy (DefaultIPTablesFile).
 	DefaultIPTables bool `json:"defaultIPTables,omitempty"`
+	// Calico is what it remembers of Calico; nil if it has none of ours.
+	Calico *Calico `json:"calico,omitempty"`
 	// Kubelet says that its kubelet says that it is healthy; asked only where there are static Pods.
 	Kubelet bool `json:"kubelet,omitempty"`
 	// Unchanged is for how long its API server is to be as it is; 0 if it has none.

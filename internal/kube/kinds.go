@@ -15,7 +15,7 @@ type Kind struct {
 	Plural     string // "daemonsets", as it is in paths
 	Namespaced bool
 	// Made says that objects of this kind are made by others (kubelets, controllers, users), and so are no part of what
-	// Kubewright applied.
+	// Kubewright applied, or are never pruned.
 	Made bool
 }
 
@@ -57,6 +57,7 @@ var kinds = []Kind{
 	{APIVersion: "discovery.k8s.io/v1", Kind: "EndpointSlice", Plural: "endpointslices", Namespaced: true, Made: true},
 	{APIVersion: "networking.k8s.io/v1", Kind: "NetworkPolicy", Plural: "networkpolicies", Namespaced: true},
 	{APIVersion: "storage.k8s.io/v1", Kind: "VolumeAttachment", Plural: "volumeattachments", Made: true},
+	{APIVersion: "crd.projectcalico.org/v1", Kind: "IPPool", Plural: "ippools", Made: true},
 	{APIVersion: "coordination.k8s.io/v1", Kind: "Lease", Plural: "leases", Namespaced: true, Made: true},
 }
 

@@ -232,6 +232,8 @@ type Kernel interface {
 	RemoveAddress(link string, address netip.Prefix) error
 	// RemoveRoutes removes routes to addresses of a range and to parts of it.
 	RemoveRoutes(to netip.Prefix) error
+	// RemoveIPSets removes the IP sets whose names begin in some way.
+	RemoveIPSets(prefix string) error
 	// RemoveCgroup removes a control group below the root and those in it, in all hierarchies. It fails if there are
 	// processes in any.
 	RemoveCgroup(name string) error

@@ -2,6 +2,7 @@ package kubelet
 
 import (
 	"reflect"
+	"slices"
 	"strings"
 	"testing"
 
@@ -215,6 +216,20 @@ kubelet:
 	} {
 		if !reflect.DeepEqual(config[name], want) {
 			t.Errorf("%s is %v, not %v", name, config[name], want)
+		}
+	}
+}
+
+func TestRestartAfterRestore(t *testing.T) {
+	in := input(load(t, hosts, ""), "1", map[string]facts.Host{"w1": {Kubernetes: facts.Kubernetes{Joined: true}}})
+	for _, in.Restored = range []*component.Restored{nil, {ID: "a"}} {
+		steps, _ := Steps(in)
+		restarts := slices.ContainsFunc(steps[0].Resources, func(r resource.Resource) bool {
+			u, _ := r.(systemd.Unit)
+			return slices.ContainsFunc(u.RestartOn, func(id resource.ID) bool { return id.Kind == "noticed" })
+		})
+		if restarts != (in.Restored != nil) {
+			t.Errorf("after %v, that the kubelet restarts is %t", in.Restored, restarts)
 		}
 	}
 }

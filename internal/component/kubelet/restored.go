@@ -11,8 +11,8 @@ import (
 // minutes, as it waits ever longer for an API that is gone, and until then Services lead to the addresses that Pods had
 // at the time of the backup.
 func restored(in component.Context, h v1alpha1.Host) []resource.Resource {
-	if in.Restored == "" || !in.Hosts[h.Name].Kubernetes.Joined || !in.Cluster.IsNode(h) {
+	if in.Restored == nil || !in.Hosts[h.Name].Kubernetes.Joined || !in.Cluster.IsNode(h) {
 		return nil
 	}
-	return []resource.Resource{files.Noticed{What: "the state of the API", Event: "restore " + in.Restored}}
+	return []resource.Resource{files.Noticed{What: "the state of the API", Event: "restore " + in.Restored.ID}}
 }

@@ -1,6 +1,9 @@
 package network
 
 import (
+	"maps"
+	"slices"
+
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/component"
@@ -12,7 +15,7 @@ func Component() component.Component {
 	return component.Component{
 		Steps:    Steps,
 		Ports:    ports,
-		Images:   component.OnNodes("flannel"),
+		Images:   images,
 		Probes:   Probes,
 		Rollouts: rollouts,
 		// of flannel, and of the CNI plugins bridge and portmap
@@ -26,12 +29,31 @@ func ports(in component.Context, h v1alpha1.Host) []component.Port {
 	if !in.Cluster.IsNode(h) {
 		return nil
 	}
-	return pluginOf(in.Cluster).ports
+	return append(pluginOf(in.Cluster).ports, calicoPorts(in.Cluster.Network, in.Hosts[h.Name])...)
+}
+
+func images(in component.Context, h v1alpha1.Host) (names []string) {
+	n := in.Cluster.Network
+	if !in.Cluster.IsNode(h) {
+		return nil
+	}
+	if n.Plugin != v1alpha1.Calico {
+		names = append(names, "flannel")
+	}
+	if n.UsesCalico() && n.Calico.Manifest == "" {
+		names = append(names, slices.Sorted(maps.Values(calicoImages()))...)
+	}
+	return names
 }
 
 func rollouts(c *cluster.Cluster, api kubeapi.API) []kubeapi.Rollout {
-	if p := pluginOf(c); p.rollouts != nil {
-		return p.rollouts(c, api)
+	nodes, others := calicoRollouts(c, api)
+	return slices.Concat(pluginOf(c).workloads(c, api), nodes, others)
+}
+
+func (p plugin) workloads(c *cluster.Cluster, api kubeapi.API) []kubeapi.Rollout {
+	if p.rollouts == nil {
+		return nil
 	}
-	return nil
+	return p.rollouts(c, api)
 }

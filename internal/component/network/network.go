@@ -5,14 +5,19 @@ package network
 import (
 	"fmt"
 	"net/netip"
+	"slices"
+	"time"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/bundle"
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/component"
+	"github.com/kubewright/kubewright/internal/facts"
 	"github.com/kubewright/kubewright/internal/plan"
 	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/container"
 	"github.com/kubewright/kubewright/internal/resource/files"
+	"github.com/kubewright/kubewright/internal/resource/kernel"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
 )
 
@@ -45,12 +50,14 @@ type plugin struct {
 	objects func(in component.Context) ([]kubeapi.Object, error)
 	// configuration is the name of its CNI configuration.
 	configuration string
-	// files of a node, that among them.
+	// files of a node, that among them; may be nil.
 	files func(in component.Context, h v1alpha1.Host) []resource.Resource
 	// told has what runs on a node know its Pod CIDR; may be nil.
 	told func(in component.Context, h v1alpha1.Host) resource.Resource
 	// ofNode says that what the files are depends on the node in the API.
 	ofNode bool
+	// ownAddresses says that Pods do not get theirs from the Pod CIDR of their node.
+	ownAddresses bool
 	// rollouts are the workloads among its objects; may be nil.
 	rollouts func(*cluster.Cluster, kubeapi.API) []kubeapi.Rollout
 	// overhead4 and overhead6 are the bytes that it adds to packets between nodes, over IPv4 and IPv6.
@@ -68,6 +75,8 @@ func pluginOf(c *cluster.Cluster) plugin {
 	switch c.Network.Plugin {
 	case v1alpha1.Flannel:
 		return flannel(c)
+	case v1alpha1.Calico:
+		return calico(c)
 	case v1alpha1.Routed:
 		return plugin{configuration: routedConflist, files: routedFiles, ofNode: true, problems: routesWanted,
 			hint: "\"kubewright network routes\" prints what your routers have to know"}
@@ -86,7 +95,7 @@ func Overhead(c *cluster.Cluster, to netip.Addr) int {
 	return pluginOf(c).overhead4
 }
 
-// Steps are one step for the cluster and one for each node that answered, and what blocks them.
+// Steps are those of the cluster and of each node that answered, and what blocks them.
 func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 	p := pluginOf(in.Cluster)
 	var objects []kubeapi.Object
@@ -97,51 +106,80 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 				Remedy: "Build the bundle again with \"kubewright bundle build\""}}
 		}
 	}
-	steps := []plan.Step{{
+	steps, problems := calicoSteps(in)
+	if len(problems) > 0 {
+		return nil, problems
+	}
+	steps = append(steps, plan.Step{
 		StepID:    plan.StepID{Host: in.Executor, Name: Step},
 		Resources: kubeapi.OnlyObjects(in.API, owner, objects),
-		Ensures:   component.AsProbes(rollouts(in.Cluster, in.API)),
+		Ensures:   component.AsProbes(p.workloads(in.Cluster, in.API)),
 		Needs:     []plan.Goal{component.Access, component.NodeImages}, Provides: []plan.Goal{component.Networked},
-	}}
-	if p.files == nil {
-		return steps, nil
+	})
+	problems = calicoGuard(in)
+	if in.Cluster.Network.Plugin == v1alpha1.NoPlugin {
+		return steps, problems
 	}
-	for _, h := range in.Cluster.Nodes() {
-		if _, answered := in.Hosts[h.Name]; !answered {
-			continue
+	for _, h := range in.Answered(in.Cluster.Nodes()) {
+		if in.Cluster.Network.UsesCalico() {
+			steps = append(steps, calicoRecord(in, h))
 		}
-		s := plan.Step{
-			StepID:    plan.StepID{Host: h.Name, Name: HostStep},
-			Resources: append(p.files(in, h), files.Link{Path: first, Target: p.configuration}),
-			Needs:     []plan.Goal{component.Prepared(h.Name)},
-		}
-		if p.ofNode {
-			s.Needs = append(s.Needs, component.Kubelet(h.Name), component.Access)
-		}
-		steps = append(steps, s)
-		if in.Hosts[h.Name].Kubernetes.Joined { // one that joins now has no Pods yet
+		steps = append(steps, configuration(in, p, h))
+		// one that joins now has no Pods yet
+		if in.Hosts[h.Name].Kubernetes.Joined && (!p.ownAddresses || in.Restored != nil) {
 			steps = append(steps, addresses(in, p, h))
 		}
 	}
-	if p.problems == nil {
-		return steps, nil
+	if p.problems != nil {
+		problems = append(problems, p.problems(in)...)
 	}
-	return steps, p.problems(in)
+	return steps, problems
+}
+
+// configuration is the step that says how the runtime of a node connects new Pods.
+func configuration(in component.Context, p plugin, h v1alpha1.Host) plan.Step {
+	s := plan.Step{StepID: plan.StepID{Host: h.Name, Name: HostStep}, Needs: []plan.Goal{component.Prepared(h.Name)}}
+	if p.ofNode {
+		s.Needs = append(s.Needs, component.Kubelet(h.Name), component.Access)
+	}
+	if p.files != nil {
+		s.Resources = p.files(in, h)
+	}
+	if !in.Cluster.Network.UsesCalico() {
+		s.Resources = append(s.Resources, files.Link{Path: first, Target: p.configuration})
+		return s
+	}
+	// Before the plugin's own, by which Pods would come that no policy applies to.
+	own := []resource.Resource{calicoConfiguration(in, h), files.Link{Path: first, Target: calicoConflist}}
+	if !p.ownAddresses && in.Hosts[h.Name].Kubernetes.Joined {
+		// Pods on the bridge take all of the node's Pod CIDR for neighbours, and Calico's are not.
+		own = slices.Insert(own, 0, resource.Resource(kernel.ProxyARP{Link: bridge}))
+		s.Requires = []plan.Condition{plan.After(plan.StepID{Host: in.Executor, Name: calicoStep})}
+	}
+	s.Resources = append(own, s.Resources...)
+	return s
 }
 
 // addresses is the step which has a node follow its Pod CIDR: who deletes a node in the API, and has it registered
-// again, gives it another.
+// again, gives it another. It also has Pods follow network.policy.
 func addresses(in component.Context, p plugin, h v1alpha1.Host) plan.Step {
 	s := plan.Step{
 		StepID: plan.StepID{Host: h.Name, Name: AddressStep}, Group: cluster.GroupOf(h),
 		Requires: []plan.Condition{plan.After(plan.StepID{Host: h.Name, Name: HostStep})},
 		Needs:    []plan.Goal{component.Kubelet(h.Name), component.Access},
 	}
+	if p.ownAddresses { // only after a restore; the minute is for clocks that differ, and the time that a backup takes
+		s.Resources = []resource.Resource{container.CalicoAddresses{From: in.Restored.Backup.Add(-time.Minute),
+			To: in.Restored.At, Socket: in.RuntimeEndpoint}}
+		s.Replaces = []resource.ID{files.File{Path: facts.RestoringFile}.ID()} // the restore is not over before
+		return s
+	}
 	if p.told != nil {
 		s.Resources = append(s.Resources, p.told(in, h))
 	}
 	s.Resources = append(s.Resources, kubeapi.PodAddresses{
 		Node: h.Name, API: asKubelet(in, h), Network: cniNetwork, Bridge: bridge, Socket: in.RuntimeEndpoint,
+		Policy: in.Cluster.Network.Policy,
 	})
 	return s
 }

@@ -38,7 +38,8 @@ const (
 
 // askers are Pods that ask the API by its name, by the label k8s-app: Kubewright's, and network plugins of others,
 // which are told that name because they have to work without Services. Packets find their way while these restart.
-var askers = []string{"kube-proxy", "flannel", "kubewright-approver", "metrics-server", "cilium", "calico-node"}
+var askers = []string{"kube-proxy", "flannel", "kubewright-approver", "metrics-server", "cilium", "calico-node",
+	"calico-typha"}
 
 // appOf is that label; the Pods of flannel call it app.
 func appOf(p *cri.PodSandbox) string { return cmp.Or(p.GetLabels()["k8s-app"], p.GetLabels()["app"]) }

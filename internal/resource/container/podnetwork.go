@@ -21,7 +21,7 @@ type PodNetwork struct {
 	Ranges []string `json:"ranges,omitempty"`
 	// Tables of nftables, with their family: "ip kube-proxy".
 	Tables []string `json:"tables,omitempty"`
-	// Chains of iptables, by what their names begin with: "KUBE-".
+	// Chains of iptables, by what their names begin with: "KUBE-". What ends with a colon begins comments of rules.
 	Chains []string `json:"chains,omitempty"`
 	// Cleanup is a command that takes away what else there is; may be empty.
 	Cleanup []string `json:"cleanup,omitempty"`
@@ -131,13 +131,16 @@ func chainsRemoval(saved string, prefixes []string) string {
 	for line := range strings.Lines(saved) {
 		line = strings.TrimSpace(line)
 		fields := strings.Fields(line)
+		_, comment, _ := strings.Cut(line, `--comment "`)
+		tag, _, tagged := strings.Cut(comment, ":")
+		tagged = tagged && slices.Contains(prefixes, tag+":")
 		switch {
 		case strings.HasPrefix(line, "*"):
 			all.WriteString(line + "\n")
 		case strings.HasPrefix(line, ":") && ours(fields[0][1:]):
 			flush.WriteString(fields[0] + " - [0:0]\n")
 			remove.WriteString("-X " + fields[0][1:] + "\n")
-		case strings.HasPrefix(line, "-A ") && !ours(fields[1]) && ours(target(fields)):
+		case strings.HasPrefix(line, "-A ") && !ours(fields[1]) && (ours(target(fields)) || tagged):
 			leave.WriteString("-D " + strings.TrimPrefix(line, "-A ") + "\n")
 		case line == "COMMIT":
 			all.WriteString(flush.String() + leave.String() + remove.String() + "COMMIT\n")

@@ -98,6 +98,8 @@ func (k kernel) RemoveAddress(link string, address netip.Prefix) error {
 	return nil
 }
 
+func (k kernel) RemoveIPSets(prefix string) error { return k.m.before("remove IP sets %s*", prefix) }
+
 func (k kernel) RemoveRoutes(to netip.Prefix) error {
 	if err := k.m.before("remove routes to %s", to); err != nil {
 		return err

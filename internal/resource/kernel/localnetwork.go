@@ -7,6 +7,7 @@ import (
 	"net/netip"
 	"os"
 	"path/filepath"
+	"strings"
 
 	"github.com/moby/sys/mountinfo"
 	"github.com/vishvananda/netlink"
@@ -124,6 +125,23 @@ func (Local) RemoveRoutes(to netip.Prefix) error {
 		}
 	}
 	return nil
+}
+
+// RemoveIPSets has nothing to do on a kernel without IP sets.
+func (Local) RemoveIPSets(prefix string) error {
+	sets, err := netlink.IpsetListAll()
+	if errors.Is(err, unix.EINVAL) || errors.Is(err, unix.EOPNOTSUPP) {
+		return nil
+	}
+	for _, s := range sets {
+		if strings.HasPrefix(s.SetName, prefix) {
+			// A long set is listed in parts.
+			if failed := netlink.IpsetDestroy(s.SetName); failed != nil && !errors.Is(failed, unix.ENOENT) {
+				return fmt.Errorf("%s: %w", s.SetName, failed)
+			}
+		}
+	}
+	return err
 }
 
 // whole asks for a list again if it changed while the kernel told it.

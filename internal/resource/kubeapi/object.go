@@ -151,6 +151,9 @@ func (k Object) Apply(ctx context.Context, env *resource.Env, _ resource.Observe
 		return err
 	}
 	now, err := c.Apply(ctx, want, false)
+	if kube.IsNotFound(err) && want.GetNamespace() == "" { // API servers take a moment to serve a new CRD
+		return resource.TransientError{Err: k.failed("applying", err)}
+	}
 	if err != nil {
 		return k.failed("applying", err)
 	}

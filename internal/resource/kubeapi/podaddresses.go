@@ -1,12 +1,11 @@
 package kubeapi
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
 	"net/netip"
-	"path"
 	"slices"
 	"strings"
 
@@ -30,6 +29,9 @@ type PodAddresses struct {
 	Network string `json:"network"`
 	// Bridge is the network interface: "cni0".
 	Bridge string `json:"bridge"`
+	// Policy says that Calico connects Pods, not the bridge, since it enforces NetworkPolicies only then. Those that
+	// are connected the other way are replaced, too.
+	Policy bool `json:"policy,omitempty"`
 	// Socket is where the container runtime answers: "unix:///run/containerd/containerd.sock".
 	Socket string `json:"socket"`
 }
@@ -53,6 +55,8 @@ type strayPods struct {
 	made []*unstructured.Unstructured
 	// alone are names of those that nothing makes again.
 	alone []string
+	// leases are the files of host-local of those that are connected the other way, with the IDs of their sandboxes.
+	leases map[string]string
 }
 
 // look finds them. Nothing is one where the node has no Pod CIDRs yet, or the API has no node or does not answer.
@@ -87,9 +91,9 @@ func within(ranges []netip.Prefix, a netip.Addr) bool {
 	return slices.ContainsFunc(ranges, func(r netip.Prefix) bool { return r.Contains(a) })
 }
 
-// pods are those that run with an address that is not within the Pod CIDRs.
+// pods are those that run with an address that is not within the Pod CIDRs, or are connected the other way.
 func (p PodAddresses) pods(ctx context.Context, env *resource.Env, ranges []netip.Prefix) (strayPods, error) {
-	running, err := p.sandboxes(ctx, env, ranges)
+	running, leases, err := p.sandboxes(ctx, env, ranges)
 	if err != nil || len(running) == 0 {
 		return strayPods{}, err // as nearly always: the API need not be asked for Pods
 	}
@@ -101,7 +105,9 @@ func (p PodAddresses) pods(ctx context.Context, env *resource.Env, ranges []neti
 	if err != nil {
 		return strayPods{}, passing(fmt.Errorf("listing the Pods on %s: %w", p.Node, err))
 	}
-	return sortStrays(running, pods), nil
+	found := sortStrays(running, pods)
+	found.leases = leases
+	return found, nil
 }
 
 // sortStrays tells Pods that have a controller from those that nothing makes again. Of those that the API does not have
@@ -126,40 +132,6 @@ func sortStrays(running []*cri.PodSandbox, pods []unstructured.Unstructured) str
 	return found
 }
 
-// sandboxes are those of Pods, as the container runtime has them. A file whose Pod has gone was left behind.
-func (p PodAddresses) sandboxes(ctx context.Context, env *resource.Env, ranges []netip.Prefix) (
-	[]*cri.PodSandbox, error,
-) {
-	dir := path.Join(localAddresses, p.Network)
-	names, err := env.Files.List(dir)
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil, nil
-	}
-	if err != nil {
-		return nil, fmt.Errorf("listing the addresses of Pods: %w", err)
-	}
-	var ids []string
-	for _, name := range names {
-		a, err := netip.ParseAddr(name)
-		if err != nil || within(ranges, a) {
-			continue // there are other files, too: "lock"
-		}
-		text, err := resource.ReadIfThere(env, path.Join(dir, name))
-		if err != nil {
-			return nil, err
-		}
-		id, _, _ := strings.Cut(string(text), "\n") // the name of the Pod's interface follows
-		ids = append(ids, strings.TrimSpace(id))
-	}
-	if len(ids) == 0 {
-		return nil, nil
-	}
-	all, err := env.CRI.Pods(ctx, p.Socket, nil)
-	return slices.DeleteFunc(slices.Clone(all), func(s *cri.PodSandbox) bool {
-		return s.GetState() != cri.PodSandboxState_SANDBOX_READY || !slices.Contains(ids, s.GetId())
-	}), err
-}
-
 // Observe finds the node's Pod CIDRs ("ranges"), and what is of others: addresses of the bridge ("bridge"), Pods that
 // have a controller ("pods"). Others are only noted: who made them has to make them again.
 func (p PodAddresses) Observe(ctx context.Context, env *resource.Env) (resource.Observed, error) {
@@ -182,7 +154,17 @@ func (p PodAddresses) Observe(ctx context.Context, env *resource.Env) (resource.
 		"bridge": strings.Join(addresses, ", "),
 		"pods":   strings.Join(pods, ", "),
 	}}
-	if len(found.alone) > 0 {
+	switch {
+	case len(found.leases) > 0:
+		o.Values["why"] = "Calico connected them, which the cluster no longer has"
+		if p.Policy {
+			o.Values["why"] = "NetworkPolicies do not apply to Pods that are older than network.policy"
+		}
+		if len(found.alone) > 0 {
+			o.Note = someOf(found.alone) + ": " + o.Value("why") +
+				". No controller makes these Pods again: delete and create them yourself"
+		}
+	case len(found.alone) > 0:
 		o.Note = fmt.Sprintf(
 			"%s: other nodes do not reach what has an address of the node's earlier Pod CIDR; it has %s "+
 				"now. No controller makes these Pods again: delete and create them yourself",
@@ -203,8 +185,8 @@ func (p PodAddresses) Diff(o resource.Observed) []resource.Change {
 	if pods := o.Value("pods"); pods != "" {
 		changes = append(changes, resource.Change{
 			What: "Pods", Old: pods, New: "re-created", Disturbs: true,
-			Why: "their addresses are not of the node's Pod CIDR, " + o.Value("ranges") +
-				", so other nodes do not reach them",
+			Why: cmp.Or(o.Value("why"), "their addresses are not of the node's Pod CIDR, "+o.Value("ranges")+
+				", so other nodes do not reach them"),
 		})
 	}
 	return changes
@@ -218,7 +200,7 @@ func (p PodAddresses) Apply(ctx context.Context, env *resource.Env, _ resource.O
 		return err
 	}
 	if len(found.made) > 0 {
-		if err := p.empty(ctx, env, found.ranges); err != nil {
+		if err := errors.Join(p.empty(ctx, env, found.ranges), p.release(ctx, env, found.leases)); err != nil {
 			return err
 		}
 		if found, err = p.look(ctx, env, (*kube.Client).Get); err != nil { // a new Pod may have changed the bridge
@@ -244,7 +226,7 @@ func (p PodAddresses) empty(ctx context.Context, env *resource.Env, ranges []net
 		return why, err
 	})
 	if err == nil && why != "" {
-		err = fmt.Errorf("after %s there are still Pods that other nodes do not reach: %s. %s",
+		err = fmt.Errorf("after %s there are still Pods that have to be replaced: %s. %s",
 			DrainTime, why, strings.Join(append(remedies, "Run it again to go on"), ". "))
 	}
 	return err

@@ -1,6 +1,7 @@
 package kubeapi_test
 
 import (
+	"maps"
 	"net/netip"
 	"slices"
 	"strings"
@@ -10,7 +11,9 @@ import (
 
 	"github.com/kubewright/kubewright/internal/kube"
 	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/container"
 	"github.com/kubewright/kubewright/internal/resource/fake"
+	"github.com/kubewright/kubewright/internal/resource/files"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
 	"github.com/kubewright/kubewright/internal/resource/resourcetest"
 )
@@ -120,5 +123,35 @@ func TestPodAddresses(t *testing.T) {
 	resourcetest.Settled(t, p, env)
 	if want := []string{"remove address 10.244.1.1/24 from cni0"}; !slices.Equal(done, want) {
 		t.Errorf("it did %q; want %q", done, want)
+	}
+}
+
+// Pods that are connected the other way than network.policy says are evicted, and their addresses freed.
+func TestPodsFollowPolicy(t *testing.T) {
+	t.Parallel()
+	for policy, goes := range map[bool]string{true: "bridged", false: "routed"} {
+		a, m, env, api := joinedMachine(t, nil)
+		a.Put(again)
+		const dir = "/var/lib/cni/networks/cbr0/"
+		addresses := map[string]string{"bridged": "10.244.5.2", "routed": "10.244.5.3"}
+		pods := map[string]*cri.PodSandbox{}
+		for name, address := range addresses {
+			pods[name] = resourcetest.Sandbox(name, "default", name)
+			pods[name].Labels["io.kubernetes.pod.uid"] = name
+			a.Put(`{apiVersion: v1, kind: Pod, spec: {nodeName: m1}, metadata: {namespace: default, name: ` + name +
+				`, uid: ` + name + `, ownerReferences: [{kind: ReplicaSet, name: x, controller: true}]}}`)
+			resourcetest.Settled(t, files.NewFile(dir+address, name+"\r\neth0"), env)
+		}
+		m.SetLinks("cni0", "veth1", container.CalicoLink(pods["routed"]))
+		m.SetRuntime(resourcetest.Socket, &fake.Runtime{Pods: slices.Collect(maps.Values(pods))})
+		env.Progress = func(string) { pods[goes].State = cri.PodSandboxState_SANDBOX_NOTREADY }
+		resourcetest.Settled(t, kubeapi.PodAddresses{Node: "m1", API: api, Network: "cbr0", Bridge: "cni0",
+			Policy: policy, Socket: resourcetest.Socket}, env)
+		for name, address := range addresses {
+			evicted := a.Object(kube.Ref{APIVersion: "v1", Kind: "Pod", Namespace: "default", Name: name}) == nil
+			if _, err := env.Files.Stat(dir + address); evicted != (name == goes) || evicted != (err != nil) {
+				t.Errorf("policy %t: %s is evicted: %t; its lease: %v", policy, name, evicted, err)
+			}
+		}
 	}
 }

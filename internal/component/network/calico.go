@@ -1,0 +1,186 @@
+package network
+
+import (
+	"errors"
+	"slices"
+
+	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/cluster"
+	"github.com/kubewright/kubewright/internal/component"
+	"github.com/kubewright/kubewright/internal/facts"
+	"github.com/kubewright/kubewright/internal/plan"
+	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/container"
+	"github.com/kubewright/kubewright/internal/resource/kubeapi"
+	"github.com/kubewright/kubewright/internal/rotation"
+)
+
+// Steps of the cluster for Calico, and the one of a node that it leaves.
+const (
+	definitionsStep = "Calico CRDs"
+	poolsStep       = "Calico IP pools"
+	calicoStep      = "Calico"
+	restStep        = "Calico controllers"
+	leftStep        = "Calico removed"
+)
+
+const felixHealthPort = 9099
+
+// calico carries packets, and has addresses of its own for Pods.
+func calico(c *cluster.Cluster) plugin {
+	p := plugin{ownAddresses: true, hint: "calico-node has to run on both nodes, and "}
+	switch kind, _ := c.Network.Calico.Tunnel(); kind {
+	case v1alpha1.VXLAN:
+		p.overhead4, p.overhead6 = overhead, overhead+20
+		p.ports = []component.Port{{Protocol: "udp", Number: 4789, Process: component.Kernel, Open: true}}
+		p.hint += "UDP port 4789 to be open between them"
+		return p
+	case v1alpha1.IPIP:
+		p.overhead4 = 20
+		p.hint += "TCP port 179 and IP protocol 4 to be open between them"
+	default:
+		p.hint += "TCP port 179 to be open between them; without encapsulation, routers between them have to be BGP peers"
+	}
+	process := "bird"
+	if _, v6 := families(c.Network); v6 {
+		process = "" // bird6 listens, too
+	}
+	p.ports = []component.Port{component.TCP(179, process)}
+	return p
+}
+
+func speaksBGP(n v1alpha1.Network) bool {
+	kind, _ := n.Calico.Tunnel()
+	return n.Plugin == v1alpha1.Calico && kind != v1alpha1.VXLAN
+}
+
+func families(n v1alpha1.Network) (v4, v6 bool) {
+	for _, p := range prefixes(n.PodRanges) {
+		v4, v6 = v4 || p.Addr().Is4(), v6 || p.Addr().Is6()
+	}
+	return v4, v6
+}
+
+// blockSizes are those of Calico's pools by CIDR; none where it only enforces policies.
+func blockSizes(n v1alpha1.Network) map[string]int {
+	if n.Plugin != v1alpha1.Calico {
+		return nil
+	}
+	sizes := map[string]int{}
+	for _, p := range prefixes(n.PodRanges) {
+		if sizes[p.String()] = n.Calico.BlockSize; p.Addr().Is6() {
+			sizes[p.String()] = n.Calico.BlockSizeIPv6
+		}
+	}
+	return sizes
+}
+
+// calicoPorts are those of a node besides the plugin's.
+func calicoPorts(n v1alpha1.Network, f facts.Host) []component.Port {
+	if !n.UsesCalico() {
+		return nil
+	}
+	list := []component.Port{component.LocalTCP(felixHealthPort, "calico-node")}
+	if n.Calico.Typha > 0 {
+		list = append(list, component.TCP(5473, "calico-typha"), component.LocalTCP(9098, "calico-typha"))
+	}
+	// ufw has no name for the protocol, and needs none: Felix accepts it before ufw's rules, in the same table.
+	if kind, _ := n.Calico.Tunnel(); kind == v1alpha1.IPIP && f.Firewall == "firewalld" {
+		list = append(list, component.Port{Protocol: "4", Open: true})
+	}
+	return list
+}
+
+// calicoRollouts are calico-node, which Pods need, and its other workloads.
+func calicoRollouts(c *cluster.Cluster, api kubeapi.API) (nodes, others []kubeapi.Rollout) {
+	of := func(kind, name string, rounds int) kubeapi.Rollout {
+		return kubeapi.Rollout{API: api, Kind: kind, Namespace: "kube-system", Name: name, Rounds: rounds}
+	}
+	if typha := c.Network.Calico.Typha; typha > 0 {
+		others = append(others, of("Deployment", "calico-typha", 2*typha))
+	}
+	if c.Network.UsesCalico() { // it takes longer to start than others, and BGP to settle
+		nodes = append(nodes, of("DaemonSet", "calico-node", 3*kubeapi.RoundsOf(len(c.Nodes()))))
+	}
+	if c.Network.Plugin == v1alpha1.Calico {
+		others = append(others, of("Deployment", "calico-kube-controllers", 0))
+	}
+	return nodes, others
+}
+
+// calicoSteps are those of the cluster.
+func calicoSteps(in component.Context) ([]plan.Step, []plan.Finding) {
+	n := in.Cluster.Network
+	if !n.UsesCalico() {
+		return calicoLeaves(in), nil
+	}
+	r, problems := releaseOf(in)
+	if len(problems) > 0 {
+		return nil, problems
+	}
+	var wrong error
+	step := func(name string, list []map[string]any) plan.Step {
+		s := plan.Step{StepID: plan.StepID{Host: in.Executor, Name: name}, Needs: []plan.Goal{component.Access}}
+		objects, err := asObjects(in, calicoDataOwner, list)
+		for _, o := range objects {
+			s.Resources = append(s.Resources, o)
+		}
+		wrong = errors.Join(wrong, err)
+		return s
+	}
+	definitions, pools := step(definitionsStep, r.definitions), step(poolsStep, calicoPools(n))
+	objects, err := calicoWorkloads(in, r)
+	if err = errors.Join(wrong, err); err != nil {
+		return nil, []plan.Finding{{Blocks: true, Message: err.Error()}}
+	}
+	nodes, others := calicoRollouts(in.Cluster, in.API)
+	all := kubeapi.OnlyObjects(in.API, calicoOwner, objects)
+	workloads := plan.Step{
+		StepID:    plan.StepID{Host: in.Executor, Name: calicoStep},
+		Resources: slices.Clip(all[:len(objects)]), Ensures: component.AsProbes(nodes),
+		Needs: []plan.Goal{component.NodeImages}, Provides: []plan.Goal{component.Networked},
+	}
+	// The CNI plugin keeps its token for up to 12 hours unless calico-node restarts: the old key has to wait for that.
+	if in.Keys.Key(rotation.ServiceAccounts).Stage == rotation.Issued && !in.Urgent {
+		workloads.Provides = append(workloads.Provides, component.KeysInUse)
+	}
+	// The pools say how packets go, so BGP runs everywhere before they rely on it, and until they do no more.
+	steps := []plan.Step{definitions, pools, workloads}
+	switch {
+	case n.Plugin != v1alpha1.Calico:
+		steps = []plan.Step{definitions, workloads}
+	case speaksBGP(n) && in.Running:
+		steps = []plan.Step{definitions, workloads, pools}
+	}
+	// Pruning comes last: Typha has to stay while a node asks it.
+	steps = append(steps, plan.Step{StepID: plan.StepID{Host: in.Executor, Name: restStep},
+		Resources: all[len(objects):], Ensures: component.AsProbes(others)})
+	for i := 1; i < len(steps); i++ {
+		steps[i].Requires = []plan.Condition{plan.After(steps[i-1].StepID)}
+	}
+	return steps, nil
+}
+
+// calicoLeaves removes it where nodes remember it: after the Pods that it connects, and before what it left on hosts.
+func calicoLeaves(in component.Context) []plan.Step {
+	workloads := plan.Step{StepID: plan.StepID{Host: in.Executor, Name: calicoStep},
+		Resources: kubeapi.OnlyObjects(in.API, calicoOwner, nil), Needs: []plan.Goal{component.Access}}
+	var steps []plan.Step
+	for _, h := range in.Answered(in.Cluster.Nodes()) {
+		k := in.Hosts[h.Name].Kubernetes
+		if k.Calico == nil {
+			continue
+		}
+		if k.Joined && in.Cluster.Network.Plugin != v1alpha1.NoPlugin {
+			workloads.Requires = append(workloads.Requires, plan.After(plan.StepID{Host: h.Name, Name: AddressStep}))
+		}
+		steps = append(steps, plan.Step{
+			StepID: plan.StepID{Host: h.Name, Name: leftStep}, Requires: []plan.Condition{plan.After(workloads.StepID)},
+			Resources: []resource.Resource{container.Calico{Record: *k.Calico, Gone: true, Socket: in.RuntimeEndpoint}},
+		})
+	}
+	if len(steps) == 0 {
+		return nil
+	}
+	return append([]plan.Step{workloads}, steps...)
+}

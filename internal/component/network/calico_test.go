@@ -1,0 +1,113 @@
+package network
+
+import (
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/kubewright/kubewright/internal/bundle"
+	"github.com/kubewright/kubewright/internal/cluster"
+	"github.com/kubewright/kubewright/internal/component"
+	"github.com/kubewright/kubewright/internal/facts"
+	"github.com/kubewright/kubewright/internal/plan"
+	"github.com/kubewright/kubewright/internal/plan/plantest"
+	"github.com/kubewright/kubewright/internal/resource"
+)
+
+// withCalico is a running cluster with Calico in its bundle, whose node cp1 remembers something of it.
+func withCalico(t *testing.T, network string, had *facts.Calico) component.Context {
+	t.Helper()
+	in := input(t, "network: {"+network+"}\n")
+	for _, name := range calicoImages() {
+		in.Bundle.Parts = append(in.Bundle.Parts, bundle.Part{Kind: bundle.Image, Name: "docker.io/" + name + ":v3"})
+	}
+	f := in.Hosts["cp1"]
+	f.Kubernetes.Calico = had
+	in.Hosts, in.Running = map[string]facts.Host{"cp1": f, "w1": in.Hosts["w1"]}, true
+	return in
+}
+
+func pool26() *facts.Calico {
+	return &facts.Calico{BlockSizes: map[string]int{"10.244.0.0/16": 26}, Tunnel: "vxlan"}
+}
+
+func TestCalicoSteps(t *testing.T) {
+	for _, c := range []struct {
+		name, network string
+		had           *facts.Calico
+	}{
+		{"calico", "plugin: calico, " + both, pool26()},
+		{"calico-ipip", "plugin: calico, mtu: 1400, masquerade: false, " +
+			"calico: {encapsulation: ipip-cross-subnet, typha: 2}", pool26()},
+		{"policy-comes", "policy: true, " + both, nil},
+		{"policy-goes", "plugin: routed", &facts.Calico{}},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			steps, problems := Steps(withCalico(t, c.network, c.had))
+			groups := []plan.Group{{Name: cluster.ControlPlanes, AtOnce: 1}, {Name: cluster.Workers, AtOnce: 1}}
+			if err := plan.Check(steps, groups); err != nil {
+				t.Error(err)
+			}
+			elsewhere := regexp.MustCompile(`^(CustomResourceDefinition|ClusterRole) |flannel`)
+			for i := range steps {
+				steps[i].Resources = slices.DeleteFunc(steps[i].Resources, func(r resource.Resource) bool {
+					return r.ID().Kind == "object" && elsewhere.MatchString(r.ID().Name)
+				})
+			}
+			plantest.Golden(t, c.name, steps, problems)
+		})
+	}
+}
+
+func TestCalicoGuard(t *testing.T) {
+	for _, c := range []struct {
+		network string
+		had     *facts.Calico
+		says    string
+		blocks  bool
+	}{
+		{"", nil, "", false},
+		{"policy: true", &facts.Calico{}, "", false},
+		{"plugin: calico, calico: {encapsulation: none}", pool26(), "from vxlan to none", false},
+		{"plugin: calico, calico: {encapsulation: vxlan-cross-subnet}", pool26(), "", false},
+		{"policy: true", nil, "take effect", false},
+		{"", &facts.Calico{}, "lose their effect", false},
+		{"plugin: calico", nil, "cannot become calico", true},
+		{"plugin: calico", &facts.Calico{}, "cannot become calico", true},
+		{"policy: true", pool26(), "cannot become flannel", true},
+		{"plugin: none", pool26(), "cannot become none", true},
+		{"plugin: calico, calico: {blockSize: 25}", pool26(), "blocks of /26", true},
+		{"plugin: calico, podRanges: [10.244.0.0/15]", pool26(), "blocks of /26", true},
+	} {
+		got := append(calicoGuard(withCalico(t, c.network, c.had)), plan.Finding{})[0]
+		if (got.Message == "") != (c.says == "") || !strings.Contains(got.Message, c.says) || got.Blocks != c.blocks {
+			t.Errorf("%q after %v: %+v", c.network, c.had, got)
+		}
+	}
+}
+
+func TestOtherRelease(t *testing.T) {
+	const newer = "---\nkind: DaemonSet\nspec: {template: {spec: {initContainers: [{name: install-cni, image: c:4}],\n" +
+		"  containers: [{name: calico-node, image: example.com/n:4}, {name: calico-kube-controllers, image: k:4},\n" +
+		"  {name: calico-typha, image: t:4}]}}}\n"
+	whole := string(bundledRelease) + newer
+	for manifest, says := range map[string]string{
+		whole: "", "\ufeff" + strings.ReplaceAll(whole, "\n", "\r\n"): "",
+		strings.ReplaceAll(whole, "name: calico-typha", "name: x"): "it has no container calico-typha",
+		newer: "lacks Calico's CRDs", "404: Not Found": "lacks Calico's CRDs", "<html>": "document 1",
+	} {
+		in := input(t, "network: {plugin: calico, calico: {manifest: m.yaml}}\n")
+		in.Cluster.CalicoManifest = []byte(manifest)
+		r, problems := releaseOf(in)
+		if says == "" && (len(problems) > 0 || r.images["calico-node"] != "example.com/n:4" || len(r.roles) != 3) ||
+			!strings.Contains(fmt.Sprint(problems), says) {
+			t.Errorf("want %q: %v, %v", says, problems, r.images)
+		}
+	}
+	_, problems := Steps(input(t, "network: {policy: true}\n"))
+	if len(problems) != 1 || !problems[0].Blocks || !strings.Contains(problems[0].Remedy, "--with calico") {
+		t.Errorf("of a bundle without Calico: %v", problems)
+	}
+}

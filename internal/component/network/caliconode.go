@@ -1,0 +1,76 @@
+package network
+
+import (
+	"cmp"
+	"encoding/json"
+	"strconv"
+
+	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/component"
+	"github.com/kubewright/kubewright/internal/facts"
+	"github.com/kubewright/kubewright/internal/plan"
+	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/container"
+	"github.com/kubewright/kubewright/internal/resource/files"
+	"github.com/kubewright/kubewright/internal/resource/kernel"
+)
+
+const calicoConflist = "10-calico.conflist"
+
+// recordStep is the step by which a node remembers Calico.
+const recordStep = "Calico record"
+
+// calicoRecord comes before Calico runs on a node, so that it is cleaned up however far it got.
+func calicoRecord(in component.Context, h v1alpha1.Host) plan.Step {
+	n := in.Cluster.Network
+	v4, _ := families(n)
+	s := plan.Step{StepID: plan.StepID{Host: h.Name, Name: recordStep}, Needs: []plan.Goal{component.Images(h.Name)}}
+	record := facts.Calico{BlockSizes: blockSizes(n)}
+	if record.Tunnel, _ = n.Calico.Tunnel(); record.Tunnel == v1alpha1.IPIP {
+		module := kernel.Module{Name: "ipip"}
+		if in.Hosts[h.Name].Container {
+			module.Optional = "IPIP works only if the host of this container has loaded it"
+		}
+		s.Resources = append(s.Resources, module)
+	}
+	s.Resources = append(s.Resources, container.Calico{Record: record, IPv4: v4, Socket: in.RuntimeEndpoint})
+	return s
+}
+
+// calicoConfiguration is what the runtime calls for each Pod. We write it, not Calico's installer: it differs from node
+// to node, and apply repairs it.
+func calicoConfiguration(in component.Context, h v1alpha1.Host) resource.Resource {
+	n := in.Cluster.Network
+	v4, v6 := families(n)
+	name, mtu := "k8s-pod-network", n.MTU // without one, Felix finds it out
+	ipam := map[string]any{"type": "calico-ipam",
+		"assign_ipv4": strconv.FormatBool(v4), "assign_ipv6": strconv.FormatBool(v6)}
+	if n.Plugin != v1alpha1.Calico {
+		var ranges [][]map[string]string
+		extra := 0
+		for _, p := range prefixes(n.PodRanges) {
+			subnet := "usePodCidr"
+			if p.Addr().Is6() {
+				subnet += "IPv6"
+			}
+			ranges = append(ranges, []map[string]string{{"subnet": subnet}})
+			extra = max(extra, Overhead(in.Cluster, p.Addr()))
+		}
+		// By the same name, the addresses of Pods on the bridge stay taken.
+		name, ipam = cniNetwork, map[string]any{"type": "host-local", "ranges": ranges}
+		mtu = cmp.Or(n.MTU, max(0, mtuOf(in, h)-extra))
+	}
+	text, _ := json.MarshalIndent(map[string]any{ // strings and numbers
+		"cniVersion": "1.0.0", "name": name,
+		"plugins": []map[string]any{
+			{
+				"type": "calico", "datastore_type": "kubernetes", "nodename": h.Name, "mtu": mtu, "ipam": ipam,
+				"log_level": "warning", "policy": map[string]any{"type": "k8s"},
+				"kubernetes": map[string]any{"kubeconfig": configurations + "calico-kubeconfig"},
+			},
+			{"type": "portmap", "capabilities": map[string]any{"portMappings": true}},
+			{"type": "bandwidth", "capabilities": map[string]any{"bandwidth": true}},
+		},
+	}, "", "  ")
+	return files.NewFile(configurations+calicoConflist, string(text)+"\n")
+}

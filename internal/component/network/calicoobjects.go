@@ -1,0 +1,146 @@
+package network
+
+import (
+	_ "embed"
+	"errors"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/cluster"
+	"github.com/kubewright/kubewright/internal/component"
+	"github.com/kubewright/kubewright/internal/resource/kubeapi"
+	"github.com/kubewright/kubewright/internal/rotation"
+)
+
+var (
+	//go:embed calico-node.yaml
+	nodeManifest string
+	//go:embed calico-typha.yaml
+	typhaManifest string
+	//go:embed calico-controllers.yaml
+	controllersManifest string
+)
+
+// Owners of Calico's objects. CRDs and pools are never pruned: users' policies and the record of addresses would go
+// with them.
+const (
+	calicoOwner     = "calico"
+	calicoDataOwner = "calico-data"
+)
+
+// asObjects labels objects with their owner.
+func asObjects(in component.Context, owner string, list []map[string]any) (objects []kubeapi.Object, err error) {
+	for _, object := range list {
+		one, err := kubeapi.ObjectsOf(in.API, owner, "${object}", map[string]any{"object": object})
+		if err != nil {
+			return nil, err
+		}
+		objects = append(objects, one...)
+	}
+	return objects, nil
+}
+
+// calicoWorkloads are its Pods, and what they may do.
+func calicoWorkloads(in component.Context, r calicoRelease) ([]kubeapi.Object, error) {
+	n := in.Cluster.Network
+	manifests := []string{nodeManifest}
+	if n.Calico.Typha > 0 {
+		manifests = append(manifests, typhaManifest)
+	}
+	if n.Plugin == v1alpha1.Calico {
+		manifests = append(manifests, controllersManifest)
+	}
+	var started any
+	if speaksBGP(n) { // not -bird-ready: the first node that begins with BGP has no peer, and would end the rollout
+		started = map[string]any{"periodSeconds": 5, "timeoutSeconds": 20, "failureThreshold": 60,
+			"exec": map[string]any{"command": []string{"/bin/calico-node", "-bird-live"}}}
+	}
+	values := map[string]any{
+		"endpoint": in.Cluster.Endpoint.Name, "port": strconv.Itoa(in.Cluster.Cluster.APIServer.Port),
+		"env": calicoEnv(in.Cluster), "started": started, "replicas": n.Calico.Typha,
+		"tokens": in.Keys.At(rotation.ServiceAccounts, rotation.Issued),
+	}
+	for container := range calicoImages() {
+		values[container] = r.images[container]
+	}
+	roles, wrong := asObjects(in, calicoOwner, r.roles)
+	objects, err := kubeapi.ObjectsOf(in.API, calicoOwner, strings.Join(manifests, "---\n"), values)
+	return append(roles, objects...), errors.Join(wrong, err)
+}
+
+// calicoEnv configures calico-node (docs.tigera.io/calico/3.28/reference/configure-calico-node).
+func calicoEnv(c *cluster.Cluster) []any {
+	n := c.Network
+	v4, v6 := families(n)
+	env := map[string]string{
+		"KUBERNETES_SERVICE_HOST": c.Endpoint.Name, "KUBERNETES_SERVICE_PORT": strconv.Itoa(c.Cluster.APIServer.Port),
+		"DATASTORE_TYPE": "kubernetes", "WAIT_FOR_DATASTORE": "true", "CLUSTER_TYPE": "k8s",
+		"NO_DEFAULT_POOLS": "true", "CALICO_DISABLE_FILE_LOGGING": "true",
+
+		"FELIX_DEFAULTENDPOINTTOHOSTACTION": "ACCEPT", "FELIX_IPV6SUPPORT": strconv.FormatBool(v6),
+		"FELIX_HEALTHENABLED": "true", "FELIX_HEALTHHOST": "127.0.0.1", "FELIX_USAGEREPORTINGENABLED": "false",
+		// As kube-proxy. Felix would guess by the rules that it finds.
+		"FELIX_IPTABLESBACKEND": "NFT",
+		// Both need programs for eBPF, which bundles lack.
+		"FELIX_XDPENABLED": "false", "FELIX_BPFENABLED": "false",
+	}
+	if n.Calico.Typha > 0 {
+		env["FELIX_TYPHAK8SSERVICENAME"] = "calico-typha"
+	}
+	if n.Plugin == v1alpha1.Calico {
+		maps.Copy(env, routingEnv(n, v4, v6))
+	} else {
+		env["CALICO_NETWORKING_BACKEND"], env["USE_POD_CIDR"] = "none", "true"
+	}
+	list := []any{map[string]any{"name": "NODENAME",
+		"valueFrom": map[string]any{"fieldRef": map[string]any{"apiVersion": "v1", "fieldPath": "spec.nodeName"}}}}
+	for _, name := range slices.Sorted(maps.Keys(env)) {
+		list = append(list, map[string]any{"name": name, "value": env[name]})
+	}
+	return list
+}
+
+// routingEnv has Calico carry packets, between the addresses that nodes have in the API.
+func routingEnv(n v1alpha1.Network, v4, v6 bool) map[string]string {
+	env := map[string]string{"CALICO_NETWORKING_BACKEND": "vxlan",
+		"FELIX_FEATUREGATES": "DeleteConflictingRoutes=enabled"} // those that BIRD left
+	if speaksBGP(n) {
+		env["CALICO_NETWORKING_BACKEND"] = "bird"
+	}
+	for name, has := range map[string]bool{"IP": v4, "IP6": v6} {
+		if env[name] = "none"; has {
+			env[name], env[name+"_AUTODETECTION_METHOD"] = "autodetect", "kubernetes-internal-ip"
+		}
+	}
+	if !v4 {
+		env["CALICO_ROUTER_ID"] = "hash"
+	}
+	if mtu := strconv.Itoa(n.MTU); n.MTU > 0 {
+		env["FELIX_IPINIPMTU"], env["FELIX_VXLANMTU"], env["FELIX_VXLANMTUV6"] = mtu, mtu, mtu
+	}
+	return env
+}
+
+// calicoPools are an IP pool for each Pod CIDR. Users may set its other fields.
+func calicoPools(n v1alpha1.Network) (pools []map[string]any) {
+	sizes := blockSizes(n)
+	for _, cidr := range slices.Sorted(maps.Keys(sizes)) {
+		spec := map[string]any{"cidr": cidr, "blockSize": sizes[cidr], "natOutgoing": *n.Masquerade,
+			"vxlanMode": "Never", "ipipMode": "Never"}
+		if kind, across := n.Calico.Tunnel(); across {
+			spec[kind+"Mode"] = "CrossSubnet"
+		} else if kind != "none" {
+			spec[kind+"Mode"] = "Always"
+		}
+		name := "default-ipv4-ippool"
+		if strings.Contains(cidr, ":") {
+			name = "default-ipv6-ippool"
+		}
+		pools = append(pools, map[string]any{"apiVersion": "crd.projectcalico.org/v1", "kind": "IPPool",
+			"metadata": map[string]any{"name": name}, "spec": spec})
+	}
+	return pools
+}

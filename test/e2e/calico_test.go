@@ -1,0 +1,133 @@
+package e2e
+
+import (
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+)
+
+// TestCalico takes a cluster in two subnets through all encapsulations, under a steady client.
+func TestCalico(t *testing.T) {
+	s := newSubnets(t, "calico")
+	network := func(encapsulation string) string {
+		return "plugin: calico, calico: {blockSize: 27, encapsulation: " + encapsulation + "}"
+	}
+	nodes := []string{"m1", "m2", "m3"}
+	s.wants(t, network("vxlan-cross-subnet"))
+	s.staged(t)
+	s.must(t, "plan", "--detailed-exitcode")
+	s.probed(t, nodes...)
+	c := s.serves(t)
+	goes := func(near, far string) {
+		t.Helper()
+		for to, by := range map[string]string{"m1": near, "m3": far} {
+			_, address := s.probe(t, to)
+			s.eventuallyOn(t, "m2", "the route to "+to, "ip route get fibmatch "+address+" | grep /27", "dev "+by+" ")
+			s.enforces(t, "m2", to, true)
+		}
+	}
+	goes("eth1", "vxlan.calico")
+	pod, _ := s.probe(t, "m2")
+	s.kube(t, "exec "+pod+" -- /testserver connect 198.19.251.1:22") // which answers only by NAT
+	mentions(t, s.on(t, "m2", "sort -u /sys/class/net/cali*/mtu"), "1400")
+
+	s.changes(t, c, network("vxlan"))
+	goes("vxlan.calico", "vxlan.calico")
+
+	// Where the kernel has no IPIP, another tunnel takes the name. That tests BGP and the routes, but not the packets.
+	for i, m := range nodes {
+		s.on(t, m, "ip link show tunl0 || { "+wire("tunl0", 9, 1400, s.internal(nodes[(i+1)%3]),
+			s.internal(nodes[(i+2)%3]))+"; }")
+	}
+	s.changes(t, c, network("ipip"))
+	goes("tunl0", "tunl0")
+	s.changes(t, c, network("ipip-cross-subnet, typha: 2"))
+	goes("eth1", "tunl0")
+	mentions(t, s.on(t, "m3", "ss -Htnp state established dport 5473"), "calico-node")
+
+	for line := range strings.Lines(s.kube(t, "get blockaffinities --no-headers -o custom-columns=:spec.cidr,:spec.node")) {
+		block := strings.Fields(line)
+		s.on(t, "m4", "ip route add "+block[0]+" via "+s.internal(block[1]))
+	}
+	s.changes(t, c, network("none, typha: 2"))
+	goes("eth1", "eth1")
+	s.changes(t, c, network("vxlan-cross-subnet"))
+	goes("eth1", "vxlan.calico")
+
+	for refused, why := range map[string]string{"plugin: calico": "blocks of /27", "": "cannot become flannel"} {
+		s.wants(t, refused)
+		mentions(t, s.run(t, "plan").stdout, why)
+	}
+}
+
+// TestCalicoIsKept has a cluster with Calico go through a restore, a new key for tokens and a reset.
+func TestCalicoIsKept(t *testing.T) {
+	f := newFixture(t, "calicokept")
+	f.machines(t, "up", "--count", "2")
+	o := newOperator(t, f, "")
+	before := o.snapshot(t, "m2")
+	o.write(t, filepath.Join(o.dir, "cluster.yaml"), o.fileOf(t, "m1", "m2")+"network: {plugin: calico}\n")
+	o.staged(t)
+	o.must(t, "check")
+	o.probed(t, "m1", "m2")
+	o.enforces(t, "m1", "m2", true)
+
+	// After a boot, Pods have addresses of which the backup knows nothing.
+	o.must(t, "backup", "now")
+	_, old := o.probe(t, "m2")
+	f.machines(t, "stop", "m2")
+	f.machines(t, "start", "m2")
+	o.eventually(t, "another address", kubectl+"get pods -l app=probe -o wide | grep -Fvw "+old+" | grep ' 1/1 '", " m2 ")
+	o.enforces(t, "m1", "m2", true)
+	o.must(t, "restore", "newest", "--yes", "--cluster", "e2e")
+	o.must(t, "plan", "--detailed-exitcode")
+	o.enforces(t, "m1", "m2", true)
+	sandbox := strings.TrimSpace(o.on(t, "m2", "crictl pods -q --state ready --label app=probe"))
+	o.kube(t, "get ipamhandle k8s-pod-network."+sandbox)
+
+	// The CNI plugin has a token of its own.
+	o.must(t, "certificates", "rotate", "--service-accounts", "--distrust-old")
+	o.staged(t)
+	o.kube(t, "rollout restart daemonset/probe")
+	o.enforces(t, "m1", "m2", true)
+
+	o.must(t, "reset", "--all", "--yes")
+	for _, line := range difference(before, o.snapshot(t, "m2")) {
+		if regexp.MustCompile(`cali|cni|10\.244\.|table`).MatchString(line) {
+			t.Errorf("after reset: %s", line)
+		}
+	}
+}
+
+// TestPolicy turns network.policy on and off under a steady client, beside flannel and routers.
+func TestPolicy(t *testing.T) {
+	s := newSubnets(t, "policy")
+	s.wants(t, "")
+	s.staged(t)
+	s.probed(t, "m1", "m2", "m3")
+	c := s.serves(t)
+	s.kube(t, "run bare --image-pull-policy=Never --image="+testImage+" -- serve 8080")
+	s.enforces(t, "m2", "m3", false)
+	mentions(t, s.must(t, "status"), "nothing enforces")
+	mentions(t, s.must(t, "plan"), "nothing enforces")
+
+	s.changes(t, c, "policy: true")
+	s.enforces(t, "m2", "m3", true)
+	mentions(t, s.on(t, "m2", "sort -u /sys/class/net/cali*/mtu"), "1400")
+	mentions(t, s.must(t, "plan"), "default/bare: NetworkPolicies do not apply")
+
+	s.changes(t, c, "")
+	s.enforces(t, "m2", "m3", false)
+	s.eventuallyOn(t, "m2", "nothing of Calico to be left",
+		"(nft list ruleset; ip link; ls /opt/cni/bin /etc/cni/net.d /var/lib) | grep cali || echo clean", "clean")
+	s.eventuallyOn(t, "m2", "only Pods to have addresses",
+		"[ $(ls /var/lib/cni/networks/cbr0/10.* | wc -l) = $(ls /sys/class/net/cni0/brif | wc -l) ] && echo same", "same")
+
+	s.on(t, "m4", s.must(t, "network", "routes", "--format", "ip"))
+	s.changes(t, c, "plugin: routed, policy: true")
+	for m, router := range map[string]string{"m1": "198.19.251.1", "m2": "198.19.251.1", "m3": "198.19.252.1"} {
+		s.on(t, m, "ip route add 10.244.0.0/16 via "+router+" && ip link delete flannel.1")
+	}
+	s.enforces(t, "m2", "m3", true)
+}

@@ -1,0 +1,136 @@
+package e2e
+
+import (
+	"cmp"
+	"fmt"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+)
+
+// subnets are a control plane m1 and a worker m2 in one subnet, a worker m3 in another, and the router m4, which has
+// no routes to Pods. Each subnet is a VXLAN of its own, so nothing passes between them but by the router.
+type subnets struct{ operator }
+
+func (subnets) internal(machine string) string {
+	return map[string]string{"m1": "198.19.251.11", "m2": "198.19.251.12", "m3": "198.19.252.13"}[machine]
+}
+
+// wire is a script that makes an interface whose frames go to some addresses.
+func wire(name string, id, mtu int, to ...string) string {
+	script := fmt.Sprintf("set -e; ip link add %s mtu %d up type vxlan id %d dstport %d", name, mtu, id, 5000+id)
+	for _, address := range to {
+		script += "; bridge fdb append 00:00:00:00:00:00 dev " + name + " dst " + address
+	}
+	return script
+}
+
+func newSubnets(t *testing.T, name string) subnets {
+	t.Helper()
+	f := newFixture(t, name)
+	f.machines(t, "up", "--count", "4")
+	s := subnets{newOperator(t, f, "")}
+	for n, members := range map[int][]string{1: {"m1", "m2", "m4"}, 2: {"m3", "m4"}} {
+		link, router := fmt.Sprint("eth", n), fmt.Sprintf("198.19.25%d.1", n)
+		for _, m := range members {
+			var others []string
+			for _, other := range members {
+				if other != m {
+					others = append(others, s.address(t, other))
+				}
+			}
+			s.on(t, m, wire(link, n, 1450, others...)+"; ip address add "+cmp.Or(s.internal(m), router)+"/24 dev "+link)
+			if m != "m4" {
+				s.on(t, m, fmt.Sprintf("ip route add 198.19.25%d.0/24 via %s", 3-n, router))
+			}
+		}
+	}
+	s.on(t, "m4", "sysctl -qw net.ipv4.ip_forward=1")
+	return s
+}
+
+// wants writes the cluster file with a network.
+func (s subnets) wants(t *testing.T, network string) {
+	t.Helper()
+	file := s.fileOf(t, "m1", "m2 m3")
+	for _, m := range []string{"m1", "m2", "m3"} {
+		file = strings.Replace(file, "name: "+m+",", "name: "+m+", internalAddresses: ["+s.internal(m)+"],", 1)
+	}
+	s.write(t, filepath.Join(s.dir, "cluster.yaml"),
+		file+"kubeProxy: {config: {nodePortAddresses: [0.0.0.0/0]}}\nnetwork: {"+network+"}\n")
+}
+
+// serves has a Pod of a Service on each worker, under a budget, and a client that asks it five times a second.
+func (s subnets) serves(t *testing.T) *client {
+	t.Helper()
+	budget, _, _ := strings.Cut(guarded, "---")
+	s.kube(t, "apply -f - <<'EOF'\n"+strings.ReplaceAll(served, "IMAGE", s.testserver(t, "m2", "m3"))+"---\n"+budget+"EOF")
+	s.kube(t, "rollout status deployment/served --timeout=5m")
+	return s.asks(t, "m2")
+}
+
+// changes applies a network, and holds that the client saw no error unless the plan said that it would, and that
+// all is healthy and settled.
+func (s subnets) changes(t *testing.T, c *client, network string) {
+	t.Helper()
+	s.wants(t, network)
+	warned := strings.Contains(s.must(t, "plan"), "Pods do not reach other nodes for some seconds")
+	c.begin()
+	start := time.Now()
+	s.staged(t)
+	t.Logf("%s: %.0f s; Service: %s", network, time.Since(start).Seconds(), c.end())
+	if _, failed := c.counts(); failed > 0 && !warned {
+		t.Errorf("%s: %d requests failed", network, failed)
+	}
+	s.must(t, "status")
+	s.must(t, "plan", "--detailed-exitcode")
+}
+
+// probes are a Pod on each node, and a policy by which they let in only those with a label.
+const probes = `apiVersion: apps/v1
+kind: DaemonSet
+metadata: {name: probe}
+spec:
+  selector: {matchLabels: {app: probe}}
+  template:
+    metadata: {labels: {app: probe}}
+    spec:
+      tolerations: [{key: node-role.kubernetes.io/control-plane}]
+      containers: [{name: web, image: "` + testImage + `", imagePullPolicy: Never, args: [serve, "8080"]}]
+---
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata: {name: friends}
+spec:
+  podSelector: {matchLabels: {app: probe}}
+  ingress: [{from: [{podSelector: {matchLabels: {friend: "yes"}}}]}]
+`
+
+func (o operator) probed(t *testing.T, nodes ...string) {
+	t.Helper()
+	o.testserver(t, nodes...)
+	o.kube(t, "apply -f - <<'EOF'\n"+probes+"EOF")
+}
+
+// probe is the name and address of that of a node.
+func (o operator) probe(t *testing.T, node string) (name, address string) {
+	t.Helper()
+	o.kube(t, "rollout status daemonset/probe --timeout=3m")
+	name, address, _ = strings.Cut(strings.TrimSpace(o.kube(t, "get pods -l app=probe --field-selector spec.nodeName="+
+		node+" -o jsonpath='{.items[0].metadata.name} {.items[0].status.podIP}'")), " ")
+	return name, address
+}
+
+// enforces holds that the probe of one node reaches that of another with the label, and whether it does not without.
+func (o operator) enforces(t *testing.T, from, to string, enforced bool) {
+	t.Helper()
+	pod, _ := o.probe(t, from)
+	target, _ := o.probe(t, to)
+	address := "$(" + kubectl + "get pod " + target + " -o jsonpath={.status.podIP})"
+	connect := kubectl + "exec " + pod + " -- /testserver connect " + address + ":8080 2>&1 && echo reached; true"
+	o.kube(t, "label --overwrite pod "+pod+" friend=no")
+	o.eventually(t, "the policy's verdict", connect, map[bool]string{true: "8080: i/o timeout", false: "reached"}[enforced])
+	o.kube(t, "label --overwrite pod "+pod+" friend=yes")
+	o.eventually(t, "a friend to be let in", connect, "reached")
+}
