@@ -1,0 +1,158 @@
+package e2e
+
+import (
+	"flag"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+)
+
+var (
+	upstreamNetwork = flag.String("upstream-network", "{plugin: calico}",
+		"the value of network: in the cluster file of TestUpstreamNetwork")
+	upstreamOnly = flag.String("upstream-cases", "",
+		"have TestUpstreamNetwork run only cases that match this regular expression")
+)
+
+const (
+	upstreamPage = "docs/upstream-tests.md"
+
+	// upstreamAtOnce is how many cases run at a time. They mostly wait, for Pods and for probes that must time out.
+	// Each has an SSH session, of which sshd allows ten.
+	upstreamAtOnce = 8
+)
+
+// TestUpstreamNetwork runs Kubernetes' own end-to-end cases for Services, DNS and NetworkPolicy.
+func TestUpstreamNetwork(t *testing.T) {
+	only, err := regexp.Compile(*upstreamOnly)
+	if err != nil {
+		t.Fatalf("-upstream-cases: %v", err)
+	}
+	bin := buildUpstream(t)
+	cases := upstreamCases(t, must(t, filepath.Join(bin, "upstream"), "-list-tests"))
+	reasons := knownFailures(t, cases)
+	if cases = slices.DeleteFunc(cases, func(c string) bool { return !only.MatchString(c) }); len(cases) == 0 {
+		t.Fatalf("-upstream-cases: no case matches %s", only)
+	}
+	o := upstreamCluster(t, bin)
+
+	var passed, failed atomic.Int64
+	var running sync.WaitGroup
+	slots, start := make(chan struct{}, upstreamAtOnce), time.Now()
+	for _, c := range cases {
+		slots <- struct{}{}
+		running.Go(func() {
+			defer func() { <-slots }()
+			t.Run(upstreamTitle(c), func(t *testing.T) {
+				if o.upstreamCase(t, c, reasons[upstreamTitle(c)]) {
+					passed.Add(1)
+				} else {
+					failed.Add(1)
+				}
+			})
+		})
+	}
+	running.Wait()
+	t.Logf("%5.1fs  network: %s: %d cases passed, %d failed", time.Since(start).Seconds(), *upstreamNetwork,
+		passed.Load(), failed.Load())
+	if ran := int(passed.Load() + failed.Load()); ran != len(cases) {
+		t.Errorf("%d cases ran; want %d", ran, len(cases))
+	}
+	if t.Failed() {
+		t.Log(o.kube(t, "-n kube-system get pods -o wide"))
+	}
+}
+
+// upstreamCases picks the full names of the cases from the suite's list. The page says why others are left out.
+func upstreamCases(t *testing.T, list string) (cases []string) {
+	t.Helper()
+	for _, group := range []struct {
+		pattern string
+		count   int
+	}{{`Services .*\[Conformance\]`, 15}, {`DNS .*\[Conformance\]`, 8}, {`Netpol `, 48}} {
+		found := regexp.MustCompile(`\[sig-network\] `+group.pattern+`.*`).FindAllString(list, -1)
+		found = slices.DeleteFunc(found, func(c string) bool { return strings.Contains(c, "SCTPConnectivity") })
+		if len(found) != group.count {
+			t.Fatalf("%d cases match %s; want %d: see %s\n%s", len(found), group.pattern, group.count, upstreamPage,
+				strings.Join(found, "\n"))
+		}
+		cases = append(cases, found...)
+	}
+	return cases
+}
+
+// upstreamTitle is the name of a case without its labels.
+func upstreamTitle(c string) string {
+	return strings.TrimSpace(regexp.MustCompile(` ?\[[^]]*\]`).ReplaceAllString(c, ""))
+}
+
+// knownFailures are the reasons that the page gives for failures, by title.
+func knownFailures(t *testing.T, cases []string) map[string]string {
+	t.Helper()
+	page, err := os.ReadFile("../../" + upstreamPage)
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, section, found := strings.Cut(string(page), "\n## Known failures\n")
+	if !found {
+		t.Fatalf("%s has no section \"Known failures\"", upstreamPage)
+	}
+	section, _, _ = strings.Cut(section, "\n## ")
+	reasons := map[string]string{}
+	for _, row := range regexp.MustCompile("(?m)^\\| `([^`]+)` \\|(.*)\\|$").FindAllStringSubmatch(section, -1) {
+		if !slices.ContainsFunc(cases, func(c string) bool { return upstreamTitle(c) == row[1] }) {
+			t.Fatalf("%s lists %q, and there is no such case", upstreamPage, row[1])
+		}
+		reasons[row[1]] = strings.TrimSpace(row[2])
+	}
+	return reasons
+}
+
+// upstreamCluster makes a cluster with the images on its workers, and the suite on its control plane: from there no
+// case can reach the internet.
+func upstreamCluster(t *testing.T, bin string) operator {
+	t.Helper()
+	images := upstreamImages(t, bin)
+	f := newFixture(t, "upstream")
+	f.machines(t, "up", "--count", "3")
+	o := newOperator(t, f, "")
+	o.write(t, filepath.Join(o.dir, "cluster.yaml"), o.fileOf(t, "m1", "m2 m3")+"network: "+*upstreamNetwork+"\n")
+	o.must(t, "apply", "--yes")
+	for _, m := range []string{"m2", "m3"} {
+		o.copyTo(t, m, images, "/root/images")
+		o.on(t, m, "ctr --namespace k8s.io images import /root/images/images.tar && rm -r /root/images")
+		o.eventuallyOn(t, m, "the images to be known", "crictl images", "agnhost")
+	}
+	o.copyTo(t, "m1", bin, "/root/suite")
+	o.kube(t, "wait --for=condition=Ready nodes --all --timeout=5m")
+	return o
+}
+
+// upstreamCase runs one case in a process of its own, and says whether it passed. With a reason it may fail.
+func (o operator) upstreamCase(t *testing.T, c, reason string) bool {
+	t.Helper()
+	start := time.Now()
+	focus := strings.ReplaceAll(regexp.QuoteMeta(c), "'", `\x27`) + "$"
+	r := o.try(t, "m1", "/root/suite/upstream -kubeconfig=/etc/kubernetes/admin.conf -provider=skeleton "+
+		"-ginkgo.no-color -ginkgo.silence-skips -ginkgo.timeout=8m -ginkgo.focus='"+focus+"' 2>&1")
+	took, title := time.Since(start).Seconds(), upstreamTitle(c)
+	// The exit code alone does not tell: it is 0 for a case that skips itself, too.
+	switch {
+	case r.ExitCode == 0 && strings.Contains(r.Stdout, " 1 Passed | 0 Failed "):
+		t.Logf("%5.1fs  passed: %s", took, title)
+		return true
+	case !strings.Contains(r.Stdout, " 0 Passed | 1 Failed "):
+		t.Fatalf("%5.1fs  NOT RUN: %s\nexit code %d\n%s", took, title, r.ExitCode, r.Stdout)
+	case reason != "":
+		t.Logf("%5.1fs  known failure: %s\n%s", took, title, reason)
+	default:
+		t.Errorf("%5.1fs  FAILED: %s\n%s gives no reason for it\n%s", took, title, upstreamPage, r.Stdout)
+	}
+	return false
+}

@@ -1,0 +1,95 @@
+package e2e
+
+import (
+	"encoding/json"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"runtime"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/google/go-containerregistry/pkg/name"
+	v1 "github.com/google/go-containerregistry/pkg/v1"
+	"github.com/google/go-containerregistry/pkg/v1/empty"
+	"github.com/google/go-containerregistry/pkg/v1/mutate"
+	"github.com/google/go-containerregistry/pkg/v1/static"
+	"github.com/google/go-containerregistry/pkg/v1/tarball"
+	"github.com/google/go-containerregistry/pkg/v1/types"
+)
+
+// buildUpstream returns a directory with the binaries upstream and agnhost. Flags and environment are those of
+// internal/bundle/build/compile.go, so that the build cache has most packages from the bundle.
+func buildUpstream(t *testing.T) string {
+	t.Helper()
+	var places map[string]string
+	if err := json.Unmarshal([]byte(must(t, "go", "env", "-json", "GOAUTH", "GOCACHE", "GOCACHEPROG", "GOINSECURE",
+		"GOMODCACHE", "GONOPROXY", "GONOSUMDB", "GOPATH", "GOPRIVATE", "GOPROXY", "GOSUMDB", "GOTOOLCHAIN", "GOVCS")),
+		&places); err != nil {
+		t.Fatal(err)
+	}
+	dir, start := t.TempDir(), time.Now()
+	build := exec.CommandContext(t.Context(), "go", "build", "-C", "../upstream", "-trimpath", "-buildvcs=false",
+		"-mod=readonly", "-gcflags=all=-dwarf=false", "-ldflags=-s -w -buildid=", "-o", dir+"/", "./...")
+	build.Env = append(slices.DeleteFunc(os.Environ(), regexp.MustCompile(`^(GO|CGO_)`).MatchString),
+		"GOENV=off", "CGO_ENABLED=0", "LC_ALL=C")
+	for setting, value := range places {
+		build.Env = append(build.Env, setting+"="+value)
+	}
+	if out, err := build.CombinedOutput(); err != nil {
+		t.Fatalf("building test/upstream: %v\n%s", err, out)
+	}
+	t.Logf("%5.1fs  building test/upstream", time.Since(start).Seconds())
+	return dir
+}
+
+// upstreamLayer writes a tar of what the cases run in Pods: Debian packages, which it unpacks in $1, and the agnhost
+// $2. No script of a package runs, so it does by itself what is needed of them.
+const upstreamLayer = `
+sources=/etc/apt/sources.list.d/debian.sources
+[ -s $sources ] || sources=/etc/apt/sources.list
+mmdebstrap --mode=root --variant=extract \
+	--include=base-files,bind9-dnsutils,coreutils,curl,dash,libc-bin,netcat-openbsd '' "$1" $sources >&2
+cd "$1"
+ln -s nc.openbsd bin/nc
+echo 'hosts: files dns' >etc/nsswitch.conf
+cp "$2" agnhost
+tar -c --exclude=./dev --exclude=./usr/share --exclude=./var/cache --exclude=./var/lib .`
+
+// upstreamImages returns a directory with images.tar: one image, under all names that the cases give their Pods.
+func upstreamImages(t *testing.T, bin string) string {
+	t.Helper()
+	dir, start := t.TempDir(), time.Now()
+	layer := must(t, "sh", "-ec", upstreamLayer, "sh", filepath.Join(t.TempDir(), "root"),
+		filepath.Join(bin, "agnhost"))
+	image, err := mutate.ConfigFile(empty.Image, &v1.ConfigFile{
+		Architecture: runtime.GOARCH, OS: "linux", RootFS: v1.RootFS{Type: "layers"},
+		Config: v1.Config{Entrypoint: []string{"/agnhost"}, Cmd: []string{"pause"},
+			Env: []string{"PATH=/usr/bin:/bin"}},
+	})
+	if err == nil {
+		image, err = mutate.AppendLayers(image, static.NewLayer([]byte(layer), types.DockerUncompressedLayer))
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	used := regexp.MustCompile(`/e2e-test-images/(agnhost|glibc-dns-testing):`)
+	images := map[name.Tag]v1.Image{}
+	for _, reference := range strings.Fields(must(t, filepath.Join(bin, "upstream"), "-list-images")) {
+		if used.MatchString(reference) {
+			tag, err := name.NewTag(reference)
+			if err != nil {
+				t.Fatal(err)
+			}
+			images[tag] = image
+		}
+	}
+	if err := tarball.MultiWriteToFile(filepath.Join(dir, "images.tar"), images); err != nil {
+		t.Fatal(err)
+	}
+	t.Logf("%5.1fs  making an image of %d MB with %d names", time.Since(start).Seconds(), len(layer)/1e6, len(images))
+	return dir
+}
