@@ -104,7 +104,8 @@ type Host struct {
 	// address.
 	InternalAddresses []string `json:"internalAddresses,omitempty"`
 	// KubeletSANs are further DNS names and IP addresses that the serving certificate of its kubelet may hold: those
-	// that a cloud controller manager gives its node. A request for any other is not approved. Ranges as in address.
+	// that a cloud controller manager gives its node. A request for any other is not approved, nor one for the name
+	// or an internal address of another host, nor a worker's for a name of the API. Ranges as in address.
 	KubeletSANs []string `json:"kubeletSANs,omitempty"`
 	// SSH overrides how it is reached.
 	SSH SSH `json:"ssh,omitempty"`

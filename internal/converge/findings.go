@@ -461,10 +461,6 @@ func (v *seen) ofVIP(f *found, e EndpointStatus) {
 	}
 }
 
-// waits is how long a certificate signing request may be pending before it is reported. The approver takes
-// milliseconds, and looks at everything again after 5 minutes.
-const waits = 2 * time.Minute
-
 func (v *seen) ofCluster(f *found, s Status) {
 	for _, a := range s.Addons {
 		if a.State == Unhealthy {
@@ -473,19 +469,7 @@ func (v *seen) ofCluster(f *found, s Status) {
 					a.Namespace, strings.ToLower(a.Kind), a.Name, applyRepairs))
 		}
 	}
-	for _, r := range s.Requests {
-		kubelets := strings.HasPrefix(r.Signer, "kubernetes.io/kubelet-serving") ||
-			strings.HasPrefix(r.Signer, "kubernetes.io/kube-apiserver-client-kubelet")
-		if !kubelets || v.now.Sub(r.Since) < waits {
-			continue // others' are none of ours
-		}
-		f.warn(strings.TrimPrefix(r.User, "system:node:"),
-			fmt.Sprintf("the certificate signing request (CSR) %s (%s) is pending since %s",
-				r.Name, r.Signer, r.Since.Format(time.RFC3339)),
-			"\"kubectl -n kube-system logs deployment/kubewright-approver\" shows why it is not approved; "+
-				"further names and addresses of a host belong in its kubeletSANs; "+
-				"if it is legitimate: \"kubectl certificate approve "+r.Name+"\"")
-	}
+	v.ofRequests(f, s.Requests)
 }
 
 // ofUpgrade says that an upgrade to another minor version has not passed its first stage on all control planes.

@@ -26,8 +26,9 @@ type node struct {
 //	]}
 func inventory(c *cluster.Cluster) (string, error) {
 	var lines []string
+	sans := SANsOf(c)
 	for _, h := range c.Nodes() {
-		b, err := json.Marshal(nodeOf(h))
+		b, err := json.Marshal(nodeOf(h, sans))
 		if err != nil {
 			return "", fmt.Errorf("what is known of %s cannot be written as JSON: %w", h.Name, err)
 		}
@@ -39,9 +40,12 @@ func inventory(c *cluster.Cluster) (string, error) {
 
 // nodeOf is what the cluster file says that a host is reached by. A cloud controller manager may tell the kubelet its
 // public address, too. The addresses of its Node count for nothing: a kubelet can write them itself.
-func nodeOf(h v1alpha1.Host) node {
+func nodeOf(h v1alpha1.Host, sans SANs) node {
 	names, addresses := []string{h.Name}, slices.Clone(h.InternalAddresses)
-	for _, san := range append([]string{h.Address}, h.KubeletSANs...) {
+	for _, san := range further(h) {
+		if sans.Other(h, san) != "" {
+			continue
+		}
 		if a, err := netip.ParseAddr(san); err != nil {
 			names = append(names, san)
 		} else {

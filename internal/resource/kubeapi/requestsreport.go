@@ -2,6 +2,9 @@ package kubeapi
 
 import (
 	"context"
+	"crypto/x509"
+	"encoding/base64"
+	"encoding/pem"
 	"slices"
 	"strings"
 	"time"
@@ -26,6 +29,8 @@ type RequestFound struct {
 	// User who asks: "system:node:w1".
 	User  string    `json:"user"`
 	Since time.Time `json:"since"`
+	// SANs are the DNS names and IP addresses that it asks for.
+	SANs []string `json:"sans,omitempty"`
 }
 
 // ID is the same everywhere.
@@ -48,11 +53,30 @@ func (r RequestsReport) Look(ctx context.Context, env *resource.Env) (any, error
 		if conditions, _, _ := unstructured.NestedSlice(u.Object, "status", "conditions"); len(conditions) > 0 {
 			continue // approved, denied or failed
 		}
-		f := RequestFound{Name: u.GetName(), Since: u.GetCreationTimestamp().UTC()}
+		f := RequestFound{Name: u.GetName(), Since: u.GetCreationTimestamp().UTC(), SANs: requestedSANs(&u)}
 		f.Signer, _, _ = unstructured.NestedString(u.Object, "spec", "signerName")
 		f.User, _, _ = unstructured.NestedString(u.Object, "spec", "username")
 		found = append(found, f)
 	}
 	slices.SortFunc(found, func(a, b RequestFound) int { return strings.Compare(a.Name, b.Name) })
 	return found, nil
+}
+
+// requestedSANs are none if the request cannot be read.
+func requestedSANs(u *unstructured.Unstructured) []string {
+	encoded, _, _ := unstructured.NestedString(u.Object, "spec", "request")
+	text, _ := base64.StdEncoding.DecodeString(encoded)
+	block, _ := pem.Decode(text)
+	if block == nil {
+		return nil
+	}
+	request, err := x509.ParseCertificateRequest(block.Bytes)
+	if err != nil {
+		return nil
+	}
+	sans := request.DNSNames
+	for _, a := range request.IPAddresses {
+		sans = append(sans, a.String())
+	}
+	return sans
 }
