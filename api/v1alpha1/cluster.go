@@ -45,7 +45,7 @@ type Cluster struct {
 	ControllerManager Program `json:"controllerManager,omitempty"`
 	// Scheduler are the options of schedulers.
 	Scheduler Program `json:"scheduler,omitempty"`
-	// KubeProxy are the options of kube-proxy.
+	// KubeProxy are the options of kube-proxy; false is short for {disabled: true}.
 	KubeProxy KubeProxy `json:"kubeProxy,omitempty"`
 	// Kubelet are the options of kubelets.
 	Kubelet Kubelet `json:"kubelet,omitempty"`

@@ -166,6 +166,11 @@ func (d *document) pairs(n *yaml.Node, field string, depth int) (keys []*yaml.No
 }
 
 func (d *document) decodeStruct(n *yaml.Node, field string, v reflect.Value) {
+	var wanted bool
+	if v.Type() == reflect.TypeFor[KubeProxy]() && n.Tag == "!!bool" && n.Decode(&wanted) == nil {
+		v.Set(reflect.ValueOf(KubeProxy{Disabled: !wanted}))
+		return
+	}
 	if n.Kind != yaml.MappingNode {
 		d.say(field, "fields: "+strings.Join(slices.Sorted(maps.Keys(fieldsOf(v.Type()))), ", "), "it is %s", kindOf(n))
 		return
