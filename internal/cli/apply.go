@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/kubewright/kubewright/internal/converge"
+	"github.com/kubewright/kubewright/internal/event"
 	"github.com/kubewright/kubewright/internal/plan"
 	"github.com/kubewright/kubewright/internal/run"
 	"github.com/kubewright/kubewright/internal/ui"
@@ -26,6 +27,9 @@ until nothing is left to do. Applied again, it does nothing and restarts nothing
 
 At the end, Pods have to reach Pods on other nodes, the API and the cluster's DNS. If they do not within a minute,
 it fails and names the nodes. Nodes without Pods are not asked.
+
+With network.plugin: none or cloudProvider: external, it does not wait for Pods
+until you have installed the plugin or the controller, and says so at the end.
 
 FILE may be a plan that "kubewright plan -o" saved; it is executed without being asked about, if nothing changed since.
 
@@ -102,11 +106,19 @@ func apply(c *cobra.Command, f *clusterFlags, in input, consent typedName, full 
 		}
 		return agree(c, p, consent, in.saved != nil, w.cluster.Name)
 	})
+	if err == nil && f.output == "json" {
+		for _, next := range w.ToInstall() {
+			w.event(event.Event{Kind: event.Note, Message: next.String()})
+		}
+	}
 	w.end(err)
 	w.Close()
 	if err == nil && f.output == "text" && !nothing {
 		fmt.Fprintf(c.OutOrStdout(), "\nDone in %s. Where the time went: kubewright runs show %s\n",
 			ui.Seconds(time.Since(start)), w.runID)
+		for _, next := range w.ToInstall() { // last, where users look; an empty plan has just said it
+			fmt.Fprintf(c.OutOrStdout(), "\nNext: %s.\n  %s\n", next.Message, next.Remedy)
+		}
 	}
 	file := in.name
 	if in.saved != nil {

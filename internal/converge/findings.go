@@ -58,6 +58,7 @@ func (v *seen) findings(s Status) []plan.Finding {
 	v.ofAPI(f, s)
 	v.ofManifests(f)
 	v.ofProbes(f)
+	s = v.ofPrerequisites(f, s)
 	v.ofNodes(f, s)
 	v.ofEndpoint(f, s)
 	v.ofCluster(f, s)
@@ -386,6 +387,9 @@ func (v *seen) ofNodes(f *found, s Status) {
 	for _, n := range s.Nodes {
 		_, kubelet := v.unhealthy[n.Name][systemd.UnitActive{Name: kubeletUnit}.ID().String()]
 		switch {
+		case n.State == Unhealthy && n.Why == uninitialized:
+			f.fail(n.Name, "its node takes no Pods: "+n.Why,
+				"The log of your cloud controller manager shows why; most find a machine by the name of its node")
 		case v.asked != "" && n.State == Unhealthy && !kubelet:
 			f.fail(n.Name, "its node is unhealthy: "+n.Why,
 				"\"journalctl -u kubelet\" on the host shows more; "+applyRepairs)

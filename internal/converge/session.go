@@ -87,6 +87,8 @@ type Session struct {
 	restored  *component.Restored
 	// then are the names of the hosts that the cluster had by the backup.
 	then []string
+	// toInstall is what the user had yet to install at the last plan.
+	toInstall []plan.Finding
 }
 
 // Open connects to all hosts and asks what they are. Hosts that cannot be worked with are no error; plans say so.
@@ -198,6 +200,8 @@ func (s *Session) Plan(ctx context.Context) (*plan.Plan, error) {
 		}
 		in.Found[a.host] = a.Difference
 	}
+	s.toInstall = s.lookForPrerequisites(ctx, hosts)
+	in.Problems = slices.Concat(in.Problems, s.toInstall)
 	p, err := plan.Make(in)
 	if err == nil {
 		s.wayBack = healthyLast(p)

@@ -255,7 +255,11 @@ func (s *Session) lookAtCluster(ctx context.Context, v *seen) {
 		client, err := s.fleet.connected(limited, h.Name)
 		if err == nil {
 			api := kubeapi.API{Servers: v.cluster.APIServers(h.Name)}
-			probes := component.AsProbes(v.all.Rollouts(v.cluster, api))
+			var probes []resource.Probe
+			for _, r := range v.all.Rollouts(v.cluster, api) {
+				r.After = kubeapi.Prerequisites{} // what waits for the user is not healthy
+				probes = append(probes, r)
+			}
 			v.api, err = client.Look(limited, []resource.Report{kubeapi.NodesReport{API: api},
 				kubeapi.RequestsReport{API: api}})
 			if err == nil {

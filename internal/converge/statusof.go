@@ -153,6 +153,8 @@ func (s *NodeStatus) read(n kubeapi.NodeFound) {
 		s.State, s.Why = Unhealthy, "NotReady, "+n.Why
 	} else if len(n.Pressure) > 0 {
 		s.State, s.Why = Unhealthy, strings.Join(n.Pressure, ", ")
+	} else if n.Uninitialized {
+		s.State, s.Why = Unhealthy, uninitialized
 	}
 	s.Version, s.Runtime, s.Cordoned = n.Kubelet, n.Runtime, n.Cordoned
 }

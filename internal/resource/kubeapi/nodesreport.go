@@ -34,7 +34,12 @@ type NodeFound struct {
 	PodRanges []string `json:"podRanges,omitempty"`
 	// Roles are those that its labels name: "control-plane".
 	Roles []string `json:"roles,omitempty"`
+	// Uninitialized says that it waits for a cloud controller manager.
+	Uninitialized bool `json:"uninitialized,omitempty"`
 }
+
+// LacksPlugin says that its container runtime has no CNI configuration.
+func (n NodeFound) LacksPlugin() bool { return strings.Contains(n.Why, "NetworkPluginNotReady") }
 
 // ID is the same everywhere.
 func (r NodesReport) ID() resource.ID { return resource.ID{Kind: "nodes", Name: "cluster"} }
@@ -61,6 +66,9 @@ func nodeFound(n *unstructured.Unstructured) NodeFound {
 	f := NodeFound{Name: n.GetName()}
 	f.Ready, f.Why = nodeReady(n)
 	f.Cordoned, _, _ = unstructured.NestedBool(n.Object, "spec", "unschedulable")
+	f.Uninitialized = slices.ContainsFunc(mapsAt(n.Object, "spec", "taints"), func(taint map[string]any) bool {
+		return taint["key"] == "node.cloudprovider.kubernetes.io/uninitialized"
+	})
 	for _, kind := range []string{"MemoryPressure", "DiskPressure", "PIDPressure"} {
 		if status, _, _ := condition(n, kind); status == "True" {
 			f.Pressure = append(f.Pressure, kind)

@@ -25,6 +25,8 @@ type Rollout struct {
 	Name      string `json:"name"`
 	// Rounds are in how many groups of nodes one after the other a DaemonSet is rolled out; 0 if that is no matter.
 	Rounds int `json:"-"`
+	// After is what its Pods cannot be scheduled without. It is not waited for until the user has installed that.
+	After Prerequisites `json:"after,omitzero"`
 }
 
 // roundTime is how long a round may take: the Pod ends, the next one starts, and has to run for a while
@@ -95,6 +97,9 @@ func (p Rollout) look(ctx context.Context, env *resource.Env, c *kube.Client, fr
 	}
 	// What keeps a Pod helps to understand; without it, the numbers have to do.
 	pods, err := podsOf(ctx, list, u)
+	if err == nil && p.After.holdBack(nodes, pods) {
+		return "", nil
+	}
 	if err == nil || p.Kind == "DaemonSet" {
 		if missing := excused(p.Kind, nodes, pods); missing > 0 && rolledOut(u, missing) == "" {
 			return "", nil

@@ -19,5 +19,6 @@ func rollouts(c *cluster.Cluster, api kubeapi.API) []kubeapi.Rollout {
 	if c.Addons.CoreDNS.Disabled {
 		return nil
 	}
-	return []kubeapi.Rollout{{API: api, Kind: "Deployment", Namespace: "kube-system", Name: "coredns"}}
+	return []kubeapi.Rollout{{API: api, Kind: "Deployment", Namespace: "kube-system", Name: "coredns",
+		After: component.Prerequisites(c)}}
 }

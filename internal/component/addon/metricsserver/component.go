@@ -36,5 +36,6 @@ func rollouts(c *cluster.Cluster, api kubeapi.API) []kubeapi.Rollout {
 	if c.Addons.MetricsServer.Disabled {
 		return nil
 	}
-	return []kubeapi.Rollout{{API: api, Kind: "Deployment", Namespace: "kube-system", Name: "metrics-server"}}
+	return []kubeapi.Rollout{{API: api, Kind: "Deployment", Namespace: "kube-system", Name: "metrics-server",
+		After: component.Prerequisites(c)}}
 }

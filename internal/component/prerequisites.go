@@ -1,0 +1,13 @@
+package component
+
+import (
+	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/cluster"
+	"github.com/kubewright/kubewright/internal/resource/kubeapi"
+)
+
+// Prerequisites are what the cluster file leaves to the user. A rollout names them unless its Pods tolerate the taints
+// of new nodes.
+func Prerequisites(c *cluster.Cluster) kubeapi.Prerequisites {
+	return kubeapi.Prerequisites{Plugin: c.Network.Plugin == v1alpha1.NoPlugin, CloudController: c.CloudProvider != ""}
+}
