@@ -63,6 +63,7 @@ func (v *seen) findings(s Status) []plan.Finding {
 	v.ofEndpoint(f, s)
 	v.ofCluster(f, s)
 	v.ofPodNetwork(f, s.PodNetwork)
+	f.problems(unenforced(v.cluster.Network, v.tried.targets))
 	v.ofBackups(f, s.Backups)
 	v.ofUpgrade(f)
 	v.ofKeys(f)

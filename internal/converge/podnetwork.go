@@ -30,23 +30,30 @@ type tried struct {
 	why string
 }
 
+// askPodTargets asks the API for Pods to try the network with, and for NetworkPolicies.
+func (s *Session) askPodTargets(ctx context.Context) (targets kubeapi.PodTargets, err error) {
+	err = s.asking(ctx, func(client *agent.Client, _ v1alpha1.Host, api kubeapi.API) error {
+		report := kubeapi.PodTargetsReport{API: api}
+		found, err := client.Look(ctx, []resource.Report{report})
+		if err != nil {
+			return err
+		}
+		if why := found.Get(report.ID(), &targets); why != "" {
+			return errors.New(why)
+		}
+		return nil
+	})
+	return targets, err
+}
+
 // tryPodNetwork has agents try from Pods on their nodes what Pods have to reach. Of many nodes it is a sample, in which
 // those come first that are named.
 func (s *Session) tryPodNetwork(ctx context.Context, v *seen, first map[string]bool) error {
 	limited, cancel := context.WithTimeout(ctx, lookTime)
 	defer cancel()
 	v.tried = tried{found: map[string]resource.Found{}}
-	if err := s.asking(limited, func(client *agent.Client, _ v1alpha1.Host, api kubeapi.API) error {
-		report := kubeapi.PodTargetsReport{API: api}
-		found, err := client.Look(limited, []resource.Report{report})
-		if err != nil {
-			return err
-		}
-		if why := found.Get(report.ID(), &v.tried.targets); why != "" {
-			return errors.New(why)
-		}
-		return nil
-	}); err != nil {
+	var err error
+	if v.tried.targets, err = s.askPodTargets(limited); err != nil {
 		v.tried.why = fmt.Sprintf("the API does not say which Pods there are: %v", err)
 		if _, unreachable := errors.AsType[*kube.UnreachableError](err); unreachable { // findings say why
 			v.tried.why = "no API server is ready"

@@ -23,6 +23,8 @@ type PodTargets struct {
 	Pods []PodTarget `json:"pods"`
 	// Restricted are the namespaces with a NetworkPolicy on what Pods send: what these do not reach may be meant.
 	Restricted []string `json:"restricted,omitempty"`
+	// Policies are all NetworkPolicies: "shop/deny-all".
+	Policies []string `json:"policies,omitempty"`
 }
 
 // PodTarget is a Pod that listens.
@@ -55,6 +57,7 @@ func (r PodTargetsReport) Look(ctx context.Context, env *resource.Env) (any, err
 	found := PodTargets{Pods: []PodTarget{}}
 	labels := []string{dnsPods, metricsPods}
 	for _, p := range policies {
+		found.Policies = append(found.Policies, p.GetNamespace()+"/"+p.GetName())
 		if p.GetNamespace() == metav1.NamespaceSystem {
 			labels = []string{dnsPods} // all others may be closed
 		}
@@ -62,6 +65,7 @@ func (r PodTargetsReport) Look(ctx context.Context, env *resource.Env) (any, err
 			found.Restricted = append(found.Restricted, p.GetNamespace())
 		}
 	}
+	slices.Sort(found.Policies)
 	for _, l := range labels {
 		pods, err := c.List(ctx, kube.Ref{APIVersion: "v1", Kind: "Pod", Namespace: metav1.NamespaceSystem}, l)
 		if err != nil {

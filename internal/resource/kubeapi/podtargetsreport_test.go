@@ -35,13 +35,14 @@ func TestPodTargetsReport(t *testing.T) {
 	want := kubeapi.PodTargets{Restricted: []string{"bank"}, Pods: []kubeapi.PodTarget{
 		{Name: "kube-system/coredns-a", Node: "w1", At: at("10.244.1.2", "53")}, {Name: "kube-system/metrics-a",
 			Node: "w2", At: at("10.244.2.2", "10250")}}}
+	want.Policies = []string{"bank/p", "shop/p"}
 	if got, err := (kubeapi.PodTargetsReport{API: api}).Look(t.Context(), env); err != nil ||
 		!reflect.DeepEqual(got, want) {
 		t.Errorf("it finds %+v, %v; want %+v", got, err, want)
 	}
 	// A policy among the cluster's own Pods leaves DNS open, or no Pod finds a name.
 	policy("kube-system", "Ingress")
-	want.Pods = want.Pods[:1]
+	want.Pods, want.Policies = want.Pods[:1], []string{"bank/p", "kube-system/p", "shop/p"}
 	if got, err := (kubeapi.PodTargetsReport{API: api}).Look(t.Context(), env); err != nil ||
 		!reflect.DeepEqual(got, want) {
 		t.Errorf("with a policy in kube-system it finds %+v, %v; want %+v", got, err, want)

@@ -1,0 +1,15 @@
+package converge
+
+import (
+	"testing"
+
+	"github.com/kubewright/kubewright/api/v1alpha1"
+)
+
+func TestUnenforcedPolicies(t *testing.T) {
+	w := newWorld(t)
+	w.tried.targets.Policies = []string{"a/p", "b/p", "c/p", "d/p", "e/p"}
+	w.findsOnly(t, true, "nothing enforces the cluster's NetworkPolicies (a/p, b/p, c/p and 2 more)")
+	w.cluster.Network.Plugin = v1alpha1.NoPlugin
+	w.findsOnly(t, true)
+}
