@@ -17,7 +17,8 @@ func TestWhyRequestsArePending(t *testing.T) {
 	} {
 		w := newWorld(t)
 		w.cluster.Hosts[4].KubeletSANs = []string{"w2.example"}
-		r := kubeapi.RequestFound{Signer: servingSigner, User: "system:node:w1", Since: w.now, SANs: []string{"w1", san}}
+		r := kubeapi.RequestFound{Signer: servingSigner, User: "system:node:w1", Since: w.now,
+			SANs: []string{"w1", san}}
 		w.requests = []kubeapi.RequestFound{r, r}
 		w.findsOnly(t, true, want...)
 	}

@@ -57,6 +57,7 @@ func TestOwnPlugin(t *testing.T) {
 
 	s.installsCalico(t)
 	s.statusSays(t, "e2e is healthy")
+	mentions(t, s.kube(t, "get ippools -o jsonpath={.items[*].spec.cidr}"), "10.244.0.0/16") // from kubeadm-config
 	if reach := s.podNetwork(t).PodNetwork; reach.DNS.Reached == 0 {
 		t.Errorf("no Pod resolves names: %+v", reach)
 	}
