@@ -8,7 +8,6 @@ import (
 	"slices"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
-	"github.com/kubewright/kubewright/internal/bundle"
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/component"
 	"github.com/kubewright/kubewright/internal/facts"
@@ -55,7 +54,7 @@ func needed(h v1alpha1.Host) bool {
 // Steps are two steps for each host that answered and carries containers, and what blocks them.
 func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 	e := engineOf(in.Cluster)
-	programs, pause, problems := parts(in.Bundle, e)
+	programs, pause, problems := parts(in, e)
 	if len(problems) > 0 {
 		return nil, problems
 	}
@@ -94,7 +93,8 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 }
 
 // parts are the binaries of an engine, and the image that holds a Pod's namespaces.
-func parts(b *bundle.Bundle, e engine) (programs []resource.Resource, pause string, problems []plan.Finding) {
+func parts(in component.Context, e engine) (programs []resource.Resource, pause string, problems []plan.Finding) {
+	b := in.Bundle
 	lacks := func(what string) {
 		problems = append(problems,
 			plan.Finding{Blocks: true, Message: fmt.Sprintf("the bundle of Kubernetes %s has no %s", b.Kubernetes,
@@ -106,6 +106,8 @@ func parts(b *bundle.Bundle, e engine) (programs []resource.Resource, pause stri
 		if !found {
 			lacks("program " + name)
 		}
+		// Installers of network plugins bring their own portmap, loopback and others.
+		p.Replaceable = name == "cni" && in.Cluster.Network.Plugin == v1alpha1.NoPlugin
 		programs = append(programs, p)
 	}
 	image, found := b.Image("pause")

@@ -30,6 +30,9 @@ type Program struct {
 	Size int64 `json:"size,omitempty"`
 	// Commands are names that are links to it, beside it.
 	Commands []string `json:"commands,omitempty"`
+	// Replaceable says that others may install commands of these names, which then stay. Commands are scripts instead
+	// of links then: cp writes through a link, and would replace all commands with one.
+	Replaceable bool `json:"replaceable,omitempty"`
 }
 
 const programMode fs.FileMode = 0o755
@@ -167,13 +170,34 @@ func (p Program) Diff(o resource.Observed) []resource.Change {
 			changes = append(changes, resource.Change{What: "owner", Old: o.Value("owner"), New: want})
 		}
 	}
+	command := "link to " + path.Base(p.Path)
+	if p.Replaceable {
+		command = "script that runs " + path.Base(p.Path)
+	}
 	for _, c := range p.Commands {
-		if old := linkName(o, c); old != "link to "+path.Base(p.Path) {
-			changes = append(changes,
-				resource.Change{What: "command " + c, Old: old, New: "link to " + path.Base(p.Path)})
+		if !p.has(o, c) {
+			changes = append(changes, resource.Change{What: "command " + c, Old: linkName(o, c), New: command})
 		}
 	}
 	return changes
+}
+
+// has says whether a command may stay as it is.
+func (p Program) has(o resource.Observed, command string) bool {
+	linked := linkName(o, command) == "link to "+path.Base(p.Path)
+	if t := o.Value(command + " type"); p.Replaceable {
+		return t == "file" || t == "link" && !linked
+	}
+	return linked
+}
+
+// put makes a command lead to the binary.
+func (p Program) put(env *resource.Env, command string) error {
+	if !p.Replaceable {
+		return env.Files.Link(path.Base(p.Path), p.link(command))
+	}
+	script := fmt.Sprintf("#!/bin/sh\nexec \"${0%%/*}/%s\" %s \"$@\"\n", path.Base(p.Path), command)
+	return env.Files.Write(p.link(command), resource.Attributes{Mode: programMode}, strings.NewReader(script))
 }
 
 // linkName says in words what stands in the place of a link.
@@ -209,10 +233,10 @@ func (p Program) Apply(ctx context.Context, env *resource.Env, o resource.Observ
 		return err
 	}
 	for _, c := range p.Commands {
-		if linkName(o, c) == "link to "+path.Base(p.Path) {
+		if p.has(o, c) {
 			continue
 		}
-		if err := env.Files.Link(path.Base(p.Path), p.link(c)); err != nil {
+		if err := p.put(env, c); err != nil {
 			return fmt.Errorf("linking %s to %s: %w", p.link(c), path.Base(p.Path), err)
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"maps"
 	"os"
+	"os/exec"
 	"slices"
 	"strings"
 	"testing"
@@ -252,5 +253,26 @@ func TestProgramLeavesDirectoriesAlone(t *testing.T) {
 	}
 	if tree := m.Files.Tree(t); len(tree) != 0 {
 		t.Errorf("it installed %q", tree)
+	}
+}
+
+func TestReplaceableCommands(t *testing.T) {
+	m := resourcetest.NewRootMachine(t)
+	linked := testProgram(t, m, "#!/bin/sh\necho \"$@\"")
+	m.Apply(t, linked)
+	p := linked
+	p.Replaceable = true
+	m.Apply(t, p)
+	if err := os.WriteFile(m.Files.At(p.link("one")), []byte("theirs"), 0o755); err != nil { // as cp does
+		t.Fatal(err)
+	}
+	if said, err := exec.Command(m.Files.At(p.link("two")), "x").Output(); string(said) != "two x\n" {
+		t.Errorf("the other command says %q, %v", said, err)
+	}
+	if got := m.Differs(t, p); len(got) != 0 {
+		t.Errorf("it differs by %q", got)
+	}
+	if got := m.Differs(t, linked); len(got) != 2 {
+		t.Errorf("from links it differs by %q", got)
 	}
 }
