@@ -30,7 +30,7 @@ e2e-test = TestApply TestCluster
 
 # What takes long, in groups of at most 45 minutes each on two cores, but for hours. CONTRIBUTING says which packages each covers;
 # groups_test.go holds that every end-to-end test is in one.
-GROUPS = race simulation fuzz machines ssh distributions hosts bundles kills members memberskilled endpoint topologies etcdmoves backups restore trouble settings renewal rotation rotationkilled rotationrestored keys upgrades released older oldest demo chaos vm hours
+GROUPS = race simulation fuzz machines ssh distributions hosts bundles kills members memberskilled endpoint topologies calico networks upstream etcdmoves backups restore trouble settings renewal rotation rotationkilled rotationrestored keys upgrades released older oldest demo chaos vm hours
 e2e-machines = TestMachines TestNothingLeaves TestTwoSets TestDiskIsFull TestKilled TestKilledSupervisor TestKilledBuild TestRefusals
 e2e-distributions = TestDistributions TestPackagesBecomeImages
 e2e-ssh = TestSSH TestLikeSSH TestAuthorize TestLaunch TestPackagesReplace TestPackageManagers
@@ -41,6 +41,9 @@ e2e-members = TestMembersComeAndGo
 e2e-memberskilled = TestMembersKilled
 e2e-endpoint = TestEndpoint
 e2e-topologies = TestStandalone TestEtcdClusters TestExternal TestRouted
+e2e-calico = TestCalico TestCalicoIsKept
+e2e-networks = TestPolicy TestOwnPlugin
+e2e-upstream = TestUpstreamNetwork
 e2e-etcdmoves = TestEtcdMoves
 e2e-backups = TestBackups TestBadBackups
 e2e-restore = TestRestoreKilled TestRestoreOnto
@@ -107,6 +110,13 @@ group-fuzz:
 	$(GO) test -run='^$$' -fuzz=FuzzRates -fuzztime=1m ./internal/cli
 	$(GO) test -run='^$$' -fuzz=FuzzImport -fuzztime=1m ./internal/bundle
 	$(GO) test -run='^$$' -fuzz=FuzzImportable -fuzztime=1m ./internal/bundle/build
+
+group-upstream: E2E_FLAGS += -v
+
+group-calico group-networks group-upstream: group-%:
+	bin/kubewright bundle build --with calico
+	$(GO) test -count=1 -tags=programs ./internal/component/network -run TestBundledRelease
+	$(call e2e,$(e2e-$*))
 
 group-hours: E2E_TIMEOUT = 5h
 

@@ -45,7 +45,8 @@ var objectKinds = map[metav1.TypeMeta]func() any{
 	{APIVersion: "rbac.authorization.k8s.io/v1", Kind: "ClusterRoleBinding"}: func() any {
 		return new(rbacv1.ClusterRoleBinding)
 	},
-	// its type is in a module of its own
+	// their types are in modules of their own
+	{APIVersion: "crd.projectcalico.org/v1", Kind: "IPPool"}:      func() any { return new(map[string]any) },
 	{APIVersion: "apiregistration.k8s.io/v1", Kind: "APIService"}: func() any { return new(map[string]any) },
 }
 
