@@ -230,8 +230,8 @@ func (v *seen) ofPodNetwork(f *found, s PodNetworkStatus) {
 			one := plan.Finding{
 				Severity: plan.SeverityError, Kind: kind, Host: n.Node, Message: m.text(), Remedy: remedy,
 			}
-			// Another network plugin may have policies of its own, which the API does not show.
-			if v.cluster.Network.Plugin == v1alpha1.NoPlugin && !n.system {
+			// Calico and other plugins have policies of their own, which the API does not show.
+			if !v.cluster.Network.IgnoresPolicies() && !n.system {
 				one.Severity = plan.SeverityWarning
 				one.Message += "; a policy of the network plugin may forbid it to " + n.Pod
 			}

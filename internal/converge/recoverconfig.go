@@ -219,6 +219,9 @@ func NamedFiles(spec *v1alpha1.Cluster) []NamedFile {
 	if corefile := spec.Addons.CoreDNS.Corefile; corefile != "" {
 		list = append(list, NamedFile{"addons.coreDNS.corefile", corefile, "the ConfigMap kube-system/coredns has it"})
 	}
+	if manifest := spec.Network.Calico.Manifest; manifest != "" {
+		list = append(list, NamedFile{"network.calico.manifest", manifest, "it is of the release of Calico that runs"})
+	}
 	return list
 }
 

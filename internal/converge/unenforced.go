@@ -3,7 +3,6 @@ package converge
 import (
 	"context"
 	"fmt"
-	"strings"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/plan"
@@ -27,14 +26,10 @@ func unenforced(n v1alpha1.Network, found kubeapi.PodTargets) []plan.Finding {
 	if len(found.Policies) == 0 || !n.IgnoresPolicies() {
 		return nil
 	}
-	const most = 3
-	names := strings.Join(found.Policies[:min(most, len(found.Policies))], ", ")
-	if more := len(found.Policies) - most; more > 0 {
-		names += fmt.Sprintf(" and %d more", more)
-	}
+	// It names none: a saved plan would be stale with each one that comes or goes.
 	return []plan.Finding{{
-		Message: fmt.Sprintf("nothing enforces the cluster's NetworkPolicies (%s): network.plugin %s allows all traffic",
-			names, n.Plugin),
+		Message: fmt.Sprintf("nothing enforces the cluster's NetworkPolicies: network.plugin %s allows all traffic",
+			n.Plugin),
 		Remedy: "Set network.policy: true in the cluster file and apply, unless you run a policy controller of your own",
 	}}
 }

@@ -8,8 +8,8 @@ import (
 
 func TestUnenforcedPolicies(t *testing.T) {
 	w := newWorld(t)
-	w.tried.targets.Policies = []string{"a/p", "b/p", "c/p", "d/p", "e/p"}
-	w.findsOnly(t, true, "nothing enforces the cluster's NetworkPolicies (a/p, b/p, c/p and 2 more)")
+	w.tried.targets.Policies = []string{"a/p"}
+	w.findsOnly(t, true, "nothing enforces the cluster's NetworkPolicies")
 	w.cluster.Network.Plugin = v1alpha1.NoPlugin
 	w.findsOnly(t, true)
 }
