@@ -73,6 +73,8 @@ func readRelease(manifest []byte) (calicoRelease, error) {
 		}
 		switch object["kind"] {
 		case "CustomResourceDefinition":
+			// It is false, which the API does not return: each plan would need a dry run to see that nothing differs.
+			unstructured.RemoveNestedField(object, "spec", "preserveUnknownFields")
 			r.definitions = append(r.definitions, object)
 		case "ClusterRole":
 			r.roles = append(r.roles, object)
