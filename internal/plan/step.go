@@ -5,6 +5,7 @@ package plan
 
 import (
 	"cmp"
+	"time"
 
 	"github.com/kubewright/kubewright/internal/resource"
 )
@@ -38,6 +39,8 @@ type Step struct {
 	// Steady has the next steps on its host wait until that stayed healthy. After others they begin as soon as it is
 	// healthy.
 	Steady bool
+	// HealthyFor is how long that has to stay healthy at least, for changes that others act on late.
+	HealthyFor time.Duration
 	// Group is the name of the group whose member the step disrupts (Member); empty if it disrupts none.
 	Group string
 	// Until is the step that ends the disruption, where that is not its own end: one that drains a node, until it is

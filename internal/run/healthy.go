@@ -27,9 +27,9 @@ func (e *execution) healthyNow(ctx context.Context, h Host, n *node) error {
 	if len(probes) == 0 {
 		return nil
 	}
-	lasting, within := time.Duration(0), e.o.HealthyWithin
+	lasting, within := n.HealthyFor, e.o.HealthyWithin
 	if n.disrupts {
-		lasting = e.o.HealthyFor
+		lasting = max(lasting, e.o.HealthyFor)
 	}
 	for _, p := range probes {
 		if slow, ok := p.(resource.Slow); ok {

@@ -578,6 +578,14 @@ func TestGroups(t *testing.T) {
 // ends soon after its start is not healthy, however often it happens to run.
 func TestHealthyForAWhile(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
+		var l lab
+		l.step(plan.Step{StepID: id("m1", "a"), HealthyFor: time.Minute,
+			Ensures: []resource.Probe{systemd.UnitActive{Name: "a"}}}, adds)
+		if r, err := l.run(t, t.Context()); err != nil || r.Done != 1 || time.Since(l.start) < time.Minute {
+			t.Errorf("after %s: %+v, %v", time.Since(l.start), r, err)
+		}
+	})
+	synctest.Test(t, func(t *testing.T) {
 		l := lab{options: run.Options{HealthyFor: 12 * time.Second}}
 		l.members(3, plan.Group{AtOnce: 1}, func(i int) plan.StepChange {
 			return []plan.StepChange{disrupts, disrupts, repairs}[i]

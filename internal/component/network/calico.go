@@ -3,6 +3,7 @@ package network
 import (
 	"errors"
 	"slices"
+	"time"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/cluster"
@@ -150,6 +151,8 @@ func calicoSteps(in component.Context) ([]plan.Step, []plan.Finding) {
 	case n.Plugin != v1alpha1.Calico:
 		steps = []plan.Step{definitions, workloads}
 	case speaksBGP(n) && in.Running:
+		// Felix restarts for another tunnel, and its Pod counts as ready for three more probes.
+		pools.Ensures, pools.HealthyFor = workloads.Ensures, 25*time.Second
 		steps = []plan.Step{definitions, workloads, pools}
 	}
 	// Pruning comes last: Typha has to stay while a node asks it.
