@@ -518,7 +518,7 @@ func (a *agent) observeStep(ctx context.Context, env *resource.Env, s step, boot
 		}
 		seen.Pending = pending
 		_, triggered := each.(resource.Triggered) // whether it is triggered now is for the plan to see
-		if triggered || len(pending) > 0 || seen.Note != "" || seen.Blocked != "" || len(each.Diff(seen)) > 0 {
+		if triggered || len(pending) > 0 || seen.Note+seen.Warning+seen.Blocked != "" || len(each.Diff(seen)) > 0 {
 			o.Resources[id.String()] = seen
 		}
 	}

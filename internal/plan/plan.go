@@ -114,6 +114,7 @@ type Input struct {
 type Difference struct {
 	steps    []StepChange
 	removals []resource.ID
+	warnings []string
 }
 
 // Comparison makes differences of observations, which can then be forgotten: of thousands of hosts they are large. The
@@ -133,6 +134,12 @@ func (all *Comparison) Compare(steps []Step, o Observation) Difference {
 			d.steps = append(d.steps, c)
 		}
 	}
+	for _, seen := range o.Resources {
+		if seen.Warning != "" {
+			d.warnings = append(d.warnings, seen.Warning)
+		}
+	}
+	slices.Sort(d.warnings)
 	return d
 }
 
@@ -172,8 +179,8 @@ func Make(in Input) (*Plan, error) {
 	if err := Check(in.Steps, in.Groups); err != nil {
 		return nil, fmt.Errorf("internal error, please report it: the steps contradict each other: %w", err)
 	}
-	p := &Plan{Steps: []StepChange{}, Problems: in.Problems, Missing: in.Missing, Hosts: in.Hosts, Groups: in.Groups,
-		Graph: slices.Clone(in.Steps)}
+	p := &Plan{Steps: []StepChange{}, Problems: slices.Clip(in.Problems), Missing: in.Missing, Hosts: in.Hosts,
+		Groups: in.Groups, Graph: slices.Clone(in.Steps)}
 	byHost := map[string][]Step{}
 	replaced := map[resource.ID][]StepID{}
 	for _, s := range in.Steps {
@@ -188,6 +195,9 @@ func Make(in Input) (*Plan, error) {
 			continue
 		}
 		p.Steps = append(p.Steps, d.steps...)
+		for _, w := range d.warnings {
+			p.Problems = append(p.Problems, Finding{Host: h, Message: w})
+		}
 		if i := slices.IndexFunc(byHost[h], func(s Step) bool { return s.Reset }); i >= 0 {
 			if len(d.removals) > 0 {
 				p.Steps = append(p.Steps, reset(byHost[h][i]))

@@ -632,3 +632,11 @@ func TestDropInOfAUnitThatIsDownGoesFirst(t *testing.T) {
 		}
 	}
 }
+
+func TestWarningOfResource(t *testing.T) {
+	seen := with(asItShallBe(), "sysctl a.b", resource.Observed{State: resource.Absent, Warning: "mind it"})
+	p := world{observed: map[string]plan.Observation{"m2": seen}}.plan(t)
+	if !slices.Equal(p.Problems, []plan.Finding{{Host: "m2", Message: "mind it"}}) {
+		t.Errorf("the plan says %v", p.Problems)
+	}
+}

@@ -54,7 +54,7 @@ func (c Calico) Observe(ctx context.Context, env *resource.Env) (resource.Observ
 	}
 	routes, err := resource.ReadIfThere(env, "/proc/net/route")
 	if len(routes) > 0 && !regexp.MustCompile(`(?m)^\S+\s+(00000000|0000FEA9|0101FEA9)\s`).Match(routes) {
-		o.Note = "the host has no default route, so Pods will not find Calico's gateway: add one to its network " +
+		o.Warning = "the host has no default route, so Pods will not find Calico's gateway: add one to its network " +
 			"configuration, or a route to 169.254.1.1 by any interface"
 	}
 	return o, err

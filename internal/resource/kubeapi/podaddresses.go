@@ -133,7 +133,7 @@ func sortStrays(running []*cri.PodSandbox, pods []unstructured.Unstructured) str
 }
 
 // Observe finds the node's Pod CIDRs ("ranges"), and what is of others: addresses of the bridge ("bridge"), Pods that
-// have a controller ("pods"). Others are only noted: who made them has to make them again.
+// have a controller ("pods"). Others are only warned of: who made them has to make them again.
 func (p PodAddresses) Observe(ctx context.Context, env *resource.Env) (resource.Observed, error) {
 	found, err := p.look(ctx, env, (*kube.Client).GetCached)
 	if err != nil {
@@ -161,11 +161,11 @@ func (p PodAddresses) Observe(ctx context.Context, env *resource.Env) (resource.
 			o.Values["why"] = "NetworkPolicies do not apply to Pods that are older than network.policy"
 		}
 		if len(found.alone) > 0 {
-			o.Note = someOf(found.alone) + ": " + o.Value("why") +
+			o.Warning = someOf(found.alone) + ": " + o.Value("why") +
 				". No controller makes these Pods again: delete and create them yourself"
 		}
 	case len(found.alone) > 0:
-		o.Note = fmt.Sprintf(
+		o.Warning = fmt.Sprintf(
 			"%s: other nodes do not reach what has an address of the node's earlier Pod CIDR; it has %s "+
 				"now. No controller makes these Pods again: delete and create them yourself",
 			someOf(found.alone), o.Value("ranges"))

@@ -68,8 +68,8 @@ func TestPodAddresses(t *testing.T) {
 	says := func(want, note string) resource.Observed {
 		t.Helper()
 		o, err := p.Observe(t.Context(), env)
-		if got := resourcetest.InWords(p.Diff(o)); err != nil || got != want || o.Note != note {
-			t.Errorf("%v says\n%s\nand notes %q; want\n%s\nand %q", err, got, o.Note, want, note)
+		if got := resourcetest.InWords(p.Diff(o)); err != nil || got != want || o.Warning != note {
+			t.Errorf("%v says\n%s\nand notes %q; want\n%s\nand %q", err, got, o.Warning, want, note)
 		}
 		return o
 	}
