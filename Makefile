@@ -9,7 +9,7 @@ E2E_TIMEOUT ?= 60m
 MACHINE_PACKAGES = e2fsprogs iproute2 mmdebstrap mount nftables openssh-client systemd-container util-linux
 BUNDLE_PACKAGES = apt-utils ca-certificates gcc libc6-dev libseccomp-dev pkg-config
 TEST_PACKAGES = curl skopeo
-test-long: TEST_PACKAGES += openssl qemu-system-x86
+test-long: TEST_PACKAGES += musl-tools openssl qemu-system-x86
 
 # What the demo needs besides.
 DEMO_PACKAGES = curl
@@ -42,7 +42,7 @@ e2e-memberskilled = TestMembersKilled
 e2e-endpoint = TestEndpoint
 e2e-topologies = TestStandalone TestEtcdClusters TestExternal TestRouted
 e2e-calico = TestCalico TestCalicoIsKept
-e2e-networks = TestPolicy TestOwnPlugin
+e2e-networks = TestPolicy TestOwnPlugin TestNodeServices
 e2e-upstream = TestUpstreamNetwork
 e2e-etcdmoves = TestEtcdMoves
 e2e-backups = TestBackups TestBadBackups

@@ -55,6 +55,8 @@ type Cluster struct {
 	Encryption Encryption `json:"encryption,omitempty"`
 	// Audit is the audit log of API servers.
 	Audit Audit `json:"audit,omitempty"`
+	// Monitoring lets Prometheus read etcd, kube-proxy, the scheduler and the controller manager; off by default.
+	Monitoring Monitoring `json:"monitoring,omitempty"`
 	// Backup is how the cluster's state and keys are saved.
 	Backup Backup `json:"backup,omitempty"`
 	// Upgrade is how the cluster is upgraded to another minor version of Kubernetes.

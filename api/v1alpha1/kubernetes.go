@@ -336,6 +336,8 @@ type Audit struct {
 type Addons struct {
 	// CoreDNS are the options of the cluster's name service.
 	CoreDNS CoreDNS `json:"coreDNS,omitempty"`
+	// NodeLocalDNS is a DNS cache on each node; none by default.
+	NodeLocalDNS NodeLocalDNS `json:"nodeLocalDNS,omitempty"`
 	// MetricsServer are the options of what "kubectl top" and autoscalers ask.
 	MetricsServer MetricsServer `json:"metricsServer,omitempty"`
 }

@@ -38,7 +38,7 @@ var (
 		{"listen-client-urls", "", addresses},
 		{"listen-client-http-urls", "", addresses},
 		{"listen-peer-urls", "", addresses},
-		{"listen-metrics-urls", "", addresses},
+		{"listen-metrics-urls", "monitoring", ""},
 		{"advertise-client-urls", "", addresses},
 		{"discovery*", "", "members are the hosts of the cluster"},
 		{"force-new-cluster", "", "it would make a second cluster of one member"},
@@ -160,7 +160,7 @@ var (
 		{"hostnameOverride", "", identities},
 		{"clientConnection.kubeconfig", "", credentials},
 		{"healthzBindAddress", "", addresses},
-		{"metricsBindAddress", "", addresses},
+		{"metricsBindAddress", "monitoring", ""},
 	}
 )
 

@@ -49,6 +49,8 @@ func (v *validation) checkKubernetes(stated *Cluster) {
 	v.checkBackup(stated.Backup)
 	v.duration("upgrade.soak", c.Upgrade.Soak, 0, maxSoak)
 	v.checkAddons(c.Addons)
+	v.checkNodeLocalDNS(c)
+	v.checkMonitoring(c)
 	oneOf(v, "cloudProvider", c.CloudProvider, External)
 }
 
@@ -177,6 +179,21 @@ var takenPorts = map[int]string{
 	22: "sshd", EtcdMetricsPort: "etcd, for its health", 10248: "the kubelet, for its health",
 	10249: "kube-proxy, for its metrics",
 	10250: "the kubelet", 10256: "kube-proxy, for its health", 10257: "the controller manager", 10259: "the scheduler",
+}
+
+// checkPortsFree checks that the cluster file gives nobody the fixed ports of an option that is on.
+func (v *validation) checkPortsFree(c *Cluster, option string, ports ...int) {
+	k := c.Endpoint.Keepalived
+	given := map[int]string{c.APIServer.Port: "apiServer.port", k.BalancerPort: "endpoint.keepalived.balancerPort",
+		k.Statistics.Port: "endpoint.keepalived.statistics.port"}
+	for _, p := range append(etcdPorts(c.Etcd), eventsPorts(c.Etcd.Events)...) {
+		given[p.port] = p.field
+	}
+	for _, port := range ports {
+		if field, taken := given[port]; taken {
+			v.say(field, "another port", "%d is that of %s", port, option)
+		}
+	}
 }
 
 func (v *validation) checkAPIServer(c *Cluster) {

@@ -47,6 +47,8 @@ type Cluster struct {
 	defaultProxyMode string
 	// ProxyPassword is that of runtime.proxy; a secret.
 	ProxyPassword string
+	// MonitoringPassword is that of monitoring.credentials; a secret.
+	MonitoringPassword string
 	// OwnCAs are those that the user brings; their keys are secrets.
 	OwnCAs map[rotation.Name]pki.KeyPair
 	// encrypts is nil where the cluster file says it.
@@ -135,6 +137,11 @@ func Load(ctx context.Context, spec *v1alpha1.Cluster, dir string) (*Cluster, er
 	if p := spec.Runtime.Proxy; p.Credentials.Username != "" {
 		if c.ProxyPassword, err = password(ctx, p.Credentials, dir); err != nil {
 			wrong = append(wrong, fmt.Errorf("runtime.proxy.credentials: %w", err))
+		}
+	}
+	if m := spec.Monitoring; m.Wanted() {
+		if c.MonitoringPassword, err = password(ctx, m.Credentials, dir); err != nil {
+			wrong = append(wrong, fmt.Errorf("monitoring.credentials: %w", err))
 		}
 	}
 	if c.AuditPolicy, err = readAuditPolicy(dir, spec.Audit.Policy); err != nil {

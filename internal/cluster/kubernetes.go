@@ -107,7 +107,7 @@ func (c *Cluster) ServiceAddress(n int) []netip.Addr {
 	return list
 }
 
-// ClusterDNS are the addresses that Pods ask for names.
+// ClusterDNS are the addresses that Pods ask for names, after the DNS cache of their node if there is one.
 func (c *Cluster) ClusterDNS() []string {
 	if len(c.Kubelet.ClusterDNS) > 0 {
 		return c.Kubelet.ClusterDNS

@@ -26,6 +26,8 @@ var (
 	PodsRestarted = onHost("restarted static Pods")   // kubelet, where it becomes of another minor version
 	APIServer     = onHost("API server")              // controlplane
 	APIServerGone = onHost("API server stopped")      // leave
+
+	DNSCacheAddress = onHost("address of the DNS cache") // nodelocaldns, until the kubelet hands it out
 )
 
 // Goals of the cluster.

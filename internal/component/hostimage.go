@@ -14,10 +14,15 @@ const Tools = "tools"
 // HostImage is an image of the bundle that hosts run without a container runtime. Older bundles have none, and bring
 // the same programs as packages for Debian 12.
 func (c Context) HostImage(name string) (image files.HostImage, found bool) {
+	return c.Unpacked(bundle.HostImagePrefix+name, name)
+}
+
+// Unpacked is any image of the bundle as a host image of some name.
+func (c Context) Unpacked(inBundle, name string) (image files.HostImage, found bool) {
 	if c.Bundle == nil {
 		return image, false
 	}
-	part, found := c.Bundle.Image(bundle.HostImagePrefix + name)
+	part, found := c.Bundle.Image(inBundle)
 	if !found {
 		return image, false
 	}

@@ -25,7 +25,7 @@ var directives = map[int]string{
 		"OnUnitInactiveSec StandardInput=socket StandardOutput=journal SyslogIdentifier",
 	186: "Storage",
 	187: "KillMode=process NoNewPrivileges",
-	188: "TimeoutStartSec",
+	188: "TimeoutStartSec TimeoutStopSec",
 	189: "SuccessExitStatus",
 	197: "OnCalendar",
 	198: "DefaultLimitNOFILE",
@@ -39,7 +39,7 @@ var directives = map[int]string{
 	227: "TasksAccounting TasksMax",
 	229: "AmbientCapabilities RuntimeMaxSec StartLimitIntervalSec",
 	230: "TriggerLimitBurst",
-	231: "ExecStopPost+ MemoryDenyWriteExecute",
+	231: "ExecStop+ ExecStopPost+ MemoryDenyWriteExecute",
 	232: "DynamicUser ProtectControlGroups=yes ProtectKernelModules ProtectKernelTunables ProtectSystem=strict " +
 		"MaxConnectionsPerSource",
 	233: "BindReadOnlyPaths MountAPIVFS RestrictNamespaces",

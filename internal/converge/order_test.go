@@ -233,6 +233,7 @@ func topologies(t *testing.T) map[string]recorded {
 		"3 control planes, 2 workers": {file: threeAndTwo},
 		"virtual IP on control planes": {file: threeAndTwo +
 			"endpoint: {kind: keepalived, address: 10.0.0.100}\n"},
+		"DNS cache": {file: threeAndTwo + "addons: {nodeLocalDNS: {enabled: true}}\n"},
 		"virtual IP on load balancers": {file: threeAndTwo +
 			"- {name: lb1, address: 10.0.0.41, roles: [loadbalancer]}\n" +
 			"- {name: lb2, address: 10.0.0.42, roles: [loadbalancer]}\n" +

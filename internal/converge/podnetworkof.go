@@ -146,6 +146,7 @@ func (v *seen) podTargets(node string) []target {
 			name := "kubernetes.default.svc." + v.cluster.Network.DNSDomain
 			ask := measure.Target{At: netip.AddrPortFrom(a, dnsPort), Name: name + ".", IPv6: api.Is6()}
 			list = append(list, target{ask, DNSTarget, name, ""})
+			list = append(list, v.dnsCacheTargets(node, ask)...)
 		}
 	}
 	return list
@@ -177,7 +178,8 @@ func (v *seen) podNetwork() PodNetworkStatus {
 
 // reached counts what the Pods of a node reach, and notes what they do not.
 func (v *seen) reached(s *PodNetworkStatus, n *NodeReachStatus, found []measure.Reached) {
-	counts := map[TargetKind]*ReachStatus{PodTarget: &s.Pods, APITarget: &s.API, DNSTarget: &s.DNS}
+	counts := map[TargetKind]*ReachStatus{PodTarget: &s.Pods, APITarget: &s.API, DNSTarget: &s.DNS,
+		DNSCacheTarget: {}}
 	kinds, missed := map[TargetKind]bool{}, map[TargetKind]bool{}
 	for i, t := range v.podTargets(n.Node) {
 		kinds[t.kind] = true
@@ -244,6 +246,8 @@ func (m MissedTarget) text() string {
 	switch m.Kind {
 	case PodTarget:
 		return fmt.Sprintf("its Pods do not reach Pods on %s (%s, %s): %s", m.Node, m.Name, m.Address, m.Why)
+	case DNSCacheTarget:
+		return fmt.Sprintf("its Pods get no answer from the DNS cache (%s): %s", m.Address, m.Why)
 	case APITarget:
 		return fmt.Sprintf("its Pods do not reach the API (Service %s, %s): %s", m.Name, m.Address, m.Why)
 	}
@@ -253,6 +257,8 @@ func (m MissedTarget) text() string {
 // podNetworkCause is what a target is most likely missed for, by what else is, and what to do about it.
 func (v *seen) podNetworkCause(node string, m MissedTarget, missed map[TargetKind]bool) (plan.Kind, string) {
 	switch {
+	case m.Kind == DNSCacheTarget && !missed[DNSTarget]:
+		return "", dnsCacheRemedy
 	case m.Kind == PodTarget && m.Obstacle == measure.NoRoute:
 		return plan.KindPodRoute, "\"ip route\" on the host should name the Pod CIDR of each node; " +
 			network.Hint(v.cluster)

@@ -170,6 +170,10 @@ func NamedFiles(spec *v1alpha1.Cluster) []NamedFile {
 				" is logged in to with: put yours there. A changed path is shown by plan, and remembered by apply"})
 		}
 	}
+	if c := spec.Monitoring.Credentials; c.PasswordFile != "" {
+		list = append(list, NamedFile{"monitoring.credentials.passwordFile", c.PasswordFile,
+			"the password with which " + c.Username + " reads metrics"})
+	}
 	if p := spec.Runtime.Proxy; p.Credentials.PasswordFile != "" {
 		list = append(list, NamedFile{"runtime.proxy.credentials.passwordFile", p.Credentials.PasswordFile,
 			"the password of " + p.Credentials.Username + " at " + p.URL})

@@ -8,6 +8,7 @@ import (
 	"github.com/kubewright/kubewright/internal/component"
 	"github.com/kubewright/kubewright/internal/component/addon/dns"
 	"github.com/kubewright/kubewright/internal/component/addon/metricsserver"
+	"github.com/kubewright/kubewright/internal/component/addon/nodelocaldns"
 	"github.com/kubewright/kubewright/internal/component/approver"
 	"github.com/kubewright/kubewright/internal/component/authority"
 	"github.com/kubewright/kubewright/internal/component/backups"
@@ -19,6 +20,7 @@ import (
 	"github.com/kubewright/kubewright/internal/component/kubeproxy"
 	"github.com/kubewright/kubewright/internal/component/leave"
 	"github.com/kubewright/kubewright/internal/component/loadbalancer"
+	"github.com/kubewright/kubewright/internal/component/monitoring"
 	"github.com/kubewright/kubewright/internal/component/network"
 	"github.com/kubewright/kubewright/internal/component/node"
 	"github.com/kubewright/kubewright/internal/component/renewals"
@@ -41,8 +43,8 @@ func (w Wish) contents() component.List {
 	return component.List{
 		hostprep.Component(), timesync.Component(hostprep.Provides),
 		{Steps: kubelet.ProgramSteps, PreparesHosts: true}, runtime.Component(),
-		authority.Component(), loadbalancer.Component(), kubelet.Component(),
-		etcd.Component(), {Steps: w.External.Steps}, controlplane.Component(),
+		authority.Component(), loadbalancer.Component(), nodelocaldns.Component(), kubelet.Component(),
+		etcd.Component(), {Steps: w.External.Steps}, controlplane.Component(), monitoring.Component(),
 		{Steps: clusterObjects}, {Steps: authority.ObjectSteps},
 		{Steps: node.Steps}, {Steps: leaving}, backups.Component(), approver.Component(),
 		{Steps: kubeproxy.DefaultModeSteps, PreparesHosts: true},

@@ -51,6 +51,8 @@ type Host struct {
 	NameServers []string `json:"nameServers,omitempty"`
 	// DNS is what Pods would inherit.
 	DNS DNS `json:"dns,omitzero"`
+	// DNSCache are the addresses that it has for a DNS cache.
+	DNSCache []DNSCacheAddress `json:"dnsCache,omitempty"`
 	// WritesHosts is the file that has cloud-init write /etc/hosts at each boot, and how: "/etc/cloud/cloud.cfg:
 	// manage_etc_hosts: true". Empty if it does not.
 	WritesHosts string `json:"writesHosts,omitempty"`

@@ -32,6 +32,21 @@ func TestCalico(t *testing.T) {
 	s.kube(t, "exec "+pod+" -- /testserver connect 198.19.251.1:22") // which answers only by NAT
 	mentions(t, s.on(t, "m2", "sort -u /sys/class/net/cali*/mtu"), "1400")
 
+	// With the rule of docs/dns.md, a Pod that may not ask CoreDNS resolves names by the cache.
+	s.kube(t, `create -f - <<<'apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata: {name: cache}
+spec:
+  podSelector: {matchLabels: {app: probe}}
+  policyTypes: [Egress]
+  egress:
+  - ports: [{port: 8080}]
+  - to: [{ipBlock: {cidr: 169.254.20.10/32}}]
+    ports: [{port: 53, protocol: UDP}, {port: 53, protocol: TCP}]'`)
+	s.eventually(t, "the policy", kubectl+"exec "+pod+" -- /testserver connect 10.96.0.10:53 2>&1; true", "i/o timeout")
+	s.kube(t, "exec "+pod+" -- /testserver connect served:80")
+	s.kube(t, "delete networkpolicy cache")
+
 	s.changes(t, c, network("vxlan"))
 	goes("vxlan.calico", "vxlan.calico")
 

@@ -50,7 +50,7 @@ func newSubnets(t *testing.T, name string) subnets {
 	return s
 }
 
-// wants writes the cluster file with a network.
+// wants writes the cluster file with a network, and a DNS cache, which status asks from Pods.
 func (s subnets) wants(t *testing.T, network string) {
 	t.Helper()
 	file := s.fileOf(t, "m1", "m2 m3")
@@ -58,7 +58,8 @@ func (s subnets) wants(t *testing.T, network string) {
 		file = strings.Replace(file, "name: "+m+",", "name: "+m+", internalAddresses: ["+s.internal(m)+"],", 1)
 	}
 	s.write(t, filepath.Join(s.dir, "cluster.yaml"),
-		file+"kubeProxy: {config: {nodePortAddresses: [0.0.0.0/0]}}\nnetwork: {"+network+"}\n")
+		file+"kubeProxy: {config: {nodePortAddresses: [0.0.0.0/0]}}\naddons: {nodeLocalDNS: {enabled: true}}\n"+
+			"network: {"+network+"}\n")
 }
 
 // serves has a Pod of a Service on each worker, under a budget, and a client that asks it five times a second.

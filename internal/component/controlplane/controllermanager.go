@@ -94,6 +94,7 @@ func ownControllerManagerFlags(c *cluster.Cluster) map[string]string {
 		// and 5.1); API servers protect themselves since they have priorities.
 		"kube-api-qps": "100", "kube-api-burst": "200",
 	}
+	maps.Copy(flags, metricsFlags(c))
 	for name, mask := range nodeMasks(c) {
 		flags[name] = strconv.Itoa(mask)
 	}

@@ -18,12 +18,16 @@ type Program struct {
 
 // Programs are those that have something, by name. It is the same on all hosts.
 func Programs(c *cluster.Cluster) map[string]Program {
-	return map[string]Program{
+	all := map[string]Program{
 		apiServer: {Flags: besides(ownAPIServerFlags(c), apiServerLists(c), c.Cluster.APIServer.ExtraArgs),
 			Mounts: ownAPIServerMounts(c)},
 		controllerManager: {Flags: besides(ownControllerManagerFlags(c), map[string]string{"controllers": controllers},
 			c.ControllerManager.ExtraArgs)},
 	}
+	if flags := metricsFlags(c); flags != nil {
+		all[scheduler] = Program{Flags: flags}
+	}
+	return all
 }
 
 // besides are flags with those of some lists that the user gives, too.

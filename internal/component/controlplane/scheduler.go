@@ -1,6 +1,8 @@
 package controlplane
 
 import (
+	"maps"
+
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/kubewright/kubewright/internal/cluster"
@@ -15,12 +17,14 @@ func schedulerPod(c *cluster.Cluster, image string) corev1.Pod {
 	const conf = kubernetesDir + "/" + schedulerConf
 	extra := c.Scheduler.ExtraArgs
 	asked := bound(extra)
+	flags := map[string]string{
+		"bind-address": loopback, "leader-elect": "true",
+		"kubeconfig": conf, "authentication-kubeconfig": conf, "authorization-kubeconfig": conf,
+	}
+	maps.Copy(flags, metricsFlags(c))
 	return staticpod.Pod(corev1.Container{
 		Name: scheduler, Image: image,
-		Command: staticpod.Command(scheduler, map[string]string{
-			"bind-address": loopback, "leader-elect": "true",
-			"kubeconfig": conf, "authentication-kubeconfig": conf, "authorization-kubeconfig": conf,
-		}, extra),
+		Command:        staticpod.Command(scheduler, flags, extra),
 		Resources:      staticpod.Requests(map[corev1.ResourceName]string{corev1.ResourceCPU: "100m"}),
 		LivenessProbe:  asked.Liveness("/livez"),
 		ReadinessProbe: asked.Readiness("/readyz"),

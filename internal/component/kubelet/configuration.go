@@ -21,6 +21,9 @@ func configuration(in component.Context, h v1alpha1.Host, f facts.Host) (string,
 	maps.Copy(own, ofHost(f))
 	own["containerRuntimeEndpoint"] = in.RuntimeEndpoint // kubeadm puts it in from instance-config.yaml
 	maps.Copy(own, enforcement(in.Cluster))
+	if cache := in.Cluster.DNSCacheAddress(); cache.IsValid() { // not in common: nodes that join by kubeadm have none
+		own["clusterDNS"] = append([]string{cache.String()}, in.Cluster.ClusterDNS()...)
+	}
 	all := merge(own, in.Cluster.Kubelet.Config)
 	if in.Cluster.Standalone(h) {
 		all = alone(all)

@@ -34,6 +34,12 @@ hosts:
 #    disabled: false
 #    # replicas are 1 to 100; 1 by default.
 #    replicas: 1
+#  # nodeLocalDNS is a DNS cache on each node; none by default.
+#  nodeLocalDNS:
+#    # address that it has on every node, in 169.254.0.0/16 or fd00::/8; 169.254.20.10 by default, or fd69:254:20::10 where Pods have only IPv6.
+#    address: ""
+#    # enabled runs it; false by default. Pods that start from then on ask it first, then the cluster's DNS.
+#    enabled: false
 
 ## apiServer are the options of API servers.
 #apiServer:
@@ -328,6 +334,19 @@ hosts:
 #  maxPods: 110
 #  # systemReserved is what a node keeps for the system, by resource: {cpu: 500m, memory: 1Gi, ephemeral-storage: 1Gi}; nothing by default.
 #  systemReserved: {}
+
+## monitoring lets Prometheus read etcd, kube-proxy, the scheduler and the controller manager; off by default.
+#monitoring:
+#  # credentials that Prometheus shows (basic authentication, over plain HTTP) at port 10271 of each host. They give access to metrics and nothing else. Without them, nothing listens there.
+#  credentials:
+#    # passwordCommand prints the password: a program and its arguments.
+#    passwordCommand: []
+#    # passwordEnv is the environment variable that holds the password when Kubewright runs.
+#    passwordEnv: ""
+#    # passwordFile holds the password, relative to the cluster file. One of it, passwordEnv and passwordCommand.
+#    passwordFile: ""
+#    # username to log in as.
+#    username: ""
 
 ## network is the network of Pods and Services.
 #network:

@@ -51,8 +51,9 @@ var resourceKinds = kindsOf[resource.Resource](
 	files.File{}, files.Directory{}, files.Link{}, files.Block{}, files.SetAside{}, files.Identity{}, files.Program{},
 	files.OwnProgram{}, files.HostImage{}, files.Noticed{},
 	systemd.Unit{}, systemd.UnitStopped{},
-	kernel.Sysctl{}, kernel.SysctlFile{}, kernel.Module{}, kernel.Swap{}, kernel.FstabSwap{}, kernel.ProxyARP{},
+	kernel.Sysctl{}, kernel.SysctlFile{}, kernel.Module{}, kernel.Swap{}, kernel.FstabSwap{}, kernel.LoopbackAddress{},
 	kernel.Hostname{}, kernel.SELinux{}, kernel.NftablesTables{}, kernel.FirewallPorts{}, kernel.Forwarding{},
+	kernel.ProxyARP{},
 	ospackage.Packages{}, containerd.Images{},
 	container.Pods{}, container.PodNetwork{}, container.PodRestart{}, container.HostsCopies{},
 	container.StaticPodStarted{}, container.StaticPodsGone{}, container.ManifestCopies{}, container.RootMoved{},
@@ -71,7 +72,7 @@ var resourceKinds = kindsOf[resource.Resource](
 var probeKinds = kindsOf[resource.Probe](
 	systemd.UnitActive{}, systemd.Activates{}, systemd.Answers{}, systemd.HTTPAnswers{}, kernel.NftablesTables{},
 	container.RuntimeAnswers{}, container.StaticPodRuns{}, kubeapi.NodeReady{}, kubeapi.Rollout{},
-	kubeapi.RootCAPublished{}, etcdmember.ExternalAnswers{},
+	kubeapi.RootCAPublished{}, etcdmember.ExternalAnswers{}, kernel.LoopbackAddress{},
 )
 
 var reportKinds = kindsOf[resource.Report](

@@ -1,0 +1,28 @@
+package v1alpha1
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+)
+
+func TestMonitoring(t *testing.T) {
+	const on = "monitoring: {credentials: {username: prometheus, passwordFile: p}}\n"
+	const open = "scheduler: {extraArgs: {bind-address: 0.0.0.0}}\n"
+	for _, c := range [][2]string{
+		{on, "<nil>"},
+		{open + "apiServer: {port: 10271}", "<nil>"},
+		{on + open, "safe at 127.0.0.1 alone"},
+		{on + "controllerManager: {extraArgs: {bind-address: '::'}}", "safe at 127.0.0.1 alone"},
+		{on + "scheduler: {extraArgs: {authorization-always-allow-paths: /a}}", "monitoring sets it"},
+		{on + "apiServer: {port: 10271}", "10271 is that of monitoring"},
+		{"monitoring: {credentials: {username: prometheus}}", "one of passwordFile"},
+		{"monitoring: {credentials: {passwordFile: p}}", "credentials.username"},
+		{"monitoring: {credentials: {username: 'a:b', passwordFile: p}}", "a name such as prometheus"},
+		{"kubeProxy: {config: {metricsBindAddress: 0.0.0.0}}", "monitoring instead"},
+	} {
+		if _, err := Parse("cluster.yaml", []byte(small+c[0])); !strings.Contains(fmt.Sprint(err), c[1]) {
+			t.Errorf("%s: %v; expected %s", c[0], err, c[1])
+		}
+	}
+}

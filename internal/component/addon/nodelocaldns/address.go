@@ -1,0 +1,139 @@
+package nodelocaldns
+
+import (
+	"fmt"
+	"net/netip"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/cluster"
+	"github.com/kubewright/kubewright/internal/component"
+	"github.com/kubewright/kubewright/internal/facts"
+	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/files"
+	"github.com/kubewright/kubewright/internal/resource/kernel"
+	"github.com/kubewright/kubewright/internal/resource/systemd"
+)
+
+const (
+	rulesUnit = "kubewright-dns-rules.service"
+	table     = "inet kubewright_dns"
+	header    = "# Kubewright wrote this, and writes it again when it is changed here.\n"
+)
+
+// addressResources have a node answer every query to some addresses at once: by the cache, or else with a refusal.
+func addressResources(in component.Context, h v1alpha1.Host, addresses []netip.Addr) []resource.Resource {
+	list := kernel.NftablesRules(in.Nft(h.Name), rulesUnit, "Rules for the DNS cache",
+		files.NewFile("/etc/kubewright/dns-cache.nft", rules(addresses)), table)
+	list = append(list, unlimitedRefusals(in.Cluster, addresses)...)
+	for _, a := range addresses {
+		on := onLoopback(a)
+		file := files.NewFile(facts.UnitDir+"/"+on.Unit, addressService(a))
+		list = append(list, file,
+			systemd.Unit{Name: on.Unit, Active: true, Enabled: true, ReloadOn: []resource.ID{file.ID()}}, on)
+	}
+	return list
+}
+
+func onLoopback(a netip.Addr) kernel.LoopbackAddress {
+	return kernel.LoopbackAddress{Unit: facts.DNSCacheAddressUnit + a.String() + ".service", Address: a.String()}
+}
+
+// addressService adds an address such that the host never picks it as the source of its own connections.
+func addressService(a netip.Addr) string {
+	unpicked := "scope host"
+	if a.Is6() {
+		unpicked = "nodad preferred_lft 0"
+	}
+	return header + fmt.Sprintf(`[Unit]
+Description=Address of the DNS cache
+After=%[3]s
+Before=kubelet.service
+
+[Service]
+Type=oneshot
+RemainAfterExit=yes
+ExecStart=/usr/bin/env ip address replace %[1]s dev lo %[2]s
+ExecReload=/usr/bin/env ip address replace %[1]s dev lo %[2]s
+ExecStop=-/usr/bin/env ip address delete %[1]s dev lo
+
+[Install]
+WantedBy=multi-user.target
+`, netip.PrefixFrom(a, a.BitLen()), unpicked, rulesUnit)
+}
+
+// unlimitedRefusals are the kernel's default masks without "destination unreachable". With it, a Pod would get one
+// refusal a second, and glibc waits 5 s for each that it does not get.
+func unlimitedRefusals(c *cluster.Cluster, addresses []netip.Addr) (list []resource.Resource) {
+	boot := kernel.SysctlFile{Path: "/etc/sysctl.d/zz-kubewright-dns.conf", Header: header}
+	for _, a := range addresses {
+		p := kernel.SysctlLine{Name: "net.ipv4.icmp_ratemask", Value: "6160",
+			Why: "Pods learn at once that the DNS cache is down."}
+		if a.Is6() {
+			p.Name, p.Value = "net.ipv6.icmp.ratemask", "0,3-127"
+		}
+		if _, users := c.HostPreparation.Sysctls[p.Name]; !users && !slices.Contains(boot.Parameters, p) {
+			list = append(list, kernel.Sysctl{Name: p.Name, Value: p.Value})
+			boot.Parameters = append(boot.Parameters, p)
+		}
+	}
+	return append(list, boot)
+}
+
+// rules keep queries out of conntrack, and lead them from port 53 to the cache's own. At port 53 it could not start
+// beside a resolver of the host that listens at all addresses, and that one would deny the cluster's names. The port
+// changes after firewalls and network policies saw a query, and changes back before they see the answer.
+func rules(addresses []netip.Addr) string {
+	each := func(lines ...string) string {
+		var list []string
+		for _, a := range addresses {
+			family := "ip"
+			if a.Is6() {
+				family = "ip6"
+			}
+			for _, line := range lines {
+				list = append(list, family+" "+strings.Replace(line, "ADDRESS", a.String(), 1))
+			}
+		}
+		return strings.Join(list, "\n        ")
+	}
+	const query = "daddr ADDRESS meta l4proto { tcp, udp } th dport 53 "
+	port := strconv.Itoa(v1alpha1.DNSCachePort)
+	return header + `table ` + table + `
+delete table ` + table + `
+table ` + table + ` {
+    set stopping {
+        type inet_service; flags timeout;
+    }
+    chain query {
+        tcp dport 53 tcp dport set ` + port + ` accept
+        udp dport @stopping reject
+        udp dport set ` + port + `
+        socket transparent 0 accept comment "the cache listens"
+        udp dport set 53 reject
+    }
+    chain answer {
+        tcp sport ` + port + ` tcp sport set 53 notrack
+        udp sport ` + port + ` udp sport set 53 notrack
+        meta l4proto { 1, 58 } notrack # ICMP and ICMPv6; a host may lack /etc/protocols
+    }
+    chain prerouting {
+        type filter hook prerouting priority -310; policy accept;
+        ` + each(query+"notrack") + `
+    }
+    chain input {
+        type filter hook input priority 300; policy accept;
+        ` + each(query+"goto query") + `
+    }
+    chain output {
+        type filter hook output priority -310; policy accept;
+        ` + each(query+"notrack", "saddr ADDRESS goto answer") + `
+        # Other refusals keep the limit that the kernel has for all of them together.
+        icmp type destination-unreachable icmp code != 4 limit rate over 1000/second burst 50 packets drop
+        icmpv6 type destination-unreachable limit rate over 1000/second burst 50 packets drop
+    }
+}
+`
+}

@@ -1,0 +1,71 @@
+package monitoring
+
+import (
+	"crypto/sha256"
+	"encoding/base64"
+	"fmt"
+	"slices"
+
+	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/bundle"
+	"github.com/kubewright/kubewright/internal/cluster"
+	"github.com/kubewright/kubewright/internal/component"
+	"github.com/kubewright/kubewright/internal/facts"
+	"github.com/kubewright/kubewright/internal/plan"
+	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/files"
+	"github.com/kubewright/kubewright/internal/resource/systemd"
+)
+
+// Step is the name of the step on each host, Unit that of its service.
+const (
+	Step = "metrics proxy"
+	Unit = "kubewright-metrics.service"
+)
+
+// Steps are a step for each host with metrics that answered, and what blocks them.
+func Steps(in component.Context) (steps []plan.Step, _ []plan.Finding) {
+	if !in.Cluster.Monitoring.Wanted() {
+		return nil, nil
+	}
+	// A copy of its own: that of the load balancer comes and goes with another step.
+	image, found := in.Unpacked(bundle.HostImagePrefix+"haproxy", "metrics")
+	if !found {
+		return nil, []plan.Finding{{Blocks: true,
+			Message: fmt.Sprintf("monitoring needs the host image haproxy, which the bundle of Kubernetes %s lacks",
+				in.Bundle.Kubernetes),
+			Remedy: "Build it again with \"kubewright bundle build\", or take monitoring out of the cluster file"}}
+	}
+	for _, h := range in.Answered(in.Cluster.Hosts) {
+		if wanted(in.Cluster, h) {
+			steps = append(steps, plan.Step{StepID: plan.StepID{Host: h.Name, Name: Step},
+				Needs:     []plan.Goal{component.Prepared(h.Name)},
+				Resources: resources(in.Cluster, h, image), Ensures: probes(in.Cluster, h)})
+		}
+	}
+	return steps, nil
+}
+
+func resources(c *cluster.Cluster, h v1alpha1.Host, image files.HostImage) []resource.Resource {
+	secret, text := login(c), files.NewFile(facts.UnitDir+"/"+Unit, service(image))
+	list := []resource.Resource{image, secret, text}
+	unit := systemd.Unit{Name: Unit, Active: true, Enabled: true,
+		RestartOn: []resource.ID{image.ID(), secret.ID(), text.ID()}}
+	var listed files.File
+	if slices.Contains(h.Roles, v1alpha1.ControlPlane) { // a new worker must change nothing on other workers
+		listed = files.NewFile(targetsPath, targets(c))
+		list, unit.ReloadOn = append(list, listed), append(unit.ReloadOn, listed.ID())
+	}
+	config := files.NewFile(configPath, haproxyConfig(c, h, len(listed.Content)))
+	unit.ReloadOn = append(unit.ReloadOn, config.ID())
+	return append(list, config, unit)
+}
+
+// login holds a digest of the header that Prometheus sends. So no character of the password needs quoting, and the time
+// that a comparison takes tells nothing of it.
+func login(c *cluster.Cluster) files.File {
+	encoded := base64.StdEncoding.EncodeToString([]byte(c.Monitoring.Credentials.Username + ":" + c.MonitoringPassword))
+	file := files.NewFile(loginPath, fmt.Sprintf("LOGIN=%X\n", sha256.Sum256([]byte("Basic "+encoded))))
+	file.Mode, file.Secret = 0o600, true
+	return file
+}

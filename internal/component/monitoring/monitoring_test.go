@@ -1,0 +1,65 @@
+package monitoring
+
+import (
+	"testing"
+
+	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/bundle"
+	"github.com/kubewright/kubewright/internal/cluster"
+	"github.com/kubewright/kubewright/internal/component"
+	"github.com/kubewright/kubewright/internal/facts"
+	"github.com/kubewright/kubewright/internal/plan"
+	"github.com/kubewright/kubewright/internal/plan/plantest"
+)
+
+const file = `apiVersion: kubewright.dev/v1alpha1
+kind: Cluster
+name: test
+hosts:
+- {name: cp1, address: "fd00::11", roles: [control-plane]}
+- {name: e1, address: "fd00::31", roles: [etcd]}
+- {name: w1, address: "fd00::21", roles: [worker]}
+network: {podRanges: ["fd00:1::/56"], serviceRanges: ["fd00:2::/112"]}
+etcd: {events: {hosts: [cp1]}}
+`
+
+const on = "monitoring: {credentials: {username: prometheus, passwordFile: p}}\n"
+
+// input is of a cluster of which only the control plane answered.
+func input(t *testing.T, more string) component.Context {
+	t.Helper()
+	spec, err := v1alpha1.Parse("cluster.yaml", []byte(file+more))
+	if err != nil {
+		t.Fatal(err)
+	}
+	image := bundle.Part{Kind: bundle.Image, Name: "kubewright.dev/" + bundle.HostImagePrefix + "haproxy:2"}
+	return component.Context{Cluster: &cluster.Cluster{Cluster: spec, MonitoringPassword: "secret"},
+		Hosts: map[string]facts.Host{"cp1": {}}, Bundle: &bundle.Bundle{Parts: []bundle.Part{image}}}
+}
+
+func TestSteps(t *testing.T) {
+	steps, problems := Steps(input(t, on))
+	if err := plan.Check(steps, nil); err != nil {
+		t.Error(err)
+	}
+	plantest.Golden(t, "ipv6", steps, problems)
+}
+
+func TestOlderBundle(t *testing.T) {
+	for more, want := range map[string]int{"": 0, on: 1} {
+		in := input(t, more)
+		in.Bundle.Parts = nil
+		if steps, problems := Steps(in); len(steps) > 0 || len(problems) != want {
+			t.Errorf("with %q there are %d steps, and %v", more, len(steps), problems)
+		}
+	}
+}
+
+func TestPortIsOpenOnlyWhereThereAreMetrics(t *testing.T) {
+	for more, want := range map[string]int{"": 0, on: 1, on + "kubeProxy: {disabled: true}": 0} {
+		in := input(t, more)
+		if got := ports(in, *in.Cluster.Host("w1")); len(got) != want {
+			t.Errorf("with %q a worker has %v", more, got)
+		}
+	}
+}

@@ -1,0 +1,75 @@
+package monitoring
+
+import (
+	"cmp"
+	"fmt"
+	"net"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/cluster"
+)
+
+// source is a component that serves metrics on loopback.
+type source struct {
+	job, host string
+	port      int
+	tls       bool
+}
+
+func (s source) path() string { return "/metrics/" + s.job }
+
+// sources are those of a host.
+func sources(c *cluster.Cluster, h v1alpha1.Host) (list []source) {
+	const loopback = "127.0.0.1"
+	if c.HasAnyMember(h) { // this spares most hosts a pass over all others
+		for _, e := range c.EtcdClusters() {
+			if e.Carries(h.Name) {
+				list = append(list, source{e.Name, cluster.LoopbackOf(h), e.MetricsPort, false})
+			}
+		}
+	}
+	if slices.Contains(h.Roles, v1alpha1.ControlPlane) {
+		list = append(list, source{"kube-controller-manager", loopback, 10257, true},
+			source{"kube-scheduler", loopback, 10259, true})
+	}
+	if c.IsNode(h) && !c.KubeProxy.Disabled {
+		list = append(list, source{"kube-proxy", kubeProxyLoopback(c), 10249, false})
+	}
+	if c.IsNode(h) && c.Addons.NodeLocalDNS.Enabled {
+		list = append(list, source{"node-local-dns", loopback, v1alpha1.DNSCacheMetricsPort, false})
+	}
+	return list
+}
+
+// kubeProxyLoopback is of the family of its bindAddress (getDefaultAddresses in pkg/proxy/apis/config/v1alpha1).
+func kubeProxyLoopback(c *cluster.Cluster) string {
+	bind, _ := c.KubeProxy.Config["bindAddress"].(string)
+	if strings.Contains(cmp.Or(bind, c.Network.PodRanges[0]), ":") {
+		return "::1"
+	}
+	return "127.0.0.1"
+}
+
+// address is where the proxy of a host listens.
+func address(h v1alpha1.Host) string {
+	return net.JoinHostPort(cluster.NodeAddress(h), strconv.Itoa(v1alpha1.MonitoringPort))
+}
+
+// targets are all sources of the cluster for Prometheus's HTTP service discovery: the Kubernetes API does not know
+// hosts without Node objects. One is on each line, for plans to show. Unreachable hosts stay, so that alerts fire.
+func targets(c *cluster.Cluster) string {
+	var lines []string
+	for _, h := range c.Hosts {
+		if cluster.NodeAddress(h) == "" { // it never answered
+			continue
+		}
+		for _, s := range sources(c, h) {
+			lines = append(lines, fmt.Sprintf(`{"targets":[%q],"labels":{"instance":%q,"job":%q,"__metrics_path__":%q}}`,
+				address(h), h.Name, s.job, s.path()))
+		}
+	}
+	return "[\n" + strings.Join(lines, ",\n") + "\n]\n"
+}

@@ -1,0 +1,37 @@
+package converge
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/kubewright/kubewright/internal/component/addon/nodelocaldns"
+	"github.com/kubewright/kubewright/internal/component/kubelet"
+	"github.com/kubewright/kubewright/internal/plan"
+	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/files"
+)
+
+// Kubelets hand the address out once it is there. Those that join by kubeadm have no cache, and are not told of one.
+func TestKubeletsAndDNSCache(t *testing.T) {
+	w := topologies(t)["DNS cache"].wish(t)
+	steps, _ := Standard(everything())(w)
+	if err := plan.Check(steps, groups(w.Cluster)); err != nil {
+		t.Error(err)
+	}
+	s := steps[slices.IndexFunc(steps, func(s plan.Step) bool { return s.Host == "w1" && s.Name == kubelet.Step })]
+	if !slices.ContainsFunc(s.Requires, func(c plan.Condition) bool {
+		return slices.Contains(c.Of, plan.StepID{Host: "w1", Name: nodelocaldns.AddressStep})
+	}) {
+		t.Errorf("the kubelet waits only for %v", s.Requires)
+	}
+	if !slices.ContainsFunc(s.Resources, func(r resource.Resource) bool {
+		f, _ := r.(files.File)
+		return strings.Contains(string(f.Content), "clusterDNS:\n- 169.254.20.10\n- 10.96.0.10\n")
+	}) {
+		t.Error("the kubelet does not name the cache, then the Service")
+	}
+	if shared, err := kubelet.Configuration(w.Cluster); err != nil || strings.Contains(shared, "169.254.20.10") {
+		t.Errorf("kubeadm is told %s, %v", shared, err)
+	}
+}

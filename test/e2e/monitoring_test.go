@@ -1,0 +1,115 @@
+package e2e
+
+import (
+	"io"
+	"net"
+	"net/http"
+	"net/url"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+)
+
+// metricsPassword has what shells, systemd and HAProxy would take for syntax.
+const metricsPassword = `a "b" $c,#\d:e`
+
+// monitored gives the files of docs/monitoring to Debian's Prometheus, in a Pod.
+func (o operator) monitored(t *testing.T) {
+	dir := t.TempDir()
+	// Installing the package would start a service on this computer.
+	must(t, "sh", "-ec", `cp ../../docs/monitoring/* "$1"; cd "$1"; apt-get download prometheus
+		dpkg-deb --fsys-tarfile *.deb | tar -x --strip-components=3 ./usr/bin; rm *.deb`, "sh", dir)
+	o.write(t, filepath.Join(dir, "metrics-password"), metricsPassword+"\n")
+	must(t, filepath.Join(dir, "promtool"), "check", "config", filepath.Join(dir, "prometheus.yml"))
+	o.copyTo(t, "m2", dir, "/srv")
+	o.hostProgram(t, "prometheus", "[/srv/prometheus, --config.file=/srv/prometheus.yml]",
+		"hostAliases: [{ip: "+o.address(t, "m1")+", hostnames: [cp1, cp2, cp3]}]")
+	o.refusesOutsiders(t)
+
+	query := func(q string) string {
+		return kubectl + "get --raw /api/v1/namespaces/default/pods/prometheus:9090/proxy/api/v1/query?query=" +
+			url.QueryEscape(q)
+	}
+	const some = `"value"`
+	// Two etcds, the scheduler, the controller manager, and kube-proxy and the DNS cache of two nodes.
+	o.eventually(t, "all targets to be up", query("sum(up) == 8 and count(up) == 8"), some)
+	alerts, err := os.ReadFile(filepath.Join(dir, "alerts.yml"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	selectors := regexp.MustCompile(`\b(up|[a-z]+_\w+)(\{.*?\})?`).FindAllString(string(alerts), -1)
+	if len(selectors) < strings.Count(string(alerts), "expr:") {
+		t.Errorf("of the alerts, only %q are understood", selectors)
+	}
+	for _, s := range selectors {
+		if s != "histogram_quantile" && !strings.Contains(o.on(t, "m1", query(s)), some) {
+			t.Errorf("an alert names %s, and there is no such series", s)
+		}
+	}
+
+	o.on(t, "m3", "systemctl stop kubewright-metrics")
+	if r := o.run(t, "status"); r.code == 0 || !strings.Contains(r.stdout, "kubewright-metrics.service") {
+		t.Errorf("without a metrics proxy, status exits with %d and says:\n%s", r.code, r.stdout)
+	}
+	o.eventually(t, "an alert", query(`ALERTS{alertstate="firing",job="etcd",instance="m3"}`), "ComponentDown")
+	// The disk of a test machine may well be slow.
+	if got := o.on(t, "m1", query(`ALERTS{instance!="m3",alertname!="EtcdSlowDisk"}`)); strings.Contains(got, some) {
+		t.Errorf("there are false alerts: %s", got)
+	}
+	o.kube(t, "delete pod prometheus")
+	o.must(t, "apply", "--yes")
+}
+
+// refusesOutsiders finds nothing readable without the password, and nothing but metrics with it.
+func (o operator) refusesOutsiders(t *testing.T) {
+	t.Helper()
+	for _, c := range []struct {
+		method, machine, path, password string
+		want                            int
+	}{
+		{"GET", "m3", "/metrics/etcd", metricsPassword, 200},
+		{"GET", "m3", "/metrics/etcd", "", 401},
+		{"GET", "m2", "/metrics/kube-proxy", "wrong", 401},
+		{"GET", "m1", "/metrics/kube-scheduler", metricsPassword, 200},
+		{"GET", "m1", "/metrics/kube-scheduler", "", 401},
+		{"GET", "m1", "/targets", "", 401},
+		{"GET", "m2", "/configz", metricsPassword, 404},
+		{"DELETE", "m1", "/metrics/kube-scheduler", metricsPassword, 405},
+	} {
+		if got, said := o.scrape(t, c.method, c.machine, c.path, c.password); got != c.want {
+			t.Errorf("%+v: %d %.200s", c, got, said)
+		}
+	}
+	for port, m := range map[string]string{"2381": "m3", "2384": "m1", "10249": "m2", "10257": "m1", "10259": "m1",
+		"10274": "m2"} {
+		if c, err := net.DialTimeout("tcp", net.JoinHostPort(o.address(t, m), port), time.Minute); err == nil {
+			_ = c.Close()
+			t.Errorf("port %s of %s is open", port, m)
+		}
+	}
+}
+
+// scrape asks the metrics proxy of a machine from outside of the cluster.
+func (o operator) scrape(t *testing.T, method, machine, path, password string) (status int, body string) {
+	t.Helper()
+	request, err := http.NewRequestWithContext(t.Context(), method, "http://"+o.address(t, machine)+":10271"+path, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if password != "" {
+		request.SetBasicAuth("prometheus", password)
+	}
+	reply, err := (&http.Client{Timeout: time.Minute, Transport: &http.Transport{DisableKeepAlives: true}}).Do(request)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = reply.Body.Close() }()
+	said, err := io.ReadAll(reply.Body)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return reply.StatusCode, string(said)
+}
