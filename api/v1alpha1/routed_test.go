@@ -28,7 +28,7 @@ func TestRouted(t *testing.T) {
 		"{plugin: routed, flannel: {port: 8472}}": {at +
 			"36: network.flannel: network.plugin is routed; expected network.plugin flannel"},
 		"{plugin: routes}": {at +
-			`19: network.plugin: "routes" is invalid; expected flannel, routed or none`},
+			`19: network.plugin: "routes" is invalid; expected flannel, calico, routed or none`},
 		"{plugin: routed, nodeMask: 26}": {at +
 			"37: network.nodeMask: the /26 of a node has addresses for 61 Pods, and kubelet.maxPods is 110"},
 	} {

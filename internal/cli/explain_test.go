@@ -51,7 +51,7 @@ func TestExplain(t *testing.T) {
 	}
 	for field, want := range map[string]string{
 		"colour":               "the file has no field colour; there are addons, apiServer,",
-		"network.colour":       "network has no field colour; it has dnsDomain,",
+		"network.colour":       "network has no field colour; it has calico, dnsDomain,",
 		"kubelet.config.other": "kubelet.config has no fields of its own that are known here",
 	} {
 		if _, err := said("explain", field); err == nil || !strings.HasPrefix(err.Error(), want) ||

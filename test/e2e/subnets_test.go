@@ -66,7 +66,8 @@ func (s subnets) wants(t *testing.T, network string) {
 func (s subnets) serves(t *testing.T) *client {
 	t.Helper()
 	budget, _, _ := strings.Cut(guarded, "---")
-	s.kube(t, "apply -f - <<'EOF'\n"+strings.ReplaceAll(served, "IMAGE", s.testserver(t, "m2", "m3"))+"---\n"+budget+"EOF")
+	s.kube(t, "apply -f - <<'EOF'\n"+strings.ReplaceAll(served, "IMAGE", s.testserver(t, "m2", "m3"))+"---\n"+
+		budget+"EOF")
 	s.kube(t, "rollout status deployment/served --timeout=5m")
 	return s.asks(t, "m2")
 }
@@ -131,7 +132,8 @@ func (o operator) enforces(t *testing.T, from, to string, enforced bool) {
 	address := "$(" + kubectl + "get pod " + target + " -o jsonpath={.status.podIP})"
 	connect := kubectl + "exec " + pod + " -- /testserver connect " + address + ":8080 2>&1 && echo reached; true"
 	o.kube(t, "label --overwrite pod "+pod+" friend=no")
-	o.eventually(t, "the policy's verdict", connect, map[bool]string{true: "8080: i/o timeout", false: "reached"}[enforced])
+	o.eventually(t, "the policy's verdict", connect,
+		map[bool]string{true: "8080: i/o timeout", false: "reached"}[enforced])
 	o.kube(t, "label --overwrite pod "+pod+" friend=yes")
 	o.eventually(t, "a friend to be let in", connect, "reached")
 }

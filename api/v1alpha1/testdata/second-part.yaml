@@ -14,7 +14,7 @@ network:
   nodeMask: 30
   nodeMaskIPv6: 8
   dnsDomain: Local
-  plugin: calico
+  plugin: cilium
   flannel: {backend: udp, port: 0}
   mtu: 500
 etcd: {quota: 64Mi, compactionMode: both, dataDir: /var/lib/containerd/etcd, extraArgs: {data-dir: /x, name: a, initial-cluster-state: new, Bad: "", v: "1\n2"}}

@@ -309,7 +309,7 @@ hosts:
 #  # timeZone of hosts, such as Europe/Berlin; unchanged by default.
 #  timeZone: ""
 
-## kubeProxy are the options of kube-proxy.
+## kubeProxy are the options of kube-proxy; false is short for {disabled: true}.
 #kubeProxy:
 #  # config are fields of KubeProxyConfiguration (kubeproxy.config.k8s.io/v1alpha1). They take the place of Kubewright's own, field by field.
 #  config: {}
@@ -350,6 +350,18 @@ hosts:
 
 ## network is the network of Pods and Services.
 #network:
+#  # calico are its options.
+#  calico:
+#    # blockSize is the prefix length of the blocks of IPv4 addresses that nodes take as they need them, 20 to 32; 26 by default. It cannot be changed later.
+#    blockSize:
+#    # blockSizeIPv6 is the same for IPv6, 116 to 128; 122 by default.
+#    blockSizeIPv6:
+#    # encapsulation is vxlan (default), vxlan-cross-subnet, ipip, ipip-cross-subnet, or none. Cross-subnet encapsulates only what passes a router. With IPIP and none, nodes exchange routes by BGP.
+#    encapsulation: ""
+#    # manifest is calico-typha.yaml of another release of Calico, relative to the cluster file. Its CRDs, ClusterRoles and images replace those that come with Kubewright; nodes pull the images. None by default.
+#    manifest: ""
+#    # typha is how many Pods of Typha watch the API for all nodes, 1 to 20. By default there are none below 50 nodes, then 3, and one more for each 250 nodes.
+#    typha:
 #  # dnsDomain is the domain of the cluster's names; cluster.local by default.
 #  dnsDomain: "cluster.local"
 #  # flannel are its options.
@@ -368,10 +380,12 @@ hosts:
 #  nodeMask: 24
 #  # nodeMaskIPv6 is the same for IPv6; 64 by default.
 #  nodeMaskIPv6: 64
-#  # plugin is flannel (default); routed: your routers have a route to the Pod CIDR of each node, and there is no overlay ("kubewright network routes" prints the routes); or none: then you install a network plugin before nodes become ready.
+#  # plugin is flannel (default); calico; routed: your routers have a route to the Pod CIDR of each node, and there is no overlay ("kubewright network routes" prints the routes); or none: then you install a network plugin before nodes become ready.
 #  plugin: "flannel"
 #  # podRanges are the Pod CIDRs, one for each address family, the first family being the one that Services have by default; 10.244.0.0/16 by default.
 #  podRanges: ["10.244.0.0/16"]
+#  # policy has Calico enforce NetworkPolicies beside flannel or routed; false by default. A change evicts all Pods.
+#  policy: false
 #  # routed are the options of routed.
 #  routed:
 #    # unmasqueraded are CIDRs that Pods reach with their own addresses although network.masquerade is true: networks whose routers have routes to Pods, such as 10.0.0.0/8. Pod CIDRs always are.

@@ -38,7 +38,8 @@ COMMIT
 	resourcetest.Settled(t, container.Calico{}, env)
 	resourcetest.Settled(t, container.Calico{Gone: true, Socket: resourcetest.Socket}, env)
 	links, _ := env.Kernel.Links()
-	if got := string(restored); !strings.Contains(got, "-D FORWARD") || strings.Contains(got, "mine") || len(links) != 1 {
+	if got := string(restored); !strings.Contains(got, "-D FORWARD") || strings.Contains(got, "mine") ||
+		len(links) != 1 {
 		t.Errorf("%q are left, and iptables is told:\n%s", links, got)
 	}
 }
@@ -48,7 +49,8 @@ func TestCalicoGateway(t *testing.T) {
 		env := fake.New("m", nil).Env(nil)
 		resourcetest.Settled(t, files.NewFile("/proc/net/route",
 			"Iface\tDestination\tGateway\neth0\t"+destination+"\t00000000\t0001\n"), env)
-		if o, err := (container.Calico{IPv4: true}).Observe(t.Context(), env); err != nil || (o.Warning != "") != lacks {
+		if o, err := (container.Calico{IPv4: true}).Observe(t.Context(), env); err != nil ||
+			(o.Warning != "") != lacks {
 			t.Errorf("with a route to %s: %q, %v", destination, o.Warning, err)
 		}
 	}
