@@ -137,7 +137,8 @@ func lookAt(c *cobra.Command, f *clusterFlags, in *draft.Input) (unreachable []s
 	w.Close()
 	in.Hosts, in.ControlPlanes = nil, len(w.cluster.With(v1alpha1.ControlPlane)) // a range counted as one
 	for _, h := range w.cluster.Hosts {
-		host := draft.Host{Name: h.Name, Address: h.Address, Silent: strings.TrimPrefix(missing[h.Name], h.Name+": ")}
+		host := draft.Host{Name: h.Name, Address: h.Address,
+			Unreachable: strings.TrimPrefix(missing[h.Name], h.Name+": ")}
 		if found, answered := hosts[h.Name]; answered {
 			host.Found = &found
 			if warning := host.Warning(); warning != "" {

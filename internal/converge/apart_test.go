@@ -62,10 +62,10 @@ func topologyOf(t *testing.T, file string, is func(name string, f *facts.Host), 
 }
 
 // wishOf is the desired state of the hosts of a file.
-func wishOf(t *testing.T, file string, is func(name string, f *facts.Host), leaving ...facts.Leaver) Wish {
+func wishOf(t *testing.T, file string, is func(name string, f *facts.Host), leaving ...facts.Leaver) Input {
 	t.Helper()
 	c := modelOf(t, "apiVersion: kubewright.dev/v1alpha1\nkind: Cluster\nname: test\nhosts:\n"+file)
-	w := Wish{Cluster: c, Hosts: map[string]facts.Host{}, Leaving: leaving}
+	w := Input{Cluster: c, Hosts: map[string]facts.Host{}, Leaving: leaving}
 	for i, h := range c.Hosts {
 		c.Hosts[i].InternalAddresses = []string{h.Address}
 		f := debian(h)

@@ -125,7 +125,7 @@ func (s *Session) Check(ctx context.Context, noPlan string) (Checks, error) {
 func (s *Session) survey(ctx context.Context, noPlan string, besides ...resource.Report) (surveyed, error) {
 	v := surveyed{now: time.Now(), found: map[string]resource.Found{}, lost: map[string]string{}, noPlan: noPlan}
 	v.hosts, v.missing = s.Facts()
-	v.cluster, v.all = complete(s.o.Cluster, v.hosts), Wish{}.contents()
+	v.cluster, v.all = complete(s.o.Cluster, v.hosts), Input{}.contents()
 	s.fleet.event(event.Event{Kind: event.Note,
 		Message: "measuring disks, paths and name servers, which takes some seconds"})
 	var mu sync.Mutex

@@ -45,7 +45,7 @@ func newMeasured(t *testing.T) *measured {
 	w := newWorld(t)
 	m := &measured{
 		surveyed: surveyed{cluster: w.cluster, now: statusNow, hosts: w.hosts, missing: w.missing,
-			all:   Wish{}.contents(),
+			all:   Input{}.contents(),
 			found: map[string]resource.Found{}, lost: map[string]string{}, plan: &plan.Plan{}},
 		syncs: map[string]measure.Syncs{}, rooms: map[string][]measure.Room{},
 		listeners: map[string][]measure.Listener{}, servers: map[string][]measure.NameServer{},

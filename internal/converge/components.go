@@ -15,8 +15,8 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
 )
 
-// Wish is what shall be and what is, as a session finds it out.
-type Wish struct {
+// Input is what shall be and what is, as a session finds it out.
+type Input struct {
 	Cluster *cluster.Cluster
 	// Hosts are those that answered, by name.
 	Hosts map[string]facts.Host
@@ -36,12 +36,12 @@ type Wish struct {
 	After func(host string) []plan.Condition
 }
 
-// Components make steps of a Wish.
-type Components func(w Wish) ([]plan.Step, []plan.Finding)
+// Components make steps of an Input.
+type Components func(w Input) ([]plan.Step, []plan.Finding)
 
 // Hosts are the components that make hosts fit to carry a cluster.
 func Hosts(b *bundle.Bundle) Components {
-	return func(w Wish) ([]plan.Step, []plan.Finding) {
+	return func(w Input) ([]plan.Step, []plan.Finding) {
 		c, onTheWay := w.context(b)
 		c.All = w.contents()
 		steps, problems := componentSteps(c, true)
@@ -50,13 +50,13 @@ func Hosts(b *bundle.Bundle) Components {
 }
 
 // running says that some host remembers the cluster to have been bootstrapped.
-func (w Wish) running() bool {
+func (w Input) running() bool {
 	return slices.ContainsFunc(slices.Collect(maps.Values(w.Hosts)),
 		func(f facts.Host) bool { return f.Kubernetes.Formed })
 }
 
-// context is what components are told of a Wish, and what to know of the way to its version of Kubernetes.
-func (w Wish) context(b *bundle.Bundle) (component.Context, []plan.Finding) {
+// context is what components are told of an Input, and what to know of the way to its version of Kubernetes.
+func (w Input) context(b *bundle.Bundle) (component.Context, []plan.Finding) {
 	now, problems := w.stage(b)
 	c := component.Context{
 		Cluster: w.Cluster, Hosts: w.Hosts, Leaving: w.Leaving, Restore: w.Restore, Begin: w.After, Bundle: now.bundle,

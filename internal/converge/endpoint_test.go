@@ -100,7 +100,7 @@ func TestStatusOfAnExternalEndpoint(t *testing.T) {
 				found: map[string]resource.Found{}}
 			for _, h := range model.Hosts {
 				v.hosts[h.Name] = facts.Host{}
-				_, probes := Wish{}.contents().Health(model, h)
+				_, probes := Input{}.contents().Health(model, h)
 				asks := slices.ContainsFunc(probes, func(p resource.Probe) bool { return p.ID().String() == way })
 				if told := slices.ContainsFunc(c.ways, func(w BalancerStatus) bool {
 					return w.Host == h.Name
@@ -237,7 +237,7 @@ func TestStandardWithAVirtualIP(t *testing.T) {
 			}
 			model := &cluster.Cluster{Cluster: spec}
 			model.Endpoint.Local = name == "beside local"
-			w := Wish{Cluster: model, Hosts: map[string]facts.Host{}}
+			w := Input{Cluster: model, Hosts: map[string]facts.Host{}}
 			for _, h := range model.Hosts {
 				if name == "lb1 does not answer" && h.Name == "lb1" {
 					continue
@@ -282,7 +282,7 @@ func TestStandardWithAVirtualIP(t *testing.T) {
 // Packages change before anything else on a host: those of a load balancer stay as long as it is there.
 func TestStandardKeepsTheBalancerThatIsThere(t *testing.T) {
 	model := withEndpoint(t, external)
-	w := Wish{Cluster: model, Hosts: map[string]facts.Host{}}
+	w := Input{Cluster: model, Hosts: map[string]facts.Host{}}
 	for _, h := range model.Hosts {
 		w.Hosts[h.Name] = debian(h)
 	}

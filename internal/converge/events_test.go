@@ -40,7 +40,7 @@ func modelOf(t *testing.T, file string) *cluster.Cluster {
 func withEvents(t *testing.T, events string, is facts.Kubernetes) ([]plan.Step, []plan.Finding) {
 	t.Helper()
 	c := modelOf(t, eventsAlone+events)
-	w := Wish{Cluster: c, Hosts: map[string]facts.Host{}}
+	w := Input{Cluster: c, Hosts: map[string]facts.Host{}}
 	for i, h := range c.Hosts {
 		c.Hosts[i].InternalAddresses = []string{h.Address}
 		f := debian(h)

@@ -22,7 +22,7 @@ const externalTime = 10 * time.Second
 
 // external is what an etcd of the user's says, asked from all control planes that answer: each has its own way to it.
 // Why some could not ask are problems.
-func (s *Session) external(ctx context.Context, w Wish) (etcdcomponent.External, []plan.Finding, error) {
+func (s *Session) external(ctx context.Context, w Input) (etcdcomponent.External, []plan.Finding, error) {
 	x := externalOf(w)
 	if !w.Cluster.Etcd.External.Wanted() {
 		return x, nil, nil
@@ -71,7 +71,7 @@ func (s *Session) external(ctx context.Context, w Wish) (etcdcomponent.External,
 }
 
 // externalOf is what hosts remember of an etcd of the user's.
-func externalOf(w Wish) etcdcomponent.External {
+func externalOf(w Input) etcdcomponent.External {
 	x := etcdcomponent.External{Cluster: w.Cluster, Hosts: component.Context{Hosts: w.Hosts,
 		Leaving: w.Leaving}.Every()}
 	for _, h := range w.Cluster.With(v1alpha1.ControlPlane) {

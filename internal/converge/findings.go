@@ -479,7 +479,7 @@ func (v *seen) ofCluster(f *found, s Status) {
 
 // ofUpgrade says that an upgrade to another minor version has not passed its first stage on all control planes.
 func (v *seen) ofUpgrade(f *found) {
-	for _, s := range (Wish{Cluster: v.cluster, Hosts: v.hosts}).servers() {
+	for _, s := range (Input{Cluster: v.cluster, Hosts: v.hosts}).servers() {
 		if s.behaves < minor(s.version) {
 			f.warn(s.host,
 				fmt.Sprintf("an upgrade is in progress: its API server %s emulates 1.%d", s.version, s.behaves),

@@ -11,7 +11,7 @@ import (
 )
 
 // guards say what must not be done with a cluster at all.
-func (w Wish) guards(c component.Context) []plan.Finding {
+func (w Input) guards(c component.Context) []plan.Finding {
 	every := c.Every()
 	var list []plan.Finding
 	for _, e := range c.Cluster.EtcdClusters() {

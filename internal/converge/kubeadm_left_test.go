@@ -235,7 +235,7 @@ func newCluster(t *testing.T, of release) ([]plan.Step, *keyring) {
 	t.Helper()
 	c := ringCluster(t, "")
 	keys := newKeyring(machines{}.fetch)
-	w := Wish{Cluster: c, Hosts: map[string]facts.Host{}}
+	w := Input{Cluster: c, Hosts: map[string]facts.Host{}}
 	w.Keys = func() (Keys, []plan.Finding) { return keys.see(c, w.Hosts) }
 	for i, h := range c.Hosts {
 		c.Hosts[i].InternalAddresses = []string{h.Address}

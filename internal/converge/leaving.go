@@ -120,11 +120,11 @@ func (s *Session) leavers(id string) []facts.Leaver {
 		f, answered := hosts[name]
 		switch {
 		case !answered:
-			l.Silent = missing[name]
+			l.Unreachable = missing[name]
 		case l.Machine != "" && f.Identity.Machine != l.Machine:
-			l.Silent = "another machine answers at " + l.Address
+			l.Unreachable = "another machine answers at " + l.Address
 		case f.Identity.Cluster != "" && f.Identity.Cluster != id:
-			l.Silent = fmt.Sprintf("it belongs to another cluster by now, %s", f.Identity.ClusterName)
+			l.Unreachable = fmt.Sprintf("it belongs to another cluster by now, %s", f.Identity.ClusterName)
 		default:
 			l.Host = &f
 		}

@@ -95,9 +95,9 @@ func TestManyLeave(t *testing.T) {
 			var leavers []facts.Leaver
 			var steps []plan.Step
 			for name, h := range toLeave(model, hosts, forget) {
-				l := facts.Leaver{InventoryHost: h, Silent: "no route to host"}
+				l := facts.Leaver{InventoryHost: h, Unreachable: "no route to host"}
 				if !slices.Contains(strings.Fields(c.dead), name) {
-					l.Host, l.Silent = &facts.Host{}, ""
+					l.Host, l.Unreachable = &facts.Host{}, ""
 				}
 				leavers = append(leavers, l)
 				steps = append(steps, plan.Step{StepID: plan.StepID{Host: "c1", Name: "drain " + name}, Leaves: name})

@@ -90,7 +90,7 @@ func stepsOfRunning(t *testing.T, file string, plane, worker facts.Kubernetes) [
 	if err != nil {
 		t.Fatal(err)
 	}
-	w := Wish{Cluster: c, Hosts: map[string]facts.Host{}, After: func(string) []plan.Condition { return nil }}
+	w := Input{Cluster: c, Hosts: map[string]facts.Host{}, After: func(string) []plan.Condition { return nil }}
 	for i, h := range c.Hosts {
 		if len(h.InternalAddresses) == 0 {
 			c.Hosts[i].InternalAddresses = []string{h.Address}

@@ -158,7 +158,7 @@ type recorded struct {
 	leaving []facts.Leaver
 }
 
-func (r recorded) wish(t *testing.T) Wish {
+func (r recorded) wish(t *testing.T) Input {
 	t.Helper()
 	w := wishOf(t, r.file, func(name string, f *facts.Host) {
 		f.Kubernetes = r.is[name]

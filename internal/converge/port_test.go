@@ -16,7 +16,7 @@ import (
 
 // declared is a cluster with the standard components.
 func declared(c *cluster.Cluster) component.Context {
-	return component.Context{Cluster: c, All: Wish{}.contents()}
+	return component.Context{Cluster: c, All: Input{}.contents()}
 }
 
 // twoHosts is a cluster of cp1 and w1, with more of a cluster file.

@@ -21,7 +21,7 @@ const previewTime = 20 * time.Second
 
 // preview is what hosts say before an upgrade.
 type preview struct {
-	Wish
+	Input
 	to    string                    // "v1.37.3"
 	found map[string]resource.Found // by host
 	lost  map[string]string         // why a host said nothing
@@ -30,7 +30,7 @@ type preview struct {
 // upgradeProblems are what an upgrade will meet. Where there is none, nobody is asked.
 func (s *Session) upgradeProblems(ctx context.Context, c *cluster.Cluster, hosts map[string]facts.Host) ([]plan.Finding,
 	error) {
-	v := preview{Wish: Wish{Cluster: c, Hosts: hosts, Bundles: s.o.Bundles}, to: s.o.Kubernetes}
+	v := preview{Input: Input{Cluster: c, Hosts: hosts, Bundles: s.o.Bundles}, to: s.o.Kubernetes}
 	reports := v.reports()
 	if len(reports) == 0 {
 		return nil, nil

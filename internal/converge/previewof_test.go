@@ -16,7 +16,7 @@ import (
 )
 
 // runningAt is a cluster of three control planes and a worker, all of one version.
-func runningAt(t *testing.T, version, more string) Wish {
+func runningAt(t *testing.T, version, more string) Input {
 	t.Helper()
 	return wishOf(t, planesFile+workerFile+more, func(name string, f *facts.Host) {
 		f.Kubernetes = facts.Kubernetes{Formed: true, KubeletVersion: version, API: name != "w1"}
@@ -57,7 +57,7 @@ func TestPreview(t *testing.T) {
 			[]kubeapi.EndingAPI{{Name: "a", Removed: "1.37", By: []string{"ci"}}, {Name: "b", Removed: "1.38"}},
 			"a is in use, which Kubernetes 1.37 does not serve any more: by ci"},
 	} {
-		v := preview{Wish: runningAt(t, c.from, ""), to: "v1.37.3", found: map[string]resource.Found{}}
+		v := preview{Input: runningAt(t, c.from, ""), to: "v1.37.3", found: map[string]resource.Found{}}
 		v.Bundles = bundles
 		delete(v.Hosts, "w1")
 		for host, reports := range v.reports() {

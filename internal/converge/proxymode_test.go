@@ -44,7 +44,7 @@ func TestProxyMode(t *testing.T) {
 		{name: "ipvs", file: "ipvs", mode: "ipvs"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			w := Wish{Cluster: ringCluster(t, ""), Hosts: map[string]facts.Host{}}
+			w := Input{Cluster: ringCluster(t, ""), Hosts: map[string]facts.Host{}}
 			w.Cluster.KubeProxy.Mode = c.file
 			for _, h := range w.Cluster.Hosts {
 				f := debian(h)

@@ -28,8 +28,9 @@ func TestWhoseMembersEnd(t *testing.T) {
 			[]facts.Leaver{
 				{InventoryHost: facts.InventoryHost{Name: "older"}, Host: &member},
 				{InventoryHost: facts.InventoryHost{Name: "plane", Roles: []string{"control-plane"}},
-					Silent: "no route"},
-				{InventoryHost: facts.InventoryHost{Name: "worker", Roles: []string{"worker"}}, Silent: "no route"},
+					Unreachable: "no route"},
+				{InventoryHost: facts.InventoryHost{Name: "worker", Roles: []string{"worker"}},
+					Unreachable: "no route"},
 			}, []string{"older"}, []string{"plane"}},
 	} {
 		ends, unreachable := others(model(t).MainEtcd(), c.every, "c1", c.leavers)

@@ -16,7 +16,7 @@ import (
 
 // leaving has hosts leave by being reset, besides what a simulation has on them.
 func leaving(o *simOperator) converge.Components {
-	return func(w converge.Wish) ([]plan.Step, []plan.Finding) {
+	return func(w converge.Input) ([]plan.Step, []plan.Finding) {
 		steps, problems := o.components(1)(w)
 		for _, l := range w.Leaving {
 			if l.Host != nil {

@@ -35,7 +35,7 @@ hosts:
 		t.Fatal(err)
 	}
 	c := &cluster.Cluster{Cluster: spec}
-	w := Wish{Cluster: c, Hosts: map[string]facts.Host{}, After: func(string) []plan.Condition { return nil }}
+	w := Input{Cluster: c, Hosts: map[string]facts.Host{}, After: func(string) []plan.Condition { return nil }}
 	for i, h := range c.Hosts {
 		c.Hosts[i].InternalAddresses = []string{h.Address}
 		if !slices.Contains(unreachable, h.Name) {

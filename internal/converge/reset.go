@@ -145,7 +145,7 @@ func (s *Session) resetAll(ctx context.Context, names []string) error {
 func resetWaits(names []string, coreHosts map[string]bool) []run.Wait {
 	var list []run.Wait
 	for _, name := range names {
-		w := run.Wait{Step: plan.StepID{Host: name, Name: resetStep}, For: run.Turn,
+		w := run.Wait{Step: plan.StepID{Host: name, Name: resetStep}, For: run.Slot,
 			Why: fmt.Sprintf("%d hosts are reset at once", handshakes)}
 		if coreHosts[name] {
 			w.Why = "hosts whose locks the run needs are reset last"

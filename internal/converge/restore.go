@@ -430,7 +430,7 @@ func (s *Session) putRight(ctx context.Context) error {
 		}
 	}
 	past := plan.Step{StepID: plan.StepID{Host: executor, Name: "status of workloads"}}
-	for _, w := range (Wish{}).contents().Rollouts(c, api) {
+	for _, w := range (Input{}).contents().Rollouts(c, api) {
 		past.Resources = append(past.Resources, kubeapi.RolloutUnseen{Of: w})
 	}
 	return s.runSteps(ctx, append(steps, past))

@@ -29,7 +29,7 @@ type rotations struct {
 }
 
 // seeKeys finds out which keys the cluster has, and what this round does to them.
-func (s *Session) seeKeys(ctx context.Context, w Wish) (Keys, []plan.Finding) {
+func (s *Session) seeKeys(ctx context.Context, w Input) (Keys, []plan.Finding) {
 	keys, problems := s.keys.see(w.Cluster, w.Hosts)
 	r := rotations{w.Cluster, w.Hosts, w.Leaving, keys, w.Cluster.WantedKeys(), time.Now(), nil}
 	if w.running() && w.Restore == nil {

@@ -118,7 +118,7 @@ func (k *keyed) round(chance *rand.Rand) (changed bool) {
 		return false
 	}
 	ring.record.plan(keys.Moves, r.wanted)
-	steps, _ := Standard(everything())(Wish{Cluster: k.cluster, Hosts: hosts,
+	steps, _ := Standard(everything())(Input{Cluster: k.cluster, Hosts: hosts,
 		Keys: func() (Keys, []plan.Finding) { return keys, nil }})
 	steps = onlyThere(steps, hosts)
 	k.must(plan.Check(steps, groups(k.cluster)))

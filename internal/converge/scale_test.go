@@ -325,7 +325,7 @@ hosts:
 			},
 		}
 	}
-	steps, _ := m.components(converge.Wish{Cluster: m.cluster, Hosts: m.facts(), After: func(string) []plan.Condition {
+	steps, _ := m.components(converge.Input{Cluster: m.cluster, Hosts: m.facts(), After: func(string) []plan.Condition {
 		return nil
 	}})
 	for _, h := range m.machines {
@@ -402,7 +402,7 @@ func (m *manyHosts) Open(digest string) (io.ReadCloser, error) {
 }
 
 // components are the standard ones, without what needs programs of a real machine.
-func (m *manyHosts) components(w converge.Wish) ([]plan.Step, []plan.Finding) {
+func (m *manyHosts) components(w converge.Input) ([]plan.Step, []plan.Finding) {
 	steps, problems := converge.Hosts(m.bundle)(w)
 	for i := range steps {
 		steps[i].Resources = slices.DeleteFunc(steps[i].Resources, func(r resource.Resource) bool {

@@ -242,8 +242,9 @@ func (s *Session) steps(ctx context.Context, hosts map[string]facts.Host) (plan.
 	in.Steps = identitySteps(c, hosts, id)
 	leavers := s.leavers(id)
 	if s.o.Components != nil {
-		w := Wish{
-			Cluster: c, Hosts: hosts, Leaving: leavers, Restore: s.restoring, Restored: s.restored, Bundles: s.o.Bundles,
+		w := Input{
+			Cluster: c, Hosts: hosts, Leaving: leavers, Restore: s.restoring, Restored: s.restored,
+			Bundles: s.o.Bundles,
 			After: func(host string) []plan.Condition {
 				return []plan.Condition{plan.After(plan.StepID{Host: host, Name: identityStep})}
 			},

@@ -56,7 +56,7 @@ func apply(p converge.Options) error {
 func TestRounds(t *testing.T) {
 	calm(t, func(f *simFleet) {
 		rounds := 0
-		stage := func(w converge.Wish) ([]plan.Step, []plan.Finding) {
+		stage := func(w converge.Input) ([]plan.Step, []plan.Finding) {
 			rounds++
 			s := plan.Step{StepID: plan.StepID{Host: "c0", Name: "stage"}, Requires: w.After("c0")}
 			for i := range min(rounds, 4) {
@@ -76,7 +76,7 @@ func TestKeptUntilItIsGone(t *testing.T) {
 	calm(t, func(f *simFleet) {
 		wanted := true
 		var seen []bool // whether the load balancer was there, in each round
-		component := func(w converge.Wish) ([]plan.Step, []plan.Finding) {
+		component := func(w converge.Input) ([]plan.Step, []plan.Finding) {
 			has := w.Hosts["c0"].Ways.Balancer
 			seen = append(seen, has)
 			prepare := plan.Step{StepID: plan.StepID{Host: "c0", Name: "prepare"}, Requires: w.After("c0")}
@@ -118,7 +118,7 @@ func TestKeptUntilItIsGone(t *testing.T) {
 // TestNoProgress ends when a round comes to nothing, and says what blocks it.
 func TestNoProgress(t *testing.T) {
 	calm(t, func(f *simFleet) {
-		broken := func(w converge.Wish) ([]plan.Step, []plan.Finding) {
+		broken := func(w converge.Input) ([]plan.Step, []plan.Finding) {
 			s := plan.Step{StepID: plan.StepID{Host: "c0", Name: "broken"}, Requires: w.After("c0"),
 				Resources: []resource.Resource{kernel.Sysctl{Name: "none", Value: "1"}}}
 			next := plan.Step{StepID: plan.StepID{Host: "c1", Name: "next"},
@@ -162,7 +162,7 @@ func TestRoundsGoOnWithoutALostHost(t *testing.T) {
 				Resources: []resource.Resource{files.NewFile("/etc/"+name, "x")},
 				Requires:  []plan.Condition{plan.After(requires...)}}
 		}
-		component := func(w converge.Wish) ([]plan.Step, []plan.Finding) {
+		component := func(w converge.Input) ([]plan.Step, []plan.Finding) {
 			slow, rest := file("c0", "slow"), file("c2", "rest")
 			steps := []plan.Step{slow}
 			if _, answers := w.Hosts["c1"]; answers {
@@ -328,7 +328,7 @@ func TestForce(t *testing.T) {
 		const message, loss = "(0 of 3 control planes, 3 of 3 workers): most likely it is not the right file",
 			"what the cluster stored on these hosts is gone"
 		rounds := 0
-		leaves := func(w converge.Wish) (steps []plan.Step, problems []plan.Finding) {
+		leaves := func(w converge.Input) (steps []plan.Step, problems []plan.Finding) {
 			if rounds++; rounds > 1 {
 				problems = append(problems, plan.Finding{Message: "a key goes", Blocks: true, Loss: "Secrets"})
 			}
@@ -484,7 +484,7 @@ func TestResetAll(t *testing.T) {
 		p.Events = h.hear
 		p.Run.Waits = func(list []run.Wait) {
 			for _, w := range list {
-				if last := strings.Contains(w.Why, "last"); w.For != run.Turn || last != (w.Step.Host[0] == 'c') {
+				if last := strings.Contains(w.Why, "last"); w.For != run.Slot || last != (w.Step.Host[0] == 'c') {
 					t.Errorf("%s waits for %s: %s", w.Step, w.For, w.Why)
 				}
 				waiting = append(waiting, w.Step.Host)
@@ -602,7 +602,7 @@ func TestForget(t *testing.T) {
 }
 
 // leavesBy is a component that has hosts leave by a file on c0 each.
-func leavesBy(w converge.Wish) (steps []plan.Step, _ []plan.Finding) {
+func leavesBy(w converge.Input) (steps []plan.Step, _ []plan.Finding) {
 	for _, l := range w.Leaving {
 		steps = append(steps, plan.Step{StepID: plan.StepID{Host: "c0", Name: l.Name + " leaves"}, Leaves: l.Name,
 			Requires:  w.After("c0"),
@@ -756,7 +756,7 @@ func TestInterruptBetweenRounds(t *testing.T) {
 		defer cancel()
 		o := f.operator("a")
 		rounds := 0
-		p := o.with(func(w converge.Wish) ([]plan.Step, []plan.Finding) {
+		p := o.with(func(w converge.Input) ([]plan.Step, []plan.Finding) {
 			if rounds++; rounds == 2 {
 				cancel()
 			}

@@ -13,7 +13,7 @@ import (
 )
 
 // settingsOnTheWay checks the cluster file against each version that will run by it, the wanted one first.
-func (w Wish) settingsOnTheWay(c component.Context, wanted *bundle.Bundle) []plan.Finding {
+func (w Input) settingsOnTheWay(c component.Context, wanted *bundle.Bundle) []plan.Finding {
 	list := settings(c, wanted)
 	others, _ := w.via(wanted) // the stage says which is missing
 	if c.Ahead != nil {        // all but control planes is of the older version for a while, and these behave as it

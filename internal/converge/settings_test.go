@@ -252,7 +252,7 @@ func writeSettings(t *testing.T, file string, r recordedSettings) {
 	}
 }
 
-func settingsOf(w Wish, b *bundle.Bundle) []plan.Finding {
+func settingsOf(w Input, b *bundle.Bundle) []plan.Finding {
 	c, _ := w.context(b)
 	return settings(c, b)
 }

@@ -337,7 +337,7 @@ func (o *simOperator) reset(ctx context.Context) error {
 // components are made up, of what real ones are made of: preparation, something slow, a service that is disrupted by
 // what it reads, which on workers waits for that of any one control plane, and something after it. Versions differ.
 func (o *simOperator) components(version int) converge.Components {
-	return func(w converge.Wish) ([]plan.Step, []plan.Finding) {
+	return func(w converge.Input) ([]plan.Step, []plan.Finding) {
 		o.mu.Lock()
 		o.looked = time.Now()
 		o.mu.Unlock()

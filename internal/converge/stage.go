@@ -36,7 +36,7 @@ type server struct {
 }
 
 // servers are those of a running cluster, in the order of the cluster file.
-func (w Wish) servers() []server {
+func (w Input) servers() []server {
 	var list []server
 	for _, h := range w.Cluster.With(v1alpha1.ControlPlane) {
 		f := w.Hosts[h.Name]
@@ -55,7 +55,7 @@ func (w Wish) servers() []server {
 }
 
 // stage of a cluster that is to be of a bundle in the end, and what to know of it.
-func (w Wish) stage(wanted *bundle.Bundle) (stage, []plan.Finding) {
+func (w Input) stage(wanted *bundle.Bundle) (stage, []plan.Finding) {
 	last, servers, to := stage{bundle: wanted}, w.servers(), minor(wanted.Kubernetes)
 	other := slices.IndexFunc(servers, func(s server) bool { return s.version != wanted.Kubernetes || s.behaves != to })
 	if other < 0 {
@@ -109,7 +109,7 @@ func (w Wish) stage(wanted *bundle.Bundle) (stage, []plan.Finding) {
 
 // via are the bundles of the minor versions between what API servers behave as and the wanted one, or which of them is
 // missing. That is known before the first of them is begun.
-func (w Wish) via(wanted *bundle.Bundle) (list []*bundle.Bundle, lacks []plan.Finding) {
+func (w Input) via(wanted *bundle.Bundle) (list []*bundle.Bundle, lacks []plan.Finding) {
 	servers, to := w.servers(), minor(wanted.Kubernetes)
 	reached := to
 	for _, s := range servers {
@@ -127,7 +127,7 @@ func (w Wish) via(wanted *bundle.Bundle) (list []*bundle.Bundle, lacks []plan.Fi
 
 // minorStage is that of an upgrade to another minor version: the next one after what API servers behave as. ahead says
 // that all of them have its binaries.
-func (w Wish) minorStage(wanted *bundle.Bundle, servers []server, reached int, ahead bool) (stage, []plan.Finding) {
+func (w Input) minorStage(wanted *bundle.Bundle, servers []server, reached int, ahead bool) (stage, []plan.Finding) {
 	next, lacks := w.bundleOf(reached+1, wanted, servers)
 	if lacks != nil {
 		return stage{bundle: wanted}, lacks
@@ -171,7 +171,7 @@ func (w Wish) minorStage(wanted *bundle.Bundle, servers []server, reached int, a
 
 // canGoBack are the API servers to judge by, and why a cluster cannot be of an older minor version than they or its
 // etcd are.
-func (w Wish) canGoBack(wanted *bundle.Bundle, servers []server) ([]server, []plan.Finding) {
+func (w Input) canGoBack(wanted *bundle.Bundle, servers []server) ([]server, []plan.Finding) {
 	to := minor(wanted.Kubernetes)
 	var others []server
 	var newer []plan.Finding
@@ -205,7 +205,7 @@ func (w Wish) canGoBack(wanted *bundle.Bundle, servers []server) ([]server, []pl
 }
 
 // olderKubelet is a reachable host whose kubelet is older than a minor version; empty if there is none.
-func (w Wish) olderKubelet(than int) string {
+func (w Input) olderKubelet(than int) string {
 	for _, h := range w.Cluster.Hosts {
 		if is := w.Hosts[h.Name].Kubernetes.KubeletVersion; is != "" && minor(is) < than && w.Cluster.HasKubelet(h) {
 			return h.Name
@@ -215,7 +215,7 @@ func (w Wish) olderKubelet(than int) string {
 }
 
 // newerEtcd is a host with a member of etcd of a newer minor version than that of a bundle; empty if there is none.
-func (w Wish) newerEtcd(b *bundle.Bundle) string {
+func (w Input) newerEtcd(b *bundle.Bundle) string {
 	image, _ := b.Image("etcd")
 	is := etcdVersion(image.Name)
 	for _, h := range w.Cluster.Hosts {
@@ -233,7 +233,7 @@ func (w Wish) newerEtcd(b *bundle.Bundle) string {
 func etcdVersion(image string) string { return semver.MajorMinor("v" + tag(image)) }
 
 // waits says what the second stage waits for; nothing if it may begin.
-func (w Wish) waits(servers []server) []plan.Finding {
+func (w Input) waits(servers []server) []plan.Finding {
 	for _, h := range w.Cluster.With(v1alpha1.ControlPlane) {
 		if _, answered := w.Hosts[h.Name]; !answered {
 			return []plan.Finding{{Message: "the upgrade waits: of " + h.Name +
@@ -260,7 +260,7 @@ func (w Wish) waits(servers []server) []plan.Finding {
 
 // bundleOf is the bundle of a minor version on the way: the wanted one, that of the patch which hosts are of, or a
 // newer one.
-func (w Wish) bundleOf(version int, wanted *bundle.Bundle, servers []server) (*bundle.Bundle, []plan.Finding) {
+func (w Input) bundleOf(version int, wanted *bundle.Bundle, servers []server) (*bundle.Bundle, []plan.Finding) {
 	if version == minor(wanted.Kubernetes) {
 		return wanted, nil
 	}

@@ -31,15 +31,15 @@ import (
 
 // Standard are all components of a cluster. What their steps wait for, they say themselves.
 func Standard(b *bundle.Bundle) Components {
-	return func(w Wish) ([]plan.Step, []plan.Finding) {
+	return func(w Input) ([]plan.Step, []plan.Finding) {
 		steps, problems := w.build(b, w.contents())
 		return plan.Wire(steps), problems
 	}
 }
 
 // contents is the table of contents: what a cluster is made of, in the order in which a person would build it. Only
-// steps depend on the Wish.
-func (w Wish) contents() component.List {
+// steps depend on the Input.
+func (w Input) contents() component.List {
 	return component.List{
 		hostprep.Component(), timesync.Component(hostprep.Provides),
 		{Steps: kubelet.ProgramSteps, PreparesHosts: true}, runtime.Component(),
@@ -53,7 +53,7 @@ func (w Wish) contents() component.List {
 }
 
 // build makes steps of components, and looks for what blocks them.
-func (w Wish) build(b *bundle.Bundle, contents component.List) ([]plan.Step, []plan.Finding) {
+func (w Input) build(b *bundle.Bundle, contents component.List) ([]plan.Step, []plan.Finding) {
 	c, onTheWay := w.context(b)
 	c.All, c.Cluster = contents, c.Cluster.WithDefaultProxyMode(kubeproxy.DefaultMode(c))
 	var searched []plan.Finding

@@ -66,7 +66,7 @@ func debian(h v1alpha1.Host) facts.Host {
 func standard(t *testing.T, is map[string]facts.Kubernetes, unreachable ...string) ([]plan.Step, []plan.Finding) {
 	t.Helper()
 	c := ringCluster(t, "")
-	w := Wish{Cluster: c, Hosts: map[string]facts.Host{}}
+	w := Input{Cluster: c, Hosts: map[string]facts.Host{}}
 	for i, h := range c.Hosts {
 		c.Hosts[i].InternalAddresses = []string{h.Address} // as a session finds them out
 		if slices.Contains(unreachable, h.Name) {

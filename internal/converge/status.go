@@ -191,7 +191,7 @@ const lookTime = 40 * time.Second
 // Status looks at everything, without locks. What is unreachable is reported as that, and everything else all the same.
 func (s *Session) Status(ctx context.Context) (Status, error) {
 	v := seen{now: time.Now(), found: map[string]resource.Found{}, unhealthy: map[string]map[string]string{},
-		lost: map[string]string{}, all: Wish{}.contents()}
+		lost: map[string]string{}, all: Input{}.contents()}
 	v.hosts, v.missing = s.Facts()
 	v.cluster = complete(s.o.Cluster, v.hosts)
 	var mu sync.Mutex

@@ -64,7 +64,7 @@ func newWorld(t *testing.T) *world {
 			cluster: &cluster.Cluster{Cluster: spec}, now: statusNow, hosts: map[string]facts.Host{},
 			missing: map[string]string{}, found: map[string]resource.Found{},
 			unhealthy: map[string]map[string]string{}, lost: map[string]string{}, asked: "cp1",
-			addons: map[string]string{}, all: Wish{}.contents(),
+			addons: map[string]string{}, all: Input{}.contents(),
 		},
 		pods: map[string][]container.StaticPodFound{}, members: map[string]etcd.Status{},
 		certs: map[string][]credential.CertificateFound{},
@@ -357,7 +357,7 @@ func TestStatusLooksAtWhatApplyEnsures(t *testing.T) {
 		"kube-apiserver", "kube-controller-manager", "kube-scheduler", "etcd", "pause"} {
 		b.Parts = append(b.Parts, bundle.Part{Kind: bundle.Image, Name: "registry.k8s.io/" + image + ":v1"})
 	}
-	steps, _ := Standard(b)(Wish{Cluster: w.cluster, Hosts: w.hosts, Keys: func() (Keys, []plan.Finding) {
+	steps, _ := Standard(b)(Input{Cluster: w.cluster, Hosts: w.hosts, Keys: func() (Keys, []plan.Finding) {
 		return Keys{}, nil
 	}, After: func(string) []plan.Condition { return nil }})
 	var ensured, looked []string

@@ -24,8 +24,8 @@ type Host struct {
 	Name, Address string
 	// Found is what it is; nil if it was not looked at, or did not answer.
 	Found *facts.Host
-	// Silent is why it did not answer; empty if it did, or was not looked at.
-	Silent string
+	// Unreachable is why it did not answer; empty if it did, or was not looked at.
+	Unreachable string
 }
 
 // Input is what is known of a cluster that is to be.

@@ -170,8 +170,8 @@ func addresses(list []netip.Addr) string {
 // Warning is what blocks adding a host to a cluster, as far as it was looked at: a sentence, or nothing.
 func (h Host) Warning() string {
 	switch f := h.Found; {
-	case h.Silent != "":
-		return oneLine("Unreachable: " + h.Silent)
+	case h.Unreachable != "":
+		return oneLine("Unreachable: " + h.Unreachable)
 	case f == nil:
 	case f.Identity.Cluster != "":
 		return oneLine(fmt.Sprintf(

@@ -43,7 +43,7 @@ func TestLookedAt(t *testing.T) {
 		"looked-odd": {
 			found("10.0.0.11", "debian", small), found("203.0.113.12", "debian", addressed("192.168.7.12", "fd00::12")),
 			found("node3.example.com", "localhost.localdomain", addressed("fd00::13", "10.0.0.13", "10.9.0.13")),
-			{Address: "10.0.0.14", Silent: "10.0.0.14:22: no route to host.\nIs it on?"},
+			{Address: "10.0.0.14", Unreachable: "10.0.0.14:22: no route to host.\nIs it on?"},
 			found("10.0.0.15", "w2", func(f *facts.Host) {
 				f.Identity = facts.Identity{Cluster: "2c4e", ClusterName: "old"}
 			}),
@@ -87,7 +87,7 @@ func TestNamed(t *testing.T) {
 
 // Hosts keep their order but for those that are too small to come first.
 func TestArranged(t *testing.T) {
-	list := []Host{found("10.0.0.11", "a", small), {Address: "10.0.0.12", Silent: "no route to host"},
+	list := []Host{found("10.0.0.11", "a", small), {Address: "10.0.0.12", Unreachable: "no route to host"},
 		found("10.0.0.13", "c", nil), found("10.0.0.14", "d", small), found("10.0.0.15", "e", nil)}
 	order := func(list []Host) (s string) {
 		for _, h := range list {

@@ -175,8 +175,8 @@ type Leaver struct {
 	InventoryHost
 	// Host is what it is; nil if it does not answer, or another machine does at its address.
 	Host *Host
-	// Silent is why Host is nil.
-	Silent string
+	// Unreachable is why Host is nil.
+	Unreachable string
 	// Renamed is what the cluster file calls it; empty if it has it no more. When it has left, it comes back under that
 	// name.
 	Renamed string

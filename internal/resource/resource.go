@@ -207,10 +207,10 @@ type Slow interface {
 	Takes() time.Duration
 }
 
-// Curable is a probe that knows what helps if waiting does not.
-type Curable interface {
-	// Cure is applied once when it has not come true for a while.
-	Cure() Resource
+// Remediable is a probe that knows what helps if waiting does not.
+type Remediable interface {
+	// Remediation is applied once when it has not come true for a while.
+	Remediation() Resource
 }
 
 // Explained is a resource that can say why it is not as it was applied.

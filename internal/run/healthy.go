@@ -97,8 +97,8 @@ var errUnhealthy = errors.New("it is not healthy in time")
 func fixesOf(probes []resource.Probe, unhealthy map[string]string) []resource.Resource {
 	var fixes []resource.Resource
 	for _, p := range probes {
-		if c, ok := p.(resource.Curable); ok && unhealthy[p.ID().String()] != "" {
-			fixes = append(fixes, c.Cure())
+		if c, ok := p.(resource.Remediable); ok && unhealthy[p.ID().String()] != "" {
+			fixes = append(fixes, c.Remediation())
 		}
 	}
 	return fixes

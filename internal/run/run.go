@@ -53,7 +53,7 @@ type Options struct {
 	HealthyFor time.Duration
 	// Broken are members of groups that failed in a run before this one, as its result has them.
 	Broken map[string][]string
-	// RemediateAfter is how long what can be cured (resource.Curable) is waited for before it is; 75 seconds if 0:
+	// RemediateAfter is how long a resource.Remediable is waited for before it is remediated; 75 seconds if 0:
 	// beside an API server that hangs, a kubelet needs 34 to end a static Pod after its containers have ended.
 	RemediateAfter time.Duration
 	// Attempts is how often in a row a step is tried whose host is lost, without anything getting done; 5 if 0.

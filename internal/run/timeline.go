@@ -70,9 +70,9 @@ type Span struct {
 	Error string
 	// After is the step ("host step") that had to be done before this one, and was so last.
 	After string
-	// Turn is how long it could have begun before it did, and waited for a disruption slot: only so many hosts are
+	// SlotWait is how long it could have begun before it did, and waited for a disruption slot: only so many hosts are
 	// disrupted, and only so many steps run at once.
-	Turn time.Duration
+	SlotWait time.Duration
 	// Waits are when everything was made as it shall be and was not healthy yet, or something blocked it that may
 	// pass.
 	Waits []Pause
@@ -290,7 +290,7 @@ func (g *gathering) begin(v event.Event, at time.Duration) {
 	}
 	if at-could >= soon {
 		// It could begin, and did when another step ended.
-		s.Turn, s.before = at-could, g.now.latest
+		s.SlotWait, s.before = at-could, g.now.latest
 	}
 	h := g.host(v.Host)
 	if since := max(h.since, g.now.begin); h.inHand == 0 && at-since >= soon {

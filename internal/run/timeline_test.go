@@ -26,8 +26,8 @@ func lines(t *run.Timeline) []string {
 		if s.After != "" {
 			line += " after " + s.After
 		}
-		if s.Turn > 0 {
-			line += fmt.Sprintf(" turn %s", s.Turn)
+		if s.SlotWait > 0 {
+			line += fmt.Sprintf(" turn %s", s.SlotWait)
 		}
 		if s.Critical > 0 {
 			line += fmt.Sprintf(" #%d", s.Critical)

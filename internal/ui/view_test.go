@@ -55,7 +55,7 @@ func TestLongWaits(t *testing.T) {
 			for _, v := range []View{p, j} {
 				var list []run.Wait
 				for _, h := range hosts {
-					list = append(list, run.Wait{Step: plan.StepID{Host: h, Name: "kubelet"}, For: run.Turn,
+					list = append(list, run.Wait{Step: plan.StepID{Host: h, Name: "kubelet"}, For: run.Slot,
 						Why: "one at once"})
 				}
 				v.Waits(list)

@@ -380,7 +380,7 @@ func prepareHosts(ctx context.Context, doing string, w io.Writer) error {
 
 // hostPreparation are the components that prepare hosts, without packages that others need.
 func hostPreparation(b *bundle.Bundle) converge.Components {
-	return func(w converge.Wish) ([]plan.Step, []plan.Finding) {
+	return func(w converge.Input) ([]plan.Step, []plan.Finding) {
 		c := component.Context{Cluster: w.Cluster, Hosts: w.Hosts, Bundle: b, Begin: w.After}
 		clocks := timesync.Input{Context: c}
 		c.All = component.List{timesync.Component(hostprep.Provides)}

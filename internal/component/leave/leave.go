@@ -95,7 +95,7 @@ func careful(l facts.Leaver) plan.Finding {
 	}
 	if l.Host == nil {
 		return plan.Finding{Host: l.Name, Careful: true, Message: "left the cluster file and does not answer (" +
-			l.Silent + "): it is removed from the cluster without a reset, and what still runs on it is no longer " +
+			l.Unreachable + "): it is removed from the cluster without a reset, and what still runs on it is no longer " +
 			"managed"}
 	}
 	if !l.Host.Kubernetes.Joined && slices.Contains(l.Roles, string(v1alpha1.Etcd)) &&

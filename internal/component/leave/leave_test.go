@@ -45,7 +45,7 @@ func member(name string) facts.Leaver {
 }
 
 func dead(l facts.Leaver) facts.Leaver {
-	l.Host, l.Silent = nil, "no route to host"
+	l.Host, l.Unreachable = nil, "no route to host"
 	return l
 }
 

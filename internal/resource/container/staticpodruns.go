@@ -35,8 +35,8 @@ const MaybeNoImage = "its image may be missing: \"journalctl -u kubelet\" says m
 // ID names the Pod.
 func (p StaticPodRuns) ID() resource.ID { return resource.ID{Kind: "static-pod", Name: p.Name} }
 
-// Cure is that the kubelet is helped to start it.
-func (p StaticPodRuns) Cure() resource.Resource {
+// Remediation is that the kubelet is helped to start it.
+func (p StaticPodRuns) Remediation() resource.Resource {
 	return StaticPodStarted{Name: p.Name, Digest: p.Digest, Socket: p.Socket}
 }
 

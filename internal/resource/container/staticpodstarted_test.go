@@ -53,7 +53,7 @@ func TestStaticPodStarted(t *testing.T) {
 				env := m.Env(nil)
 				m.DeclareUnit("kubelet.service", true, true)
 				m.SetRuntime(socket, c.is)
-				p := runs.Cure()
+				p := runs.Remediation()
 				differs := func() bool {
 					t.Helper()
 					o, err := p.Observe(t.Context(), env)

@@ -17,8 +17,8 @@ type RolloutNotStalled struct {
 	Of Rollout `json:"of"`
 }
 
-// Cure has it go on past dead nodes.
-func (p Rollout) Cure() resource.Resource { return RolloutNotStalled{p} }
+// Remediation has it go on past dead nodes.
+func (p Rollout) Remediation() resource.Resource { return RolloutNotStalled{p} }
 
 // ID names what is rolled out.
 func (r RolloutNotStalled) ID() resource.ID {

@@ -27,7 +27,7 @@ func TestRolloutNotStalled(t *testing.T) {
 			a.Put(fmt.Sprintf("{apiVersion: v1, kind: Pod, spec: {nodeName: n%d}, metadata: {namespace: x, name: p%d, "+
 				"labels: {app: x, pod-template-generation: %q}}, "+ready, i, i, on[2], on[1]))
 		}
-		cure := kubeapi.Rollout{API: api, Kind: "DaemonSet", Namespace: "x", Name: "x"}.Cure()
+		cure := kubeapi.Rollout{API: api, Kind: "DaemonSet", Namespace: "x", Name: "x"}.Remediation()
 		interrupted := make(chan struct{}) // as soon as it waits
 		env.Interrupted, env.Progress = interrupted, func(string) { close(interrupted) }
 		if err := resource.Ensure(t.Context(), env, cure); (err != nil) != (c.newPod == "False") {

@@ -225,8 +225,8 @@ func note(s *run.Span) string {
 	if len(s.Retries) > 0 {
 		notes = append(notes, "tried again: "+times(len(s.Retries)))
 	}
-	if s.Turn > 0 {
-		notes = append(notes, "had waited for a disruption slot: "+ui.Seconds(s.Turn))
+	if s.SlotWait > 0 {
+		notes = append(notes, "had waited for a disruption slot: "+ui.Seconds(s.SlotWait))
 	}
 	return strings.Join(notes, "; ")
 }

@@ -29,8 +29,8 @@ func tell(s *run.Span) string {
 	if s.After != "" {
 		say("after %s", s.After)
 	}
-	if s.Turn > 0 {
-		say("had waited for a disruption slot: %s", ui.Seconds(s.Turn))
+	if s.SlotWait > 0 {
+		say("had waited for a disruption slot: %s", ui.Seconds(s.SlotWait))
 	}
 	switch s.State {
 	case run.Failed:
@@ -93,9 +93,9 @@ func tellHost(h *run.HostTimeline) string {
 // waitedFor says why a host had nothing to do.
 func waitedFor(i run.Idle) string {
 	switch {
-	case i.Next.After == "" || i.Next.Turn >= i.Elapsed:
+	case i.Next.After == "" || i.Next.SlotWait >= i.Elapsed:
 		return "waits for a disruption slot"
-	case i.Next.Turn > 0:
+	case i.Next.SlotWait > 0:
 		return "waits for " + i.Next.After + ", then for a disruption slot"
 	}
 	return "waits for " + i.Next.After
