@@ -9,6 +9,7 @@ import (
 
 	"github.com/kubewright/kubewright/internal/bundle"
 	"github.com/kubewright/kubewright/internal/component"
+	"github.com/kubewright/kubewright/internal/component/network"
 	"github.com/kubewright/kubewright/internal/plan"
 )
 
@@ -16,7 +17,12 @@ import (
 func (w Input) settingsOnTheWay(c component.Context, wanted *bundle.Bundle) []plan.Finding {
 	list := settings(c, wanted)
 	others, _ := w.via(wanted) // the stage says which is missing
-	if c.Ahead != nil {        // all but control planes is of the older version for a while, and these behave as it
+	for _, b := range append([]*bundle.Bundle{wanted}, others...) {
+		if b != c.Bundle { // of that one, the network says so itself
+			list = append(list, network.Lacking(c.Cluster, b)...)
+		}
+	}
+	if c.Ahead != nil { // all but control planes is of the older version for a while, and these behave as it
 		others = append(others, c.Bundle)
 	}
 	for _, b := range others {

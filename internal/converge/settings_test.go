@@ -3,6 +3,7 @@ package converge
 import (
 	"encoding/json"
 	"flag"
+	"fmt"
 	"os"
 	"path"
 	"path/filepath"
@@ -255,4 +256,23 @@ func writeSettings(t *testing.T, file string, r recordedSettings) {
 func settingsOf(w Input, b *bundle.Bundle) []plan.Finding {
 	c, _ := w.context(b)
 	return settings(c, b)
+}
+
+// The first stage of an upgrade runs by the older bundle, and must not begin if the newer one will not do.
+func TestCalicoOnTheWay(t *testing.T) {
+	upgrades := 0
+	for name, r := range topologies(t) {
+		w := r.wish(t)
+		if c, _ := w.context(everything()); c.Ahead != nil {
+			upgrades++
+			w.Cluster.Network.Policy = true
+			_, problems := Standard(everything())(w)
+			if got := fmt.Sprint(blocking(problems)); !strings.Contains(got, c.Ahead.Kubernetes+" has no Calico") {
+				t.Errorf("%s: %s", name, got)
+			}
+		}
+	}
+	if upgrades == 0 {
+		t.Error("no topology is in that stage")
+	}
 }

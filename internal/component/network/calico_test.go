@@ -74,6 +74,7 @@ func TestCalicoGuard(t *testing.T) {
 		{"plugin: calico, calico: {encapsulation: vxlan-cross-subnet}", pool26(), "", false},
 		{"policy: true", nil, "take effect", false},
 		{"", &facts.Calico{}, "lose their effect", false},
+		{"plugin: none", &facts.Calico{}, "re-create all Pods", false},
 		{"plugin: calico", nil, "cannot become calico", true},
 		{"plugin: calico", &facts.Calico{}, "cannot become calico", true},
 		{"policy: true", pool26(), "cannot become flannel", true},

@@ -46,6 +46,9 @@ func calicoGuard(in component.Context) []plan.Finding {
 		}
 	case n.Policy && had == nil:
 		return []plan.Finding{{Careful: true, Message: "NetworkPolicies take effect (network.policy): " + evictions}}
+	case n.Plugin == v1alpha1.NoPlugin && had != nil:
+		return []plan.Finding{{Careful: true,
+			Message: "NetworkPolicies lose their effect: re-create all Pods once your own plugin is installed"}}
 	case !n.Policy && had != nil:
 		return []plan.Finding{{Careful: true, Message: "NetworkPolicies lose their effect (network.policy): " + evictions}}
 	}

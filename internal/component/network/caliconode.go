@@ -20,7 +20,7 @@ const calicoConflist = "10-calico.conflist"
 // recordStep is the step by which a node remembers Calico.
 const recordStep = "Calico record"
 
-// calicoRecord comes before Calico runs on a node, so that it is cleaned up however far it got.
+// calicoRecord comes before Calico connects Pods on a node, and blocks that where it cannot work.
 func calicoRecord(in component.Context, h v1alpha1.Host) plan.Step {
 	n := in.Cluster.Network
 	v4, _ := families(n)
@@ -64,7 +64,7 @@ func calicoConfiguration(in component.Context, h v1alpha1.Host) resource.Resourc
 		"cniVersion": "1.0.0", "name": name,
 		"plugins": []map[string]any{
 			{
-				"type": "calico", "datastore_type": "kubernetes", "nodename": h.Name, "mtu": mtu, "ipam": ipam,
+				"type": "calico", "datastore_type": "kubernetes", "mtu": mtu, "ipam": ipam,
 				"log_level": "warning", "policy": map[string]any{"type": "k8s"},
 				"kubernetes": map[string]any{"kubeconfig": configurations + "calico-kubeconfig"},
 			},

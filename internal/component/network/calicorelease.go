@@ -12,6 +12,8 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/util/yaml"
 
+	"github.com/kubewright/kubewright/internal/bundle"
+	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/component"
 	"github.com/kubewright/kubewright/internal/plan"
 )
@@ -36,21 +38,15 @@ func calicoImages() map[string]string {
 
 // releaseOf is that of the cluster file's manifest, or of the bundle.
 func releaseOf(in component.Context) (calicoRelease, []plan.Finding) {
-	own := in.Cluster.Network.Calico.Manifest
-	text := bundledRelease
+	own, text := in.Cluster.Network.Calico.Manifest, bundledRelease
 	if own != "" {
 		text = in.Cluster.CalicoManifest
 	}
 	r, err := readRelease(text)
 	for _, container := range slices.Sorted(maps.Keys(calicoImages())) {
-		part, bundled := in.Bundle.Image(calicoImages()[container])
-		switch version := in.Bundle.Kubernetes; {
-		case own == "" && !bundled:
-			return r, []plan.Finding{{Blocks: true, Message: "the bundle of Kubernetes " + version + " has no Calico",
-				Remedy: "Add it: \"kubewright bundle build --kubernetes " + version + " --with calico\""}}
-		case own == "":
+		if part, _ := in.Bundle.Image(calicoImages()[container]); own == "" {
 			r.images[container] = part.Name
-		case err == nil && r.images[container] == "":
+		} else if err == nil && r.images[container] == "" {
 			err = fmt.Errorf("it has no container %s", container)
 		}
 	}
@@ -58,7 +54,16 @@ func releaseOf(in component.Context) (calicoRelease, []plan.Finding) {
 		return r, []plan.Finding{{Blocks: true, Message: fmt.Sprintf("network.calico.manifest: %s: %v", own, err),
 			Remedy: "Take manifests/calico-typha.yaml of a release of Calico"}}
 	}
-	return r, nil
+	return r, Lacking(in.Cluster, in.Bundle)
+}
+
+// Lacking blocks a bundle without the Calico that a cluster needs of it.
+func Lacking(c *cluster.Cluster, b *bundle.Bundle) []plan.Finding {
+	if _, has := b.Image("calico/node"); has || !c.Network.UsesCalico() || c.Network.Calico.Manifest != "" {
+		return nil
+	}
+	return []plan.Finding{{Blocks: true, Message: "the bundle of Kubernetes " + b.Kubernetes + " has no Calico",
+		Remedy: "Add it: \"kubewright bundle build --kubernetes " + b.Kubernetes + " --with calico\""}}
 }
 
 func readRelease(manifest []byte) (calicoRelease, error) {

@@ -149,12 +149,13 @@ func configuration(in component.Context, p plugin, h v1alpha1.Host) plan.Step {
 		s.Resources = append(s.Resources, files.Link{Path: first, Target: p.configuration})
 		return s
 	}
+	s.Requires = []plan.Condition{plan.After(plan.StepID{Host: h.Name, Name: recordStep})}
 	// Before the plugin's own, by which Pods would come that no policy applies to.
 	own := []resource.Resource{calicoConfiguration(in, h), files.Link{Path: first, Target: calicoConflist}}
 	if !p.ownAddresses && in.Hosts[h.Name].Kubernetes.Joined {
 		// Pods on the bridge take all of the node's Pod CIDR for neighbours, and Calico's are not.
 		own = slices.Insert(own, 0, resource.Resource(kernel.ProxyARP{Link: bridge}))
-		s.Requires = []plan.Condition{plan.After(plan.StepID{Host: in.Executor, Name: calicoStep})}
+		s.Requires = append(s.Requires, plan.After(plan.StepID{Host: in.Executor, Name: calicoStep}))
 	}
 	s.Resources = append(own, s.Resources...)
 	return s

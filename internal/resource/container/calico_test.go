@@ -50,8 +50,8 @@ func TestCalicoGateway(t *testing.T) {
 		resourcetest.Settled(t, files.NewFile("/proc/net/route",
 			"Iface\tDestination\tGateway\neth0\t"+destination+"\t00000000\t0001\n"), env)
 		if o, err := (container.Calico{IPv4: true}).Observe(t.Context(), env); err != nil ||
-			(o.Warning != "") != lacks {
-			t.Errorf("with a route to %s: %q, %v", destination, o.Warning, err)
+			(o.Blocked != "") != lacks {
+			t.Errorf("with a route to %s: %q, %v", destination, o.Blocked, err)
 		}
 	}
 }
