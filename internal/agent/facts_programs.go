@@ -25,7 +25,7 @@ func (g *gathering) programs(f *facts.Host) {
 	}
 	f.Chrony = g.there("/usr/sbin/chronyd")
 	f.Lacks = slices.DeleteFunc([]string{facts.Nft, facts.AppArmorParser, facts.Mount, facts.Modprobe, facts.MkfsExt4,
-		facts.HAProxy, facts.Keepalived}, g.hasProgram)
+		facts.HAProxy, facts.Keepalived, facts.IP}, g.hasProgram)
 	if !slices.ContainsFunc(caFiles, g.there) {
 		f.Lacks = append(f.Lacks, facts.CACertificates)
 	}

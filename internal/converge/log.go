@@ -8,7 +8,9 @@ import (
 	"strings"
 
 	"github.com/kubewright/kubewright/internal/cluster"
+	"github.com/kubewright/kubewright/internal/component/addon/nodelocaldns"
 	"github.com/kubewright/kubewright/internal/component/loadbalancer"
+	"github.com/kubewright/kubewright/internal/component/monitoring"
 	"github.com/kubewright/kubewright/internal/component/runtime"
 	"github.com/kubewright/kubewright/internal/component/timesync"
 	"github.com/kubewright/kubewright/internal/resource"
@@ -32,8 +34,15 @@ type LogOf struct {
 
 // unitsOf are components that are units of systemd.
 func unitsOf(c *cluster.Cluster) map[string]string {
-	return map[string]string{"kubelet": kubeletUnit, strings.TrimSuffix(runtime.Unit(c), ".service"): runtime.Unit(c),
+	units := map[string]string{"kubelet": kubeletUnit, strings.TrimSuffix(runtime.Unit(c), ".service"): runtime.Unit(c),
 		"endpoint": loadbalancer.Unit, "time": timesync.Unit}
+	if c.Addons.NodeLocalDNS.Enabled {
+		units["dns-cache"] = nodelocaldns.Unit
+	}
+	if c.Monitoring.Wanted() {
+		units["metrics-proxy"] = monitoring.Unit
+	}
+	return units
 }
 
 // packagedChrony keeps the time on hosts that have no chrony of ours.

@@ -9,6 +9,7 @@ const (
 // What a host may lack (Host.Lacks). Programs with a path are of use only there.
 const (
 	Nft            = "/usr/sbin/nft"
+	IP             = "ip"
 	HAProxy        = "/usr/sbin/haproxy"
 	Keepalived     = "/usr/sbin/keepalived"
 	AppArmorParser = "/sbin/apparmor_parser"

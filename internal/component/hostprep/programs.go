@@ -53,6 +53,7 @@ type ownProgram struct {
 func missing(in component.Context, h v1alpha1.Host, f facts.Host) []ownProgram {
 	c, node, older := in.Cluster, in.Cluster.IsNode(h), !in.HasHostImages()
 	masquerades := node && c.Network.Plugin == v1alpha1.Routed && *c.Network.Masquerade
+	caches := node && c.Addons.NodeLocalDNS.Enabled
 	const rebuild = "this bundle will not do for it until it is built again"
 	return slices.DeleteFunc([]ownProgram{
 		{facts.Mount, "mount", "Pods get no volumes and no tokens", node, true},
@@ -62,7 +63,8 @@ func missing(in component.Context, h v1alpha1.Host, f facts.Host) []ownProgram {
 		{facts.CACertificates, "ca-certificates", "it trusts no public registry", node, false},
 		{facts.HAProxy, "haproxy", rebuild, older && c.Balancer(h), true},
 		{facts.Keepalived, "keepalived", rebuild, older && c.HoldsVIP(h), true},
-		{facts.Nft, "nftables", rebuild, older && (c.HoldsVIP(h) || masquerades), true},
+		{facts.Nft, "nftables", rebuild, older && (c.HoldsVIP(h) || masquerades || caches), true},
+		{facts.IP, "iproute2", "the DNS cache gets no address", caches, true},
 	}, func(p ownProgram) bool { return !p.matters || !slices.Contains(f.Lacks, p.what) })
 }
 
