@@ -26,10 +26,9 @@ func unenforced(n v1alpha1.Network, found kubeapi.PodTargets) []plan.Finding {
 	if len(found.Policies) == 0 || !n.IgnoresPolicies() {
 		return nil
 	}
-	// It names none: a saved plan would be stale with each one that comes or goes.
 	return []plan.Finding{{
-		Message: fmt.Sprintf("nothing enforces the cluster's NetworkPolicies: network.plugin %s allows all traffic",
-			n.Plugin),
+		Message: fmt.Sprintf("nothing enforces the cluster's NetworkPolicies, such as %s: network.plugin %s allows all "+
+			"traffic", found.Policies[0], n.Plugin),
 		Remedy: "Set network.policy: true in the cluster file and apply, unless you run a policy controller of your own",
 	}}
 }
