@@ -156,12 +156,14 @@ func TestImagesRunAsUpstreams(t *testing.T) {
 			&got); err != nil {
 			t.Fatal(err)
 		}
-		name := p.Name[strings.LastIndex(p.Name, "/")+1:]
-		name, _, _ = strings.Cut(name, ":")
+		name := p.ShortName()
 		want := map[string]string{"pause": "65535:65535", "coredns": "65532:65532",
-			"kubewright-approver": "65532:65532", "metrics-server": "65534"}[name]
+			"kubewright-approver": "65532:65532", "metrics-server": "65534",
+			"calico/typha": "999", "calico/kube-controllers": "999"}[name]
 		entrypoints := 1
-		if strings.HasPrefix(name, bundle.HostImagePrefix) { // units name what they run
+		// Units name what they run, and these have a command instead.
+		if strings.HasPrefix(name, bundle.HostImagePrefix) ||
+			slices.Contains([]string{"calico/node", "calico/cni", "calico/typha"}, name) {
 			entrypoints = 0
 		}
 		if got.Config.User != want || len(got.Config.Entrypoint) != entrypoints {
