@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/bundle"
 	"github.com/kubewright/kubewright/internal/cluster"
 )
 
@@ -56,21 +57,22 @@ func TestImages(t *testing.T) {
 
 // A control plane without workers runs everything, so it needs each image that bundles are built with.
 func TestEveryImageHasAComponent(t *testing.T) {
-	c := twoHosts(t, "")
+	c := twoHosts(t, "network: {policy: true}\n")
 	c.Hosts = c.Hosts[:1]
 	needed := declared(c).Images(c.Hosts[0])
 	sources, err := filepath.Glob("../../distro/*/component.yaml")
 	if err != nil || len(sources) == 0 {
 		t.Fatal(err, len(sources))
 	}
-	image := regexp.MustCompile(`(?m)^- name: \S*/(\S+)$`)
+	image := regexp.MustCompile(`(?m)^- name: (\S*/\S+)$`)
 	for _, source := range sources {
 		content, err := os.ReadFile(source)
 		if err != nil {
 			t.Fatal(err)
 		}
 		for _, m := range image.FindAllStringSubmatch(string(content), -1) {
-			if !slices.Contains(needed, m[1]) && !strings.Contains(string(content), "\ntest: true\n") {
+			if !slices.Contains(needed, bundle.Part{Name: m[1]}.ShortName()) &&
+				!strings.Contains(string(content), "\ntest: true\n") {
 				t.Errorf("%s: no component needs the image %s", source, m[1])
 			}
 		}
