@@ -146,3 +146,21 @@ func TestPolicy(t *testing.T) {
 	}
 	s.enforces(t, "m2", "m3", true)
 }
+
+// TestCalicoManifest changes to a release of the user's: upstream's manifest, with the same images by other names.
+func TestCalicoManifest(t *testing.T) {
+	s := newSmall(t, "calicomanifest")
+	s.becomes(t, "network: {plugin: calico}")
+	for _, m := range s.names(t) {
+		s.on(t, m, "for i in $(ctr -n k8s.io images ls -q | grep ^docker.io/calico/); do "+
+			"ctr -n k8s.io images tag $i ${i/docker.io/registry.test}; done")
+	}
+	s.write(t, filepath.Join(s.dir, "release.yaml"),
+		strings.ReplaceAll(calicoManifest(t, "calico-typha.yaml"), "docker.io/", "registry.test/"))
+	s.becomes(t, "network: {plugin: calico, calico: {manifest: release.yaml}}")
+	mentions(t, s.kube(t, "-n kube-system get pods -o jsonpath={..spec..image}"),
+		"registry.test/calico/node", "registry.test/calico/cni", "registry.test/calico/kube-controllers")
+	mentions(t, s.kube(t, "get crd ippools.crd.projectcalico.org -o yaml"), "description: ") // ours have none
+	s.probed(t, "m1", "m2")
+	s.enforces(t, "m1", "m2", true)
+}

@@ -100,21 +100,27 @@ func (s small) statusSays(t *testing.T, want string) {
 	}
 }
 
-// installsCalico imports the images that upstream's manifest names, and applies it unchanged.
-func (s small) installsCalico(t *testing.T) {
+// calicoManifest is one of upstream's.
+func calicoManifest(t *testing.T, name string) string {
 	t.Helper()
 	var module struct{ Dir string }
 	if err := json.Unmarshal([]byte(must(t, "go", "-C", "../../distro/calico", "mod", "download", "-json",
 		"github.com/projectcalico/calico")), &module); err != nil {
 		t.Fatal(err)
 	}
-	manifest, err := os.ReadFile(filepath.Join(module.Dir, "manifests", "calico-vxlan.yaml"))
+	manifest, err := os.ReadFile(filepath.Join(module.Dir, "manifests", name))
 	if err != nil {
 		t.Fatal(err)
 	}
-	dir := t.TempDir()
-	s.write(t, filepath.Join(dir, "calico.yaml"), string(manifest))
-	images := regexp.MustCompile(`docker\.io/calico/\S+`).FindAllString(string(manifest), -1)
+	return string(manifest)
+}
+
+// installsCalico imports the images that upstream's manifest names, and applies it unchanged.
+func (s small) installsCalico(t *testing.T) {
+	t.Helper()
+	dir, manifest := t.TempDir(), calicoManifest(t, "calico-vxlan.yaml")
+	s.write(t, filepath.Join(dir, "calico.yaml"), manifest)
+	images := regexp.MustCompile(`docker\.io/calico/\S+`).FindAllString(manifest, -1)
 	slices.Sort(images)
 	for _, image := range slices.Compact(images) {
 		must(t, "skopeo", "copy", "--quiet", "oci:"+store(t)+":"+image, "oci:"+filepath.Join(dir, "images")+":"+image)
