@@ -146,7 +146,7 @@ func (l *ownedList) add(r resource.Resource, before resource.Observed) error {
 
 // remembered is what is kept of an observation.
 func remembered(o resource.Observed) resource.Observed {
-	o.Text, o.Note, o.Warning, o.Pending = "", "", "", nil
+	o.Text, o.Note, o.Warning, o.Remedy, o.Pending = "", "", "", "", nil
 	return o
 }
 

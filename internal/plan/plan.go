@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"strings"
 	"sync"
 
 	"github.com/kubewright/kubewright/internal/resource"
@@ -114,7 +115,7 @@ type Input struct {
 type Difference struct {
 	steps    []StepChange
 	removals []resource.ID
-	warnings []string
+	warnings []Finding
 }
 
 // Comparison makes differences of observations, which can then be forgotten: of thousands of hosts they are large. The
@@ -136,10 +137,10 @@ func (all *Comparison) Compare(steps []Step, o Observation) Difference {
 	}
 	for _, seen := range o.Resources {
 		if seen.Warning != "" {
-			d.warnings = append(d.warnings, seen.Warning)
+			d.warnings = append(d.warnings, Finding{Message: seen.Warning, Remedy: seen.Remedy})
 		}
 	}
-	slices.Sort(d.warnings)
+	slices.SortFunc(d.warnings, func(a, b Finding) int { return strings.Compare(a.Message, b.Message) })
 	return d
 }
 
@@ -196,7 +197,8 @@ func Make(in Input) (*Plan, error) {
 		}
 		p.Steps = append(p.Steps, d.steps...)
 		for _, w := range d.warnings {
-			p.Problems = append(p.Problems, Finding{Host: h, Message: w})
+			w.Host = h
+			p.Problems = append(p.Problems, w)
 		}
 		if i := slices.IndexFunc(byHost[h], func(s Step) bool { return s.Reset }); i >= 0 {
 			if len(d.removals) > 0 {

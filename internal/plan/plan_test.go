@@ -634,9 +634,11 @@ func TestDropInOfAUnitThatIsDownGoesFirst(t *testing.T) {
 }
 
 func TestWarningOfResource(t *testing.T) {
-	seen := with(asItShallBe(), "sysctl a.b", resource.Observed{State: resource.Absent, Warning: "mind it"})
+	seen := with(asItShallBe(), "sysctl a.b", resource.Observed{State: resource.Absent,
+		Warning: "mind it", Remedy: "Do"})
 	p := world{observed: map[string]plan.Observation{"m2": seen}}.plan(t)
-	if !slices.Equal(p.Problems, []plan.Finding{{Host: "m2", Message: "mind it"}}) {
-		t.Errorf("the plan says %v", p.Problems)
+	var text strings.Builder
+	if err := p.Text(&text, plan.TextOptions{}); err != nil || !strings.Contains(text.String(), "m2: mind it") {
+		t.Errorf("%v: the plan says\n%s", err, &text)
 	}
 }

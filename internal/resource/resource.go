@@ -134,8 +134,9 @@ type Observed struct {
 	// Note is what users should know although nothing can be done about it: what this kernel cannot set, and why that
 	// is harmless.
 	Note string `json:"note,omitempty"`
-	// Warning is what is not harmless, and only users can put right; it says how.
+	// Warning is what is not harmless, and only users can put right: Remedy says how.
 	Warning string `json:"warning,omitempty"`
+	Remedy  string `json:"remedy,omitempty"`
 	// Blocked says why it cannot be made so on this machine, and what to do; Apply is not tried.
 	Blocked string `json:"blocked,omitempty"`
 	// Pending are resources that changed without this one having been applied after them.

@@ -54,10 +54,10 @@ func (c Calico) Observe(ctx context.Context, env *resource.Env) (resource.Observ
 	}
 	routes, err := resource.ReadIfThere(env, "/proc/net/route")
 	if len(routes) > 0 && !regexp.MustCompile(`(?m)^\S+\s+(00000000|0000FEA9|0101FEA9)\s`).Match(routes) {
-		o.Warning = "the host has no default route, so Pods will not find Calico's gateway: add one to its network " +
-			"configuration, or a route to 169.254.1.1 by any interface"
+		o.Warning = "the host has no default route, so Pods will not find Calico's gateway"
+		o.Remedy = "Add one to its network configuration, or a route to 169.254.1.1 by any interface"
 		if o.State == resource.Absent { // one that runs already must not be kept from other repairs
-			o.Blocked, o.Warning = o.Warning, ""
+			o.Blocked, o.Warning = o.Warning+". "+o.Remedy, ""
 		}
 	}
 	return o, err

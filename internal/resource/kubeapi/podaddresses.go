@@ -155,20 +155,15 @@ func (p PodAddresses) Observe(ctx context.Context, env *resource.Env) (resource.
 		"pods":   strings.Join(pods, ", "),
 	}}
 	switch {
+	case len(found.leases) > 0 && p.Policy:
+		o.Values["why"] = "NetworkPolicies do not apply to Pods that are older than network.policy"
 	case len(found.leases) > 0:
 		o.Values["why"] = "Calico connected them, which the cluster no longer has"
-		if p.Policy {
-			o.Values["why"] = "NetworkPolicies do not apply to Pods that are older than network.policy"
-		}
-		if len(found.alone) > 0 {
-			o.Warning = someOf(found.alone) + ": " + o.Value("why") +
-				". No controller makes these Pods again: delete and create them yourself"
-		}
-	case len(found.alone) > 0:
-		o.Warning = fmt.Sprintf(
-			"%s: other nodes do not reach what has an address of the node's earlier Pod CIDR; it has %s "+
-				"now. No controller makes these Pods again: delete and create them yourself",
-			someOf(found.alone), o.Value("ranges"))
+	}
+	if len(found.alone) > 0 {
+		o.Warning = someOf(found.alone) + ": " + cmp.Or(o.Value("why"),
+			"other nodes do not reach what has an address of the node's earlier Pod CIDR; it has "+o.Value("ranges")+" now")
+		o.Remedy = "No controller makes these Pods again: delete and create them yourself"
 	}
 	return o, nil
 }

@@ -81,7 +81,7 @@ func TestPodAddresses(t *testing.T) {
 		recreated = "Pods: default/db, default/web → re-created (their addresses are not of the node's Pod CIDR, " +
 			"10.244.5.0/24, so other nodes do not reach them)"
 		left = "default/bare, default/static: other nodes do not reach what has an address of the node's earlier Pod " +
-			"CIDR; it has 10.244.5.0/24 now. No controller makes these Pods again: delete and create them yourself"
+			"CIDR; it has 10.244.5.0/24 now"
 	)
 	if o := says(recreated, left); !p.Diff(o)[0].Disturbs {
 		t.Error("that Pods are re-created does not disturb")
