@@ -5,6 +5,7 @@ import (
 	"net/netip"
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/facts"
@@ -23,11 +24,16 @@ import (
 const WithoutEvents = "exclude=etcd-override-0&exclude=etcd-override-readiness-0"
 
 // Health is the path by which an API server is asked how it is, "/livez" or "/readyz", without what it may do without.
-func (c *Cluster) Health(path string) string {
+// More checks can be excluded by name.
+func (c *Cluster) Health(path string, excluded ...string) string {
+	var query []string
 	if c.Etcd.Events.Wanted() {
-		return path + "?" + WithoutEvents
+		query = append(query, WithoutEvents)
 	}
-	return path
+	for _, check := range excluded {
+		query = append(query, "exclude="+check)
+	}
+	return strings.TrimSuffix(path+"?"+strings.Join(query, "&"), "?")
 }
 
 // EtcdCluster is a cluster of etcd: who its members are, and where they are reached.

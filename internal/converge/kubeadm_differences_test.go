@@ -63,6 +63,8 @@ func deliberate() []difference {
 		{apiServer, "--authentication-config", "", "/etc/kubernetes/authentication.yaml", anonymous},
 		{apiServer, "--encryption-provider-config", "", "/etc/kubernetes/encryption.yaml", encryption},
 		{apiServer, "--kubelet-certificate-authority", "", "/etc/kubernetes/pki/ca.crt", serving},
+		{apiServer, "--shutdown-delay-duration", "", "3s",
+			"an API server that ends serves on until kube-proxies have stopped sending Pods to it"},
 		{apiServer, "--shutdown-send-retry-after", "", "true",
 			"what comes while an API server ends is told to come again, instead of being aborted"},
 		{apiServer, "--shutdown-watch-termination-grace-period", "", "10s",

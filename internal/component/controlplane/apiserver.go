@@ -90,6 +90,8 @@ func ownAPIServerFlags(c *cluster.Cluster) map[string]string {
 		// own making.
 		"kubelet-certificate-authority": credential.PKIDir + "/ca.crt",
 		"authentication-config":         authenticationPath(c),
+		// One that ends takes itself out of the Service "kubernetes" at once, but kube-proxies need a moment to follow.
+		"shutdown-delay-duration": "3s",
 		// Without it an API server that ends waits for its watches, which last for half an hour: it is killed after 30
 		// s, with what it was asked meanwhile.
 		"shutdown-watch-termination-grace-period": "10s",

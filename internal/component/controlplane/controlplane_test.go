@@ -186,20 +186,21 @@ func TestPrograms(t *testing.T) {
 		{"standard", "", map[string]string{
 			apiServer: "audit-log-maxage audit-log-maxbackup audit-log-maxsize audit-log-path audit-policy-file " +
 				"authentication-config encryption-provider-config kubelet-certificate-authority " +
-				"shutdown-send-retry-after shutdown-watch-termination-grace-period" +
+				"shutdown-delay-duration shutdown-send-retry-after shutdown-watch-termination-grace-period" +
 				" + authentication audit-policy audit-logs encryption",
 			controllerManager: "kube-api-burst kube-api-qps node-cidr-mask-size +"}},
 		{"little",
 			"audit: {disabled: true}\nencryption: {provider: none}\ncloudProvider: external\n" +
 				"certificates: {validity: 720h}\n", map[string]string{
-				apiServer: "authentication-config kubelet-certificate-authority shutdown-send-retry-after " +
-					"shutdown-watch-termination-grace-period + authentication",
+				apiServer: "authentication-config kubelet-certificate-authority shutdown-delay-duration " +
+					"shutdown-send-retry-after shutdown-watch-termination-grace-period + authentication",
 				controllerManager: "cloud-provider cluster-signing-duration kube-api-burst kube-api-qps " +
 					"node-cidr-mask-size +"}},
 		{"events apart", "audit: {disabled: true}\nencryption: {provider: none}\netcd: {events: {hosts: [cp1]}}\n",
 			map[string]string{
 				apiServer: "authentication-config etcd-servers-overrides kubelet-certificate-authority " +
-					"shutdown-send-retry-after shutdown-watch-termination-grace-period + authentication",
+					"shutdown-delay-duration shutdown-send-retry-after shutdown-watch-termination-grace-period" +
+					" + authentication",
 				controllerManager: "kube-api-burst kube-api-qps node-cidr-mask-size +"}},
 	} {
 		got := map[string]string{}

@@ -32,7 +32,7 @@ const (
 // these:
 //
 //   - Certificates of API servers are verified: what pretends to be one gets no connections, which would fail there.
-//   - /readyz is asked for, not /healthz, so that an API server that is about to stop gets no new connections.
+//   - /readyz is asked for, not /healthz, so that an API server gets no connections before it can serve them.
 //   - Servers are chosen at random. Each worker has a load balancer of its own that knows of its own connections alone:
 //     taking turns, or the least of these, sends the first one of each, and that is the kubelet's, to the same server.
 //   - Connections that are idle are closed after 4 hours (35 s and 15 min there), as the kubelet does with streams
@@ -92,7 +92,7 @@ func haproxyConfig(c *cluster.Cluster, h v1alpha1.Host) string {
 	line("\nbackend apiservers")
 	line("    balance %s", balancing(c, h))
 	line("    option httpchk")
-	line("    http-check send meth GET uri %s ver HTTP/1.1 hdr Host %s", c.Health("/readyz"), c.Endpoint.Name)
+	line("    http-check send meth GET uri %s ver HTTP/1.1 hdr Host %s", checkPath(c), c.Endpoint.Name)
 	line("    http-check expect status 200")
 	line(
 		"    default-server check check-ssl check-sni %[1]s verify required verifyhost %[1]s ca-file %[2]s inter "+
@@ -108,6 +108,10 @@ func haproxyConfig(c *cluster.Cluster, h v1alpha1.Host) string {
 	}
 	return b.String()
 }
+
+// checkPath is what load balancers ask. An API server that was told to end serves on for a moment and then closes its
+// connections itself: to mark it down before that would cut requests short.
+func checkPath(c *cluster.Cluster) string { return c.Health("/readyz", "shutdown") }
 
 // checksPerSecond is how many checks an API server gets from all load balancers together at most, while it is healthy:
 // each is a TLS handshake, of about a millisecond.
@@ -181,9 +185,8 @@ func health(c *cluster.Cluster) string {
 	line("    default_backend readyz")
 	line("\nbackend readyz")
 	line("    http-request set-header Host %s", c.Endpoint.Name)
-	if _, query, asks := strings.Cut(c.Health("/readyz"), "?"); asks {
-		line("    http-request set-query %s", query)
-	}
+	_, query, _ := strings.Cut(checkPath(c), "?")
+	line("    http-request set-query %s", query)
 	for _, s := range servers(c) {
 		line(
 			"    server %[1]s %[2]s ssl sni str(%[3]s) verify required verifyhost %[3]s ca-file %[4]s track "+
