@@ -118,6 +118,17 @@ type Host struct {
 	// Taints of its node. Control planes that are not workers have node-role.kubernetes.io/control-plane:NoSchedule,
 	// too.
 	Taints []Taint `json:"taints,omitempty"`
+	// Runtime overrides the cluster's container runtime.
+	Runtime HostRuntime `json:"runtime,omitempty,omitzero"`
+}
+
+// HostRuntime is the container runtime of one host.
+type HostRuntime struct {
+	// Name is containerd, cri-o or docker; the cluster's by default.
+	Name string `json:"name,omitempty"`
+	// Root is the directory of images and containers; the cluster's by default, or that of the runtime itself if the
+	// host has another runtime than the cluster.
+	Root string `json:"root,omitempty"`
 }
 
 // TaintEffect is what becomes of Pods that don't tolerate a taint.
@@ -156,11 +167,12 @@ type TimeSync struct {
 
 // Runtime is the container runtime.
 type Runtime struct {
-	// Name is containerd.
+	// Name is containerd, cri-o or docker; containerd by default. If it is changed later, hosts are drained and change
+	// in turn.
 	Name string `json:"name,omitempty"`
 	// Root is the directory of images and containers, and for nothing else, such as /data/containerd where /data is
-	// mounted; /var/lib/containerd by default. If it is changed later, each host stops its Pods while its images are
-	// copied there.
+	// mounted; by default /var/lib/containerd, /var/lib/containers/storage or /var/lib/docker. Only containerd's can
+	// be changed later: each host stops its Pods while its images are copied there.
 	Root string `json:"root,omitempty"`
 	// MaxConcurrentDownloads of layers of one image; 3 by default.
 	MaxConcurrentDownloads int `json:"maxConcurrentDownloads,omitempty"`

@@ -9,9 +9,6 @@ import (
 // defaultOpenFiles is the kernel's own limit (sysctl_nr_open in fs/file.c).
 const defaultOpenFiles = 1_048_576
 
-// defaultRuntimeRoot is containerd's own.
-const defaultRuntimeRoot = "/var/lib/containerd"
-
 // setDefaults fills in what the file leaves out. Each default is documented at its field. How hosts are reached stays
 // open where ~/.ssh/config may say it.
 func (c *Cluster) setDefaults() {
@@ -44,8 +41,7 @@ func (c *Cluster) setDefaults() {
 	}
 	c.TimeSync.ServerHosts = expandAll(c.TimeSync.ServerHosts)
 	c.Etcd.Events.Hosts = expandAll(c.Etcd.Events.Hosts)
-	c.Runtime.Name = cmp.Or(c.Runtime.Name, "containerd")
-	c.Runtime.Root = cmp.Or(c.Runtime.Root, defaultRuntimeRoot)
+	c.Runtime = c.RuntimeOf(Host{})
 	c.Runtime.MaxConcurrentDownloads = cmp.Or(c.Runtime.MaxConcurrentDownloads, 3)
 	c.setKubernetesDefaults()
 	for i := range c.Files {

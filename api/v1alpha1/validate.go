@@ -447,9 +447,9 @@ func isAddressOrName(s string) bool {
 }
 
 func (v *validation) checkRuntime(r Runtime) {
-	oneOf(v, "runtime.name", r.Name, "containerd")
+	oneOf(v, "runtime.name", r.Name, "containerd", "cri-o", "docker")
 	if r.Root != "" {
-		v.checkOwnDirectory("runtime.root", r.Root, defaultRuntimeRoot)
+		v.checkOwnDirectory("runtime.root", r.Root, defaultRoot(r.Name))
 	}
 	v.between("runtime.maxConcurrentDownloads", r.MaxConcurrentDownloads, 1, 100)
 	v.checkProxy(r.Proxy)

@@ -19,10 +19,7 @@ func (v *validation) checkEvents(c *Cluster) {
 	if v.stated(field + ".dataDir") {
 		v.checkOwnDirectory(field+".dataDir", e.DataDir, "/var/lib/etcd-events")
 	}
-	root := c.Runtime.Root
-	if root == "" {
-		root = defaultRuntimeRoot
-	}
+	root := c.RuntimeOf(Host{}).Root
 	for _, other := range []struct{ field, dir string }{{"runtime.root", root}, {"etcd.dataDir", c.Etcd.DataDir}} {
 		if (within(e.DataDir, other.dir) || within(other.dir, e.DataDir)) && !v.hasProblem(field+".dataDir") {
 			v.say(field+".dataDir", "a directory beside it", "%s and %s, %s, are one in the other", e.DataDir,

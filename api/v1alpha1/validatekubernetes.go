@@ -97,10 +97,7 @@ func (v *validation) checkEtcd(c *Cluster) {
 	if v.stated("etcd.dataDir") {
 		v.checkOwnDirectory("etcd.dataDir", e.DataDir, "/var/lib/etcd")
 	}
-	root := c.Runtime.Root
-	if root == "" {
-		root = defaultRuntimeRoot
-	}
+	root := c.RuntimeOf(Host{}).Root
 	if within(e.DataDir, root) || within(root, e.DataDir) {
 		v.say("etcd.dataDir", "a directory beside it", "%s and runtime.root, %s, are one in the other", e.DataDir, root)
 	}

@@ -60,6 +60,8 @@ type Registry struct {
 	v1alpha1.Registry
 	// CAs are the certificates in the file that it names; PEM.
 	CAs []byte
+	// HostCAs is a file on hosts with more certificates that are trusted for it. It may come after the runtime.
+	HostCAs string
 	// Password to log in with; a secret.
 	Password string
 }

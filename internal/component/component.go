@@ -42,9 +42,6 @@ type Context struct {
 	Running bool
 	// RuntimeEndpoint is where the container runtime answers: "unix:///run/containerd/containerd.sock".
 	RuntimeEndpoint string
-	// RuntimeUnit is its unit of systemd: "containerd.service".
-	RuntimeUnit string
-
 	// Executor is the control plane from which the Kubernetes API is asked for the cluster, and API is how it reaches
 	// that.
 	Executor string
@@ -88,6 +85,11 @@ func (c Context) First(host string) []plan.Condition {
 		return nil
 	}
 	return c.Begin(host)
+}
+
+// Runtime is the container runtime that a host is to have.
+func (c Context) Runtime(h v1alpha1.Host) facts.ContainerRuntime {
+	return facts.RuntimeNamed(c.Cluster.RuntimeOf(h).Name)
 }
 
 // With are the hosts with a role that answered.

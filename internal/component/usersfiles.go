@@ -6,6 +6,7 @@ import (
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/cluster"
+	"github.com/kubewright/kubewright/internal/facts"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/files"
 	"github.com/kubewright/kubewright/internal/resource/systemd"
@@ -42,6 +43,6 @@ func DropIns(c *cluster.Cluster, h v1alpha1.Host, unit string) []files.File {
 
 // IsDropIn says whether a path is of one of those.
 func IsDropIn(c *cluster.Cluster, h v1alpha1.Host, path string) bool {
-	return (systemd.ReadsAtStart(c.Runtime.Name+".service", path) || systemd.ReadsAtStart(systemd.KubeletUnit, path)) &&
-		c.HasKubelet(h)
+	units := append(facts.RuntimeNamed(c.RuntimeOf(h).Name).Units(), systemd.KubeletUnit)
+	return c.HasKubelet(h) && slices.ContainsFunc(units, func(u string) bool { return systemd.ReadsAtStart(u, path) })
 }

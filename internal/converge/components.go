@@ -9,7 +9,6 @@ import (
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/component"
 	"github.com/kubewright/kubewright/internal/component/etcd"
-	"github.com/kubewright/kubewright/internal/component/runtime"
 	"github.com/kubewright/kubewright/internal/facts"
 	"github.com/kubewright/kubewright/internal/plan"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
@@ -61,8 +60,8 @@ func (w Input) context(b *bundle.Bundle) (component.Context, []plan.Finding) {
 	c := component.Context{
 		Cluster: w.Cluster, Hosts: w.Hosts, Leaving: w.Leaving, Restore: w.Restore, Begin: w.After, Bundle: now.bundle,
 		Ahead: now.ahead, Leaves: now.leaves, Restored: w.Restored,
-		Running:         w.running(),
-		RuntimeEndpoint: runtime.Endpoint(w.Cluster), RuntimeUnit: runtime.Unit(w.Cluster),
+		Running: w.running(),
+
 		Executor: executor(w.Cluster, w.Hosts),
 	}
 	if c.Executor != "" {

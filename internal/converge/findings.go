@@ -17,7 +17,7 @@ import (
 	"github.com/kubewright/kubewright/internal/component/etcd"
 	"github.com/kubewright/kubewright/internal/component/loadbalancer"
 	"github.com/kubewright/kubewright/internal/component/network"
-	"github.com/kubewright/kubewright/internal/component/runtime"
+	"github.com/kubewright/kubewright/internal/facts"
 	"github.com/kubewright/kubewright/internal/plan"
 	"github.com/kubewright/kubewright/internal/resource/container"
 	"github.com/kubewright/kubewright/internal/resource/credential"
@@ -314,8 +314,9 @@ func (v *seen) ofAPI(f *found, s Status) {
 			case p.State == Unhealthy:
 				f.fail(c.Host, p.name+": "+p.Why, seeLog(c.Host, p.name))
 			case p.State == Unknown:
+				unit := facts.RuntimeNamed(v.hosts[c.Host].Kubernetes.Runtime).Unit
 				f.fail(c.Host, "the state of "+p.name+" is unknown: "+p.Why,
-					"\"journalctl -u "+runtime.Unit(v.cluster)+"\" on the host shows the log of its container runtime")
+					"\"journalctl -u "+unit+"\" on the host shows the log of its container runtime")
 			}
 		}
 	}

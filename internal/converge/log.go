@@ -11,8 +11,8 @@ import (
 	"github.com/kubewright/kubewright/internal/component/addon/nodelocaldns"
 	"github.com/kubewright/kubewright/internal/component/loadbalancer"
 	"github.com/kubewright/kubewright/internal/component/monitoring"
-	"github.com/kubewright/kubewright/internal/component/runtime"
 	"github.com/kubewright/kubewright/internal/component/timesync"
+	"github.com/kubewright/kubewright/internal/facts"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/container"
 )
@@ -34,8 +34,12 @@ type LogOf struct {
 
 // unitsOf are components that are units of systemd.
 func unitsOf(c *cluster.Cluster) map[string]string {
-	units := map[string]string{"kubelet": kubeletUnit, strings.TrimSuffix(runtime.Unit(c), ".service"): runtime.Unit(c),
-		"endpoint": loadbalancer.Unit, "time": timesync.Unit}
+	units := map[string]string{"kubelet": kubeletUnit, "endpoint": loadbalancer.Unit, "time": timesync.Unit}
+	for _, h := range c.Hosts {
+		for _, unit := range facts.RuntimeNamed(c.RuntimeOf(h).Name).Units() {
+			units[strings.TrimSuffix(unit, ".service")] = unit
+		}
+	}
 	if c.Addons.NodeLocalDNS.Enabled {
 		units["dns-cache"] = nodelocaldns.Unit
 	}
@@ -58,7 +62,7 @@ func (s *Session) Log(ctx context.Context, of LogOf) (container.LogFound, error)
 	if err != nil {
 		return container.LogFound{}, err
 	}
-	report := container.LogReport{Name: name, Socket: runtime.Endpoint(s.o.Cluster), Lines: of.Lines,
+	report := container.LogReport{Name: name, Lines: of.Lines,
 		Previous: of.Previous, After: of.After}
 	found, err := client.Look(ctx, []resource.Report{report})
 	if err != nil {
@@ -84,7 +88,7 @@ func (s *Session) Logs(ctx context.Context, host string) ([]container.NamedLog, 
 	if err != nil {
 		return nil, err
 	}
-	report := container.LogsReport{Socket: runtime.Endpoint(s.o.Cluster), Lines: logLines}
+	report := container.LogsReport{Lines: logLines}
 	report.Units = append(slices.Sorted(maps.Values(unitsOf(s.o.Cluster))), packagedChrony)
 	found, err := client.Look(ctx, []resource.Report{report})
 	if err != nil {

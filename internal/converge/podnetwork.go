@@ -11,7 +11,6 @@ import (
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/agent"
 	"github.com/kubewright/kubewright/internal/component"
-	"github.com/kubewright/kubewright/internal/component/runtime"
 	"github.com/kubewright/kubewright/internal/event"
 	"github.com/kubewright/kubewright/internal/kube"
 	"github.com/kubewright/kubewright/internal/plan"
@@ -77,7 +76,7 @@ func (s *Session) tryPodNetwork(ctx context.Context, v *seen, first map[string]b
 		if !asked[name] {
 			return
 		}
-		report := container.PodReachReport{Socket: runtime.Endpoint(v.cluster), Restricted: v.tried.targets.Restricted}
+		report := container.PodReachReport{Restricted: v.tried.targets.Restricted}
 		for _, t := range v.podTargets(name) {
 			report.Targets = append(report.Targets, t.Target)
 		}

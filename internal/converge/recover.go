@@ -11,7 +11,6 @@ import (
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/component"
 	"github.com/kubewright/kubewright/internal/component/etcd"
-	"github.com/kubewright/kubewright/internal/component/runtime"
 	"github.com/kubewright/kubewright/internal/facts"
 	"github.com/kubewright/kubewright/internal/plan"
 )
@@ -177,7 +176,7 @@ func (s *Session) recovery(b *bundle.Bundle, name, host string) (etcd.RecoveryIn
 	}
 	keys, _ := keyState(c, hosts)
 	in := etcd.RecoveryInput{Input: etcd.Input{Context: component.Context{Cluster: c, Hosts: every, Bundle: b,
-		RuntimeEndpoint: runtime.Endpoint(c), Keys: keys}, Etcd: of}}
+		Keys: keys}, Etcd: of}}
 	again, err := etcd.MayRecover(in.Input, host)
 	if err != nil {
 		return in, EtcdRecovery{}, err

@@ -23,7 +23,6 @@ import (
 	"github.com/kubewright/kubewright/internal/component"
 	"github.com/kubewright/kubewright/internal/component/controlplane"
 	"github.com/kubewright/kubewright/internal/component/etcd"
-	"github.com/kubewright/kubewright/internal/component/runtime"
 	"github.com/kubewright/kubewright/internal/facts"
 	"github.com/kubewright/kubewright/internal/plan"
 	"github.com/kubewright/kubewright/internal/resource"
@@ -320,14 +319,14 @@ func (s *Session) endingSteps() []plan.Step {
 				Resources: []resource.Resource{
 					container.StaticPodsGone{Names: []string{"kube-controller-manager", "kube-scheduler",
 						"kube-apiserver"},
-						Dir: staticpod.Dir, Socket: runtime.Endpoint(c), AtOnce: true},
+						Dir: staticpod.Dir, AtOnce: true},
 				}})
 		}
 		if etcd.HasMember(c.MainEtcd(), every[name]) && k.Etcd.Restored != s.restoring.ID {
 			members = append(members, plan.Step{StepID: plan.StepID{Host: name, Name: facts.MainEtcd + etcd.Ends},
 				Resources: []resource.Resource{
 					container.StaticPodsGone{Names: []string{facts.MainEtcd}, Dir: staticpod.Dir,
-						Socket: runtime.Endpoint(c), AtOnce: true},
+						AtOnce: true},
 					files.SetAside{Path: c.Etcd.DataDir + "/member"},
 				}})
 		}

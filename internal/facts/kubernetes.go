@@ -34,6 +34,8 @@ type Kubernetes struct {
 	// Settings are the flags of its components that are fixed at cluster creation, by the names below; those that have
 	// none are left out.
 	Settings map[string]string `json:"settings,omitempty"`
+	// Runtime is the name of the container runtime that its kubelet uses; empty if there is none.
+	Runtime string `json:"runtime,omitempty"`
 	// RuntimeRoot is where the runtime that Kubewright set up has its images; empty if there is none.
 	RuntimeRoot string `json:"runtimeRoot,omitempty"`
 	// Joined says that its kubelet has credentials of its own that have not expired.

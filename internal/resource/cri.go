@@ -7,6 +7,9 @@ import (
 	cri "k8s.io/cri-api/pkg/apis/runtime/v1"
 )
 
+// RuntimeInUse stands for the endpoint that the machine's kubelet uses at the moment.
+const RuntimeInUse = ""
+
 // CRI are the machine's container runtimes, as kubelets know them: the part of the CRI
 // (k8s.io/cri-api/pkg/apis/runtime/v1) that resources use. An endpoint is where one listens:
 // "unix:///run/containerd/containerd.sock". What it says is not to be changed. One that does not answer is an error

@@ -19,7 +19,7 @@ import (
 func configuration(in component.Context, h v1alpha1.Host, f facts.Host) (string, error) {
 	own := common(in.Cluster)
 	maps.Copy(own, ofHost(f))
-	own["containerRuntimeEndpoint"] = in.RuntimeEndpoint // kubeadm puts it in from instance-config.yaml
+	own["containerRuntimeEndpoint"] = in.Runtime(h).Endpoint() // kubeadm puts it in from instance-config.yaml
 	maps.Copy(own, enforcement(in.Cluster))
 	if cache := in.Cluster.DNSCacheAddress(); cache.IsValid() { // not in common: nodes that join by kubeadm have none
 		own["clusterDNS"] = append([]string{cache.String()}, in.Cluster.ClusterDNS()...)

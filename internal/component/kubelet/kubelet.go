@@ -152,7 +152,7 @@ func resources(in component.Context, h v1alpha1.Host, f facts.Host, program file
 	written := []files.File{
 		files.NewFile(dir+"/config.yaml", config),
 		files.NewFile(dir+"/kubeadm-flags.env", environment(in.Cluster, h)),
-		files.NewFile("/etc/systemd/system/"+unit, service(in.RuntimeUnit, in.ToolsInPath())),
+		files.NewFile("/etc/systemd/system/"+unit, service(in.Runtime(h).Unit, in.ToolsInPath())),
 		files.NewFile(systemd.KubeadmDropIn,
 			dropIn(f, program, in.Cluster.Standalone(h))+in.Cluster.RuntimeSliceDirective()),
 	}
@@ -166,7 +166,8 @@ func resources(in component.Context, h v1alpha1.Host, f facts.Host, program file
 		// Pods that load modules mount it; without a kernel of its own a machine has none
 		files.Directory{Path: "/lib/modules"},
 		// "kubeadm upgrade" asks it for the runtime (GetNodeRegistration in cmd/kubeadm/app/util/config/cluster.go).
-		files.NewFile(dir+"/instance-config.yaml", fmt.Sprintf("containerRuntimeEndpoint: %q\n", in.RuntimeEndpoint)),
+		files.NewFile(dir+"/instance-config.yaml",
+			fmt.Sprintf("containerRuntimeEndpoint: %q\n", in.Runtime(h).Endpoint())),
 	}
 	var restart []resource.ID
 	for _, file := range append(written, component.DropIns(in.Cluster, h, unit)...) {

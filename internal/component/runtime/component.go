@@ -26,20 +26,20 @@ func packages(in component.Context, h v1alpha1.Host) []string {
 	if !needed(h) {
 		return nil
 	}
-	return engineOf(in.Cluster).packages(in.Hosts[h.Name])
+	return engineOf(in.Cluster, h).packages(in.Hosts[h.Name])
 }
 
 func probes(c *cluster.Cluster, h v1alpha1.Host) []resource.Probe {
 	if !needed(h) {
 		return nil
 	}
-	return engineOf(c).ensures
+	return engineOf(c, h).ensures
 }
 
 // reports are about the static Pods of control planes and etcd, which the runtime knows even while the API is down.
-func reports(c *cluster.Cluster, h v1alpha1.Host) []resource.Report {
+func reports(_ *cluster.Cluster, h v1alpha1.Host) []resource.Report {
 	if !slices.Contains(h.Roles, v1alpha1.ControlPlane) && !slices.Contains(h.Roles, v1alpha1.Etcd) {
 		return nil
 	}
-	return []resource.Report{container.StaticPodsReport{Socket: Endpoint(c)}}
+	return []resource.Report{container.StaticPodsReport{}}
 }

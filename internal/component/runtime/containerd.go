@@ -22,10 +22,9 @@ const (
 )
 
 // containerdEngine 2.4 and what goes with it.
-func containerdEngine() engine {
+func containerdEngine(r v1alpha1.Runtime) engine {
 	return engine{
-		socket: containerdSocket,
-		unit:   containerdUnit,
+		pods: containerdPods(),
 		packages: func(f facts.Host) []string {
 			if f.AppArmor {
 				// apparmor_parser loads the profile of containers; with it comes a Python
@@ -36,19 +35,17 @@ func containerdEngine() engine {
 		programs: []string{"runc", "containerd-shim-runc-v2", "containerd", "ctr", "crictl", "cni"},
 		resources: func(in component.Context, h v1alpha1.Host, pause string) []resource.Resource {
 			f := in.Hosts[h.Name]
-			config := files.NewFile(container.ConfigPath, containerdConfig(in.Cluster, f, pause))
+			config := files.NewFile(container.ConfigPath, containerdConfig(r, f, pause))
 			unit := files.NewFile("/etc/systemd/system/"+containerdUnit, containerdService(in, f))
 			list := []resource.Resource{
 				// containerd makes these itself, with these modes; here they stand so that they go with it.
-				files.Directory{Path: in.Cluster.Runtime.Root, Mode: 0o700, Purge: true},
+				files.Directory{Path: r.Root, Mode: 0o700, Purge: true},
 				files.Directory{Path: "/run/containerd", Mode: 0o711, Purge: true},
 				files.Directory{Path: "/run/nri", Mode: 0o700, Purge: true},
-				files.Directory{Path: "/etc/cni/net.d", Purge: true}, // network plugins put their configuration there
-				files.Directory{Path: "/var/lib/cni", Purge: true},   // and remember there which addresses Pods have
 				files.Directory{Path: "/etc/containerd"},
 			}
 			if rootMoves(in, h) {
-				list = append(list, container.RootMoved{To: in.Cluster.Runtime.Root, Pods: containerdPods(),
+				list = append(list, container.RootMoved{To: r.Root, Pods: containerdPods(),
 					Socket: "unix://" + containerdSocket})
 			}
 			list = append(append(list, config), registries(in.Cluster)...)
@@ -57,20 +54,15 @@ func containerdEngine() engine {
 			for _, file := range read {
 				list, restart = append(list, file), append(restart, file.ID())
 			}
-			return append(list,
-				files.NewFile("/etc/crictl.yaml", crictlConfig),
-				unit,
-				systemd.Unit{Name: containerdUnit, Active: true, Enabled: true, RestartOn: restart},
-				podNetwork(in),
-				containerdPods(),
-			)
+			return append(list, unit,
+				systemd.Unit{Name: containerdUnit, Active: true, Enabled: true, RestartOn: restart})
 		},
 		ensures: []resource.Probe{
 			systemd.UnitActive{Name: containerdUnit},
 			container.RuntimeAnswers{Name: "containerd", Socket: "unix://" + containerdSocket},
 		},
-		images: func(in component.Context, images []containerd.Image) resource.Resource {
-			return containerd.Images{Images: images, Socket: containerdSocket, Root: in.Cluster.Runtime.Root}
+		images: func(_ component.Context, _ v1alpha1.Host, images []containerd.Image) resource.Resource {
+			return containerd.Images{Images: images, Socket: containerdSocket, Root: r.Root}
 		},
 	}
 }
@@ -78,8 +70,7 @@ func containerdEngine() engine {
 func containerdPods() container.Pods {
 	return container.Pods{
 		Kubelet: kubeletUnit, Runtime: containerdUnit,
-		Remove: []string{bundle.ProgramPath("crictl"), "--runtime-endpoint",
-			"unix://" + containerdSocket, "--timeout", "2m", "rmp", "--all", "--force"},
+		Remove:     removePods(facts.RuntimeNamed(v1alpha1.Containerd)),
 		Tasks:      "/run/containerd/io.containerd.runtime.v2.task/k8s.io",
 		Mounts:     []string{kubeletRoot, "/run/containerd"},
 		Namespaces: "/run/netns/cni-", // pkg/netns of containerd
@@ -87,16 +78,10 @@ func containerdPods() container.Pods {
 	}
 }
 
-const crictlConfig = `# Kubewright wrote this, and writes it again when it is changed here.
-runtime-endpoint: unix://` + containerdSocket + `
-image-endpoint: unix://` + containerdSocket + `
-timeout: 10
-`
-
 // containerdConfig is config.toml in the version that containerd 2.4 has (docs/man/containerd-config.toml.5.md). What
 // it leaves out is as containerd has it; users may add to it in /etc/containerd/conf.d, which is named in it:
 // containerd reads no other by itself then.
-func containerdConfig(c *cluster.Cluster, f facts.Host, pause string) string {
+func containerdConfig(r v1alpha1.Runtime, f facts.Host, pause string) string {
 	var b strings.Builder
 	line := func(format string, args ...any) { fmt.Fprintf(&b, format+"\n", args...) }
 	line(
@@ -104,7 +89,7 @@ func containerdConfig(c *cluster.Cluster, f facts.Host, pause string) string {
 			"or put more into /etc/containerd/conf.d.")
 	line("version = 4")
 	line(`imports = ["/etc/containerd/conf.d/*.toml"]`)
-	line("root = %s", quote(c.Runtime.Root))
+	line("root = %s", quote(r.Root))
 	line("# It is for installing programs by containerd, below /opt.")
 	line(`disabled_plugins = ["io.containerd.internal.v1.opt"]`)
 	line("\n[plugins.%s]", quote("io.containerd.cri.v1.images")+".pinned_images")
@@ -128,7 +113,7 @@ func containerdConfig(c *cluster.Cluster, f facts.Host, pause string) string {
 	line(`conf_dir = "/etc/cni/net.d"`)
 	// the CRI's own key would make it pull in the old way
 	line("\n[plugins.%s]", quote("io.containerd.transfer.v1.local"))
-	line("max_concurrent_downloads = %d", c.Runtime.MaxConcurrentDownloads)
+	line("max_concurrent_downloads = %d", r.MaxConcurrentDownloads)
 	line("config_path = %s", quote(registriesDir))
 	return b.String()
 }

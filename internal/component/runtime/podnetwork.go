@@ -3,7 +3,9 @@ package runtime
 import (
 	"github.com/kubewright/kubewright/internal/bundle"
 	"github.com/kubewright/kubewright/internal/component"
+	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/container"
+	"github.com/kubewright/kubewright/internal/resource/files"
 )
 
 // What the kubelet is on a host, wherever it comes from.
@@ -25,4 +27,11 @@ func podNetwork(in component.Context) container.PodNetwork {
 		n.Chains = append(n.Chains, one.Chains...)
 	}
 	return n
+}
+
+// cniDirectories are where network plugins put their configuration, and remember which addresses Pods have.
+func cniDirectories() []resource.Resource {
+	return []resource.Resource{
+		files.Directory{Path: "/etc/cni/net.d", Purge: true}, files.Directory{Path: "/var/lib/cni", Purge: true},
+	}
 }

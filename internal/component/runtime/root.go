@@ -12,7 +12,7 @@ import (
 // rootMoves says whether a host has its images and containers elsewhere than the cluster file says.
 func rootMoves(in component.Context, h v1alpha1.Host) bool {
 	root := in.Hosts[h.Name].Kubernetes.RuntimeRoot
-	return root != "" && root != in.Cluster.Runtime.Root
+	return in.Runtime(h).Name == v1alpha1.Containerd && root != "" && root != in.Cluster.RuntimeOf(h).Root
 }
 
 // stoppedByMove is what has to be healthy again before the next host moves. What a host does not run yet comes later.
@@ -38,5 +38,5 @@ func moveWarning(in component.Context, h v1alpha1.Host) plan.Finding {
 	return plan.Finding{Host: h.Name, Careful: true, Message: fmt.Sprintf(
 		"runtime.root moves from %s to %s: all Pods of a host stop, without a drain, while its images are copied, "+
 			"and then start again there. What containers wrote outside of volumes is lost",
-		in.Hosts[h.Name].Kubernetes.RuntimeRoot, in.Cluster.Runtime.Root)}
+		in.Hosts[h.Name].Kubernetes.RuntimeRoot, in.Cluster.RuntimeOf(h).Root)}
 }

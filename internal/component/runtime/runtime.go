@@ -8,12 +8,15 @@ import (
 	"slices"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/bundle"
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/component"
 	"github.com/kubewright/kubewright/internal/facts"
 	"github.com/kubewright/kubewright/internal/plan"
 	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/container"
 	"github.com/kubewright/kubewright/internal/resource/container/containerd"
+	"github.com/kubewright/kubewright/internal/resource/files"
 )
 
 // Step and Images are the names of the steps on each host.
@@ -24,26 +27,29 @@ const (
 
 // engine is a container runtime.
 type engine struct {
-	// socket it listens to kubelets at.
-	socket string
-	// unit of systemd that it is.
-	unit string
 	// packages of the distribution that it needs on a host, by Debian's names.
 	packages func(facts.Host) []string
 	// programs of the bundle that make it up, in the order in which they come.
 	programs []string
-	// resources are what it is on a host, after its binaries.
+	// resources are what it is on a host, after its binaries and what all runtimes have.
 	resources func(in component.Context, h v1alpha1.Host, pause string) []resource.Resource
+	// pods are what it runs for the kubelet.
+	pods container.Pods
 	// ensures is what has to be healthy then.
 	ensures []resource.Probe
+	// findings are what it cannot do on a host, or what upstream does not support; may be nil.
+	findings func(in component.Context, h v1alpha1.Host) []plan.Finding
 	// images are loaded into it.
-	images func(in component.Context, images []containerd.Image) resource.Resource
+	images func(in component.Context, h v1alpha1.Host, images []containerd.Image) resource.Resource
 }
 
-// engineOf is the engine that the cluster file names. It was checked to name one.
-func engineOf(c *cluster.Cluster) engine {
-	engines := map[string]func() engine{"containerd": containerdEngine}
-	return engines[c.Runtime.Name]()
+// engineOf is the engine that the cluster file names for a host. It was checked to name one.
+func engineOf(c *cluster.Cluster, h v1alpha1.Host) engine {
+	engines := map[string]func(v1alpha1.Runtime) engine{
+		v1alpha1.Containerd: containerdEngine,
+	}
+	r := c.RuntimeOf(h)
+	return engines[r.Name](r)
 }
 
 // needed says whether anything runs in containers on a host: a load balancer is a service of its own.
@@ -53,29 +59,35 @@ func needed(h v1alpha1.Host) bool {
 
 // Steps are two steps for each host that answered and carries containers, and what blocks them.
 func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
-	e := engineOf(in.Cluster)
-	programs, pause, problems := parts(in, e)
-	if len(problems) > 0 {
-		return nil, problems
-	}
 	var steps []plan.Step
+	var problems []plan.Finding
 	for _, h := range in.Cluster.Hosts {
 		f, answered := in.Hosts[h.Name]
 		if !answered || !needed(h) {
 			continue
 		}
+		e := engineOf(in.Cluster, h)
+		programs, pause, lacking := parts(in, e)
+		if len(lacking) > 0 {
+			return nil, lacking
+		}
+		if e.findings != nil {
+			problems = append(problems, e.findings(in, h)...)
+		}
 		id := plan.StepID{Host: h.Name, Name: Step}
 		s := plan.Step{
 			StepID: id, Group: cluster.GroupOf(h),
-			Resources: slices.Concat(programs, e.resources(in, h, pause)), Ensures: e.ensures,
-			Needs: []plan.Goal{component.Prepared(h.Name)},
+			Resources: slices.Concat(programs, cniDirectories(), e.resources(in, h, pause),
+				[]resource.Resource{crictlConfig(in.Runtime(h)), podNetwork(in), e.pods}),
+			Ensures: e.ensures,
+			Needs:   []plan.Goal{component.Prepared(h.Name)},
 		}
 		if rootMoves(in, h) {
 			s.Restarts, problems = stoppedByMove(in, h), append(problems, moveWarning(in, h))
 		}
 		load := plan.Step{
 			StepID:    plan.StepID{Host: h.Name, Name: Images},
-			Resources: []resource.Resource{e.images(in, imagesOf(in, h))},
+			Resources: []resource.Resource{e.images(in, h, imagesOf(in, h))},
 			Requires:  []plan.Condition{plan.After(id)},
 			Provides:  []plan.Goal{component.Images(h.Name)},
 		}
@@ -115,4 +127,16 @@ func parts(in component.Context, e engine) (programs []resource.Resource, pause 
 		lacks("image pause")
 	}
 	return programs, image.Name, problems
+}
+
+func crictlConfig(r facts.ContainerRuntime) files.File {
+	return files.NewFile(container.CrictlConfig, fmt.Sprintf(
+		"# Kubewright wrote this, and writes it again when it is changed here.\n"+
+			"runtime-endpoint: %s\nimage-endpoint: %[1]s\ntimeout: 10\n", r.Endpoint()))
+}
+
+// removePods is the command that has a runtime stop and remove all Pods.
+func removePods(r facts.ContainerRuntime) []string {
+	return []string{bundle.ProgramPath("crictl"), "--runtime-endpoint", r.Endpoint(), "--timeout", "2m",
+		"rmp", "--all", "--force"}
 }

@@ -1,9 +1,11 @@
 package container
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
+	"os"
 	"strings"
 	"sync"
 	"time"
@@ -14,6 +16,7 @@ import (
 	"google.golang.org/grpc/status"
 	cri "k8s.io/cri-api/pkg/apis/runtime/v1"
 
+	"github.com/kubewright/kubewright/internal/facts"
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
@@ -74,6 +77,9 @@ func (l *Local) Close() {
 // askCRI asks a runtime one question.
 func askCRI[Q, A any](ctx context.Context, l *Local, endpoint string, ask func(cri.RuntimeServiceClient,
 	context.Context, Q, ...grpc.CallOption) (A, error), q Q) (A, error) {
+	if endpoint == resource.RuntimeInUse {
+		endpoint = endpointInUse()
+	}
 	c, err := l.Conn(endpoint)
 	if err != nil {
 		var none A
@@ -84,6 +90,15 @@ func askCRI[Q, A any](ctx context.Context, l *Local, endpoint string, ask func(c
 		return a, CRIError{endpoint, err}
 	}
 	return a, nil
+}
+
+// endpointInUse is looked up for each question: a machine may change its runtime between two.
+func endpointInUse() string {
+	named := func(path string) string {
+		config, _ := os.ReadFile(path) // a machine without it names none
+		return NamedIn(config)
+	}
+	return facts.RuntimeNamed(cmp.Or(named(KubeletConfig), named(CrictlConfig))).Endpoint()
 }
 
 // CRIError is why a runtime did not answer as it was asked.

@@ -1,6 +1,7 @@
 package fake
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -35,7 +36,7 @@ type runtimes struct{ m *Machine }
 func (r runtimes) at(ctx context.Context, endpoint string) (*Runtime, error) {
 	r.m.mu.Lock()
 	defer r.m.mu.Unlock()
-	at := r.m.runtimes[endpoint]
+	at := r.m.runtimes[cmp.Or(endpoint, "unix:///run/containerd/containerd.sock")]
 	switch {
 	case ctx.Err() != nil:
 		return nil, ctx.Err()

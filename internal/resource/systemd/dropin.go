@@ -13,6 +13,9 @@ func ReadsAtStart(unit, file string) bool {
 	dropIns := "/etc/systemd/system/" + unit + ".d/*.conf"
 	patterns := map[string][]string{
 		"containerd.service": {dropIns, "/etc/containerd/conf.d/*.toml"},
+		"crio.service":       {dropIns, "/etc/crio/crio.conf.d/*"},
+		"docker.service":     {dropIns},
+		"cri-docker.service": {dropIns},
 		KubeletUnit:          {dropIns, "/etc/default/kubelet", "/etc/sysconfig/kubelet"},
 	}
 	return file != KubeadmDropIn && slices.ContainsFunc(patterns[unit], func(pattern string) bool {
