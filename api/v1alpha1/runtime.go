@@ -30,3 +30,21 @@ func (c *Cluster) RuntimeOf(h Host) Runtime {
 	r.Root = cmp.Or(h.Runtime.Root, r.Root, defaultRoot(r.Name))
 	return r
 }
+
+func (v *validation) checkHostRuntimes(c *Cluster) {
+	for i, h := range v.hosts {
+		if h.Runtime == (HostRuntime{}) || i > 0 && v.fields[i] == v.fields[i-1] {
+			continue
+		}
+		field, r := v.fields[i]+".runtime", c.RuntimeOf(h)
+		oneOf(v, field+".name", h.Runtime.Name, "containerd", "cri-o", "docker")
+		if h.Runtime.Root != "" {
+			v.checkOwnDirectory(field+".root", r.Root, defaultRoot(r.Name))
+		}
+		for _, dir := range []string{c.Etcd.DataDir, c.Etcd.Events.DataDir} {
+			if dir != "" && (within(dir, r.Root) || within(r.Root, dir)) && !v.hasProblem(field+".root") {
+				v.say(field+".root", "a directory beside it", "%s and etcd's %s are one in the other", r.Root, dir)
+			}
+		}
+	}
+}

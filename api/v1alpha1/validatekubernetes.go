@@ -102,6 +102,7 @@ func (v *validation) checkEtcd(c *Cluster) {
 		v.say("etcd.dataDir", "a directory beside it", "%s and runtime.root, %s, are one in the other", e.DataDir, root)
 	}
 	v.checkEvents(c)
+	v.checkHostRuntimes(c)
 	all := etcdPorts(c.Etcd)
 	v.checkEtcdPorts(c, all...)
 	if c.Etcd.Events.Wanted() {

@@ -106,7 +106,7 @@ func (g *gathering) kubernetes() facts.Kubernetes {
 	if server := serverOf(g.content("/etc/kubernetes/admin.conf")); server != "" {
 		k.Settings[facts.Endpoint] = server
 	}
-	k.Runtime = container.NamedIn(g.content(container.KubeletConfig))
+	k.Runtime = container.InUse(g.content)
 	k.RuntimeRoot = container.RootIn(g.content(container.ConfigPath))
 	k.Etcd = g.etcd(facts.MainEtcd, of[facts.MainEtcd])
 	k.Events = g.etcd(facts.EventsEtcd, of[facts.EventsEtcd])

@@ -87,11 +87,6 @@ func (c Context) First(host string) []plan.Condition {
 	return c.Begin(host)
 }
 
-// Runtime is the container runtime that a host is to have.
-func (c Context) Runtime(h v1alpha1.Host) facts.ContainerRuntime {
-	return facts.RuntimeNamed(c.Cluster.RuntimeOf(h).Name)
-}
-
 // With are the hosts with a role that answered.
 func (c Context) With(role v1alpha1.Role) []v1alpha1.Host { return c.Answered(c.Cluster.With(role)) }
 
@@ -127,10 +122,11 @@ func Serves(f facts.Host) bool {
 // static Pods as their manifests say. It is restarted last then, since after a restart it does that no more until an
 // API server lets it in, at the address and by the certificate that it is to have. A newer kubelet must not come before
 // its API server either. One that becomes of another minor version comes last whatever its static Pods do: they may be
-// restarting, after an interrupted upgrade.
+// restarting, after an interrupted upgrade. So does one whose runtime changes last.
 func (c Context) ManagesPods(h v1alpha1.Host) bool {
 	k := c.Hosts[h.Name].Kubernetes
-	return k.Kubelet && (c.olderKubelet(h) || k.API && slices.Contains(h.Roles, v1alpha1.ControlPlane))
+	return k.Kubelet && (c.olderKubelet(h) || c.ChangesRuntimeLast(h) ||
+		k.API && slices.Contains(h.Roles, v1alpha1.ControlPlane))
 }
 
 // ControlPlanePods are the static Pods of a control plane; etcd stays until it has left its cluster.

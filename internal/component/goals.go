@@ -21,12 +21,13 @@ var (
 	APIPath       = onHost("path to the API")         // loadbalancer, on nodes that have not joined
 	APIPort       = onHost("free port of the API")    // loadbalancer, on VRRP hosts
 	StaticPods    = onHost("kubelet for static Pods") // kubelet, unless it runs them already
-	Drained       = onHost("drained node")            // node, where its kubelet is to be of another minor version
+	Drained       = onHost("drained node")            // node, for another minor version or runtime
 	Kubelet       = onHost("kubelet")                 // kubelet
-	PodsRestarted = onHost("restarted static Pods")   // kubelet, where it becomes of another minor version
+	PodsRestarted = onHost("restarted static Pods")   // kubelet of another minor version; runtime that changes
 	APIServer     = onHost("API server")              // controlplane
 	APIServerGone = onHost("API server stopped")      // leave
 
+	RuntimeChanged  = onHost("new container runtime")    // runtime, where it changes
 	DNSCacheAddress = onHost("address of the DNS cache") // nodelocaldns, until the kubelet hands it out
 )
 

@@ -103,8 +103,8 @@ const (
 
 // roomDirs are those that the node software fills, on some clusters on file systems of their own. The first that is
 // there has the file system that kubelets look after.
-func (v *surveyed) roomDirs() []string {
-	dirs := []string{"/var/lib/kubelet", "/var/lib", "/var", "/", v.cluster.Runtime.Root}
+func (v *surveyed) roomDirs(h v1alpha1.Host) []string {
+	dirs := []string{"/var/lib/kubelet", "/var/lib", "/var", "/", v.cluster.RuntimeOf(h).Root}
 	for _, e := range v.cluster.EtcdClusters() {
 		dirs = append(dirs, e.DataDir)
 	}
@@ -166,7 +166,7 @@ func (s *Session) survey(ctx context.Context, noPlan string, besides ...resource
 // measures are what is to be measured on a host.
 func (v *surveyed) measures(h v1alpha1.Host) []resource.Report {
 	reports := []resource.Report{
-		kernel.RoomReport{Dirs: v.roomDirs()}, kernel.ListenersReport{},
+		kernel.RoomReport{Dirs: v.roomDirs(h)}, kernel.ListenersReport{},
 		kernel.NameServersReport{Servers: v.hosts[h.Name].NameServers, Name: askedName, Limit: nameTime},
 		kernel.PathsReport{To: v.others(h)}, kernel.ConflictsReport{Own: append(addressesOf(h), v.free(h)...),
 			Wait: arpTime},

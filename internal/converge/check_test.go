@@ -264,7 +264,8 @@ func TestSyncOf(t *testing.T) {
 	if got := m.surveyed.syncs(m.cluster.Hosts[0]); len(got) != 1 || got[0].Limit != syncTime {
 		t.Errorf("before there is a cluster: %+v", got)
 	}
-	if got := m.roomDirs(); !slices.Contains(got, "/data/etcd") || !slices.Contains(got, "/var/lib/containerd") {
+	if got := m.roomDirs(m.cluster.Hosts[0]); !slices.Contains(got, "/data/etcd") ||
+		!slices.Contains(got, "/var/lib/containerd") {
 		t.Errorf("room is looked for in %q", got)
 	}
 }
@@ -398,7 +399,7 @@ func TestDisksOfEvents(t *testing.T) {
 	if !slices.Equal(got, want) {
 		t.Errorf("it says %q; want %q", got, want)
 	}
-	if got := m.roomDirs(); !slices.Contains(got, "/data/events") {
+	if got := m.roomDirs(m.cluster.Hosts[0]); !slices.Contains(got, "/data/events") {
 		t.Errorf("room is looked for in %q", got)
 	}
 }

@@ -197,7 +197,7 @@ func (v *surveyed) room(h v1alpha1.Host, _ facts.Host) []Check {
 		free := float64(r.Free) / float64(r.Size)
 		value := fmt.Sprintf("%s of %s free in %s", units.BytesSize(float64(r.Free)), units.BytesSize(float64(r.Size)),
 			r.Dir)
-		kubelet := i == 0 || r.Dir == v.cluster.Runtime.Root // which kubelets look after
+		kubelet := i == 0 || r.Dir == v.cluster.RuntimeOf(h).Root // which kubelets look after
 		remedy := "Free disk space: old logs, unused images (\"crictl rmi --prune\"), leftovers"
 		switch {
 		case r.ReadOnly && (i == 0 || r.Dir != "/"): // systems that never change have such a root

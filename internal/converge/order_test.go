@@ -226,6 +226,11 @@ func topologies(t *testing.T) map[string]recorded {
 	for name := range beside {
 		oldMembers[name].Manifests["etcd.yaml"] = "registry.k8s.io/etcd:3.7.1-0"
 	}
+	onDocker := running(plane, beside)
+	for name, k := range onDocker {
+		k.Runtime, k.Kubelet, k.KubeletVersion = v1alpha1.Docker, true, "v1.37.1"
+		onDocker[name] = k
+	}
 	fourth := "- {name: cp4, address: 10.0.0.14, roles: [control-plane]}\n"
 	return map[string]recorded{
 		"one host": {
@@ -238,11 +243,12 @@ func topologies(t *testing.T) map[string]recorded {
 			"- {name: lb1, address: 10.0.0.41, roles: [loadbalancer]}\n" +
 			"- {name: lb2, address: 10.0.0.42, roles: [loadbalancer]}\n" +
 			"endpoint: {kind: keepalived, address: 10.0.0.100}\n"},
-		"dedicated etcd hosts":               {file: apartFile},
-		"etcd for events on dedicated hosts": {file: apartFile + "etcd: {events: {hosts: [e1, e2, e3]}}\n"},
-		"external etcd":                      {file: externalEtcdFile(t)},
-		"standalone control planes":          {file: aloneFile},
-		"running, nothing changes":           {file: threeAndTwo, is: running(plane, beside)},
+		"dedicated etcd hosts":                    {file: apartFile},
+		"etcd for events on dedicated hosts":      {file: apartFile + "etcd: {events: {hosts: [e1, e2, e3]}}\n"},
+		"external etcd":                           {file: externalEtcdFile(t)},
+		"standalone control planes":               {file: aloneFile},
+		"running, Docker gives way to containerd": {file: threeAndTwo, is: onDocker},
+		"running, nothing changes":                {file: threeAndTwo, is: running(plane, beside)},
 		"running, hosts are added": {file: threeAndTwo + fourth +
 			"- {name: cp5, address: 10.0.0.15, roles: [control-plane]}\n" +
 			"- {name: w3, address: 10.0.0.23, roles: [worker]}\n", is: running(plane, beside)},
@@ -393,6 +399,33 @@ func TestOrderWithCalico(t *testing.T) {
 			steps, _ := Standard(b)(w)
 			if err := plan.Check(steps, groups(w.Cluster)); err != nil {
 				t.Errorf("%s, %s: %v", name, how, err)
+			}
+		}
+	}
+}
+
+// Runtimes change beside every other change, whichever kubelets are down, and never on hosts that count as unhealthy
+// only for that.
+func TestOrderWhileRuntimesChange(t *testing.T) {
+	for name, r := range topologies(t) {
+		for _, down := range []string{"", "cp1", "e1", "w1"} {
+			for _, r.stage = range []rotation.Stage{"", rotation.Issued} {
+				w := r.wish(t)
+				for host := range r.is {
+					if f, there := w.Hosts[host]; there {
+						f.Kubernetes.Runtime, f.Kubernetes.Kubelet = v1alpha1.Docker, host != down
+						w.Hosts[host] = f
+					}
+				}
+				steps, _ := Standard(everything())(w)
+				if err := plan.Check(steps, groups(w.Cluster)); err != nil {
+					t.Errorf("%s, %q down, keys %q: %v", name, down, r.stage, err)
+				}
+				for _, s := range steps {
+					if _, runs := r.is[s.Host]; runs && s.Name == "container runtime" && len(s.Ensures) > 0 {
+						t.Errorf("%s: %s ensures %v", name, s.StepID, s.Ensures)
+					}
+				}
 			}
 		}
 	}

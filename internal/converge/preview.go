@@ -70,9 +70,9 @@ func (s *Session) askFor(ctx context.Context, reports map[string][]resource.Repo
 // another minor version.
 func (v preview) reports() map[string][]resource.Report {
 	c, all := v.Cluster, map[string][]resource.Report{}
-	for name, f := range v.Hosts {
-		if is := f.Kubernetes.KubeletVersion; is != "" && v.to != "" && is != v.to {
-			all[name] = append(all[name], kernel.RoomReport{Dirs: []string{c.Runtime.Root}})
+	for _, h := range c.Hosts {
+		if is := v.Hosts[h.Name].Kubernetes.KubeletVersion; is != "" && v.to != "" && is != v.to {
+			all[h.Name] = append(all[h.Name], kernel.RoomReport{Dirs: []string{c.RuntimeOf(h).Root}})
 		}
 	}
 	if !slices.ContainsFunc(v.servers(), func(s server) bool { return s.behaves < minor(v.to) }) {

@@ -201,7 +201,7 @@ func (s *Session) Plan(ctx context.Context) (*plan.Plan, error) {
 		in.Found[a.host] = a.Difference
 	}
 	s.toInstall = s.lookForPrerequisites(ctx, hosts)
-	in.Problems = slices.Concat(in.Problems, s.toInstall, s.lookForPolicies(ctx))
+	in.Problems = slices.Concat(in.Problems, s.toInstall, s.lookForPolicies(ctx), s.runtimeUsers(ctx, hosts))
 	p, err := plan.Make(in)
 	if err == nil {
 		s.wayBack = healthyLast(p)

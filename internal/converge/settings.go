@@ -10,6 +10,7 @@ import (
 	"github.com/kubewright/kubewright/internal/bundle"
 	"github.com/kubewright/kubewright/internal/component"
 	"github.com/kubewright/kubewright/internal/component/network"
+	"github.com/kubewright/kubewright/internal/component/runtime"
 	"github.com/kubewright/kubewright/internal/plan"
 )
 
@@ -18,8 +19,8 @@ func (w Input) settingsOnTheWay(c component.Context, wanted *bundle.Bundle) []pl
 	list := settings(c, wanted)
 	others, _ := w.via(wanted) // the stage says which is missing
 	for _, b := range append([]*bundle.Bundle{wanted}, others...) {
-		if b != c.Bundle { // of that one, the network says so itself
-			list = append(list, network.Lacking(c.Cluster, b)...)
+		if b != c.Bundle { // of that one, components say so themselves
+			list = slices.Concat(list, network.Lacking(c.Cluster, b), runtime.Lacking(c.Cluster, b))
 		}
 	}
 	if c.Ahead != nil { // all but control planes is of the older version for a while, and these behave as it

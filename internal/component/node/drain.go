@@ -9,7 +9,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
 )
 
-// drain empties a node whose kubelet is to be of another minor version. Nothing else restarts meanwhile: without a
+// drain empties a node for another minor version or container runtime. Nothing else restarts meanwhile: without a
 // controller manager or kube-proxy, Services go on sending requests to Pods that are gone. The node counts as
 // disrupted until its new kubelet has brought it back.
 func drain(in component.Context, h v1alpha1.Host) plan.Step {
@@ -17,9 +17,11 @@ func drain(in component.Context, h v1alpha1.Host) plan.Step {
 		StepID: plan.StepID{Host: in.Executor, Name: "drain " + h.Name}, Group: cluster.GroupOf(h),
 		Resources: []resource.Resource{kubeapi.Drain{API: in.API, Node: h.Name, Returns: true}},
 		Needs:     append(in.Settled(h), component.Access, component.Networked, component.Images(h.Name)),
-		Requires:  in.UnreachableControlPlanes(),
 		Provides:  []plan.Goal{component.Drained(h.Name)},
 		Until:     plan.StepID{Host: in.Executor, Name: StepOf(h.Name)},
+	}
+	if in.Outdated(h) {
+		s.Requires = in.UnreachableControlPlanes()
 	}
 	if h.Name != in.Executor {
 		s.About = h.Name

@@ -30,6 +30,9 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 			continue
 		}
 		node := kubeapi.Node{API: in.API, Name: h.Name, Labels: Labels(h), Taints: taints(h)}
+		if in.ChangesRuntime(h) {
+			node.Runtime = in.Runtime(h).Name
+		}
 		if in.Drains(h) {
 			node.Kubelet = semver.MajorMinor(in.Bundle.Kubernetes)
 			steps = append(steps, drain(in, h))

@@ -26,14 +26,14 @@ func packages(in component.Context, h v1alpha1.Host) []string {
 	if !needed(h) {
 		return nil
 	}
-	return engineOf(in.Cluster, h).packages(in.Hosts[h.Name])
+	return engineOf(in.Cluster.RuntimeOf(h)).packages(in.Hosts[h.Name])
 }
 
 func probes(c *cluster.Cluster, h v1alpha1.Host) []resource.Probe {
 	if !needed(h) {
 		return nil
 	}
-	return engineOf(c, h).ensures
+	return engineOf(c.RuntimeOf(h)).ensures
 }
 
 // reports are about the static Pods of control planes and etcd, which the runtime knows even while the API is down.

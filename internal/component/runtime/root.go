@@ -12,11 +12,12 @@ import (
 // rootMoves says whether a host has its images and containers elsewhere than the cluster file says.
 func rootMoves(in component.Context, h v1alpha1.Host) bool {
 	root := in.Hosts[h.Name].Kubernetes.RuntimeRoot
-	return in.Runtime(h).Name == v1alpha1.Containerd && root != "" && root != in.Cluster.RuntimeOf(h).Root
+	return in.Runtime(h).Name == v1alpha1.Containerd && !in.ChangesRuntime(h) &&
+		root != "" && root != in.Cluster.RuntimeOf(h).Root
 }
 
-// stoppedByMove is what has to be healthy again before the next host moves. What a host does not run yet comes later.
-func stoppedByMove(in component.Context, h v1alpha1.Host) []plan.Goal {
+// stoppedWithPods has to be healthy again before the next host's turn. What a host does not run yet comes later.
+func stoppedWithPods(in component.Context, h v1alpha1.Host) []plan.Goal {
 	f := in.Hosts[h.Name]
 	var goals []plan.Goal
 	if f.Kubernetes.KubeletVersion != "" {

@@ -44,11 +44,10 @@ type engine struct {
 }
 
 // engineOf is the engine that the cluster file names for a host. It was checked to name one.
-func engineOf(c *cluster.Cluster, h v1alpha1.Host) engine {
+func engineOf(r v1alpha1.Runtime) engine {
 	engines := map[string]func(v1alpha1.Runtime) engine{
 		v1alpha1.Containerd: containerdEngine,
 	}
-	r := c.RuntimeOf(h)
 	return engines[r.Name](r)
 }
 
@@ -57,16 +56,18 @@ func needed(h v1alpha1.Host) bool {
 	return slices.ContainsFunc(h.Roles, func(r v1alpha1.Role) bool { return r != v1alpha1.LoadBalancer })
 }
 
-// Steps are two steps for each host that answered and carries containers, and what blocks them.
+// Steps are those of each host that answered and carries containers, and what blocks them.
 func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
+	if lacking := Lacking(in.Cluster, in.Bundle); lacking != nil {
+		return nil, lacking
+	}
 	var steps []plan.Step
 	var problems []plan.Finding
 	for _, h := range in.Cluster.Hosts {
-		f, answered := in.Hosts[h.Name]
-		if !answered || !needed(h) {
+		if _, answered := in.Hosts[h.Name]; !answered || !needed(h) {
 			continue
 		}
-		e := engineOf(in.Cluster, h)
+		e := engineOf(in.Cluster.RuntimeOf(h))
 		programs, pause, lacking := parts(in, e)
 		if len(lacking) > 0 {
 			return nil, lacking
@@ -74,32 +75,23 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 		if e.findings != nil {
 			problems = append(problems, e.findings(in, h)...)
 		}
-		id := plan.StepID{Host: h.Name, Name: Step}
 		s := plan.Step{
-			StepID: id, Group: cluster.GroupOf(h),
-			Resources: slices.Concat(programs, cniDirectories(), e.resources(in, h, pause),
-				[]resource.Resource{crictlConfig(in.Runtime(h)), podNetwork(in), e.pods}),
-			Ensures: e.ensures,
-			Needs:   []plan.Goal{component.Prepared(h.Name)},
+			StepID: plan.StepID{Host: h.Name, Name: Step}, Group: cluster.GroupOf(h),
+			Resources: slices.Concat(programs, cniDirectories(), e.resources(in, h, pause)), Ensures: e.ensures,
+			Needs: []plan.Goal{component.Prepared(h.Name)},
 		}
-		if rootMoves(in, h) {
-			s.Restarts, problems = stoppedByMove(in, h), append(problems, moveWarning(in, h))
+		if in.ChangesRuntime(h) {
+			s, problems = changeStep(in, h, s), append(problems, changeFinding(in, h))
+		} else if rootMoves(in, h) {
+			s.Restarts, problems = stoppedWithPods(in, h), append(problems, moveWarning(in, h))
 		}
-		load := plan.Step{
-			StepID:    plan.StepID{Host: h.Name, Name: Images},
-			Resources: []resource.Resource{e.images(in, h, imagesOf(in, h))},
-			Requires:  []plan.Condition{plan.After(id)},
-			Provides:  []plan.Goal{component.Images(h.Name)},
+		s.Resources = append(s.Resources, crictlConfig(in.Runtime(h)), podNetwork(in), e.pods)
+		steps = append(steps, s)
+		if !in.ChangesRuntime(h) {
+			steps = append(steps, imagesStep(in, h, e, plan.After(s.StepID)))
+		} else if in.ChangesRuntimeLast(h) { // until then, new Pods start by the old runtime
+			steps = append(steps, imagesStep(in, h, engineOf(formerRuntime(in, h)), in.First(h.Name)...))
 		}
-		if !in.Drains(h) { // or the binaries wait until it is drained
-			// of the same blobs as layers of images, which travel once then
-			load.Needs = []plan.Goal{component.Binaries(h.Name)}
-		}
-		// With standalone control planes, the first rollouts would time out while slow workers are prepared.
-		if f.Kubernetes.Joined || !in.Running && in.Cluster.ControlPlane.Standalone && in.Cluster.IsNode(h) {
-			load.Provides = append(load.Provides, component.NodeImages)
-		}
-		steps = append(steps, s, load)
 	}
 	return steps, problems
 }

@@ -1,7 +1,6 @@
 package container
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -94,11 +93,10 @@ func askCRI[Q, A any](ctx context.Context, l *Local, endpoint string, ask func(c
 
 // endpointInUse is looked up for each question: a machine may change its runtime between two.
 func endpointInUse() string {
-	named := func(path string) string {
+	return facts.RuntimeNamed(InUse(func(path string) []byte {
 		config, _ := os.ReadFile(path) // a machine without it names none
-		return NamedIn(config)
-	}
-	return facts.RuntimeNamed(cmp.Or(named(KubeletConfig), named(CrictlConfig))).Endpoint()
+		return config
+	})).Endpoint()
 }
 
 // CRIError is why a runtime did not answer as it was asked.

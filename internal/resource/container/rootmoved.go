@@ -10,8 +10,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"sync"
-	"time"
 
 	"github.com/kubewright/kubewright/internal/resource"
 )
@@ -108,7 +106,7 @@ func (r RootMoved) Diff(o resource.Observed) []resource.Change {
 }
 
 // Apply moves the data. Whatever fails, the runtime and the kubelet are started again.
-func (r RootMoved) Apply(ctx context.Context, env *resource.Env, o resource.Observed) (err error) {
+func (r RootMoved) Apply(ctx context.Context, env *resource.Env, o resource.Observed) error {
 	from := o.Value("from")
 	if err := r.makeRoom(ctx, env, from); err != nil {
 		return err
@@ -116,26 +114,13 @@ func (r RootMoved) Apply(ctx context.Context, env *resource.Env, o resource.Obse
 	if err := r.tryOverlay(ctx, env, from); err != nil {
 		return err
 	}
-	start := func(unit string) { err = errors.Join(err, env.Systemd.Start(context.WithoutCancel(ctx), unit)) }
-	kubelet, err := env.Systemd.Unit(ctx, r.Pods.Kubelet)
-	if err != nil {
-		return fmt.Errorf("asking systemd for %s: %w", r.Pods.Kubelet, err)
-	}
-	if kubelet.Runs() || kubelet.MayStart() {
-		defer start(r.Pods.Kubelet)
-		if err := env.Systemd.Stop(ctx, r.Pods.Kubelet); err != nil {
-			return err
+	return r.Pods.whileGone(ctx, env, func() error {
+		err := env.Systemd.Stop(ctx, r.Pods.Runtime)
+		if err == nil {
+			err = r.move(ctx, env, from)
 		}
-	}
-	r.endContainers(ctx, env)
-	if err := r.Pods.stop(ctx, env); err != nil {
-		return err
-	}
-	defer start(r.Pods.Runtime)
-	if err := env.Systemd.Stop(ctx, r.Pods.Runtime); err != nil {
-		return err
-	}
-	return r.move(ctx, env, from)
+		return errors.Join(err, env.Systemd.Start(context.WithoutCancel(ctx), r.Pods.Runtime))
+	})
 }
 
 // makeRoom removes a spare copy, and fails before anything stops if a whole one does not fit.
@@ -152,15 +137,19 @@ func (r RootMoved) makeRoom(ctx context.Context, env *resource.Env, from string)
 	if _, err := fmt.Sscan(out.Stdout, &kib); err != nil {
 		return fmt.Errorf("measuring %s: %s", from, out.Last())
 	}
-	rooms, err := env.Measure.Rooms(r.To)
+	return needSpareRoom(env, r.To, kib<<10, "the copy of "+from)
+}
+
+// needSpareRoom fails unless some bytes fit without alarming the kubelet.
+func needSpareRoom(env *resource.Env, dir string, needed int64, what string) error {
+	rooms, err := env.Measure.Rooms(dir)
 	if err != nil {
 		return err
 	}
-	needed := kib << 10
 	for _, room := range rooms { // or the kubelet evicts Pods and deletes images, of which none is in use by then
 		needed += int64(room.Size / 100 * 15)
 	}
-	return resource.NeedRoom(env, r.To, needed, "the copy of "+from+", with 15 % of the disk left free,")
+	return resource.NeedRoom(env, dir, needed, what+", with 15 % of the disk left free,")
 }
 
 // tryOverlay fails if containers could not start from the new root, as on NFS. containerd itself runs there without a
@@ -185,32 +174,6 @@ func (r RootMoved) tryOverlay(ctx context.Context, env *resource.Env, from strin
 			"name a directory on ext4 or XFS in runtime.root", r.To, why)}
 	}
 	return nil
-}
-
-// maxGrace bounds how long one container keeps all others of its host down.
-const maxGrace = 2 * time.Minute
-
-// endContainers gives containers their grace period; etcd comes last, since an API server hangs without it. Errors do
-// not matter: what is left is removed by force, and that is checked.
-func (r RootMoved) endContainers(ctx context.Context, env *resource.Env) {
-	env.Tell("stopping Pods")
-	ctx, cancel := context.WithTimeout(ctx, 2*maxGrace)
-	defer cancel()
-	pods, _ := env.CRI.Pods(ctx, r.Socket, nil)
-	for _, etcd := range []bool{false, true} {
-		var ending sync.WaitGroup
-		for _, pod := range pods {
-			if strings.HasPrefix(pod.GetMetadata().GetName(), "etcd-") != etcd {
-				continue
-			}
-			containers, _ := env.CRI.Containers(ctx, r.Socket, pod.GetId())
-			for _, c := range containers {
-				grace, _ := time.ParseDuration(c.GetAnnotations()["io.kubernetes.pod.terminationGracePeriod"] + "s")
-				ending.Go(func() { _ = env.CRI.StopContainer(ctx, r.Socket, c.GetId(), min(grace, maxGrace)) })
-			}
-		}
-		ending.Wait()
-	}
 }
 
 // move copies the data of a stopped runtime, and has the configuration name the copy.

@@ -58,6 +58,7 @@ var resourceKinds = kindsOf[resource.Resource](
 	container.Pods{}, container.PodNetwork{}, container.PodRestart{}, container.HostsCopies{},
 	container.StaticPodStarted{}, container.StaticPodsGone{}, container.ManifestCopies{}, container.RootMoved{},
 	container.PodRules{}, container.Calico{}, container.CalicoAddresses{},
+	container.RuntimeChanged{}, container.ImagesCopied{},
 	credential.CA{}, credential.Certificate{}, credential.Kubeconfig{}, credential.SharedFile{},
 	credential.KubeletIdentity{}, credential.KubeletBootstrap{}, credential.KubeletJoined{},
 	credential.KubeletCertificate{}, credential.KeyRecord{}, credential.NoCAKey{},
@@ -72,7 +73,7 @@ var resourceKinds = kindsOf[resource.Resource](
 var probeKinds = kindsOf[resource.Probe](
 	systemd.UnitActive{}, systemd.Activates{}, systemd.Answers{}, systemd.HTTPAnswers{}, kernel.NftablesTables{},
 	container.RuntimeAnswers{}, container.StaticPodRuns{}, kubeapi.NodeReady{}, kubeapi.Rollout{},
-	kubeapi.RootCAPublished{}, etcdmember.ExternalAnswers{}, kernel.LoopbackAddress{},
+	kubeapi.CriticalPodsRun{}, kubeapi.RootCAPublished{}, etcdmember.ExternalAnswers{}, kernel.LoopbackAddress{},
 )
 
 var reportKinds = kindsOf[resource.Report](
@@ -82,6 +83,7 @@ var reportKinds = kindsOf[resource.Report](
 	container.StaticPodsReport{}, container.LogsReport{}, container.LogReport{}, container.PodReachReport{},
 	kubeapi.NodesReport{}, kubeapi.RequestsReport{}, kubeapi.PodTargetsReport{}, kubeapi.EndingAPIsReport{},
 	kubeapi.DrainsReport{}, kubeapi.PodTokensReport{}, kubeapi.HoldersReport{}, kubeapi.CredentialsReport{},
+	kubeapi.RuntimeUsersReport{},
 	etcdmember.Report{}, etcdmember.ExternalReport{}, etcdmember.BackupsReport{},
 )
 

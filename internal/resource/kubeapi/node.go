@@ -40,6 +40,8 @@ type Node struct {
 	Taints []NodeTaint       `json:"taints,omitempty"`
 	// Kubelet is the minor version that its kubelet has to report ("v1.37") before it carries Pods again; empty of any.
 	Kubelet string `json:"kubelet,omitempty"`
+	// Runtime is the name of the container runtime that it has to report, likewise.
+	Runtime string `json:"runtime,omitempty"`
 }
 
 const (
@@ -87,7 +89,7 @@ func (n Node) Observe(ctx context.Context, env *resource.Env) (resource.Observed
 		}
 	}
 	o.Values["set labels"], o.Values["set taints"] = annotations[labelsAnnotation], annotations[taintsAnnotation]
-	o.Values["kubelet"] = kubeletOf(live)
+	o.Values["kubelet"], o.Values["runtime"] = kubeletOf(live), runtimeOf(live)
 	if isLeaving(live) {
 		o.Values["leaving"] = resource.YesNo(isCordoned(live))
 	}
@@ -98,6 +100,13 @@ func (n Node) Observe(ctx context.Context, env *resource.Env) (resource.Observed
 func kubeletOf(node *unstructured.Unstructured) string {
 	version, _, _ := unstructured.NestedString(node.Object, "status", "nodeInfo", "kubeletVersion")
 	return version
+}
+
+// runtimeOf is the name of the container runtime that it reports.
+func runtimeOf(node *unstructured.Unstructured) string {
+	version, _, _ := unstructured.NestedString(node.Object, "status", "nodeInfo", "containerRuntimeVersion")
+	name, _, _ := strings.Cut(version, "://")
+	return name
 }
 
 // old says whether a kubelet is of another minor version than it has to be.
@@ -165,6 +174,9 @@ func (n Node) Diff(o resource.Observed) []resource.Change {
 	}
 	if is := o.Value("kubelet"); o.State != resource.Absent && n.old(is) {
 		changes = append(changes, resource.Change{What: "kubelet", Old: is, New: n.Kubelet})
+	}
+	if is := o.Value("runtime"); o.State != resource.Absent && n.Runtime != "" && is != n.Runtime {
+		changes = append(changes, resource.Change{What: "container runtime", Old: is, New: n.Runtime})
 	}
 	switch o.Value("leaving") {
 	case "yes":
@@ -253,6 +265,8 @@ func (n Node) registered(ctx context.Context, env *resource.Env) (
 			return fmt.Sprintf("the kubelet of %s has not registered its node yet", n.Name), nil
 		case err == nil && n.old(kubeletOf(live)):
 			return fmt.Sprintf("its kubelet is of %s still", kubeletOf(live)), nil
+		case err == nil && n.Runtime != "" && runtimeOf(live) != n.Runtime:
+			return fmt.Sprintf("its kubelet still reports %s", runtimeOf(live)), nil
 		}
 		return "", err
 	})

@@ -1,0 +1,26 @@
+package component
+
+import (
+	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/facts"
+)
+
+// Runtime is the container runtime that a host is to have.
+func (c Context) Runtime(h v1alpha1.Host) facts.ContainerRuntime {
+	return facts.RuntimeNamed(c.Cluster.RuntimeOf(h).Name)
+}
+
+// ChangesRuntime says whether it has another.
+func (c Context) ChangesRuntime(h v1alpha1.Host) bool {
+	is := c.Hosts[h.Name].Kubernetes.Runtime
+	return is != "" && is != c.Runtime(h).Name && c.Cluster.HasKubelet(h)
+}
+
+// ChangesRuntimeLast says whether it does so when all else is settled, and its node drained. A host that is unhealthy
+// changes first instead: its runtime may be why, and this the way back.
+func (c Context) ChangesRuntimeLast(h v1alpha1.Host) bool {
+	f := c.Hosts[h.Name]
+	k := f.Kubernetes
+	return c.ChangesRuntime(h) && c.Restore == nil && k.Kubelet && (k.API || !Serves(f)) &&
+		k.Etcd.Unhealthy == "" && k.Events.Unhealthy == ""
+}

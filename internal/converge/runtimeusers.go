@@ -1,0 +1,39 @@
+package converge
+
+import (
+	"cmp"
+	"context"
+
+	"github.com/kubewright/kubewright/internal/component"
+	"github.com/kubewright/kubewright/internal/facts"
+	"github.com/kubewright/kubewright/internal/plan"
+	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/kubeapi"
+)
+
+// runtimeUsers warns of Pods that depend on a container runtime that their nodes give up.
+func (s *Session) runtimeUsers(ctx context.Context, hosts map[string]facts.Host) []plan.Finding {
+	in := component.Context{Cluster: complete(s.o.Cluster, hosts), Hosts: hosts}
+	report, asked := kubeapi.RuntimeUsersReport{Leaves: map[string]string{}}, executor(in.Cluster, hosts)
+	for _, h := range in.Cluster.Nodes() {
+		if in.ChangesRuntime(h) {
+			report.Leaves[h.Name] = hosts[h.Name].Kubernetes.Runtime
+		}
+	}
+	if len(report.Leaves) == 0 || !hosts[asked].Kubernetes.API {
+		return nil
+	}
+	report.API.Servers = in.Cluster.APIServers(asked)
+	found, lost := s.askFor(ctx, map[string][]resource.Report{asked: {report}}, previewTime)
+	var users []string
+	if why := cmp.Or(lost[asked], found[asked].Get(report.ID(), &users)); why != "" {
+		return []plan.Finding{{Careful: true,
+			Message: "which Pods use the old container runtime could not be found out: " + why}}
+	}
+	var list []plan.Finding
+	for _, message := range users {
+		list = append(list, plan.Finding{Careful: true, Message: message,
+			Remedy: "Change them first, or keep the old runtime for their hosts by hosts[].runtime.name"})
+	}
+	return list
+}

@@ -1,0 +1,73 @@
+package container
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/kubewright/kubewright/internal/facts"
+	"github.com/kubewright/kubewright/internal/resource"
+)
+
+// RuntimeChanged is that the kubelet uses another container runtime, which runs by the time this is applied. The new
+// one knows nothing of the old one's containers, which would hold their ports and data. So they end first, and only
+// then the kubelet's configuration names the new one: wherever that is interrupted, no Pod runs twice.
+type RuntimeChanged struct {
+	// From and To are names of runtimes.
+	From string `json:"from"`
+	To   string `json:"to"`
+	// Pods are what the old one runs.
+	Pods Pods `json:"pods"`
+}
+
+// ID is the same everywhere.
+func (RuntimeChanged) ID() resource.ID { return resource.ID{Kind: "runtime-change", Name: "kubelet"} }
+
+// Observe finds the "runtime" in use.
+func (RuntimeChanged) Observe(_ context.Context, env *resource.Env) (resource.Observed, error) {
+	var failed error
+	name := InUse(func(path string) []byte {
+		content, err := resource.ReadIfThere(env, path)
+		failed = errors.Join(failed, err)
+		return content
+	})
+	return resource.Observed{State: resource.Present, Values: map[string]string{"runtime": name}}, failed
+}
+
+// Diff is the change.
+func (r RuntimeChanged) Diff(o resource.Observed) []resource.Change {
+	if o.Value("runtime") != r.From {
+		return nil
+	}
+	return []resource.Change{{What: "container runtime", Old: r.From, New: r.To,
+		Why: "all Pods that are left restart", Disturbs: true}}
+}
+
+// Apply removes the Pods, and has the kubelet start them by the new runtime.
+func (r RuntimeChanged) Apply(ctx context.Context, env *resource.Env, _ resource.Observed) error {
+	from, to := facts.RuntimeNamed(r.From).Endpoint(), facts.RuntimeNamed(r.To).Endpoint()
+	limited, cancel := context.WithTimeout(ctx, resource.AnswerTime)
+	defer cancel()
+	if _, err := env.CRI.Version(limited, to); err != nil {
+		return resource.TransientError{Err: fmt.Errorf("%w; the Pods stay with %s", err, r.From)}
+	}
+	return r.Pods.whileGone(ctx, env, func() error {
+		for _, path := range []string{kubeletConfig, CrictlConfig} {
+			if err := replaceIn(env, path, from, to); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+}
+
+// replaceIn edits a file, if it is there.
+func replaceIn(env *resource.Env, path, from, to string) error {
+	content, err := resource.ReadIfThere(env, path)
+	if err != nil || len(content) == 0 {
+		return err
+	}
+	return env.Files.Write(path, resource.Attributes{Mode: 0o644},
+		strings.NewReader(strings.ReplaceAll(string(content), from, to)))
+}

@@ -1,0 +1,84 @@
+package container_test
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/kubewright/kubewright/internal/facts"
+	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/container"
+	"github.com/kubewright/kubewright/internal/resource/fake"
+	"github.com/kubewright/kubewright/internal/resource/resourcetest"
+)
+
+const (
+	byDocker     = "unix:///run/cri-dockerd.sock"
+	byContainerd = "unix:///run/containerd/containerd.sock"
+)
+
+// However a change ends, the kubelet runs, and uses the new runtime only if the old one runs nothing.
+func TestRuntimeChanges(t *testing.T) {
+	for _, c := range []struct {
+		name, err, uses string
+		answers         bool
+		end             []string
+	}{
+		{name: "all goes well", uses: byContainerd, answers: true, end: []string{"a", "b"}},
+		{name: "the new one is down", err: "the Pods stay with docker", uses: byDocker},
+		{name: "a container stays", err: "1 containers run", uses: byDocker, answers: true, end: []string{"a"}},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			m, env := podHost(t, nil)
+			m.SetProgram("crictl", removes(env, c.end...))
+			if c.answers {
+				m.SetRuntime(byContainerd, &fake.Runtime{})
+			}
+			const config = "/var/lib/kubelet/config.yaml"
+			resourcetest.All(resourcetest.Write(facts.KubeletVersionFile, "v1.37.1\n"),
+				resourcetest.Write(config, "containerRuntimeEndpoint: "+byDocker+"\n"))(t, m, env)
+			err := resource.Ensure(t.Context(), env,
+				container.RuntimeChanged{From: "docker", To: "containerd", Pods: pods})
+			if (err == nil) != (c.err == "") || !strings.Contains(fmt.Sprint(err), c.err) {
+				t.Errorf("the error is %v; want %q", err, c.err)
+			}
+			if got, _ := resource.ReadFile(env, config); string(got) != "containerRuntimeEndpoint: "+c.uses+"\n" {
+				t.Errorf("the kubelet is told %q; want %s", got, c.uses)
+			}
+			if s, err := env.Systemd.Unit(t.Context(), pods.Kubelet); err != nil || !s.Runs() {
+				t.Errorf("the kubelet is %+v: %v", s, err)
+			}
+		})
+	}
+}
+
+func TestInUse(t *testing.T) {
+	const ours = "# Kubewright wrote this\nruntime-endpoint: "
+	for _, c := range []struct{ version, kubelet, crictl, want string }{
+		{"", "", "", ""},
+		{"", byDocker, byDocker, ""},
+		{"", byDocker, ours + byContainerd, "containerd"},
+		{"v1.37.1", byDocker, ours + byContainerd, "docker"},
+		{"v1.37.1", "", ours + byDocker, "docker"},
+	} {
+		files := map[string]string{facts.KubeletVersionFile: c.version, "/var/lib/kubelet/config.yaml": c.kubelet,
+			container.CrictlConfig: c.crictl}
+		if got := container.InUse(func(path string) []byte { return []byte(files[path]) }); got != c.want {
+			t.Errorf("%+v: %q", c, got)
+		}
+	}
+}
+
+func TestImagesThatContainerdLacks(t *testing.T) {
+	m, env := podHost(t, nil)
+	m.SetProgram("docker", says(`[{"RepoTags":["nginx:1"]},{"RepoTags":["team/app:2","r.example:5000/app:2"]},{},`+
+		`{"RepoDigests":["localhost/a@sha256:1"]},{"RepoTags":["registry.k8s.io/pause:3"]}]`))
+	m.SetProgram("ctr", says("docker.io/team/app:2\n"))
+	o, err := container.ImagesCopied{Ctr: "ctr", Own: []string{"registry.k8s.io/pause:3"}}.Observe(t.Context(), env)
+	want := []string{"docker.io/library/nginx:1", "localhost/a@sha256:1", "r.example:5000/app:2"}
+	if got := slices.Sorted(maps.Keys(o.Values)); err != nil || !slices.Equal(got, want) {
+		t.Errorf("it lacks %q, %v; want %q", got, err, want)
+	}
+}

@@ -1,0 +1,70 @@
+package kubeapi
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime"
+
+	"github.com/kubewright/kubewright/internal/resource"
+)
+
+// CriticalPodsRun asks, as the kubelet of the machine, whether its node's network Pods are ready again under another
+// container runtime. A node is ready as soon as a runtime answers, even one that can start nothing.
+type CriticalPodsRun struct {
+	API  API    `json:"api"`
+	Node string `json:"node"`
+	// Runtime is its name, with which the IDs of its containers begin.
+	Runtime string `json:"runtime"`
+}
+
+// ID names the node.
+func (p CriticalPodsRun) ID() resource.ID { return resource.ID{Kind: "critical-pods", Name: p.Node} }
+
+// Check reads the Pods of the node. Those count that a DaemonSet runs in the node's network as node-critical, and that
+// need nothing of a runtime.
+func (p CriticalPodsRun) Check(ctx context.Context, env *resource.Env) (string, error) {
+	limited, cancel := context.WithTimeout(ctx, resource.AnswerTime)
+	defer cancel()
+	c, err := p.API.asKubelet(limited, env, p.Node)
+	if err != nil {
+		return unanswered(ctx, err)
+	}
+	pods, err := c.ListOn(limited, p.Node)
+	if err != nil {
+		return unanswered(ctx, err)
+	}
+	for _, item := range pods {
+		var pod corev1.Pod
+		if err := runtime.DefaultUnstructuredConverter.FromUnstructured(item.Object, &pod); err != nil {
+			return "", err
+		}
+		if !critical(&pod) {
+			continue
+		}
+		for _, s := range pod.Status.ContainerStatuses {
+			if s.Ready && strings.HasPrefix(s.ContainerID, p.Runtime+"://") {
+				continue
+			}
+			why := fmt.Sprintf("the Pod %s/%s is not ready under %s", pod.Namespace, pod.Name, p.Runtime)
+			if w := s.State.Waiting; w != nil {
+				why += ": " + resource.WithReason(w.Reason, w.Message)
+			}
+			return why, nil
+		}
+	}
+	return "", nil
+}
+
+func critical(pod *corev1.Pod) bool {
+	owner := metav1.GetControllerOfNoCopy(pod)
+	return owner != nil && owner.Kind == "DaemonSet" && pod.DeletionTimestamp == nil && pod.Spec.HostNetwork &&
+		pod.Spec.PriorityClassName == "system-node-critical" &&
+		!slices.ContainsFunc(pod.Spec.Volumes, func(v corev1.Volume) bool {
+			return v.HostPath != nil && runtimeAt(v.HostPath.Path) != ""
+		})
+}

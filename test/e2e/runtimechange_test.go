@@ -1,0 +1,86 @@
+package e2e
+
+import (
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/kubewright/kubewright/internal/event"
+)
+
+// socketUser is a Pod as CI runners have it.
+const socketUser = `apiVersion: v1
+kind: Pod
+metadata: {name: builder, namespace: default}
+spec:
+  nodeName: m5
+  volumes: [{name: docker, hostPath: {path: /var/run/docker.sock}}]
+  containers:
+  - name: web
+    image: ` + testImage + `
+    imagePullPolicy: Never
+    args: [serve, "8080"]
+    volumeMounts: [{name: docker, mountPath: /var/run/docker.sock}]
+`
+
+// TestRuntimeChange moves 3 + 2 machines from Docker to containerd under load: one worker, then all others, with apply
+// killed in the middle. The load's image is in no registry. At last a worker goes back, and on to CRI-O.
+func TestRuntimeChange(t *testing.T) {
+	f := newFixture(t, "runtimechange")
+	f.machines(t, "up", "--count", "5")
+	o := newOperator(t, f, "")
+	wants := func(all, m5 string) {
+		t.Helper()
+		o.write(t, filepath.Join(o.dir, "cluster.yaml"), strings.Replace(o.file(t, "runtime: {name: "+all+"}\n"),
+			"{name: m5,", "{name: m5, runtime: {name: "+m5+"},", 1))
+	}
+	has := func(all, m5 string) {
+		t.Helper()
+		o.eventually(t, "nodes to be ready with their runtimes", kubectl+
+			`get nodes -o wide | awk '$2 == "Ready" {print $NF}' | cut -d: -f1 | xargs`, strings.Repeat(all+" ", 4)+m5)
+		o.planEmpty(t)
+	}
+	wants("docker", "docker")
+	o.staged(t)
+	l := o.loaded(t)
+	o.on(t, "m1", "cat <<'EOF' | "+kubectl+"apply -f -\n"+socketUser+"EOF")
+	o.on(t, "m5", "docker tag "+testImage+" short:1")
+
+	wants("docker", "containerd")
+	said := strings.Join(strings.Fields(o.must(t, "plan")), " ")
+	for _, want := range []string{"docker gives way to containerd", `mount "/var/run/docker.sock"`,
+		"nodes: default/builder"} {
+		if !strings.Contains(said, want) {
+			t.Errorf("the plan does not say %q:\n%s", want, said)
+		}
+	}
+	o.must(t, "status")
+	o.staged(t)
+	has("docker", "containerd")
+	l.unnoticed(t, "one worker")
+	o.on(t, "m5", "crictl inspecti short:1 && ! pgrep dockerd && ! ip link show docker0 && ! ls /var/lib/docker")
+
+	wants("containerd", "containerd")
+	s := o.start(t, "apply", "--yes", "--output", "json")
+	if _, more := s.until(func(v event.Event) bool {
+		timeline(t, v)
+		return v.Kind == event.ResourceStarted && strings.HasPrefix(v.Resource, "runtime-change")
+	}); !more {
+		t.Fatal("no host had its turn")
+	}
+	if err := s.cmd.Process.Kill(); err != nil {
+		t.Fatal(err)
+	}
+	s.end()
+	o.staged(t)
+	has("containerd", "containerd")
+	l.unnoticed(t, "all others")
+	l.end(t)
+
+	for _, next := range []string{"docker", "cri-o"} {
+		wants("containerd", next)
+		o.staged(t)
+		has("containerd", next)
+	}
+	o.must(t, "status")
+}
