@@ -39,7 +39,7 @@ func (g *gathering) podsAsk(server, runtimeRoot string) bool {
 	}
 	ctx, cancel := context.WithTimeout(g.ctx, resource.AnswerTime)
 	defer cancel()
-	pods, err := g.env.CRI.Pods(ctx, containerdEndpoint, nil)
+	pods, err := g.env.CRI.Pods(ctx, nil)
 	return err != nil || slices.ContainsFunc(pods, func(p *cri.PodSandbox) bool {
 		file := path.Join(runtimeRoot, "io.containerd.grpc.v1.cri/sandboxes", p.GetId(), "resolv.conf")
 		return p.GetState() == cri.PodSandboxState_SANDBOX_READY &&

@@ -41,7 +41,7 @@ func asReleased(t *testing.T, h *host) []resource.Resource {
 		unit,
 		systemd.Unit{Name: "a.service", Active: true, Enabled: true, RestartOn: []resource.ID{config.ID(), unit.ID()}},
 		container.PodRestart{
-			Name: "etcd", Manifest: "/etc/kubernetes/manifests/etcd.yaml", Socket: "unix:///a.sock",
+			Name: "etcd", Manifest: "/etc/kubernetes/manifests/etcd.yaml",
 			RestartOn: []resource.ID{config.ID()},
 		},
 		container.PodNetwork{Links: []string{"cni0"}},

@@ -571,8 +571,7 @@ func TestPodsReadWhatTheyStartWith(t *testing.T) {
 	h := newHost(t)
 	var stopped []string
 	fail := true
-	const socket = "unix:///run/runtime.sock"
-	h.SetRuntime(socket, &fake.Runtime{
+	h.SetRuntime(&fake.Runtime{
 		Pods: []*cri.PodSandbox{{Id: "p1", Metadata: &cri.PodSandboxMetadata{Name: "x-m1"},
 			Labels:      map[string]string{"io.kubernetes.pod.namespace": "kube-system"},
 			Annotations: map[string]string{"kubernetes.io/config.source": "file"}}},
@@ -590,7 +589,7 @@ func TestPodsReadWhatTheyStartWith(t *testing.T) {
 	}
 	steps := func(conf string) plan.Step {
 		f, m := h.file("/etc/kubernetes/x.conf", conf), h.file("/etc/kubernetes/manifests/x.yaml", "the manifest\n")
-		return step(f, container.PodRestart{Name: "x", Manifest: m.Path, Socket: socket,
+		return step(f, container.PodRestart{Name: "x", Manifest: m.Path,
 			RestartOn: []resource.ID{f.ID()}}, m)
 	}
 	c := h.session(t)

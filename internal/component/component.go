@@ -40,8 +40,6 @@ type Context struct {
 	Begin func(host string) []plan.Condition
 	// Running says that some host remembers the cluster to have been bootstrapped.
 	Running bool
-	// RuntimeEndpoint is where the container runtime answers: "unix:///run/containerd/containerd.sock".
-	RuntimeEndpoint string
 	// Executor is the control plane from which the Kubernetes API is asked for the cluster, and API is how it reaches
 	// that.
 	Executor string

@@ -44,7 +44,7 @@ func newLost(t *testing.T) *lost {
 	l := &lost{machines: map[string]*fake.Machine{}, etcd: map[string]facts.Etcd{}}
 	for _, name := range []string{"c1", "c2"} {
 		m := fake.New(name, nil)
-		m.SetRuntime("unix:///run/containerd/containerd.sock", new(fake.Runtime))
+		m.SetRuntime(new(fake.Runtime))
 		for path, content := range map[string]string{etcdManifest: "begun with\n",
 			"/var/lib/etcd/member/wal/0.wal": "data of " + name, bootFile: "boot 1\n"} {
 			if err := m.Env(nil).Files.Write(path, resource.Attributes{Mode: 0o600},

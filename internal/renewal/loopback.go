@@ -22,9 +22,9 @@ func ranTooLong(ctx context.Context, env *resource.Env, server resource.StaticPo
 	}
 	ctx, cancel := context.WithTimeout(ctx, resource.AnswerTime)
 	defer cancel()
-	pods, _ := resource.StaticPods(ctx, env, server.Socket, server.Name)
+	pods, _ := resource.StaticPods(ctx, env, server.Name)
 	for _, pod := range pods {
-		containers, _ := env.CRI.Containers(ctx, server.Socket, pod.GetId())
+		containers, _ := env.CRI.Containers(ctx, pod.GetId())
 		for _, c := range containers {
 			if c.GetState() == cri.ContainerState_CONTAINER_RUNNING &&
 				env.Kernel.Now().Sub(time.Unix(0, c.GetCreatedAt())) > maxUptime {

@@ -144,11 +144,11 @@ func etcdHost(t *testing.T, plane *host) *host {
 func TestFiveYears(t *testing.T) {
 	plane := controlPlane(t)
 	dedicated := etcdHost(t, plane)
-	plane.APIServer = resource.StaticPod{Name: "kube-apiserver", Socket: "runtime"}
+	plane.APIServer = resource.StaticPod{Name: "kube-apiserver"}
 	starts := 0
 	start := func() {
 		starts++
-		plane.SetRuntime("runtime", &fake.Runtime{
+		plane.SetRuntime(&fake.Runtime{
 			Pods: []*cri.PodSandbox{{Id: "p", Metadata: &cri.PodSandboxMetadata{Name: "kube-apiserver-m"},
 				Labels:      map[string]string{"io.kubernetes.pod.namespace": "kube-system"},
 				Annotations: map[string]string{"kubernetes.io/config.source": "file"}}},

@@ -13,8 +13,6 @@ import (
 // StaticPod names one on a machine.
 type StaticPod struct {
 	Name string `json:"name"` // without the node's: "kube-apiserver"
-	// Socket is where the container runtime answers: "unix:///run/containerd/containerd.sock".
-	Socket string `json:"socket"`
 }
 
 // ManifestAnnotation is the annotation of static Pods that says which manifest they come from.
@@ -22,8 +20,8 @@ const ManifestAnnotation = "kubewright.dev/manifest"
 
 // StaticPods are the sandboxes of a static Pod, by its name without the node's. Pods of the same beginning that came by
 // the API are others'.
-func StaticPods(ctx context.Context, env *Env, socket, name string) ([]*cri.PodSandbox, error) {
-	pods, err := env.CRI.Pods(ctx, socket, map[string]string{"io.kubernetes.pod.namespace": "kube-system"})
+func StaticPods(ctx context.Context, env *Env, name string) ([]*cri.PodSandbox, error) {
+	pods, err := env.CRI.Pods(ctx, map[string]string{"io.kubernetes.pod.namespace": "kube-system"})
 	return slices.DeleteFunc(pods, func(s *cri.PodSandbox) bool {
 		component := s.GetLabels()["component"] // which tells etcd from etcd-events: the name of a node may be anything
 		return s.GetAnnotations()["kubernetes.io/config.source"] != "file" ||
@@ -33,11 +31,11 @@ func StaticPods(ctx context.Context, env *Env, socket, name string) ([]*cri.PodS
 
 // EndStaticPod ends those of a static Pod that run. The kubelet starts them again at once.
 func EndStaticPod(ctx context.Context, env *Env, p StaticPod) error {
-	pods, err := StaticPods(ctx, env, p.Socket, p.Name)
+	pods, err := StaticPods(ctx, env, p.Name)
 	if err != nil {
 		return TransientError{err}
 	}
-	if err := StopContainers(ctx, env, p.Socket, pods, StopTime); err != nil {
+	if err := StopContainers(ctx, env, pods, StopTime); err != nil {
 		return TransientError{fmt.Errorf("stopping %s, so that the kubelet restarts it: %w", p.Name, err)}
 	}
 	return nil
@@ -48,9 +46,9 @@ func EndStaticPod(ctx context.Context, env *Env, p StaticPod) error {
 const StopTime = 30 * time.Second
 
 // StopContainers has the runtime stop those of some sandboxes that run, and kill those that have not ended by a time.
-func StopContainers(ctx context.Context, env *Env, socket string, of []*cri.PodSandbox, within time.Duration) error {
+func StopContainers(ctx context.Context, env *Env, of []*cri.PodSandbox, within time.Duration) error {
 	for _, pod := range of {
-		list, err := env.CRI.Containers(ctx, socket, pod.GetId())
+		list, err := env.CRI.Containers(ctx, pod.GetId())
 		if err != nil {
 			return err
 		}
@@ -58,7 +56,7 @@ func StopContainers(ctx context.Context, env *Env, socket string, of []*cri.PodS
 			if c.GetState() != cri.ContainerState_CONTAINER_RUNNING {
 				continue
 			}
-			if err := env.CRI.StopContainer(ctx, socket, c.GetId(), within); err != nil {
+			if err := env.CRI.StopContainer(ctx, c.GetId(), within); err != nil {
 				return err
 			}
 		}

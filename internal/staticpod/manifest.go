@@ -17,9 +17,8 @@ import (
 )
 
 // Manifest is the file from which the kubelet runs a Pod, and the question whether it does. The file says in an
-// annotation which Pod it is of: a digest of what the Pod is, and of what it reads only when it starts. Socket is where
-// the container runtime listens: "unix:///run/containerd/containerd.sock".
-func Manifest(pod corev1.Pod, socket string, reads ...string) (files.File, resource.Probe, error) {
+// annotation which Pod it is of: a digest of what the Pod is, and of what it reads only when it starts.
+func Manifest(pod corev1.Pod, reads ...string) (files.File, resource.Probe, error) {
 	failed := func(err error) (files.File, resource.Probe, error) {
 		return files.File{}, nil, fmt.Errorf("writing the manifest of %s: %w", pod.Name, err)
 	}
@@ -45,5 +44,5 @@ func Manifest(pod corev1.Pod, socket string, reads ...string) (files.File, resou
 	}
 	f := files.NewFile(path.Join(Dir, pod.Name+".yaml"), string(b))
 	f.Mode, f.ShowMasked, f.Disturbs = 0o600, true, true
-	return f, container.StaticPodRuns{Name: pod.Name, Digest: digest, Socket: socket, Manifest: f.Path}, nil
+	return f, container.StaticPodRuns{Name: pod.Name, Digest: digest, Manifest: f.Path}, nil
 }

@@ -146,7 +146,7 @@ func images(b *bundle.Bundle) (map[string]bundle.Part, []plan.Finding) {
 // controlPlane is the step of one host.
 func controlPlane(in component.Context, h v1alpha1.Host, f facts.Host, images map[string]bundle.Part) (plan.Step,
 	error) {
-	c, socket := in.Cluster, in.RuntimeEndpoint
+	c := in.Cluster
 	s := plan.Step{StepID: plan.StepID{Host: h.Name, Name: Step}, Group: cluster.GroupOf(h)}
 	s.Resources = append(certificates(in, h), kubeconfigs(in, h)...)
 	settings := append(auditFiles(c), authenticationFiles(c)...)
@@ -157,8 +157,8 @@ func controlPlane(in component.Context, h v1alpha1.Host, f facts.Host, images ma
 		s.Resources = append(s.Resources, files.Directory{Path: auditDir, Mode: 0o700, Purge: true})
 	}
 	// These two read their certificates only when they start; API servers reload theirs.
-	s.Resources = append(s.Resources, restart(controllerManager, controllerManagerConf, socket),
-		restart(scheduler, schedulerConf, socket))
+	s.Resources = append(s.Resources, restart(controllerManager, controllerManagerConf),
+		restart(scheduler, schedulerConf))
 	pods := []corev1.Pod{
 		apiServerPod(c, h, in.Hosts, images[apiServer].Name),
 		controllerManagerPod(c, f, images[controllerManager].Name),
@@ -183,7 +183,7 @@ func controlPlane(in component.Context, h v1alpha1.Host, f facts.Host, images ma
 				reads = append(reads, resource.DigestOf(c.EtcdAccess.CA))
 			}
 		}
-		manifest, runs, err := staticpod.Manifest(pod, socket, reads...)
+		manifest, runs, err := staticpod.Manifest(pod, reads...)
 		if err != nil {
 			return plan.Step{}, err
 		}
@@ -209,8 +209,8 @@ func emulate(pod *corev1.Pod, version string) {
 }
 
 // restart has a program restarted when its kubeconfig changes.
-func restart(program, conf, socket string) resource.Resource {
-	return container.PodRestart{Name: program, Socket: socket, Manifest: path.Join(staticpod.Dir, program+".yaml"),
+func restart(program, conf string) resource.Resource {
+	return container.PodRestart{Name: program, Manifest: path.Join(staticpod.Dir, program+".yaml"),
 		RestartOn: []resource.ID{credential.Kubeconfig{Path: kubernetesDir + "/" + conf}.ID()}}
 }
 

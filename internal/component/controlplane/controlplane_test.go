@@ -50,7 +50,7 @@ func testBundle() *bundle.Bundle {
 func steps(t *testing.T, c *cluster.Cluster, f facts.Host) ([]plan.Step, []plan.Finding) {
 	t.Helper()
 	s, problems := Steps(component.Context{Cluster: c, Hosts: map[string]facts.Host{"cp1": f, "w1": f},
-		Bundle: testBundle(), RuntimeEndpoint: "unix:///run/containerd/containerd.sock"})
+		Bundle: testBundle()})
 	if err := plan.Check(s, []plan.Group{{Name: cluster.ControlPlanes, AtOnce: 1}}); err != nil {
 		t.Error(err)
 	}

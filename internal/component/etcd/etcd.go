@@ -183,7 +183,7 @@ func member(in Input, h v1alpha1.Host, f facts.Host, image bundle.Part) (plan.St
 	}
 	// A member with an empty data directory must not wait for the API server: the one before it would leave data again.
 	if !in.Etcd.Events() && !in.Members.learner[h.Name] && (in.ReplacesAPIServer(f) || in.ReplacesMember(f)) {
-		manifest.EndsFirst = resource.StaticPod{Name: "kube-apiserver", Socket: in.RuntimeEndpoint}
+		manifest.EndsFirst = resource.StaticPod{Name: "kube-apiserver"}
 		if !in.ReplacesAPIServer(f) { // otherwise its own step sees to it that it is back before the next host's turn
 			s.Restarts = []plan.Goal{component.APIServer(h.Name)}
 		}

@@ -42,10 +42,9 @@ func endEvents(c component.Context) []plan.Step {
 			continue
 		}
 		list = append(list, plan.Step{
-			StepID: plan.StepID{Host: name, Name: e.Name + " ends"},
-			Resources: []resource.Resource{container.StaticPodsGone{Names: []string{e.Name}, Dir: staticpod.Dir,
-				Socket: c.RuntimeEndpoint}},
-			Needs: []plan.Goal{component.MemberRemoved(e, name), component.RepointedEvents},
+			StepID:    plan.StepID{Host: name, Name: e.Name + " ends"},
+			Resources: []resource.Resource{container.StaticPodsGone{Names: []string{e.Name}, Dir: staticpod.Dir}},
+			Needs:     []plan.Goal{component.MemberRemoved(e, name), component.RepointedEvents},
 		})
 	}
 	return list

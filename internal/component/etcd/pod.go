@@ -48,7 +48,7 @@ func pod(c *cluster.Cluster, e cluster.EtcdCluster, h v1alpha1.Host, own map[str
 // manifest is the file of a Pod. An image of the same name with other content is another Pod.
 func manifest(in component.Context, pod corev1.Pod, image bundle.Part) (files.File, resource.Probe, error) {
 	component.MarkKeys(&pod, in.Keys.Accepts(rotation.Etcd))
-	return staticpod.Manifest(pod, in.RuntimeEndpoint, image.Content())
+	return staticpod.Manifest(pod, image.Content())
 }
 
 // flags are kubeadm's (getEtcdCommand), and what the cluster file says of quota and compaction. Joins are all members

@@ -59,7 +59,7 @@ func (in RecoveryInput) Ending() []plan.Step {
 	for _, name := range in.Others {
 		steps = append(steps, plan.Step{StepID: plan.StepID{Host: name, Name: in.Etcd.Name + Ends},
 			Resources: []resource.Resource{
-				container.StaticPodsGone{Names: []string{in.Etcd.Name}, Dir: staticpod.Dir, Socket: in.RuntimeEndpoint},
+				container.StaticPodsGone{Names: []string{in.Etcd.Name}, Dir: staticpod.Dir},
 				files.SetAside{Path: in.Etcd.DataDir + "/member"},
 			}})
 	}

@@ -82,7 +82,7 @@ func TestRecovery(t *testing.T) {
 	c := load(t, three, "")
 	in := RecoveryInput{
 		Input: Input{Context: component.Context{Cluster: c, Hosts: map[string]facts.Host{"cp1": left(), "cp2": left()},
-			Bundle: testBundle(), RuntimeEndpoint: "unix:///s"}, Etcd: c.MainEtcd()},
+			Bundle: testBundle()}, Etcd: c.MainEtcd()},
 		Host: *c.Host("cp1"), Others: []string{"cp2", "old"},
 	}
 	steps, err := Recovery(in)
@@ -118,8 +118,7 @@ func TestRecovery(t *testing.T) {
 		t.Errorf("the member is alone with\n%s\nand settles with\n%s", forced, usual)
 	}
 	// An apply that comes after finds what it would write itself.
-	all, _ := stepsOf(Input{Context: component.Context{Cluster: c, Hosts: in.Hosts, Bundle: testBundle(),
-		RuntimeEndpoint: "unix:///s"}, Etcd: c.MainEtcd()})
+	all, _ := stepsOf(Input{Context: component.Context{Cluster: c, Hosts: in.Hosts, Bundle: testBundle()}, Etcd: c.MainEtcd()})
 	for _, s := range all {
 		if s.Host == "cp1" && s.Name == Step && manifestOf(t, s) != usual {
 			t.Errorf("apply would write\n%s\nafter\n%s", manifestOf(t, s), usual)

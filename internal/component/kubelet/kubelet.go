@@ -140,7 +140,7 @@ func endFirst(in component.Context, h v1alpha1.Host) []resource.StaticPod {
 	var list []resource.StaticPod
 	for _, name := range slices.Backward(names) {
 		if _, there := in.Hosts[h.Name].Kubernetes.Manifests[name+".yaml"]; there {
-			list = append(list, resource.StaticPod{Name: name, Socket: in.RuntimeEndpoint})
+			list = append(list, resource.StaticPod{Name: name})
 		}
 	}
 	return list
@@ -207,7 +207,7 @@ func copies(in component.Context, h v1alpha1.Host) container.HostsCopies {
 	if !in.Cluster.UsesLoadBalancer(h) {
 		known[in.Cluster.Endpoint.Name] = cluster.NodeAddress(h)
 	}
-	return container.HostsCopies{Addresses: known, Socket: in.RuntimeEndpoint}
+	return container.HostsCopies{Addresses: known}
 }
 
 // asked is the API as the kubelet of a host reaches it.

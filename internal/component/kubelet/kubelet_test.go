@@ -45,7 +45,7 @@ func load(t *testing.T, hosts, more string) *cluster.Cluster {
 
 func input(c *cluster.Cluster, digit string, hosts map[string]facts.Host) component.Context {
 	return component.Context{
-		Cluster: c, Hosts: hosts, RuntimeEndpoint: "unix:///run/runtime.sock",
+		Cluster: c, Hosts: hosts,
 		Bundle: &bundle.Bundle{Kubernetes: "v1.37.1", Parts: []bundle.Part{{Kind: bundle.Programs, Name: "kubernetes",
 			Blobs: []bundle.Blob{{
 				Digest: v1.Hash{Algorithm: "sha256", Hex: strings.Repeat(digit, 64)}, Size: 1000,

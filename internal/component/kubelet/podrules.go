@@ -15,11 +15,11 @@ func podRules(in component.Context) []resource.Resource {
 	var list []resource.Resource
 	if !in.Cluster.KubeProxy.Disabled {
 		list = append(list,
-			container.PodRules{Label: "k8s-app", App: "kube-proxy", Chain: "KUBE-SERVICES", Socket: in.RuntimeEndpoint})
+			container.PodRules{Label: "k8s-app", App: "kube-proxy", Chain: "KUBE-SERVICES"})
 	}
 	if in.Cluster.Network.Plugin == v1alpha1.Flannel {
 		list = append(list,
-			container.PodRules{Label: "app", App: "flannel", Chain: "FLANNEL-FWD", Socket: in.RuntimeEndpoint})
+			container.PodRules{Label: "app", App: "flannel", Chain: "FLANNEL-FWD"})
 	}
 	return list
 }

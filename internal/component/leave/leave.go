@@ -152,7 +152,6 @@ func stop(in Input, name, leaves string, after ...plan.Condition) plan.Step {
 	if leaves == "" {
 		s.Group = cluster.GroupOf(*in.Cluster.Host(name))
 	}
-	s.Resources = []resource.Resource{container.StaticPodsGone{Names: component.ControlPlanePods(), Dir: staticpod.Dir,
-		Socket: in.RuntimeEndpoint}}
+	s.Resources = []resource.Resource{container.StaticPodsGone{Names: component.ControlPlanePods(), Dir: staticpod.Dir}}
 	return s
 }

@@ -78,7 +78,7 @@ func name(in component.Context, h v1alpha1.Host) []resource.Resource {
 		b.Once = &way
 	}
 	return append(files.HostsBlocks(b, in.Hosts[h.Name].HostsTemplate),
-		container.HostsCopies{Addresses: map[string]string{c.Endpoint.Name: first}, Socket: in.RuntimeEndpoint})
+		container.HostsCopies{Addresses: map[string]string{c.Endpoint.Name: first}})
 }
 
 // balancer is what a HAProxy is on a host.

@@ -179,7 +179,7 @@ func calicoLeaves(in component.Context) []plan.Step {
 		}
 		steps = append(steps, plan.Step{
 			StepID: plan.StepID{Host: h.Name, Name: leftStep}, Requires: []plan.Condition{plan.After(workloads.StepID)},
-			Resources: []resource.Resource{container.Calico{Record: *k.Calico, Gone: true, Socket: in.RuntimeEndpoint}},
+			Resources: []resource.Resource{container.Calico{Record: *k.Calico, Gone: true}},
 		})
 	}
 	if len(steps) == 0 {

@@ -33,7 +33,7 @@ func calicoRecord(in component.Context, h v1alpha1.Host) plan.Step {
 		}
 		s.Resources = append(s.Resources, module)
 	}
-	s.Resources = append(s.Resources, container.Calico{Record: record, IPv4: v4, Socket: in.RuntimeEndpoint})
+	s.Resources = append(s.Resources, container.Calico{Record: record, IPv4: v4})
 	return s
 }
 

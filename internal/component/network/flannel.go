@@ -115,7 +115,7 @@ const flannelConflist = "10-flannel.conflist"
 
 // flannelTold has flannel know the Pod CIDR of a node that was registered again.
 func flannelTold(in component.Context, h v1alpha1.Host) resource.Resource {
-	return kubeapi.FlannelSubnet{Node: h.Name, API: asKubelet(in, h), Socket: in.RuntimeEndpoint}
+	return kubeapi.FlannelSubnet{Node: h.Name, API: asKubelet(in, h)}
 }
 
 // flannelFiles is what the runtime calls for each Pod: the plugin flannel reads what flanneld wrote on the node

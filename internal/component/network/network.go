@@ -171,7 +171,7 @@ func addresses(in component.Context, p plugin, h v1alpha1.Host) plan.Step {
 	}
 	if p.ownAddresses { // only after a restore; the minute is for clocks that differ, and the time that a backup takes
 		s.Resources = []resource.Resource{container.CalicoAddresses{From: in.Restored.Backup.Add(-time.Minute),
-			To: in.Restored.At, Socket: in.RuntimeEndpoint}}
+			To: in.Restored.At}}
 		s.Replaces = []resource.ID{files.File{Path: facts.RestoringFile}.ID()} // the restore is not over before
 		return s
 	}
@@ -179,7 +179,7 @@ func addresses(in component.Context, p plugin, h v1alpha1.Host) plan.Step {
 		s.Resources = append(s.Resources, p.told(in, h))
 	}
 	s.Resources = append(s.Resources, kubeapi.PodAddresses{
-		Node: h.Name, API: asKubelet(in, h), Network: cniNetwork, Bridge: bridge, Socket: in.RuntimeEndpoint,
+		Node: h.Name, API: asKubelet(in, h), Network: cniNetwork, Bridge: bridge,
 		Policy: in.Cluster.Network.Policy,
 	})
 	return s

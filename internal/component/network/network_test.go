@@ -45,7 +45,7 @@ func input(t *testing.T, more string) component.Context {
 		Cluster: &cluster.Cluster{Cluster: spec}, Hosts: map[string]facts.Host{}, Executor: "cp1",
 		Bundle: &bundle.Bundle{Kubernetes: "v1.37.1",
 			Parts: []bundle.Part{{Kind: bundle.Image, Name: "ghcr.io/flannel-io/flannel:v0.28.4"}}},
-		API: kubeapi.API{Servers: []string{"10.0.0.11:6443"}}, RuntimeEndpoint: "unix:///run/runtime.sock",
+		API: kubeapi.API{Servers: []string{"10.0.0.11:6443"}},
 	}
 	for _, h := range spec.Hosts {
 		if h.Name != "w2" {

@@ -50,7 +50,7 @@ func settings(in component.Context, h v1alpha1.Host, from []plan.Step, grants ma
 	}
 	if hasKeys(h) {
 		s.Lock, s.Grants = lock(in.Cluster), grants
-		s.APIServer = resource.StaticPod{Name: "kube-apiserver", Socket: in.RuntimeEndpoint}
+		s.APIServer = resource.StaticPod{Name: "kube-apiserver"}
 		return s, failed
 	}
 	for _, plane := range in.Cluster.With(v1alpha1.ControlPlane) {

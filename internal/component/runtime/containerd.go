@@ -45,8 +45,7 @@ func containerdEngine(r v1alpha1.Runtime) engine {
 				files.Directory{Path: "/etc/containerd"},
 			}
 			if rootMoves(in, h) {
-				list = append(list, container.RootMoved{To: r.Root, Pods: containerdPods(),
-					Socket: "unix://" + containerdSocket})
+				list = append(list, container.RootMoved{To: r.Root, Pods: containerdPods()})
 			}
 			list = append(append(list, config), registries(in.Cluster)...)
 			restart := []resource.ID{config.ID(), unit.ID(), files.Program{Name: "containerd"}.ID()}

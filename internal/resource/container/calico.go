@@ -27,8 +27,6 @@ type Calico struct {
 	IPv4 bool `json:"ipv4,omitempty"`
 	// Gone asks for the opposite: Calico was deleted in the API, and nothing of it is left.
 	Gone bool `json:"gone,omitempty"`
-	// Socket is where the container runtime answers.
-	Socket string `json:"socket"`
 }
 
 // CalicoLink is what Calico calls a Pod's interface on the host (VethNameForWorkload in libcalico-go).
@@ -80,7 +78,7 @@ func (c Calico) Apply(ctx context.Context, env *resource.Env, o resource.Observe
 		return c.file().Apply(ctx, env, o)
 	}
 	why, err := resource.Patiently(ctx, env, time.Second, 2*time.Minute, func(ctx context.Context) (string, error) {
-		pods, err := env.CRI.Pods(ctx, c.Socket, map[string]string{"k8s-app": "calico-node"})
+		pods, err := env.CRI.Pods(ctx, map[string]string{"k8s-app": "calico-node"})
 		if slices.ContainsFunc(pods, sandboxRuns) {
 			return "the Pod calico-node still runs", nil
 		}

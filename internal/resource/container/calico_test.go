@@ -20,7 +20,7 @@ func TestCalicoGoes(t *testing.T) {
 	m := fake.New("m", nil)
 	env := m.Env(nil)
 	m.SetLinks("eth0", "vxlan.calico")
-	m.SetRuntime(resourcetest.Socket, &fake.Runtime{})
+	m.SetRuntime(&fake.Runtime{})
 	m.SetProgram("iptables-nft-save", says(`*filter
 :cali-FORWARD - [0:0]
 -A FORWARD -m comment --comment "cali:mp77cMpurHhyjLrM" -j MARK --set-xmark 0x10000/0x10000
@@ -36,7 +36,7 @@ COMMIT
 		t.Fatalf("of somebody else's Calico: %v, %s", err, restored)
 	}
 	resourcetest.Settled(t, container.Calico{}, env)
-	resourcetest.Settled(t, container.Calico{Gone: true, Socket: resourcetest.Socket}, env)
+	resourcetest.Settled(t, container.Calico{Gone: true}, env)
 	links, _ := env.Kernel.Links()
 	if got := string(restored); !strings.Contains(got, "-D FORWARD") || strings.Contains(got, "mine") ||
 		len(links) != 1 {
@@ -67,8 +67,8 @@ func TestCalicoAddresses(t *testing.T) {
 		}
 	}
 	m.SetLinks(links...)
-	m.SetRuntime(resourcetest.Socket, &fake.Runtime{Pods: pods})
-	a := container.CalicoAddresses{From: time.Unix(0, 10), To: time.Unix(0, 20), Socket: resourcetest.Socket}
+	m.SetRuntime(&fake.Runtime{Pods: pods})
+	a := container.CalicoAddresses{From: time.Unix(0, 10), To: time.Unix(0, 20)}
 	o, err := a.Observe(t.Context(), m.Env(nil))
 	if got := a.Diff(o); err != nil || len(got) != 1 || got[0].What != "restart of default/between" {
 		t.Errorf("%v, %v", got, err)

@@ -18,8 +18,6 @@ import (
 type CalicoAddresses struct {
 	From time.Time `json:"from"`
 	To   time.Time `json:"to"`
-	// Socket is where the container runtime answers.
-	Socket string `json:"socket"`
 }
 
 // ID is the same everywhere.
@@ -31,7 +29,7 @@ func (a CalicoAddresses) Observe(ctx context.Context, env *resource.Env) (resour
 	if err != nil {
 		return resource.Observed{}, fmt.Errorf("listing network interfaces: %w", err)
 	}
-	pods, err := env.CRI.Pods(ctx, a.Socket, nil)
+	pods, err := env.CRI.Pods(ctx, nil)
 	o := resource.Observed{State: resource.Present, Values: map[string]string{}}
 	for _, p := range pods {
 		made := time.Unix(0, p.GetCreatedAt())
@@ -54,9 +52,9 @@ func (CalicoAddresses) Diff(o resource.Observed) []resource.Change {
 // Apply stops their sandboxes. The kubelet makes new ones.
 func (a CalicoAddresses) Apply(ctx context.Context, env *resource.Env, o resource.Observed) error {
 	for id, name := range o.Values {
-		err := resource.StopContainers(ctx, env, a.Socket, []*cri.PodSandbox{{Id: id}}, resource.StopTime)
+		err := resource.StopContainers(ctx, env, []*cri.PodSandbox{{Id: id}}, resource.StopTime)
 		if err == nil {
-			_, err = env.Output(ctx, "crictl", "--runtime-endpoint", a.Socket, "--timeout", "1m", "stopp", id)
+			_, err = env.Output(ctx, "crictl", "--timeout", "1m", "stopp", id)
 		}
 		if err != nil {
 			return resource.TransientError{Err: fmt.Errorf("restarting the Pod %s: %w", name, err)}

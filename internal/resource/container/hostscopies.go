@@ -26,8 +26,6 @@ type HostsCopies struct {
 	// Addresses by name: {"api.prod.internal": "127.0.0.1"}. Of several it is the first; it is empty if name servers
 	// know it.
 	Addresses map[string]string `json:"addresses"`
-	// Socket is where the container runtime answers: "unix:///run/containerd/containerd.sock".
-	Socket string `json:"socket"`
 }
 
 const (
@@ -78,7 +76,7 @@ func (h HostsCopies) old(ctx context.Context, env *resource.Env) (map[*cri.PodSa
 	if len(suspects) == 0 {
 		return nil, nil // as nearly always: the runtime need not be asked, nor be there
 	}
-	pods, err := env.CRI.Pods(ctx, h.Socket, nil)
+	pods, err := env.CRI.Pods(ctx, nil)
 	if err != nil {
 		return nil, resource.TransientError{Err: err}
 	}
@@ -88,7 +86,7 @@ func (h HostsCopies) old(ctx context.Context, env *resource.Env) (map[*cri.PodSa
 		if !slices.Contains(suspects, uid) || !slices.Contains(askers, appOf(p)) {
 			continue
 		}
-		containers, err := env.CRI.Containers(ctx, h.Socket, p.GetId())
+		containers, err := env.CRI.Containers(ctx, p.GetId())
 		if err != nil {
 			return nil, resource.TransientError{Err: err}
 		}
@@ -166,7 +164,7 @@ func (h HostsCopies) Apply(ctx context.Context, env *resource.Env, _ resource.Ob
 	if err != nil {
 		return err
 	}
-	if err := resource.StopContainers(ctx, env, h.Socket, slices.Collect(maps.Keys(old)),
+	if err := resource.StopContainers(ctx, env, slices.Collect(maps.Keys(old)),
 		resource.StopTime); err != nil {
 		return resource.TransientError{
 			Err: fmt.Errorf(

@@ -19,7 +19,6 @@ import (
 // TestHostsCopies has Pods of several kinds run with copies of /etc/hosts: only those are restarted that ask the
 // API by its name, share the machine's network, and know the name by another address than is wanted.
 func TestHostsCopies(t *testing.T) {
-	const socket = "unix:///run/containerd/containerd.sock"
 	const shared, own = "# Kubernetes-managed hosts file (host network).\n", "# Kubernetes-managed hosts file.\n"
 	block := func(name, lines string) string {
 		return "# BEGIN kubewright " + name + "\n" + lines + "# END kubewright " + name + "\n"
@@ -65,7 +64,7 @@ func TestHostsCopies(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			m := fake.New("w1", nil)
 			env := m.Env(nil)
-			h := container.HostsCopies{Addresses: c.wanted, Socket: socket}
+			h := container.HostsCopies{Addresses: c.wanted}
 			if o, err := h.Observe(t.Context(), env); err != nil || len(h.Diff(o)) > 0 {
 				t.Errorf("without Pods and a runtime: %v, %v", h.Diff(o), err)
 			}
@@ -80,7 +79,7 @@ func TestHostsCopies(t *testing.T) {
 			if c.ended {
 				state = cri.ContainerState_CONTAINER_EXITED
 			}
-			m.SetRuntime(socket, &fake.Runtime{
+			m.SetRuntime(&fake.Runtime{
 				Pods: []*cri.PodSandbox{
 					{Id: "p1", Labels: map[string]string{"io.kubernetes.pod.uid": "u1", "k8s-app": c.app}},
 					{Id: "p2", Labels: map[string]string{"io.kubernetes.pod.uid": "u2", "k8s-app": "kube-proxy"}},
@@ -124,9 +123,9 @@ type startsMeanwhile struct {
 	start func()
 }
 
-func (s startsMeanwhile) Containers(ctx context.Context, endpoint, pod string) ([]*cri.Container, error) {
+func (s startsMeanwhile) Containers(ctx context.Context, pod string) ([]*cri.Container, error) {
 	s.start()
-	return s.CRI.Containers(ctx, endpoint, pod)
+	return s.CRI.Containers(ctx, pod)
 }
 
 // losesFile has a file go after it was looked at.
@@ -147,13 +146,13 @@ func TestHostsCopiesOfNewContainers(t *testing.T) {
 		}
 	}
 	write("10.0.0.21")
-	m.SetRuntime(resourcetest.Socket, &fake.Runtime{
+	m.SetRuntime(&fake.Runtime{
 		Pods: []*cri.PodSandbox{
 			{Id: "p1", Labels: map[string]string{"io.kubernetes.pod.uid": "u1", "k8s-app": "flannel"}},
 		},
 		Containers: []*cri.Container{resourcetest.Runs("c1", "p1")},
 	})
-	h := container.HostsCopies{Addresses: map[string]string{"w1": "10.0.0.22"}, Socket: resourcetest.Socket}
+	h := container.HostsCopies{Addresses: map[string]string{"w1": "10.0.0.22"}}
 	says := func(changes int) {
 		t.Helper()
 		if o, err := h.Observe(t.Context(), env); err != nil || len(h.Diff(o)) != changes {

@@ -1,6 +1,7 @@
 package container
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -29,6 +30,9 @@ const (
 
 // Local are the container runtimes of this machine. Each is connected to when it is first asked, once.
 type Local struct {
+	// InUse gives the endpoint for each question: a machine may change its runtime between two.
+	InUse func() string
+
 	mu    sync.Mutex
 	conns map[string]*grpc.ClientConn // by endpoint
 }
@@ -76,9 +80,6 @@ func (l *Local) Close() {
 // askCRI asks a runtime one question.
 func askCRI[Q, A any](ctx context.Context, l *Local, endpoint string, ask func(cri.RuntimeServiceClient,
 	context.Context, Q, ...grpc.CallOption) (A, error), q Q) (A, error) {
-	if endpoint == resource.RuntimeInUse {
-		endpoint = endpointInUse()
-	}
 	c, err := l.Conn(endpoint)
 	if err != nil {
 		var none A
@@ -91,8 +92,8 @@ func askCRI[Q, A any](ctx context.Context, l *Local, endpoint string, ask func(c
 	return a, nil
 }
 
-// endpointInUse is looked up for each question: a machine may change its runtime between two.
-func endpointInUse() string {
+// EndpointInUse is that of the runtime that this machine uses now.
+func EndpointInUse() string {
 	return facts.RuntimeNamed(InUse(func(path string) []byte {
 		config, _ := os.ReadFile(path) // a machine without it names none
 		return config
@@ -118,7 +119,8 @@ func (e CRIError) Unwrap() error { return e.Err }
 
 // Version asks for what the kubelet asks for first.
 func (l *Local) Version(ctx context.Context, endpoint string) (string, error) {
-	v, err := askCRI(ctx, l, endpoint, cri.RuntimeServiceClient.Version, &cri.VersionRequest{})
+	v, err := askCRI(ctx, l, cmp.Or(endpoint, l.InUse()), cri.RuntimeServiceClient.Version,
+		&cri.VersionRequest{})
 	if err != nil {
 		return "", err
 	}
@@ -126,16 +128,16 @@ func (l *Local) Version(ctx context.Context, endpoint string) (string, error) {
 }
 
 // Pods asks for all at once.
-func (l *Local) Pods(ctx context.Context, endpoint string, labels map[string]string) ([]*cri.PodSandbox, error) {
-	list, err := askCRI(ctx, l, endpoint, cri.RuntimeServiceClient.ListPodSandbox,
+func (l *Local) Pods(ctx context.Context, labels map[string]string) ([]*cri.PodSandbox, error) {
+	list, err := askCRI(ctx, l, l.InUse(), cri.RuntimeServiceClient.ListPodSandbox,
 		&cri.ListPodSandboxRequest{Filter: &cri.PodSandboxFilter{LabelSelector: labels}})
 	return list.GetItems(), err
 }
 
 // Network is in what runtimes add when they are asked for more: the specification of the Pod's sandbox (runtime-spec),
 // as containerd and CRI-O name it.
-func (l *Local) Network(ctx context.Context, endpoint, pod string) (string, error) {
-	s, err := askCRI(ctx, l, endpoint, cri.RuntimeServiceClient.PodSandboxStatus,
+func (l *Local) Network(ctx context.Context, pod string) (string, error) {
+	s, err := askCRI(ctx, l, l.InUse(), cri.RuntimeServiceClient.PodSandboxStatus,
 		&cri.PodSandboxStatusRequest{PodSandboxId: pod, Verbose: true})
 	if err != nil {
 		return "", err
@@ -166,22 +168,22 @@ func networkOf(s *cri.PodSandboxStatusResponse) (string, error) {
 }
 
 // Containers asks for those of one Pod.
-func (l *Local) Containers(ctx context.Context, endpoint, pod string) ([]*cri.Container, error) {
-	list, err := askCRI(ctx, l, endpoint, cri.RuntimeServiceClient.ListContainers,
+func (l *Local) Containers(ctx context.Context, pod string) ([]*cri.Container, error) {
+	list, err := askCRI(ctx, l, l.InUse(), cri.RuntimeServiceClient.ListContainers,
 		&cri.ListContainersRequest{Filter: &cri.ContainerFilter{PodSandboxId: pod}})
 	return list.GetContainers(), err
 }
 
 // Container asks for one.
-func (l *Local) Container(ctx context.Context, endpoint, container string) (*cri.ContainerStatus, error) {
-	s, err := askCRI(ctx, l, endpoint, cri.RuntimeServiceClient.ContainerStatus,
+func (l *Local) Container(ctx context.Context, container string) (*cri.ContainerStatus, error) {
+	s, err := askCRI(ctx, l, l.InUse(), cri.RuntimeServiceClient.ContainerStatus,
 		&cri.ContainerStatusRequest{ContainerId: container})
 	return s.GetStatus(), err
 }
 
 // StopContainer has the runtime ask it to end, and kill it after a time.
-func (l *Local) StopContainer(ctx context.Context, endpoint, container string, within time.Duration) error {
-	_, err := askCRI(ctx, l, endpoint, cri.RuntimeServiceClient.StopContainer,
+func (l *Local) StopContainer(ctx context.Context, container string, within time.Duration) error {
+	_, err := askCRI(ctx, l, l.InUse(), cri.RuntimeServiceClient.StopContainer,
 		&cri.StopContainerRequest{ContainerId: container, Timeout: int64(within.Seconds())})
 	return err
 }

@@ -11,6 +11,7 @@ import (
 	"google.golang.org/grpc"
 	cri "k8s.io/cri-api/pkg/apis/runtime/v1"
 
+	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/container"
 )
 
@@ -76,7 +77,7 @@ func serveCRI(t *testing.T, listener net.Listener) {
 func TestLocalCRI(t *testing.T) {
 	socket := filepath.Join(t.TempDir(), "cri.sock")
 	endpoint := "unix://" + socket
-	l := &container.Local{}
+	l := &container.Local{InUse: func() string { return endpoint }}
 	defer l.Close()
 	if _, err := l.Version(t.Context(), "tcp://10.0.0.1:1"); err == nil {
 		t.Error("it asks another machine")
@@ -97,23 +98,23 @@ func TestLocalCRI(t *testing.T) {
 	if version != "containerd v2.4.2" {
 		t.Errorf("its version is %q", version)
 	}
-	if pods, err := l.Pods(t.Context(), endpoint, map[string]string{"a": "b"}); err != nil || len(pods) != 1 ||
+	if pods, err := l.Pods(t.Context(), map[string]string{"a": "b"}); err != nil || len(pods) != 1 ||
 		pods[0].GetLabels()["a"] != "b" {
 		t.Errorf("its Pods are %v, %v", pods, err)
 	}
 	for pod, want := range map[string]string{"p": "/var/run/netns/cni-1", "on the host's": ""} {
-		if got, err := l.Network(t.Context(), endpoint, pod); err != nil || got != want {
+		if got, err := l.Network(t.Context(), pod); err != nil || got != want {
 			t.Errorf("the network of the Pod %s is %q, %v", pod, got, err)
 		}
 	}
-	if list, err := l.Containers(t.Context(), endpoint, "p"); err != nil || len(list) != 1 ||
+	if list, err := l.Containers(t.Context(), "p"); err != nil || len(list) != 1 ||
 		list[0].GetPodSandboxId() != "p" {
 		t.Errorf("its containers are %v, %v", list, err)
 	}
-	if c, err := l.Container(t.Context(), endpoint, "c"); err != nil || c.GetId() != "c" || c.GetExitCode() != 3 {
+	if c, err := l.Container(t.Context(), "c"); err != nil || c.GetId() != "c" || c.GetExitCode() != 3 {
 		t.Errorf("its container is %v, %v", c, err)
 	}
-	if err := l.StopContainer(t.Context(), endpoint, "c", 30*time.Second); err == nil ||
+	if err := l.StopContainer(t.Context(), "c", 30*time.Second); err == nil ||
 		err.Error() != "the container runtime at "+endpoint+": c has 30 seconds" {
 		t.Errorf("of stopping it says %v", err)
 	}
@@ -139,9 +140,9 @@ func TestLocalCRIWaitsForASlowRuntime(t *testing.T) {
 		t.Fatal(err)
 	}
 	serveCRI(t, slowListener{listener, 600 * time.Millisecond})
-	l := &container.Local{}
+	l := &container.Local{InUse: func() string { return "unix://" + socket }}
 	defer l.Close()
-	if _, err := l.Version(t.Context(), "unix://"+socket); err != nil {
+	if _, err := l.Version(t.Context(), resource.RuntimeInUse); err != nil {
 		t.Error(err)
 	}
 }

@@ -24,8 +24,6 @@ import (
 type LogReport struct {
 	// Name of it: "kubelet.service", "kernel", or that of a container: "etcd", "coredns".
 	Name string `json:"name"`
-	// Socket is where the container runtime answers: "unix:///run/containerd/containerd.sock".
-	Socket string `json:"socket"`
 	// Lines are how many at most, the last ones; at least 1. Of lines after a cursor, the first ones.
 	Lines int `json:"lines"`
 	// Previous is the container that ended last, as of "kubectl logs --previous": the one before the one that runs, or,
@@ -101,7 +99,7 @@ func (r LogReport) journal(ctx context.Context, env *resource.Env, source string
 
 // container reads the log of the newest container of a name.
 func (r LogReport) container(ctx context.Context, env *resource.Env) (LogFound, error) {
-	all, err := containers(ctx, env, r.Socket)
+	all, err := containers(ctx, env)
 	if err != nil {
 		return LogFound{}, err
 	}
@@ -133,7 +131,7 @@ func (r LogReport) container(ctx context.Context, env *resource.Env) (LogFound, 
 			cmp.Or(strings.Join(slices.Sorted(maps.Keys(names)), ", "), "none"))
 	}
 	c := list[0]
-	status, err := env.CRI.Container(ctx, r.Socket, c.GetId())
+	status, err := env.CRI.Container(ctx, c.GetId())
 	if err != nil {
 		return LogFound{}, err
 	}
@@ -175,14 +173,14 @@ func (c containerOf) source() string {
 }
 
 // containers are all of a machine.
-func containers(ctx context.Context, env *resource.Env, socket string) ([]containerOf, error) {
-	pods, err := env.CRI.Pods(ctx, socket, nil)
+func containers(ctx context.Context, env *resource.Env) ([]containerOf, error) {
+	pods, err := env.CRI.Pods(ctx, nil)
 	if err != nil {
 		return nil, err
 	}
 	var all []containerOf
 	for _, p := range pods {
-		list, err := env.CRI.Containers(ctx, socket, p.GetId())
+		list, err := env.CRI.Containers(ctx, p.GetId())
 		if err != nil {
 			return nil, err
 		}

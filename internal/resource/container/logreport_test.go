@@ -15,7 +15,6 @@ import (
 )
 
 func TestLogReports(t *testing.T) {
-	const socket = "unix:///run/runtime.sock"
 	m := fake.New("m", nil)
 	env := m.Env(nil)
 	said := "2026-11-27T10:00:00+0000 m kubelet[7]: a\n2026-11-27T10:00:01+0000 m kubelet[7]: b\n-- cursor: s=1;i=2\n"
@@ -29,7 +28,6 @@ func TestLogReports(t *testing.T) {
 	})
 	m.DeclareUnit("kubelet.service", true, true)
 	look := func(r container.LogReport) (container.LogFound, error) {
-		r.Socket = socket
 		found, err := r.Look(t.Context(), env)
 		l, _ := found.(container.LogFound)
 		return l, err
@@ -60,7 +58,7 @@ func TestLogReports(t *testing.T) {
 		return &cri.Container{Id: id, PodSandboxId: pod, Metadata: &cri.ContainerMetadata{Name: name, Attempt: attempt},
 			CreatedAt: created, State: s}
 	}
-	m.SetRuntime(socket, &fake.Runtime{
+	m.SetRuntime(&fake.Runtime{
 		Pods: []*cri.PodSandbox{pod("p1", "etcd-m"), pod("p2", "web"), pod("p4", "job"),
 			{Id: "p3", Metadata: &cri.PodSandboxMetadata{Name: "tenant", Namespace: "default"}}},
 		Containers: []*cri.Container{
@@ -115,7 +113,7 @@ func TestLogReports(t *testing.T) {
 	}
 
 	said = "x\n"
-	all, err := container.LogsReport{Socket: socket, Units: []string{"kubelet.service"}, Lines: 1}.Look(t.Context(),
+	all, err := container.LogsReport{Units: []string{"kubelet.service"}, Lines: 1}.Look(t.Context(),
 		env)
 	var got []string
 	if logs, ok := all.([]container.NamedLog); ok {

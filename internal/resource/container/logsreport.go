@@ -13,8 +13,6 @@ import (
 // and all containers of the system's namespaces. It finds a list of NamedLog; what cannot be read says why instead.
 type LogsReport struct {
 	Units []string `json:"units"`
-	// Socket is where the container runtime answers: "unix:///run/containerd/containerd.sock".
-	Socket string `json:"socket"`
 	// Lines of each, at most.
 	Lines int `json:"lines"`
 }
@@ -34,7 +32,7 @@ func (r LogsReport) Look(ctx context.Context, env *resource.Env) (any, error) {
 	list := []NamedLog{}
 	for _, name := range append([]string{KernelLog}, r.Units...) {
 		l := NamedLog{Name: name}
-		found, err := LogReport{Name: name, Socket: r.Socket, Lines: r.Lines}.Look(ctx, env)
+		found, err := LogReport{Name: name, Lines: r.Lines}.Look(ctx, env)
 		if err != nil {
 			l.Problem = err.Error()
 		} else if f, ok := found.(LogFound); ok {
@@ -42,7 +40,7 @@ func (r LogsReport) Look(ctx context.Context, env *resource.Env) (any, error) {
 		}
 		list = append(list, l)
 	}
-	all, err := containers(ctx, env, r.Socket)
+	all, err := containers(ctx, env)
 	if err != nil {
 		return append(list, NamedLog{Name: "containers", Problem: err.Error()}), ctx.Err()
 	}
@@ -64,7 +62,7 @@ func (r LogsReport) Look(ctx context.Context, env *resource.Env) (any, error) {
 			l.Name = fmt.Sprintf("%s.%d", name, n)
 		}
 		l.Source = c.source()
-		status, err := env.CRI.Container(ctx, r.Socket, c.GetId())
+		status, err := env.CRI.Container(ctx, c.GetId())
 		if err == nil {
 			l.Lines, _, err = readContainerLog(env, status.GetLogPath(), 0, maxLog)
 			l.Lines = l.Lines[max(0, len(l.Lines)-max(r.Lines, 1)):]

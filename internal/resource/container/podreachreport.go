@@ -16,8 +16,6 @@ import (
 // PodReachReport tries targets from the network of a Pod on the machine, as its containers would. It finds a
 // PodReachFound.
 type PodReachReport struct {
-	// Socket is where the container runtime answers: "unix:///run/containerd/containerd.sock".
-	Socket string `json:"socket"`
 	// Restricted are namespaces whose Pods may be kept from targets on purpose: none of them is taken.
 	Restricted []string         `json:"restricted,omitempty"`
 	Targets    []measure.Target `json:"targets"`
@@ -41,7 +39,7 @@ func (r PodReachReport) ID() resource.ID { return resource.ID{Kind: "pod-reach",
 // Look tries from the cluster's own Pods first, then from the oldest. If one does not reach everything, another one is
 // tried, and the one counts that reaches more.
 func (r PodReachReport) Look(ctx context.Context, env *resource.Env) (any, error) {
-	pods, err := env.CRI.Pods(ctx, r.Socket, nil)
+	pods, err := env.CRI.Pods(ctx, nil)
 	if err != nil {
 		return nil, err
 	}
@@ -63,7 +61,7 @@ func (r PodReachReport) Look(ctx context.Context, env *resource.Env) (any, error
 	var failed []error
 	fewest, tried := len(r.Targets)+1, 0
 	for _, p := range pods {
-		network, err := env.CRI.Network(ctx, r.Socket, p.GetId())
+		network, err := env.CRI.Network(ctx, p.GetId())
 		var reached []measure.Reached
 		if err == nil && network != "" {
 			reached, err = env.Measure.Reach(ctx, network, r.Targets)

@@ -20,7 +20,6 @@ func aged(namespace, name string, age int64, state cri.PodSandboxState) *cri.Pod
 }
 
 func TestPodReachReport(t *testing.T) {
-	const socket = "unix:///run/containerd/containerd.sock"
 	const ready, ended = cri.PodSandboxState_SANDBOX_READY, cri.PodSandboxState_SANDBOX_NOTREADY
 	targets := []measure.Target{{At: netip.MustParseAddrPort("10.244.1.2:53")},
 		{At: netip.MustParseAddrPort("10.96.0.10:53"), Name: "a."}}
@@ -67,9 +66,9 @@ func TestPodReachReport(t *testing.T) {
 					networks[p.GetId()] = "/netns/" + p.GetId()
 				}
 			}
-			m.SetRuntime(socket, &fake.Runtime{Pods: c.pods, Networks: networks})
+			m.SetRuntime(&fake.Runtime{Pods: c.pods, Networks: networks})
 			m.SetMeasured(fake.Measured{Unreached: c.unreached})
-			found, err := container.PodReachReport{Socket: socket, Restricted: c.restricted,
+			found, err := container.PodReachReport{Restricted: c.restricted,
 				Targets: targets}.Look(t.Context(), m.Env(nil))
 			got, ok := found.(container.PodReachFound)
 			missed := 0
@@ -85,11 +84,11 @@ func TestPodReachReport(t *testing.T) {
 		})
 	}
 	m := fake.New("w1", nil)
-	r := container.PodReachReport{Socket: socket, Targets: targets}
+	r := container.PodReachReport{Targets: targets}
 	if _, err := r.Look(t.Context(), m.Env(nil)); err == nil {
 		t.Error("without a container runtime it finds something")
 	}
-	m.SetRuntime(socket, &fake.Runtime{Pods: []*cri.PodSandbox{aged("shop", "web", 1, ready)},
+	m.SetRuntime(&fake.Runtime{Pods: []*cri.PodSandbox{aged("shop", "web", 1, ready)},
 		Networks: map[string]string{"web": "/gone"}})
 	m.SetMeasured(fake.Measured{Err: errors.New("no such file")})
 	if _, err := r.Look(t.Context(), m.Env(nil)); err == nil || !strings.Contains(err.Error(), "no such file") {

@@ -18,8 +18,6 @@ type PodRestart struct {
 	Name string `json:"name"`
 	// Manifest is the file that the kubelet runs it by.
 	Manifest string `json:"manifest"`
-	// Socket is where the container runtime answers: "unix:///run/containerd/containerd.sock".
-	Socket string `json:"socket"`
 	// RestartOn are resources of the same step.
 	RestartOn []resource.ID `json:"restartOn"`
 }
@@ -68,7 +66,7 @@ func (p PodRestart) Fire(ctx context.Context, env *resource.Env, _ []resource.ID
 	if o, err := p.Observe(ctx, env); err != nil || o.State == resource.Absent {
 		return err
 	}
-	return resource.EndStaticPod(ctx, env, resource.StaticPod{Name: p.Name, Socket: p.Socket})
+	return resource.EndStaticPod(ctx, env, resource.StaticPod{Name: p.Name})
 }
 
 // Ran says that nothing is started again when what it reads goes.

@@ -15,7 +15,7 @@ import (
 
 func TestPodRestart(t *testing.T) {
 	conf := resource.ID{Kind: "kubeconfig", Name: "/etc/kubernetes/scheduler.conf"}
-	p := container.PodRestart{Name: "kube-scheduler", Socket: "unix:///run/containerd/containerd.sock",
+	p := container.PodRestart{Name: "kube-scheduler",
 		Manifest: "/etc/kubernetes/manifests/kube-scheduler.yaml", RestartOn: []resource.ID{conf}}
 	pod := func(id, source string, state cri.PodSandboxState) *cri.PodSandbox {
 		return &cri.PodSandbox{Id: id, State: state, Metadata: &cri.PodSandboxMetadata{Name: "kube-scheduler-m"},
@@ -37,7 +37,7 @@ func TestPodRestart(t *testing.T) {
 		}
 		return nil
 	}
-	m.SetRuntime(p.Socket, &fake.Runtime{
+	m.SetRuntime(&fake.Runtime{
 		Pods: []*cri.PodSandbox{pod("ours", "file", cri.PodSandboxState_SANDBOX_READY),
 			pod("before", "file", cri.PodSandboxState_SANDBOX_NOTREADY),
 			pod("theirs", "api", cri.PodSandboxState_SANDBOX_READY)},

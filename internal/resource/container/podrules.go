@@ -20,8 +20,6 @@ type PodRules struct {
 	App   string `json:"app"`
 	// Chain is what it has instead as long as it runs with iptables.
 	Chain string `json:"chain"`
-	// Socket is where the container runtime answers.
-	Socket string `json:"socket"`
 }
 
 // rulesTime is how long after its start a container may take to write them.
@@ -37,9 +35,9 @@ func (r PodRules) without(ctx context.Context, env *resource.Env) []*cri.PodSand
 			return nil
 		}
 	}
-	pods, _ := env.CRI.Pods(ctx, r.Socket, map[string]string{r.Label: r.App})
+	pods, _ := env.CRI.Pods(ctx, map[string]string{r.Label: r.App})
 	return slices.DeleteFunc(pods, func(p *cri.PodSandbox) bool {
-		containers, _ := env.CRI.Containers(ctx, r.Socket, p.GetId())
+		containers, _ := env.CRI.Containers(ctx, p.GetId())
 		return !slices.ContainsFunc(containers, func(c *cri.Container) bool {
 			return c.GetState() == cri.ContainerState_CONTAINER_RUNNING &&
 				env.Kernel.Now().Sub(time.Unix(0, c.GetCreatedAt())) > rulesTime
@@ -65,7 +63,7 @@ func (r PodRules) Diff(o resource.Observed) []resource.Change {
 
 // Apply stops its containers.
 func (r PodRules) Apply(ctx context.Context, env *resource.Env, _ resource.Observed) error {
-	if err := resource.StopContainers(ctx, env, r.Socket, r.without(ctx, env), resource.StopTime); err != nil {
+	if err := resource.StopContainers(ctx, env, r.without(ctx, env), resource.StopTime); err != nil {
 		return resource.TransientError{Err: fmt.Errorf("stopping %s, so that it writes its rules again: %w", r.App, err)}
 	}
 	return nil

@@ -40,17 +40,17 @@ func endContainers(ctx context.Context, env *resource.Env) {
 	env.Tell("stopping Pods")
 	ctx, cancel := context.WithTimeout(ctx, 2*maxGrace)
 	defer cancel()
-	pods, _ := env.CRI.Pods(ctx, resource.RuntimeInUse, nil)
+	pods, _ := env.CRI.Pods(ctx, nil)
 	for _, etcd := range []bool{false, true} {
 		var ending sync.WaitGroup
 		for _, pod := range pods {
 			if strings.HasPrefix(pod.GetMetadata().GetName(), "etcd-") != etcd {
 				continue
 			}
-			containers, _ := env.CRI.Containers(ctx, resource.RuntimeInUse, pod.GetId())
+			containers, _ := env.CRI.Containers(ctx, pod.GetId())
 			for _, c := range containers {
 				grace, _ := time.ParseDuration(c.GetAnnotations()["io.kubernetes.pod.terminationGracePeriod"] + "s")
-				ending.Go(func() { _ = env.CRI.StopContainer(ctx, resource.RuntimeInUse, c.GetId(), min(grace, maxGrace)) })
+				ending.Go(func() { _ = env.CRI.StopContainer(ctx, c.GetId(), min(grace, maxGrace)) })
 			}
 		}
 		ending.Wait()

@@ -44,8 +44,6 @@ type RootMoved struct {
 	To string `json:"to"`
 	// Pods are what runs from the old one.
 	Pods Pods `json:"pods"`
-	// Socket is where the runtime listens: "unix:///run/containerd/containerd.sock".
-	Socket string `json:"socket"`
 }
 
 // spare marks a directory that a move may empty: an unfinished copy, or a root that was left. So there is a way back.

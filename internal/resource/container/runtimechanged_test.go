@@ -34,7 +34,7 @@ func TestRuntimeChanges(t *testing.T) {
 			m, env := podHost(t, nil)
 			m.SetProgram("crictl", removes(env, c.end...))
 			if c.answers {
-				m.SetRuntime(byContainerd, &fake.Runtime{})
+				m.SetRuntime(&fake.Runtime{})
 			}
 			const config = "/var/lib/kubelet/config.yaml"
 			resourcetest.All(resourcetest.Write(facts.KubeletVersionFile, "v1.37.1\n"),

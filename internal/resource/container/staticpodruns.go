@@ -22,8 +22,6 @@ type StaticPodRuns struct {
 	Name string `json:"name"`
 	// Digest is the value of the annotation.
 	Digest string `json:"digest"`
-	// Socket is where the container runtime listens: "unix:///run/containerd/containerd.sock".
-	Socket string `json:"socket"`
 	// Manifest is the path of the manifest: "/etc/kubernetes/manifests/etcd.yaml".
 	Manifest string `json:"manifest"`
 }
@@ -37,7 +35,7 @@ func (p StaticPodRuns) ID() resource.ID { return resource.ID{Kind: "static-pod",
 
 // Remediation is that the kubelet is helped to start it.
 func (p StaticPodRuns) Remediation() resource.Resource {
-	return StaticPodStarted{Name: p.Name, Digest: p.Digest, Socket: p.Socket}
+	return StaticPodStarted{Name: p.Name, Digest: p.Digest}
 }
 
 // Follows is the manifest: as long as that is another, so is the Pod.
@@ -60,7 +58,7 @@ func (p StaticPodRuns) Check(ctx context.Context, env *resource.Env) (string, er
 }
 
 func (p StaticPodRuns) check(ctx context.Context, env *resource.Env) (string, error) {
-	pods, err := resource.StaticPods(ctx, env, p.Socket, p.Name)
+	pods, err := resource.StaticPods(ctx, env, p.Name)
 	if err != nil {
 		return "", err
 	}
@@ -89,7 +87,7 @@ func (p StaticPodRuns) check(ctx context.Context, env *resource.Env) (string, er
 // containers looks at those of a sandbox: the last attempt of each has to run, and if it is not the first one in this
 // sandbox, for longer than the pause before the next would be. After a reboot there is a new sandbox.
 func (p StaticPodRuns) containers(ctx context.Context, env *resource.Env, pod string) (string, error) {
-	list, err := env.CRI.Containers(ctx, p.Socket, pod)
+	list, err := env.CRI.Containers(ctx, pod)
 	if err != nil {
 		return "", err
 	}
@@ -129,7 +127,7 @@ func (p StaticPodRuns) containers(ctx context.Context, env *resource.Env, pod st
 // ended says how a container ended, and what came of it. What cannot be found out about that is left out.
 func (p StaticPodRuns) ended(ctx context.Context, env *resource.Env, c *cri.Container, since string) string {
 	why := fmt.Sprintf("the container %s of %s ended", c.GetMetadata().GetName(), p.Name)
-	status, err := env.CRI.Container(ctx, p.Socket, c.GetId())
+	status, err := env.CRI.Container(ctx, c.GetId())
 	if err == nil {
 		why += fmt.Sprintf(" with code %d", status.GetExitCode())
 		if r := status.GetReason(); r != "" && r != "Error" && r != "Completed" {

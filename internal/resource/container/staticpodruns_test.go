@@ -96,12 +96,12 @@ func TestStaticPodRuns(t *testing.T) {
 				strings.NewReader(log)); err != nil {
 				t.Fatal(err)
 			}
-			m.SetRuntime("unix:///cri", &fake.Runtime{Pods: c.pods, Containers: c.containers,
+			m.SetRuntime(&fake.Runtime{Pods: c.pods, Containers: c.containers,
 				Ended: map[string]*cri.ContainerStatus{
 					"c2": {ExitCode: 2, Reason: "Error", LogPath: "/var/log/pods/etcd/1.log"},
 					"c4": {ExitCode: 137, Reason: "OOMKilled", LogPath: "/var/log/pods/etcd/9.log"},
 				}})
-			if why, err := (container.StaticPodRuns{Name: "etcd", Digest: "now", Socket: "unix:///cri"}).Check(
+			if why, err := (container.StaticPodRuns{Name: "etcd", Digest: "now"}).Check(
 				t.Context(), env); err != nil || why != c.why {
 				t.Errorf("it says %q, %v; want %q", why, err, c.why)
 			}
@@ -111,7 +111,7 @@ func TestStaticPodRuns(t *testing.T) {
 
 func TestRuntimeThatDoesNotAnswer(t *testing.T) {
 	for _, p := range []resource.Probe{
-		container.StaticPodRuns{Name: "etcd", Digest: "now", Socket: "unix:///cri"},
+		container.StaticPodRuns{Name: "etcd", Digest: "now"},
 		container.RuntimeAnswers{Name: "containerd", Socket: "unix:///cri"},
 	} {
 		m := fake.New("m", nil)
@@ -119,13 +119,13 @@ func TestRuntimeThatDoesNotAnswer(t *testing.T) {
 			why != "the container runtime at unix:///cri: no such file or directory" {
 			t.Errorf("%s: where there is none it says %q, %v", p.ID(), why, err)
 		}
-		m.SetRuntime("unix:///cri", &fake.Runtime{Refuses: errors.New("it starts")})
+		m.SetRuntime(&fake.Runtime{Refuses: errors.New("it starts")})
 		if why, err := p.Check(t.Context(), m.Env(nil)); err != nil || why != "it starts" {
 			t.Errorf("%s: where it starts it says %q, %v", p.ID(), why, err)
 		}
 	}
 	m := fake.New("m", nil)
-	m.SetRuntime("unix:///cri", &fake.Runtime{})
+	m.SetRuntime(&fake.Runtime{})
 	if why, err := (container.RuntimeAnswers{Name: "containerd", Socket: "unix:///cri"}).Check(t.Context(),
 		m.Env(nil)); why != "" || err != nil {
 		t.Errorf("where it answers it says %q, %v", why, err)

@@ -22,8 +22,6 @@ type StaticPodsGone struct {
 	Names []string `json:"names"`
 	// Dir is where their manifests are, by their names.
 	Dir string `json:"dir"`
-	// Socket is where the container runtime listens: "unix:///run/containerd/containerd.sock".
-	Socket string `json:"socket"`
 	// AtOnce says that they are not given time to end by themselves: what they would still write is thrown away.
 	AtOnce bool `json:"atOnce,omitempty"`
 }
@@ -69,7 +67,7 @@ func (p StaticPodsGone) Observe(ctx context.Context, env *resource.Env) (resourc
 func (p StaticPodsGone) ready(ctx context.Context, env *resource.Env, name string) ([]*cri.PodSandbox, error) {
 	limited, cancel := context.WithTimeout(ctx, resource.AnswerTime)
 	defer cancel()
-	pods, err := resource.StaticPods(limited, env, p.Socket, name)
+	pods, err := resource.StaticPods(limited, env, name)
 	if err != nil {
 		return nil, err
 	}
@@ -122,7 +120,7 @@ func (p StaticPodsGone) Apply(ctx context.Context, env *resource.Env, _ resource
 			return "", nil
 		}
 		if p.AtOnce {
-			err = resource.StopContainers(ctx, env, p.Socket, left, 0)
+			err = resource.StopContainers(ctx, env, left, 0)
 		}
 		return "waiting for " + namesOf(left) + " to end", err
 	})
@@ -160,7 +158,7 @@ func (p StaticPodsGone) left(ctx context.Context, env *resource.Env) ([]*cri.Pod
 
 // end has the runtime end what the kubelet did not.
 func (p StaticPodsGone) end(ctx context.Context, env *resource.Env, left []*cri.PodSandbox) error {
-	if err := resource.StopContainers(ctx, env, p.Socket, left, resource.StopTime); err != nil {
+	if err := resource.StopContainers(ctx, env, left, resource.StopTime); err != nil {
 		return err
 	}
 	return resource.TransientError{

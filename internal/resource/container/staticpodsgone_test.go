@@ -18,7 +18,7 @@ import (
 func TestStaticPodsGone(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := container.StaticPodsGone{Names: []string{"kube-apiserver", "kube-scheduler"},
-			Dir: "/etc/kubernetes/manifests", Socket: "unix:///run/containerd/containerd.sock"}
+			Dir: "/etc/kubernetes/manifests"}
 		pod := func(name, source string) *cri.PodSandbox {
 			return &cri.PodSandbox{Id: name, State: cri.PodSandboxState_SANDBOX_READY,
 				Metadata:    &cri.PodSandboxMetadata{Name: name + "-m"},
@@ -33,7 +33,7 @@ func TestStaticPodsGone(t *testing.T) {
 			Containers: []*cri.Container{{Id: "c1", PodSandboxId: "kube-apiserver",
 				State: cri.ContainerState_CONTAINER_RUNNING, Metadata: &cri.ContainerMetadata{Name: "kube-apiserver"}}},
 		}
-		m.SetRuntime(p.Socket, running)
+		m.SetRuntime(running)
 		for _, name := range []string{"kube-apiserver", "kube-scheduler", "etcd"} {
 			resourcetest.Write(p.Dir+"/"+name+".yaml", "x")(t, m, env)
 		}
@@ -68,12 +68,12 @@ func TestStaticPodsGone(t *testing.T) {
 		if names, err := env.Files.List(p.Dir); err != nil || !slices.Equal(names, []string{"etcd.yaml"}) {
 			t.Errorf("manifests that are left: %q, %v", names, err)
 		}
-		m.SetRuntime(p.Socket, &fake.Runtime{Pods: []*cri.PodSandbox{etcd}})
+		m.SetRuntime(&fake.Runtime{Pods: []*cri.PodSandbox{etcd}})
 		if err := p.Apply(t.Context(), env, resource.Observed{}); err != nil || len(said()) > 0 {
 			t.Errorf("%v, it differs by %q", err, said())
 		}
 		// Who does not answer says nothing.
-		m.SetRuntime(p.Socket, nil)
+		m.SetRuntime(nil)
 		if _, err := p.Observe(t.Context(), env); err == nil {
 			t.Error("without a runtime the Pods are known to be gone")
 		}

@@ -12,8 +12,6 @@ import (
 // StaticPodsReport looks at the static Pods that the machine shall run, and whether they do. It needs no API. It finds
 // a list of StaticPodFound.
 type StaticPodsReport struct {
-	// Socket is where the container runtime answers: "unix:///run/containerd/containerd.sock".
-	Socket string `json:"socket"`
 }
 
 // StaticPodFound is a static Pod as its manifest says.
@@ -47,7 +45,7 @@ func (r StaticPodsReport) Look(ctx context.Context, env *resource.Env) (any, err
 	if err != nil {
 		return nil, err
 	}
-	if _, err := env.CRI.Version(ctx, r.Socket); err != nil {
+	if _, err := env.CRI.Version(ctx, resource.RuntimeInUse); err != nil {
 		return nil, err // how they are cannot be known
 	}
 	found := []StaticPodFound{}
@@ -67,8 +65,7 @@ func (r StaticPodsReport) Look(ctx context.Context, env *resource.Env) (any, err
 			p.Ours = p.Copy && first.Annotations[resource.ManifestAnnotation] != ""
 		}
 		if !p.Copy {
-			p.Unhealthy, err = StaticPodRuns{Name: pod.Name, Digest: pod.Annotations[resource.ManifestAnnotation],
-				Socket: r.Socket}.Check(ctx, env)
+			p.Unhealthy, err = StaticPodRuns{Name: pod.Name, Digest: pod.Annotations[resource.ManifestAnnotation]}.Check(ctx, env)
 			if err != nil {
 				return nil, err
 			}

@@ -26,11 +26,11 @@ func TestStaticPodsReport(t *testing.T) {
 		resourcetest.Lay(t, env, "/etc/kubernetes/manifests/"+name,
 			`{apiVersion: v1, kind: Pod, metadata: {name: proxy, namespace: web}, spec: {containers: [{image: p}]}}`)
 	}
-	report := container.StaticPodsReport{Socket: "unix:///run/runtime.sock"}
+	report := container.StaticPodsReport{}
 	if _, err := report.Look(t.Context(), env); err == nil {
 		t.Error("without a container runtime, it knows how Pods are")
 	}
-	m.SetRuntime(report.Socket, &fake.Runtime{
+	m.SetRuntime(&fake.Runtime{
 		Pods: []*cri.PodSandbox{{Id: "p", State: cri.PodSandboxState_SANDBOX_READY,
 			Metadata:    &cri.PodSandboxMetadata{Name: "kube-scheduler-m"},
 			Labels:      map[string]string{"io.kubernetes.pod.namespace": "kube-system"},

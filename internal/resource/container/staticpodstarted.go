@@ -20,8 +20,6 @@ type StaticPodStarted struct {
 	Name string `json:"name"`
 	// Digest is the value of its annotation (resource.ManifestAnnotation).
 	Digest string `json:"digest"`
-	// Socket is where the container runtime listens: "unix:///run/containerd/containerd.sock".
-	Socket string `json:"socket"`
 }
 
 // startTime is how long a kubelet may take after its restart to start a static Pod: 62 s were seen beside an API server
@@ -50,7 +48,7 @@ func (p StaticPodStarted) Observe(ctx context.Context, env *resource.Env) (resou
 func (p StaticPodStarted) pods(ctx context.Context, env *resource.Env) (old []*cri.PodSandbox, now bool, err error) {
 	limited, cancel := context.WithTimeout(ctx, resource.AnswerTime)
 	defer cancel()
-	all, err := resource.StaticPods(limited, env, p.Socket, p.Name)
+	all, err := resource.StaticPods(limited, env, p.Name)
 	for _, s := range all {
 		switch {
 		case s.GetState() != cri.PodSandboxState_SANDBOX_READY:
@@ -79,7 +77,7 @@ func (p StaticPodStarted) Apply(ctx context.Context, env *resource.Env, _ resour
 		return err
 	}
 	env.Tell("ending what is left of older manifests, and restarting the kubelet")
-	if err := resource.StopContainers(ctx, env, p.Socket, old, resource.StopTime); err != nil {
+	if err := resource.StopContainers(ctx, env, old, resource.StopTime); err != nil {
 		return err
 	}
 	if err := env.Systemd.Restart(ctx, systemd.KubeletUnit); err != nil {

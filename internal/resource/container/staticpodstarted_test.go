@@ -15,8 +15,7 @@ import (
 )
 
 func TestStaticPodStarted(t *testing.T) {
-	const socket = "unix:///run/containerd/containerd.sock"
-	runs := container.StaticPodRuns{Name: "etcd", Digest: "now", Socket: socket}
+	runs := container.StaticPodRuns{Name: "etcd", Digest: "now"}
 	pod := func(digest string, state cri.PodSandboxState) *cri.PodSandbox {
 		return &cri.PodSandbox{Id: digest, State: state, Metadata: &cri.PodSandboxMetadata{Name: "etcd-m"},
 			Labels:      map[string]string{"io.kubernetes.pod.namespace": "kube-system"},
@@ -52,7 +51,7 @@ func TestStaticPodStarted(t *testing.T) {
 				m := fake.New("m", nil)
 				env := m.Env(nil)
 				m.DeclareUnit("kubelet.service", true, true)
-				m.SetRuntime(socket, c.is)
+				m.SetRuntime(c.is)
 				p := runs.Remediation()
 				differs := func() bool {
 					t.Helper()
@@ -74,7 +73,7 @@ func TestStaticPodStarted(t *testing.T) {
 						did = append(did, op)
 					}
 					if strings.HasPrefix(op, "restart ") {
-						time.AfterFunc(5*time.Second, func() { m.SetRuntime(socket, c.after) })
+						time.AfterFunc(5*time.Second, func() { m.SetRuntime(c.after) })
 					}
 					return nil
 				}
@@ -95,7 +94,7 @@ func TestStaticPodStarted(t *testing.T) {
 
 func TestStaticPodStartedOfWhoDoesNotAnswer(t *testing.T) {
 	env := fake.New("m", nil).Env(nil)
-	if o, err := (container.StaticPodStarted{Name: "etcd", Digest: "now", Socket: "unix:///none.sock"}).Observe(
+	if o, err := (container.StaticPodStarted{Name: "etcd", Digest: "now"}).Observe(
 		t.Context(), env); err == nil {
 		t.Errorf("without a runtime it is %+v", o)
 	}

@@ -82,7 +82,7 @@ type Machine struct {
 	hostname string
 	offset   time.Duration
 	programs map[string]Program
-	runtimes map[string]*Runtime // by endpoint
+	runtime  *Runtime
 	measured Measured
 }
 
@@ -106,7 +106,6 @@ func New(hostname string, contents *Contents) *Machine {
 		modules:  map[string]*module{},
 		hostname: hostname,
 		programs: map[string]Program{},
-		runtimes: map[string]*Runtime{},
 	}
 	for _, dir := range []string{"/", "/etc", "/etc/systemd", unitDir, "/usr", "/usr/local", "/usr/local/bin", "/var",
 		"/var/lib", "/run", "/tmp"} {

@@ -1,8 +1,8 @@
 package fake
 
 import (
-	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -23,38 +23,38 @@ type Runtime struct {
 	Refuses error
 }
 
-// SetRuntime has a container runtime answer at an endpoint; nil takes it away.
-func (m *Machine) SetRuntime(endpoint string, r *Runtime) {
+// SetRuntime has a container runtime answer; nil takes it away.
+func (m *Machine) SetRuntime(r *Runtime) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.runtimes[endpoint] = r
+	m.runtime = r
 }
 
-// runtimes are those of the machine that were set.
+// runtimes answers as the one that was set, at any endpoint.
 type runtimes struct{ m *Machine }
 
-func (r runtimes) at(ctx context.Context, endpoint string) (*Runtime, error) {
+func (r runtimes) at(ctx context.Context) (*Runtime, error) {
 	r.m.mu.Lock()
 	defer r.m.mu.Unlock()
-	at := r.m.runtimes[cmp.Or(endpoint, "unix:///run/containerd/containerd.sock")]
+	at := r.m.runtime
 	switch {
 	case ctx.Err() != nil:
 		return nil, ctx.Err()
 	case at == nil:
-		return nil, fmt.Errorf("the container runtime at %s: no such file or directory", endpoint)
+		return nil, errors.New("the container runtime: no such file or directory")
 	}
 	return at, at.Refuses
 }
 
-func (r runtimes) Version(ctx context.Context, endpoint string) (string, error) {
-	if _, err := r.at(ctx, endpoint); err != nil {
+func (r runtimes) Version(ctx context.Context, _ string) (string, error) {
+	if _, err := r.at(ctx); err != nil {
 		return "", err
 	}
 	return "fake v1", nil
 }
 
-func (r runtimes) Pods(ctx context.Context, endpoint string, labels map[string]string) ([]*cri.PodSandbox, error) {
-	at, err := r.at(ctx, endpoint)
+func (r runtimes) Pods(ctx context.Context, labels map[string]string) ([]*cri.PodSandbox, error) {
+	at, err := r.at(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -68,16 +68,16 @@ func (r runtimes) Pods(ctx context.Context, endpoint string, labels map[string]s
 	}), nil
 }
 
-func (r runtimes) Network(ctx context.Context, endpoint, pod string) (string, error) {
-	at, err := r.at(ctx, endpoint)
+func (r runtimes) Network(ctx context.Context, pod string) (string, error) {
+	at, err := r.at(ctx)
 	if err != nil {
 		return "", err
 	}
 	return at.Networks[pod], nil
 }
 
-func (r runtimes) Containers(ctx context.Context, endpoint, pod string) ([]*cri.Container, error) {
-	at, err := r.at(ctx, endpoint)
+func (r runtimes) Containers(ctx context.Context, pod string) ([]*cri.Container, error) {
+	at, err := r.at(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -86,19 +86,19 @@ func (r runtimes) Containers(ctx context.Context, endpoint, pod string) ([]*cri.
 	}), nil
 }
 
-func (r runtimes) Container(ctx context.Context, endpoint, container string) (*cri.ContainerStatus, error) {
-	at, err := r.at(ctx, endpoint)
+func (r runtimes) Container(ctx context.Context, container string) (*cri.ContainerStatus, error) {
+	at, err := r.at(ctx)
 	if err != nil {
 		return nil, err
 	}
 	if s := at.Ended[container]; s != nil {
 		return s, nil
 	}
-	return nil, fmt.Errorf("the container runtime at %s: container %s: not found", endpoint, container)
+	return nil, fmt.Errorf("the container runtime: container %s: not found", container)
 }
 
-func (r runtimes) StopContainer(ctx context.Context, endpoint, container string, _ time.Duration) error {
-	if _, err := r.at(ctx, endpoint); err != nil {
+func (r runtimes) StopContainer(ctx context.Context, container string, _ time.Duration) error {
+	if _, err := r.at(ctx); err != nil {
 		return err
 	}
 	return r.m.before("stop container %s", container)

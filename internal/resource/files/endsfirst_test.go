@@ -16,14 +16,13 @@ import (
 
 // An API server ends before its etcd member is replaced, and not when nothing is.
 func TestAnotherPodEndsFirst(t *testing.T) {
-	const socket = "unix:///run/containerd/containerd.sock"
 	m := fake.New("m", nil)
 	var did []string
 	m.Before = func(op string) error {
 		did = append(did, op)
 		return nil
 	}
-	m.SetRuntime(socket, &fake.Runtime{
+	m.SetRuntime(&fake.Runtime{
 		Pods: []*cri.PodSandbox{{
 			Id: "api", State: cri.PodSandboxState_SANDBOX_READY,
 			Metadata:    &cri.PodSandboxMetadata{Name: "kube-apiserver-m"},
@@ -39,7 +38,7 @@ func TestAnotherPodEndsFirst(t *testing.T) {
 		t.Helper()
 		did = nil
 		f := files.NewFile("/etc/kubernetes/manifests/etcd.yaml", content)
-		f.EndsFirst = resource.StaticPod{Name: "kube-apiserver", Socket: socket}
+		f.EndsFirst = resource.StaticPod{Name: "kube-apiserver"}
 		env := m.Env(func(context.Context, string) (io.ReadCloser, error) {
 			return io.NopCloser(strings.NewReader(content)), nil
 		})

@@ -56,16 +56,15 @@ func TestReportsTravel(t *testing.T) {
 	for _, r := range []resource.Report{
 		credential.CertificatesReport{}, files.ClusterFileReport{}, etcdmember.Report{URL: "https://127.0.0.1:2379"},
 		container.StaticPodsReport{}, kubeapi.NodesReport{API: api}, kubeapi.RequestsReport{API: api},
-		container.LogsReport{Units: []string{"kubelet.service"}, Socket: "unix:///s", Lines: 7},
-		kernel.LogReport{Hours: 6}, container.LogReport{Name: "etcd", Socket: "unix:///s", Lines: 7, Previous: true,
+		container.LogsReport{Units: []string{"kubelet.service"}, Lines: 7},
+		kernel.LogReport{Hours: 6}, container.LogReport{Name: "etcd", Lines: 7, Previous: true,
 			After: "c 1"}, kernel.SyncReport{Dir: "/var/lib/etcd", Limit: time.Second},
 		kernel.RoomReport{Dirs: []string{"/"}}, kernel.ListenersReport{},
 		kernel.NameServersReport{Servers: []string{"192.0.2.1"}},
 		kernel.PathsReport{To: []netip.Addr{netip.MustParseAddr("192.0.2.1")}},
 		kernel.ConflictsReport{Own: []netip.Addr{netip.MustParseAddr("192.0.2.1")}},
-		kubeapi.PodTargetsReport{API: api}, container.PodReachReport{Socket: "unix:///s",
-			Restricted: []string{"shop"}, Targets: []measure.Target{{At: netip.MustParseAddrPort("10.96.0.10:53"),
-				Name: "a.", IPv6: true}}},
+		kubeapi.PodTargetsReport{API: api}, container.PodReachReport{Restricted: []string{"shop"}, Targets: []measure.Target{{At: netip.MustParseAddrPort("10.96.0.10:53"),
+			Name: "a.", IPv6: true}}},
 	} {
 		e, err := resource.EncodeReport(r)
 		if err != nil {
@@ -107,7 +106,7 @@ func TestAPITravels(t *testing.T) {
 		kubeapi.NodeReady{API: api, Name: "m1"}, kubeapi.Rollout{API: api, Kind: "Deployment", Namespace: "a",
 			Name: "b"},
 		systemd.HTTPAnswers{Name: "etcd", URL: "https://x", CA: "/ca"}, container.StaticPodRuns{Name: "etcd",
-			Digest: "d", Socket: "unix:///s"}, container.RuntimeAnswers{Name: "r", Socket: "unix:///s"},
+			Digest: "d"}, container.RuntimeAnswers{Name: "r", Socket: "unix:///s"},
 	} {
 		e, err := resource.EncodeProbe(p)
 		if err != nil {

@@ -20,8 +20,6 @@ type FlannelSubnet struct {
 	Node string `json:"node"`
 	// API is how the machine reaches it, as its kubelet.
 	API API `json:"api"`
-	// Socket is where the container runtime answers: "unix:///run/containerd/containerd.sock".
-	Socket string `json:"socket"`
 }
 
 const (
@@ -91,9 +89,9 @@ func (f FlannelSubnet) Diff(o resource.Observed) []resource.Change {
 // Apply stops the containers of flannel on the machine, which the kubelet starts again at once, and waits for what
 // flanneld says then.
 func (f FlannelSubnet) Apply(ctx context.Context, env *resource.Env, _ resource.Observed) error {
-	pods, err := env.CRI.Pods(ctx, f.Socket, map[string]string{"io.kubernetes.pod.namespace": flannelNamespace})
+	pods, err := env.CRI.Pods(ctx, map[string]string{"io.kubernetes.pod.namespace": flannelNamespace})
 	if err == nil {
-		err = resource.StopContainers(ctx, env, f.Socket, pods, resource.StopTime)
+		err = resource.StopContainers(ctx, env, pods, resource.StopTime)
 	}
 	if err != nil {
 		return resource.TransientError{Err: fmt.Errorf("restarting flannel: %w", err)}

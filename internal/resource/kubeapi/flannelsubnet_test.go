@@ -29,7 +29,7 @@ func TestFlannelSubnet(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	f := kubeapi.FlannelSubnet{Node: "m1", API: api, Socket: resourcetest.Socket}
+	f := kubeapi.FlannelSubnet{Node: "m1", API: api}
 	ofNew := strings.Replace(ofOld, "10.244.1.1", "10.244.5.1", 1)
 	for _, c := range []struct{ name, file, node, want string }{
 		{"flannel has not started yet", "", again, ""},
@@ -59,7 +59,7 @@ func TestFlannelSubnet(t *testing.T) {
 	// It is stopped, and says the right thing when the kubelet has started it again.
 	a.Put(again)
 	write(ofOld)
-	m.SetRuntime(resourcetest.Socket, &fake.Runtime{Pods: []*cri.PodSandbox{
+	m.SetRuntime(&fake.Runtime{Pods: []*cri.PodSandbox{
 		resourcetest.Sandbox("flannel", "kube-flannel", "kube-flannel-ds-x"),
 		resourcetest.Sandbox("other", "default", "other"),
 	}, Containers: []*cri.Container{resourcetest.Runs("c1", "flannel"), resourcetest.Runs("c2", "other")}})

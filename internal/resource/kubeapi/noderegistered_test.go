@@ -98,8 +98,8 @@ func TestOwnNodeIsReadFromMemory(t *testing.T) {
 	}
 	for _, r := range []resource.Resource{
 		kubeapi.NodeRegistered{Node: "m1", API: api},
-		kubeapi.FlannelSubnet{Node: "m1", API: api, Socket: resourcetest.Socket},
-		kubeapi.PodAddresses{Node: "m1", API: api, Network: "cbr0", Bridge: "cni0", Socket: resourcetest.Socket},
+		kubeapi.FlannelSubnet{Node: "m1", API: api},
+		kubeapi.PodAddresses{Node: "m1", API: api, Network: "cbr0", Bridge: "cni0"},
 		rangesFile(api),
 	} {
 		_, err := r.Observe(t.Context(), env)

@@ -32,8 +32,6 @@ type PodAddresses struct {
 	// Policy says that Calico connects Pods, not the bridge, since it enforces NetworkPolicies only then. Those that
 	// are connected the other way are replaced, too.
 	Policy bool `json:"policy,omitempty"`
-	// Socket is where the container runtime answers: "unix:///run/containerd/containerd.sock".
-	Socket string `json:"socket"`
 }
 
 // localAddresses is where the plugin host-local has a file for each address in use, with the ID of the Pod's sandbox.

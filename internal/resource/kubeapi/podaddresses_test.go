@@ -23,7 +23,7 @@ import (
 func TestPodAddresses(t *testing.T) {
 	t.Parallel() // it waits some seconds
 	a, m, env, api := joinedMachine(t, nil)
-	p := kubeapi.PodAddresses{Node: "m1", API: api, Network: "cbr0", Bridge: "cni0", Socket: resourcetest.Socket}
+	p := kubeapi.PodAddresses{Node: "m1", API: api, Network: "cbr0", Bridge: "cni0"}
 	m.SetAddresses("cni0", netip.MustParsePrefix("10.244.1.1/24"), netip.MustParsePrefix("10.244.5.1/24"))
 	const dir = "/var/lib/cni/networks/cbr0/"
 	write := func(name, content string) {
@@ -64,7 +64,7 @@ func TestPodAddresses(t *testing.T) {
 	// It waits for db to be ready, which it never is.
 	a.Put(`{apiVersion: policy/v1, kind: PodDisruptionBudget, metadata: {namespace: default, name: db},
   spec: {selector: {matchLabels: {app: db}}}, status: {disruptionsAllowed: 0, desiredHealthy: 1, currentHealthy: 0}}`)
-	m.SetRuntime(resourcetest.Socket, &fake.Runtime{Pods: pods, Containers: containers})
+	m.SetRuntime(&fake.Runtime{Pods: pods, Containers: containers})
 	says := func(want, note string) resource.Observed {
 		t.Helper()
 		o, err := p.Observe(t.Context(), env)
@@ -143,10 +143,10 @@ func TestPodsFollowPolicy(t *testing.T) {
 			resourcetest.Settled(t, files.NewFile(dir+address, name+"\r\neth0"), env)
 		}
 		m.SetLinks("cni0", "veth1", container.CalicoLink(pods["routed"]))
-		m.SetRuntime(resourcetest.Socket, &fake.Runtime{Pods: slices.Collect(maps.Values(pods))})
+		m.SetRuntime(&fake.Runtime{Pods: slices.Collect(maps.Values(pods))})
 		env.Progress = func(string) { pods[goes].State = cri.PodSandboxState_SANDBOX_NOTREADY }
 		resourcetest.Settled(t, kubeapi.PodAddresses{Node: "m1", API: api, Network: "cbr0", Bridge: "cni0",
-			Policy: policy, Socket: resourcetest.Socket}, env)
+			Policy: policy}, env)
 		for name, address := range addresses {
 			evicted := a.Object(kube.Ref{APIVersion: "v1", Kind: "Pod", Namespace: "default", Name: name}) == nil
 			if _, err := env.Files.Stat(dir + address); evicted != (name == goes) || evicted != (err != nil) {

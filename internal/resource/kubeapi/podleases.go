@@ -53,7 +53,7 @@ func (p PodAddresses) sandboxes(ctx context.Context, env *resource.Env, ranges [
 	if len(held) == 0 {
 		return nil, nil, nil // as nearly always: the runtime need not answer
 	}
-	all, err := env.CRI.Pods(ctx, p.Socket, nil)
+	all, err := env.CRI.Pods(ctx, nil)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -86,7 +86,7 @@ func leaseHolder(env *resource.Env, lease string) (string, error) {
 
 // release frees the leases of Pods that have ended. The plugin flannel does not, for Pods that it did not connect.
 func (p PodAddresses) release(ctx context.Context, env *resource.Env, leases map[string]string) error {
-	all, err := env.CRI.Pods(ctx, p.Socket, nil)
+	all, err := env.CRI.Pods(ctx, nil)
 	if err != nil {
 		return err
 	}

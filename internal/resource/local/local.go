@@ -31,7 +31,7 @@ func New(root string) (*Machine, error) {
 	}
 	run := Exec{}
 	return &Machine{Files: tree, Kernel: kernel.Local{Exec: run}, Exec: run, Systemd: &systemd.Local{Exec: run},
-		CRI: &container.Local{}}, nil
+		CRI: &container.Local{InUse: container.EndpointInUse}}, nil
 }
 
 // Env is the machine for resources, which want Blob and Kept besides.

@@ -44,9 +44,6 @@ func Content(t *testing.T, env *resource.Env, path string) string {
 	return string(b)
 }
 
-// Socket is where a container runtime listens.
-const Socket = "unix:///run/containerd/containerd.sock"
-
 // Sandbox is one that is ready.
 func Sandbox(id, namespace, name string) *cri.PodSandbox {
 	return &cri.PodSandbox{

@@ -272,7 +272,6 @@ func TestTimerGoes(t *testing.T) {
 }
 
 func TestPodsEndWhileTheUnitIsStopped(t *testing.T) {
-	const socket = "unix:///run/containerd/containerd.sock"
 	for fails, want := range map[string]string{
 		"":                   "stop a.service, stop container api, stop container etcd, start a.service",
 		"stop container api": "stop a.service, stop container api, start a.service",
@@ -281,7 +280,7 @@ func TestPodsEndWhileTheUnitIsStopped(t *testing.T) {
 		env := m.Env(nil)
 		u := systemd.Unit{Name: "a.service", Active: true, RestartOn: []resource.ID{{Kind: "file", Name: "/a"}}}
 		for _, name := range []string{"api", "etcd"} {
-			u.EndFirst = append(u.EndFirst, resource.StaticPod{Name: name, Socket: socket})
+			u.EndFirst = append(u.EndFirst, resource.StaticPod{Name: name})
 			runtime.Pods = append(runtime.Pods, &cri.PodSandbox{
 				Id: name, Metadata: &cri.PodSandboxMetadata{Name: name + "-m"},
 				Labels:      map[string]string{"io.kubernetes.pod.namespace": "kube-system"},
@@ -290,7 +289,7 @@ func TestPodsEndWhileTheUnitIsStopped(t *testing.T) {
 			runtime.Containers = append(runtime.Containers,
 				&cri.Container{Id: name, PodSandboxId: name, State: cri.ContainerState_CONTAINER_RUNNING})
 		}
-		m.SetRuntime(socket, runtime)
+		m.SetRuntime(runtime)
 		resourcetest.Write("/etc/systemd/system/a.service", resourcetest.UnitText)(t, m, env)
 		if err := resource.Ensure(t.Context(), env, u); err != nil {
 			t.Fatal(err)
