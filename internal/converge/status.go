@@ -193,7 +193,7 @@ func (s *Session) Status(ctx context.Context) (Status, error) {
 	v := seen{now: time.Now(), found: map[string]resource.Found{}, unhealthy: map[string]map[string]string{},
 		lost: map[string]string{}, all: Input{}.contents()}
 	v.hosts, v.missing = s.Facts()
-	v.cluster = complete(s.o.Cluster, v.hosts)
+	v.cluster = withRuntimesInUse(s.o.Cluster, v.hosts)
 	var mu sync.Mutex
 	err := s.fleet.each(ctx, func(m *member) {
 		name := m.host.Name

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 
+	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/component"
 	"github.com/kubewright/kubewright/internal/facts"
 	"github.com/kubewright/kubewright/internal/plan"
@@ -36,4 +37,14 @@ func (s *Session) runtimeUsers(ctx context.Context, hosts map[string]facts.Host)
 			Remedy: "Change them first, or keep the old runtime for their hosts by hosts[].runtime.name"})
 	}
 	return list
+}
+
+// withRuntimesInUse is the complete cluster with the runtimes that hosts have: one is not unhealthy because its turn
+// has not come.
+func withRuntimesInUse(c *cluster.Cluster, hosts map[string]facts.Host) *cluster.Cluster {
+	c = complete(c, hosts)
+	for i, h := range c.Hosts {
+		c.Hosts[i].Runtime.Name = cmp.Or(hosts[h.Name].Kubernetes.Runtime, h.Runtime.Name)
+	}
+	return c
 }
