@@ -72,7 +72,8 @@ func TestRotation(t *testing.T) {
 		for who, failed := range c.failures(t) {
 			if who == "logs" { // a kubelet that restarts serves none
 				t.Logf("%s: %d requests for logs failed", what, len(failed))
-				failed = slices.DeleteFunc(failed, regexp.MustCompile(`connection re|EOF|404 Not Found`).MatchString)
+				failed = slices.DeleteFunc(failed,
+					regexp.MustCompile(`connection re|closed network connection|EOF|404 Not Found`).MatchString)
 			}
 			if len(failed) > 0 {
 				t.Errorf("%s: %d requests failed (%s):\n%s", what, len(failed), who,

@@ -176,6 +176,8 @@ spec:
             scheme: HTTPS
           periodSeconds: 2
           failureThreshold: 5
+        # Not upstream's: it serves on until kube-proxies have stopped sending API servers to it.
+        lifecycle: {preStop: {sleep: {seconds: 5}}}
         livenessProbe:
           httpGet:
             path: /livez
