@@ -15,8 +15,6 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
-const containerdEndpoint = "unix:///run/containerd/containerd.sock"
-
 // dnsCache are the addresses that the machine has for a DNS cache.
 func (g *gathering) dnsCache(runtimeRoot string) (list []facts.DNSCacheAddress) {
 	units, err := g.env.Files.List(facts.UnitDir)

@@ -28,7 +28,7 @@ func TestDNSCacheInUse(t *testing.T) {
 	} {
 		m := fake.New("m", nil)
 		if c.runtime != nil {
-			m.SetRuntime(containerdEndpoint, c.runtime)
+			m.SetRuntime(c.runtime)
 		}
 		g := gathering{ctx: t.Context(), env: m.Env(nil)}
 		for path, text := range map[string]string{

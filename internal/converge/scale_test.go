@@ -331,7 +331,7 @@ hosts:
 	for _, h := range m.machines {
 		must(t, h.machine.Env(nil).Files.Write(bootFile, resource.Attributes{}, strings.NewReader("boot 1\n")))
 		h.machine.DeclareUnit("systemd-journald.service", true, true)
-		h.machine.SetRuntime("unix:///run/containerd/containerd.sock", &fake.Runtime{})
+		h.machine.SetRuntime(&fake.Runtime{})
 	}
 	for _, s := range steps {
 		for _, r := range s.Resources {

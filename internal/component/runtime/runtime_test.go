@@ -160,7 +160,7 @@ func TestPasswordsAreSecret(t *testing.T) {
 
 // What users put beside the settings is read; without being named it is not. A table takes in all that comes after it.
 func TestSettingsOfUsersAreRead(t *testing.T) {
-	config := containerdConfig(load(t, ""), server, "pause")
+	config := containerdConfig(load(t, "").Runtime, server, "pause")
 	imports, table := strings.Index(config, `imports = ["/etc/containerd/conf.d/*.toml"]`), strings.Index(config, "\n[")
 	if imports < 0 || table < imports {
 		t.Errorf("the settings are\n%s", config)
@@ -186,7 +186,7 @@ func TestBundlesAreKnown(t *testing.T) {
 		}
 		for line := range strings.Lines(string(content)) {
 			n, p := name.FindStringSubmatch(line), place.FindStringSubmatch(line)
-			if n != nil && p != nil && slices.Contains(containerdEngine().programs, n[1]) {
+			if n != nil && p != nil && slices.Contains(containerdEngine(v1alpha1.Runtime{}).programs, n[1]) {
 				placed++
 				if "/"+p[1] != bundle.ProgramPath(n[1]) {
 					t.Errorf("%s: %s is at %s; want %s", c, n[1], p[1], bundle.ProgramPath(n[1]))
@@ -200,8 +200,8 @@ func TestBundlesAreKnown(t *testing.T) {
 			}
 		}
 	}
-	if placed != len(containerdEngine().programs) {
-		t.Errorf("found the places of %d programs of %d", placed, len(containerdEngine().programs))
+	if placed != len(containerdEngine(v1alpha1.Runtime{}).programs) {
+		t.Errorf("found the places of %d programs of %d", placed, len(containerdEngine(v1alpha1.Runtime{}).programs))
 	}
 }
 

@@ -116,7 +116,7 @@ func TestRuntimeThatDoesNotAnswer(t *testing.T) {
 	} {
 		m := fake.New("m", nil)
 		if why, err := p.Check(t.Context(), m.Env(nil)); err != nil ||
-			why != "the container runtime at unix:///cri: no such file or directory" {
+			why != "the container runtime: no such file or directory" {
 			t.Errorf("%s: where there is none it says %q, %v", p.ID(), why, err)
 		}
 		m.SetRuntime(&fake.Runtime{Refuses: errors.New("it starts")})
