@@ -1,0 +1,31 @@
+package runtime
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/kubewright/kubewright/internal/component"
+	"github.com/kubewright/kubewright/internal/facts"
+)
+
+func TestChangeFinding(t *testing.T) {
+	for _, c := range []struct {
+		is     facts.Kubernetes
+		says   string
+		blocks bool
+	}{
+		{facts.Kubernetes{Runtime: "docker"}, "images are copied. If Kubewright installed docker, it is then " +
+			"removed with all in /var/lib/docker,", false},
+		{facts.Kubernetes{Runtime: "cri-o", RuntimeRoot: "/data/images2"}, "are pulled again", false},
+		{facts.Kubernetes{Runtime: "docker", RuntimeRoot: "/data/images"}, "cannot share /data/images", true},
+		{facts.Kubernetes{Runtime: "docker", RuntimeRoot: "/data/images/in"}, "cannot share", true},
+		{facts.Kubernetes{Runtime: "docker", KubeletVersion: "v1.36.8"}, "during a minor upgrade", true},
+	} {
+		in := component.Context{Cluster: load(t, "runtime: {root: /data/images}\n"), Bundle: testBundle(),
+			Hosts: map[string]facts.Host{"cp1": {Kubernetes: c.is}}}
+		if got := changeFinding(in, in.Cluster.Hosts[0]); got.Blocks != c.blocks ||
+			!strings.Contains(got.Message, c.says) {
+			t.Errorf("it says %+v; want %q", got, c.says)
+		}
+	}
+}
