@@ -24,8 +24,14 @@ import (
 // debian collects packages of Debian, with Debian's own tools.
 type debian struct{ *Distribution }
 
-func (debian) tools() []tool {
-	return []tool{{"apt-get", "apt"}, {"apt-ftparchive", "apt-utils"}, {"dpkg-deb", "dpkg"}}
+func (d debian) tools() []tool {
+	list := []tool{{"apt-get", "apt"}, {"apt-ftparchive", "apt-utils"}, {"dpkg-deb", "dpkg"}}
+	for _, r := range d.HostImages {
+		if len(r.Relinked) > 0 {
+			return append(list, tool{"patchelf", "patchelf"})
+		}
+	}
+	return list
 }
 
 // collect asks the package sources that this computer is configured with for packages and all that they depend on, as
@@ -33,13 +39,19 @@ func (debian) tools() []tool {
 func (d debian) collect(ctx context.Context, store *bundle.Store, t toolchain, dir string,
 	say func(string)) (collection, error) {
 	got := collection{Collected: time.Now().UTC().Truncate(time.Second), Layers: map[string]osLayer{}}
-	if err := d.checkHere(); err != nil {
-		return got, err
+	elsewhere := d.checkHere()
+	if elsewhere != nil && len(d.Hosts)+len(d.Layers) > 0 { // host images alone may be of another release
+		return got, elsewhere
 	}
 	a := apt{dir: dir, tools: t}
 	say("asking the package sources")
 	if err := a.prepare(ctx); err != nil {
 		return got, err
+	}
+	if elsewhere != nil {
+		if err := a.useRelease(ctx, d.Release); err != nil {
+			return got, err
+		}
 	}
 	var err error
 	if len(d.Hosts) > 0 {
@@ -133,6 +145,10 @@ Acquire::Languages "none";
 		os.WriteFile(filepath.Join(a.dir, "state/status"), nil, 0o600)); err != nil {
 		return err
 	}
+	return a.update(ctx)
+}
+
+func (a apt) update(ctx context.Context) error {
 	_, err := a.run(ctx, a.dir, "apt-get", "update", "--quiet=2", "--error-on=any")
 	return err
 }

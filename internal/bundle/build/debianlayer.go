@@ -38,6 +38,9 @@ func (a apt) hostLayer(ctx context.Context, store *bundle.Store, r HostImageReci
 	if entries, err = r.choose(entries); err != nil {
 		return osLayer{}, err
 	}
+	if err := r.relink(ctx, a.tools, a.dir, entries); err != nil {
+		return osLayer{}, err
+	}
 	return putSelected(store, entries, packages)
 }
 

@@ -98,12 +98,15 @@ func readDistribution(distro, name string) (*Distribution, error) {
 	if err := readYAML(d.file, d); err != nil {
 		return nil, err
 	}
-	if collectors[d.Collector] == nil || d.Release == "" || len(d.Hosts)+len(d.Layers) == 0 {
-		return nil, invalid("%s: expected collector: debian, release, and hosts or layers", d.file)
+	if collectors[d.Collector] == nil || d.Release == "" || len(d.Hosts)+len(d.Layers)+len(d.HostImages) == 0 {
+		return nil, invalid("%s: expected collector: debian, release, and hosts, layers or hostImages", d.file)
 	}
 	for name, r := range d.HostImages {
 		if len(r.Packages) == 0 {
 			return nil, invalid("%s: expected packages for the host image %s", d.file, name)
+		}
+		if len(r.Relinked) > 0 && !filepath.IsAbs(r.Home) {
+			return nil, invalid("%s: expected an absolute path as home of the host image %s", d.file, name)
 		}
 	}
 	return d, nil

@@ -24,6 +24,11 @@ type HostImageRecipe struct {
 	Launched []string `json:"launched"`
 	// Environment of those scripts: patterns of directories of the image, by variable.
 	Environment map[string]string `json:"environment"`
+	// Relinked are programs that run among the files of the host without such a script. It is for those that execute
+	// /proc/self/exe, which would be the loader.
+	Relinked []string `json:"relinked"`
+	// Home is the absolute path at which those expect a link to the image.
+	Home string `json:"home"`
 }
 
 // mountPoints are where systemd mounts things for a service with a root directory of its own.
@@ -37,7 +42,7 @@ type selection struct {
 
 // choose gives the files of the image.
 func (r HostImageRecipe) choose(all map[string]entry) (map[string]entry, error) {
-	s, err := selectFiles(all, slices.Concat(r.Launched, r.Files))
+	s, err := selectFiles(all, slices.Concat(r.Launched, r.Relinked, r.Files))
 	if err != nil {
 		return nil, err
 	}
