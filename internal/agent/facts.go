@@ -62,6 +62,9 @@ func Gather(ctx context.Context, env *resource.Env) (facts.Host, error) {
 		f.Listeners = g.listeners()
 	}
 	f.Kubernetes = g.kubernetes()
+	if f.Kubernetes.Runtime == "docker" {
+		f.Kubernetes.RuntimeRoot = f.Docker.Root
+	}
 	f.Ways = g.ways()
 	f.DNSCache = g.dnsCache(f.Kubernetes.RuntimeRoot)
 	f.NameServers, f.DNS = g.nameServers(), g.dns(f.Resolver)
@@ -231,6 +234,7 @@ func (g *gathering) systemd(f *facts.Host) {
 	f.Resolver = len(active([]string{resolver}, units)) > 0
 	f.Clocks = active(clocks, units)
 	f.Carries = active(carriers, units)
+	f.Docker = g.docker(units[facts.DockerUnit])
 	// A firewall that is stopped for a moment is still the machine's: traffic that passes now would be blocked at its
 	// next start.
 	switch {
@@ -281,7 +285,8 @@ var otherFirewalls = []string{"nftables.service", "netfilter-persistent.service"
 var carriers = []string{"kubelet.service", "docker.service", "containerd.service", "crio.service", "k3s.service",
 	"k3s-agent.service", "rke2-server.service", "rke2-agent.service", "docker.socket", "k0scontroller.service",
 	"k0sworker.service", "snap.docker.dockerd.service", "snap.microk8s.daemon-kubelite.service",
-	"snap.microk8s.daemon-containerd.service", "snap.k8s.kubelet.service", "snap.k8s.containerd.service"}
+	"snap.microk8s.daemon-containerd.service", "snap.k8s.kubelet.service", "snap.k8s.containerd.service",
+	"cri-docker.service", "cri-docker.socket"}
 
 func (g *gathering) listeners() map[string]string {
 	list, err := g.env.Measure.Listeners()

@@ -46,7 +46,7 @@ func problems(in component.Context) []plan.Finding {
 			continue
 		}
 		for _, p := range slices.Concat(system(in, f), unavailable(in, h, f), lacks(in, h, f), size(h, f),
-			addresses(h, f), left(in, h, f), inUse(f), rewritten(f), firewalled(in, h, f),
+			addresses(h, f), left(in, h, f), inUse(in, h, f), rewritten(f), firewalled(in, h, f),
 			twice(boots, identities, h, f), wildcards(in.Cluster, h, f.DNS), noExec(in.Cluster, h, f)) {
 			p.Host = h.Name
 			list = append(list, p)
@@ -173,7 +173,17 @@ func left(in component.Context, h v1alpha1.Host, f facts.Host) []plan.Finding {
 
 // inUse says that a host carries something already that is none of Kubewright's: it would be taken over, and be gone.
 // One that a run began on is Kubewright's.
-func inUse(f facts.Host) []plan.Finding {
+func inUse(in component.Context, h v1alpha1.Host, f facts.Host) []plan.Finding {
+	switch r := in.Cluster.RuntimeOf(h); {
+	case r.Name == v1alpha1.Docker && r.Docker.External:
+		f.Carries = slices.DeleteFunc(slices.Clone(f.Carries), func(unit string) bool {
+			return unit == facts.DockerUnit || unit == "docker.socket" || unit == "containerd.service"
+		})
+	case r.Name != v1alpha1.Docker && f.Kubernetes.Runtime == v1alpha1.Docker && f.Docker.External:
+		return []plan.Finding{{Blocks: true,
+			Message: "its Pods run in a Docker of its own, whose programs those of " + r.Name + " would hide",
+			Remedy:  "Remove the host from the cluster, uninstall Docker, and add it again"}}
+	}
 	if len(f.Carries) == 0 || f.Identity.Cluster != "" {
 		return nil
 	}

@@ -142,11 +142,35 @@ func (l *Local) Network(ctx context.Context, pod string) (string, error) {
 	if err != nil {
 		return "", err
 	}
+	if len(s.GetInfo()) == 0 && ownNetwork(s) {
+		return l.networkOfProcess(ctx, pod)
+	}
 	return networkOf(s)
 }
 
+// networkOfProcess is for cri-dockerd, which adds nothing. But its sandboxes are containers, whose processes it names.
+func (l *Local) networkOfProcess(ctx context.Context, pod string) (string, error) {
+	s, err := askCRI(ctx, l, l.InUse(), cri.RuntimeServiceClient.ContainerStatus,
+		&cri.ContainerStatusRequest{ContainerId: pod, Verbose: true})
+	if err != nil {
+		return "", err
+	}
+	var info struct{ PID int }
+	if err := json.Unmarshal([]byte(s.GetInfo()["info"]), &info); err != nil {
+		return "", fmt.Errorf("reading what the container runtime says of a Pod: %w", err)
+	}
+	if info.PID == 0 { // it has ended
+		return "", nil
+	}
+	return fmt.Sprintf("/proc/%d/ns/net", info.PID), nil
+}
+
+func ownNetwork(s *cri.PodSandboxStatusResponse) bool {
+	return s.GetStatus().GetLinux().GetNamespaces().GetOptions().GetNetwork() == cri.NamespaceMode_POD
+}
+
 func networkOf(s *cri.PodSandboxStatusResponse) (string, error) {
-	if s.GetStatus().GetLinux().GetNamespaces().GetOptions().GetNetwork() != cri.NamespaceMode_POD {
+	if !ownNetwork(s) {
 		return "", nil
 	}
 	var info struct {

@@ -1,0 +1,127 @@
+package runtime
+
+import (
+	"cmp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/bundle"
+	"github.com/kubewright/kubewright/internal/cluster"
+	"github.com/kubewright/kubewright/internal/component"
+	"github.com/kubewright/kubewright/internal/facts"
+	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/container"
+	"github.com/kubewright/kubewright/internal/resource/container/containerd"
+	"github.com/kubewright/kubewright/internal/resource/container/docker"
+	"github.com/kubewright/kubewright/internal/resource/files"
+	"github.com/kubewright/kubewright/internal/resource/systemd"
+)
+
+const (
+	criDockerd     = "cri-dockerd"
+	criDockerdRoot = "/var/lib/cri-dockerd"
+	dockerHeader   = "# Kubewright wrote this, and writes it again when it is changed here: change runtime in the " +
+		"cluster file.\n"
+)
+
+// dockerEngine is cri-dockerd in front of the bundle's Docker, or of the host's own.
+func dockerEngine(r v1alpha1.Runtime) engine {
+	known := facts.RuntimeNamed(v1alpha1.Docker)
+	e := engine{
+		pods:     dockerPods(r),
+		packages: containerdEngine(r).packages,
+		programs: []string{criDockerd, "crictl", "cni"},
+		findings: dockerFindings,
+		resources: func(in component.Context, h v1alpha1.Host, pause string) []resource.Resource {
+			list := dockerLogins(in.Cluster)
+			for _, file := range component.DropIns(in.Cluster, h, facts.DockerUnit) {
+				list = append(list, file)
+			}
+			if !r.Docker.External {
+				list = append(list, dockerDaemon(in, h, r)...)
+			}
+			return append(list, criDockerdResources(in, h, pause)...)
+		},
+		ensures: []resource.Probe{
+			systemd.UnitActive{Name: facts.DockerUnit}, systemd.UnitActive{Name: known.Unit},
+			container.RuntimeAnswers{Name: criDockerd, Socket: known.Endpoint()},
+		},
+		images: func(in component.Context, h v1alpha1.Host, images []containerd.Image) resource.Resource {
+			return docker.Images{Images: images, API: facts.DockerSocket, External: r.Docker.External,
+				Root: cmp.Or(in.Hosts[h.Name].Docker.Root, r.Root)}
+		},
+	}
+	if !r.Docker.External { // in /usr/local/bin they would hide those of the host's Docker
+		e.programs = append(e.programs, "runc", "containerd-shim-runc-v2", "containerd")
+		e.ensures = append(e.ensures, systemd.UnitActive{Name: facts.DockerContainerdUnit})
+	}
+	return e
+}
+
+// dockerPods are all containers of the bundle's Docker, which goes with them; of the host's own, only the kubelet's.
+func dockerPods(r v1alpha1.Runtime) container.Pods {
+	known := facts.RuntimeNamed(v1alpha1.Docker)
+	// If the network plugin fails, the first attempt stops only the sandbox.
+	remove := strings.Join(removePods(known), " ")
+	remove += " || " + remove
+	p := container.Pods{
+		Kubelet: kubeletUnit, Runtime: known.Unit, Slice: "kubepods.slice", Mounts: []string{kubeletRoot},
+		Tasks:      criDockerdRoot + "/sandbox",
+		Namespaces: criDockerdRoot + "/", // none: those of Pods are among those of the user's containers
+	}
+	if !r.Docker.External {
+		const cli = dockerCLI + " --host unix://" + facts.DockerSocket
+		remove += "; for id in $(" + cli + " ps --quiet); do " + cli + " rm --force $id; done"
+		p.Tasks = dockerState + "/containerd/daemon/io.containerd.runtime.v2.task/moby"
+		p.Mounts, p.Namespaces = append(p.Mounts, r.Root+"/overlay2", r.Root+"/containers"), dockerState+"/netns/"
+	}
+	p.Remove = []string{"sh", "-c", "systemctl start " + facts.DockerUnit + "; " + remove}
+	return p
+}
+
+// criDockerdResources have upstream's unit (packaging/systemd of cri-dockerd), without socket activation.
+func criDockerdResources(in component.Context, h v1alpha1.Host, pause string) []resource.Resource {
+	known := facts.RuntimeNamed(v1alpha1.Docker)
+	tools, _ := in.HostImage("cri-dockerd-tools") // it comes with the program
+	list := []resource.Resource{tools, files.Directory{Path: criDockerdRoot, Purge: true}}
+	for _, file := range component.DropIns(in.Cluster, h, known.Unit) {
+		list = append(list, file)
+	}
+	return append(list, dockerService(in, h, known.Unit, `Description=CRI for Docker
+Wants=`+facts.DockerUnit+`
+After=`+facts.DockerUnit+`
+
+[Service]
+Environment=PATH=`+facts.SystemPath+":"+facts.ToolsDir+":"+tools.Dir()+bundle.LaunchersDir+`
+ExecStart=`+bundle.ProgramPath(criDockerd)+` --container-runtime-endpoint=`+known.Endpoint()+` \
+  --pod-infra-container-image=`+pause+` --network-plugin=cni --streaming-bind-addr=127.0.0.1 \
+  --ipv6-dual-stack=`+strconv.FormatBool(len(in.Cluster.Network.PodRanges) > 1)+` $CRI_DOCKERD_OPTS
+ExecStopPost=-/bin/rm -f `+known.Socket+`
+`, files.Program{Name: criDockerd}.ID())...)
+}
+
+// dockerService is one of the three units. Containers live on when any of them is restarted.
+func dockerService(in component.Context, h v1alpha1.Host, name, head string, reads ...resource.ID) []resource.Resource {
+	if in.Hosts[h.Name].RaisePriority { // or systemd would not start it
+		head += "OOMScoreAdjust=-999\n"
+	}
+	unit := files.NewFile(facts.UnitDir+"/"+name, dockerHeader+"[Unit]\n"+head+`Type=notify
+Delegate=yes
+KillMode=process
+Restart=always
+RestartSec=5
+LimitNPROC=infinity
+LimitCORE=infinity
+`+cluster.LimitFiles(in.Cluster.HostPreparation)+`TasksMax=infinity
+`+in.Cluster.RuntimeSliceDirective()+`
+[Install]
+WantedBy=multi-user.target
+`)
+	reads = append(slices.Clone(reads), unit.ID())
+	for _, file := range component.DropIns(in.Cluster, h, name) {
+		reads = append(reads, file.ID())
+	}
+	return []resource.Resource{unit, systemd.Unit{Name: name, Active: true, Enabled: true, RestartOn: reads}}
+}

@@ -1,0 +1,154 @@
+package runtime
+
+import (
+	"encoding/json"
+	"fmt"
+	"slices"
+
+	quantity "k8s.io/apimachinery/pkg/api/resource"
+
+	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/bundle"
+	"github.com/kubewright/kubewright/internal/cluster"
+	"github.com/kubewright/kubewright/internal/component"
+	"github.com/kubewright/kubewright/internal/facts"
+	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/files"
+)
+
+const (
+	dockerState            = "/run/docker"
+	dockerContainerdSocket = dockerState + "/containerd/containerd.sock"
+	dockerCLI              = facts.DockerHome + "/usr/bin/docker"
+	dockerRuncPath         = "/opt/kubewright/docker-runc"
+)
+
+// dockerDaemon is the bundle's Docker.
+func dockerDaemon(in component.Context, h v1alpha1.Host, r v1alpha1.Runtime) []resource.Resource {
+	f := in.Hosts[h.Name]
+	image, _ := in.HostImage(v1alpha1.Docker) // it comes with cri-dockerd
+	home := files.Link{Path: facts.DockerHome, Target: image.Dir()}
+	config := files.NewFile(facts.DockerConfig, dockerConfig(in.Cluster, r, f))
+	list := []resource.Resource{
+		image, home, files.Link{Path: bundle.ProgramPath("docker"), Target: dockerCLI},
+		// Docker makes these itself, with these modes; here they stand so that they go with it.
+		files.Directory{Path: r.Root, Mode: 0o710, Purge: true},
+		files.Directory{Path: dockerState, Mode: 0o700, Purge: true},
+		files.Directory{Path: "/etc/docker"}, config,
+	}
+	if !f.RaisePriority {
+		list = append(list, dockerRunc())
+	}
+	reads, proxy := []resource.ID{home.ID(), config.ID()}, ""
+	for _, file := range proxyFiles(in.Cluster, h) {
+		file.Path = "/etc/docker/proxy.env"
+		list, reads, proxy = append(list, file), append(reads, file.ID()), "EnvironmentFile="+file.Path+"\n"
+	}
+	return slices.Concat(list, dockerCAs(in.Cluster), dockerContainerd(in, h, r),
+		dockerService(in, h, facts.DockerUnit, `Description=Docker
+Wants=`+facts.DockerContainerdUnit+`
+After=network.target `+facts.DockerContainerdUnit+`
+
+[Service]
+Environment=PATH=`+facts.DockerHome+"/usr/sbin:"+facts.DockerHome+"/usr/bin:"+facts.SystemPath+":"+facts.ToolsDir+`
+`+proxy+`ExecStart=`+facts.DockerHome+`/usr/sbin/dockerd $DOCKER_OPTS
+# It looks at every container before it is ready.
+TimeoutStartSec=10min
+`, reads...))
+}
+
+// dockerConfig is daemon.json.
+func dockerConfig(c *cluster.Cluster, r v1alpha1.Runtime, f facts.Host) string {
+	insecure := []string{}
+	for _, registry := range c.Registries {
+		if registry.Insecure {
+			insecure = append(insecure, registry.Host)
+		}
+	}
+	config := map[string]any{
+		"data-root": r.Root, "containerd": dockerContainerdSocket, "live-restore": true,
+		"storage-driver":   "overlay2", // or it falls back to vfs, which copies the image for each container
+		"exec-opts":        []string{"native.cgroupdriver=systemd"},
+		"registry-mirrors": dockerMirrors(c), "insecure-registries": insecure,
+		"max-concurrent-downloads": r.MaxConcurrentDownloads,
+		"log-driver":               "json-file", "log-opts": dockerLogOptions(c.Kubelet.Config),
+		// Pods get their network by CNI. Docker's own would take a CIDR, and may set the policy of FORWARD to DROP.
+		"bridge": "none", "iptables": false, "ip6tables": false, "ip-forward": false, "ip-masq": false,
+	}
+	if !f.RaisePriority {
+		config["default-runtime"] = "restricted"
+		config["runtimes"] = map[string]any{"restricted": map[string]string{"path": dockerRuncPath}}
+	}
+	return dockerJSON(config)
+}
+
+func dockerJSON(config map[string]any) string {
+	b, _ := json.MarshalIndent(config, "", "  ") // of strings, numbers and booleans
+	return string(b) + "\n"
+}
+
+// dockerLogOptions have Docker rotate logs by the kubelet's settings, a little before the kubelet would try in vain.
+func dockerLogOptions(kubelet map[string]any) map[string]string {
+	size, count := int64(10<<20), "5" // the kubelet's defaults
+	if q, err := quantity.ParseQuantity(fmt.Sprint(kubelet["containerLogMaxSize"])); err == nil {
+		size = q.Value()
+	}
+	if n := kubelet["containerLogMaxFiles"]; n != nil {
+		count = fmt.Sprint(n)
+	}
+	if size <= 0 { // no rotation
+		return map[string]string{}
+	}
+	return map[string]string{"max-size": fmt.Sprint(size - size/100), "max-file": count}
+}
+
+// dockerContainerd shares no path with containerd.service, which runs beside it while a host changes its runtime.
+func dockerContainerd(in component.Context, h v1alpha1.Host, r v1alpha1.Runtime) []resource.Resource {
+	config := files.NewFile("/etc/docker/containerd.toml", dockerHeader+`version = 4
+imports = ["/etc/docker/containerd.d/*.toml"]
+root = `+quote(r.Root+"/containerd/daemon")+`
+state = "`+dockerState+`/containerd/daemon"
+disabled_plugins = ["io.containerd.grpc.v1.cri", "io.containerd.cri.v1.images", "io.containerd.cri.v1.runtime",
+  "io.containerd.podsandbox.controller.v1.podsandbox", "io.containerd.nri.v1.nri", "io.containerd.internal.v1.opt"]
+
+[plugins."io.containerd.server.v1.grpc"]
+address = "`+dockerContainerdSocket+`"
+
+[plugins."io.containerd.server.v1.ttrpc"]
+address = "`+dockerContainerdSocket+`.ttrpc"
+
+[plugins."io.containerd.shim.v1.manager"]
+socket_dir = "`+dockerState+`/containerd/s"
+`)
+	return append([]resource.Resource{config},
+		dockerService(in, h, facts.DockerContainerdUnit, `Description=containerd for Docker
+After=local-fs.target dbus.service
+
+[Service]
+ExecStartPre=-/sbin/modprobe overlay
+# After a boot containerd would make it, with another mode.
+ExecStartPre=/bin/mkdir -p -m 0700 `+dockerState+`
+ExecStart=`+bundle.ProgramPath("containerd")+` --config `+config.Path+`
+`, config.ID(), files.Program{Name: "containerd"}.ID())...)
+}
+
+// dockerRunc does what restrict_oom_score_adj does in containerd, for machines without CAP_SYS_RESOURCE.
+func dockerRunc() files.File {
+	f := files.NewFile(dockerRuncPath, `#!/bin/sh
+`+dockerHeader+`# This machine cannot give a container a lower OOM score than its runtime has.
+previous=
+for argument; do
+	if [ "$previous" = --bundle ]; then
+		read -r least </proc/self/oom_score_adj
+		asked=$(sed -n 's/.*"oomScoreAdj":\([-0-9]*\).*/\1/p' "$argument/config.json")
+		if [ "${asked:-$least}" -lt "$least" ]; then
+			sed -i "s/\"oomScoreAdj\":$asked/\"oomScoreAdj\":$least/" "$argument/config.json"
+		fi
+	fi
+	previous=$argument
+done
+exec `+bundle.ProgramPath("runc")+` "$@"
+`)
+	f.Mode = 0o755
+	return f
+}

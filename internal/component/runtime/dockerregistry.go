@@ -1,0 +1,91 @@
+package runtime
+
+import (
+	"maps"
+	"net/url"
+	"slices"
+	"strings"
+
+	"github.com/kubewright/kubewright/internal/cluster"
+	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/files"
+)
+
+const (
+	dockerHub = "docker.io"
+	// dockerCAsDir is read at each pull.
+	dockerCAsDir = "/etc/docker/certs.d"
+)
+
+// dockerMirror is the host of a mirror if Docker can use it. Docker has mirrors only for Docker Hub, and always appends
+// /v2/ to their paths.
+func dockerMirror(of cluster.Registry, mirror string) (host string, usable bool) {
+	u, err := url.Parse(mirror)
+	if err != nil || of.Host != dockerHub || strings.HasPrefix(u.Path, "/v2/") {
+		return "", false
+	}
+	return u.Host, true
+}
+
+func dockerMirrors(c *cluster.Cluster) []string {
+	list := []string{}
+	for _, r := range c.Registries {
+		for _, m := range r.Mirrors {
+			if _, usable := dockerMirror(r, m); usable {
+				list = append(list, m)
+			}
+		}
+	}
+	return list
+}
+
+// dockerCAs are in a directory for each host that Docker connects to, and named after the registry that they are of.
+func dockerCAs(c *cluster.Cluster) []resource.Resource {
+	byPath := map[string]resource.Resource{dockerCAsDir: files.Directory{Path: dockerCAsDir}}
+	for _, r := range c.Registries {
+		hosts := []string{r.Host}
+		for _, m := range r.Mirrors {
+			if host, usable := dockerMirror(r, m); usable {
+				hosts = append(hosts, host)
+			}
+		}
+		for _, host := range hosts {
+			dir := dockerCAsDir + "/" + host
+			if file := dir + "/" + r.Host + ".crt"; len(r.CAs) > 0 {
+				byPath[dir] = files.Directory{Path: dir}
+				byPath[file] = files.NewFile(file, string(r.CAs))
+			}
+			if link := dir + "/" + r.Host + "-host.crt"; r.HostCAs != "" {
+				byPath[dir] = files.Directory{Path: dir}
+				byPath[link] = files.Link{Path: link, Target: r.HostCAs}
+			}
+		}
+	}
+	var list []resource.Resource
+	for _, path := range slices.Sorted(maps.Keys(byPath)) {
+		list = append(list, byPath[path])
+	}
+	return list
+}
+
+// dockerLogins are for the kubelet, which sends them with each pull: the Docker daemon keeps none. Of the places where
+// it looks (pkg/credentialprovider of Kubernetes), this one is neither a user's nor the kubelet's own.
+func dockerLogins(c *cluster.Cluster) []resource.Resource {
+	logins := map[string]any{}
+	for _, r := range c.Registries {
+		if r.Credentials == nil {
+			continue
+		}
+		host := r.Host
+		if host == dockerHub {
+			host = "https://index.docker.io/v1/"
+		}
+		logins[host] = map[string]string{"username": r.Credentials.Username, "password": r.Password}
+	}
+	if len(logins) == 0 {
+		return nil
+	}
+	f := files.NewFile("/.docker/config.json", dockerJSON(map[string]any{"auths": logins}))
+	f.Mode, f.Secret = 0o600, true
+	return []resource.Resource{files.Directory{Path: "/.docker", Mode: 0o700}, f}
+}

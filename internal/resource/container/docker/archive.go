@@ -1,0 +1,90 @@
+package docker
+
+import (
+	"archive/tar"
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"slices"
+
+	imagespec "github.com/opencontainers/image-spec/specs-go/v1"
+
+	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/container/containerd"
+)
+
+// maxManifest is what registries accept for a manifest (OCI distribution specification).
+const maxManifest = 4 << 20
+
+// archive is images in the format of "docker save". Layers stay compressed, and those that images share come once.
+type archive struct {
+	images []archived
+	blobs  []imagespec.Descriptor
+	size   int64 // of the blobs
+}
+
+// archived is an entry of manifest.json.
+type archived struct {
+	Config           string
+	RepoTags, Layers []string
+}
+
+func (a *archive) add(ctx context.Context, env *resource.Env, image containerd.Image) error {
+	blob, err := env.Blob(ctx, image.Manifest)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = blob.Close() }()
+	content, err := io.ReadAll(io.LimitReader(blob, maxManifest))
+	if err != nil {
+		return err
+	}
+	var m imagespec.Manifest
+	if err := json.Unmarshal(content, &m); err != nil {
+		return fmt.Errorf("the blob %s is no manifest of an image: %w", image.Manifest, err)
+	}
+	var names []string
+	for _, b := range slices.Insert(m.Layers, 0, m.Config) {
+		if err := b.Digest.Validate(); err != nil {
+			return fmt.Errorf("the manifest %s: %w", image.Manifest, err)
+		}
+		names = append(names, b.Digest.Encoded())
+		if !slices.ContainsFunc(a.blobs, func(d imagespec.Descriptor) bool { return d.Digest == b.Digest }) {
+			a.blobs, a.size = append(a.blobs, b), a.size+b.Size
+		}
+	}
+	a.images = append(a.images, archived{Config: names[0], RepoTags: []string{image.Name}, Layers: names[1:]})
+	return nil
+}
+
+// write puts manifest.json last: Docker loads nothing unless all blobs were verified.
+func (a *archive) write(ctx context.Context, env *resource.Env, w io.Writer) error {
+	t, progress := tar.NewWriter(w), resource.Counted{What: "images", Total: a.size, Env: env}
+	for _, b := range a.blobs {
+		if err := t.WriteHeader(&tar.Header{Name: b.Digest.Encoded(), Mode: 0o600, Size: b.Size}); err != nil {
+			return err
+		}
+		blob, err := env.Blob(ctx, b.Digest.String())
+		if err != nil {
+			return fmt.Errorf("getting the blob %s: %w", b.Digest, err)
+		}
+		progress.From = resource.Interruptible(ctx, blob)
+		_, err = io.Copy(t, &progress)
+		_ = blob.Close()
+		if err != nil {
+			return err
+		}
+	}
+	list, err := json.Marshal(a.images)
+	if err != nil {
+		return err
+	}
+	if err := t.WriteHeader(&tar.Header{Name: "manifest.json", Mode: 0o600, Size: int64(len(list))}); err != nil {
+		return err
+	}
+	if _, err := t.Write(list); err != nil {
+		return err
+	}
+	return t.Close()
+}

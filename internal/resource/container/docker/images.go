@@ -1,0 +1,195 @@
+package docker
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"maps"
+	"slices"
+	"sync"
+	"syscall"
+
+	"github.com/kubewright/kubewright/internal/facts"
+	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/container/containerd"
+)
+
+// Images are images of a bundle that Docker has. Docker cannot keep them from the kubelet's garbage collection. A
+// machine has one such resource.
+type Images struct {
+	Images []containerd.Image `json:"images"`
+	API    API                `json:"api"`
+	// Root is where Docker has its data.
+	Root string `json:"root"`
+	// External says that images which Kubewright did not bring are the user's: none of them loses its name.
+	External bool `json:"external,omitempty"`
+}
+
+// imagesRecord has the images that Kubewright brought, by name. Docker does not keep the manifests of what it loads.
+var imagesRecord = resource.Record[map[string]loaded]{
+	Path:      resource.Dir + "/docker-images.json",
+	IfRemoved: "the images in Docker will be left alone when Kubewright goes",
+}
+
+// loaded is zero while an image is being loaded.
+type loaded struct {
+	Manifest string `json:"manifest,omitempty"`
+	ID       string `json:"id,omitempty"` // Docker's
+}
+
+// ID is the same everywhere.
+func (Images) ID() resource.ID { return resource.ID{Kind: "docker-images", Name: "docker"} }
+
+var errStopped = errors.New(facts.DockerUnit + " does not run")
+
+// ids are those of the images that Docker has under some names.
+func (i Images) ids(ctx context.Context, env *resource.Env, names []string) (map[string]string, error) {
+	unit, err := env.Systemd.Unit(ctx, facts.DockerUnit)
+	if err != nil {
+		return nil, fmt.Errorf("asking systemd for %s: %w", facts.DockerUnit, err)
+	}
+	if unit.Active != "active" { // a question might start it, by docker.socket
+		return nil, errStopped
+	}
+	ids := map[string]string{}
+	for _, name := range names {
+		switch ids[name], err = i.API.imageID(ctx, name); {
+		case errors.Is(err, fs.ErrNotExist), errors.Is(err, syscall.ECONNREFUSED):
+			return nil, errStopped
+		case err != nil:
+			return nil, fmt.Errorf("looking for %s: %w; \"journalctl -u docker\" may say more", name, err)
+		}
+	}
+	return ids, nil
+}
+
+// Observe finds, by name, the digest of the manifest that an image was loaded from, or the ID of another image.
+func (i Images) Observe(ctx context.Context, env *resource.Env) (resource.Observed, error) {
+	o := resource.Observed{State: resource.Absent, Values: map[string]string{}}
+	brought, err := imagesRecord.Read(env)
+	if err != nil {
+		return o, err
+	}
+	var names []string
+	for _, want := range i.Images {
+		names = append(names, want.Name)
+	}
+	ids, err := i.ids(ctx, env, names)
+	stopped := errors.Is(err, errStopped)
+	if err != nil && !stopped {
+		return o, err
+	}
+	for _, name := range names {
+		was, ours := brought[name]
+		switch id := ids[name]; {
+		case stopped && was.ID != "":
+			o.Values[name] = was.Manifest
+			o.Note = "Docker does not run, so its images are taken to be those that it had"
+		case id == "":
+			continue
+		case id == was.ID:
+			o.Values[name] = was.Manifest
+		case i.External && !ours:
+			o.Blocked = fmt.Sprintf("Docker has an image %s that the bundle's would replace; keep it under another "+
+				"name with \"docker tag\" if you need it, then run \"docker rmi %[1]s\"", name)
+			fallthrough
+		default:
+			o.Values[name] = id
+		}
+		o.State = resource.Present
+	}
+	return o, nil
+}
+
+// Diff names each image that is missing, or another.
+func (i Images) Diff(o resource.Observed) (changes []resource.Change) {
+	for _, want := range i.Images {
+		switch is := o.Value(want.Name); is {
+		case want.Manifest:
+		case "":
+			changes = append(changes, resource.Change{What: want.Name, Old: "absent", New: "present"})
+		default:
+			changes = append(changes, resource.Change{What: want.Name, Old: resource.ShortDigest(is),
+				New: resource.ShortDigest(want.Manifest)})
+		}
+	}
+	return changes
+}
+
+// Apply loads those, all at once.
+func (i Images) Apply(ctx context.Context, env *resource.Env, before resource.Observed) error {
+	if _, err := i.ids(ctx, env, nil); err != nil {
+		return resource.TransientError{Err: fmt.Errorf("images cannot be loaded: %w", err)}
+	}
+	brought, err := imagesRecord.Read(env)
+	if err != nil {
+		return err
+	}
+	if brought == nil {
+		brought = map[string]loaded{}
+	}
+	missing := slices.DeleteFunc(slices.Clone(i.Images),
+		func(want containerd.Image) bool { return before.Value(want.Name) == want.Manifest })
+	for _, image := range missing {
+		brought[image.Name] = loaded{}
+	}
+	if err := imagesRecord.Write(env, brought); err != nil {
+		return err
+	}
+	if err := i.load(ctx, env, missing); err != nil {
+		return fmt.Errorf("loading images into Docker: %w", err)
+	}
+	for _, image := range missing {
+		id, err := i.API.imageID(ctx, image.Name)
+		if err != nil {
+			return err
+		}
+		brought[image.Name] = loaded{Manifest: image.Manifest, ID: id}
+	}
+	return imagesRecord.Write(env, brought)
+}
+
+func (i Images) load(ctx context.Context, env *resource.Env, images []containerd.Image) error {
+	var a archive
+	for _, image := range images {
+		if err := a.add(ctx, env, image); err != nil {
+			return fmt.Errorf("%s: %w", image.Name, err)
+		}
+	}
+	// Docker keeps the archive until it has unpacked all of it.
+	if err := resource.NeedRoom(env, i.Root, a.size*(containerd.UnpackedFactor+1), "it"); err != nil {
+		return err
+	}
+	r, w := io.Pipe()
+	var writer sync.WaitGroup
+	writer.Go(func() { w.CloseWithError(a.write(ctx, env, w)) })
+	err := i.API.load(ctx, r)
+	_ = r.Close()
+	writer.Wait()
+	if err == nil { // Docker does not sync layers: after a power failure it would have images of empty files
+		_, err = env.Output(ctx, "sync", "-f", i.Root)
+	}
+	return err
+}
+
+// Undo removes the images that Kubewright brought, unless their names were given to others since.
+func (i Images) Undo(ctx context.Context, env *resource.Env, _ resource.Observed) error {
+	brought, err := imagesRecord.Read(env)
+	if err != nil {
+		return err
+	}
+	ids, err := i.ids(ctx, env, slices.Collect(maps.Keys(brought)))
+	if err != nil && !errors.Is(err, errStopped) {
+		return err
+	}
+	for name, id := range ids {
+		if was := brought[name].ID; was == id || was == "" {
+			if err := i.API.remove(ctx, name); err != nil {
+				return fmt.Errorf("removing the image %s: %w", name, err)
+			}
+		}
+	}
+	return env.Files.Remove(imagesRecord.Path)
+}
