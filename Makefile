@@ -7,7 +7,7 @@ E2E_TIMEOUT ?= 60m
 # Debian packages: for local machines; to build bundles; and what the tests need besides: another program that
 # reads bundles, and a virtual machine for what takes long.
 MACHINE_PACKAGES = e2fsprogs iproute2 mmdebstrap mount nftables openssh-client systemd-container util-linux
-BUNDLE_PACKAGES = apt-utils ca-certificates gcc libc6-dev libseccomp-dev pkg-config
+BUNDLE_PACKAGES = apt-utils ca-certificates gcc libc6-dev libseccomp-dev patchelf pkg-config
 TEST_PACKAGES = curl skopeo
 test-long: TEST_PACKAGES += musl-tools openssl qemu-system-x86
 
@@ -30,7 +30,7 @@ e2e-test = TestApply TestCluster
 
 # What takes long, in groups of at most 45 minutes each on two cores, but for hours. CONTRIBUTING says which packages each covers;
 # groups_test.go holds that every end-to-end test is in one.
-GROUPS = race simulation fuzz machines ssh distributions hosts bundles kills members memberskilled endpoint topologies calico networks upstream etcdmoves backups restore trouble settings renewal rotation rotationkilled rotationrestored keys upgrades released older oldest demo chaos vm hours
+GROUPS = race simulation fuzz machines ssh distributions hosts bundles kills members memberskilled endpoint topologies calico docker networks upstream etcdmoves backups restore trouble settings renewal rotation rotationkilled rotationrestored keys upgrades released older oldest demo chaos vm hours
 e2e-machines = TestMachines TestNothingLeaves TestTwoSets TestDiskIsFull TestKilled TestKilledSupervisor TestKilledBuild TestRefusals
 e2e-distributions = TestDistributions TestPackagesBecomeImages
 e2e-ssh = TestSSH TestLikeSSH TestAuthorize TestLaunch TestPackagesReplace TestPackageManagers
@@ -41,6 +41,7 @@ e2e-members = TestMembersComeAndGo
 e2e-memberskilled = TestMembersKilled
 e2e-endpoint = TestEndpoint
 e2e-topologies = TestStandalone TestEtcdClusters TestExternal TestRouted
+e2e-docker = TestDocker TestExternalDocker
 e2e-calico = TestCalico TestCalicoIsKept TestCalicoManifest
 e2e-networks = TestPolicy TestOwnPlugin TestNodeServices
 e2e-upstream = TestUpstreamNetwork
@@ -117,6 +118,10 @@ group-calico group-networks group-upstream: group-%:
 	bin/kubewright bundle build --with calico
 	$(GO) test -count=1 -tags=programs ./internal/component/network -run TestBundledRelease
 	$(call e2e,$(e2e-$*))
+
+group-docker:
+	bin/kubewright bundle build --with docker
+	$(call e2e,$(e2e-docker))
 
 group-hours: E2E_TIMEOUT = 5h
 

@@ -68,3 +68,9 @@ optional:
     date: 2025-08-13T17:03:00Z
     distributions: [debian-12-calico]
     source: a release that builds from its Go module with a published version of github.com/projectcalico/api
+  docker:
+    version: v0.4.0
+    date: 2025-04-15T08:40:27Z
+    commit: a8698e96cbc06edee82299304d4ea086dc2cd420
+    distributions: [debian-13-docker]
+    source: a release of cri-dockerd that builds from its Go module, and tells kubelets its cgroup driver (KEP-4033)

@@ -178,6 +178,8 @@ type Runtime struct {
 	MaxConcurrentDownloads int `json:"maxConcurrentDownloads,omitempty"`
 	// Proxy is an HTTP proxy that images are pulled through. Pods and kubelets do not use it.
 	Proxy Proxy `json:"proxy,omitempty"`
+	// Docker holds for hosts whose runtime is docker.
+	Docker DockerRuntime `json:"docker,omitempty,omitzero"`
 }
 
 // Proxy is an HTTP proxy that images are pulled through.

@@ -11,6 +11,7 @@ import (
 	"github.com/kubewright/kubewright/internal/plan"
 	"github.com/kubewright/kubewright/internal/resource/container"
 	"github.com/kubewright/kubewright/internal/resource/container/containerd"
+	"github.com/kubewright/kubewright/internal/resource/container/docker"
 	"github.com/kubewright/kubewright/internal/resource/kernel"
 )
 
@@ -303,7 +304,8 @@ func (v *surveyed) drift() []Drift {
 				if r.Action == plan.Create {
 					d.Change, d.Lines = "it is gone", nil
 				}
-				if r.Resource == (containerd.Images{}).ID() && containerd.LacksImage(c) {
+				images := r.Resource == (containerd.Images{}).ID() || r.Resource == (docker.Images{}).ID()
+				if images && containerd.LacksImage(c) {
 					d.Kind = plan.KindNoImage
 				}
 				list = append(list, d)

@@ -45,6 +45,8 @@ type Host struct {
 	// Carries is what else runs or shall run containers on it: active units such as "docker.service", and
 	// "/etc/kubernetes/manifests" if that holds something.
 	Carries []string `json:"carries,omitempty"`
+	// Docker is the one that it has, whatever its runtime is.
+	Docker Docker `json:"docker,omitzero"`
 	// Listeners are the processes that have ports, while it belongs to no cluster: {"80/tcp": "nginx (process 7)"}.
 	Listeners map[string]string `json:"listeners,omitempty"`
 	// NameServers are those that /etc/resolv.conf names.

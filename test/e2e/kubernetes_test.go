@@ -71,7 +71,11 @@ func (o operator) testserver(t testing.TB, machines ...string) string {
 	o.write(t, filepath.Join(dir, "testserver.tar"), must(t, program, "image"))
 	for _, m := range machines {
 		o.copyTo(t, m, dir, "/root/image")
-		o.on(t, m, "ctr --namespace k8s.io images import /root/image/testserver.tar >/dev/null && rm -r /root/image")
+		load := "ctr --namespace k8s.io images import"
+		if strings.Contains(o.on(t, m, "crictl version"), "docker") {
+			load = "docker load --input"
+		}
+		o.on(t, m, load+" /root/image/testserver.tar >/dev/null && rm -r /root/image")
 		// The part of containerd that speaks CRI hears of it by an event.
 		o.eventuallyOn(t, m, "the image to be known",
 			"crictl inspecti -q "+testImage+" >/dev/null && echo known", "known")

@@ -32,6 +32,10 @@ func serveRegistry(port, password string) error {
 		token := strings.TrimPrefix(r.Header.Get("Authorization"), "Basic ")
 		_, _ = fmt.Fprintf(w, `{"token": %q}`, cmp.Or(token, "anonymous"))
 	})
+	mux.HandleFunc("GET /v2/{$}", func(w http.ResponseWriter, r *http.Request) { // Docker asks here how to log in
+		w.Header().Set("WWW-Authenticate", `Bearer realm="https://`+r.Host+`/token"`)
+		w.WriteHeader(http.StatusUnauthorized)
+	})
 	mux.HandleFunc("GET /v2/{owner}/{way}/", func(w http.ResponseWriter, r *http.Request) {
 		scheme := map[string]string{"basic": "Basic", "token": "Bearer"}[r.PathValue("way")]
 		user := userOf(r.Header.Get("Authorization"), scheme, password)

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"maps"
 
+	"golang.org/x/mod/semver"
 	"sigs.k8s.io/yaml"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
@@ -20,6 +21,10 @@ func configuration(in component.Context, h v1alpha1.Host, f facts.Host) (string,
 	own := common(in.Cluster)
 	maps.Copy(own, ofHost(f))
 	own["containerRuntimeEndpoint"] = in.Runtime(h).Endpoint() // kubeadm puts it in from instance-config.yaml
+	if in.Runtime(h).Name == v1alpha1.Docker && semver.Compare(in.Bundle.Kubernetes, "v1.36") >= 0 {
+		// cri-dockerd's URLs for exec and attach have no scheme, which the kubelet's translator takes for HTTPS.
+		own["featureGates"] = map[string]any{"ExtendWebSocketsToKubelet": false}
+	}
 	maps.Copy(own, enforcement(in.Cluster))
 	if cache := in.Cluster.DNSCacheAddress(); cache.IsValid() { // not in common: nodes that join by kubeadm have none
 		own["clusterDNS"] = append([]string{cache.String()}, in.Cluster.ClusterDNS()...)

@@ -16,9 +16,11 @@ import (
 
 // formerRuntime is the runtime that a host has until it changes.
 func formerRuntime(in component.Context, h v1alpha1.Host) v1alpha1.Runtime {
-	k := in.Hosts[h.Name].Kubernetes
-	h.Runtime = v1alpha1.HostRuntime{Name: k.Runtime, Root: k.RuntimeRoot}
-	return in.Cluster.RuntimeOf(h)
+	f := in.Hosts[h.Name]
+	h.Runtime = v1alpha1.HostRuntime{Name: f.Kubernetes.Runtime, Root: f.RuntimeRoot()}
+	r := in.Cluster.RuntimeOf(h)
+	r.Docker.External = f.Docker.External
+	return r
 }
 
 // changeStep makes the step that installs a runtime one that takes the Pods over from another. Nothing of the new one

@@ -17,8 +17,8 @@ func TestChangeFinding(t *testing.T) {
 		{facts.Kubernetes{Runtime: "docker"}, "images are copied. If Kubewright installed docker, it is then " +
 			"removed with all in /var/lib/docker,", false},
 		{facts.Kubernetes{Runtime: "cri-o", RuntimeRoot: "/data/images2"}, "are pulled again", false},
-		{facts.Kubernetes{Runtime: "docker", RuntimeRoot: "/data/images"}, "cannot share /data/images", true},
-		{facts.Kubernetes{Runtime: "docker", RuntimeRoot: "/data/images/in"}, "cannot share", true},
+		{facts.Kubernetes{Runtime: "cri-o", RuntimeRoot: "/data/images"}, "cannot share /data/images", true},
+		{facts.Kubernetes{Runtime: "cri-o", RuntimeRoot: "/data/images/in"}, "cannot share", true},
 		{facts.Kubernetes{Runtime: "docker", KubeletVersion: "v1.36.8"}, "during a minor upgrade", true},
 	} {
 		in := component.Context{Cluster: load(t, "runtime: {root: /data/images}\n"), Bundle: testBundle(),

@@ -47,6 +47,7 @@ type engine struct {
 func engineOf(r v1alpha1.Runtime) engine {
 	engines := map[string]func(v1alpha1.Runtime) engine{
 		v1alpha1.Containerd: containerdEngine,
+		v1alpha1.Docker:     dockerEngine,
 	}
 	return engines[r.Name](r)
 }

@@ -1,6 +1,7 @@
 package container
 
 import (
+	"encoding/json"
 	"strings"
 
 	"github.com/kubewright/kubewright/internal/resource"
@@ -23,6 +24,11 @@ func containerSaid(env *resource.Env, path string) []string {
 // parseLogLine is the text of a line, after what its stream had begun, and whether it goes on in the next of its
 // stream.
 func parseLogLine(line string, begun map[string]string) (text, stream string, goesOn bool) {
+	var docker struct{ Log, Stream string } // its log driver json-file
+	if strings.HasPrefix(line, `{"log":`) && json.Unmarshal([]byte(line), &docker) == nil {
+		text, ends := strings.CutSuffix(docker.Log, "\n")
+		return begun[docker.Stream] + text, docker.Stream, !ends
+	}
 	fields := strings.SplitN(line, " ", 4)
 	if len(fields) != 4 || fields[1] != "stdout" && fields[1] != "stderr" {
 		return line, "", false

@@ -205,6 +205,10 @@ func state(c *cri.Container) string {
 // shorter than that was rotated.
 func readContainerLog(env *resource.Env, path string, from, most int64) (lines []string, end int64, err error) {
 	i, err := env.Files.Stat(path)
+	if err == nil && strings.HasPrefix(i.Link, "/") { // to the file that Docker writes
+		path = i.Link
+		i, err = env.Files.Stat(path)
+	}
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, 0, fmt.Errorf("its log %s is not there: logs go with their containers", path)
 	}
