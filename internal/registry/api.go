@@ -1,0 +1,163 @@
+package registry
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/opencontainers/go-digest"
+)
+
+const (
+	versionHeader = "Docker-Distribution-Api-Version"
+	// Names as in the OCI distribution specification.
+	partForm   = `[a-z0-9]+(?:(?:\.|__?|-+)[a-z0-9]+)*`
+	digestForm = `sha256:[a-f0-9]+`
+	maxTag     = 128
+)
+
+// route splits a path into repository and one of: reference of a manifest, blob, upload, list of tags.
+var route = regexp.MustCompile(`^/v2/(` + partForm + `(?:/` + partForm + `)*)/(?:manifests/(\w[\w.-]*|` + digestForm +
+	`)|blobs/(` + digestForm + `)|blobs/(uploads/[\w-]*)|(tags/list))$`)
+
+// serveClient is the API of a registry.
+func (s *server) serveClient(ctx context.Context, w http.ResponseWriter, r *http.Request) error {
+	w.Header().Set(versionHeader, "registry/2.0")
+	parts := make([]string, route.NumSubexp()+1)
+	copy(parts, route.FindStringSubmatch(r.URL.Path))
+	k, blob, upload, tags := key{parts[1], parts[2]}, parts[3] != "", parts[4] != "", parts[5] != ""
+	reads := r.Method == http.MethodGet || r.Method == http.MethodHead
+	user, err := s.authorize(w, r, !reads || upload)
+	switch {
+	case err != nil:
+		return err
+	case upload:
+		at, elsewhere := s.peers[r.URL.Query().Get(uploadHost)]
+		if !elsewhere {
+			at = s.local
+		}
+		s.forward(w, r, at)
+	case k.Reference != "" && r.Method == http.MethodPut:
+		return s.push(ctx, w, r, k, user)
+	case k.Reference != "" && r.Method == http.MethodDelete:
+		return s.remove(ctx, w, k, user)
+	case !reads:
+		return refusal(http.StatusMethodNotAllowed, "UNSUPPORTED", "invalid name, or unsupported operation")
+	case k.Reference != "" && k.isTag():
+		return s.pullTag(w, r, k)
+	case k.Reference != "" || blob:
+		s.forward(w, r, s.holder(r.Context(), r.URL.Path))
+	case tags || r.URL.Path == "/v2/_catalog":
+		return s.list(w, r, k.Repository)
+	case r.URL.Path == "/v2/":
+		reply(w, struct{}{})
+	default:
+		return refusal(http.StatusNotFound, "NAME_UNKNOWN", "unknown path")
+	}
+	return nil
+}
+
+func unknown(k key) error {
+	return refusal(http.StatusNotFound, "MANIFEST_UNKNOWN", "manifest unknown: "+k.String())
+}
+
+// pullTag asks the peers each time: this host cannot know what it has missed.
+func (s *server) pullTag(w http.ResponseWriter, r *http.Request, k key) error {
+	e := s.known(r.Context(), query{Repository: k.Repository, References: []string{k.Reference}})[k]
+	if e.Digest == "" {
+		return unknown(k)
+	}
+	r = r.Clone(r.Context())
+	r.URL.Path = manifestPath(k.Repository, e.Digest)
+	s.forward(w, r, s.holder(r.Context(), r.URL.Path))
+	return nil
+}
+
+func (s *server) push(ctx context.Context, w http.ResponseWriter, r *http.Request, k key, user string) error {
+	raw, err := io.ReadAll(http.MaxBytesReader(w, r.Body, maxManifest))
+	sum := digest.FromBytes(raw).String()
+	switch {
+	case err != nil:
+		return refusal(http.StatusBadRequest, "MANIFEST_INVALID", err.Error())
+	case len(k.Reference) > maxTag || strings.HasPrefix(k.Reference, pinPrefix):
+		return refusal(http.StatusBadRequest, "TAG_INVALID", "the tag is too long, or begins with "+pinPrefix)
+	case !k.isTag() && k.Reference != sum:
+		return refusal(http.StatusBadRequest, "DIGEST_INVALID", "the manifest has the digest "+sum)
+	}
+	if err := s.store(ctx, k.Repository, sum, manifest{r.Header.Get("Content-Type"), raw}); err != nil {
+		return err
+	}
+	known := s.known(ctx, query{Repository: k.Repository, References: []string{k.Reference, sum}})
+	if err := r.Context().Err(); err != nil {
+		return err // its client may have pushed something newer since
+	}
+	entries := known.push(k, sum, time.Now())
+	if err := s.take(ctx, entries...); err != nil {
+		return err
+	}
+	s.log.Printf("%s pushed %s (%s)", user, k, sum)
+	s.share(ctx, entries)
+	w.Header().Set("Docker-Content-Digest", sum)
+	w.Header().Set("Location", manifestPath(k.Repository, sum))
+	w.WriteHeader(http.StatusCreated)
+	return nil
+}
+
+func (s *server) remove(ctx context.Context, w http.ResponseWriter, k key, user string) error {
+	var children []string
+	if path := manifestPath(k.Repository, k.Reference); !k.isTag() {
+		m, err := s.holder(ctx, path).manifest(ctx, path)
+		if err != nil && !notFound(err) {
+			return err
+		}
+		children, _ = m.parts()
+	}
+	entries := s.known(ctx, query{Repository: k.Repository}).remove(k, children, time.Now())
+	if len(entries) == 0 {
+		return unknown(k)
+	}
+	if err := s.take(ctx, entries...); err != nil {
+		return err
+	}
+	s.log.Printf("%s deleted %s", user, k)
+	s.share(ctx, entries)
+	w.WriteHeader(http.StatusAccepted)
+	return nil
+}
+
+// list answers with the tags of a repository, or with all repositories if none is named.
+func (s *server) list(w http.ResponseWriter, r *http.Request, repository string) error {
+	known, names := s.known(r.Context(), query{Repository: repository}), []string{}
+	for _, e := range known {
+		switch {
+		case e.Digest == "":
+		case repository == "":
+			names = append(names, e.Repository)
+		case e.isTag():
+			names = append(names, e.Reference)
+		}
+	}
+	slices.Sort(names)
+	last := r.URL.Query().Get("last")
+	names = slices.DeleteFunc(slices.Compact(names), func(name string) bool { return name <= last })
+	if n, _ := strconv.Atoi(r.URL.Query().Get("n")); n > 0 && n < len(names) {
+		names = names[:n]
+		w.Header().Set("Link", fmt.Sprintf(`<%s?n=%d&last=%s>; rel="next"`, r.URL.Path, n, url.QueryEscape(names[n-1])))
+	}
+	switch {
+	case repository == "":
+		reply(w, map[string]any{"repositories": names})
+	case len(known) == 0:
+		return refusal(http.StatusNotFound, "NAME_UNKNOWN", "unknown repository "+repository)
+	default:
+		reply(w, map[string]any{"name": repository, "tags": names})
+	}
+	return nil
+}

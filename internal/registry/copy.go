@@ -1,0 +1,89 @@
+package registry
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+)
+
+// take makes entries this host's own, with their images, unless it has greater ones.
+func (s *server) take(ctx context.Context, entries ...entry) error {
+	for _, e := range entries {
+		var m manifest
+		var err error
+		if e.Digest != "" {
+			m, err = s.fetch(ctx, e.Repository, e.Digest)
+		}
+		if err == nil {
+			err = s.commit(ctx, e, m)
+		}
+		if err != nil {
+			return fmt.Errorf("storing %s: %w", e, err)
+		}
+	}
+	return nil
+}
+
+// commit goes in an order in which a crash leaves the storage with more than the ledger says, never with less.
+func (s *server) commit(ctx context.Context, e entry, m manifest) error {
+	ctx = context.WithoutCancel(ctx)
+	s.committing.Lock()
+	defer s.committing.Unlock()
+	if len(s.ledger.missing(e)) == 0 {
+		return nil
+	}
+	if e.Digest != "" {
+		if err := s.local.putManifest(ctx, e.stored(), m); err != nil {
+			return err
+		}
+		return s.ledger.record(e)
+	}
+	if err := s.ledger.record(e); err != nil {
+		return err
+	}
+	if err := s.local.do(ctx, http.MethodDelete, e.stored(), content{}, nil); !notFound(err) {
+		return err
+	}
+	return nil
+}
+
+// fetch returns a manifest once the local storage has it with all its parts.
+func (s *server) fetch(ctx context.Context, repository, digest string) (manifest, error) {
+	path := manifestPath(repository, digest)
+	from := s.holder(ctx, path)
+	m, err := from.manifest(ctx, path)
+	if err != nil || from == s.local {
+		return m, err
+	}
+	return m, s.store(ctx, repository, digest, m)
+}
+
+// store copies the parts of a manifest that only peers have, and then stores it. The storage names what nobody has.
+func (s *server) store(ctx context.Context, repository, digest string, m manifest) error {
+	children, blobs := m.parts()
+	for _, child := range children {
+		if _, err := s.fetch(ctx, repository, child); err != nil && !notFound(err) {
+			return err
+		}
+	}
+	for _, blob := range blobs {
+		if err := s.fetchBlob(ctx, repository, blob); err != nil {
+			return err
+		}
+	}
+	return s.local.putManifest(ctx, manifestPath(repository, digest), m)
+}
+
+func (s *server) fetchBlob(ctx context.Context, repository, digest string) error {
+	path := blobPath(repository, digest)
+	_, err, _ := s.copying.Do(path, func() (any, error) {
+		from := s.holder(ctx, path)
+		if from == s.local {
+			return nil, nil
+		}
+		return nil, from.do(ctx, http.MethodGet, path, content{}, func(r *http.Response) error {
+			return s.local.putBlob(ctx, repository, digest, r.Body)
+		})
+	})
+	return err
+}

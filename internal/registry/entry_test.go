@@ -1,0 +1,80 @@
+package registry
+
+import (
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+)
+
+// TestHostsAgree has hosts with wrong clocks push, delete and copy in part, while they reach some of each other.
+func TestHostsAgree(t *testing.T) {
+	all := func(s state) []entry {
+		return slices.SortedFunc(maps.Values(s), func(a, b entry) int { return strings.Compare(a.String(), b.String()) })
+	}
+	for seed := range uint64(500) {
+		r := rand.New(rand.NewPCG(seed, 0))
+		hosts := make([]state, 2+r.IntN(3))
+		for i := range hosts {
+			hosts[i] = state{}
+		}
+		// As the ledger does it, without a second comparison.
+		copies := func(to state, entries []entry) {
+			for _, e := range to.missing(entries) {
+				to[e.key] = e
+			}
+		}
+		written, replaced := map[entry]bool{}, map[entry]bool{}
+		for range 40 {
+			at, peer, known := hosts[r.IntN(len(hosts))], hosts[r.IntN(len(hosts))], state{}
+			known.merge(slices.Concat(all(at), all(peer))...)
+			now, digest := time.Unix(r.Int64N(4), 0), fmt.Sprint("sha256:", r.IntN(4))
+			k := key{fmt.Sprint("app", r.IntN(2)), []string{"a", "b", digest}[r.IntN(3)]}
+			var entries []entry
+			switch r.IntN(4) {
+			case 0:
+				copies(at, all(peer)[:r.IntN(len(peer)+1)])
+				continue
+			case 1:
+				entries, digest = known.remove(k, nil, now), ""
+			default:
+				entries = known.push(k, digest, now)
+			}
+			for _, e := range entries {
+				written[e], replaced[known[e.key]] = true, true
+			}
+			copies(at, entries)
+			if known.merge(entries...); known[k].Digest != digest {
+				t.Fatalf("seed %d: %s is %q right after %q was written", seed, k, known[k].Digest, digest)
+			}
+		}
+		for _, pair := range r.Perm(len(hosts) * len(hosts)) {
+			copies(hosts[pair/len(hosts)], all(hosts[pair%len(hosts)]))
+		}
+		for _, h := range hosts {
+			if !maps.Equal(h, hosts[0]) || len(h.missing(all(hosts[0]))) > 0 {
+				t.Fatalf("seed %d: hosts differ, or copy for ever", seed)
+			}
+		}
+		for e := range written {
+			if last := hosts[0][e.key]; !written[last] || replaced[last] {
+				t.Fatalf("seed %d: %s is lost, or back at what a later write replaced", seed, e)
+			}
+		}
+	}
+}
+
+func TestTokens(t *testing.T) {
+	users, now := Users{"a": {Hash: []byte("1")}, "b": {Hash: []byte("1")}}, time.Unix(100, 0)
+	for token, want := range map[string]string{
+		users.token("a", 100): "a", users.token("a", 99): "", users.token("", 100): "", users.token("c", 100): "",
+		"b" + users.token("a", 100)[1:]: "", Users{"a": {Hash: []byte("old")}}.token("a", 100): "", "a": "",
+	} {
+		if got := users.bearer(token, now); got != want {
+			t.Errorf("%s is of %q; want %q", token, got, want)
+		}
+	}
+}

@@ -1,0 +1,106 @@
+package registry
+
+import (
+	"context"
+	"fmt"
+	"sync"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+)
+
+const (
+	// followEvery is the pause between two comparisons with a peer.
+	followEvery = 5 * time.Second
+	// listTime is how long a peer may take to send its whole ledger.
+	listTime = 30 * time.Second
+	// copiesAtOnce keeps one large image from holding up all others.
+	copiesAtOnce = 4
+)
+
+// follower copies from one peer what this host has missed.
+type follower struct {
+	*server
+	peer backend
+	// caughtUp is the version of the peer's ledger of which this host has everything.
+	caughtUp string
+
+	mu                  sync.Mutex
+	asked               bool
+	overdue             []entry
+	unreachable, failed error
+}
+
+func (f *follower) run(ctx context.Context) {
+	for {
+		f.round(ctx)
+		f.peer.transport.CloseIdleConnections() // none outlives its certificate
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(followEvery):
+		}
+	}
+}
+
+func (f *follower) round(ctx context.Context) {
+	limited, cancel := context.WithTimeout(ctx, listTime)
+	defer cancel()
+	theirs, err := f.peer.call(limited, listPath, query{Unless: f.caughtUp})
+	missing := f.ledger.missing(theirs.Entries...)
+	f.found(missing, err)
+	if err != nil {
+		return
+	}
+	var copies errgroup.Group
+	copies.SetLimit(copiesAtOnce)
+	for _, e := range missing {
+		copies.Go(func() error { return f.take(ctx, e) })
+	}
+	err = copies.Wait()
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.failed = err; err != nil {
+		f.overdue = missing
+		f.log.Printf("copying from %s: %v", f.peer.host, err)
+		return
+	}
+	if f.caughtUp = theirs.Version; len(missing) > 0 {
+		f.log.Printf("caught up with %s: %d tags and manifests", f.peer.host, len(missing))
+	}
+}
+
+// found notes the result of a comparison. A push that is being shared just now is not overdue.
+func (f *follower) found(missing []entry, unreachable error) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if unreachable != nil && f.unreachable == nil {
+		f.log.Printf("cannot reach %v", unreachable)
+	}
+	steady := f.asked && f.unreachable == nil && f.failed == nil
+	f.asked, f.unreachable, f.overdue = true, unreachable, nil
+	for _, e := range missing {
+		if !steady || time.Since(time.Unix(0, e.Time)) > shareTime {
+			f.overdue = append(f.overdue, e)
+		}
+	}
+}
+
+// problem is why ReplicatedPath or PeersPath is unhealthy.
+func (f *follower) problem(path string) error {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	switch behind := len(f.ledger.missing(f.overdue...)); {
+	case !f.asked:
+		return fmt.Errorf("not yet compared with %s", f.peer.host)
+	case path == PeersPath && f.unreachable != nil:
+		return fmt.Errorf("cannot reach %w", f.unreachable)
+	case path == PeersPath || behind == 0:
+		return nil
+	case f.failed != nil: // which names images, and anybody may ask
+		return fmt.Errorf("behind %s by %d tags and manifests, and copying fails: see \"kubewright logs %s registry\"",
+			f.peer.host, behind, f.Host)
+	default:
+		return fmt.Errorf("behind %s by %d tags and manifests, which are being copied", f.peer.host, behind)
+	}
+}

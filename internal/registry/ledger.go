@@ -1,0 +1,109 @@
+package registry
+
+import (
+	"crypto/rand"
+	"crypto/sha256"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"log"
+	"os"
+	"path/filepath"
+	"sync"
+
+	"github.com/google/renameio/v2"
+)
+
+// ledger is the state of this host, with a file for each key. An entry comes only after all of its image.
+type ledger struct {
+	dir string
+
+	mu      sync.RWMutex
+	state   state
+	version string // another after each change
+}
+
+func openLedger(dataDir string, logger *log.Logger) (*ledger, error) {
+	l := &ledger{dir: filepath.Join(dataDir, "entries-v1"), state: state{}, version: rand.Text()}
+	if err := os.MkdirAll(l.dir, 0o700); err != nil {
+		return nil, err
+	}
+	files, err := os.ReadDir(l.dir)
+	for _, f := range files {
+		if filepath.Ext(f.Name()) != ".json" {
+			continue // an interrupted write
+		}
+		var e entry
+		if err := readJSON(filepath.Join(l.dir, f.Name()), &e); err != nil {
+			logger.Printf("%v; it is copied again if a peer has it", err)
+			continue
+		}
+		l.state.merge(e)
+	}
+	return l, err
+}
+
+// record returns when an entry is on the disk. Callers take turns.
+func (l *ledger) record(e entry) error {
+	text, err := json.Marshal(e)
+	if err != nil {
+		return err
+	}
+	path := fmt.Sprintf("%s/%x.json", l.dir, sha256.Sum256([]byte(e.String())))
+	if err := renameio.WriteFile(path, text, 0o600, renameio.WithTempDir(l.dir)); err != nil {
+		return err
+	}
+	dir, err := os.Open(l.dir)
+	if err != nil {
+		return err
+	}
+	if err := errors.Join(dir.Sync(), dir.Close()); err != nil {
+		return err
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.state[e.key], l.version = e, rand.Text()
+	return nil
+}
+
+func (l *ledger) missing(theirs ...entry) []entry {
+	l.mu.RLock()
+	defer l.mu.RUnlock()
+	return l.state.missing(theirs)
+}
+
+// query asks for entries: of some references, of a repository, or all.
+type query struct {
+	Repository string   `json:"repository,omitempty"`
+	References []string `json:"references,omitempty"`
+	// Unless is a version of the ledger of which nothing is wanted.
+	Unless string `json:"unless,omitempty"`
+}
+
+// listing answers a query.
+type listing struct {
+	Version string  `json:"version"`
+	Entries []entry `json:"entries"`
+}
+
+func (l *ledger) list(q query) listing {
+	l.mu.RLock()
+	defer l.mu.RUnlock()
+	found := listing{Version: l.version}
+	switch {
+	case q.Unless == l.version:
+	case len(q.References) > 0:
+		for _, reference := range q.References {
+			if e, has := l.state[key{q.Repository, reference}]; has {
+				found.Entries = append(found.Entries, e)
+			}
+		}
+	default:
+		for _, e := range l.state {
+			if q.Repository == "" || e.Repository == q.Repository {
+				found.Entries = append(found.Entries, e)
+			}
+		}
+	}
+	return found
+}

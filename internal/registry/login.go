@@ -1,0 +1,104 @@
+package registry
+
+import (
+	"crypto/hmac"
+	"crypto/sha256"
+	"fmt"
+	"net/http"
+	"strconv"
+	"strings"
+	"time"
+
+	"golang.org/x/crypto/pbkdf2"
+)
+
+// Users may log in, by name.
+type Users map[string]User
+
+// User is the same on all hosts and in every plan: its salt is not random.
+type User struct {
+	Salt string `json:"salt"`
+	Hash []byte `json:"hash"`
+	Push bool   `json:"push,omitempty"`
+}
+
+// NewUser hashes a password.
+func NewUser(salt, password string, push bool) User {
+	return User{salt, pbkdf2.Key([]byte(password), []byte(salt), 100_000, sha256.Size, sha256.New), push}
+}
+
+// Docker picks one way to log in for a whole registry, and only tokens allow for anonymous pulls beside pushes with a
+// password. That is why distribution's own htpasswd is not used.
+const (
+	tokenPath = "/token"
+	tokenTime = time.Hour
+)
+
+// token is valid on all hosts, until a time or until the password changes.
+func (u Users) token(name string, until int64) string {
+	text, mac := fmt.Sprintf("%s~%d", name, until), hmac.New(sha256.New, u[name].Hash)
+	mac.Write([]byte(text))
+	return fmt.Sprintf("%s~%x", text, mac.Sum(nil))
+}
+
+// bearer is the user of a token; empty if it is invalid or anonymous.
+func (u Users) bearer(token string, now time.Time) string {
+	name, rest, _ := strings.Cut(token, "~")
+	expiry, _, _ := strings.Cut(rest, "~")
+	until, _ := strconv.ParseInt(expiry, 10, 64) // what is no number has expired
+	if _, known := u[name]; !known || now.Unix() > until || !hmac.Equal([]byte(token), []byte(u.token(name, until))) {
+		return ""
+	}
+	return name
+}
+
+// byPassword is the user whose password a request has; empty if there is none. Nodes send theirs with each request,
+// so right ones are hashed once.
+func (s *server) byPassword(r *http.Request) string {
+	name, password, given := r.BasicAuth()
+	login := sha256.Sum256([]byte(name + ":" + password))
+	if _, verified := s.logins.Load(login); verified || !given {
+		return name
+	}
+	s.hashing.Lock() // wrong passwords take one CPU at most
+	defer s.hashing.Unlock()
+	if u := s.users[name]; r.Context().Err() != nil || !hmac.Equal(u.Hash, NewUser(u.Salt, password, false).Hash) {
+		return ""
+	}
+	s.logins.Store(login, true)
+	return name
+}
+
+func (s *server) serveToken(w http.ResponseWriter, r *http.Request) error {
+	if r.Method != http.MethodGet { // clients try OAuth first
+		return refusal(http.StatusNotFound, "UNSUPPORTED", "tokens are issued by GET")
+	}
+	name := s.byPassword(r)
+	// Docker shows a mirror its login of Docker Hub, which must not fail a pull that needs none.
+	anonymous := r.Header.Get("Authorization") == "" || strings.HasSuffix(r.URL.Query().Get("scope"), ":pull")
+	if name == "" && (s.Private || !anonymous) {
+		return refusal(http.StatusUnauthorized, "UNAUTHORIZED", "wrong user name or password")
+	}
+	reply(w, map[string]any{"token": s.users.token(name, time.Now().Add(tokenTime).Unix()),
+		"expires_in": tokenTime.Seconds() / 2})
+	return nil
+}
+
+// authorize returns the user of a request, who is empty if none is needed.
+func (s *server) authorize(w http.ResponseWriter, r *http.Request, writes bool) (string, error) {
+	name := s.byPassword(r)
+	token, hasToken := strings.CutPrefix(r.Header.Get("Authorization"), "Bearer ")
+	if hasToken {
+		name = s.users.bearer(token, time.Now())
+	}
+	asksHow := r.URL.Path == "/v2/" && !hasToken
+	switch {
+	case name == "" && (writes || s.Private || asksHow):
+		w.Header().Set("WWW-Authenticate", fmt.Sprintf(`Bearer realm=%q,service="kubewright"`,
+			"https://"+r.Host+tokenPath))
+		return "", refusal(http.StatusUnauthorized, "UNAUTHORIZED", "log in as one of the registry's users")
+	case writes && !s.users[name].Push:
+		return "", refusal(http.StatusForbidden, "DENIED", name+" may only pull")
+	}
+	return name, nil
+}

@@ -1,0 +1,100 @@
+package registry
+
+import (
+	"context"
+	"encoding/json"
+	"net/http"
+	"sync"
+	"time"
+)
+
+// What peers serve each other besides their storage. Hosts of two versions talk during an upgrade.
+const (
+	listPath = "/peer/v1/list"
+	takePath = "/peer/v1/take"
+)
+
+const (
+	// askTime is how long a client waits for a peer that is connected and does not answer.
+	askTime = 5 * time.Second
+	// shareTime is how long a push waits for peers to copy it. containerd gives up after 30 s.
+	shareTime = 20 * time.Second
+)
+
+// askPeers asks all at once. None is skipped for having been down: it may be back, with what no other has.
+func (s *server) askPeers(ctx context.Context, within time.Duration, ask func(context.Context, backend)) {
+	ctx, cancel := context.WithTimeout(ctx, within)
+	defer cancel()
+	var asking sync.WaitGroup
+	for _, peer := range s.peers {
+		asking.Go(func() { ask(ctx, peer) })
+	}
+	asking.Wait()
+}
+
+// known is what this host and all reachable peers know.
+func (s *server) known(ctx context.Context, q query) state {
+	var mu sync.Mutex
+	all := state{}
+	s.askPeers(ctx, askTime, func(ctx context.Context, peer backend) {
+		if found, err := peer.call(ctx, listPath, q); err == nil {
+			mu.Lock()
+			defer mu.Unlock()
+			all.merge(found.Entries...)
+		}
+	})
+	all.merge(s.ledger.list(q).Entries...)
+	return all
+}
+
+// holder is a backend that has a blob or manifest. It is the local one if that has it, or if none has.
+func (s *server) holder(ctx context.Context, path string) backend {
+	found := s.local
+	if found.has(ctx, path) {
+		return found
+	}
+	ctx, enough := context.WithCancel(ctx)
+	defer enough()
+	var first sync.Once
+	s.askPeers(ctx, askTime, func(ctx context.Context, peer backend) {
+		if peer.has(ctx, path) {
+			first.Do(func() { found = peer })
+			enough()
+		}
+	})
+	return found
+}
+
+// share has peers copy a write before it is acknowledged, so that it survives this host.
+func (s *server) share(ctx context.Context, entries []entry) {
+	s.askPeers(ctx, shareTime, func(ctx context.Context, peer backend) {
+		if _, err := peer.call(ctx, takePath, listing{Entries: entries}); err != nil {
+			s.log.Printf("%s is not replicated yet: %v", entries[len(entries)-1], err)
+		}
+	})
+}
+
+// servePeer answers from this host alone, so that no request goes in a circle. Copies go on until ctx ends, even if
+// the peer stops waiting.
+func (s *server) servePeer(ctx context.Context, w http.ResponseWriter, r *http.Request) error {
+	switch r.URL.Path {
+	case listPath:
+		var q query
+		if err := json.NewDecoder(r.Body).Decode(&q); err != nil {
+			return err
+		}
+		reply(w, s.ledger.list(q))
+	case takePath:
+		var l listing
+		if err := json.NewDecoder(r.Body).Decode(&l); err != nil {
+			return err
+		}
+		if err := s.take(ctx, l.Entries...); err != nil {
+			return err
+		}
+		reply(w, listing{})
+	default:
+		s.forward(w, r, s.local)
+	}
+	return nil
+}

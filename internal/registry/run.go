@@ -1,0 +1,84 @@
+package registry
+
+import (
+	"cmp"
+	"context"
+	"crypto/tls"
+	"errors"
+	"io"
+	"log"
+	"maps"
+	"net"
+	"net/http"
+	"net/url"
+	"slices"
+	"sync"
+	"time"
+)
+
+// drainTime is how long requests may go on once the registry is told to stop.
+const drainTime = 30 * time.Second
+
+// Run serves until ctx ends, or distribution does.
+func Run(ctx context.Context, settings Settings, out io.Writer) error {
+	s, err := newServer(settings, log.New(out, "", 0))
+	if err != nil {
+		return err
+	}
+	var running sync.WaitGroup
+	defer running.Wait()
+	life, end := context.WithCancelCause(context.WithoutCancel(ctx)) // it outlasts ctx while requests are drained
+	defer end(nil)
+	running.Go(func() { end(cmp.Or(s.distribution(life, out, "serve"), errors.New("distribution has ended"))) })
+	for s.health(ctx, ReadyPath) != nil { // until then, the load balancer is refused and tries another host
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-life.Done():
+			return context.Cause(life)
+		case <-time.After(50 * time.Millisecond):
+		}
+	}
+	listener, err := net.Listen("tcp", s.Listen)
+	if err != nil {
+		return err
+	}
+	web := &http.Server{TLSConfig: &tls.Config{GetConfigForClient: s.keys.serving},
+		ReadHeaderTimeout: 30 * time.Second, IdleTimeout: 2 * time.Minute, ErrorLog: s.log,
+		Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { s.serve(life, w, r) })}
+	defer func() { _ = web.Close() }()
+	running.Go(func() {
+		if err := web.ServeTLS(listener, "", ""); !errors.Is(err, http.ErrServerClosed) {
+			end(err)
+		}
+	})
+	for _, f := range s.followers {
+		running.Go(func() { f.run(life) })
+	}
+	s.log.Printf("serving %s at %s", s.DataDir, s.Listen)
+	select {
+	case <-life.Done():
+	case <-ctx.Done():
+		draining, cancel := context.WithTimeout(life, drainTime)
+		defer cancel()
+		_ = web.Shutdown(draining) // what is left is closed
+	}
+	return context.Cause(life)
+}
+
+func newServer(settings Settings, logger *log.Logger) (s *server, err error) {
+	s = &server{Settings: settings, log: logger, local: settings.storage(), peers: map[string]backend{},
+		keys: &keys{certificate: settings.Certificate, ca: settings.CA}}
+	for _, host := range slices.Sorted(maps.Keys(s.Peers)) {
+		s.peers[host] = backend{host, &url.URL{Scheme: "https", Host: s.Peers[host]}, s.keys.transport()}
+		s.followers = append(s.followers, &follower{server: s, peer: s.peers[host]})
+	}
+	if _, err := s.keys.config(); err != nil {
+		return nil, err
+	}
+	if err := readJSON(s.UsersFile, &s.users); err != nil {
+		return nil, err
+	}
+	s.ledger, err = openLedger(s.DataDir, logger)
+	return s, err
+}

@@ -1,0 +1,112 @@
+package registry
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"log"
+	"net/http"
+	"net/http/httputil"
+	"strings"
+	"sync"
+
+	"golang.org/x/sync/singleflight"
+)
+
+// server is the registry of one host.
+type server struct {
+	Settings
+	users     Users
+	keys      *keys
+	ledger    *ledger
+	local     backend
+	peers     map[string]backend
+	followers []*follower
+	log       *log.Logger
+
+	logins              sync.Map
+	hashing, committing sync.Mutex
+	copying             singleflight.Group
+}
+
+// serve answers a request. Copies that it begins are shared with other requests, so they last as long as ctx.
+func (s *server) serve(ctx context.Context, w http.ResponseWriter, r *http.Request) {
+	var err error
+	switch path := r.URL.Path; {
+	case r.TLS.ServerName == PeerName:
+		if err = s.keys.verify(r); err != nil {
+			w.Header().Set("Connection", "close") // the next connection may have a renewed certificate
+			err = refusal(http.StatusForbidden, "DENIED", err.Error())
+			break
+		}
+		err = s.servePeer(ctx, w, r)
+	case path == ReadyPath || path == ReplicatedPath || path == PeersPath:
+		if err := s.health(r.Context(), path); err != nil {
+			http.Error(w, err.Error(), http.StatusServiceUnavailable)
+		}
+	case path == tokenPath:
+		err = s.serveToken(w, r)
+	default:
+		err = s.serveClient(ctx, w, r)
+	}
+	if err != nil {
+		s.fail(w, r, err)
+	}
+}
+
+func (s *server) health(ctx context.Context, path string) error {
+	if path == ReadyPath {
+		return s.local.do(ctx, http.MethodGet, "/v2/", content{}, nil)
+	}
+	for _, f := range s.followers {
+		if err := f.problem(path); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (s *server) fail(w http.ResponseWriter, r *http.Request, err error) {
+	refused, is := errors.AsType[refusedError](err)
+	if !is {
+		refused = refusal(http.StatusServiceUnavailable, "UNAVAILABLE", err.Error())
+	}
+	if refused.status >= http.StatusInternalServerError && r.Context().Err() == nil {
+		s.log.Printf("%s %q: %v", r.Method, r.URL.Path, err)
+	}
+	w.Header().Set("Content-Type", "application/json")
+	w.WriteHeader(refused.status)
+	_, _ = w.Write(refused.body) // the client may be gone
+}
+
+// refusal is an error as the OCI distribution specification has it.
+func refusal(status int, code, message string) refusedError {
+	body, _ := json.Marshal(map[string][]map[string]string{"errors": {{"code": code, "message": message}}})
+	return refusedError{status, body}
+}
+
+func reply(w http.ResponseWriter, answer any) {
+	w.Header().Set("Content-Type", "application/json")
+	_ = json.NewEncoder(w).Encode(answer) // the client may be gone
+}
+
+// uploadHost is the parameter of an upload's URL that names the host where it began. It goes on there, whichever host
+// the load balancer picks next.
+const uploadHost = "_host"
+
+// forward has a backend answer.
+func (s *server) forward(w http.ResponseWriter, r *http.Request, to backend) {
+	(&httputil.ReverseProxy{Transport: to.transport, ErrorLog: s.log, ErrorHandler: s.fail,
+		Rewrite: func(p *httputil.ProxyRequest) {
+			p.SetURL(to.url)
+			p.Out.Header.Del("Authorization")
+		},
+		ModifyResponse: func(answer *http.Response) error {
+			answer.Header.Del(versionHeader)
+			if at := answer.Header.Get("Location"); to == s.local && strings.Contains(at, "?_state=") {
+				answer.Header.Set("Location", at+"&"+uploadHost+"="+s.Host)
+			}
+			return nil
+		},
+	}).ServeHTTP(w, r)
+}

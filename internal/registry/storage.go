@@ -1,0 +1,88 @@
+package registry
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"net/url"
+	"os"
+	"os/exec"
+	"path/filepath"
+
+	"github.com/gofrs/flock"
+)
+
+// storageConfig is distribution's. Its secret signs the URLs of uploads, which only users who may push can use; a
+// random one would fail uploads after a restart.
+const storageConfig = `version: 0.1
+log: {level: error, accesslog: {disabled: true}}
+storage:
+  filesystem: {rootdirectory: %q}
+  delete: {enabled: true}
+  maintenance:
+    uploadpurging: {enabled: true, age: 24h, interval: 1h, dryrun: false}
+http: {net: unix, addr: %q, relativeurls: true, secret: kubewright}
+`
+
+func (s Settings) socket() string { return filepath.Join(s.RunDir, "storage.sock") }
+
+func (s Settings) storage() backend {
+	return backend{s.Host, &url.URL{Scheme: "http", Host: "storage"}, &http.Transport{DisableCompression: true,
+		DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
+			return (&net.Dialer{}).DialContext(ctx, "unix", s.socket())
+		}}}
+}
+
+// distribution runs one of its commands, and no other meanwhile: garbage collection would take the layers of a push.
+func (s Settings) distribution(ctx context.Context, out io.Writer, args ...string) error {
+	lock := flock.New(filepath.Join(s.DataDir, "lock"))
+	if locked, err := lock.TryLock(); err != nil {
+		return err
+	} else if !locked {
+		return fmt.Errorf("%s is in use by the registry or its garbage collection: wait for that to stop", s.DataDir)
+	}
+	defer func() { _ = lock.Close() }()
+	config := filepath.Join(s.RunDir, "distribution.yaml")
+	if err := os.WriteFile(config, fmt.Appendf(nil, storageConfig, s.DataDir, s.socket()), 0o600); err != nil {
+		return err
+	}
+	cmd := exec.CommandContext(ctx, s.Program, append(args, config)...)
+	out = &withoutMisses{to: out}
+	cmd.Env, cmd.Stdout, cmd.Stderr = []string{"OTEL_TRACES_EXPORTER=none"}, out, out
+	if err := cmd.Run(); err != nil {
+		return fmt.Errorf("%s %s: %w", s.Program, args[0], err)
+	}
+	return nil
+}
+
+// withoutMisses drops the line that distribution logs as an error for each 404. Every push causes several.
+type withoutMisses struct {
+	to   io.Writer
+	rest []byte
+}
+
+func (w *withoutMisses) Write(p []byte) (int, error) {
+	text := append(w.rest, p...)
+	end := bytes.LastIndexByte(text, '\n') + 1
+	for line := range bytes.Lines(text[:end]) {
+		if !bytes.Contains(line, []byte(" http.response.status=404 ")) {
+			_, _ = w.to.Write(line) // a broken log must not end the registry
+		}
+	}
+	w.rest = text[end:]
+	return len(p), nil
+}
+
+// CollectGarbage frees the disk space of deleted images. All others have a tag in the storage, or an index with one.
+func CollectGarbage(ctx context.Context, s Settings, out io.Writer) error {
+	// distribution fails where nothing was ever pushed.
+	for _, dir := range []string{"repositories", "blobs"} {
+		if err := os.MkdirAll(filepath.Join(s.DataDir, "docker/registry/v2", dir), 0o755); err != nil {
+			return err
+		}
+	}
+	return s.distribution(ctx, out, "garbage-collect", "--delete-untagged", "--quiet")
+}
