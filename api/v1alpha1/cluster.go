@@ -6,6 +6,9 @@ const (
 	Kind       = "Cluster"
 )
 
+// SignerPort is where control planes sign the certificates that etcd and registry hosts renew.
+const SignerPort = 10270
+
 // Cluster is a cluster file.
 type Cluster struct {
 	// APIVersion is kubewright.dev/v1alpha1.
@@ -26,6 +29,8 @@ type Cluster struct {
 	Runtime Runtime `json:"runtime,omitempty"`
 	// Registries are the image registries that need something said about them.
 	Registries []Registry `json:"registries,omitempty"`
+	// Registry is the cluster's own image registry, on hosts with that role.
+	Registry OwnRegistry `json:"registry,omitempty,omitzero"`
 	// Files are user-supplied files to install on hosts.
 	Files []File `json:"files,omitempty"`
 	// KubernetesVersion is the version of the cluster, such as v1.37.1; that of the newest bundle in the store by
@@ -89,10 +94,11 @@ const (
 	Etcd         Role = "etcd"
 	Worker       Role = "worker"
 	LoadBalancer Role = "loadbalancer"
+	RegistryRole Role = "registry"
 )
 
 // Roles are all roles, in the order in which they are shown.
-var Roles = []Role{ControlPlane, Etcd, Worker, LoadBalancer}
+var Roles = []Role{ControlPlane, Etcd, Worker, LoadBalancer, RegistryRole}
 
 // Host is a machine, or a range of machines that differ in their names and addresses only.
 type Host struct {

@@ -116,6 +116,7 @@ func (c *Cluster) setKubernetesDefaults() {
 	c.Audit.MaxAge = cmp.Or(c.Audit.MaxAge, 30)
 	c.Audit.MaxBackup = cmp.Or(c.Audit.MaxBackup, 10)
 	c.Audit.MaxSize = cmp.Or(c.Audit.MaxSize, 100)
+	c.Registry.setDefaults(c)
 	c.Backup.setDefaults(c.Name)
 	c.Addons.CoreDNS.Replicas = cmp.Or(c.Addons.CoreDNS.Replicas, min(2, c.nodes()))
 	c.Addons.MetricsServer.Replicas = cmp.Or(c.Addons.MetricsServer.Replicas, 1)

@@ -62,6 +62,7 @@ func (v *validation) check(c *Cluster) {
 	v.checkRegistries(c.Registries)
 	v.checkFiles(c.Files)
 	v.checkKubernetes(c)
+	v.checkOwnRegistry(c)
 }
 
 // stated says whether a field stands in the file.

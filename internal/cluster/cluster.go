@@ -25,8 +25,10 @@ import (
 // Cluster is what shall be.
 type Cluster struct {
 	*v1alpha1.Cluster
-	// Registries are those of the cluster file, with what their references lead to.
+	// Registries are those of the cluster file, with what their references lead to, and the cluster's own.
 	Registries []Registry
+	// RegistryPasswords are those of the cluster's own registry, by user; secrets.
+	RegistryPasswords map[string]string
 	// Files are those of the cluster file, with their content.
 	Files []File
 	// AuditPolicy is the content of audit.policy; nil for Kubewright's own.
@@ -106,6 +108,7 @@ func Load(ctx context.Context, spec *v1alpha1.Cluster, dir string) (*Cluster, er
 		}
 		c.Registries = append(c.Registries, loaded)
 	}
+	wrong = append(wrong, c.loadOwnRegistry(ctx, dir))
 	for i, f := range spec.Files {
 		content, err := readFile(dir, f.Source)
 		if err != nil {
@@ -344,6 +347,7 @@ const (
 	EventsMembers = "members of etcd for events" // as well
 	Balancers     = "load balancers"
 	Workers       = "workers"
+	RegistryHosts = "registries" // all with that role, which may belong to another group, too
 )
 
 // GroupOf is the group that a host belongs to.
@@ -355,6 +359,8 @@ func GroupOf(h v1alpha1.Host) string {
 		return EtcdHosts
 	case slices.Contains(h.Roles, v1alpha1.LoadBalancer):
 		return Balancers
+	case IsRegistry(h) && !RunsContainers(h):
+		return RegistryHosts
 	}
 	return Workers
 }

@@ -23,6 +23,7 @@ import (
 	"github.com/kubewright/kubewright/internal/component/monitoring"
 	"github.com/kubewright/kubewright/internal/component/network"
 	"github.com/kubewright/kubewright/internal/component/node"
+	"github.com/kubewright/kubewright/internal/component/registry"
 	"github.com/kubewright/kubewright/internal/component/renewals"
 	"github.com/kubewright/kubewright/internal/component/runtime"
 	"github.com/kubewright/kubewright/internal/component/timesync"
@@ -45,7 +46,7 @@ func (w Input) contents() component.List {
 		{Steps: kubelet.ProgramSteps, PreparesHosts: true}, runtime.Component(),
 		authority.Component(), loadbalancer.Component(), nodelocaldns.Component(), kubelet.Component(),
 		etcd.Component(), {Steps: w.External.Steps}, controlplane.Component(), monitoring.Component(),
-		{Steps: clusterObjects}, {Steps: authority.ObjectSteps},
+		registry.Component(), {Steps: clusterObjects}, {Steps: authority.ObjectSteps},
 		{Steps: node.Steps}, {Steps: leaving}, backups.Component(), approver.Component(),
 		{Steps: kubeproxy.DefaultModeSteps, PreparesHosts: true},
 		kubeproxy.Component(), network.Component(), dns.Component(), metricsserver.Component(), renewals.Component(),

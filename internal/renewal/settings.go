@@ -34,6 +34,8 @@ type Settings struct {
 	Signers []string `json:"signers,omitempty"`
 	// Identities are the certificates that it may show them, by their paths without ending.
 	Identities []string `json:"identities,omitempty"`
+	// AsRegistry says that these are of a registry, not of an etcd member.
+	AsRegistry bool `json:"asRegistry,omitempty"`
 }
 
 func readSettings(env *resource.Env) (s Settings, err error) {

@@ -13,7 +13,9 @@ import (
 	"strings"
 	"time"
 
+	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/pki"
+	"github.com/kubewright/kubewright/internal/registry"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/credential"
 	"github.com/kubewright/kubewright/internal/resource/systemd"
@@ -24,6 +26,8 @@ const (
 	signerName = "_signer.kubewright"
 	// etcdCA is what both sides know each other by.
 	etcdCA = credential.PKIDir + "/" + pki.Etcd + ".crt"
+	// Registries ask for another name, and both sides go by the CA of Kubernetes then.
+	registrySignerName = "_registry-signer.kubewright"
 	// exchangeTime limits a connection, which carries one question and its answer; maxMessage either, in bytes.
 	exchangeTime = 5 * time.Second
 	maxMessage   = 64 << 10
@@ -49,17 +53,16 @@ func sign(env *resource.Env, r pki.Request, request []byte) ([]byte, error) {
 	return pki.Sign(ca, r, request, env.Kernel.Now())
 }
 
-// Serve answers one connection of an etcd host on a control plane, and closes it.
+// Serve answers one connection of an etcd or registry host on a control plane, and closes it.
 func Serve(env *resource.Env, plain net.Conn) error {
 	defer func() { _ = plain.Close() }()
 	s, err := readSettings(env)
 	if err != nil {
 		return err
 	}
-	config, err := signerTLS(env)
-	if err != nil {
-		return err
-	}
+	config := &tls.Config{GetConfigForClient: func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
+		return signerTLS(env, hello.ServerName == registrySignerName)
+	}}
 	if err := plain.SetDeadline(time.Now().Add(exchangeTime)); err != nil {
 		return err
 	}
@@ -70,7 +73,7 @@ func Serve(env *resource.Env, plain net.Conn) error {
 	}
 	peer := conn.ConnectionState().PeerCertificates[0]
 	var a answer
-	r, err := s.granted(peer, q.Of)
+	r, err := s.granted(peer, q.Of, conn.ConnectionState().ServerName == registrySignerName)
 	if err == nil {
 		a.Certificate, err = sign(env, r, q.Request)
 	}
@@ -83,18 +86,28 @@ func Serve(env *resource.Env, plain net.Conn) error {
 }
 
 // granted is what a peer may have signed. Only certificates of members name a host; those of etcd's clients do not.
-func (s Settings) granted(peer *x509.Certificate, of resource.ID) (pki.Request, error) {
+// That of a registry renews only itself.
+func (s Settings) granted(peer *x509.Certificate, of resource.ID, asRegistry bool) (pki.Request, error) {
 	host := peer.Subject.CommonName
 	r, ok := s.Grants[host][of.String()]
-	if !ok || !slices.Contains(peer.DNSNames, host) {
+	if !ok || !slices.Contains(peer.DNSNames, host) || asRegistry && !slices.Contains(r.DNSNames, registry.PeerName) {
 		return pki.Request{}, fmt.Errorf("the last apply recorded no %q for %q", of, host)
 	}
 	return r, nil
 }
 
+// signerFor is the CA that a host and its signer know each other by, and the signer's name.
+func signerFor(asRegistry bool) (ca, file, name string) {
+	if asRegistry {
+		return pki.Kubernetes, cluster.RegistryCA, registrySignerName
+	}
+	return pki.Etcd, etcdCA, signerName
+}
+
 // signerTLS has a certificate for this one connection, so that there is none to keep or renew.
-func signerTLS(env *resource.Env) (*tls.Config, error) {
-	trust, err := systemd.HTTPAnswers{CA: etcdCA}.TLS(env)
+func signerTLS(env *resource.Env, forRegistry bool) (*tls.Config, error) {
+	ca, file, name := signerFor(forRegistry)
+	trust, err := systemd.HTTPAnswers{CA: file}.TLS(env)
 	if err != nil {
 		return nil, err
 	}
@@ -106,14 +119,21 @@ func signerTLS(env *resource.Env) (*tls.Config, error) {
 	if err != nil {
 		return nil, err
 	}
-	certificate, err := sign(env, pki.Request{CA: pki.Etcd, CommonName: signerName, DNSNames: []string{signerName},
+	certificate, err := sign(env, pki.Request{CA: ca, CommonName: name, DNSNames: []string{name},
 		Server: true, Algorithm: pki.ECDSAP256, Validity: time.Hour}, request)
 	if err != nil {
 		return nil, err
 	}
 	pair, err := tls.X509KeyPair(certificate, key)
-	return &tls.Config{Certificates: []tls.Certificate{pair}, ClientCAs: trust.RootCAs,
-		ClientAuth: tls.RequireAndVerifyClientCert, MinVersion: tls.VersionTLS13, Time: env.Kernel.Now}, err
+	config := &tls.Config{Certificates: []tls.Certificate{pair}, ClientCAs: trust.RootCAs,
+		ClientAuth: tls.RequireAndVerifyClientCert, MinVersion: tls.VersionTLS13, Time: env.Kernel.Now}
+	if forRegistry {
+		config.ClientAuth, config.ClientCAs = tls.RequireAnyClientCert, nil
+		config.VerifyConnection = func(c tls.ConnectionState) error {
+			return registry.VerifyPeer(c.PeerCertificates, trust.RootCAs, env.Kernel.Now())
+		}
+	}
+	return config, err
 }
 
 // askSigners asks one control plane after the other.
@@ -136,8 +156,9 @@ func (s Settings) askSigners(ctx context.Context, env *resource.Env, q question)
 // identity is the first that can be used: a crash may have left one with the key of its successor.
 func (s Settings) identity(env *resource.Env) (*tls.Config, error) {
 	var why []string
+	_, ca, name := signerFor(s.AsRegistry)
 	for _, path := range s.Identities {
-		config, err := systemd.HTTPAnswers{CA: etcdCA, Certificate: path, ServerName: signerName}.TLS(env)
+		config, err := systemd.HTTPAnswers{CA: ca, Certificate: path, ServerName: name}.TLS(env)
 		switch {
 		case err != nil:
 			why = append(why, err.Error())

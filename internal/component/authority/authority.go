@@ -1,5 +1,5 @@
 // Package authority puts CAs and what else control planes share where it belongs: keys on control planes alone, the
-// certificate that the API is known by on every host with a kubelet, and where load balancers ask API servers, and that
+// certificate that the API is known by on every host with a kubelet, a load balancer or a registry, and that
 // of etcd on its members. It decides who has what; which keys there are is told to it, and what they are it never
 // knows.
 package authority
@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/component"
 	"github.com/kubewright/kubewright/internal/pki"
 	"github.com/kubewright/kubewright/internal/plan"
@@ -25,7 +26,8 @@ const Step = "authorities"
 func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 	var steps []plan.Step
 	for _, h := range in.Cluster.Hosts {
-		if _, answered := in.Hosts[h.Name]; !answered || !in.Cluster.HasKubelet(h) && !in.Cluster.Balancer(h) {
+		_, answered := in.Hosts[h.Name]
+		if !answered || !in.Cluster.HasKubelet(h) && !in.Cluster.Balancer(h) && !cluster.IsRegistry(h) {
 			continue
 		}
 		s := plan.Step{StepID: plan.StepID{Host: h.Name, Name: Step}}

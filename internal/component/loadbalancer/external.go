@@ -83,7 +83,7 @@ func ExternalHAProxy(c *cluster.Cluster) string {
 	for _, u := range upstreams(c) {
 		line("    server %s %s", u.name, u.address)
 	}
-	return b.String()
+	return b.String() + haproxyRegistry(c, "", "none")
 }
 
 // ExternalNginx is what the main context of an nginx of the user's needs, with its module stream. It asks no server
@@ -109,6 +109,7 @@ func ExternalNginx(c *cluster.Cluster) string {
 	line("        proxy_timeout 4h; # exec and port-forward may be silent")
 	line("        proxy_socket_keepalive on;")
 	line("    }")
+	b.WriteString(nginxRegistry(c))
 	line("}")
 	return b.String()
 }

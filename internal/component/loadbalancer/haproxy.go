@@ -12,6 +12,7 @@ import (
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/facts"
 	"github.com/kubewright/kubewright/internal/pki"
+	"github.com/kubewright/kubewright/internal/registry"
 	"github.com/kubewright/kubewright/internal/resource/credential"
 )
 
@@ -103,6 +104,8 @@ func haproxyConfig(c *cluster.Cluster, h v1alpha1.Host) string {
 		line("    server %s %s", s.name, s.address)
 	}
 	if c.HoldsVIP(h) {
+		verify := "required verifyhost " + registry.PeerName + " ca-file " + caPath
+		b.WriteString(haproxyRegistry(c, c.Endpoint.Address, verify))
 		b.WriteString(health(c))
 		b.WriteString(statistics(c, h))
 	}

@@ -11,9 +11,6 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/systemd"
 )
 
-// signerPort is where control planes sign for etcd hosts.
-const signerPort = 10270
-
 // Component is the renewal of certificates. Its steps follow from those of all others: StepsAfter makes them.
 func Component() component.Component {
 	return component.Component{
@@ -27,11 +24,11 @@ func ports(in component.Context, h v1alpha1.Host) []component.Port {
 	if !signs(in.Cluster, h) {
 		return nil
 	}
-	return []component.Port{component.TCP(signerPort, "systemd")}
+	return []component.Port{component.TCP(v1alpha1.SignerPort, "systemd")}
 }
 
 func probes(c *cluster.Cluster, h v1alpha1.Host) (list []resource.Probe) {
-	if c.Carries(h) {
+	if c.Carries(h) || cluster.IsRegistry(h) {
 		list = append(list, systemd.Activates{Name: timerUnit})
 	}
 	if signs(c, h) {
@@ -43,7 +40,8 @@ func probes(c *cluster.Cluster, h v1alpha1.Host) (list []resource.Probe) {
 func hasKeys(h v1alpha1.Host) bool { return slices.Contains(h.Roles, v1alpha1.ControlPlane) }
 
 // askers are the hosts that have certificates to renew and no CA keys.
-func askers(c *cluster.Cluster) (list []v1alpha1.Host) {
+func askers(c *cluster.Cluster) []v1alpha1.Host {
+	list := c.With(v1alpha1.RegistryRole)
 	for _, e := range c.EtcdClusters() {
 		list = append(list, e.Hosts...)
 	}

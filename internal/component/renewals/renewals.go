@@ -1,4 +1,4 @@
-// Package renewals has control planes and etcd hosts renew their certificates by themselves: a program, its settings,
+// Package renewals has control planes, etcd hosts and registries renew their certificates: a program, its settings,
 // and the units that start it. Which certificates there are, it reads from the steps of other components; how they are
 // renewed, it leaves to package renewal.
 package renewals

@@ -11,6 +11,7 @@ import (
 	"github.com/kubewright/kubewright/internal/component"
 	"github.com/kubewright/kubewright/internal/pki"
 	"github.com/kubewright/kubewright/internal/plan"
+	"github.com/kubewright/kubewright/internal/registry"
 	"github.com/kubewright/kubewright/internal/renewal"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/credential"
@@ -39,11 +40,15 @@ func settings(in component.Context, h v1alpha1.Host, from []plan.Step, grants ma
 				restarts, s.Readers = true, append(s.Readers, encoded(resource.Encode(reader)))
 			}
 			if own, ok := r.(credential.Certificate); ok && !hasKeys(h) && own.Request.CommonName == h.Name {
-				s.Identities = append(s.Identities, own.Path)
+				if !slices.Contains(own.Request.DNSNames, registry.PeerName) {
+					s.Identities = append(s.Identities, own.Path)
+				} else if !in.Cluster.HasAnyMember(h) {
+					s.Identities, s.AsRegistry = append(s.Identities, own.Path), true
+				}
 			}
 		}
-		for _, p := range step.Ensures {
-			if _, ofManifest := p.(resource.Follower); restarts && !ofManifest {
+		for _, p := range step.Ensures { // a registry is only reloaded, and may be behind for reasons of its own
+			if _, ofManifest := p.(resource.Follower); restarts && !ofManifest && step.Group != cluster.RegistryHosts {
 				s.Probes = append(s.Probes, encoded(resource.EncodeProbe(p)))
 			}
 		}
@@ -54,7 +59,7 @@ func settings(in component.Context, h v1alpha1.Host, from []plan.Step, grants ma
 		return s, failed
 	}
 	for _, plane := range in.Cluster.With(v1alpha1.ControlPlane) {
-		s.Signers = append(s.Signers, net.JoinHostPort(cluster.NodeAddress(plane), strconv.Itoa(signerPort)))
+		s.Signers = append(s.Signers, net.JoinHostPort(cluster.NodeAddress(plane), strconv.Itoa(v1alpha1.SignerPort)))
 	}
 	return s, failed
 }

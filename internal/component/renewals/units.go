@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/files"
 	"github.com/kubewright/kubewright/internal/resource/systemd"
@@ -70,7 +71,7 @@ TriggerLimitBurst=0
 
 [Install]
 WantedBy=sockets.target
-`, signerPort))
+`, v1alpha1.SignerPort))
 }
 
 // activated is a service and the unit that starts it.

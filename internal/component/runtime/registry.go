@@ -116,6 +116,9 @@ func trust(line func(string, ...any), of []cluster.Registry, insecure bool) {
 		if len(r.CAs) > 0 {
 			paths = append(paths, quote(CAsPath(r)))
 		}
+		if r.HostCAs != "" {
+			paths = append(paths, quote(r.HostCAs))
+		}
 	}
 	if len(paths) > 0 {
 		line("ca = [%s]", strings.Join(paths, ", "))

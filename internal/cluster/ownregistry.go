@@ -1,0 +1,62 @@
+package cluster
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"slices"
+	"strconv"
+
+	"github.com/kubewright/kubewright/api/v1alpha1"
+)
+
+// RegistryCA is where hosts have the CA of the cluster's own registry: it is that of the API.
+const RegistryCA = "/etc/kubernetes/pki/ca.crt"
+
+// IsRegistry says whether a host serves the cluster's own registry.
+func IsRegistry(h v1alpha1.Host) bool { return slices.Contains(h.Roles, v1alpha1.RegistryRole) }
+
+// RunsContainers says whether a host needs a container runtime: load balancers and registries are services of systemd.
+func RunsContainers(h v1alpha1.Host) bool {
+	return slices.ContainsFunc(h.Roles, func(r v1alpha1.Role) bool {
+		return r != v1alpha1.LoadBalancer && r != v1alpha1.RegistryRole
+	})
+}
+
+// RegistryAt is the address and port of the registry of a host.
+func (c *Cluster) RegistryAt(h v1alpha1.Host) string {
+	return net.JoinHostPort(cmp.Or(NodeAddress(h), h.Address), strconv.Itoa(c.Registry.Port))
+}
+
+// loadOwnRegistry reads its passwords, and enters it among the registries that runtimes are told of.
+func (c *Cluster) loadOwnRegistry(ctx context.Context, dir string) (wrong error) {
+	if !c.HasRegistry() {
+		return nil
+	}
+	r := c.Registry
+	c.RegistryPasswords = map[string]string{}
+	for field, u := range r.Logins {
+		var err error
+		if c.RegistryPasswords[u.Username], err = password(ctx, u, dir); err != nil {
+			wrong = errors.Join(wrong, fmt.Errorf("%s: %w", field, err))
+		}
+	}
+	own := Registry{Registry: v1alpha1.Registry{Host: r.Host(), Credentials: r.PullCredentials}, HostCAs: RegistryCA}
+	if own.Credentials != nil {
+		own.Password = c.RegistryPasswords[own.Credentials.Username]
+	}
+	c.Registries = append(c.Registries, own)
+	mirror := "https://" + own.Host
+	for _, host := range r.MirrorOf {
+		i := slices.IndexFunc(c.Registries, func(o Registry) bool { return o.Host == host })
+		if i < 0 {
+			c.Registries = append(c.Registries, Registry{Registry: v1alpha1.Registry{Host: host,
+				Mirrors: []string{mirror}}})
+		} else if has := c.Registries[i].Mirrors; !slices.Contains(has, mirror) {
+			c.Registries[i].Mirrors = append([]string{mirror}, has...)
+		}
+	}
+	return wrong
+}

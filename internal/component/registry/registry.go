@@ -1,0 +1,130 @@
+package registry
+
+import (
+	"encoding/json"
+	"net/netip"
+	"path"
+	"slices"
+
+	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/bundle"
+	"github.com/kubewright/kubewright/internal/cluster"
+	"github.com/kubewright/kubewright/internal/component"
+	"github.com/kubewright/kubewright/internal/facts"
+	"github.com/kubewright/kubewright/internal/pki"
+	"github.com/kubewright/kubewright/internal/plan"
+	"github.com/kubewright/kubewright/internal/registry"
+	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/credential"
+	"github.com/kubewright/kubewright/internal/resource/files"
+	"github.com/kubewright/kubewright/internal/resource/systemd"
+)
+
+// Step is the name of the step on each host.
+const Step = "registry"
+
+const (
+	// distribution is the name of its program in the bundle.
+	distribution    = "registry"
+	ownProgram      = "/usr/local/bin/kubewright-registry"
+	configDir       = "/etc/kubewright-registry"
+	settingsPath    = configDir + "/settings.json"
+	usersPath       = configDir + "/users.json"
+	certificatePath = credential.PKIDir + "/registry"
+)
+
+// Steps are a step for each host with the role that answered, and what blocks them.
+func Steps(in component.Context) (steps []plan.Step, _ []plan.Finding) {
+	c := in.Cluster
+	if lacking := Lacking(c, in.Bundle); lacking != nil {
+		return nil, lacking
+	}
+	users := usersFile(c)
+	for _, h := range in.With(v1alpha1.RegistryRole) {
+		steps = append(steps, plan.Step{StepID: plan.StepID{Host: h.Name, Name: Step}, Group: cluster.RegistryHosts,
+			Needs:     []plan.Goal{component.Prepared(h.Name), component.CAs(h.Name)},
+			Provides:  []plan.Goal{in.KeysInUse(h)},
+			Resources: resources(in, h, users), Ensures: ensures(c, h)})
+	}
+	return steps, leaving(in)
+}
+
+// Lacking blocks a bundle without the registry that a cluster needs of it.
+func Lacking(c *cluster.Cluster, b *bundle.Bundle) []plan.Finding {
+	if _, has := b.Program(distribution); has || !c.HasRegistry() {
+		return nil
+	}
+	return []plan.Finding{{Blocks: true, Message: "the bundle of Kubernetes " + b.Kubernetes + " has no registry",
+		Remedy: "Add it: \"kubewright bundle build --kubernetes " + b.Kubernetes + " --with registry\""}}
+}
+
+// leaving says what becomes of the images of hosts that left the cluster file.
+func leaving(in component.Context) (list []plan.Finding) {
+	for _, l := range in.Leaving {
+		if slices.Contains(l.Roles, string(v1alpha1.RegistryRole)) {
+			list = append(list, plan.Finding{Host: l.Name, Careful: true,
+				Message: "its registry stops: images stay on its disk, but those that no other host has are not served",
+				Remedy:  "Add new registry hosts in an earlier apply, which waits until they have all images"})
+		}
+	}
+	return list
+}
+
+func resources(in component.Context, h v1alpha1.Host, users files.File) []resource.Resource {
+	r := in.Cluster.Registry
+	program, _ := component.Program(in.Bundle, distribution)
+	certificate := credential.Certificate{Path: certificatePath, Request: in.Request(request(r, h))}
+	read := []resource.Resource{program, files.OwnProgram{Path: ownProgram}, settingsFile(in.Cluster, h), users,
+		files.NewFile(facts.UnitDir+"/"+Unit, service(r))}
+	data := files.Directory{Path: r.DataDir, Mode: 0o700, Owner: user} // never purged: images are the user's
+	unit := systemd.Unit{Name: Unit, Active: true, Enabled: true, RestartOn: []resource.ID{data.ID()},
+		ReloadOn: []resource.ID{certificate.ID()}}
+	for _, one := range read {
+		unit.RestartOn = append(unit.RestartOn, one.ID())
+	}
+	return slices.Concat([]resource.Resource{files.Directory{Path: configDir}, data, certificate}, read,
+		[]resource.Resource{files.NewFile(facts.UnitDir+"/"+collectUnit, collectService(r)), unit})
+}
+
+// request is for the shared address, and for the host's own, at which it can be asked alone.
+func request(r v1alpha1.OwnRegistry, h v1alpha1.Host) pki.Request {
+	wanted := pki.Request{CA: pki.Kubernetes, CommonName: h.Name, Server: true}
+	names := []string{registry.PeerName, h.Name, r.Address, cluster.NodeAddress(h)}
+	slices.Sort(names)
+	for _, name := range slices.Compact(names) {
+		if a, err := netip.ParseAddr(name); err == nil {
+			wanted.Addresses = append(wanted.Addresses, a)
+		} else if name != "" {
+			wanted.DNSNames = append(wanted.DNSNames, name)
+		}
+	}
+	return wanted
+}
+
+func settingsFile(c *cluster.Cluster, h v1alpha1.Host) files.File {
+	s := registry.Settings{Host: h.Name, Listen: c.RegistryAt(h), Peers: map[string]string{},
+		Program: bundle.ProgramPath(distribution), DataDir: c.Registry.DataDir, RunDir: runDir, CA: cluster.RegistryCA,
+		Certificate: path.Join(runDir, path.Base(certificatePath)), UsersFile: path.Join(runDir, path.Base(usersPath)),
+		Private: c.Registry.PullCredentials != nil}
+	for _, peer := range c.With(v1alpha1.RegistryRole) {
+		if peer.Name != h.Name {
+			s.Peers[peer.Name] = c.RegistryAt(peer)
+		}
+	}
+	return jsonFile(settingsPath, s)
+}
+
+func usersFile(c *cluster.Cluster) files.File {
+	users, puller := registry.Users{}, c.Registry.PullCredentials
+	for name, password := range c.RegistryPasswords {
+		users[name] = registry.NewUser("kubewright/"+c.Name+"/"+name, password, puller == nil || puller.Username != name)
+	}
+	f := jsonFile(usersPath, users)
+	f.Mode, f.Secret = 0o600, true
+	return f
+}
+
+func jsonFile(path string, content any) files.File {
+	text, _ := json.MarshalIndent(content, "", "  ") // strings and maps of them always encode
+	return files.NewFile(path, string(text)+"\n")
+}
