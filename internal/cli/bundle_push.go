@@ -1,0 +1,194 @@
+package cli
+
+import (
+	"cmp"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/pki"
+	"github.com/kubewright/kubewright/internal/registry/push"
+)
+
+// pushFlags are those of "bundle push".
+type pushFlags struct {
+	*bundleFlags
+	hosts                                  clusterFlags
+	file, kubernetes, username, ca, saveCA string
+	passwordStdin                          bool
+}
+
+func newBundlePush(common *bundleFlags) *cobra.Command {
+	f := &pushFlags{bundleFlags: common, hosts: clusterFlags{planes: true}}
+	c := &cobra.Command{
+		Use:   "push [HOST/PROJECT]",
+		Short: "Copy the images of a bundle to a registry",
+		Long: `Copies the images of a bundle to a registry, so that nodes can pull one that they lost. What is there
+already is not sent again.
+
+Without an argument they go to the cluster's own registry, as the first of registry.users in the cluster file. Its CA
+is read from a control plane, over SSH.
+
+With HOST/PROJECT they go to another registry, such as Harbor, with the login that "docker login" saved. The project
+has to exist. The command prints the lines of the cluster file that make it a mirror. For a registry without TLS, write
+http://HOST/PROJECT.`,
+		Example: "  kubewright bundle push --save-ca ca.crt\n" +
+			"  kubewright bundle push harbor.example.com/kubernetes --ca harbor.crt\n" +
+			"  kubewright bundle push 192.0.2.7/k8s --username ci --password-stdin",
+		Args: cobra.MaximumNArgs(1),
+		RunE: f.run,
+	}
+	p := c.Flags()
+	p.StringVar(&f.file, "file", "", "the cluster file; "+clusterFile+" by default")
+	p.StringVar(&f.kubernetes, "kubernetes", "",
+		"version of the bundle; what the cluster file says, or the newest in the store by default")
+	p.StringVar(&f.saveCA, "save-ca", "", "write the CA of the cluster's registry to this `file`")
+	p.StringVar(&f.ca, "ca", "", "`file` with the CA of HOST")
+	p.StringVar(&f.username, "username", "", "user to log in to HOST as")
+	p.BoolVar(&f.passwordStdin, "password-stdin", false, "read that user's password from standard input")
+	f.hosts.addHosts(c)
+	return c
+}
+
+func (f *pushFlags) run(c *cobra.Command, args []string) error {
+	find, advise := f.ownRegistry, f.howToPush
+	if len(args) > 0 {
+		find, advise = f.otherRegistry, f.howToMirror
+	}
+	to, err := find(c, args)
+	if err != nil {
+		return err
+	}
+	store, err := f.open(c)
+	if err != nil {
+		return err
+	}
+	b, err := f.hosts.find(c.Context(), store, version(f.kubernetes), nil)
+	if err != nil {
+		return err
+	}
+	var images []push.Image
+	err = push.Bundle(c.Context(), store, b, to, func(i push.Image) {
+		images = append(images, i)
+		fmt.Fprintln(c.ErrOrStderr(), "pushed", i.Target)
+	})
+	switch {
+	case err != nil && len(args) == 0:
+		return fmt.Errorf("%w\nThis workstation has to reach %s, and the cluster file has to be applied: see "+
+			"\"kubewright status\"", err, to.Host)
+	case push.Denied(err):
+		return fmt.Errorf("%w\nCheck that the project exists, and log in: \"docker login %s\", or --username and "+
+			"--password-stdin", err, to.Host)
+	case errors.As(err, &x509.UnknownAuthorityError{}):
+		return fmt.Errorf("%w\nName the registry's CA with --ca", err)
+	case err != nil:
+		return err
+	case f.output == "json":
+		return writeJSON(c.OutOrStdout(), map[string]any{"images": images, "mirror": to.Mirror()})
+	}
+	advise(c.OutOrStdout(), to, images)
+	return nil
+}
+
+// ownRegistry is that of the cluster file.
+func (f *pushFlags) ownRegistry(c *cobra.Command, _ []string) (to push.Target, err error) {
+	if f.ca+f.username != "" || f.passwordStdin {
+		return to, usageError{errors.New("--ca, --username and --password-stdin need HOST/PROJECT")}
+	}
+	in, err := readInput(c, []string{cmp.Or(f.file, clusterFile)}, false)
+	if err != nil {
+		return to, err
+	}
+	spec, err := v1alpha1.Parse(in.name, in.content)
+	if err != nil {
+		return to, err
+	}
+	if !spec.HasRegistry() {
+		return to, usageError{fmt.Errorf("no host in %s has the role registry: add one, or name another registry: "+
+			"\"kubewright bundle push HOST/PROJECT\"", in.name)}
+	}
+	w, err := f.hosts.open(c, in, "bundle push")
+	if err != nil {
+		return to, err
+	}
+	defer w.Close()
+	f.kubernetes = cmp.Or(f.kubernetes, spec.KubernetesVersion)
+	user := spec.Registry.Users[0].Username
+	to = push.Target{Host: spec.Registry.Host(), Username: user, Password: w.cluster.RegistryPasswords[user]}
+	hosts, _ := w.Facts()
+	for _, h := range w.cluster.Hosts {
+		if to.CAs = []byte(hosts[h.Name].Kubernetes.CAs[pki.Kubernetes].Certificate); len(to.CAs) == 0 {
+			continue
+		}
+		if f.saveCA != "" {
+			err = os.WriteFile(f.saveCA, to.CAs, 0o644)
+		}
+		return to, err
+	}
+	return to, errors.New("no reachable control plane has the cluster's CA: run \"kubewright apply\" first")
+}
+
+// otherRegistry is that of the command line.
+func (f *pushFlags) otherRegistry(c *cobra.Command, args []string) (push.Target, error) {
+	to, err := push.ParseTarget(args[0])
+	switch {
+	case strings.HasSuffix(args[0], ".yaml") || strings.HasSuffix(args[0], ".yml"):
+		return to, usageError{errors.New("expected HOST/PROJECT: name a cluster file with --file")}
+	case err != nil:
+		return to, usageError{err}
+	case f.file+f.saveCA != "":
+		return to, usageError{errors.New("--file and --save-ca are for the cluster's registry: leave out HOST/PROJECT")}
+	case f.passwordStdin != (f.username != ""):
+		return to, usageError{errors.New("--username and --password-stdin need each other")}
+	}
+	if f.ca != "" {
+		if to.CAs, err = os.ReadFile(f.ca); err != nil {
+			return to, usageError{fmt.Errorf("--ca: %w", err)}
+		}
+		if !x509.NewCertPool().AppendCertsFromPEM(to.CAs) {
+			return to, usageError{fmt.Errorf("--ca: %s holds no certificate in PEM form", f.ca)}
+		}
+	}
+	if !f.passwordStdin {
+		return to, nil
+	}
+	password, err := io.ReadAll(c.InOrStdin())
+	to.Username, to.Password = f.username, strings.TrimRight(string(password), "\r\n")
+	if err == nil && to.Password == "" {
+		err = usageError{errors.New("--password-stdin: the password is empty")}
+	}
+	return to, err
+}
+
+func (f *pushFlags) howToPush(w io.Writer, to push.Target, images []push.Image) {
+	fmt.Fprintf(w, "%s has the bundle's %d images. To push your own:\n\n", to.Host, len(images))
+	if f.saveCA == "" {
+		fmt.Fprintf(w, "  kubewright bundle push --file %s --save-ca ca.crt%s\n", cmp.Or(f.file, clusterFile),
+			f.storeFlag())
+	}
+	fmt.Fprintf(w, `  sudo install -D -m 644 %[1]s /etc/docker/certs.d/%[2]s/ca.crt
+  docker login --username %[3]s %[2]s
+  docker tag app:1 %[2]s/app:1
+  docker push %[2]s/app:1
+`, cmp.Or(f.saveCA, "ca.crt"), to.Host, to.Username)
+}
+
+func (f *pushFlags) howToMirror(w io.Writer, to push.Target, images []push.Image) {
+	fmt.Fprintln(w, "# Add this to the cluster file, and apply it:\nregistries:")
+	for _, host := range push.Origins(images) {
+		if host != to.Host {
+			fmt.Fprintf(w, "- {host: %s, mirrors: [%q]}\n", host, to.Mirror())
+		}
+	}
+	fmt.Fprintf(w, "- host: %q\n", to.Host)
+	if f.ca != "" {
+		fmt.Fprintf(w, "  ca: %q\n", f.ca)
+	}
+	fmt.Fprintln(w, "  # If pulls need a login:\n  # credentials: {username: NAME, passwordFile: FILE}")
+}
