@@ -1,0 +1,14 @@
+# Two hosts with a load balancer and a registry each, behind one virtual IP. For production, have three control planes
+# and separate workers; the registries may have hosts of their own. See ../registry.md.
+apiVersion: kubewright.dev/v1alpha1
+kind: Cluster
+name: prod
+ssh: {user: root, key: ~/.ssh/id_ed25519}
+hosts:
+- {name: cp1, address: 192.0.2.11, roles: [control-plane, worker]}
+- {name: lb1, address: 192.0.2.21, roles: [loadbalancer, registry]}
+- {name: lb2, address: 192.0.2.22, roles: [loadbalancer, registry]}
+endpoint: {kind: keepalived, address: 192.0.2.100}
+registry:
+  users:
+  - {username: admin, passwordFile: registry-password}

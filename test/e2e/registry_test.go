@@ -1,0 +1,307 @@
+package e2e
+
+import (
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"fmt"
+	"net"
+	"net/http"
+	"path/filepath"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/google/go-containerregistry/pkg/authn"
+	"github.com/google/go-containerregistry/pkg/name"
+	v1 "github.com/google/go-containerregistry/pkg/v1"
+	"github.com/google/go-containerregistry/pkg/v1/random"
+	"github.com/google/go-containerregistry/pkg/v1/remote"
+	"github.com/google/go-containerregistry/pkg/v1/validate"
+)
+
+const registryPassword = "correct horse: battery"
+
+// registryUser pushes to and pulls from the repository team/app.
+type registryUser struct{ options []remote.Option }
+
+// pushesBundle has the bundle pushed, and is a user who trusts the CA that this saves.
+func (o operator) pushesBundle(t *testing.T) registryUser {
+	t.Helper()
+	mentions(t, o.must(t, "bundle", "push", "--save-ca", "ca.crt"), "docker login --username admin")
+	roots := x509.NewCertPool()
+	roots.AppendCertsFromPEM([]byte(must(t, "cat", filepath.Join(o.dir, "ca.crt"))))
+	return registryUser{[]remote.Option{remote.WithAuth(&authn.Basic{Username: "admin", Password: registryPassword}),
+		remote.WithTransport(&http.Transport{TLSClientConfig: &tls.Config{RootCAs: roots}, DisableKeepAlives: true,
+			TLSHandshakeTimeout: 5 * time.Second,
+			DialContext:         (&net.Dialer{Timeout: 3 * time.Second, KeepAlive: 2 * time.Second}).DialContext})}}
+}
+
+// push makes up an index of two images.
+func (u registryUser) push(address, tag string) (v1.Hash, error) {
+	ref, err := name.NewTag(address + ":5000/team/app:" + tag)
+	if err != nil {
+		return v1.Hash{}, err
+	}
+	index, err := random.Index(256<<10, 1, 2)
+	if err == nil {
+		err = remote.WriteIndex(ref, index, u.options...)
+	}
+	if err != nil {
+		return v1.Hash{}, err
+	}
+	return index.Digest()
+}
+
+// pull reads and verifies every byte.
+func (u registryUser) pull(address, tag string, want v1.Hash) error {
+	ref, err := name.NewTag(address + ":5000/team/app:" + tag)
+	if err != nil {
+		return err
+	}
+	index, err := remote.Index(ref, u.options...)
+	if err != nil {
+		return err
+	}
+	if got, _ := index.Digest(); got != want {
+		return fmt.Errorf("%s is %s; want %s", ref, got, want)
+	}
+	return validate.Index(index)
+}
+
+func (u registryUser) mustPush(t *testing.T, address, tag string) v1.Hash {
+	t.Helper()
+	digest, err := u.push(address, tag)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return digest
+}
+
+func (u registryUser) finds(t *testing.T, address string, tags map[string]v1.Hash) {
+	t.Helper()
+	for tag, digest := range tags {
+		if err := u.pull(address, tag, digest); err != nil {
+			t.Errorf("at %s: %v", address, err)
+		}
+	}
+}
+
+// during pushes and pulls before, while and after something happens, and returns the acknowledged tags.
+func (u registryUser) during(t *testing.T, address string, happen func()) map[string]v1.Hash {
+	t.Helper()
+	tags := map[string]v1.Hash{}
+	var done atomic.Int64
+	var running sync.WaitGroup
+	defer running.Wait()
+	ctx, stop := context.WithCancel(t.Context())
+	defer stop()
+	running.Go(func() {
+		var longest time.Duration
+		n := 0
+		for last := time.Now(); ctx.Err() == nil; n++ {
+			tag := fmt.Sprint("steady-", n)
+			digest, err := u.push(address, tag)
+			if err == nil {
+				tags[tag], err = digest, u.pull(address, tag, digest)
+			}
+			if err != nil {
+				t.Logf("%s: %v", tag, err)
+				continue
+			}
+			longest, last = max(longest, time.Since(last)), time.Now()
+			done.Add(1)
+		}
+		t.Logf("%d of %d pushes with their pulls succeeded, at most %s apart", done.Load(), n, longest)
+	})
+	more := func() {
+		enough := done.Load() + 2
+		wait(t, "pushes and pulls", func(context.Context) error {
+			if done.Load() < enough {
+				return fmt.Errorf("%d are done", done.Load())
+			}
+			return nil
+		})
+	}
+	more()
+	happen()
+	more()
+	return tags
+}
+
+// registryIs waits until a registry says that it is ready, or replicated.
+func (o operator) registryIs(t *testing.T, machine, health string) {
+	t.Helper()
+	client := http.Client{Timeout: 3 * time.Second, Transport: &http.Transport{DisableKeepAlives: true,
+		TLSClientConfig: &tls.Config{InsecureSkipVerify: true}}} // pulls verify it
+	wait(t, machine+" to answer /healthz/"+health, func(context.Context) error {
+		answer, err := client.Get("https://" + o.address(t, machine) + ":5000/healthz/" + health)
+		if err != nil {
+			return err
+		}
+		defer func() { _ = answer.Body.Close() }()
+		if answer.StatusCode != http.StatusOK {
+			return fmt.Errorf("it says %s", answer.Status)
+		}
+		return nil
+	})
+}
+
+func registryMachines(t *testing.T, set, count string) operator {
+	f := newFixture(t, set)
+	f.machines(t, "up", "--count", count)
+	o := newOperator(t, f, "")
+	o.write(t, filepath.Join(o.dir, "registry-password"), registryPassword+"\n")
+	return o
+}
+
+// registryLogs are for a test that failed.
+func (o operator) registryLogs(t *testing.T) {
+	for _, m := range o.names(t) {
+		if t.Failed() {
+			r, err := o.Run(t.Context(), m, "journalctl -n 40 -u 'kubewright-re*' -u kubewright-endpoint | cut -c-300")
+			t.Logf("%s: %v\n%s", m, err, r.Stdout)
+		}
+	}
+}
+
+// runsFromMirror has a Pod pull an image of Docker Hub that only the cluster's registry has.
+func (o operator) runsFromMirror(t *testing.T, pod string) {
+	t.Helper()
+	image := o.kube(t, "-n kube-system get deployment coredns -o jsonpath={..image}")
+	o.succeedsSoon(t, "m1", kubectl+"run "+pod+" --restart=Never --image-pull-policy=Always --image="+
+		strings.Replace(image, "registry.k8s.io", "docker.io", 1)+" -- -version")
+	o.succeedsSoon(t, "m1", kubectl+"logs "+pod+" | grep CoreDNS || { "+kubectl+"describe pod "+pod+" | tail; false; }")
+}
+
+// TestRegistry builds the cluster of docs/examples/docker.yaml. The registry that holds the virtual IP loses its power
+// while images are pushed and pulled; later each registry takes a push of one tag while the other is off.
+func TestRegistry(t *testing.T) {
+	o := registryMachines(t, "registry", "3")
+	defer o.registryLogs(t)
+	vip, before := o.virtualIP(t), o.snapshot(t, "m2")
+	o.write(t, filepath.Join(o.dir, "cluster.yaml"), strings.NewReplacer("cp1", "m1", "lb1", "m2", "lb2", "m3",
+		"192.0.2.11", o.address(t, "m1"), "192.0.2.21", o.address(t, "m2"), "192.0.2.22", o.address(t, "m3"),
+		"192.0.2.100", vip, "~/.ssh", filepath.Dir(o.SSHConfig()),
+	).Replace(must(t, "cat", "../../docs/examples/docker.yaml")))
+	if plan := o.must(t, "plan"); strings.Contains(plan, registryPassword) || strings.Contains(plan, `"hash"`) {
+		t.Errorf("the plan shows a secret:\n%s", plan)
+	}
+	o.must(t, "apply", "--yes")
+	o.planEmpty(t)
+	u := o.pushesBundle(t)
+	o.runsFromMirror(t, "both")
+
+	first := o.holder(t, "m2", "m3")
+	second := map[string]string{"m2": "m3", "m3": "m2"}[first]
+	u.mustPush(t, vip, "moved")
+	tags := u.during(t, vip, func() { o.machines(t, "kill", first) })
+	tags["moved"] = u.mustPush(t, vip, "moved")
+	u.finds(t, vip, tags)
+	o.runsFromMirror(t, "one")
+
+	back := time.Now()
+	o.machines(t, "start", first)
+	o.registryIs(t, first, "ready")
+	u.finds(t, o.address(t, first), map[string]v1.Hash{"moved": tags["moved"]})
+	o.registryIs(t, first, "peers")
+	o.registryIs(t, first, "replicated")
+	t.Logf("%s has all images %s after it was switched on", first, time.Since(back))
+	if time.Since(back) > time.Minute {
+		t.Error("that is more than a minute")
+	}
+	o.machines(t, "kill", second)
+	u.finds(t, o.address(t, first), tags)
+
+	u.mustPush(t, o.address(t, first), "conflict")
+	o.on(t, first, "systemctl stop kubewright-registry")
+	o.machines(t, "start", second)
+	o.registryIs(t, second, "ready")
+	tags["conflict"] = u.mustPush(t, o.address(t, second), "conflict")
+	mentions(t, o.run(t, "status").stdout, "kubewright-registry.service is inactive", "cannot reach "+first)
+	o.must(t, "apply", "--yes")
+	for m, other := range map[string]string{first: second, second: first} {
+		o.registryIs(t, m, "peers")
+		o.registryIs(t, m, "replicated")
+		o.on(t, other, "systemctl stop kubewright-registry")
+		u.finds(t, vip, tags)
+		o.on(t, other, "systemctl start kubewright-registry")
+	}
+	mentions(t, o.must(t, "logs", second, "registry"), "admin pushed team/app:conflict")
+	o.planEmpty(t)
+
+	o.must(t, "reset", "--all", "--yes")
+	o.on(t, "m2", "test -d /var/lib/kubewright-registry/docker/registry/v2/repositories/team/app && "+
+		"rm -r /var/lib/kubewright-registry")
+	for _, line := range difference(before, o.snapshot(t, "m2")) {
+		if strings.Contains(line, "registry") || strings.Contains(line, "kube") {
+			t.Errorf("after reset: %s", line)
+		}
+	}
+}
+
+// TestRegistryIsKept has a private registry without a load balancer, one host of which has no other role. It goes
+// through a renewal, a garbage collection, a move to another directory and a CA rotation.
+func TestRegistryIsKept(t *testing.T) {
+	o := registryMachines(t, "registrykept", "2")
+	defer o.registryLogs(t)
+	at := o.address(t, "m2")
+	wants := func(dir string) {
+		o.write(t, filepath.Join(o.dir, "cluster.yaml"), strings.NewReplacer("[worker]", "[registry]",
+			"[control-plane]", "[control-plane, worker, registry]").Replace(o.fileOf(t, "m1", "m2"))+`registry:
+  address: `+at+`
+  dataDir: `+dir+`
+  users: [{username: admin, passwordFile: registry-password}]
+  pullCredentials: {username: nodes, passwordCommand: [echo, another]}
+`)
+	}
+	wants("/srv/images")
+	o.must(t, "apply", "--yes")
+	o.on(t, "m2", "! command -v kubelet && ! command -v containerd")
+	u := o.pushesBundle(t)
+	o.runsFromMirror(t, "before")
+	tags := map[string]v1.Hash{"kept": u.mustPush(t, at, "kept")}
+
+	// The same registry stands in for one of the user's.
+	other := []string{"bundle", "push", at + ":5000/project", "--ca", "ca.crt"}
+	mentions(t, o.run(t, other[:3]...).stderr, "with --ca")
+	mentions(t, o.run(t, other...).stderr, "docker login")
+	byStdin := o.command(append(other, "--username", "admin", "--password-stdin")...)
+	byStdin.Stdin = strings.NewReader(registryPassword + "\n")
+	if said, err := byStdin.CombinedOutput(); err != nil {
+		t.Errorf("%v\n%s", err, said)
+	}
+	must(t, "mkdir", filepath.Join(o.home, ".docker"))
+	o.write(t, filepath.Join(o.home, ".docker", "config.json"),
+		fmt.Sprintf(`{"auths": {"%s:5000": {"username": "admin", "password": %q}}}`, at, registryPassword))
+	lines := o.run(t, other...).stdout
+	mentions(t, lines, `{host: registry.k8s.io, mirrors: ["https://`+at+`:5000/v2/project"]}`)
+	o.write(t, filepath.Join(o.dir, "other.yaml"), o.fileOf(t, "m1", "m2")+lines)
+	o.must(t, "validate", "other.yaml")
+
+	const certificate, process = "/etc/kubernetes/pki/registry.crt", "systemctl show -p MainPID kubewright-registry"
+	was := o.on(t, "m2", process)
+	o.age(t, "m2", certificate, 10*time.Minute)
+	o.succeedsSoon(t, "m2", "systemctl start kubewright-renewal")
+	o.validFor(t, "m2", certificate, time.Hour)
+	if !strings.Contains(run(t, "openssl", "s_client", "-connect", at+":5000").stdout, o.on(t, "m2", "cat "+certificate)) ||
+		o.on(t, "m2", process) != was {
+		t.Error("the renewed certificate is not served, or the registry was restarted for it")
+	}
+	o.on(t, "m2", "systemctl start kubewright-registry-gc")
+	o.succeedsSoon(t, "m2", "systemctl is-active kubewright-registry")
+
+	wants("/srv/moved") // only hosts that restart in turn keep the images
+	o.must(t, "apply", "--yes")
+	u.finds(t, at, tags)
+
+	o.must(t, "certificates", "rotate", "--ca", "kubernetes", "--distrust-old")
+	o.staged(t)
+	o.pushesBundle(t).finds(t, at, tags)
+	o.runsFromMirror(t, "after")
+	o.registryIs(t, "m1", "peers")
+	o.registryIs(t, "m2", "peers")
+	o.planEmpty(t)
+}
