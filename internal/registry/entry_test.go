@@ -13,7 +13,9 @@ import (
 // TestHostsAgree has hosts with wrong clocks push, delete and copy in part, while they reach some of each other.
 func TestHostsAgree(t *testing.T) {
 	all := func(s state) []entry {
-		return slices.SortedFunc(maps.Values(s), func(a, b entry) int { return strings.Compare(a.String(), b.String()) })
+		return slices.SortedFunc(maps.Values(s), func(a, b entry) int {
+			return strings.Compare(a.String(), b.String())
+		})
 	}
 	for seed := range uint64(500) {
 		r := rand.New(rand.NewPCG(seed, 0))

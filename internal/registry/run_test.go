@@ -76,7 +76,8 @@ func newHosts(t *testing.T) (a, b, c *host) {
 	one := func(name string) *host {
 		dir := t.TempDir()
 		certificate, key := issue(ca, PeerName, "registry.test")
-		for file, text := range map[string][]byte{"ca": ca.Certificate, "x.crt": certificate, "x.key": key, "u": users} {
+		files := map[string][]byte{"ca": ca.Certificate, "x.crt": certificate, "x.key": key, "u": users}
+		for file, text := range files {
 			check(os.WriteFile(dir+"/"+file, text, 0o600))
 		}
 		h := &host{t: t, ca: ca, Settings: Settings{Host: name, Listen: all[name], Peers: maps.Clone(all), RunDir: dir,

@@ -286,8 +286,8 @@ func TestRegistryIsKept(t *testing.T) {
 	o.age(t, "m2", certificate, 10*time.Minute)
 	o.succeedsSoon(t, "m2", "systemctl start kubewright-renewal")
 	o.validFor(t, "m2", certificate, time.Hour)
-	if !strings.Contains(run(t, "openssl", "s_client", "-connect", at+":5000").stdout, o.on(t, "m2", "cat "+certificate)) ||
-		o.on(t, "m2", process) != was {
+	served := run(t, "openssl", "s_client", "-connect", at+":5000").stdout
+	if !strings.Contains(served, o.on(t, "m2", "cat "+certificate)) || o.on(t, "m2", process) != was {
 		t.Error("the renewed certificate is not served, or the registry was restarted for it")
 	}
 	o.on(t, "m2", "systemctl start kubewright-registry-gc")

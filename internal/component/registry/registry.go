@@ -117,7 +117,8 @@ func settingsFile(c *cluster.Cluster, h v1alpha1.Host) files.File {
 func usersFile(c *cluster.Cluster) files.File {
 	users, puller := registry.Users{}, c.Registry.PullCredentials
 	for name, password := range c.RegistryPasswords {
-		users[name] = registry.NewUser("kubewright/"+c.Name+"/"+name, password, puller == nil || puller.Username != name)
+		pushes := puller == nil || puller.Username != name
+		users[name] = registry.NewUser("kubewright/"+c.Name+"/"+name, password, pushes)
 	}
 	f := jsonFile(usersPath, users)
 	f.Mode, f.Secret = 0o600, true
