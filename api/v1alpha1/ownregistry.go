@@ -27,7 +27,8 @@ type OwnRegistry struct {
 	// Without them, anybody who reaches the registry may pull.
 	PullCredentials *Credentials `json:"pullCredentials,omitempty"`
 	// MirrorOf are the registries whose images nodes look for here first; by default those of the bundle's images:
-	// docker.io, ghcr.io, kubewright.dev and registry.k8s.io. [] is none.
+	// docker.io, ghcr.io, kubewright.dev and registry.k8s.io; with Docker, which mirrors no other, docker.io.
+	// [] is none.
 	MirrorOf []string `json:"mirrorOf,omitempty"`
 }
 
@@ -65,7 +66,9 @@ func (r *OwnRegistry) setDefaults(c *Cluster) {
 	r.Address = cmp.Or(r.Address, c.Endpoint.Address)
 	r.Port = cmp.Or(r.Port, 5000)
 	r.DataDir = cmp.Or(r.DataDir, defaultRegistryDir)
-	if r.MirrorOf == nil {
+	if r.MirrorOf == nil && c.Runtime.Name == Docker {
+		r.MirrorOf = []string{"docker.io"}
+	} else if r.MirrorOf == nil {
 		r.MirrorOf = []string{"docker.io", "ghcr.io", "kubewright.dev", "registry.k8s.io"}
 	}
 }

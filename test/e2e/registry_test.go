@@ -176,9 +176,22 @@ func (o operator) runsFromMirror(t *testing.T, pod string) {
 	o.succeedsSoon(t, "m1", kubectl+"logs "+pod+" | grep CoreDNS || { "+kubectl+"describe pod "+pod+" | tail; false; }")
 }
 
-// TestRegistry builds the cluster of docs/examples/docker.yaml. The registry that holds the virtual IP loses its power
-// while images are pushed and pulled; later each registry takes a push of one tag while the other is off.
-func TestRegistry(t *testing.T) {
+// dockerPushes needs a login, and pulls without one.
+func (o operator) dockerPushes(t *testing.T, registry string) {
+	t.Helper()
+	image := registry + "/team/docker:1"
+	o.on(t, "m1", "tar -C /etc -c passwd | docker import - "+image)
+	mentions(t, o.try(t, "m1", "docker push "+image+" 2>&1").Stdout, "log in as one of the registry's users")
+	login := " | docker login --username admin --password-stdin " + registry
+	mentions(t, o.try(t, "m1", "echo wrong"+login+" 2>&1").Stdout, "wrong user name or password")
+	mentions(t, o.try(t, "m1", "exec 2>&1; echo '"+registryPassword+"'"+login+" && docker push "+image+
+		" && docker logout "+registry+" && docker rmi "+image+" && docker pull "+image).Stdout,
+		"Downloaded newer image")
+}
+
+// TestThirdReference builds the cluster of docs/examples/docker.yaml. The registry that holds the virtual IP loses its
+// power while images are pushed and pulled; later each registry takes a push of one tag while the other is off.
+func TestThirdReference(t *testing.T) {
 	o := registryMachines(t, "registry", "3")
 	defer o.registryLogs(t)
 	vip, before := o.virtualIP(t), o.snapshot(t, "m2")
@@ -193,6 +206,7 @@ func TestRegistry(t *testing.T) {
 	o.planEmpty(t)
 	u := o.pushesBundle(t)
 	o.runsFromMirror(t, "both")
+	o.dockerPushes(t, vip+":5000")
 
 	first := o.holder(t, "m2", "m3")
 	second := map[string]string{"m2": "m3", "m3": "m2"}[first]
