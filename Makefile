@@ -30,7 +30,7 @@ e2e-test = TestApply TestCluster
 
 # What takes long, in groups of at most 45 minutes each on two cores, but for hours. CONTRIBUTING says which packages each covers;
 # groups_test.go holds that every end-to-end test is in one.
-GROUPS = race simulation fuzz machines ssh distributions hosts bundles kills members memberskilled endpoint topologies calico docker networks upstream etcdmoves backups restore trouble settings renewal rotation rotationkilled rotationrestored keys upgrades released older oldest demo chaos vm hours
+GROUPS = race simulation fuzz machines ssh distributions hosts bundles kills members memberskilled endpoint topologies calico docker registry networks upstream etcdmoves backups restore trouble settings renewal rotation rotationkilled rotationrestored keys upgrades released older oldest demo chaos vm hours
 e2e-machines = TestMachines TestNothingLeaves TestTwoSets TestDiskIsFull TestKilled TestKilledSupervisor TestKilledBuild TestRefusals
 e2e-distributions = TestDistributions TestPackagesBecomeImages
 e2e-ssh = TestSSH TestLikeSSH TestAuthorize TestLaunch TestPackagesReplace TestPackageManagers
@@ -45,6 +45,7 @@ e2e-docker = TestDocker TestExternalDocker
 e2e-calico = TestCalico TestCalicoIsKept TestCalicoManifest
 e2e-networks = TestPolicy TestOwnPlugin TestNodeServices
 e2e-upstream = TestUpstreamNetwork
+e2e-registry = TestThirdReference TestRegistryIsKept
 e2e-etcdmoves = TestEtcdMoves
 e2e-backups = TestBackups TestBadBackups
 e2e-restore = TestRestoreKilled TestRestoreOnto
@@ -129,6 +130,12 @@ group-keys:
 	dir=$$(mktemp -d) && trap 'rm -r $$dir' EXIT && bin/kubewright bundle unpack $(lastword $(VERSIONS)) programs $$dir && \
 		$(GO) test -count=1 -tags=programs ./internal/resource/kubeapi -run TestRewritten -programs $$dir/usr/local/bin
 	$(call e2e,$(e2e-keys))
+
+group-registry:
+	bin/kubewright bundle build --with docker,registry
+	dir=$$(mktemp -d) && trap 'rm -r $$dir' EXIT && bin/kubewright bundle unpack $(lastword $(VERSIONS)) programs $$dir && \
+		$(GO) test -count=1 -race -tags=programs ./internal/registry -programs $$dir/usr/local/bin
+	$(call e2e,$(e2e-registry))
 
 group-older:
 	bin/kubewright bundle build --kubernetes $(OLDER_VERSION)

@@ -26,7 +26,7 @@ var rows = [][]string{
 	{"internal/agent"},
 	{"internal/plan", "internal/staticpod"},
 	{"internal/resource"},
-	{"internal/backup"},
+	{"internal/backup", "internal/registry"},
 	{"internal/kube", "internal/etcd"},
 	{"internal/ssh", "internal/bundle", "internal/machines"},
 	{"internal/cluster", "internal/clusterfile", "internal/draft", "internal/sizing"},

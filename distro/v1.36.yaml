@@ -72,3 +72,7 @@ optional:
     commit: a8698e96cbc06edee82299304d4ea086dc2cd420
     distributions: [debian-13-docker]
     source: a release of cri-dockerd that builds from its Go module, and tells kubelets its cgroup driver (KEP-4033)
+  registry:
+    version: v3.1.3
+    date: 2026-12-03T18:37:59Z
+    source: the newest patch of distribution v3

@@ -304,7 +304,7 @@ func TestExpand(t *testing.T) {
 func TestFieldsAreDocumented(t *testing.T) {
 	var source []byte
 	for _, file := range []string{"cluster.go", "hostpreparation.go", "kubernetes.go", "backup.go",
-		"packagemanagers.go", "keys.go", "calico.go", "monitoring.go", "nodelocaldns.go"} {
+		"packagemanagers.go", "keys.go", "calico.go", "monitoring.go", "nodelocaldns.go", "ownregistry.go"} {
 		b, err := os.ReadFile(file)
 		if err != nil {
 			t.Fatal(err)

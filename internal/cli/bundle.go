@@ -47,6 +47,7 @@ By default it is $XDG_DATA_HOME/kubewright/bundles, or ~/.local/share/kubewright
 	p := c.PersistentFlags()
 	p.StringVar(&f.store, "store", defaultStore(), "directory that holds the bundles")
 	p.StringVarP(&f.output, "output", "o", "text", "text, or json on standard output")
+	c.AddCommand(newBundlePush(f))
 	c.AddCommand(newBundleBuild(f), newBundleList(f), newBundleShow(f), newBundleVerify(f), newBundleExport(f),
 		newBundleImport(f), newBundlePrune(f), newBundleUnpack(f))
 	return c

@@ -62,7 +62,7 @@ Kubernetes keep it, until --without calico removes it.`,
 	p.StringVar(&o.Platform, "platform", runtime.GOOS+"/"+runtime.GOARCH, "platform of the nodes")
 	p.StringVar(&o.Distro, "distro", defaultDistro(),
 		"the directory distro of Kubewright's source (default the clone's, or else that which came with this program)")
-	p.StringSliceVar(&o.With, "with", nil, "optional `components` to add: calico")
+	p.StringSliceVar(&o.With, "with", nil, "optional `components` to add: calico, docker, registry")
 	p.StringSliceVar(&o.Without, "without", nil, "optional `components` to remove")
 	p.BoolVar(&o.UpdatePackages, "update-packages", false, "ask the package sources for the newest packages again")
 	return c

@@ -115,7 +115,7 @@ touched; with "plan --detailed-exitcode": there is something to do · 130 interr
 	root.SetFlagErrorFunc(func(c *cobra.Command, err error) error {
 		return usageError{fmt.Errorf("%w\nSee '%s --help'", err, c.CommandPath())}
 	})
-	root.AddCommand(newHostRenewal())
+	root.AddCommand(newHostRenewal(), newHostRegistry())
 	root.AddCommand(newAgent(), newApply(components), newBackup(components), newBundle(), newCheck(components),
 		newDoctor(components), newEndpoint(), newEtcd(components), newExplain(), newHostBackup(), newInit(),
 		newJoinCommand(components), newKubeconfig(components), newLogs(components), newMachines(),

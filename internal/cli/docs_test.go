@@ -40,6 +40,7 @@ var needMachines = []struct{ command, test string }{
 	{"bundle export", "TestExportedBundle"},
 	{"bundle import", "TestExportedBundle"},
 	{"bundle prune", "TestExportedBundle"},
+	{"bundle push", "TestThirdReference"},
 	{"bundle show", "TestBundles"},
 	{"bundle unpack", "TestBundles"},
 	{"bundle verify", "TestBundles"},

@@ -21,7 +21,7 @@ func newReset(components Components) *cobra.Command {
 		Use:   "reset HOST... | --all | --forget HOST...",
 		Short: "Reset hosts to what they were before Kubewright",
 		Long: `Removes all that Kubewright put on hosts, in reverse order, and restores what was there before: files, units, packages, kernel parameters, swap.
-What the cluster's containers and images stored on them is lost. A host that left the cluster file is forgotten after it.
+What the cluster's containers and images stored on them is lost; a registry's images stay. A host that left the cluster file is forgotten after it.
 
 Only hosts of the file's own cluster are reset. A host that left the file and is gone for good can be forgotten with --forget: it is not reached, what may be on it
 stays there, and plans mention it no more.

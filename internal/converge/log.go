@@ -11,6 +11,7 @@ import (
 	"github.com/kubewright/kubewright/internal/component/addon/nodelocaldns"
 	"github.com/kubewright/kubewright/internal/component/loadbalancer"
 	"github.com/kubewright/kubewright/internal/component/monitoring"
+	"github.com/kubewright/kubewright/internal/component/registry"
 	"github.com/kubewright/kubewright/internal/component/timesync"
 	"github.com/kubewright/kubewright/internal/facts"
 	"github.com/kubewright/kubewright/internal/resource"
@@ -45,6 +46,9 @@ func unitsOf(c *cluster.Cluster) map[string]string {
 	}
 	if c.Monitoring.Wanted() {
 		units["metrics-proxy"] = monitoring.Unit
+	}
+	if c.HasRegistry() {
+		units["registry"] = registry.Unit
 	}
 	return units
 }

@@ -178,6 +178,12 @@ func NamedFiles(spec *v1alpha1.Cluster) []NamedFile {
 		list = append(list, NamedFile{"runtime.proxy.credentials.passwordFile", p.Credentials.PasswordFile,
 			"the password of " + p.Credentials.Username + " at " + p.URL})
 	}
+	for field, u := range spec.Registry.Logins {
+		if u.PasswordFile != "" {
+			list = append(list, NamedFile{field + ".passwordFile", u.PasswordFile,
+				"the password of " + u.Username + " at " + spec.Registry.Host()})
+		}
+	}
 	for i, r := range spec.Registries {
 		if r.CA != "" {
 			copied := runtime.CAsPath(cluster.Registry{Registry: r})

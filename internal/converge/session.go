@@ -404,6 +404,9 @@ func groups(c *cluster.Cluster) []plan.Group {
 	for _, h := range c.Hosts {
 		g := cluster.GroupOf(h)
 		members[g] = append(members[g], h.Name)
+		if cluster.IsRegistry(h) && g != cluster.RegistryHosts {
+			members[cluster.RegistryHosts] = append(members[cluster.RegistryHosts], h.Name)
+		}
 	}
 	if len(c.With(v1alpha1.Etcd)) > 0 {
 		for _, h := range c.EtcdHosts() {

@@ -10,6 +10,7 @@ import (
 	"github.com/kubewright/kubewright/internal/bundle"
 	"github.com/kubewright/kubewright/internal/component"
 	"github.com/kubewright/kubewright/internal/component/network"
+	"github.com/kubewright/kubewright/internal/component/registry"
 	"github.com/kubewright/kubewright/internal/component/runtime"
 	"github.com/kubewright/kubewright/internal/plan"
 )
@@ -20,7 +21,8 @@ func (w Input) settingsOnTheWay(c component.Context, wanted *bundle.Bundle) []pl
 	others, _ := w.via(wanted) // the stage says which is missing
 	for _, b := range append([]*bundle.Bundle{wanted}, others...) {
 		if b != c.Bundle { // of that one, components say so themselves
-			list = slices.Concat(list, network.Lacking(c.Cluster, b), runtime.Lacking(c.Cluster, b))
+			list = slices.Concat(list, network.Lacking(c.Cluster, b), runtime.Lacking(c.Cluster, b),
+				registry.Lacking(c.Cluster, b))
 		}
 	}
 	if c.Ahead != nil { // all but control planes is of the older version for a while, and these behave as it

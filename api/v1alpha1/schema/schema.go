@@ -402,7 +402,7 @@ func (g generator) define(name string) error {
 			wrong = append(wrong, fmt.Errorf("%s.%s: nothing is written above it", name, key))
 		}
 		n.Properties[key], n.order = field, append(n.order, key)
-		if options != "omitempty" {
+		if !strings.HasPrefix(options, "omitempty") {
 			n.Required = append(n.Required, key)
 			if field.Type == "array" {
 				field.MinItems = 1

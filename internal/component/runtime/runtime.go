@@ -54,7 +54,7 @@ func engineOf(r v1alpha1.Runtime) engine {
 
 // needed says whether anything runs in containers on a host: a load balancer is a service of its own.
 func needed(h v1alpha1.Host) bool {
-	return slices.ContainsFunc(h.Roles, func(r v1alpha1.Role) bool { return r != v1alpha1.LoadBalancer })
+	return cluster.RunsContainers(h)
 }
 
 // Steps are those of each host that answered and carries containers, and what blocks them.
