@@ -31,10 +31,11 @@ func dockerFindings(in component.Context, h v1alpha1.Host) []plan.Finding {
 	} else {
 		list = append(dockerInTheWay(r, f.Docker), ignoredMirrors(in.Cluster)...)
 	}
-	if f.Kubernetes.Runtime != v1alpha1.Docker { // once is enough: nothing can be done about it
+	if f.Kubernetes.Runtime != v1alpha1.Docker { // once is enough
 		list = append(list, plan.Finding{Message: "cri-dockerd has the CRI of Kubernetes 1.30: Pods get no user " +
 			"namespaces and no image volumes. Docker cannot pin images: when the disk fills, the kubelet removes " +
-			"any that no container uses, whoever brought it, and apply loads those of the bundle again"})
+			"any that no container uses, whoever brought it, and apply loads those of the bundle again",
+			Remedy: "Use containerd on hosts where that matters"})
 	}
 	for i := range list {
 		list[i].Host = h.Name
@@ -67,13 +68,15 @@ func ignoredMirrors(c *cluster.Cluster) (list []plan.Finding) {
 				ignored = append(ignored, r.Host)
 			case r.Credentials != nil || slices.ContainsFunc(c.Registries, hasLogin):
 				list = append(list, plan.Finding{Message: "Docker logs in to the mirror " + host +
-					" with the credentials of docker.io, and with no others"})
+					" with the credentials of docker.io, and with no others",
+					Remedy: "Use a mirror that may see those, and needs none of its own"})
 			}
 		}
 	}
 	if len(ignored) > 0 {
 		list = append(list, plan.Finding{Message: "Docker ignores mirrors of " +
-			strings.Join(slices.Compact(ignored), ", ") + ": it uses only those of docker.io that have no /v2/ path"})
+			strings.Join(slices.Compact(ignored), ", ") + ": it uses only those of docker.io that have no /v2/ path",
+			Remedy: "Put the mirror into the names of images, or use containerd"})
 	}
 	return list
 }

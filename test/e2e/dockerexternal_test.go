@@ -1,0 +1,79 @@
+package e2e
+
+import (
+	"path/filepath"
+	"testing"
+)
+
+// TestExternalDocker makes a cluster of a machine with Debian's Docker, and leaves that as it was.
+func TestExternalDocker(t *testing.T) {
+	f := newFixture(t, "owndocker")
+	f.machines(t, "up", "--count", "1", "--debian", "13")
+	o := newOperator(t, f, "")
+	o.installsDocker(t)
+	hosts := o.fileWith(t, map[string]string{"control-plane, worker": "m1"})
+	refused := func(settings string, why ...string) {
+		t.Helper()
+		o.write(t, filepath.Join(o.dir, "cluster.yaml"), hosts+settings)
+		r := o.run(t, "apply", "--yes")
+		if r.code == 0 {
+			t.Fatalf("%s is applied:\n%s", settings, r.stdout)
+		}
+		mentions(t, r.stdout+r.stderr, why...)
+	}
+	configures := func(settings string) {
+		o.on(t, "m1", `echo '{"default-runtime": "mine", "runtimes": {"mine": {"path": "/root/runc"}}, `+settings+
+			`}' >/etc/docker/daemon.json && systemctl reset-failed && systemctl restart docker`)
+	}
+	const external = "runtime: {name: docker, docker: {external: true}, maxConcurrentDownloads: 9}"
+	o.on(t, "m1", "systemctl stop docker.service")
+	refused("runtime: {name: docker}", "it has a Docker of its own")
+	refused(external, "its Docker does not answer")
+	configures(`"bip": "10.244.7.1/24", "exec-opts": ["native.cgroupdriver=cgroupfs"]`)
+	refused(external, "the cgroup driver cgroupfs", "overlaps the cluster's CIDR 10.244.0.0/16",
+		"no effect on the host's own Docker: runtime.maxConcurrentDownloads")
+	configures(`"bip": "172.17.0.1/16", "exec-opts": ["native.cgroupdriver=systemd"]`)
+
+	const pause = "registry.k8s.io/pause:3.10.2"
+	o.on(t, "m1", "tar -C / -ch bin/sleep $(ldd /bin/sleep | grep -o '/[^ ]*') | docker import - mine && "+
+		"docker run --detach --name mine mine sleep infinity && docker tag mine "+pause)
+	refused(external, "Docker has an image "+pause)
+	o.on(t, "m1", "docker rmi "+pause)
+
+	const own = "cat /etc/docker/daemon.json; which docker containerd containerd-shim-runc-v2 runc; " +
+		"systemctl show -p MainPID docker containerd; docker exec mine sleep 0 && docker inspect -f {{.State.Pid}} mine"
+	const all = "docker ps -aq; docker images -q; findmnt -lno TARGET | grep -v netns/default | grep docker; " + own
+	wasOwn, wasAll := o.on(t, "m1", own), o.on(t, "m1", all)
+	o.must(t, "apply", "--yes")
+	o.nothing(t, "after the first apply")
+	t.Run("Pods", func(t *testing.T) { o.dockerRunsPods(t, "m1") })
+	if now := o.on(t, "m1", own); now != wasOwn {
+		t.Errorf("its Docker was\n%s\nand is\n%s", wasOwn, now)
+	}
+	refused("", "its Pods run in a Docker of its own")
+	o.must(t, "reset", "--all", "--yes")
+	if now := o.on(t, "m1", "docker rmi "+testImage+" >/dev/null; "+all); now != wasAll {
+		t.Errorf("its Docker was\n%s\nand after reset is\n%s", wasAll, now)
+	}
+}
+
+// installsDocker brings the packages to m1, which reaches no mirror, and a runc that needs no CAP_SYS_RESOURCE.
+func (o operator) installsDocker(t *testing.T) {
+	t.Helper()
+	dir := t.TempDir()
+	o.write(t, filepath.Join(dir, "status"), o.on(t, "m1", "cat /var/lib/dpkg/status")+"\n")
+	must(t, "sh", "-ec", `cd "$0"; mkdir -p lists/partial archives/partial
+mirror=$(apt-get indextargets --format '$(REPO_URI)' 'Label: Debian' | head -1)
+echo "deb [signed-by=/usr/share/keyrings/debian-archive-keyring.gpg] $mirror trixie main" >sources.list
+for command in update 'install --download-only --no-install-recommends docker.io docker-cli'; do
+	apt-get -qq -o Dir::State="$0" -o Dir::State::status="$0/status" -o Dir::Cache="$0" \
+		-o Dir::Etc::SourceList="$0/sources.list" -o Dir::Etc::SourceParts=/dev/null $command
+done`, dir)
+	o.copyTo(t, "m1", filepath.Join(dir, "archives"), "/root/packages")
+	o.on(t, "m1", "DEBIAN_FRONTEND=noninteractive apt-get install --yes --no-install-recommends /root/packages/*.deb")
+	o.on(t, "m1", `install /dev/stdin /root/runc <<'END'
+#!/bin/sh
+case "$*" in *--bundle*) sed -i 's/"oomScoreAdj":-/"oomScoreAdj":/' config.json; esac
+exec runc "$@"
+END`)
+}
