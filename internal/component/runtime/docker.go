@@ -113,7 +113,6 @@ KillMode=process
 Restart=always
 RestartSec=5
 LimitNPROC=infinity
-LimitCORE=infinity
 `+cluster.LimitFiles(in.Cluster.HostPreparation)+`TasksMax=infinity
 `+in.Cluster.RuntimeSliceDirective()+`
 [Install]

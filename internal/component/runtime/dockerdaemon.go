@@ -39,6 +39,13 @@ func dockerDaemon(in component.Context, h v1alpha1.Host, r v1alpha1.Runtime) []r
 	if !f.RaisePriority {
 		list = append(list, dockerRunc())
 	}
+	if f.Cgroup == 1 {
+		// Delegate=yes leaves these out in systemd 252, which then moves containers out of their devices cgroups. runc
+		// finds processes by those: exec fails, and containerd drops the containers at its next start.
+		const dir = facts.UnitDir + "/docker-.scope.d"
+		list = append(list, files.Directory{Path: dir},
+			files.NewFile(dir+"/kubewright.conf", dockerHeader+"[Scope]\nDelegate=blkio cpuacct devices\n"))
+	}
 	reads, proxy := []resource.ID{home.ID(), config.ID()}, ""
 	for _, file := range proxyFiles(in.Cluster, h) {
 		file.Path = "/etc/docker/proxy.env"
@@ -129,6 +136,8 @@ ExecStartPre=-/sbin/modprobe overlay
 # After a boot containerd would make it, with another mode.
 ExecStartPre=/bin/mkdir -p -m 0700 `+dockerState+`
 ExecStart=`+bundle.ProgramPath("containerd")+` --config `+config.Path+`
+# For containers. Not for dockerd, whose probes of CPU architectures would leave a /core.
+LimitCORE=infinity
 `, config.ID(), files.Program{Name: "containerd"}.ID())...)
 }
 
