@@ -66,7 +66,7 @@ func Gather(ctx context.Context, env *resource.Env) (facts.Host, error) {
 		f.Kubernetes.RuntimeRoot = f.Docker.Root
 	}
 	f.Ways = g.ways()
-	f.DNSCache = g.dnsCache(f.Kubernetes.RuntimeRoot)
+	f.DNSCache = g.dnsCache(f.Kubernetes)
 	f.NameServers, f.DNS = g.nameServers(), g.dns(f.Resolver)
 	f.WritesHosts, f.HostsTemplate = g.writesHosts(f.OS)
 	_, err = env.Files.Stat("/lib/modules/" + f.Kernel)

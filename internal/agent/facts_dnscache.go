@@ -16,7 +16,7 @@ import (
 )
 
 // dnsCache are the addresses that the machine has for a DNS cache.
-func (g *gathering) dnsCache(runtimeRoot string) (list []facts.DNSCacheAddress) {
+func (g *gathering) dnsCache(k facts.Kubernetes) (list []facts.DNSCacheAddress) {
 	units, err := g.env.Files.List(facts.UnitDir)
 	if !errors.Is(err, fs.ErrNotExist) {
 		g.note(err)
@@ -24,14 +24,14 @@ func (g *gathering) dnsCache(runtimeRoot string) (list []facts.DNSCacheAddress) 
 	for _, unit := range units {
 		name, ours := strings.CutPrefix(unit, facts.DNSCacheAddressUnit)
 		if a, err := netip.ParseAddr(strings.TrimSuffix(name, ".service")); ours && err == nil {
-			list = append(list, facts.DNSCacheAddress{Address: a, InUse: g.podsAsk(a.String(), runtimeRoot)})
+			list = append(list, facts.DNSCacheAddress{Address: a, InUse: g.podsAsk(a.String(), k)})
 		}
 	}
 	return list
 }
 
 // podsAsk says whether new or running Pods have a name server. If the runtime does not answer, they may.
-func (g *gathering) podsAsk(server, runtimeRoot string) bool {
+func (g *gathering) podsAsk(server string, k facts.Kubernetes) bool {
 	if slices.Contains(strings.Fields(g.settings("/var/lib/kubelet/config.yaml")), server) {
 		return true
 	}
@@ -39,8 +39,18 @@ func (g *gathering) podsAsk(server, runtimeRoot string) bool {
 	defer cancel()
 	pods, err := g.env.CRI.Pods(ctx, nil)
 	return err != nil || slices.ContainsFunc(pods, func(p *cri.PodSandbox) bool {
-		file := path.Join(runtimeRoot, "io.containerd.grpc.v1.cri/sandboxes", p.GetId(), "resolv.conf")
 		return p.GetState() == cri.PodSandboxState_SANDBOX_READY &&
-			slices.Contains(parseResolvConf(g.settings(file)).Servers, server)
+			slices.Contains(parseResolvConf(g.settings(resolvConfOf(k, p.GetId()))).Servers, server)
 	})
+}
+
+// resolvConfOf is where the runtime keeps that of a sandbox.
+func resolvConfOf(k facts.Kubernetes, id string) string {
+	switch k.Runtime {
+	case "cri-o":
+		return path.Join("/run/crio/storage/overlay-containers", id, "userdata/resolv.conf")
+	case "docker":
+		return path.Join(k.RuntimeRoot, "containers", id, "resolv.conf")
+	}
+	return path.Join(k.RuntimeRoot, "io.containerd.grpc.v1.cri/sandboxes", id, "resolv.conf")
 }

@@ -114,11 +114,13 @@ func (g *gathering) kubernetes() facts.Kubernetes {
 		validAt(g.content("/var/lib/kubelet/pki/kubelet-client-current.pem"), g.env.Kernel.Now())
 	if k.Joined || len(k.Manifests) > 0 {
 		k.KubeletVersion = g.kubeletVersion()
-	}
-	if len(k.Manifests) > 0 {
 		unhealthy, err := systemd.HTTPAnswers{Name: "kubelet", URL: "http://127.0.0.1:10248/healthz"}.Check(g.ctx,
 			g.env)
 		k.Kubelet = unhealthy == "" && err == nil
+	}
+	if k.Runtime != "" {
+		unhealthy, err := container.RuntimeAnswers{Name: k.Runtime}.Check(g.ctx, g.env)
+		k.RuntimeDown = unhealthy != "" || err != nil
 	}
 	if ca := k.CAs[pki.Kubernetes]; port != "" && ca.Certificate != "" {
 		k.API = apiReady(g.ctx, net.JoinHostPort(address, port), []byte(ca.Certificate))

@@ -181,12 +181,17 @@ func (l *ownedList) adopt(found []foundResource) error {
 	}
 	added := false
 	for _, r := range found {
-		if l.find(r.ID()) >= 0 {
+		i := l.find(r.ID())
+		if _, runs := r.Resource.(resource.Runs); i >= 0 && !runs {
 			continue
 		}
 		encoded, err := resource.Encode(r.Resource)
 		if err != nil {
 			return err
+		}
+		if i >= 0 { // Pods never differ, but how they are stopped changes with the runtime
+			l.entries[i].Resource, added = encoded, true
+			continue
 		}
 		l.entries = append(l.entries, entry{ID: r.ID(), Resource: encoded, Previous: remembered(r.observed),
 			Found: true})

@@ -123,7 +123,7 @@ func Serves(f facts.Host) bool {
 // restarting, after an interrupted upgrade. So does one whose runtime changes last.
 func (c Context) ManagesPods(h v1alpha1.Host) bool {
 	k := c.Hosts[h.Name].Kubernetes
-	return k.Kubelet && (c.olderKubelet(h) || c.ChangesRuntimeLast(h) ||
+	return k.Kubelet && (c.olderKubelet(h) && len(k.Manifests) > 0 || c.ChangesRuntimeLast(h) ||
 		k.API && slices.Contains(h.Roles, v1alpha1.ControlPlane))
 }
 

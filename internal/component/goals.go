@@ -58,6 +58,8 @@ var (
 	CanJoin         = plan.Goal{Name: "kubelets can join"}    // clusterobjects
 	// node, of those that become nodes
 	PlanesAreNodes = plan.Goal{Name: "nodes of the control planes"}
+	// runtime, on nodes whose change of it an earlier apply did not finish
+	RuntimesProven = plan.Goal{Name: "Pods under new container runtimes"}
 	// kubeproxy, network, dns: what has to follow Pods that move
 	Networked = plan.Goal{Name: "kube-proxy, Pod network and DNS"}
 )

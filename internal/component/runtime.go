@@ -1,6 +1,8 @@
 package component
 
 import (
+	"slices"
+
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/facts"
 )
@@ -21,6 +23,16 @@ func (c Context) ChangesRuntime(h v1alpha1.Host) bool {
 func (c Context) ChangesRuntimeLast(h v1alpha1.Host) bool {
 	f := c.Hosts[h.Name]
 	k := f.Kubernetes
-	return c.ChangesRuntime(h) && c.Restore == nil && k.Kubelet && (k.API || !Serves(f)) &&
+	return c.ChangesRuntime(h) && c.Restore == nil && k.Kubelet && !k.RuntimeDown && (k.API || !Serves(f)) &&
 		k.Etcd.Unhealthy == "" && k.Events.Unhealthy == ""
+}
+
+// RuntimeUnproven says whether a node has changed its runtime, and still has the old one: an apply ended in between.
+func (c Context) RuntimeUnproven(h v1alpha1.Host) bool {
+	f, name := c.Hosts[h.Name], c.Runtime(h).Name
+	former := func(r facts.ContainerRuntime) bool {
+		return r.Name != name && (slices.Contains(f.Carries, r.Unit) || r.Name == v1alpha1.Docker && f.Docker.Bundled)
+	}
+	return f.Kubernetes.Runtime == name && f.Kubernetes.Joined && c.Cluster.IsNode(h) && !f.Docker.External &&
+		c.Restore == nil && !c.olderKubelet(h) && slices.ContainsFunc(facts.ContainerRuntimes(), former)
 }

@@ -101,13 +101,14 @@ func (c Context) olderKubelet(h v1alpha1.Host) bool {
 // RestartsPods says whether the new kubelet of a host restarts its control plane and etcd members. A kubelet derives a
 // static Pod's UID from its own Go type for Pods, so one of another minor version takes running Pods for orphans.
 func (c Context) RestartsPods(h v1alpha1.Host) bool {
-	return c.olderKubelet(h) && c.Hosts[h.Name].Kubernetes.Kubelet && c.Cluster.Carries(h)
+	k := c.Hosts[h.Name].Kubernetes
+	return c.olderKubelet(h) && k.Kubelet && len(k.Manifests) > 0 && c.Cluster.Carries(h)
 }
 
 // Settled is what a host waits for before it is drained or its static Pods restart: that no API server or etcd member
 // is still to be restarted in another group. Groups know nothing of each other's disruptions.
 func (c Context) Settled(h v1alpha1.Host) []plan.Goal {
-	list, carriers := []plan.Goal{Upgraded}, c.Cluster.With(v1alpha1.ControlPlane)
+	list, carriers := []plan.Goal{Upgraded, RuntimesProven}, c.Cluster.With(v1alpha1.ControlPlane)
 	for _, e := range c.Cluster.EtcdClusters() {
 		for _, m := range e.Hosts {
 			list = append(list, Member(e, m.Name))

@@ -162,6 +162,7 @@ func (r recorded) wish(t *testing.T) Input {
 	t.Helper()
 	w := wishOf(t, r.file, func(name string, f *facts.Host) {
 		f.Kubernetes = r.is[name]
+		f.Docker.Bundled = f.Kubernetes.Runtime != ""
 		f.Ways.Balancer = f.Kubernetes.Joined && strings.HasPrefix(name, "w")
 		f.Interfaces = []facts.Interface{{Name: "eth0", Addresses: []netip.Prefix{netip.PrefixFrom(f.Addresses[0],
 			24)}}}
@@ -231,6 +232,9 @@ func topologies(t *testing.T) map[string]recorded {
 		k.Runtime, k.Kubelet, k.KubeletVersion = v1alpha1.Docker, true, "v1.37.1"
 		onDocker[name] = k
 	}
+	halfChanged, changed := maps.Clone(onDocker), onDocker["cp1"]
+	changed.Runtime = v1alpha1.Containerd
+	halfChanged["cp1"] = changed
 	fourth := "- {name: cp4, address: 10.0.0.14, roles: [control-plane]}\n"
 	return map[string]recorded{
 		"one host": {
@@ -248,6 +252,7 @@ func topologies(t *testing.T) map[string]recorded {
 		"external etcd":                           {file: externalEtcdFile(t)},
 		"standalone control planes":               {file: aloneFile},
 		"running, Docker gives way to containerd": {file: threeAndTwo, is: onDocker},
+		"running, one host has left Docker":       {file: threeAndTwo, is: halfChanged},
 		"running, nothing changes":                {file: threeAndTwo, is: running(plane, beside)},
 		"running, hosts are added": {file: threeAndTwo + fourth +
 			"- {name: cp5, address: 10.0.0.15, roles: [control-plane]}\n" +
@@ -427,6 +432,20 @@ func TestOrderWhileRuntimesChange(t *testing.T) {
 					}
 				}
 			}
+		}
+	}
+}
+
+// Unhealthy hosts change their runtime at once, but not two of three etcd members.
+func TestRuntimesChangeWithAQuorum(t *testing.T) {
+	w := topologies(t)["running, Docker gives way to containerd"].wish(t)
+	for i, host := range []string{"cp1", "cp2"} {
+		f := w.Hosts[host]
+		f.Kubernetes.Kubelet = false
+		w.Hosts[host] = f
+		_, problems := Standard(everything())(w)
+		if got := fmt.Sprint(blocking(problems)); strings.Contains(got, "cost etcd its quorum") != (i == 1) {
+			t.Errorf("with %d kubelets down, this blocks: %s", i+1, got)
 		}
 	}
 }

@@ -36,6 +36,8 @@ type Kubernetes struct {
 	Settings map[string]string `json:"settings,omitempty"`
 	// Runtime is the name of the container runtime that its kubelet uses; empty if there is none.
 	Runtime string `json:"runtime,omitempty"`
+	// RuntimeDown says that it does not answer.
+	RuntimeDown bool `json:"runtimeDown,omitempty"`
 	// RuntimeRoot is where the runtime that Kubewright set up has its images; empty if there is none.
 	RuntimeRoot string `json:"runtimeRoot,omitempty"`
 	// Joined says that its kubelet has credentials of its own that have not expired.
@@ -47,7 +49,7 @@ type Kubernetes struct {
 	DefaultIPTables bool `json:"defaultIPTables,omitempty"`
 	// Calico is what it remembers of Calico; nil if it has none of ours.
 	Calico *Calico `json:"calico,omitempty"`
-	// Kubelet says that its kubelet says that it is healthy; asked only where there are static Pods.
+	// Kubelet says that its kubelet says that it is healthy.
 	Kubelet bool `json:"kubelet,omitempty"`
 	// Unchanged is for how long its API server is to be as it is; 0 if it has none.
 	Unchanged time.Duration `json:"unchanged,omitempty"`

@@ -36,11 +36,3 @@ func RuntimeNamed(name string) ContainerRuntime {
 	}
 	return ContainerRuntimes()[0]
 }
-
-// RuntimeRoot is where the runtime in use has its images; empty if that is not known.
-func (h Host) RuntimeRoot() string {
-	if h.Kubernetes.Runtime == "docker" {
-		return h.Docker.Root
-	}
-	return h.Kubernetes.RuntimeRoot
-}

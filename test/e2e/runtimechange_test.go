@@ -48,7 +48,7 @@ func TestRuntimeChange(t *testing.T) {
 
 	wants("docker", "containerd")
 	said := strings.Join(strings.Fields(o.must(t, "plan")), " ")
-	for _, want := range []string{"docker gives way to containerd", `mount "/var/run/docker.sock"`,
+	for _, want := range []string{"docker gives way to containerd: a node is drained", `mount "/var/run/docker.sock"`,
 		"nodes: default/builder"} {
 		if !strings.Contains(said, want) {
 			t.Errorf("the plan does not say %q:\n%s", want, said)
@@ -83,4 +83,8 @@ func TestRuntimeChange(t *testing.T) {
 		has("containerd", next)
 	}
 	o.must(t, "status")
+	o.must(t, "reset", "--all", "--yes")
+	for _, m := range []string{"m1", "m5"} {
+		o.on(t, m, "! grep -E ' /(run|var/lib)/(docker|containerd|crio|netns/cni-)' /proc/mounts && ! pgrep -x pause")
+	}
 }

@@ -42,6 +42,9 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 			Resources: []resource.Resource{node},
 			Needs:     []plan.Goal{component.Kubelet(h.Name), component.Access},
 		}
+		if in.RuntimeUnproven(h) {
+			s.Needs = append(s.Needs, component.RuntimesProven)
+		}
 		if becomesNode(in, h) {
 			s.Provides = []plan.Goal{component.PlanesAreNodes}
 		}

@@ -2,6 +2,7 @@ package runtime
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"golang.org/x/mod/semver"
@@ -10,16 +11,17 @@ import (
 	"github.com/kubewright/kubewright/internal/bundle"
 	"github.com/kubewright/kubewright/internal/component"
 	"github.com/kubewright/kubewright/internal/plan"
+	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/container"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
 )
 
 // formerRuntime is the runtime that a host has until it changes.
 func formerRuntime(in component.Context, h v1alpha1.Host) v1alpha1.Runtime {
-	f := in.Hosts[h.Name]
-	h.Runtime = v1alpha1.HostRuntime{Name: f.Kubernetes.Runtime, Root: f.RuntimeRoot()}
+	k := in.Hosts[h.Name].Kubernetes
+	h.Runtime = v1alpha1.HostRuntime{Name: k.Runtime, Root: k.RuntimeRoot}
 	r := in.Cluster.RuntimeOf(h)
-	r.Docker.External = f.Docker.External
+	r.Docker.External = in.Hosts[h.Name].Docker.External
 	return r
 }
 
@@ -28,32 +30,65 @@ func formerRuntime(in component.Context, h v1alpha1.Host) v1alpha1.Runtime {
 func changeStep(in component.Context, h v1alpha1.Host, s plan.Step) plan.Step {
 	from, to, images := formerRuntime(in, h), in.Cluster.RuntimeOf(h), imagesOf(in, h)
 	s.Resources = append(s.Resources, engineOf(to).images(in, h, images))
-	if copiesImages(from, to) {
+	if copiesImages(from, to) && !in.Hosts[h.Name].Kubernetes.RuntimeDown {
 		copied := container.ImagesCopied{Root: to.Root, Ctr: bundle.ProgramPath("ctr")}
 		for _, i := range images {
 			copied.Own = append(copied.Own, i.Name)
 		}
 		s.Resources = append(s.Resources, copied)
 	}
-	s.Resources = append(s.Resources, container.RuntimeChanged{From: from.Name, To: to.Name, Pods: engineOf(from).pods})
+	changed := container.RuntimeChanged{From: from.Name, To: to.Name, Pods: engineOf(from).pods}
+	if from.Name == v1alpha1.Docker {
+		changed.Unmount = changed.Pods.Namespaces // it never unmounts the host's own
+	}
+	s.Resources = append(s.Resources, changed)
 	// A host is not unhealthy for lack of the new runtime: all would change at once.
 	s.Ensures, s.Restores = nil, s.Ensures
 	s.Provides = []plan.Goal{component.RuntimeChanged(h.Name)}
-	if in.Restore == nil {
-		s.Restarts = stoppedWithPods(in, h)
-	}
-	if !in.ChangesRuntimeLast(h) {
+	if !in.ChangesRuntimeLast(h) { // the other steps of the host come after it, and make it healthy
 		s.Provides = append(s.Provides, component.Images(h.Name))
 		return s
 	}
+	s.Restarts = stoppedWithPods(in, h)
 	s.Needs = append(append(s.Needs, in.Settled(h)...), component.Images(h.Name), component.APIServer(h.Name),
 		component.Drained(h.Name))
 	s.Provides = append(s.Provides, component.PodsRestarted(h.Name))
 	if in.Hosts[h.Name].Kubernetes.Joined && in.Cluster.IsNode(h) {
-		s.Restores = append(s.Restores, kubeapi.CriticalPodsRun{
-			API: kubeapi.API{Servers: in.Cluster.APIServers(h.Name)}, Node: h.Name, Runtime: to.Name})
+		s.Restores = append(s.Restores, criticalPods(in, h))
 	}
 	return s
+}
+
+func criticalPods(in component.Context, h v1alpha1.Host) resource.Probe {
+	return kubeapi.CriticalPodsRun{API: kubeapi.API{Servers: in.Cluster.APIServers(h.Name)}, Node: h.Name,
+		Runtime: in.Runtime(h).Name}
+}
+
+// proofStep holds back what an unfinished change step would have: the uncordon, the removal of the old runtime, and
+// the next host.
+func proofStep(in component.Context, h v1alpha1.Host) plan.Step {
+	return plan.Step{
+		StepID:  plan.StepID{Host: h.Name, Name: "Pods under the new runtime"},
+		Ensures: []resource.Probe{criticalPods(in, h)},
+		Needs:   []plan.Goal{component.Kubelet(h.Name)}, Provides: []plan.Goal{component.RuntimesProven},
+	}
+}
+
+// costsQuorum names an etcd that cannot spare the healthy member of a host that changes first. No group holds such
+// hosts back, since they count as unhealthy.
+func costsQuorum(in component.Context, h v1alpha1.Host) string {
+	first := func(m v1alpha1.Host) bool { return in.ChangesRuntime(m) && !in.ChangesRuntimeLast(m) }
+	for _, e := range in.Cluster.EtcdClusters() {
+		healthy := func(m v1alpha1.Host) bool {
+			k := in.Hosts[m.Name].Kubernetes
+			return e.Events() && k.Events.Quorum || !e.Events() && k.Etcd.Quorum
+		}
+		stay := slices.DeleteFunc(slices.Clone(e.Hosts), func(m v1alpha1.Host) bool { return !healthy(m) || first(m) })
+		if n := len(e.Hosts); in.Restore == nil && first(h) && healthy(h) && len(stay) < min(n/2+1, n-1) {
+			return e.Name
+		}
+	}
+	return ""
 }
 
 func copiesImages(from, to v1alpha1.Runtime) bool {
@@ -72,6 +107,17 @@ func changeFinding(in component.Context, h v1alpha1.Host) plan.Finding {
 		return plan.Finding{Host: h.Name, Blocks: true, Remedy: "Name a directory beside it in runtime.root",
 			Message: fmt.Sprintf("%s, which cannot share %s with it", change, from.Root)}
 	}
+	if etcd := costsQuorum(in, h); etcd != "" {
+		return plan.Finding{Host: h.Name, Blocks: true,
+			Message: change + " on an unhealthy host, which would cost " + etcd + " its quorum",
+			Remedy:  "Repair the hosts with their old runtime first, or change one at a time by hosts[].runtime.name"}
+	}
+	if copiesImages(from, to) && in.Hosts[h.Name].Kubernetes.RuntimeDown {
+		loss := "all images, containers and volumes in " + from.Root + " on " + h.Name + " are lost"
+		return plan.Finding{Host: h.Name, Blocks: true, Loss: loss,
+			Message: change + ", but does not answer, so no image can be copied",
+			Remedy:  "Have apply repair it first, with runtime.name: docker"}
+	}
 	pods, images := "all Pods of a host restart, without a drain", "images that are not of the bundle are pulled again"
 	if in.Drains(h) {
 		pods = "a node is drained, and the Pods that stay on it restart"
@@ -79,7 +125,7 @@ func changeFinding(in component.Context, h v1alpha1.Host) plan.Finding {
 	if copiesImages(from, to) {
 		images = "images are copied"
 	}
-	return plan.Finding{Host: h.Name, Careful: true, Message: fmt.Sprintf("%s: %s; %s. If Kubewright installed %s, "+
-		"it is then removed with all in %s, also containers and volumes that are not of Pods",
+	return plan.Finding{Host: h.Name, Careful: true, Message: fmt.Sprintf("%s: %s; %s. Then %s is removed "+
+		"with all in %s, also containers and volumes that are not of Pods",
 		change, pods, images, from.Name, from.Root)}
 }

@@ -14,12 +14,13 @@ func TestChangeFinding(t *testing.T) {
 		says   string
 		blocks bool
 	}{
-		{facts.Kubernetes{Runtime: "docker"}, "images are copied. If Kubewright installed docker, it is then " +
+		{facts.Kubernetes{Runtime: "docker"}, "images are copied. Then docker is " +
 			"removed with all in /var/lib/docker,", false},
 		{facts.Kubernetes{Runtime: "cri-o", RuntimeRoot: "/data/images2"}, "are pulled again", false},
 		{facts.Kubernetes{Runtime: "cri-o", RuntimeRoot: "/data/images"}, "cannot share /data/images", true},
 		{facts.Kubernetes{Runtime: "cri-o", RuntimeRoot: "/data/images/in"}, "cannot share", true},
 		{facts.Kubernetes{Runtime: "docker", KubeletVersion: "v1.36.8"}, "during a minor upgrade", true},
+		{facts.Kubernetes{Runtime: "docker", RuntimeDown: true}, "no image can be copied", true},
 	} {
 		in := component.Context{Cluster: load(t, "runtime: {root: /data/images}\n"), Bundle: testBundle(),
 			Hosts: map[string]facts.Host{"cp1": {Kubernetes: c.is}}}

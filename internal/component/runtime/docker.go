@@ -73,7 +73,7 @@ func dockerPods(r v1alpha1.Runtime) container.Pods {
 	}
 	if !r.Docker.External {
 		const cli = dockerCLI + " --host unix://" + facts.DockerSocket
-		remove += "; for id in $(" + cli + " ps --quiet); do " + cli + " rm --force $id; done"
+		remove += "; for id in $(" + cli + " ps --quiet); do " + cli + " stop $id; done"
 		p.Tasks = dockerState + "/containerd/daemon/io.containerd.runtime.v2.task/moby"
 		p.Mounts, p.Namespaces = append(p.Mounts, r.Root+"/overlay2", r.Root+"/containers"), dockerState+"/netns/"
 	}

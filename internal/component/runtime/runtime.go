@@ -86,8 +86,12 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 		} else if rootMoves(in, h) {
 			s.Restarts, problems = stoppedWithPods(in, h), append(problems, moveWarning(in, h))
 		}
-		s.Resources = append(s.Resources, crictlConfig(in.Runtime(h)), podNetwork(in), e.pods)
+		// While the last differs, the step runs, and the host remembers by which runtime a reset stops Pods.
+		s.Resources = append(s.Resources, podNetwork(in), e.pods, crictlConfig(in.Runtime(h)))
 		steps = append(steps, s)
+		if in.RuntimeUnproven(h) {
+			steps = append(steps, proofStep(in, h))
+		}
 		if !in.ChangesRuntime(h) {
 			steps = append(steps, imagesStep(in, h, e, plan.After(s.StepID)))
 		} else if in.ChangesRuntimeLast(h) { // until then, new Pods start by the old runtime

@@ -98,8 +98,16 @@ func (ImagesCopied) Diff(o resource.Observed) []resource.Change {
 	return []resource.Change{{What: "images", Old: "in Docker", New: "copied to containerd"}}
 }
 
-// Apply copies one after the other. Docker keeps no manifests, so a digest goes along as one more name.
+// Apply copies them, and then those that came meanwhile.
 func (c ImagesCopied) Apply(ctx context.Context, env *resource.Env, _ resource.Observed) error {
+	if err := c.copyMissing(ctx, env); err != nil {
+		return err
+	}
+	return c.copyMissing(ctx, env)
+}
+
+// copyMissing takes one after the other. Docker keeps no manifests, so a digest goes along as one more name.
+func (c ImagesCopied) copyMissing(ctx context.Context, env *resource.Env) error {
 	images, err := c.missing(ctx, env)
 	if err != nil {
 		return err

@@ -19,6 +19,8 @@ type RuntimeChanged struct {
 	To   string `json:"to"`
 	// Pods are what the old one runs.
 	Pods Pods `json:"pods"`
+	// Unmount is how the paths of network namespaces begin that it leaves mounted; may be empty.
+	Unmount string `json:"unmount,omitempty"`
 }
 
 // ID is the same everywhere.
@@ -53,12 +55,18 @@ func (r RuntimeChanged) Apply(ctx context.Context, env *resource.Env, _ resource
 		return resource.TransientError{Err: fmt.Errorf("%w; the Pods stay with %s", err, r.From)}
 	}
 	return r.Pods.whileGone(ctx, env, func() error {
-		for _, path := range []string{kubeletConfig, CrictlConfig} {
-			if err := replaceIn(env, path, from, to); err != nil {
+		if r.Unmount != "" {
+			if err := (Pods{Namespaces: r.Unmount}).unmount(env, resource.Observed{}); err != nil {
 				return err
 			}
 		}
-		return nil
+		if err := replaceIn(env, kubeletConfig, from, to); err != nil {
+			return err
+		}
+		if o, err := r.Observe(ctx, env); err != nil || r.Diff(o) == nil {
+			return err
+		}
+		return replaceIn(env, CrictlConfig, from, to) // there is no kubelet yet
 	})
 }
 
