@@ -156,6 +156,16 @@ func (b *builder) run(ctx context.Context, w *wanted, update bool) (*bundle.Bund
 	}
 	defer release()
 
+	temp, err := b.store.TempDir()
+	if err != nil {
+		return nil, err
+	}
+	defer func() { _ = os.RemoveAll(temp) }()
+	for i, c := range w.components {
+		if w.components[i], err = c.withOwnSource(temp); err != nil {
+			return nil, fmt.Errorf("%s: %w", c.name, err)
+		}
+	}
 	if err := b.checkRequirements(ctx, w, update); err != nil {
 		return nil, err
 	}

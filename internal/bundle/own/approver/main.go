@@ -1,7 +1,7 @@
 // Approver approves the requests of kubelets for serving certificates, which nobody else in a cluster does: certificates rotate when nobody
 // runs Kubewright. Kubewright leaves the inventory of the cluster in a ConfigMap; what fits it is approved, everything else is left as
 // it is, so that a person may look. It denies nothing. Several may run at once.
-package main
+package approver
 
 import (
 	"context"

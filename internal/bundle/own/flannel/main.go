@@ -2,7 +2,7 @@
 // of this host's subnet, and has that plugin do the work. Upstream's (flannel-io/cni-plugin) cannot be had as a module; this one reads and
 // writes the same files and takes the same configuration. Besides, it answers STATUS, so that a runtime knows that it cannot yet give
 // addresses, CHECK and GC.
-package main
+package flannel
 
 import (
 	"context"

@@ -1,4 +1,4 @@
-package main
+package approver
 
 import (
 	"encoding/json"

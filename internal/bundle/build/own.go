@@ -1,0 +1,33 @@
+package build
+
+import (
+	"errors"
+	"os"
+	"path/filepath"
+
+	"github.com/kubewright/kubewright/internal/bundle/own"
+)
+
+// withOwnSource is the component in a copy of its directory below temp, with the source that this program has for it.
+// A directory that has Go files itself, as those of earlier releases do, is built as it is.
+func (c Component) withOwnSource(temp string) (Component, error) {
+	files, err := own.Source(c.name)
+	if err != nil || len(files) == 0 {
+		return c, err
+	}
+	if there, err := sources(c.dir); err != nil || len(there) > 0 {
+		return c, err
+	}
+	dir := filepath.Join(temp, c.name)
+	if err := os.CopyFS(dir, os.DirFS(c.dir)); err != nil {
+		return c, err
+	}
+	for name, content := range files {
+		file := filepath.Join(dir, name)
+		if err := errors.Join(os.MkdirAll(filepath.Dir(file), 0o755), os.WriteFile(file, content, 0o644)); err != nil {
+			return c, err
+		}
+	}
+	c.dir, c.pin.dir, c.pin.mod = dir, dir, filepath.Join(dir, filepath.Base(c.pin.mod))
+	return c, nil
+}

@@ -1,0 +1,47 @@
+// Package own has the node software that Kubewright writes itself. A pulled bundle holds the kubewright program under
+// their names. A built bundle holds them compiled from the same files, with the modules that distro pins.
+//
+// So the packages within import nothing of Kubewright, and any change to their Source changes built bundles.
+package own
+
+import (
+	"bytes"
+	"io/fs"
+	"path"
+
+	"github.com/kubewright/kubewright/internal/bundle/own/approver"
+	"github.com/kubewright/kubewright/internal/bundle/own/flannel"
+)
+
+// Main is the main function of the program with a file name, or nil if it is none of these.
+func Main(file string) func() {
+	return map[string]func(){"kubewright-approver": approver.Main, "flannel": flannel.Main}[path.Base(file)]
+}
+
+// Source are the files of a package main that belong in a component's directory of distro, by their paths in it. Most
+// components have none.
+func Source(component string) (map[string][]byte, error) {
+	switch component {
+	case "approver":
+		return asMain(approver.Source, "approver", ".")
+	case "cni":
+		return asMain(flannel.Source, "flannel", "flannel")
+	}
+	return nil, nil
+}
+
+func asMain(source fs.FS, pkg, dir string) (map[string][]byte, error) {
+	names, err := fs.Glob(source, "*.go")
+	if err != nil {
+		return nil, err
+	}
+	files := map[string][]byte{}
+	for _, name := range names {
+		b, err := fs.ReadFile(source, name)
+		if err != nil {
+			return nil, err
+		}
+		files[path.Join(dir, name)] = bytes.Replace(b, []byte("package "+pkg+"\n"), []byte("package main\n"), 1)
+	}
+	return files, nil
+}
