@@ -54,6 +54,7 @@ type Part struct {
 	Sum        string `json:"sum,omitempty"`
 	Choice     string `json:"choice,omitempty"`     // why this version
 	KubeadmTag string `json:"kubeadmTag,omitempty"` // the image tag that kubeadm names, where it is another
+	Verified   string `json:"verified,omitempty"`   // what was verified when it was pulled
 	Test       bool   `json:"test,omitempty"`       // only tests use it: bundles of early releases have one
 	Digest     string `json:"digest"`               // of the manifest
 	Blobs      []Blob `json:"blobs"`
@@ -130,17 +131,17 @@ func (s *Store) readPart(d v1.Descriptor) (Part, error) {
 		Source: d.Annotations[SourceAnnotation], Sum: d.Annotations[SumAnnotation],
 		Choice:     d.Annotations[ChoiceAnnotation],
 		KubeadmTag: d.Annotations[KubeadmAnnotation], Test: d.Annotations[TestAnnotation] == "true",
-		Digest: d.Digest.String(), descriptor: d,
+		Verified: d.Annotations[VerifiedAnnotation], Digest: d.Digest.String(), descriptor: d,
 	}
 	if d.Platform != nil {
 		p.Platform = d.Platform.String()
 	}
 	if err := printable(p.Name, p.Component, p.Version, p.Revision, p.Licences, p.Source, p.Sum, p.Choice, p.KubeadmTag,
-		p.Platform); err != nil {
+		p.Platform, p.Verified); err != nil {
 		return p, err
 	}
 	switch d.ArtifactType {
-	case ProgramsType:
+	case ProgramsType, SplitProgramsType:
 		p.Kind = Programs
 	case PackagesType:
 		p.Kind = Packages

@@ -41,8 +41,27 @@ func (b *Bundle) Program(name string) (Blob, bool) {
 	return Blob{}, false
 }
 
+// MemberName is the name of a command's own binary. Upstream releases one for each command of "kubernetes" and "cni".
+// In a pulled bundle these two are scripts that run such members, so hosts have the same links with either bundle.
+func MemberName(program, command string) string { return program + "+" + command }
+
+// Members are the names of the programs that one needs beside it. A built one has none.
+func (b *Bundle) Members(program string) []string {
+	var names []string
+	blob, _ := b.Program(program)
+	for _, c := range blob.Commands {
+		if member, found := b.Program(MemberName(program, c)); found {
+			names = append(names, member.Title)
+		}
+	}
+	return names
+}
+
 // ProgramPath is where a program belongs on a host: the "path" that it was built with (distro/*/component.yaml).
 func ProgramPath(name string) string {
+	if program, command, member := strings.Cut(name, "+"); member {
+		return ProgramPath(program) + ".d/" + command
+	}
 	if name == "cni" {
 		return "/opt/cni/bin/cni"
 	}

@@ -31,8 +31,8 @@ func (e NotFoundError) Error() string {
 		held = "it holds " + strings.Join(e.Held, ", ")
 	}
 	return fmt.Sprintf(
-		"the store %s does not hold %s (%s); make it with \"kubewright bundle build\" or fetch it with \"kubewright "+
-			"bundle import\"", e.Dir, what, held)
+		"the store %s does not hold %s (%s); get it with \"kubewright bundle pull\", \"kubewright bundle build\" or "+
+			"\"kubewright bundle import\"", e.Dir, what, held)
 }
 
 // List returns the bundles of the store, newest version of Kubernetes first. Those that cannot be read are in the

@@ -8,6 +8,9 @@ const (
 	BundleType = "application/vnd.kubewright.bundle.v1"
 	// ProgramsType is an artifact of binaries for hosts.
 	ProgramsType = "application/vnd.kubewright.programs.v1"
+	// SplitProgramsType is one in which a program needs others beside it (Members). Releases that would install it
+	// without them do not know the type, and refuse the bundle.
+	SplitProgramsType = "application/vnd.kubewright.programs.v2"
 	// PackagesType is an artifact of packages for hosts.
 	PackagesType = "application/vnd.kubewright.packages.v1"
 
@@ -48,6 +51,8 @@ const (
 	// ContentAnnotation is the digest of a program's archive before it was compressed: what is the same by it needs no
 	// restart.
 	ContentAnnotation = "dev.kubewright.content"
+	// VerifiedAnnotation says what was verified of a part when it was pulled.
+	VerifiedAnnotation = "dev.kubewright.verified"
 	// TestAnnotation marks what only tests use ("true").
 	TestAnnotation = "dev.kubewright.test"
 	// ToolchainAnnotation names what compiled the binaries ("go1.26.8").

@@ -11,6 +11,8 @@ type Settings struct {
 	Gates map[string]Gate `json:"gates"`
 	// Configurations are the fields of configuration files, by kind ("KubeletConfiguration").
 	Configurations map[string]Fields `json:"configurations,omitempty"`
+	// Partial says that only "--help" was asked. It leaves out hidden flags, and gates that are stable or deprecated.
+	Partial bool `json:"partial,omitempty"`
 }
 
 // Flag is a flag of a program.

@@ -216,6 +216,11 @@ func (s *Store) putAs(r io.Reader, want v1.Hash) (v1.Hash, int64, error) {
 // it.
 func (s *Store) TempDir() (string, error) { return os.MkdirTemp(s.unfinished(), "work-") }
 
+// DownloadPath is where the first bytes of a blob stay between two tries to download it. The caller holds Add.
+func (s *Store) DownloadPath(h v1.Hash) string {
+	return filepath.Join(s.unfinished(), "download-"+h.Hex)
+}
+
 // Blob opens the blob with a digest.
 func (s *Store) Blob(h v1.Hash) (io.ReadCloser, error) {
 	f, err := os.Open(s.BlobPath(h))

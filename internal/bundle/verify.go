@@ -3,6 +3,7 @@ package bundle
 import (
 	"context"
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -118,7 +119,8 @@ func (s *Store) walk(index *v1.IndexManifest, visit func(d v1.Descriptor, what s
 }
 
 func (s *Store) walkPart(pd v1.Descriptor, name string, visit func(d v1.Descriptor, what string) (bool, error)) error {
-	kind := map[string]string{"": "image ", ProgramsType: "programs ", PackagesType: "packages "}[pd.ArtifactType]
+	kind := map[string]string{"": "image ", ProgramsType: "programs ", SplitProgramsType: "programs ",
+		PackagesType: "packages "}[pd.ArtifactType]
 	what := name + ": " + kind + partName(pd)
 	ok, err := visit(pd, what)
 	if err != nil || !ok {
@@ -137,6 +139,18 @@ func (s *Store) walkPart(pd v1.Descriptor, name string, visit func(d v1.Descript
 		}
 	}
 	return nil
+}
+
+// Reuse checks all blobs of a part, and returns the descriptor by which another bundle can name it.
+func (s *Store) Reuse(p Part) (v1.Descriptor, error) {
+	d := p.descriptor
+	d.Annotations = maps.Clone(d.Annotations)
+	return d, s.walkPart(d, p.Component, func(d v1.Descriptor, what string) (bool, error) {
+		if err := s.Check(d.Digest, d.Size); err != nil {
+			return false, fmt.Errorf("%s is %w", what, err)
+		}
+		return true, nil
+	})
 }
 
 // reachable are the blobs that an index needs, with their sizes in bytes. It fails where that cannot be known for

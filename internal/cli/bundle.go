@@ -29,6 +29,7 @@ and packages of the hosts' distribution. Clusters are built from bundles alone, 
 Bundles are kept in a store, a directory in the OCI image layout, which skopeo and others read, too.
 By default it is $XDG_DATA_HOME/kubewright/bundles, or ~/.local/share/kubewright/bundles.`,
 		Example: `  kubewright bundle build                          # the newest Kubernetes, from upstream's source
+  kubewright bundle pull                           # or from its releases
   kubewright bundle list
   kubewright bundle show v1.37.3
   kubewright bundle verify
@@ -48,7 +49,7 @@ By default it is $XDG_DATA_HOME/kubewright/bundles, or ~/.local/share/kubewright
 	p.StringVar(&f.store, "store", defaultStore(), "directory that holds the bundles")
 	p.StringVarP(&f.output, "output", "o", "text", "text, or json on standard output")
 	c.AddCommand(newBundleBuild(f), newBundleList(f), newBundleShow(f), newBundleVerify(f), newBundleExport(f),
-		newBundleImport(f), newBundlePrune(f), newBundleUnpack(f))
+		newBundlePull(f), newBundleImport(f), newBundlePrune(f), newBundleUnpack(f))
 	return c
 }
 

@@ -99,6 +99,7 @@ func showBundle(w io.Writer, b *bundle.Bundle, packages bool) error {
 	if err := table(w, "REPOSITORY PACKAGES SIZE SOURCE VERSIONS", repositories); err != nil {
 		return err
 	}
+	showVerified(w, b)
 	_, err := fmt.Fprintln(w,
 		"\nParts share what is equal, so sizes add up to more than the bundle's. --packages lists packages, --output "+
 			"json everything.")

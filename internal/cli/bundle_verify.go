@@ -11,7 +11,7 @@ func newBundleVerify(f *bundleFlags) *cobra.Command {
 		Use:   "verify",
 		Short: "Compare everything in the store with its digest",
 		Long: `Reads every blob of every bundle and compares it with its digest. Each one that is missing or damaged is named, with what cannot be used
-because of it. Exits with 1 if there are any. It changes nothing; "bundle build" and "bundle import" repair what they find damaged.`,
+because of it. Exits with 1 if there are any. It changes nothing; "bundle build", "bundle pull" and "bundle import" repair what they find damaged.`,
 		Example: "  kubewright bundle verify",
 		Args:    cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {

@@ -169,28 +169,9 @@ func (b *builder) run(ctx context.Context, w *wanted, update bool) (*bundle.Bund
 	if err := b.checkRequirements(ctx, w, update); err != nil {
 		return nil, err
 	}
-	layers := map[string]osLayer{}
-	var parts []v1.Descriptor
-	for _, d := range w.distributions {
-		got, err := b.collect(ctx, d, update)
-		if err != nil {
-			return nil, fmt.Errorf("packages of %s: %w", d.name, err)
-		}
-		maps.Copy(layers, got.Layers)
-		if len(d.Hosts) > 0 {
-			part, err := packages(b.store, d, w.platform, got)
-			if err != nil {
-				return nil, err
-			}
-			parts = append(parts, part)
-		}
-		for name := range d.HostImages {
-			part, err := hostImage(b.store, d, name, w.platform, got)
-			if err != nil {
-				return nil, err
-			}
-			parts = append(parts, part)
-		}
+	parts, layers, err := b.distributions(ctx, w, update)
+	if err != nil {
+		return nil, err
 	}
 	for _, c := range w.components {
 		built, err := b.component(ctx, c)
@@ -216,6 +197,39 @@ func (b *builder) run(ctx context.Context, w *wanted, update bool) (*bundle.Bund
 			parts = append(parts, part)
 		}
 	}
+	return b.publish(ctx, w, parts)
+}
+
+// distributions collects packages: as parts for hosts, and as layers for images.
+func (b *builder) distributions(ctx context.Context, w *wanted, update bool) ([]v1.Descriptor, map[string]osLayer,
+	error) {
+	layers := map[string]osLayer{}
+	var parts []v1.Descriptor
+	for _, d := range w.distributions {
+		got, err := b.collect(ctx, d, update)
+		if err != nil {
+			return nil, nil, fmt.Errorf("packages of %s: %w", d.name, err)
+		}
+		maps.Copy(layers, got.Layers)
+		if len(d.Hosts) > 0 {
+			part, err := packages(b.store, d, w.platform, got)
+			if err != nil {
+				return nil, nil, err
+			}
+			parts = append(parts, part)
+		}
+		for name := range d.HostImages {
+			part, err := hostImage(b.store, d, name, w.platform, got)
+			if err != nil {
+				return nil, nil, err
+			}
+			parts = append(parts, part)
+		}
+	}
+	return parts, layers, nil
+}
+
+func (b *builder) publish(ctx context.Context, w *wanted, parts []v1.Descriptor) (*bundle.Bundle, error) {
 	digest, size, err := putIndex(b.store, w, b.tools.version, parts)
 	if err != nil {
 		return nil, err

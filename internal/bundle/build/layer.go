@@ -47,15 +47,19 @@ type Layer struct {
 // putLayer stores entries, by their paths, as a layer: a tar archive, compressed with zstd. Equal entries give equal
 // digests: there are no times, no user names and no order but the one of the names.
 func putLayer(store *bundle.Store, entries map[string]entry) (Layer, error) {
+	// The best there is: a tenth less travels to each host and is decompressed as fast; to compress Kubernetes takes
+	// 8 s.
+	return putLayerAt(store, entries, zstd.SpeedBestCompression)
+}
+
+func putLayerAt(store *bundle.Store, entries map[string]entry, level zstd.EncoderLevel) (Layer, error) {
 	entries = withParents(entries)
 	r, w := io.Pipe()
 	diff := sha256.New()
 	go func() {
 		w.CloseWithError(func() error {
-			// The best there is: a tenth less travels to each host and is decompressed as fast; to compress Kubernetes
-			// takes 8 s. One goroutine, so that blocks are cut in the same places on any computer.
-			z, err := zstd.NewWriter(w, zstd.WithEncoderConcurrency(1),
-				zstd.WithEncoderLevel(zstd.SpeedBestCompression))
+			// One goroutine, so that blocks are cut in the same places on any computer.
+			z, err := zstd.NewWriter(w, zstd.WithEncoderConcurrency(1), zstd.WithEncoderLevel(level))
 			if err != nil {
 				return err
 			}

@@ -128,7 +128,7 @@ func (b *builder) ask(
 			if !slices.Contains(asked[c.name], name) {
 				continue
 			}
-			help, err := helpOf(ctx, filepath.Join(dir, filepath.Dir(p.Path), name), dir)
+			help, err := answerOf(ctx, filepath.Join(dir, filepath.Dir(p.Path), name), "--help", dir)
 			if err != nil {
 				return nil, err
 			}
@@ -176,9 +176,9 @@ func (c Component) askedPart(built record) bundle.Part {
 	return part
 }
 
-// helpOf is what a program says of its flags; etcd says some of it on standard error.
-func helpOf(ctx context.Context, program, dir string) (string, error) {
-	run := exec.CommandContext(ctx, program, "--help")
+// answerOf is what a program says to a flag; etcd says some of it on standard error.
+func answerOf(ctx context.Context, program, flag, dir string) (string, error) {
+	run := exec.CommandContext(ctx, program, flag)
 	run.Dir, run.Env = dir, []string{"HOME=" + dir, "PATH=/usr/bin:/bin", "LC_ALL=C"}
 	run.WaitDelay = time.Second
 	out, err := run.CombinedOutput()
@@ -186,7 +186,7 @@ func helpOf(ctx context.Context, program, dir string) (string, error) {
 		return "", ctx.Err()
 	}
 	if err != nil {
-		return "", fmt.Errorf("%s --help: %w: %s", filepath.Base(program), err, lastLine(out))
+		return "", fmt.Errorf("%s %s: %w: %s", filepath.Base(program), flag, err, lastLine(out))
 	}
 	return string(out), nil
 }

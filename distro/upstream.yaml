@@ -1,0 +1,82 @@
+# Where "bundle pull" gets each component, and who has to have signed it (internal/bundle/pull/source.go explains each
+# key). Versions are those of the release files. Nothing here goes into a built bundle.
+kubernetes:
+  program: kubernetes
+  files:
+  # kubernetes.io/docs/tasks/administer-cluster/verify-signed-artifacts names both identities.
+  - url: https://dl.k8s.io/release/${version}/bin/linux/${arch}/${binary}
+    checksum: ${binary}.sha256
+    cosign: {identity: krel-staging@k8s-releng-prod.iam.gserviceaccount.com, issuer: "https://accounts.google.com"}
+    binaries: [kubelet, kubeadm, kubectl, kube-proxy] # kube-proxy removes its rules when a host is reset
+  images:
+  - name: registry.k8s.io/kube-apiserver:${version}
+    cosign: &promoter {identity: krel-trust@k8s-releng-prod.iam.gserviceaccount.com, issuer: "https://accounts.google.com"}
+    asked: [usr/local/bin/kube-apiserver]
+  - name: registry.k8s.io/kube-controller-manager:${version}
+    cosign: *promoter
+    asked: [usr/local/bin/kube-controller-manager]
+  - name: registry.k8s.io/kube-scheduler:${version}
+    cosign: *promoter
+    asked: [usr/local/bin/kube-scheduler]
+  - name: registry.k8s.io/kube-proxy:${version}
+    cosign: *promoter
+etcd:
+  images:
+  # Hosts get the binaries of the image, which Kubernetes signs.
+  - name: registry.k8s.io/etcd:${number}-0
+    tag: ${version}
+    cosign: *promoter
+    binaries: [usr/local/bin/etcd, usr/local/bin/etcdctl, usr/local/bin/etcdutl]
+coredns:
+  images: [{name: "registry.k8s.io/coredns/coredns:${version}", cosign: *promoter}]
+pause:
+  images: [{name: "registry.k8s.io/pause:${version}", cosign: *promoter}]
+metrics-server:
+  images: [{name: "registry.k8s.io/metrics-server/metrics-server:${version}", cosign: *promoter}]
+containerd:
+  files:
+  # Its Makefile and .github/workflows/release.yml. The static one runs with any C library.
+  - url: https://github.com/containerd/containerd/releases/download/${version}/containerd-static-${number}-linux-${arch}.tar.gz
+    checksum: ${file}.sha256sum
+    attestation: containerd-${number}-attestation.intoto.jsonl
+    provenance:
+      identity: https://github.com/containerd/containerd/.github/workflows/release.yml@refs/tags/${version}
+      issuer: https://token.actions.githubusercontent.com
+    binaries: [bin/containerd, bin/ctr, bin/containerd-shim-runc-v2]
+runc:
+  files:
+  # Its script/release_sign.sh.
+  - url: https://github.com/opencontainers/runc/releases/download/${version}/${binary}.${arch}
+    checksum: runc.sha256sum
+    openpgp: true
+    binaries: [runc]
+crictl:
+  files:
+  # Its hack/release.sh, which signs nothing.
+  - url: https://github.com/kubernetes-sigs/cri-tools/releases/download/${version}/crictl-${version}-linux-${arch}.tar.gz
+    checksum: ${file}.sha256
+    binaries: [crictl]
+cni:
+  program: cni
+  own: [flannel]
+  files:
+  # Its .github/workflows/release.yaml, which signs nothing.
+  - url: https://github.com/containernetworking/plugins/releases/download/${version}/cni-plugins-linux-${arch}-${version}.tgz
+    checksum: ${file}.sha256
+    binaries: [bandwidth, bridge, dhcp, dummy, firewall, host-device, host-local, ipvlan, loopback, macvlan, portmap, ptp,
+      sbr, static, tap, tuning, vlan, vrf]
+flannel:
+  images:
+  # Its .github/workflows/release.yml.
+  - name: ghcr.io/flannel-io/flannel:${version}
+    provenance:
+      identity: https://github.com/flannel-io/flannel/.github/workflows/release.yml@refs/tags/${version}
+      issuer: https://token.actions.githubusercontent.com
+approver:
+  ownImage: true
+calico:
+  images:
+  - name: docker.io/calico/node:${version}
+  - name: docker.io/calico/cni:${version}
+  - name: docker.io/calico/kube-controllers:${version}
+  - name: docker.io/calico/typha:${version}

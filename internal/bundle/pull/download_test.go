@@ -1,0 +1,116 @@
+package pull
+
+import (
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	v1 "github.com/google/go-containerregistry/pkg/v1"
+
+	"github.com/kubewright/kubewright/internal/bundle"
+)
+
+const sample = "0123456789abcdefghij"
+
+func sampleDigest() v1.Hash {
+	h, _, _ := v1.SHA256(strings.NewReader(sample))
+	return h
+}
+
+// downloads gets the sample from handlers that answer in turn, the last one for good, and counts the bytes.
+func downloads(t *testing.T, store *bundle.Store, wantError string, handlers ...http.HandlerFunc) int {
+	t.Helper()
+	var asked atomic.Int64
+	s := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		handlers[min(int(asked.Add(1)), len(handlers))-1](w, r)
+	}))
+	defer s.Close()
+	c := newClient(s.Client().Transport.(*http.Transport).TLSClientConfig.RootCAs, 10*time.Second)
+	if c.pause = 0; strings.Contains(t.Name(), "Stall") {
+		c.stall = 200 * time.Millisecond
+	}
+	err := c.download(t.Context(), store, s.URL, sampleDigest())
+	if says(t, err, wantError); err == nil {
+		says(t, store.Check(sampleDigest(), int64(len(sample))), "")
+	} else if strings.Contains(err.Error(), "secret") {
+		t.Error(err)
+	}
+	return int(c.received.Load())
+}
+
+func withRanges(w http.ResponseWriter, r *http.Request) {
+	http.ServeContent(w, r, "", time.Time{}, strings.NewReader(sample))
+}
+
+func withoutRanges(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, sample) }
+
+func status(code int) http.HandlerFunc {
+	return func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(code) }
+}
+
+// cut sends some bytes and drops the connection.
+func cut(first string) http.HandlerFunc {
+	return func(w http.ResponseWriter, _ *http.Request) {
+		fmt.Fprint(w, first)
+		w.(http.Flusher).Flush()
+		panic(http.ErrAbortHandler)
+	}
+}
+
+func TestInterruptedAtAnyByte(t *testing.T) {
+	for n := range len(sample) + 1 {
+		if got := downloads(t, newStore(t), "", cut(sample[:n]), withRanges); got != len(sample) {
+			t.Errorf("cut at %d: %d bytes travelled", n, got)
+		}
+		downloads(t, newStore(t), "", cut(sample[:n]), status(429), withoutRanges)
+		store := newStore(t)
+		downloads(t, store, "next pull resumes", cut(sample[:n]), status(503))
+		if got := downloads(t, store, "", withRanges); got != len(sample)-n {
+			t.Errorf("stopped at %d: the next run got %d bytes", n, got)
+		}
+	}
+}
+
+func TestChangedAtAnyByte(t *testing.T) {
+	for n := range len(sample) + 1 {
+		wrong, store := sample[:n]+"!", newStore(t)
+		downloads(t, store, "refused", cut(wrong), withRanges)
+		downloads(t, store, "", withRanges)
+		store = newStore(t)
+		downloads(t, store, "503", cut(wrong), status(503))
+		downloads(t, store, "", withRanges)
+	}
+}
+
+func TestTriesCountWithoutProgress(t *testing.T) {
+	downloads(t, newStore(t), "", cut(sample[:1]), func(w http.ResponseWriter, r *http.Request) {
+		from := strings.Trim(r.Header.Get("Range"), "bytes=-")
+		r.Header.Set("Range", "bytes="+from+"-"+from)
+		withRanges(w, r)
+	})
+	downloads(t, newStore(t), "unexpected EOF", cut(sample[:5]))
+}
+
+func TestStall(t *testing.T) {
+	hang := func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() }
+	midway := func(w http.ResponseWriter, r *http.Request) {
+		fmt.Fprint(w, sample[:5])
+		w.(http.Flusher).Flush()
+		hang(w, r)
+	}
+	downloads(t, newStore(t), "", hang, midway, withRanges)
+	downloads(t, newStore(t), "--stall-timeout", midway)
+}
+
+func TestBadAnswers(t *testing.T) {
+	plain := httptest.NewServer(http.HandlerFunc(withRanges))
+	defer plain.Close()
+	downloads(t, newStore(t), "HTTPS to HTTP", http.RedirectHandler(plain.URL+"?secret", 302).ServeHTTP)
+	downloads(t, newStore(t), "loop", http.RedirectHandler("/?secret", 302).ServeHTTP)
+	downloads(t, newStore(t), "anonymous", status(401), withRanges)
+	downloads(t, newStore(t), "--mirror that has it", status(404), withRanges)
+}

@@ -1,0 +1,78 @@
+package pull
+
+import (
+	"archive/tar"
+	"compress/gzip"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	v1 "github.com/google/go-containerregistry/pkg/v1"
+)
+
+// maxArchive is how many bytes of an archive are read, unpacked.
+const maxArchive = 4 * maxFile
+
+// extractAll takes binaries out of stored archives that gzip compressed. Of layers, the highest that has one counts.
+func (p *puller) extractAll(ctx context.Context, of string, layers []v1.Descriptor, wanted []string, dir string) error {
+	for i := len(layers) - 1; i >= 0 && len(wanted) > 0; i-- {
+		blob, err := p.store.Blob(layers[i].Digest)
+		if err != nil {
+			return err
+		}
+		z, err := gzip.NewReader(blob)
+		if err == nil {
+			wanted, err = extract(z, wanted, dir)
+		}
+		if err := errors.Join(err, blob.Close(), ctx.Err()); err != nil {
+			return fmt.Errorf("unpacking %s: %w", of, err)
+		}
+	}
+	if len(wanted) > 0 {
+		return fmt.Errorf("%s has no %s; use \"kubewright bundle build\"", of, strings.Join(wanted, ", "))
+	}
+	return nil
+}
+
+// extract writes the wanted files of a tar archive into a directory, and returns those that it lacks. No name, link,
+// mode or owner of the archive reaches the disk.
+func extract(archive io.Reader, wanted []string, dir string) ([]string, error) {
+	wanted = slices.Clone(wanted)
+	for t := tar.NewReader(io.LimitReader(archive, maxArchive)); len(wanted) > 0; {
+		h, err := t.Next()
+		if errors.Is(err, io.EOF) {
+			break
+		}
+		if err != nil {
+			return nil, err
+		}
+		i := slices.Index(wanted, strings.TrimPrefix(path.Clean(h.Name), "/"))
+		if i < 0 {
+			continue
+		}
+		if h.Typeflag != tar.TypeReg || h.Size > maxFile {
+			return nil, fmt.Errorf("%s is no regular file of at most %d bytes", wanted[i], maxFile)
+		}
+		if err := writeBinary(dir, wanted[i], t); err != nil {
+			return nil, err
+		}
+		wanted = slices.Delete(wanted, i, i+1)
+	}
+	return wanted, nil
+}
+
+// writeBinary writes a new executable file into a directory, by the last part of its name.
+func writeBinary(dir, name string, content io.Reader) error {
+	f, err := os.OpenFile(filepath.Join(dir, path.Base(name)), os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o700)
+	if err != nil {
+		return err
+	}
+	_, err = io.Copy(f, content)
+	return errors.Join(err, f.Close())
+}

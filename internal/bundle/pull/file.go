@@ -1,0 +1,87 @@
+package pull
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path"
+	"strings"
+
+	v1 "github.com/google/go-containerregistry/pkg/v1"
+)
+
+// file downloads and verifies a file, and puts its binaries into a directory. It returns what was verified.
+func (p *puller) file(ctx context.Context, f file, dir string) (string, error) {
+	c, address := p.client, p.mirrors.file(f.URL)
+	beside, name := path.Split(address)
+	sums, err := c.document(ctx, beside+f.Checksum, "*/*")
+	if err != nil {
+		return "", err
+	}
+	digest, err := checksumOf(name, string(sums))
+	if err != nil {
+		return "", refused(beside+f.Checksum, err)
+	}
+	var signatures [][]byte
+	for _, s := range f.signatures() {
+		b, err := c.document(ctx, beside+s, "*/*")
+		if err != nil {
+			return "", unsigned(address, err)
+		}
+		signatures = append(signatures, b)
+	}
+	if err := c.download(ctx, p.store, address, digest); err != nil {
+		return "", err
+	}
+	blob, err := os.Open(p.store.BlobPath(digest))
+	if err != nil {
+		return "", err
+	}
+	defer blob.Close()
+	verified, err := p.trust.file(f, digest, io.NewSectionReader(blob, 0, maxFile), signatures)
+	if err != nil {
+		return "", refused(address, err)
+	}
+	if f.plain {
+		return verified, writeBinary(dir, f.Binaries[0], blob)
+	}
+	return verified, p.extractAll(ctx, f.URL, []v1.Descriptor{{Digest: digest}}, f.Binaries, dir)
+}
+
+// signatures are the files beside it that sign it.
+func (f file) signatures() []string {
+	switch name := path.Base(f.URL); {
+	case f.Cosign != nil:
+		return []string{name + ".sig", name + ".cert"}
+	case f.Provenance != nil:
+		return []string{f.Attestation}
+	case f.OpenPGP:
+		return []string{name + ".asc"}
+	}
+	return nil
+}
+
+// unsigned is the error for a signature that could not be downloaded.
+func unsigned(what string, err error) error {
+	if errors.Is(err, errNotFound) {
+		return fmt.Errorf("refused %s: upstream signs it, but the signature is missing: %w", what, err)
+	}
+	return err
+}
+
+// checksumOf finds the digest of a file in what sha256sum wrote, or in a text that is only the digest.
+func checksumOf(name, text string) (v1.Hash, error) {
+	if f := strings.Fields(text); len(f) == 1 {
+		text = f[0] + " " + name
+	}
+	for line := range strings.Lines(text) {
+		if f := strings.Fields(line); len(f) == 2 && path.Base(strings.TrimPrefix(f[1], "*")) == name {
+			if h, err := v1.NewHash("sha256:" + f[0]); err == nil {
+				return h, nil
+			}
+		}
+	}
+	return v1.Hash{}, fmt.Errorf("it has no SHA-256 checksum of %s", name)
+}

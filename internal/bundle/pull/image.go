@@ -1,0 +1,115 @@
+package pull
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	v1 "github.com/google/go-containerregistry/pkg/v1"
+	"github.com/google/go-containerregistry/pkg/v1/types"
+
+	"github.com/kubewright/kubewright/internal/bundle"
+	"github.com/kubewright/kubewright/internal/bundle/build"
+)
+
+// image downloads, verifies and stores an image, and puts its binaries into a directory.
+func (p *puller) image(ctx context.Context, c build.Component, i image, dir string) (d v1.Descriptor, err error) {
+	name, tag, _ := strings.Cut(i.Name, ":")
+	r := &repository{p.client, p.mirrors.repository(name)}
+	top, err := r.manifest(ctx, "manifests", cmp.Or(i.Tag, tag))
+	if err != nil {
+		return d, err
+	}
+	verified, err := p.verifyImage(ctx, r, i, top.digest)
+	if err != nil {
+		return d, err
+	}
+	m, err := r.forPlatform(ctx, top, p.assembly.Platform)
+	if err != nil {
+		return d, err
+	}
+	content, err := asOCI(m)
+	if err != nil {
+		return d, refused(i.Name, err)
+	}
+	for _, b := range append([]v1.Descriptor{m.Config}, m.Layers...) {
+		if err := r.download(ctx, p.store, r.address+"/blobs/"+b.Digest.String(), b.Digest); err != nil {
+			return d, err
+		}
+	}
+	d = v1.Descriptor{MediaType: types.OCIManifestSchema1, Platform: &p.assembly.Platform,
+		Annotations: c.About(name+"@"+top.digest.String(), verified)}
+	d.Annotations[bundle.RefNameAnnotation] = i.Name
+	d.Annotations[bundle.LicencesAnnotation] += " AND LicenseRef-those-of-its-base-image"
+	if d.Digest, d.Size, err = p.store.Put(bytes.NewReader(content)); err != nil {
+		return d, err
+	}
+	return d, p.extractAll(ctx, i.Name, m.Layers, slices.Concat(i.Binaries, i.Asked), dir)
+}
+
+// forPlatform picks a manifest of an index. Upstream's tags all name indexes, and these are what it signs.
+func (r *repository) forPlatform(ctx context.Context, index manifest, platform v1.Platform) (manifest, error) {
+	for _, d := range index.Manifests {
+		if d.Platform != nil && d.Platform.Satisfies(platform) {
+			return r.manifest(ctx, "manifests", d.Digest.String())
+		}
+	}
+	return index, fmt.Errorf("%s has no index with an image for %s; a mirror must keep upstream's index "+
+		"(skopeo copy --all --preserve-digests)", r.address, platform)
+}
+
+// verifyImage looks for one valid signature of an image's digest, and says what was verified.
+func (p *puller) verifyImage(ctx context.Context, r *repository, i image, digest v1.Hash) (string, error) {
+	what, find, by := "digests, and cosign signature", r.signatures, cmp.Or(i.Cosign, i.Provenance)
+	if by == nil {
+		return "no signature, only digests from the same registry", nil
+	}
+	if i.Cosign == nil {
+		what, find = "digests, and build provenance", r.attestations
+	}
+	layers, err := find(ctx, digest)
+	if err != nil {
+		return "", unsigned(i.Name, err)
+	}
+	name, _, _ := strings.Cut(i.Name, ":")
+	why := errors.New("upstream signs it, but the signature is missing")
+	for _, l := range layers {
+		content, _, err := r.read(ctx, "blobs", l.Digest.String())
+		switch {
+		case err != nil:
+			return "", unsigned(i.Name, err)
+		case i.Cosign != nil:
+			why = p.trust.root.Image(name, digest, content, l.Annotations, *by)
+		default:
+			why = p.trust.root.Provenance(digest, content, *by)
+		}
+		if why == nil {
+			return p.trust.logged(what, by), nil
+		}
+	}
+	return "", refused(i.Name, why)
+}
+
+// asOCI writes a manifest with OCI's media types in the place of Docker's, as readers of an OCI image layout expect.
+// Layers and configuration stay upstream's, and so does the image's ID.
+func asOCI(m manifest) ([]byte, error) {
+	oci := v1.Manifest{SchemaVersion: 2, MediaType: types.OCIManifestSchema1,
+		Config: v1.Descriptor{MediaType: types.OCIConfigJSON, Digest: m.Config.Digest, Size: m.Config.Size}}
+	for i, l := range m.Layers {
+		switch l.MediaType {
+		case types.DockerLayer:
+			l.MediaType = types.OCILayer
+		case types.OCILayer, types.OCILayerZStd, types.OCIUncompressedLayer:
+		default:
+			return nil, fmt.Errorf("a layer has the unknown type %q", l.MediaType)
+		}
+		oci.Layers = append(oci.Layers, v1.Descriptor{MediaType: l.MediaType, Digest: l.Digest, Size: l.Size,
+			Annotations: map[string]string{bundle.TitleAnnotation: fmt.Sprint("layer ", i+1)}})
+	}
+	return json.Marshal(oci)
+}

@@ -1,0 +1,66 @@
+package pull
+
+import (
+	"debug/elf"
+	"fmt"
+	"io"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	v1 "github.com/google/go-containerregistry/pkg/v1"
+
+	"github.com/kubewright/kubewright/internal/bundle/build"
+)
+
+// What a bundle says of the parts that are this program.
+const (
+	ownSource   = "kubewright"
+	ownVerified = "not downloaded, a copy of the kubewright program"
+)
+
+// ownImage stores a component's image with this program as its entrypoint.
+func (p *puller) ownImage(c build.Component, i build.ImageRecipe) (v1.Descriptor, error) {
+	files := map[string]string{}
+	if err := addLibraries(files, p.Program, ""); err != nil {
+		return v1.Descriptor{}, fmt.Errorf("finding the libraries of this program: %w; build it with CGO_ENABLED=0", err)
+	}
+	if len(files) > 0 {
+		i.Env = append(slices.Clone(i.Env), "LD_LIBRARY_PATH=/lib")
+	}
+	files[i.Entrypoint[0]] = p.Program
+	layer, err := p.assembly.Layer(files)
+	if err != nil {
+		return v1.Descriptor{}, err
+	}
+	return p.assembly.Image(c, i, layer, c.About(ownSource, ownVerified))
+}
+
+// addLibraries adds the loader of a binary, and for /lib the libraries beside that, which is in dir. "go install" links
+// with the C library where there is a C compiler.
+func addLibraries(files map[string]string, binary, dir string) error {
+	f, err := elf.Open(binary)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = f.Close() }()
+	if section := f.Section(".interp"); section != nil {
+		text, err := io.ReadAll(section.Open())
+		if err != nil {
+			return err
+		}
+		loader := strings.TrimRight(string(text), "\x00")
+		if files[loader], err = filepath.EvalSymlinks(loader); err != nil {
+			return err
+		}
+		dir = filepath.Dir(files[loader])
+	}
+	libraries, err := f.ImportedLibraries()
+	for _, l := range libraries {
+		if err == nil && files["/lib/"+l] == "" {
+			files["/lib/"+l] = filepath.Join(dir, l)
+			err = addLibraries(files, files["/lib/"+l], dir)
+		}
+	}
+	return err
+}

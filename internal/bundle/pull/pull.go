@@ -1,0 +1,265 @@
+// Package pull makes bundles out of what upstream releases: it downloads binaries and images, verifies their checksums
+// and signatures, and stores them in the form that hosts get from built bundles. It needs no compiler.
+//
+// Where things come from is data, in distro/upstream.yaml. The package knows how to download and verify, not what.
+package pull
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"os"
+	"path"
+	"path/filepath"
+	"runtime"
+	"sync"
+	"time"
+
+	v1 "github.com/google/go-containerregistry/pkg/v1"
+	"golang.org/x/sync/errgroup"
+
+	"github.com/kubewright/kubewright/internal/bundle"
+	"github.com/kubewright/kubewright/internal/bundle/build"
+)
+
+// parallel is how many files and images are downloaded at once.
+const parallel = 6
+
+// Options of a pull.
+type Options struct {
+	build.Options               // but for its Progress
+	Mirrors       []string      // ORIGIN=URL
+	CAFile        string        // of servers and proxies, besides the system's
+	TrustedRoot   string        // a file in the place of signature.PublicRoot
+	Keyring       string        // a file in the place of signature.RuncKeyring
+	PackagesFrom  string        // the version of a bundle whose packages and host images are taken
+	Stall         time.Duration // how long a server may send nothing
+	Program       string        // the file of the kubewright program
+	Status        func(Status)  // told at the start and of each finished download, one at a time; may be nil
+}
+
+// Status is how far a pull is.
+type Status struct {
+	Finished    string // empty at the start
+	Done, Total int
+	Received    func() int64 // bytes so far
+}
+
+// Result is a finished pull.
+type Result struct {
+	Bundle     *bundle.Bundle `json:"bundle"`
+	Downloaded int64          `json:"downloaded"`         // bytes, without packages
+	Replaced   string         `json:"replaced,omitempty"` // the digest of another bundle that had this version
+}
+
+// puller is one run of Pull.
+type puller struct {
+	Options
+	store    *bundle.Store
+	assembly *build.Assembly
+	trust    trust
+	mirrors  mirrors
+	client   client
+}
+
+// component is one that is pulled, with a directory for its binaries.
+type component struct {
+	build.Component
+	from source
+	dir  string
+}
+
+// task gets one file or image.
+type task struct {
+	name, component string
+	do              func(context.Context) (pulled, error)
+}
+
+// pulled is what tasks stored.
+type pulled struct {
+	parts    []v1.Descriptor
+	binaries []binary
+}
+
+// Pull makes the bundle for a version of Kubernetes. The store names it only once all of it is verified.
+func Pull(ctx context.Context, store *bundle.Store, o Options) (*Result, error) {
+	r, err := (&puller{Options: o, store: store}).run(ctx)
+	if err != nil && ctx.Err() != nil {
+		return nil, fmt.Errorf("interrupted (%w): the next pull resumes the downloads", ctx.Err())
+	}
+	return r, bundle.ExplainRoom(err, "A pull needs about 3 GB.",
+		bundle.Place{What: "the store", Dir: store.Dir(), Elsewhere: "--store"})
+}
+
+func (p *puller) run(ctx context.Context) (_ *Result, err error) {
+	if p.Stall <= 0 {
+		return nil, build.Invalid("--stall-timeout %s: expected a duration such as 30s", p.Stall)
+	}
+	if p.PackagesFrom != "" && p.UpdatePackages {
+		return nil, build.Invalid("both --packages-from and --update-packages are given: leave one out")
+	}
+	if p.trust, err = readTrust(p.Options); err != nil {
+		return nil, err
+	}
+	p.client = newClient(p.trust.cas, p.Stall)
+	defer p.client.transport.CloseIdleConnections()
+	p.Platform = runtime.GOOS + "/" + runtime.GOARCH // the bundle holds this program
+	if p.assembly, err = build.NewAssembly(ctx, p.store, p.Options.Options); err != nil {
+		return nil, err
+	}
+	defer p.assembly.Close()
+	temp, err := p.store.TempDir()
+	if err != nil {
+		return nil, err
+	}
+	defer func() { _ = os.RemoveAll(temp) }()
+	parts, err := p.parts(ctx, temp)
+	if err != nil {
+		return nil, err
+	}
+	before, _ := p.store.Find(ctx, p.assembly.Release.Kubernetes, p.Platform) // mostly there is none
+	r := &Result{Downloaded: p.client.received.Load()}
+	if r.Bundle, err = p.assembly.Publish(ctx, parts); err != nil {
+		return nil, err
+	}
+	if before != nil && before.Digest != r.Bundle.Digest {
+		r.Replaced = before.Digest
+	}
+	return r, nil
+}
+
+// parts stores all parts of the bundle.
+func (p *puller) parts(ctx context.Context, temp string) ([]v1.Descriptor, error) {
+	components, parts, err := p.choose(ctx, temp)
+	if err != nil {
+		return nil, err
+	}
+	tasks := []task{{name: "packages and host images", do: p.packages}}
+	for _, c := range components {
+		if err := os.Mkdir(c.dir, 0o700); err != nil {
+			return nil, err
+		}
+		tasks = append(tasks, p.tasks(c)...)
+	}
+	got, err := p.all(ctx, tasks)
+	if err != nil {
+		return nil, err
+	}
+	binaries := map[string][]binary{}
+	for i, t := range tasks {
+		parts = append(parts, got[i].parts...)
+		binaries[t.component] = append(binaries[t.component], got[i].binaries...)
+	}
+	for _, c := range components {
+		if list := binaries[c.Name()]; len(list) > 0 {
+			part, err := p.programs(ctx, c, list)
+			if err != nil {
+				return nil, err
+			}
+			parts = append(parts, part)
+		}
+	}
+	return parts, nil
+}
+
+// choose decides which components are pulled, and from where. Optional ones that the store's bundle has are kept.
+func (p *puller) choose(ctx context.Context, temp string) (list []component, kept []v1.Descriptor, err error) {
+	var sources map[string]source
+	if err := p.assembly.Read(sourcesFile, &sources); err != nil {
+		return nil, nil, err
+	}
+	if p.mirrors, err = parseMirrors(p.Mirrors, origins(sources)); err != nil {
+		return nil, nil, err
+	}
+	release := p.assembly.Release
+	for _, c := range p.assembly.Components {
+		s, known := sources[c.Name()]
+		if o, optional := release.Optional[c.Name()]; optional {
+			parts, err := p.reuse(ctx, release.Kubernetes, append([]string{c.Name()}, o.Distributions...))
+			if err == nil {
+				kept = append(kept, parts...)
+				continue
+			}
+		}
+		if !known {
+			return nil, nil, build.Invalid("%s cannot be pulled, and the store has no intact build of it: use "+
+				"\"kubewright bundle build --kubernetes %s --with %[1]s\"", c.Name(), release.Kubernetes)
+		}
+		if s, err = s.expanded(c, p.assembly.Platform.Architecture); err != nil {
+			return nil, nil, err
+		}
+		list = append(list, component{c, s, filepath.Join(temp, c.Name())})
+	}
+	return list, kept, nil
+}
+
+// tasks get all of a component.
+func (p *puller) tasks(c component) (list []task) {
+	add := func(name string, do func(context.Context) (pulled, error)) {
+		list = append(list, task{name, c.Name(), do})
+	}
+	for _, f := range c.from.Files {
+		add(path.Base(f.URL), func(ctx context.Context) (pulled, error) {
+			verified, err := p.file(ctx, f, c.dir)
+			if err != nil {
+				return pulled{}, err
+			}
+			return p.binaries(c, f.Binaries, f.URL, verified)
+		})
+	}
+	for _, i := range c.from.Images {
+		add(i.Name, func(ctx context.Context) (pulled, error) {
+			d, err := p.image(ctx, c.Component, i, c.dir)
+			if err != nil {
+				return pulled{}, err
+			}
+			got, err := p.binaries(c, i.Binaries, i.Name, d.Annotations[bundle.VerifiedAnnotation])
+			return pulled{[]v1.Descriptor{d}, got.binaries}, err
+		})
+	}
+	for _, name := range c.from.Own {
+		add(c.Name()+" "+name, func(context.Context) (pulled, error) {
+			return p.binaries(c, []string{name}, ownSource, name+" is "+ownVerified)
+		})
+	}
+	if c.from.OwnImage {
+		for _, i := range c.Images {
+			add(i.Name, func(context.Context) (pulled, error) {
+				d, err := p.ownImage(c.Component, i)
+				return pulled{parts: []v1.Descriptor{d}}, err
+			})
+		}
+	}
+	return list
+}
+
+// all runs tasks until one fails, and returns what they stored in their order.
+func (p *puller) all(ctx context.Context, tasks []task) ([]pulled, error) {
+	var mu sync.Mutex
+	done := 0
+	tell := func(finished string) {
+		mu.Lock()
+		defer mu.Unlock()
+		if p.Status != nil {
+			p.Status(Status{finished, done, len(tasks), p.client.received.Load})
+		}
+		done++
+	}
+	tell("")
+	got := make([]pulled, len(tasks))
+	group, ctx := errgroup.WithContext(ctx)
+	group.SetLimit(parallel)
+	for i, t := range tasks {
+		group.Go(func() (err error) {
+			if err := ctx.Err(); err != nil {
+				return err
+			}
+			if got[i], err = t.do(ctx); err != nil {
+				return fmt.Errorf("%s: %w", cmp.Or(t.component, t.name), err)
+			}
+			tell(t.name)
+			return nil
+		})
+	}
+	return got, group.Wait()
+}

@@ -1,0 +1,323 @@
+package pull
+
+import (
+	"bytes"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"net/http"
+	"os"
+	"os/exec"
+	"path"
+	"path/filepath"
+	"regexp"
+	"runtime"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/kubewright/kubewright/internal/bundle"
+	"github.com/kubewright/kubewright/internal/bundle/build"
+	"github.com/kubewright/kubewright/internal/bundle/pull/pulltest"
+)
+
+// says fails unless an error has a text, or there is none of either.
+func says(t testing.TB, err error, want string) {
+	t.Helper()
+	if (err == nil) != (want == "") || err != nil && !strings.Contains(err.Error(), want) {
+		t.Fatalf("got %v, want %q", err, want)
+	}
+}
+
+func newStore(t *testing.T) *bundle.Store {
+	t.Helper()
+	s, err := bundle.Open(t.TempDir())
+	says(t, err, "")
+	release, err := s.Add(t.Context())
+	says(t, err, "")
+	t.Cleanup(release)
+	return s
+}
+
+// serve serves a release of the real distro with scripts as binaries. It has no packages, so that apt does not run.
+func serve(t *testing.T, r build.Release) (*pulltest.Upstream, Options) {
+	t.Helper()
+	distro := t.TempDir()
+	says(t, os.CopyFS(distro, os.DirFS("../../../distro")), "")
+	edit(t, distro+"/v1.*.yaml", `(?m)^distributions:.*`, "")
+	edit(t, distro+"/*/component.yaml", `(?m)^  layers:.*`, "")
+	versions := map[string]string{"calico": r.Optional["calico"].Version.Version}
+	for name, v := range r.Components {
+		versions[name] = v.Version
+	}
+	binary := func(name string) []byte {
+		return fmt.Appendf(nil, "#!/bin/sh\necho %s \"$@\" %s %s\necho '      --of-%[1]s string   A flag.'\n", name,
+			r.Kubernetes, versions["etcd"])
+	}
+	u := pulltest.New(t, pulltest.Release{Versions: versions, Binary: binary, Image: func(name string) (any, [][]byte) {
+		const bin = "usr/local/bin/"
+		return nil, [][]byte{pulltest.Tar(binary, bin+"etcdctl", bin+"etcdutl"),
+			pulltest.Tar(binary, bin+path.Base(name))}
+	}})
+	return u, Options{Options: build.Options{Distro: distro, Kubernetes: r.Kubernetes}, Program: "/bin/true",
+		Mirrors: pulltest.Mirrors(u.URL), CAFile: u.CAFile, TrustedRoot: u.TrustedRoot, Keyring: u.Keyring,
+		Stall: time.Minute}
+}
+
+func edit(t *testing.T, pattern, old, now string) {
+	t.Helper()
+	files, _ := filepath.Glob(pattern)
+	for _, f := range files {
+		b, err := os.ReadFile(f)
+		says(t, errors.Join(err, os.WriteFile(f, regexp.MustCompile(old).ReplaceAll(b, []byte(now)), 0o600)), "")
+	}
+}
+
+func releases(t *testing.T) []build.Release {
+	t.Helper()
+	list, err := build.Releases("../../../distro")
+	says(t, err, "")
+	return list
+}
+
+func pulls(t *testing.T, s *bundle.Store, o Options, wantError string) *Result {
+	t.Helper()
+	r, err := Pull(t.Context(), s, o)
+	says(t, err, wantError)
+	return r
+}
+
+// Each release gets the images, programs and commands that its build has.
+func TestLikeBuilt(t *testing.T) {
+	for _, r := range releases(t) {
+		_, o := serve(t, r)
+		o.With, o.Platform = []string{"calico"}, "linux/"+runtime.GOARCH
+		store := newStore(t)
+		b := pulls(t, store, o, "").Bundle
+		a, err := build.NewAssembly(t.Context(), store, o.Options)
+		says(t, err, "")
+		a.Close()
+		for _, c := range a.Components {
+			for _, i := range c.Images {
+				name := i.Name + ":" + c.Expand(i.Tag)
+				if !slices.ContainsFunc(b.Parts, func(p bundle.Part) bool { return p.Name == name }) {
+					t.Errorf("%s has no image %s", b.Name(), i.Name)
+				}
+			}
+			for _, p := range c.Programs {
+				if blob, found := b.Program(p.Name); p.Host && (!found || len(blob.Commands) != len(p.Commands)) {
+					t.Errorf("%s has the program %s as %+v", b.Name(), p.Name, blob)
+				}
+			}
+		}
+		if cni, _ := b.Program("cni"); len(b.Members("cni")) != len(cni.Commands) {
+			t.Errorf("%s has only the plugins %q", b.Name(), b.Members("cni"))
+		}
+	}
+}
+
+func TestPull(t *testing.T) {
+	u, o := serve(t, releases(t)[0])
+	store, root := newStore(t), t.TempDir()
+	b := pulls(t, store, o, "").Bundle
+	for _, p := range b.Parts {
+		want, found := map[string]string{"kubernetes": pulltest.Staging + " without the transparency log",
+			"containerd": "provenance", "flannel": "provenance", "runc": "OpenPGP", "crictl": "no signature",
+			"cni": "no signature", "kubewright-approver": "not downloaded"}[p.ShortName()]
+		if !found {
+			want = pulltest.Promoter + " with its transparency log entry, against --trusted-root"
+		}
+		if !strings.Contains(p.Verified, want) || strings.Contains(string(p.Blobs[0].MediaType), "docker") {
+			t.Errorf("%s: verified %q, want %q; a layer is %s", p.Name, p.Verified, want, p.Blobs[0].MediaType)
+		}
+	}
+	if s, _ := b.Settings("kubernetes"); s == nil || !s.Partial || len(s.Flags) != 5 ||
+		s.Flags["kube-scheduler"]["of-kube-scheduler"].Type != "string" {
+		t.Errorf("the settings are %+v", s)
+	}
+	says(t, store.Unpack(t.Context(), b, bundle.Programs, root), "")
+	for command, want := range map[string]string{
+		"usr/local/bin/kubelet 'a  b'": "kubelet a  b", "usr/local/bin/kubernetes kube-proxy -x": "kube-proxy -x",
+		"usr/local/bin/kube-apiserver": "kube-apiserver is not among", "opt/cni/bin/cni bridge": "bridge v",
+		"usr/local/bin/etcdutl": "etcdutl",
+	} {
+		if out, _ := exec.Command("sh", "-c", root+"/"+command).CombinedOutput(); !bytes.HasPrefix(out, []byte(want)) {
+			t.Errorf("%s says %s", command, out)
+		}
+	}
+
+	// A second pull repairs the store, and downloads no binary again.
+	pause, _ := b.Image("pause")
+	says(t, os.WriteFile(store.BlobPath(pause.Blobs[1].Digest), []byte("damaged"), 0o600), "")
+	u.Set(changing(`(kubelet|gz)$`, missing))
+	if r := pulls(t, store, o, ""); r.Bundle.Digest != b.Digest || r.Replaced != "" {
+		t.Errorf("the second pull gives another bundle")
+	}
+	if v, err := store.Verify(t.Context(), nil); err != nil || len(v.Faults) > 0 {
+		t.Errorf("%v, %v", v, err)
+	}
+
+	o.Program = "/bin/false"
+	r := pulls(t, store, o, "")
+	before, _ := b.Program("cni")
+	if now, _ := r.Bundle.Program("cni"); now.Content == before.Content || r.Replaced != b.Digest {
+		t.Error("another member is not another program and bundle")
+	}
+}
+
+// changing changes what is served at the paths that match.
+func changing(pattern string, change func([]byte) []byte) pulltest.Change {
+	paths := regexp.MustCompile(pattern)
+	return func(_ http.ResponseWriter, r *http.Request, content []byte) []byte {
+		if content != nil && paths.MatchString(r.URL.Path) {
+			return change(slices.Clone(content))
+		}
+		return content
+	}
+}
+
+func missing([]byte) []byte { return nil }
+
+func flipped(b []byte) []byte { b[len(b)/2] ^= 1; return b }
+
+// replaced serves other content for a file, with a checksum that fits, and signed by Kubernetes if s is not nil.
+func replaced(pattern, content string, s *pulltest.Sigstore) pulltest.Change {
+	paths, sum := regexp.MustCompile(pattern), fmt.Appendf(nil, "%x", sha256.Sum256([]byte(content)))
+	files := map[string][]byte{"": []byte(content), ".gz": []byte(content), "." + runtime.GOARCH: []byte(content),
+		".sha256": sum, ".sha256sum": sum}
+	if s != nil {
+		files[".sig"], files[".cert"] = s.Blob(pulltest.Staging, []byte(content))
+	}
+	return func(_ http.ResponseWriter, r *http.Request, content []byte) []byte {
+		if other := files[path.Ext(r.URL.Path)]; other != nil && paths.MatchString(r.URL.Path) {
+			return other
+		}
+		return content
+	}
+}
+
+func TestRefusals(t *testing.T) {
+	u, o := serve(t, releases(t)[0])
+	stranger := pulltest.NewSigstore()
+	const noSignature = "the signature is missing"
+	for name, c := range map[string]struct {
+		change pulltest.Change
+		want   string
+	}{
+		"changed binary":   {changing(`/kubelet$`, flipped), "its digest is"},
+		"changed archive":  {changing(`\.tgz$`, flipped), "its digest is"},
+		"changed manifest": {changing(`pause/manifests/sha256:`, flipped), "its digest is"},
+		"changed index": {changing(`etcd/manifests/v`, func(b []byte) []byte { return append(b, ' ') }),
+			noSignature},
+		"changed layer": {changing(`pause/blobs/`, func(b []byte) []byte {
+			return bytes.Replace(b, []byte{0x1f, 0x8b}, []byte{0x1f, 0}, 1)
+		}), "its digest is"},
+		"changed signature": {changing(`pause/manifests/.*sig`, func(b []byte) []byte {
+			return bytes.ReplaceAll(b, []byte(`logIndex\":7`), []byte(`logIndex\":8`))
+		}), "transparency log entry"},
+		"no checksum": {changing(`\.tgz\.sha256`, missing), "404"},
+		"a login page": {changing(`\.tgz\.sha256`, func([]byte) []byte { return []byte("<html>") }),
+			"no SHA-256"},
+		"no signature":       {changing(`kubectl\.sig`, missing), noSignature},
+		"no image signature": {changing(`coredns/.*\.sig`, missing), noSignature},
+		"no attestation":     {changing(`jsonl`, missing), noSignature},
+		"no referrers":       {changing(`flannel/manifests/sha256-`, missing), noSignature},
+		"no OpenPGP":         {changing(`\.asc`, missing), noSignature},
+		"other kubelet":      {replaced(`/kubelet`, "x", nil), "does not match"},
+		"other runc":         {replaced(`/runc\.`, "x", nil), "keyring does not verify"},
+		"other containerd":   {replaced(`containerd-static`, "x", nil), "of other content"},
+		"other CA":           {replaced(`/kubelet`, "x", &stranger), "--trusted-root"},
+		"older kubelet":      {replaced(`/kubelet`, "#!/bin/sh\necho Kubernetes v1.30.0", &u.Sigstore), "v1.30.0"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			store := newStore(t)
+			u.Set(c.change)
+			pulls(t, store, o, c.want)
+			if list, err := store.List(t.Context()); err != nil || len(list) > 0 {
+				t.Errorf("the store has %v, %v", list, err)
+			}
+			if name == "changed layer" || name == "other kubelet" { // refused before and after it is stored
+				u.Set(nil)
+				pulls(t, store, o, "")
+			}
+		})
+	}
+	edit(t, o.Distro+"/upstream.yaml", `flannel-io/flannel/\.github`, "other/flannel/.github")
+	pulls(t, newStore(t), o, "is signed by")
+}
+
+func TestOptions(t *testing.T) {
+	_, good := serve(t, releases(t)[0])
+	for want, change := range map[string]func(*Options){
+		"with --ca-file":               func(o *Options) { o.CAFile = "" },
+		"--trusted-root names another": func(o *Options) { o.TrustedRoot = "" },
+		"--keyring names another":      func(o *Options) { o.Keyring = "" },
+		"certificates in PEM":          func(o *Options) { o.CAFile = o.TrustedRoot },
+		"has no keys":                  func(o *Options) { o.Keyring = o.CAFile },
+		"is invalid":                   func(o *Options) { o.TrustedRoot = o.CAFile },
+		"--stall-timeout":              func(o *Options) { o.Stall = 0 },
+		"does not hold":                func(o *Options) { o.PackagesFrom = "v1.2.3" },
+	} {
+		o := good
+		change(&o)
+		pulls(t, newStore(t), o, want)
+	}
+}
+
+func TestMirrors(t *testing.T) {
+	for _, list := range []string{"b=https://m", "a", "a=m", "a=ftp://m", "a=https://u:secret@m", "a=https://m?secret",
+		"https://u:secret@m", "a=https://m a=https://n"} {
+		_, err := parseMirrors(strings.Fields(list), []string{"a"})
+		if !errors.As(err, &build.InvalidError{}) || strings.Contains(err.Error(), "secret") {
+			t.Errorf("%s: %v", list, err)
+		}
+	}
+	m, err := parseMirrors([]string{"a=http://m:1/"}, []string{"a"})
+	says(t, err, "")
+	for got, want := range map[string]string{
+		m.file("https://a/f"): "http://m:1/f", m.file("https://b/f"): "https://b/f",
+		m.repository("a/r"): "http://m:1/v2/r", m.repository("docker.io/c/n"): "https://registry-1.docker.io/v2/c/n",
+	} {
+		if got != want {
+			t.Errorf("got %s, want %s", got, want)
+		}
+	}
+}
+
+// An optional component without a source is kept if the store's bundle has it, and refused otherwise.
+func TestOptional(t *testing.T) {
+	_, o := serve(t, releases(t)[0])
+	store := newStore(t)
+	o.With = []string{"calico"}
+	pulls(t, store, o, "")
+	edit(t, o.Distro+"/upstream.yaml", `(?m)^calico:`, "other:")
+	pulls(t, newStore(t), o, "calico cannot be pulled")
+	o.With = nil
+	node, kept := pulls(t, store, o, "").Bundle.Image("calico/node")
+	if !kept {
+		t.Fatal("Calico is lost")
+	}
+	says(t, os.Remove(store.BlobPath(node.Blobs[1].Digest)), "")
+	pulls(t, store, o, "no intact build")
+	o.Without = []string{"calico"}
+	if _, kept := pulls(t, store, o, "").Bundle.Image("calico/node"); kept {
+		t.Error("Calico stays")
+	}
+}
+
+// A program that is linked with the C library runs in its image.
+func TestOwnImageHasLibraries(t *testing.T) {
+	if os.Geteuid() != 0 {
+		t.Skip("chroot needs root")
+	}
+	_, o := serve(t, releases(t)[0])
+	store, root := newStore(t), t.TempDir()
+	image, _ := pulls(t, store, o, "").Bundle.Image("kubewright-approver")
+	image.Kind = bundle.Programs
+	says(t, store.Unpack(t.Context(), &bundle.Bundle{Parts: []bundle.Part{image}}, bundle.Programs, root), "")
+	cmd := exec.Command("/kubewright-approver")
+	cmd.Env, cmd.SysProcAttr = []string{"LD_LIBRARY_PATH=/lib"}, &syscall.SysProcAttr{Chroot: root}
+	says(t, cmd.Run(), "")
+}

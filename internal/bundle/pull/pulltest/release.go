@@ -1,0 +1,186 @@
+package pulltest
+
+import (
+	"archive/tar"
+	"bytes"
+	"fmt"
+	"path"
+	"runtime"
+	"strings"
+
+	"github.com/ProtonMail/go-crypto/openpgp"
+	"github.com/ProtonMail/go-crypto/openpgp/armor"
+	"github.com/ProtonMail/go-crypto/openpgp/clearsign"
+	"github.com/ProtonMail/go-crypto/openpgp/packet"
+	"github.com/google/go-containerregistry/pkg/v1/types"
+	"github.com/klauspost/compress/gzip"
+)
+
+// Who signs the binaries of Kubernetes, and the images of registry.k8s.io.
+const (
+	Staging  = "krel-staging@k8s-releng-prod.iam.gserviceaccount.com"
+	Promoter = "krel-trust@k8s-releng-prod.iam.gserviceaccount.com"
+)
+
+// Release is the content that is served.
+type Release struct {
+	Versions map[string]string // by component; there are no images of others
+	Binary   func(name string) []byte
+	// Image gives the "config" of a repository's image, and its layers as tar archives.
+	Image func(repository string) (config any, layers [][]byte)
+}
+
+// Tar is an archive of binaries, by their paths.
+func Tar(binary func(name string) []byte, paths ...string) []byte {
+	var b bytes.Buffer
+	w := tar.NewWriter(&b)
+	for _, p := range paths {
+		content := binary(path.Base(p))
+		check(w.WriteHeader(&tar.Header{Name: p, Mode: 0o755, Size: int64(len(content))}))
+		must(w.Write(content))
+	}
+	check(w.Close())
+	return b.Bytes()
+}
+
+func gzipped(content []byte) []byte {
+	var b bytes.Buffer
+	w := must(gzip.NewWriterLevel(&b, gzip.BestSpeed))
+	must(w.Write(content))
+	check(w.Close())
+	return b.Bytes()
+}
+
+func workflow(repository, tag string) string {
+	return "https://github.com/" + repository + "/.github/workflows/release.yml@refs/tags/" + tag
+}
+
+// addFiles adds those of dl.k8s.io and GitHub, and returns runc's keyring.
+func (u *Upstream) addFiles(r Release) []byte {
+	const arch = runtime.GOARCH
+	c := u.content
+	for _, name := range []string{"kubelet", "kubeadm", "kubectl", "kube-proxy"} {
+		f := "/dl.k8s.io/release/" + r.Versions["kubernetes"] + "/bin/linux/" + arch + "/" + name
+		c[f] = r.Binary(name)
+		c[f+".sha256"] = []byte(hexSum(c[f]))
+		c[f+".sig"], c[f+".cert"] = u.Blob(Staging, c[f])
+	}
+	assets := func(repository, tag string) string {
+		return "/github.com/" + repository + "/releases/download/" + tag + "/"
+	}
+	sum := func(f string) []byte { return fmt.Appendf(nil, "%s  %s\n", hexSum(c[f]), path.Base(f)) }
+
+	v := r.Versions["containerd"]
+	f := assets("containerd/containerd", v) + "containerd-static-" + v[1:] + "-linux-" + arch + ".tar.gz"
+	c[f] = gzipped(Tar(r.Binary, "bin/containerd-shim-runc-v2", "bin/containerd", "bin/ctr"))
+	c[f+".sha256sum"] = sum(f)
+	c[path.Dir(f)+"/containerd-"+v[1:]+"-attestation.intoto.jsonl"] = append(
+		u.Provenance(workflow("containerd/containerd", v), c[f]), '\n')
+
+	v = r.Versions["crictl"]
+	f = assets("kubernetes-sigs/cri-tools", v) + "crictl-" + v + "-linux-" + arch + ".tar.gz"
+	c[f] = gzipped(Tar(r.Binary, "crictl"))
+	c[f+".sha256"] = []byte(hexSum(c[f]) + "\n")
+
+	v = r.Versions["cni"]
+	f = assets("containernetworking/plugins", v) + "cni-plugins-linux-" + arch + "-" + v + ".tgz"
+	c[f] = gzipped(Tar(r.Binary, strings.Fields(`./bandwidth ./bridge ./dhcp ./dummy ./firewall ./host-device ./vrf
+		./host-local ./ipvlan ./loopback ./macvlan ./portmap ./ptp ./sbr ./static ./tap ./tuning ./vlan`)...))
+	c[f+".sha256"] = sum(f)
+
+	f = assets("opencontainers/runc", r.Versions["runc"]) + "runc." + arch
+	c[f] = r.Binary("runc")
+	var signature, sums bytes.Buffer
+	key := must(openpgp.NewEntity("test", "", "", &packet.Config{Algorithm: packet.PubKeyAlgoEdDSA}))
+	check(openpgp.ArmoredDetachSign(&signature, key, bytes.NewReader(c[f]), nil))
+	w := must(clearsign.Encode(&sums, key.PrivateKey, nil))
+	fmt.Fprintf(w, "%s%s", sum("runc.tar.xz"), sum(f))
+	check(w.Close())
+	c[f+".asc"], c[path.Dir(f)+"/runc.sha256sum"] = signature.Bytes(), sums.Bytes()
+	return Keyring(key)
+}
+
+// Keyring is a public key as runc.keyring has it.
+func Keyring(key *openpgp.Entity) []byte {
+	b := bytes.NewBufferString("pub   ed25519\n\n")
+	w := must(armor.Encode(b, openpgp.PublicKeyType, nil))
+	check(key.Serialize(w))
+	check(w.Close())
+	return b.Bytes()
+}
+
+func (u *Upstream) addImages(r Release) {
+	const k8s, calico = "registry.k8s.io/", "docker.io/calico/"
+	for component, names := range map[string][]string{
+		"kubernetes": {k8s + "kube-apiserver", k8s + "kube-controller-manager", k8s + "kube-scheduler",
+			k8s + "kube-proxy"},
+		"etcd": {k8s + "etcd"}, "coredns": {k8s + "coredns/coredns"}, "pause": {k8s + "pause"},
+		"metrics-server": {k8s + "metrics-server/metrics-server"}, "flannel": {"ghcr.io/flannel-io/flannel"},
+		"calico": {calico + "node", calico + "cni", calico + "kube-controllers", calico + "typha"},
+	} {
+		for _, name := range names {
+			if tag := r.Versions[component]; tag != "" {
+				u.addImage(r, repository{u.content, name}, tag)
+			}
+		}
+	}
+}
+
+// repository adds to the content of a registry.
+type repository struct {
+	content map[string][]byte
+	name    string
+}
+
+func (r repository) put(kind string, t types.MediaType, content []byte, tags ...string) object {
+	digest := "sha256:" + hexSum(content)
+	for _, reference := range append(tags, digest) {
+		r.content["/v2/"+r.name+"/"+kind+"/"+reference] = content
+	}
+	return object{"mediaType": t, "digest": digest, "size": len(content)}
+}
+
+func (r repository) manifest(t types.MediaType, m object, tags ...string) object {
+	m["schemaVersion"], m["mediaType"] = 2, t
+	return r.put("manifests", t, text(m), tags...)
+}
+
+// addImage adds an index for several platforms: with OCI's types and provenance on ghcr.io, else with Docker's.
+func (u *Upstream) addImage(release Release, r repository, tag string) {
+	t := []types.MediaType{types.DockerLayer, types.DockerConfigJSON, types.DockerManifestSchema2,
+		types.DockerManifestList}
+	origin, project, _ := strings.Cut(r.name, "/")
+	if origin == "ghcr.io" {
+		t = []types.MediaType{types.OCILayer, types.OCIConfigJSON, types.OCIManifestSchema1, types.OCIImageIndex}
+	}
+	config, archives := release.Image(r.name)
+	var layers, ids []any
+	for _, a := range archives {
+		layers, ids = append(layers, r.put("blobs", t[0], gzipped(a))), append(ids, "sha256:"+hexSum(a))
+	}
+	ours := r.manifest(t[2], object{"layers": layers, "config": r.put("blobs", t[1], text(object{"os": "linux",
+		"architecture": runtime.GOARCH, "config": config, "rootfs": object{"type": "layers", "diff_ids": ids}}))})
+	ours["platform"] = object{"os": "linux", "architecture": runtime.GOARCH}
+	other := func(os, arch string) object {
+		return object{"mediaType": t[2], "digest": "sha256:" + hexSum([]byte(os)), "size": 1,
+			"platform": object{"os": os, "architecture": arch}}
+	}
+	index := object{"manifests": []object{other("windows", runtime.GOARCH), other("linux", "s390x"), ours,
+		other("unknown", "unknown")}}
+	subject := r.manifest(t[3], index, tag)
+	sum, empty := hexSum(text(index)), r.put("blobs", types.OCIConfigJSON, []byte("{}"))
+	switch origin {
+	case "ghcr.io":
+		d := r.manifest(t[2], object{"artifactType": bundleType, "subject": subject, "config": empty,
+			"layers": []object{r.put("blobs", bundleType, u.Provenance(workflow(project, tag), text(index)))}})
+		r.manifest(t[3], object{"manifests": []object{d}}, "sha256-"+sum)
+	case "registry.k8s.io": // it is signed in a staging registry first
+		var signatures []object
+		for _, by := range []string{Staging, Promoter} {
+			payload, annotations := u.Image(by, r.name, "sha256:"+sum)
+			d := r.put("blobs", "application/vnd.dev.cosign.simplesigning.v1+json", payload)
+			d["annotations"], signatures = annotations, append(signatures, d)
+		}
+		r.manifest(types.OCIManifestSchema1, object{"config": empty, "layers": signatures}, "sha256-"+sum+".sig")
+	}
+}

@@ -1,0 +1,142 @@
+// Package pulltest is upstream for tests: local servers with its URLs, redirects, tokens and formats, and new keys. It
+// does not read distro/upstream.yaml, so that a mistake there shows.
+package pulltest
+
+import (
+	"bytes"
+	"crypto/tls"
+	"encoding/json"
+	"fmt"
+	"io"
+	"log"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+)
+
+// ProxiedHost is a name of the server that only its Proxy knows.
+const ProxiedHost = "mirror.test"
+
+// Upstream serves files as /ORIGIN/PATH, and repositories as /v2/ORIGIN/NAME.
+type Upstream struct {
+	Sigstore
+	URL                          string
+	CAFile, TrustedRoot, Keyring string // files
+
+	content map[string][]byte // by path
+	objects string            // the URL of the server that downloads are redirected to
+	mu      sync.Mutex
+	change  Change
+}
+
+// Change gives what is served in the place of some content; nil is not found. It may write to w and abort.
+type Change func(w http.ResponseWriter, r *http.Request, content []byte) []byte
+
+// New serves a release until the test ends.
+func New(t testing.TB, r Release) *Upstream {
+	key, dir := newKey(), t.TempDir()
+	cert := selfSigned(key).Raw
+	write := func(name string, content []byte) string {
+		check(os.WriteFile(filepath.Join(dir, name), content, 0o600))
+		return filepath.Join(dir, name)
+	}
+	start := func(h http.HandlerFunc) string {
+		s := httptest.NewUnstartedServer(h)
+		s.TLS = &tls.Config{Certificates: []tls.Certificate{{Certificate: [][]byte{cert}, PrivateKey: key}}}
+		s.Config.ErrorLog = log.New(io.Discard, "", 0)
+		s.StartTLS()
+		t.Cleanup(s.Close)
+		return s.URL
+	}
+	u := &Upstream{Sigstore: NewSigstore(), content: map[string][]byte{}, CAFile: write("ca.pem", inPEM(cert))}
+	u.TrustedRoot, u.Keyring = write("root.json", u.Root()), write("keyring", u.addFiles(r))
+	u.addImages(r)
+	u.objects = start(func(w http.ResponseWriter, r *http.Request) {
+		if r.Header.Get("Authorization") != "" {
+			http.Error(w, "only one auth mechanism allowed", http.StatusBadRequest)
+			return
+		}
+		u.serve(w, r)
+	})
+	u.URL = start(u.front)
+	return u
+}
+
+// Mirrors are the values of --mirror for all origins, given a URL of the server.
+func Mirrors(url string) (list []string) {
+	for _, origin := range []string{"dl.k8s.io", "github.com", "registry.k8s.io", "ghcr.io", "docker.io"} {
+		list = append(list, origin+"="+url+"/"+origin)
+	}
+	return list
+}
+
+// Set has all answers changed from now on, or none.
+func (u *Upstream) Set(c Change) {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	u.change = c
+}
+
+var withToken = regexp.MustCompile(`^/v2/((?:ghcr|docker)\.io/.*)/(manifests|blobs|referrers)/`)
+
+func (u *Upstream) front(w http.ResponseWriter, r *http.Request) {
+	switch m := withToken.FindStringSubmatch(r.URL.Path); {
+	case r.URL.Path == "/token":
+		_, _ = w.Write(text(object{"token": r.FormValue("scope")}))
+	case m != nil && r.Header.Get("Authorization") != "Bearer repository:"+m[1]+":pull":
+		w.Header().Set("WWW-Authenticate",
+			fmt.Sprintf(`Bearer realm="https://%s/token",service="test",scope="repository:%s:pull"`, r.Host, m[1]))
+		w.WriteHeader(http.StatusUnauthorized)
+	case m != nil && m[2] != "blobs":
+		u.serve(w, r)
+	default:
+		http.Redirect(w, r, u.objects+r.URL.Path+"?signature=secret", http.StatusTemporaryRedirect)
+	}
+}
+
+func (u *Upstream) serve(w http.ResponseWriter, r *http.Request) {
+	u.mu.Lock()
+	content, change := u.content[r.URL.Path], u.change
+	u.mu.Unlock()
+	var m struct{ MediaType string }
+	if strings.Contains(r.URL.Path, "/manifests/") && json.Unmarshal(content, &m) == nil {
+		w.Header().Set("Content-Type", m.MediaType)
+		w.Header().Set("Docker-Content-Digest", "sha256:"+hexSum(content))
+	}
+	if change != nil {
+		content = change(w, r, content)
+	}
+	if content == nil || !strings.Contains(r.Header.Get("Accept"), m.MediaType) {
+		http.NotFound(w, r)
+		return
+	}
+	http.ServeContent(w, r, "", time.Time{}, bytes.NewReader(content))
+}
+
+// Proxy starts a proxy that leads to ProxiedHost and nowhere else, and returns its URL.
+func (u *Upstream) Proxy(t testing.TB) string {
+	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.Method != http.MethodConnect || r.Host != ProxiedHost+":443" {
+			t.Errorf("the proxy was asked for %s", r.Host)
+			w.WriteHeader(http.StatusForbidden)
+			return
+		}
+		to := must(net.Dial("tcp", strings.TrimPrefix(u.URL, "https://")))
+		from, _, err := http.NewResponseController(w).Hijack()
+		check(err)
+		fmt.Fprint(from, "HTTP/1.1 200 OK\r\n\r\n")
+		var both sync.WaitGroup
+		both.Go(func() { _, _ = io.Copy(to, from); to.Close() })
+		both.Go(func() { _, _ = io.Copy(from, to); from.Close() })
+		both.Wait()
+	}))
+	t.Cleanup(s.Close)
+	return s.URL
+}

@@ -1,0 +1,144 @@
+package pulltest
+
+import (
+	"crypto/ecdsa"
+	"crypto/elliptic"
+	"crypto/rand"
+	"crypto/sha256"
+	"crypto/x509"
+	"crypto/x509/pkix"
+	"encoding/asn1"
+	"encoding/base64"
+	"encoding/json"
+	"encoding/pem"
+	"fmt"
+	"net"
+	"net/url"
+	"strings"
+	"time"
+)
+
+// OIDC issuers of upstream's signers.
+const (
+	Google = "https://accounts.google.com"
+	GitHub = "https://token.actions.githubusercontent.com"
+)
+
+// must is for what does not fail in memory.
+func must[T any](v T, err error) T {
+	check(err)
+	return v
+}
+
+func check(err error) {
+	if err != nil {
+		panic(err)
+	}
+}
+
+type object = map[string]any
+
+// text has its keys sorted and no spaces, as canonical JSON does.
+func text(o object) []byte { return must(json.Marshal(o)) }
+
+func hexSum(b []byte) string { return fmt.Sprintf("%x", sha256.Sum256(b)) }
+
+func newKey() *ecdsa.PrivateKey { return must(ecdsa.GenerateKey(elliptic.P256(), rand.Reader)) }
+
+func sign(key *ecdsa.PrivateKey, content []byte) []byte {
+	sum := sha256.Sum256(content)
+	return must(ecdsa.SignASN1(rand.Reader, key, sum[:]))
+}
+
+func inPEM(der []byte) []byte { return pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}) }
+
+// selfSigned makes a CA, which is also the certificate of some servers.
+func selfSigned(key *ecdsa.PrivateKey) *x509.Certificate {
+	c := &x509.Certificate{Subject: pkix.Name{CommonName: "test"}, IsCA: true, BasicConstraintsValid: true,
+		NotBefore: time.Now().AddDate(-1, 0, 0), NotAfter: time.Now().AddDate(1, 0, 0),
+		DNSNames: []string{ProxiedHost}, IPAddresses: []net.IP{net.IPv4(127, 0, 0, 1)}}
+	return must(x509.ParseCertificate(must(x509.CreateCertificate(rand.Reader, c, c, key.Public(), key))))
+}
+
+// Sigstore is a CA and a transparency log with new keys. Its certificates lasted ten minutes, a day ago.
+type Sigstore struct {
+	Log *ecdsa.PrivateKey
+	// Delay is how long after the issue of its certificate a signature is logged.
+	Delay time.Duration
+
+	key *ecdsa.PrivateKey
+	ca  *x509.Certificate
+	at  time.Time
+}
+
+// NewSigstore makes one.
+func NewSigstore() Sigstore {
+	key := newKey()
+	return Sigstore{Log: newKey(), key: key, ca: selfSigned(key), at: time.Now().AddDate(0, 0, -1)}
+}
+
+func (s Sigstore) logKey() []byte { return must(x509.MarshalPKIXPublicKey(s.Log.Public())) }
+
+// Root is its trusted_root.json.
+func (s Sigstore) Root() []byte {
+	return text(object{"tlogs": []object{{"publicKey": object{"rawBytes": s.logKey()}}},
+		"certificateAuthorities": []object{{"certChain": object{"certificates": []object{{"rawBytes": s.ca.Raw}}}}}})
+}
+
+// sign signs with a new key for an email address of Google's, or a workflow of GitHub's.
+func (s Sigstore) sign(identity string, content []byte) (signature, certificate []byte) {
+	key, issuer := newKey(), Google
+	c := &x509.Certificate{NotBefore: s.at, NotAfter: s.at.Add(10 * time.Minute), EmailAddresses: []string{identity},
+		KeyUsage: x509.KeyUsageDigitalSignature, ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageCodeSigning}}
+	if strings.HasPrefix(identity, "https://") {
+		c.EmailAddresses, c.URIs, issuer = nil, []*url.URL{must(url.Parse(identity))}, GitHub
+	}
+	c.ExtraExtensions = []pkix.Extension{{Id: asn1.ObjectIdentifier{1, 3, 6, 1, 4, 1, 57264, 1, 8},
+		Value: must(asn1.MarshalWithParams(issuer, "utf8"))}}
+	return sign(key, content), must(x509.CreateCertificate(rand.Reader, c, s.ca, key.Public(), s.key))
+}
+
+func (s Sigstore) log(kind string, spec object) (entry object, timestamp []byte) {
+	entry = object{"body": text(object{"apiVersion": "0.0.1", "kind": kind, "spec": spec}), "logIndex": 7,
+		"integratedTime": s.at.Add(s.Delay).Unix(), "logID": hexSum(s.logKey())}
+	return entry, sign(s.Log, text(entry))
+}
+
+// Blob gives FILE.sig and FILE.cert.
+func (s Sigstore) Blob(identity string, content []byte) (signature, certificate []byte) {
+	signature, certificate = s.sign(identity, content)
+	return base64.StdEncoding.AppendEncode(nil, signature), base64.StdEncoding.AppendEncode(nil, inPEM(certificate))
+}
+
+// Image gives the layer that cosign pushes for an image.
+func (s Sigstore) Image(identity, name, digest string) (payload []byte, annotations map[string]string) {
+	payload = text(object{"optional": nil, "critical": object{"identity": object{"docker-reference": name},
+		"image": object{"docker-manifest-digest": digest}, "type": "cosign container image signature"}})
+	signature, certificate := s.sign(identity, payload)
+	entry, timestamp := s.log("hashedrekord", object{
+		"data":      object{"hash": object{"algorithm": "sha256", "value": hexSum(payload)}},
+		"signature": object{"content": signature, "publicKey": object{"content": inPEM(certificate)}}})
+	return payload, map[string]string{
+		"dev.cosignproject.cosign/signature": base64.StdEncoding.EncodeToString(signature),
+		"dev.sigstore.cosign/certificate":    string(inPEM(certificate)),
+		"dev.sigstore.cosign/bundle":         string(text(object{"SignedEntryTimestamp": timestamp, "Payload": entry})),
+	}
+}
+
+const bundleType = "application/vnd.dev.sigstore.bundle.v0.3+json"
+
+// Provenance gives the Sigstore bundle that GitHub Actions attest.
+func (s Sigstore) Provenance(identity string, content []byte) []byte {
+	statement := text(object{"predicateType": "https://slsa.dev/provenance/v1", "subject": []object{
+		{"digest": object{"sha256": hexSum([]byte("arm64"))}}, {"digest": object{"sha256": hexSum(content)}}}})
+	signature, certificate := s.sign(identity,
+		fmt.Appendf(nil, "DSSEv1 28 application/vnd.in-toto+json %d %s", len(statement), statement))
+	entry, timestamp := s.log("dsse", object{
+		"signatures": []object{{"signature": signature, "verifier": inPEM(certificate)}}})
+	return text(object{"mediaType": bundleType,
+		"dsseEnvelope": object{"payload": statement, "payloadType": "application/vnd.in-toto+json",
+			"signatures": []object{{"sig": signature}}},
+		"verificationMaterial": object{"certificate": object{"rawBytes": certificate}, "tlogEntries": []object{{
+			"logIndex": "7", "integratedTime": fmt.Sprint(entry["integratedTime"]), "canonicalizedBody": entry["body"],
+			"inclusionPromise": object{"signedEntryTimestamp": timestamp}}}}})
+}

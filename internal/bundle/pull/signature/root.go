@@ -1,0 +1,131 @@
+// Package signature verifies the signatures that upstream's releases have: Sigstore's keyless ones, and OpenPGP's. It
+// does no I/O and knows nothing of where they come from.
+//
+// Of Sigstore it checks the certificate's chain, identity and issuer, the signature, and Rekor's signed entry timestamp
+// where the format has one. It checks no inclusion proofs and no signed certificate timestamps.
+package signature
+
+import (
+	"crypto/ecdsa"
+	"crypto/x509"
+	_ "embed"
+	"encoding/asn1"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+)
+
+// PublicRoot is the trusted root of Sigstore's public instance, from github.com/sigstore/sigstore-go v1.3.0.
+//
+//go:embed trusted_root.json
+var PublicRoot string
+
+// Root is what a trusted_root.json of Sigstore says of CAs (Fulcio) and transparency logs (Rekor).
+type Root struct {
+	CertificateAuthorities []struct {
+		CertChain chain
+		ValidFor  period
+	}
+	Tlogs []struct {
+		PublicKey struct {
+			RawBytes []byte
+			ValidFor period
+		}
+	}
+}
+
+// chain begins with the lowest certificate.
+type chain struct{ Certificates []der }
+
+type der struct{ RawBytes []byte }
+
+type period struct{ Start, End time.Time }
+
+func (p period) has(t time.Time) bool {
+	return !t.Before(p.Start) && (p.End.IsZero() || !t.After(p.End))
+}
+
+// ParseRoot reads a trusted_root.json.
+func ParseRoot(text string) (*Root, error) {
+	var r Root
+	if err := json.Unmarshal([]byte(text), &r); err != nil {
+		return nil, err
+	}
+	if len(r.CertificateAuthorities) == 0 || len(r.Tlogs) == 0 {
+		return nil, errors.New("it names no CA or no transparency log")
+	}
+	return &r, nil
+}
+
+// Signer is who has to have signed.
+type Signer struct {
+	Identity string `json:"identity"` // an email address, or the URL of a workflow
+	Issuer   string `json:"issuer"`   // of its OIDC token
+}
+
+// signed is a signature of a SHA-256 digest, with the certificate of its key.
+type signed struct{ digest, signature, certificate []byte }
+
+// verify checks a signature as of the time at which it was logged, or else at which its certificate was issued.
+func (r *Root) verify(s signed, by Signer, logged *time.Time) error {
+	cert, err := x509.ParseCertificate(s.certificate)
+	if err != nil {
+		return fmt.Errorf("invalid certificate: %w", err)
+	}
+	if logged == nil {
+		logged = &cert.NotBefore
+	}
+	if err := r.issued(cert, *logged); err != nil {
+		return fmt.Errorf("the trusted root does not verify its certificate (--trusted-root names another): %w", err)
+	}
+	names := slices.Clone(cert.EmailAddresses)
+	for _, u := range cert.URIs {
+		names = append(names, u.String())
+	}
+	if issuer := issuerOf(cert); !slices.Contains(names, by.Identity) || issuer != by.Issuer {
+		return fmt.Errorf("it is signed by %q of %q, expected %s of %s", names, issuer, by.Identity, by.Issuer)
+	}
+	if key, ok := cert.PublicKey.(*ecdsa.PublicKey); !ok || !ecdsa.VerifyASN1(key, s.digest, s.signature) {
+		return errors.New("the signature does not match the content")
+	}
+	return nil
+}
+
+// issued checks that a certificate is of one of the CAs, and was valid at a time.
+func (r *Root) issued(cert *x509.Certificate, at time.Time) error {
+	o := x509.VerifyOptions{Roots: x509.NewCertPool(), Intermediates: x509.NewCertPool(), CurrentTime: at,
+		KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageCodeSigning}}
+	for _, ca := range r.CertificateAuthorities {
+		for i, raw := range ca.CertChain.Certificates {
+			switch c, err := x509.ParseCertificate(raw.RawBytes); {
+			case err != nil:
+				return err
+			case !ca.ValidFor.has(at):
+			case i == len(ca.CertChain.Certificates)-1:
+				o.Roots.AddCert(c)
+			default:
+				o.Intermediates.AddCert(c)
+			}
+		}
+	}
+	_, err := cert.Verify(o)
+	return err
+}
+
+// issuerOf is the OIDC issuer that Fulcio noted: in DER, or in older certificates as plain text.
+func issuerOf(cert *x509.Certificate) (issuer string) {
+	for _, e := range cert.Extensions {
+		switch e.Id.String() {
+		case "1.3.6.1.4.1.57264.1.8":
+			if _, err := asn1.Unmarshal(e.Value, &issuer); err != nil {
+				return ""
+			}
+			return issuer
+		case "1.3.6.1.4.1.57264.1.1":
+			issuer = string(e.Value)
+		}
+	}
+	return issuer
+}
