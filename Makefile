@@ -18,7 +18,7 @@ DEMO_PACKAGES = curl
 BENCH_PACKAGES = ansible-core skopeo
 
 # The directories in distro that hold Go of our own; etcd's main is but a call of it, and of all of etcd.
-OWN_MODULES = approver calico cni etcd/diskpriority
+OWN_MODULES = calico etcd/diskpriority
 
 # The versions of Kubernetes that the tests use, a patch apart; the older minors have groups of their own.
 VERSIONS = v1.37.1 v1.37.3
@@ -35,7 +35,7 @@ e2e-machines = TestMachines TestNothingLeaves TestTwoSets TestDiskIsFull TestKil
 e2e-distributions = TestDistributions TestPackagesBecomeImages
 e2e-ssh = TestSSH TestLikeSSH TestAuthorize TestLaunch TestPackagesReplace TestPackageManagers
 e2e-bundles = TestBundles TestBundleIsReadByOthers TestImagesRunAsUpstreams TestExportedBundle TestBuildFailsWell TestKilledBundle \
-	TestBuildIsReproducible TestProgramsOnAMachine TestPauseOnAMachine TestPackagesOnAMachine TestControlPlaneAnswers
+	TestBuildIsReproducible TestProgramsOnAMachine TestPauseOnAMachine TestPackagesOnAMachine TestControlPlaneAnswers TestPulledBundle
 e2e-kills = TestUnlucky TestDisturbed
 e2e-members = TestMembersComeAndGo
 e2e-memberskilled = TestMembersKilled
@@ -112,6 +112,7 @@ group-fuzz:
 	$(GO) test -run='^$$' -fuzz=FuzzRates -fuzztime=1m ./internal/cli
 	$(GO) test -run='^$$' -fuzz=FuzzImport -fuzztime=1m ./internal/bundle
 	$(GO) test -run='^$$' -fuzz=FuzzImportable -fuzztime=1m ./internal/bundle/build
+	$(GO) test -run='^$$' -fuzz=FuzzExtract -fuzztime=1m ./internal/bundle/pull
 
 group-upstream: E2E_FLAGS += -v
 

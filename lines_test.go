@@ -15,7 +15,8 @@ const columns = 120
 // TestLinesEnd holds code to lines that are read without scrolling. A string may go beyond: what people see or search
 // for stays in one piece.
 func TestLinesEnd(t *testing.T) {
-	out, err := exec.Command("git", "ls-files", "*.go", ":!distro", ":!*/testdata/*").Output()
+	out, err := exec.Command("git", "ls-files", "*.go", ":!distro", ":!*/testdata/*",
+		":!internal/bundle/own/*/*").Output()
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -62,7 +62,8 @@ func TestWords(t *testing.T) {
 		patterns[regexp.MustCompile(old)] = now
 	}
 	for _, file := range files {
-		if strings.HasPrefix(file, "distro/") { // any change there changes bundles
+		// Any change there changes bundles.
+		if strings.HasPrefix(file, "distro/") || strings.HasPrefix(file, "internal/bundle/own/") {
 			continue
 		}
 		// The first three write comments into files on hosts: another word there would change these on all.

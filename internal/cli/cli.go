@@ -15,6 +15,7 @@ import (
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/bundle"
 	"github.com/kubewright/kubewright/internal/bundle/build"
+	"github.com/kubewright/kubewright/internal/bundle/own"
 	"github.com/kubewright/kubewright/internal/converge"
 	"github.com/kubewright/kubewright/internal/machines"
 )
@@ -47,6 +48,10 @@ type Components func(b *bundle.Bundle) converge.Components
 // Main runs the command line and returns the exit code. The first interrupt stops gracefully, a second one at
 // once. What clusters are made of is converge.Standard, but for tests.
 func Main(args []string, components Components) int {
+	if main := own.Main(os.Args[0]); main != nil { // a pulled bundle has this program under other names
+		main()
+		return 0
+	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	context.AfterFunc(ctx, stop)

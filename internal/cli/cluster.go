@@ -383,8 +383,8 @@ func (f *clusterFlags) find(ctx context.Context, store *bundle.Store, version st
 	}
 	return nil,
 		fmt.Errorf(
-			"there is no bundle of node software in %s; make one with \"kubewright bundle build\" or fetch one with "+
-				"\"kubewright bundle import\"", f.store)
+			"there is no bundle of node software in %s; get one with \"kubewright bundle pull\", "+
+				"\"kubewright bundle build\" or \"kubewright bundle import\"", f.store)
 }
 
 // storeBlobs are the blobs of a store by their digests.

@@ -41,6 +41,7 @@ var needMachines = []struct{ command, test string }{
 	{"bundle import", "TestExportedBundle"},
 	{"bundle prune", "TestExportedBundle"},
 	{"bundle push", "TestThirdReference"},
+	{"bundle pull", "TestPulledBundle"},
 	{"bundle show", "TestBundles"},
 	{"bundle unpack", "TestBundles"},
 	{"bundle verify", "TestBundles"},

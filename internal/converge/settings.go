@@ -81,6 +81,8 @@ func (s *settingsCheck) flags(of, program, field string, args map[string]string)
 		flag, found := known.Flags[program][name]
 		switch {
 		case s.emulated && of == "kubernetes": // the newer binary reads the flags
+		case !found && known.Partial:
+			s.warn(at, "the help of %s lists no flag --%s: unless that is a hidden one, it will not start", who, name)
 		case !found:
 			s.refuse(at, fmt.Sprintf("Take it out, or name one that it has: \"%s --help\" lists them", program),
 				"%s has no flag --%s and would not start", who, name)
@@ -110,6 +112,9 @@ func (s *settingsCheck) flags(of, program, field string, args map[string]string)
 func (s *settingsCheck) gate(known *bundle.Settings, who, at, name string, on bool) {
 	gate, found := known.Gates[name]
 	switch {
+	case !found && known.Partial:
+		s.warn(at, "the help of %s lists no feature gate %s: unless that is stable or deprecated, it will not start",
+			who, name)
 	case !found:
 		s.refuse(at, "Take it out: feature gates are removed after their feature became stable or was given up",
 			"%s has no feature gate %s and would not start", who, name)

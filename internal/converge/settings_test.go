@@ -114,6 +114,18 @@ kubelet: {config: {memorySwap: {swap: true}, registerWithTaint: []}}
 	}
 }
 
+// A pulled bundle knows only what help texts list, and binaries take more.
+func TestPartialSettings(t *testing.T) {
+	b := readSettings(t, "testdata/settings/v1.37.json").bundle()
+	known, _ := b.Settings("kubernetes")
+	known.Partial = true
+	file := planesFile + "apiServer: {extraArgs: {nosuch: x, feature-gates: NoSuch=true}}\n"
+	got := settingsOf(wishOf(t, file, func(string, *facts.Host) {}), b)
+	if len(got) != 2 || got[0].Blocks || got[1].Blocks {
+		t.Errorf("it says %+v; want two warnings", got)
+	}
+}
+
 // A field that a program ignores stops an upgrade, and no cluster that runs with it.
 func TestFieldsOfARunningCluster(t *testing.T) {
 	b := readSettings(t, "testdata/settings/v1.37.json").bundle()

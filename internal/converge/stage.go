@@ -295,5 +295,5 @@ func (w Input) bundleOf(version int, wanted *bundle.Bundle, servers []server) (*
 			"there is no bundle of Kubernetes %s, which the cluster is of on its way to %s, and goes back by", like,
 			wanted.Kubernetes),
 		Remedy: "\"kubewright bundle build --kubernetes v" + like +
-			"\" makes it, \"kubewright bundle import FILE\" brings one"}}
+			"\" makes it, \"kubewright bundle pull\" with that flag downloads it, \"kubewright bundle import FILE\" brings one"}}
 }

@@ -180,11 +180,11 @@ func (o operator) cniStatus(t *testing.T) {
 	o.kube(t, "wait node/m2 --for=condition=Ready --timeout=1m")
 }
 
-// cniDelegation calls the plugin as a runtime would; containerd never asks for GC. It is built here, since the bundle
-// may be older than it.
+// cniDelegation calls the plugin as a runtime would; containerd never asks for GC. It is the one in the program,
+// since the bundle may be older.
 func (o operator) cniDelegation(t *testing.T) {
 	dir := t.TempDir()
-	must(t, "env", "CGO_ENABLED=0", "go", "build", "-C", "../../distro/cni", "-trimpath", "-o", dir, "./flannel")
+	must(t, "cp", kubewright, dir+"/flannel")
 	o.copyTo(t, "m2", dir, "/root/cni")
 	o.on(t, "m2", "ip netns add test")
 	defer o.on(t, "m2", "ip netns delete test; ip link delete test0")

@@ -11,7 +11,7 @@ import (
 	"github.com/kubewright/kubewright/internal/cluster"
 )
 
-// node is what the certificate of a node's kubelet may hold. The approver reads it (distro/approver).
+// node is what the certificate of a node's kubelet may hold. The approver reads it (bundle/own/approver).
 type node struct {
 	Name      string   `json:"name"`
 	Addresses []string `json:"addresses"`

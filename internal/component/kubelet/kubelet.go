@@ -48,7 +48,8 @@ func ProgramSteps(in component.Context) ([]plan.Step, []plan.Finding) {
 			continue
 		}
 		steps = append(steps, plan.Step{
-			StepID: plan.StepID{Host: h.Name, Name: Programs}, Resources: []resource.Resource{program},
+			StepID:    plan.StepID{Host: h.Name, Name: Programs},
+			Resources: append(component.Members(in.Bundle, program.Name), program),
 			// one that is restarted meanwhile is of the new version
 			Needs:    []plan.Goal{component.Prepared(h.Name), component.Drained(h.Name)},
 			Provides: []plan.Goal{component.Binaries(h.Name)},

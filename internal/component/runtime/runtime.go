@@ -117,7 +117,7 @@ func parts(in component.Context, e engine) (programs []resource.Resource, pause 
 		}
 		// Installers of network plugins bring their own portmap, loopback and others.
 		p.Replaceable = name == "cni" && in.Cluster.Network.Plugin == v1alpha1.NoPlugin
-		programs = append(programs, p)
+		programs = append(append(programs, component.Members(b, name)...), p)
 	}
 	image, found := b.Image("pause")
 	if !found {
