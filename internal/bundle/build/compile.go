@@ -348,7 +348,7 @@ func (t toolchain) checkVersions(ctx context.Context, c Component, built map[str
 	for _, p := range c.Programs {
 		commands := p.Commands
 		if len(commands) == 0 {
-			commands = []Command{{Name: p.Name, Version: p.Version}}
+			commands = []Command{{Name: p.Name, Version: p.Version, NoVersion: p.NoVersion}}
 		}
 		for _, cmd := range commands {
 			if cmd.NoVersion {

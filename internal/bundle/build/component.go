@@ -60,8 +60,9 @@ type Program struct {
 	Package    string    `json:"package"`    // a Go main
 	Commands   []Command `json:"commands"`   // or several, called by their names
 	C          string    `json:"c"`          // or a file of C in upstream's module
-	CFlags     []string  `json:"cflags"`     // for C
+	CFlags     []string  `json:"cflags"`     // for C, with further files of it
 	Version    []string  `json:"version"`    // arguments that make it say its version
+	NoVersion  bool      `json:"noVersion"`  // it cannot, so the build does not run it
 	Capability string    `json:"capability"` // a capability of the file: "net_bind_service"
 	Host       bool      `json:"host"`       // hosts run it, not only images
 }
