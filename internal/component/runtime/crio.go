@@ -1,0 +1,113 @@
+package runtime
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/bundle"
+	"github.com/kubewright/kubewright/internal/component"
+	"github.com/kubewright/kubewright/internal/facts"
+	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/container"
+	"github.com/kubewright/kubewright/internal/resource/container/containerd"
+	"github.com/kubewright/kubewright/internal/resource/container/crio"
+	"github.com/kubewright/kubewright/internal/resource/files"
+	"github.com/kubewright/kubewright/internal/resource/systemd"
+)
+
+const (
+	crioUnit = "crio.service"
+	// crioTasks is where runc has the state of containers; /run/runc would be podman's, too.
+	crioTasks = "/run/crio/runc"
+)
+
+// crioEngine is CRI-O 1.34 with conmon and runc.
+func crioEngine(r v1alpha1.Runtime) engine {
+	return engine{
+		packages:  containerdEngine(r).packages,
+		programs:  []string{"runc", "pinns", "crio", "crio-import", "crictl", "cni"},
+		resources: crioResources,
+		pods:      crioPods(r),
+		findings:  crioFindings,
+		ensures: []resource.Probe{
+			systemd.UnitActive{Name: crioUnit},
+			container.RuntimeAnswers{Name: r.Name, Socket: facts.RuntimeNamed(r.Name).Endpoint()},
+		},
+		images: func(_ component.Context, _ v1alpha1.Host, images []containerd.Image) resource.Resource {
+			return crio.Images{Images: images, Root: r.Root, Importer: bundle.ProgramPath("crio-import")}
+		},
+	}
+}
+
+func crioResources(in component.Context, h v1alpha1.Host, pause string) []resource.Resource {
+	f, root := in.Hosts[h.Name], in.Cluster.RuntimeOf(h).Root
+	conmon, _ := in.HostImage("conmon") // a bundle with CRI-O has it
+	list := slices.Concat([]resource.Resource{conmon}, crioDirectories(root), crioCAs(in.Cluster),
+		[]resource.Resource{crioLogins(in.Cluster), files.NewFile(crioPolicyPath, crioPolicy)})
+	runc := bundle.ProgramPath("runc")
+	if !f.RaisePriority {
+		wrapper := crioRunc()
+		list, runc = append(list, wrapper), wrapper.Path
+	}
+	atStart := append(component.DropIns(in.Cluster, h, crioUnit),
+		files.NewFile(crio.ConfigPath, crioConfig(root, pause, runc, conmon.Dir()+bundle.LaunchersDir+"/conmon")),
+		files.NewFile("/etc/systemd/system/"+crioUnit, crioService(in, f)))
+	for _, file := range proxyFiles(in.Cluster, h) {
+		file.Path = crioProxyPath
+		atStart = append(atStart, file)
+	}
+	unit := systemd.Unit{Name: crioUnit, Active: true, Enabled: true,
+		RestartOn: []resource.ID{files.Program{Name: "crio"}.ID()}}
+	for _, file := range atStart {
+		list, unit.RestartOn = append(list, file), append(unit.RestartOn, file.ID())
+	}
+	for _, file := range []files.File{crioRegistries(in.Cluster), crioPinned(imagesOf(in, h))} {
+		list, unit.ReloadOn = append(list, file), append(unit.ReloadOn, file.ID())
+	}
+	return append(list, unit)
+}
+
+// crioNamespaces are where namespaces of Pods are mounted, but those of the network: others use /run/netns, too.
+func crioNamespaces() []string {
+	return []string{"/run/ipcns", "/run/pidns", "/run/userns", "/run/utsns"}
+}
+
+// crioDirectories are made by CRI-O itself, with these modes; here they stand so that they go with it.
+func crioDirectories(root string) []resource.Resource {
+	var list []resource.Resource
+	for _, dir := range []string{root, "/run/nri", "/var/log/crio", "/var/lib/containers/cache",
+		"/var/cache/containers"} {
+		list = append(list, files.Directory{Path: dir, Mode: 0o700, Purge: true})
+	}
+	for _, dir := range append(crioNamespaces(), "/run/crio") {
+		list = append(list, files.Directory{Path: dir, Purge: true})
+	}
+	for _, dir := range []string{"/etc/crio", "/etc/crio/crio.conf.d", "/etc/crio/policies",
+		"/usr/share/containers/oci/hooks.d"} {
+		list = append(list, files.Directory{Path: dir})
+	}
+	return list
+}
+
+// crioPods end by more than crictl. CRI-O leaves a Pod running if the network plugin cannot release it, as Calico
+// cannot once the API is gone. It names network namespaces by UUIDs alone, and has its own rules for host ports.
+func crioPods(r v1alpha1.Runtime) container.Pods {
+	script := fmt.Sprintf(`%s
+for c in $(%[2]s list -q); do %[2]s delete --force "$c"; done
+for n in /run/netns/????????-????-????-????-????????????; do
+  [ -e "/run/ipcns/${n##*/}" ] && umount -l "$n" && rm "$n"
+done
+for family in ip ip6; do PATH=%[3]s nft delete table $family crio-hostports; done
+true`, strings.Join(removePods(facts.RuntimeNamed(r.Name)), " "), bundle.ProgramPath("runc")+" --root "+crioTasks,
+		facts.SystemPath+":"+facts.ToolsDir)
+	return container.Pods{
+		Kubelet: kubeletUnit, Runtime: crioUnit,
+		Remove:     []string{"sh", "-c", script},
+		Tasks:      crioTasks,
+		Mounts:     append(crioNamespaces(), kubeletRoot, "/run/crio", r.Root),
+		Namespaces: "/run/ipcns/",
+		Slice:      "kubepods.slice",
+	}
+}

@@ -1,0 +1,72 @@
+package runtime
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/bundle"
+	"github.com/kubewright/kubewright/internal/cluster"
+	"github.com/kubewright/kubewright/internal/component"
+	"github.com/kubewright/kubewright/internal/facts"
+	"github.com/kubewright/kubewright/internal/plan/plantest"
+)
+
+func crioContext(t *testing.T, more string, worker facts.Host) component.Context {
+	t.Helper()
+	b, p := testBundle(), bundle.Part{Kind: bundle.Programs, Name: "cri-o", Version: "v1.34.0"}
+	for _, name := range []string{"crio", "crio-import", "pinns"} {
+		p.Blobs = append(p.Blobs, bundle.Blob{Digest: hash("e"), MediaType: bundle.ProgramLayer, Title: name})
+	}
+	b.Optional = []string{"cri-o"}
+	b.Parts = append(b.Parts, p, bundle.Part{Kind: bundle.Image, Digest: hash("f").String(),
+		Name: "kubewright.dev/" + bundle.HostImagePrefix + "conmon:2"})
+	return component.Context{Cluster: load(t, more), Hosts: map[string]facts.Host{"w1": worker}, Bundle: b,
+		All: component.List{Component()}}
+}
+
+func TestCRIOSteps(t *testing.T) {
+	in := crioContext(t, strings.Replace(settings, "runtime: {",
+		`runtime: {name: cri-o, proxy: {url: "http://proxy.example:3128"}, `, 1), server)
+	in.Cluster.Registries[0].HostCAs = "/etc/kubernetes/pki/ca.crt"
+	steps, problems := Steps(in)
+	plantest.Golden(t, "cri-o", steps, problems)
+}
+
+func TestCRIORoot(t *testing.T) {
+	for _, c := range []struct{ runtime, has, wants, blocker string }{
+		{"", "", "/data/crio", ""},
+		{"cri-o", "/data/crio", "/data/crio", ""},
+		{"containerd", "/var/lib/containerd", "/data/crio", ""},
+		{"cri-o", "/var/lib/crio", "/data/crio", "cannot move"},
+		{"", "", "/var/lib/containers/storage", "podman"},
+		{"", "", "/var/lib/containers", "podman"},
+		{"", "", "/var/lib/containers/crio", ""},
+	} {
+		in := crioContext(t, "runtime: {name: cri-o, root: "+c.wants+"}",
+			facts.Host{Kubernetes: facts.Kubernetes{Runtime: c.runtime, RuntimeRoot: c.has}})
+		first := crioFindings(in, v1alpha1.Host{Name: "w1"})[0]
+		if first.Blocks != (c.blocker != "") || !strings.Contains(first.Message, c.blocker) {
+			t.Errorf("%v: %+v", c, first)
+		}
+	}
+}
+
+func TestCRIOMirrors(t *testing.T) {
+	for address, want := range map[string]string{
+		"https://m.example/":          "[{m.example m.example false}]",
+		"https://m.example/v2":        "[{m.example m.example false}]",
+		"https://m.example/v2/a-b/c/": "[{m.example m.example/a-b/c false}]",
+		"http://m:5000":               "[{m:5000 m:5000 true}]",
+		"https://m":                   "[]",
+		"https://m.example/prefix":    "[]",
+		"https://m.example/v2/Hub":    "[]",
+		"https://[2001:db8::1]:5000":  "[]",
+	} {
+		got, unusable := crioMirrors(cluster.Registry{Registry: v1alpha1.Registry{Mirrors: []string{address}}})
+		if fmt.Sprint(got) != want || len(got)+len(unusable) != 1 {
+			t.Errorf("%s: %v, unusable %q", address, got, unusable)
+		}
+	}
+}

@@ -1,0 +1,131 @@
+package runtime
+
+import (
+	"strings"
+
+	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/bundle"
+	"github.com/kubewright/kubewright/internal/cluster"
+	"github.com/kubewright/kubewright/internal/component"
+	"github.com/kubewright/kubewright/internal/facts"
+	"github.com/kubewright/kubewright/internal/resource/container/containerd"
+	"github.com/kubewright/kubewright/internal/resource/container/crio"
+	"github.com/kubewright/kubewright/internal/resource/files"
+	"github.com/kubewright/kubewright/internal/resource/systemd"
+)
+
+const (
+	crioHeader     = "# Kubewright wrote this, and writes it again when it is changed here.\n"
+	crioProxyPath  = "/etc/crio/proxy.env"
+	crioPolicyPath = "/etc/crio/policy.json"
+	// crioPolicy asks for no signatures, as containerd does not. Without a policy, CRI-O pulls nothing.
+	crioPolicy = `{"default": [{"type": "insecureAcceptAnything"}]}` + "\n"
+)
+
+// crioConfig is crio.conf (docs/crio.conf.5.md of CRI-O). What it leaves out is as CRI-O has it.
+func crioConfig(root, pause, runc, conmon string) string {
+	return crioHeader + `# Change runtime in the cluster file, or put more into /etc/crio/crio.conf.d.
+[crio]
+root = ` + quote(root) + `
+runroot = ` + quote(crio.RunRoot) + `
+imagestore = ""
+storage_driver = "overlay"
+storage_option = ["overlay.skip_mount_home=true"]
+# With these, CRI-O may delete all images after an upgrade or a power failure. No registry need have the bundle's.
+version_file_persist = ""
+clean_shutdown_file = ""
+internal_repair = false
+
+[crio.api]
+listen = ` + quote(facts.RuntimeNamed(v1alpha1.CRIO).Socket) + `
+
+[crio.runtime]
+cgroup_manager = "systemd"
+default_runtime = "runc"
+pinns_path = ` + quote(bundle.ProgramPath("pinns")) + `
+# Labels need the policy container-selinux, which a host need not have.
+selinux = false
+irqbalance_config_restore_file = "disable"
+
+[crio.runtime.runtimes.runc]
+runtime_path = ` + quote(runc) + `
+runtime_root = ` + quote(crioTasks) + `
+monitor_path = ` + quote(conmon) + `
+# Containers live on when CRI-O is restarted.
+monitor_cgroup = "pod"
+
+[crio.image]
+pause_image = ` + quote(pause) + `
+global_auth_file = ` + quote(crioLoginsPath) + `
+signature_policy = ` + quote(crioPolicyPath) + `
+
+[crio.network]
+network_dir = "/etc/cni/net.d"
+plugin_dirs = ["/opt/cni/bin"]
+`
+}
+
+// crioPinned keeps images from the kubelet's garbage collection. It is a file of its own, since a reload will do.
+func crioPinned(images []containerd.Image) files.File {
+	var names strings.Builder
+	for _, i := range images {
+		names.WriteString("  " + quote(i.Name) + ",\n")
+	}
+	return files.NewFile(systemd.CRIOPinned, crioHeader+"[crio.image]\npinned_images = [\n"+names.String()+"]\n")
+}
+
+// crioRunc does what restrict_oom_score_adj does for containerd. CRI-O's rootless mode would also drop the control
+// groups, device rules and AppArmor profiles of containers.
+func crioRunc() files.File {
+	f := files.NewFile(bundle.ProgramPath("crio-runc"), "#!/bin/sh\n"+crioHeader+
+		`# This machine lacks CAP_SYS_RESOURCE: runc fails on an OOM score below its own.
+previous=
+for argument; do
+  if [ "$previous" = --bundle ] && [ -f "$argument/config.json" ]; then
+    read -r own </proc/self/oom_score_adj
+    line='^(\s*"oomScoreAdj": )(-?[0-9]+)'
+    asked=$(sed -En "s/$line.*/\2/p" "$argument/config.json")
+    [ "${asked:-$own}" -ge "$own" ] || sed -Ei "s/$line/\1$own/" "$argument/config.json"
+  fi
+  previous=$argument
+done
+exec `+bundle.ProgramPath("runc")+` "$@"`+"\n")
+	f.Mode = 0o755
+	return f
+}
+
+// crioService is upstream's unit (contrib/systemd/crio.service), with the limits of containerd's.
+func crioService(in component.Context, f facts.Host) string {
+	settings := in.ToolsInPath() + cluster.LimitFiles(in.Cluster.HostPreparation) + in.Cluster.RuntimeSliceDirective()
+	if in.Cluster.Runtime.Proxy.URL != "" {
+		settings += "EnvironmentFile=" + crioProxyPath + "\n"
+	}
+	if f.RaisePriority { // or systemd would not start it
+		settings += "OOMScoreAdjust=-999\n"
+	}
+	return crioHeader + `[Unit]
+Description=CRI-O container runtime
+Documentation=https://cri-o.io
+After=network.target local-fs.target dbus.service
+Before=` + kubeletUnit + `
+
+[Service]
+Type=notify
+# Those in /etc/containers are podman's, and may send short names elsewhere.
+Environment=CONTAINER_REGISTRIES_CONF=` + crioRegistriesPath + `
+Environment=CONTAINER_REGISTRIES_CONF_DIR=` + crioRegistriesPath + `.d
+ExecStartPre=-/sbin/modprobe overlay
+ExecStart=` + bundle.ProgramPath("crio") + `
+ExecReload=/bin/sh -c "kill -HUP $MAINPID"
+# After a boot it removes all old containers first.
+TimeoutStartSec=10min
+Restart=always
+RestartSec=5
+LimitNPROC=infinity
+LimitCORE=infinity
+TasksMax=infinity
+` + settings + `
+[Install]
+WantedBy=multi-user.target
+`
+}

@@ -1,0 +1,71 @@
+package crio
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"path"
+
+	"github.com/opencontainers/go-digest"
+	imagespec "github.com/opencontainers/image-spec/specs-go/v1"
+
+	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/container/containerd"
+)
+
+// maxManifest is what registries accept for a manifest (OCI distribution specification).
+const maxManifest = 4 << 20
+
+// fetch gives the manifests of images by name, and writes their blobs, each once, as the transport "dir" of
+// containers/image reads them. Unlike an OCI layout, that takes Docker's manifests, too.
+func fetch(ctx context.Context, env *resource.Env, dir string, images []containerd.Image) (map[string][]byte, error) {
+	manifests, sizes := map[string][]byte{}, map[digest.Digest]int64{}
+	for _, image := range images {
+		content, blobs, err := readManifest(ctx, env, image.Manifest)
+		if err != nil {
+			return nil, fmt.Errorf("getting the manifest of %s: %w", image.Name, err)
+		}
+		manifests[image.Name] = content
+		for _, b := range blobs {
+			sizes[b.Digest] = b.Size
+		}
+	}
+	progress := resource.Counted{What: "images", Env: env}
+	for _, size := range sizes {
+		progress.Total += size
+	}
+	if err := resource.NeedRoom(env, dir, progress.Total*(1+containerd.UnpackedFactor), "loading images"); err != nil {
+		return nil, err
+	}
+	for d := range sizes {
+		blob, err := env.Blob(ctx, d.String())
+		if err == nil {
+			progress.From = resource.Interruptible(ctx, blob)
+			err = env.Files.Write(path.Join(dir, d.Encoded()), resource.Attributes{Mode: 0o600}, &progress)
+			_ = blob.Close()
+		}
+		if err != nil {
+			return nil, fmt.Errorf("getting the blob %s: %w", d, err)
+		}
+	}
+	return manifests, nil
+}
+
+// readManifest gets a manifest, and says which blobs it names.
+func readManifest(ctx context.Context, env *resource.Env, manifest string) ([]byte, []imagespec.Descriptor, error) {
+	r, err := env.Blob(ctx, manifest)
+	if err != nil {
+		return nil, nil, err
+	}
+	defer func() { _ = r.Close() }()
+	content, err := io.ReadAll(io.LimitReader(r, maxManifest))
+	if err != nil {
+		return nil, nil, err
+	}
+	var m imagespec.Manifest
+	if err := json.Unmarshal(content, &m); err != nil || m.Config.Digest == "" {
+		return nil, nil, fmt.Errorf("the blob %s is no manifest of an image", manifest)
+	}
+	return content, append(m.Layers, m.Config), nil
+}

@@ -1,0 +1,37 @@
+package crio
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/container/containerd"
+	"github.com/kubewright/kubewright/internal/resource/fake"
+)
+
+func TestImagesDiffer(t *testing.T) {
+	ours, other := resource.DigestOf([]byte("ours")), resource.DigestOf([]byte("other"))
+	images := Images{Root: "/r", Images: []containerd.Image{{Name: "r/a:1", Manifest: ours}}}
+	for _, c := range []struct{ name, held, data, old string }{
+		{"loaded", "r/a:1", `"manifest": "OURS", "manifest-OURS": "OURS"`, ""},
+		{"pulled again in another compression", "r/a:1", `"manifest": "OTHER", "manifest-OURS": "OURS"`, ""},
+		{"other content", "r/a:1", `"manifest": "OTHER", "manifest-OTHER": "OTHER"`, resource.ShortDigest(other)},
+		{"unfinished", "localhost/crio-import:0", `"manifest": "OURS", "manifest-OURS": "OURS"`, "absent"},
+	} {
+		env := fake.New("m", &fake.Contents{}).Env(nil)
+		list := strings.NewReplacer("OURS", ours, "OTHER", other).
+			Replace(`[{"names": ["` + c.held + `"], "big-data-digests": {` + c.data + `}}]`)
+		if err := env.Files.Write("/r/overlay-images/images.json", resource.Attributes{Mode: 0o600},
+			strings.NewReader(list)); err != nil {
+			t.Fatal(err)
+		}
+		o, err := images.Observe(t.Context(), env)
+		old := ""
+		for _, change := range images.Diff(o) {
+			old += change.Old
+		}
+		if err != nil || old != c.old {
+			t.Errorf("%s: %v, %v", c.name, images.Diff(o), err)
+		}
+	}
+}
