@@ -21,6 +21,8 @@ const (
 	crioUnit = "crio.service"
 	// crioTasks is where runc has the state of containers; /run/runc would be podman's, too.
 	crioTasks = "/run/crio/runc"
+	// conmonDir stays the same with a new conmon, so that runtime handlers of the user's can name it.
+	conmonDir = "/opt/kubewright/conmon"
 )
 
 // crioEngine is CRI-O 1.34 with conmon and runc.
@@ -44,7 +46,8 @@ func crioEngine(r v1alpha1.Runtime) engine {
 func crioResources(in component.Context, h v1alpha1.Host, pause string) []resource.Resource {
 	f, root := in.Hosts[h.Name], in.Cluster.RuntimeOf(h).Root
 	conmon, _ := in.HostImage("conmon") // a bundle with CRI-O has it
-	list := slices.Concat([]resource.Resource{conmon}, crioDirectories(root), crioCAs(in.Cluster),
+	launcher := files.Link{Path: conmonDir, Target: conmon.Dir() + bundle.LaunchersDir}
+	list := slices.Concat([]resource.Resource{conmon, launcher}, crioDirectories(root), crioCAs(in.Cluster),
 		[]resource.Resource{crioLogins(in.Cluster), files.NewFile(crioPolicyPath, crioPolicy)})
 	runc := bundle.ProgramPath("runc")
 	if !f.RaisePriority {
@@ -52,7 +55,7 @@ func crioResources(in component.Context, h v1alpha1.Host, pause string) []resour
 		list, runc = append(list, wrapper), wrapper.Path
 	}
 	atStart := append(component.DropIns(in.Cluster, h, crioUnit),
-		files.NewFile(crio.ConfigPath, crioConfig(root, pause, runc, conmon.Dir()+bundle.LaunchersDir+"/conmon")),
+		files.NewFile(crio.ConfigPath, crioConfig(root, pause, runc)),
 		files.NewFile("/etc/systemd/system/"+crioUnit, crioService(in, f)))
 	for _, file := range proxyFiles(in.Cluster, h) {
 		file.Path = crioProxyPath
@@ -76,9 +79,8 @@ func crioNamespaces() []string {
 
 // crioDirectories are made by CRI-O itself, with these modes; here they stand so that they go with it.
 func crioDirectories(root string) []resource.Resource {
-	var list []resource.Resource
-	for _, dir := range []string{root, "/run/nri", "/var/log/crio", "/var/lib/containers/cache",
-		"/var/cache/containers"} {
+	list := []resource.Resource{files.Directory{Path: root, Mode: 0o711, Purge: true}} // as user namespaces need it
+	for _, dir := range []string{"/run/nri", "/var/log/crio", "/var/lib/containers/cache", "/var/cache/containers"} {
 		list = append(list, files.Directory{Path: dir, Mode: 0o700, Purge: true})
 	}
 	for _, dir := range append(crioNamespaces(), "/run/crio") {

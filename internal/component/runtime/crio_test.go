@@ -1,7 +1,11 @@
 package runtime
 
 import (
+	"cmp"
 	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -67,6 +71,31 @@ func TestCRIOMirrors(t *testing.T) {
 		got, unusable := crioMirrors(cluster.Registry{Registry: v1alpha1.Registry{Mirrors: []string{address}}})
 		if fmt.Sprint(got) != want || len(got)+len(unusable) != 1 {
 			t.Errorf("%s: %v, unusable %q", address, got, unusable)
+		}
+	}
+}
+
+func TestCRIORunc(t *testing.T) {
+	for asked, want := range map[string]string{
+		`{"oomScoreAdj": -997,"a":1}`:                      `{"oomScoreAdj": 5,"a":1}`,
+		`{"oomScoreAdj":1000}`:                             "",
+		`{"args":["x","CAP_SYS_RESOURCE"]}`:                "",
+		`{"bounding":["CAP_SYS_RESOURCE","CAP_SYS_NICE"]}`: `{"bounding":["CAP_SYS_NICE"]}`,
+		`{"ambient":["CAP_SYS_RESOURCE","CAP_BPF"]}`:       `{"ambient":[]}`,
+		"{\"effective\": [\"CAP_KILL\",\n\t\"CAP_BPF\"]}":  `{"effective": ["CAP_KILL"]}`,
+	} {
+		dir := t.TempDir()
+		for name, content := range map[string]string{
+			"wrapper": strings.ReplaceAll(crioRuncScript, "/proc/self", dir), "config.json": asked,
+			"runc": "#!/bin/sh\ncat \"$3/config.json\"", "oom_score_adj": "5\n", "status": "CapBnd:\t17ffeffffff\n",
+		} {
+			if err := os.WriteFile(filepath.Join(dir, name), []byte(content), 0o700); err != nil {
+				t.Fatal(err)
+			}
+		}
+		got, err := exec.Command("sh", filepath.Join(dir, "wrapper"), "create", "--bundle", dir).CombinedOutput()
+		if err != nil || string(got) != cmp.Or(want, asked) {
+			t.Errorf("%s became %s: %v", asked, got, err)
 		}
 	}
 }

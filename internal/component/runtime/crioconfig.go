@@ -1,6 +1,7 @@
 package runtime
 
 import (
+	_ "embed"
 	"strings"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
@@ -23,7 +24,7 @@ const (
 )
 
 // crioConfig is crio.conf (docs/crio.conf.5.md of CRI-O). What it leaves out is as CRI-O has it.
-func crioConfig(root, pause, runc, conmon string) string {
+func crioConfig(root, pause, runc string) string {
 	return crioHeader + `# Change runtime in the cluster file, or put more into /etc/crio/crio.conf.d.
 [crio]
 root = ` + quote(root) + `
@@ -50,7 +51,7 @@ irqbalance_config_restore_file = "disable"
 [crio.runtime.runtimes.runc]
 runtime_path = ` + quote(runc) + `
 runtime_root = ` + quote(crioTasks) + `
-monitor_path = ` + quote(conmon) + `
+monitor_path = ` + quote(conmonDir+"/conmon") + `
 # Containers live on when CRI-O is restarted.
 monitor_cgroup = "pod"
 
@@ -74,29 +75,20 @@ func crioPinned(images []containerd.Image) files.File {
 	return files.NewFile(systemd.CRIOPinned, crioHeader+"[crio.image]\npinned_images = [\n"+names.String()+"]\n")
 }
 
-// crioRunc does what restrict_oom_score_adj does for containerd. CRI-O's rootless mode would also drop the control
-// groups, device rules and AppArmor profiles of containers.
+//go:embed crio-runc.sh
+var crioRuncScript string
+
+// crioRunc is runc for hosts that are containers. CRI-O's rootless mode would drop the control groups, device rules
+// and AppArmor profiles of containers.
 func crioRunc() files.File {
-	f := files.NewFile(bundle.ProgramPath("crio-runc"), "#!/bin/sh\n"+crioHeader+
-		`# This machine lacks CAP_SYS_RESOURCE: runc fails on an OOM score below its own.
-previous=
-for argument; do
-  if [ "$previous" = --bundle ] && [ -f "$argument/config.json" ]; then
-    read -r own </proc/self/oom_score_adj
-    line='^(\s*"oomScoreAdj": )(-?[0-9]+)'
-    asked=$(sed -En "s/$line.*/\2/p" "$argument/config.json")
-    [ "${asked:-$own}" -ge "$own" ] || sed -Ei "s/$line/\1$own/" "$argument/config.json"
-  fi
-  previous=$argument
-done
-exec `+bundle.ProgramPath("runc")+` "$@"`+"\n")
+	f := files.NewFile(bundle.ProgramPath("crio-runc"), crioRuncScript)
 	f.Mode = 0o755
 	return f
 }
 
 // crioService is upstream's unit (contrib/systemd/crio.service), with the limits of containerd's.
 func crioService(in component.Context, f facts.Host) string {
-	settings := in.ToolsInPath() + cluster.LimitFiles(in.Cluster.HostPreparation) + in.Cluster.RuntimeSliceDirective()
+	settings := cluster.LimitFiles(in.Cluster.HostPreparation) + in.Cluster.RuntimeSliceDirective()
 	if in.Cluster.Runtime.Proxy.URL != "" {
 		settings += "EnvironmentFile=" + crioProxyPath + "\n"
 	}
@@ -111,10 +103,14 @@ Before=` + kubeletUnit + `
 
 [Service]
 Type=notify
+# If the host has crun, CRI-O looks for a conmon for it, and does not start without one.
+Environment=PATH=` + facts.SystemPath + ":" + facts.ToolsDir + ":" + conmonDir + `
 # Those in /etc/containers are podman's, and may send short names elsewhere.
 Environment=CONTAINER_REGISTRIES_CONF=` + crioRegistriesPath + `
 Environment=CONTAINER_REGISTRIES_CONF_DIR=` + crioRegistriesPath + `.d
 ExecStartPre=-/sbin/modprobe overlay
+# After a boot, its storage would make this with another mode.
+ExecStartPre=/bin/mkdir -p /run/crio
 ExecStart=` + bundle.ProgramPath("crio") + `
 ExecReload=/bin/sh -c "kill -HUP $MAINPID"
 # After a boot it removes all old containers first.

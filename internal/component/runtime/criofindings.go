@@ -32,12 +32,12 @@ func crioFindings(in component.Context, h v1alpha1.Host) []plan.Finding {
 		minor, kubernetes := semver.MajorMinor(p.Version), semver.MajorMinor(in.Bundle.Kubernetes)
 		if p.Kind == bundle.Programs && p.Name == r.Name && minor != kubernetes {
 			list = append(list, plan.Finding{Host: h.Name, Message: fmt.Sprintf(
-				"upstream supports CRI-O %s only with Kubernetes %s, not with %s: see docs/cri-o.md",
-				p.Version, minor, kubernetes)})
+				"upstream supports CRI-O %s only with Kubernetes %s, not with %s", p.Version, minor, kubernetes),
+				Remedy: "Use containerd if you need a combination that is supported"})
 		}
 	}
 	if r.MaxConcurrentDownloads != 3 { // the default, which nobody asked for
-		list = append(list, plan.Finding{Host: h.Name,
+		list = append(list, plan.Finding{Host: h.Name, Remedy: "Leave it out, unless other hosts need it",
 			Message: "runtime.maxConcurrentDownloads has no effect on CRI-O, which downloads 6 layers at once"})
 	}
 	for _, registry := range in.Cluster.Registries {

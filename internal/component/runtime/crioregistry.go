@@ -83,6 +83,11 @@ func crioLogins(c *cluster.Cluster) files.File {
 	return f
 }
 
+// CRIOCAsPath is where hosts have the CAs of a registry for a server: itself, or a mirror of it.
+func CRIOCAsPath(registry, server string) string {
+	return crioCAsDir + "/" + server + "/kubewright_" + registry + ".crt"
+}
+
 // crioCAs has those of a registry trusted for it and its mirrors. CRI-O skips a link whose target is not there yet.
 func crioCAs(c *cluster.Cluster) []resource.Resource {
 	byDir := map[string][]resource.Resource{}
@@ -94,12 +99,11 @@ func crioCAs(c *cluster.Cluster) []resource.Resource {
 		}
 		for host := range hosts {
 			dir := crioCAsDir + "/" + host
-			name := dir + "/kubewright_" + r.Host
 			if len(r.CAs) > 0 {
-				byDir[dir] = append(byDir[dir], files.NewFile(name+".crt", string(r.CAs)))
+				byDir[dir] = append(byDir[dir], files.NewFile(CRIOCAsPath(r.Host, host), string(r.CAs)))
 			}
 			if r.HostCAs != "" {
-				byDir[dir] = append(byDir[dir], files.Link{Path: name + "_host.crt", Target: r.HostCAs})
+				byDir[dir] = append(byDir[dir], files.Link{Path: CRIOCAsPath(r.Host+"_host", host), Target: r.HostCAs})
 			}
 		}
 	}
