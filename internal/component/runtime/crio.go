@@ -93,10 +93,12 @@ func crioDirectories(root string) []resource.Resource {
 	return list
 }
 
-// crioPods end by more than crictl. CRI-O leaves a Pod running if the network plugin cannot release it, as Calico
-// cannot once the API is gone. It names network namespaces by UUIDs alone, and has its own rules for host ports.
+// crioPods end by more than crictl. Unlike containerd, CRI-O waits for containers as long as its client does. It keeps
+// a Pod that the network plugin cannot release, as Calico cannot once the API is gone. It names network namespaces by
+// UUIDs alone, and has its own rules for host ports.
 func crioPods(r v1alpha1.Runtime) container.Pods {
-	script := fmt.Sprintf(`%s
+	script := fmt.Sprintf(`for c in $(%[2]s list -q); do %[2]s kill "$c" KILL; done
+%[1]s
 for c in $(%[2]s list -q); do %[2]s delete --force "$c"; done
 for n in /run/netns/????????-????-????-????-????????????; do
   [ -e "/run/ipcns/${n##*/}" ] && umount -l "$n" && rm "$n"
