@@ -30,7 +30,7 @@ e2e-test = TestApply TestCluster
 
 # What takes long, in groups of at most 45 minutes each on two cores, but for hours. CONTRIBUTING says which packages each covers;
 # groups_test.go holds that every end-to-end test is in one.
-GROUPS = race simulation fuzz machines ssh distributions hosts bundles kills members memberskilled endpoint topologies calico docker registry networks upstream etcdmoves backups restore trouble settings renewal rotation rotationkilled rotationrestored keys upgrades released older oldest demo chaos vm hours
+GROUPS = race simulation fuzz machines ssh distributions hosts bundles kills members memberskilled endpoint topologies calico crio docker runtimechange registry networks upstream etcdmoves backups restore trouble settings renewal rotation rotationkilled rotationrestored keys upgrades released older oldest demo chaos vm hours
 e2e-machines = TestMachines TestNothingLeaves TestTwoSets TestDiskIsFull TestKilled TestKilledSupervisor TestKilledBuild TestRefusals
 e2e-distributions = TestDistributions TestPackagesBecomeImages
 e2e-ssh = TestSSH TestLikeSSH TestAuthorize TestLaunch TestPackagesReplace TestPackageManagers
@@ -43,6 +43,8 @@ e2e-endpoint = TestEndpoint
 e2e-topologies = TestStandalone TestEtcdClusters TestExternal TestRouted
 e2e-docker = TestDocker TestExternalDocker
 e2e-calico = TestCalico TestCalicoIsKept TestCalicoManifest
+e2e-runtimechange = TestRuntimeChange
+e2e-crio = TestFirstReference
 e2e-networks = TestPolicy TestOwnPlugin TestNodeServices
 e2e-upstream = TestUpstreamNetwork
 e2e-registry = TestThirdReference TestRegistryIsKept
@@ -121,9 +123,13 @@ group-calico group-networks group-upstream: group-%:
 	$(GO) test -count=1 -tags=programs ./internal/component/network -run TestBundledRelease
 	$(call e2e,$(e2e-$*))
 
-group-docker:
-	bin/kubewright bundle build --with docker
-	$(call e2e,$(e2e-docker))
+with-crio = calico cri-o
+with-docker = docker
+with-runtimechange = cri-o docker
+
+group-crio group-docker group-runtimechange: group-%:
+	bin/kubewright bundle build $(addprefix --with=,$(with-$*))
+	$(call e2e,$(e2e-$*))
 
 group-hours: E2E_TIMEOUT = 5h
 

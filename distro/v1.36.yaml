@@ -76,3 +76,9 @@ optional:
     version: v3.1.3
     date: 2026-12-03T18:37:59Z
     source: the newest patch of distribution v3
+  cri-o:
+    version: v1.34.0
+    date: 2025-05-14T19:57:38Z
+    commit: 5dd0877c91adb0d2b253f8009d12bb6531ca0104
+    distributions: [debian-12-cri-o]
+    source: a version that builds from its Go module; it has the CRI of Kubernetes 1.33

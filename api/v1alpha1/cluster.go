@@ -177,7 +177,7 @@ type Runtime struct {
 	// in turn.
 	Name string `json:"name,omitempty"`
 	// Root is the directory of images and containers, and for nothing else, such as /data/containerd where /data is
-	// mounted; by default /var/lib/containerd, /var/lib/containers/storage or /var/lib/docker. Only containerd's can
+	// mounted; by default /var/lib/containerd, /var/lib/crio or /var/lib/docker. Only containerd's can
 	// be changed later: each host stops its Pods while its images are copied there.
 	Root string `json:"root,omitempty"`
 	// MaxConcurrentDownloads of layers of one image; 3 by default.

@@ -13,7 +13,7 @@ const (
 func defaultRoot(runtime string) string {
 	switch runtime {
 	case CRIO:
-		return "/var/lib/containers/storage"
+		return "/var/lib/crio"
 	case Docker:
 		return "/var/lib/docker"
 	}

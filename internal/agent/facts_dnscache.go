@@ -13,6 +13,7 @@ import (
 
 	"github.com/kubewright/kubewright/internal/facts"
 	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/container/crio"
 )
 
 // dnsCache are the addresses that the machine has for a DNS cache.
@@ -48,7 +49,7 @@ func (g *gathering) podsAsk(server string, k facts.Kubernetes) bool {
 func resolvConfOf(k facts.Kubernetes, id string) string {
 	switch k.Runtime {
 	case "cri-o":
-		return path.Join("/run/crio/storage/overlay-containers", id, "userdata/resolv.conf")
+		return path.Join(crio.RunRoot, "overlay-containers", id, "userdata/resolv.conf")
 	case "docker":
 		return path.Join(k.RuntimeRoot, "containers", id, "resolv.conf")
 	}

@@ -28,6 +28,7 @@ import (
 	"github.com/kubewright/kubewright/internal/pki"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/container"
+	"github.com/kubewright/kubewright/internal/resource/container/crio"
 	"github.com/kubewright/kubewright/internal/resource/credential"
 	"github.com/kubewright/kubewright/internal/resource/etcdmember"
 	"github.com/kubewright/kubewright/internal/resource/systemd"
@@ -108,6 +109,9 @@ func (g *gathering) kubernetes() facts.Kubernetes {
 	}
 	k.Runtime = container.InUse(g.content)
 	k.RuntimeRoot = container.RootIn(g.content(container.ConfigPath))
+	if k.Runtime == "cri-o" {
+		k.RuntimeRoot = container.RootIn(g.content(crio.ConfigPath))
+	}
 	k.Etcd = g.etcd(facts.MainEtcd, of[facts.MainEtcd])
 	k.Events = g.etcd(facts.EventsEtcd, of[facts.EventsEtcd])
 	k.Joined = g.there("/etc/kubernetes/kubelet.conf") &&

@@ -9,8 +9,10 @@ import (
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/plan"
+	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/container"
 	"github.com/kubewright/kubewright/internal/resource/container/containerd"
+	"github.com/kubewright/kubewright/internal/resource/container/crio"
 	"github.com/kubewright/kubewright/internal/resource/container/docker"
 	"github.com/kubewright/kubewright/internal/resource/kernel"
 )
@@ -304,8 +306,8 @@ func (v *surveyed) drift() []Drift {
 				if r.Action == plan.Create {
 					d.Change, d.Lines = "it is gone", nil
 				}
-				images := r.Resource == (containerd.Images{}).ID() || r.Resource == (docker.Images{}).ID()
-				if images && containerd.LacksImage(c) {
+				images := []resource.ID{containerd.Images{}.ID(), crio.Images{}.ID(), docker.Images{}.ID()}
+				if slices.Contains(images, r.Resource) && containerd.LacksImage(c) {
 					d.Kind = plan.KindNoImage
 				}
 				list = append(list, d)

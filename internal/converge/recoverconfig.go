@@ -187,6 +187,9 @@ func NamedFiles(spec *v1alpha1.Cluster) []NamedFile {
 	for i, r := range spec.Registries {
 		if r.CA != "" {
 			copied := runtime.CAsPath(cluster.Registry{Registry: r})
+			if spec.Runtime.Name == v1alpha1.CRIO {
+				copied = runtime.CRIOCAsPath(r.Host, r.Host)
+			}
 			list = append(list, NamedFile{fmt.Sprintf("registries[%d].ca", i), r.CA, "all hosts have it as " + copied})
 		}
 		if r.Credentials != nil && r.Credentials.PasswordFile != "" {

@@ -37,7 +37,7 @@ func serveRegistry(port, password string) error {
 		w.WriteHeader(http.StatusUnauthorized)
 	})
 	mux.HandleFunc("GET /v2/{owner}/{way}/", func(w http.ResponseWriter, r *http.Request) {
-		scheme := map[string]string{"basic": "Basic", "token": "Bearer"}[r.PathValue("way")]
+		scheme := map[string]string{"basic": "Basic", "library": "Basic", "token": "Bearer"}[r.PathValue("way")]
 		user := userOf(r.Header.Get("Authorization"), scheme, password)
 		log.Printf("%s %s as %q", r.Method, r.URL, user)
 		switch user {

@@ -48,6 +48,7 @@ func engineOf(r v1alpha1.Runtime) engine {
 	engines := map[string]func(v1alpha1.Runtime) engine{
 		v1alpha1.Containerd: containerdEngine,
 		v1alpha1.Docker:     dockerEngine,
+		v1alpha1.CRIO:       crioEngine,
 	}
 	return engines[r.Name](r)
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/container"
 	"github.com/kubewright/kubewright/internal/resource/container/containerd"
+	"github.com/kubewright/kubewright/internal/resource/container/crio"
 	"github.com/kubewright/kubewright/internal/resource/credential"
 	"github.com/kubewright/kubewright/internal/resource/etcdmember"
 	"github.com/kubewright/kubewright/internal/resource/files"
@@ -156,6 +157,7 @@ func TestWhatBundlesBringTravels(t *testing.T) {
 	for _, r := range []resource.Resource{
 		files.Program{Name: "many", Path: "/usr/local/bin/many", Blob: "sha256:1", Size: 7, Commands: []string{"one"}},
 		ospackage.Packages{Names: []string{"tar"}, Repository: "sha256:1", Dir: "/var/lib/kubewright/packages"},
+		crio.Images{Images: []containerd.Image{{Name: "r/a:1", Manifest: "sha256:1"}}, Root: "/r", Importer: "/i"},
 		containerd.Images{Images: []containerd.Image{{Name: "r/a:1", Manifest: "sha256:1"}}, Socket: "/s", Root: "/r",
 			Snapshotter: "native"},
 	} {

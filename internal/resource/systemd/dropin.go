@@ -18,7 +18,8 @@ func ReadsAtStart(unit, file string) bool {
 		"cri-docker.service": {dropIns},
 		KubeletUnit:          {dropIns, "/etc/default/kubelet", "/etc/sysconfig/kubelet"},
 	}
-	return file != KubeadmDropIn && slices.ContainsFunc(patterns[unit], func(pattern string) bool {
+	own := file == KubeadmDropIn || file == CRIOPinned
+	return !own && slices.ContainsFunc(patterns[unit], func(pattern string) bool {
 		matches, _ := path.Match(pattern, file) // the patterns are valid
 		return matches
 	})
@@ -26,6 +27,9 @@ func ReadsAtStart(unit, file string) bool {
 
 // KubeadmDropIn is the drop-in of the kubelet that is Kubewright's own.
 const KubeadmDropIn = "/etc/systemd/system/" + KubeletUnit + ".d/10-kubeadm.conf"
+
+// CRIOPinned is the drop-in of CRI-O that is Kubewright's own. A reload reads it.
+const CRIOPinned = "/etc/crio/crio.conf.d/00-kubewright-pinned.conf"
 
 // Reads says whether a resource is such a file of a unit that shall run.
 func (u Unit) Reads(id resource.ID) bool {
