@@ -74,7 +74,11 @@ func (s state) remove(k key, children []string, now time.Time) (list []entry) {
 	for _, e := range s {
 		meant := e.key == k || e.Digest == k.Reference || slices.Contains(children, e.Reference)
 		if meant && e.Repository == k.Repository && e.Digest != "" {
-			list = append(list, s.write(e.key, "", now))
+			gone := s.write(e.key, "", now)
+			if e.isTag() && e.key != k { // only as it was seen: it may have moved on to another image
+				gone.Time = e.Time + 1
+			}
+			list = append(list, gone)
 		}
 	}
 	return list

@@ -80,3 +80,15 @@ func TestTokens(t *testing.T) {
 		}
 	}
 }
+
+func TestDeleteOfDigestSparesTagThatMovedOn(t *testing.T) {
+	tag, here := key{"app", "latest"}, state{}
+	here.merge(here.push(tag, "sha256:old", time.Unix(1, 0))...)
+	unseen := here.push(tag, "sha256:new", time.Unix(2, 0))
+	if here.merge(here.remove(key{"app", "sha256:old"}, nil, time.Unix(3, 0))...); here[tag].Digest != "" {
+		t.Error("the tag outlives its image")
+	}
+	if here.merge(unseen...); here[tag].Digest != "sha256:new" {
+		t.Error("the delete of the old image took the tag of the new one")
+	}
+}
