@@ -33,8 +33,7 @@ func (s *server) serveClient(ctx context.Context, w http.ResponseWriter, r *http
 	parts := make([]string, route.NumSubexp()+1)
 	copy(parts, route.FindStringSubmatch(r.URL.Path))
 	k, blob, upload, tags := key{parts[1], parts[2]}, parts[3] != "", parts[4] != "", parts[5] != ""
-	reads := r.Method == http.MethodGet || r.Method == http.MethodHead
-	user, err := s.authorize(w, r, !reads || upload)
+	user, err := s.authorize(w, r, !reads(r) || upload)
 	switch {
 	case err != nil:
 		return err
@@ -48,7 +47,7 @@ func (s *server) serveClient(ctx context.Context, w http.ResponseWriter, r *http
 		return s.push(ctx, w, r, k, user)
 	case k.Reference != "" && r.Method == http.MethodDelete:
 		return s.remove(ctx, w, k, user)
-	case !reads:
+	case !reads(r):
 		return refusal(http.StatusMethodNotAllowed, "UNSUPPORTED", "invalid name, or unsupported operation")
 	case k.Reference != "" && k.isTag():
 		return s.pullTag(w, r, k)
@@ -63,6 +62,8 @@ func (s *server) serveClient(ctx context.Context, w http.ResponseWriter, r *http
 	}
 	return nil
 }
+
+func reads(r *http.Request) bool { return r.Method == http.MethodGet || r.Method == http.MethodHead }
 
 func unknown(k key) error {
 	return refusal(http.StatusNotFound, "MANIFEST_UNKNOWN", "manifest unknown: "+k.String())

@@ -77,6 +77,12 @@ func (s *server) share(ctx context.Context, entries []entry) {
 // servePeer answers from this host alone, so that no request goes in a circle. Copies go on until ctx ends, even if
 // the peer stops waiting.
 func (s *server) servePeer(ctx context.Context, w http.ResponseWriter, r *http.Request) error {
+	// A removed host keeps a valid certificate. A new one has to copy before this host is told of it.
+	host := r.TLS.PeerCertificates[0].Subject.CommonName
+	writes := r.URL.Path == takePath || r.URL.Path != listPath && !reads(r)
+	if _, listed := s.peers[host]; writes && !listed {
+		return refusal(http.StatusForbidden, "DENIED", host+" is no peer of "+s.Host+", and may only read")
+	}
 	switch r.URL.Path {
 	case listPath:
 		var q query

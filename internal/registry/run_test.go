@@ -60,7 +60,7 @@ func newCA() pki.KeyPair {
 
 func issue(ca pki.KeyPair, names ...string) (certificate, key []byte) {
 	key = must(pki.NewKey(pki.ECDSAP256))
-	return must(pki.Sign(ca, pki.Request{CommonName: "host", DNSNames: names, Server: true, Algorithm: pki.ECDSAP256,
+	return must(pki.Sign(ca, pki.Request{CommonName: names[0], DNSNames: names, Server: true, Algorithm: pki.ECDSAP256,
 		Validity: time.Hour}, must(pki.NewRequest(key)), time.Now())), key
 }
 
@@ -75,7 +75,7 @@ func newHosts(t *testing.T) (a, b, c *host) {
 	users := must(json.Marshal(Users{"admin": NewUser("s", "secret", true), "nodes": NewUser("s", "pull", false)}))
 	one := func(name string) *host {
 		dir := t.TempDir()
-		certificate, key := issue(ca, PeerName, "registry.test")
+		certificate, key := issue(ca, name, PeerName, "registry.test")
 		files := map[string][]byte{"ca": ca.Certificate, "x.crt": certificate, "x.key": key, "u": users}
 		for file, text := range files {
 			check(os.WriteFile(dir+"/"+file, text, 0o600))
