@@ -3,7 +3,9 @@ package registry
 import (
 	"context"
 	"fmt"
+	"net/http"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -52,12 +54,7 @@ func (f *follower) round(ctx context.Context) {
 	if err != nil {
 		return
 	}
-	var copies errgroup.Group
-	copies.SetLimit(copiesAtOnce)
-	for _, e := range missing {
-		copies.Go(func() error { return f.take(ctx, e) })
-	}
-	err = copies.Wait()
+	err = f.takeAll(ctx, missing)
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.failed = err; err != nil {
@@ -68,6 +65,32 @@ func (f *follower) round(ctx context.Context) {
 	if f.caughtUp = theirs.Version; len(missing) > 0 {
 		f.log.Printf("caught up with %s: %d tags and manifests", f.peer.host, len(missing))
 	}
+}
+
+// takeAll goes on after a failure, unless the peer is gone: each entry would wait for it.
+func (f *follower) takeAll(ctx context.Context, missing []entry) error {
+	var copies errgroup.Group
+	var gone atomic.Bool
+	copies.SetLimit(copiesAtOnce)
+	for _, e := range missing {
+		if gone.Load() {
+			break
+		}
+		copies.Go(func() error {
+			err := f.take(ctx, e)
+			if err != nil && !f.peerServes(ctx) {
+				gone.Store(true)
+			}
+			return err
+		})
+	}
+	return copies.Wait()
+}
+
+func (f *follower) peerServes(ctx context.Context) bool {
+	ctx, cancel := context.WithTimeout(ctx, askTime)
+	defer cancel()
+	return f.peer.do(ctx, http.MethodGet, "/v2/", content{}, nil) == nil
 }
 
 // found notes the result of a comparison. A push that is being shared just now is not overdue.
