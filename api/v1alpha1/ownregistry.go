@@ -122,6 +122,9 @@ func (v *validation) checkRegistryAddress(c *Cluster) {
 	case address == "":
 		v.say(field, want+", or endpoint.kind: keepalived",
 			"it is missing, and an endpoint of kind local has no address that users could push to")
+	case strings.EqualFold(address, c.Endpoint.Name):
+		v.say(field, "another DNS name of the load balancer, or its IPv4 address",
+			"nodes know the API as %s, so a registry's certificate for it would pass for the API", address)
 	case ip.Is6():
 		v.say(field, want, "%s is an IPv6 address, which not every runtime takes in image names", address)
 	case !dnsName().MatchString(address) || !isAddressOrName(address) || !strings.Contains(address, ".") ||

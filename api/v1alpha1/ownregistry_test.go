@@ -12,6 +12,7 @@ func TestOwnRegistry(t *testing.T) {
 			"hosts: [{name: m, address: 10.0.0.1, roles: [control-plane, registry]}]\n"
 		local = head + "registry: {users: [{username: a, passwordEnv: A}], "
 		vip   = "endpoint: {kind: keepalived, address: 10.0.0.9}\n" + local
+		named = "endpoint: {kind: external, address: lb.example}\n" + local
 	)
 	for file, want := range map[string]string{
 		vip + "}": "at 10.0.0.9:5000, 4 mirrored",
@@ -21,6 +22,8 @@ func TestOwnRegistry(t *testing.T) {
 		head:                                                   "registry.users",
 		vip + "address: \"fd00::1\"}":                          "IPv6",
 		vip + "address: registry}":                             "registry.address",
+		named + "}":                                            "would pass for the API",
+		named + "address: r.example}":                          "at r.example:5000",
 		vip + "port: 0}":                                       "1 to 65535",
 		vip + "port: 6443}":                                    "API servers",
 		vip + "port: 2379}":                                    "that of the registry",

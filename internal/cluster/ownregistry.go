@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"net/url"
 	"slices"
 	"strconv"
 
@@ -28,6 +29,21 @@ func RunsContainers(h v1alpha1.Host) bool {
 // RegistryAt is the address and port of the registry of a host.
 func (c *Cluster) RegistryAt(h v1alpha1.Host) string {
 	return net.JoinHostPort(cmp.Or(NodeAddress(h), h.Address), strconv.Itoa(c.Registry.Port))
+}
+
+// TLSServerName is the name that a client verifies at a URL of the API, if a registry's certificate is for its host,
+// too. Otherwise it is empty.
+func (c *Cluster) TLSServerName(server string) string {
+	u, err := url.Parse(server)
+	if err != nil {
+		return ""
+	}
+	for _, h := range c.With(v1alpha1.RegistryRole) {
+		if slices.Contains([]string{c.Registry.Address, h.Name, h.Address, NodeAddress(h)}, u.Hostname()) {
+			return c.Endpoint.Name
+		}
+	}
+	return ""
 }
 
 // loadOwnRegistry reads its passwords, and enters it among the registries that runtimes are told of.
