@@ -64,7 +64,7 @@ func leaving(in component.Context) (list []plan.Finding) {
 		if slices.Contains(l.Roles, string(v1alpha1.RegistryRole)) {
 			list = append(list, plan.Finding{Host: l.Name, Careful: true,
 				Message: "its registry stops: images stay on its disk, but those that no other host has are not served",
-				Remedy:  "Add new registry hosts in an earlier apply, which waits until they have all images"})
+				Remedy:  "Add new registry hosts in an earlier apply, and check them with \"kubewright status\""})
 		}
 	}
 	return list
