@@ -195,7 +195,9 @@ func (k *kubeconfigFlags) issue(c *cobra.Command, w *work) (file *api.Config, fo
 			"Warning: the certificates of API servers are not for %s; name it in apiServer.extraSANs of the cluster "+
 				"file, and apply that\n", server)
 	}
-	return kubeconfig(w.cluster.Name, k.user, server, issued.CA, issued.Certificate, key), issued.Former, nil
+	file = kubeconfig(w.cluster.Name, k.user, server, issued.CA, issued.Certificate, key)
+	file.Clusters[w.cluster.Name].TLSServerName = w.cluster.TLSServerName(server)
+	return file, issued.Former, nil
 }
 
 // kubeconfig is one for a user of a cluster. Several of them fit one file: the user bears the cluster's name, too.
