@@ -23,7 +23,8 @@ func completed(root *cobra.Command) {
 		choices  []choices
 	}{
 		{[]string{"logs"}, false, []choices{hosts, only("kubelet", "containerd", "endpoint", "time", "kernel", "etcd",
-			"kube-apiserver", "kube-controller-manager", "kube-scheduler", "kube-proxy", "kube-flannel", "coredns")}},
+			"kube-apiserver", "kube-controller-manager", "kube-scheduler", "kube-proxy", "kube-flannel", "coredns",
+			"crio", "docker", "cri-docker", "registry")}},
 		{[]string{"node cordon", "node uncordon", "node drain", "node replace"}, false, []choices{hosts}},
 		{[]string{"node remove", "reset"}, true, []choices{hosts}},
 		{[]string{"bundle show"}, false, []choices{versions}},

@@ -31,7 +31,7 @@ func newLogs(components Components) *cobra.Command {
 		Long: `Connects to one host and shows the last lines of what a component on it said. It asks the host itself, so it works for static Pods that no API server shows, and when the kubelet
 does not run.
 
-COMPONENT is kubelet, containerd, endpoint (the load balancer in front of the API), time (chrony), dns-cache, metrics-proxy, registry, kernel, a unit of systemd with its suffix (sshd.service), or the name of a container: etcd,
+COMPONENT is kubelet, containerd, crio, docker, cri-docker, endpoint (the load balancer in front of the API), time (chrony), dns-cache, metrics-proxy, registry, kernel, a unit of systemd with its suffix (sshd.service), or the name of a container: etcd,
 kube-apiserver, kube-controller-manager, kube-scheduler, kube-proxy, kube-flannel, coredns, or any other. Of several containers of a name it is the newest.`,
 		Example: "  kubewright logs m1 kubelet\n  kubewright logs m1 kube-apiserver --previous\n" +
 			"  kubewright logs m1 etcd --lines 1000 --follow\n  kubewright logs m1 kernel --file prod.yaml",

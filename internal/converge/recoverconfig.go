@@ -11,7 +11,6 @@ import (
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/backup"
-	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/component/controlplane"
 	"github.com/kubewright/kubewright/internal/component/runtime"
 	"github.com/kubewright/kubewright/internal/facts"
@@ -186,10 +185,7 @@ func NamedFiles(spec *v1alpha1.Cluster) []NamedFile {
 	}
 	for i, r := range spec.Registries {
 		if r.CA != "" {
-			copied := runtime.CAsPath(cluster.Registry{Registry: r})
-			if spec.Runtime.Name == v1alpha1.CRIO {
-				copied = runtime.CRIOCAsPath(r.Host, r.Host)
-			}
+			copied := runtime.CAsOnHosts(spec.Runtime.Name, r)
 			list = append(list, NamedFile{fmt.Sprintf("registries[%d].ca", i), r.CA, "all hosts have it as " + copied})
 		}
 		if r.Credentials != nil && r.Credentials.PasswordFile != "" {

@@ -47,7 +47,8 @@ func testBundle() *bundle.Bundle {
 
 func steps(t *testing.T, c *cluster.Cluster, hosts map[string]facts.Host) ([]plan.Step, []plan.Finding) {
 	t.Helper()
-	s, problems := stepsOf(Input{Context: component.Context{Cluster: c, Hosts: hosts, Bundle: testBundle()}, Etcd: c.MainEtcd()})
+	s, problems := stepsOf(Input{Context: component.Context{Cluster: c, Hosts: hosts,
+		Bundle: testBundle()}, Etcd: c.MainEtcd()})
 	if err := plan.Check(s, []plan.Group{{Name: cluster.ControlPlanes, AtOnce: 1}, {Name: cluster.EtcdHosts, AtOnce: 1},
 		{Name: cluster.MainMembers, AtOnce: 1}}); err != nil {
 		t.Error(err)

@@ -118,7 +118,8 @@ func TestRecovery(t *testing.T) {
 		t.Errorf("the member is alone with\n%s\nand settles with\n%s", forced, usual)
 	}
 	// An apply that comes after finds what it would write itself.
-	all, _ := stepsOf(Input{Context: component.Context{Cluster: c, Hosts: in.Hosts, Bundle: testBundle()}, Etcd: c.MainEtcd()})
+	all, _ := stepsOf(Input{Context: component.Context{Cluster: c, Hosts: in.Hosts, Bundle: testBundle()},
+		Etcd: c.MainEtcd()})
 	for _, s := range all {
 		if s.Host == "cp1" && s.Name == Step && manifestOf(t, s) != usual {
 			t.Errorf("apply would write\n%s\nafter\n%s", manifestOf(t, s), usual)

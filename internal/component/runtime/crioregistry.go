@@ -83,8 +83,8 @@ func crioLogins(c *cluster.Cluster) files.File {
 	return f
 }
 
-// CRIOCAsPath is where hosts have the CAs of a registry for a server: itself, or a mirror of it.
-func CRIOCAsPath(registry, server string) string {
+// crioCAsPath is where hosts have the CAs of a registry for a server: itself, or a mirror of it.
+func crioCAsPath(registry, server string) string {
 	return crioCAsDir + "/" + server + "/kubewright_" + registry + ".crt"
 }
 
@@ -100,10 +100,10 @@ func crioCAs(c *cluster.Cluster) []resource.Resource {
 		for host := range hosts {
 			dir := crioCAsDir + "/" + host
 			if len(r.CAs) > 0 {
-				byDir[dir] = append(byDir[dir], files.NewFile(CRIOCAsPath(r.Host, host), string(r.CAs)))
+				byDir[dir] = append(byDir[dir], files.NewFile(crioCAsPath(r.Host, host), string(r.CAs)))
 			}
 			if r.HostCAs != "" {
-				byDir[dir] = append(byDir[dir], files.Link{Path: CRIOCAsPath(r.Host+"_host", host), Target: r.HostCAs})
+				byDir[dir] = append(byDir[dir], files.Link{Path: crioCAsPath(r.Host+"_host", host), Target: r.HostCAs})
 			}
 		}
 	}

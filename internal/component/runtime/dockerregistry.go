@@ -39,6 +39,10 @@ func dockerMirrors(c *cluster.Cluster) []string {
 	return list
 }
 
+func dockerCAsPath(registry, server string) string {
+	return dockerCAsDir + "/" + server + "/" + registry + ".crt"
+}
+
 // dockerCAs are in a directory for each host that Docker connects to, and named after the registry that they are of.
 func dockerCAs(c *cluster.Cluster) []resource.Resource {
 	byPath := map[string]resource.Resource{dockerCAsDir: files.Directory{Path: dockerCAsDir}}
@@ -51,7 +55,7 @@ func dockerCAs(c *cluster.Cluster) []resource.Resource {
 		}
 		for _, host := range hosts {
 			dir := dockerCAsDir + "/" + host
-			if file := dir + "/" + r.Host + ".crt"; len(r.CAs) > 0 {
+			if file := dockerCAsPath(r.Host, host); len(r.CAs) > 0 {
 				byPath[dir] = files.Directory{Path: dir}
 				byPath[file] = files.NewFile(file, string(r.CAs))
 			}

@@ -18,8 +18,8 @@ const registriesDir = "/etc/containerd/certs.d"
 
 func registryDir(r cluster.Registry) string { return registriesDir + "/" + r.Host }
 
-// CAsPath is where hosts have the certificates that a registry is trusted by.
-func CAsPath(r cluster.Registry) string { return registryDir(r) + "/authorities.pem" }
+// containerdCAsPath is where hosts have the certificates that a registry is trusted by.
+func containerdCAsPath(r cluster.Registry) string { return registryDir(r) + "/authorities.pem" }
 
 // registries are what is to be known of them (docs/hosts.md of containerd).
 func registries(c *cluster.Cluster) []resource.Resource {
@@ -31,7 +31,7 @@ func registries(c *cluster.Cluster) []resource.Resource {
 	for _, r := range c.Registries {
 		list = append(list, files.Directory{Path: registryDir(r)})
 		if len(r.CAs) > 0 {
-			list = append(list, files.File{Path: CAsPath(r), Digest: resource.DigestOf(r.CAs), Content: r.CAs})
+			list = append(list, files.File{Path: containerdCAsPath(r), Digest: resource.DigestOf(r.CAs), Content: r.CAs})
 		}
 		f := files.NewFile(registryDir(r)+"/hosts.toml", hosts(r, byHost))
 		f.Mode, f.Secret = 0o600, true // there may be a password in it, or was before
@@ -114,7 +114,7 @@ func trust(line func(string, ...any), of []cluster.Registry, insecure bool) {
 	var paths []string
 	for _, r := range of {
 		if len(r.CAs) > 0 {
-			paths = append(paths, quote(CAsPath(r)))
+			paths = append(paths, quote(containerdCAsPath(r)))
 		}
 		if r.HostCAs != "" {
 			paths = append(paths, quote(r.HostCAs))

@@ -138,3 +138,14 @@ func removePods(r facts.ContainerRuntime) []string {
 	return []string{bundle.ProgramPath("crictl"), "--runtime-endpoint", r.Endpoint(), "--timeout", "2m",
 		"rmp", "--all", "--force"}
 }
+
+// CAsOnHosts is where hosts with a runtime have the certificates that a registry is trusted by.
+func CAsOnHosts(runtime string, r v1alpha1.Registry) string {
+	switch runtime {
+	case v1alpha1.CRIO:
+		return crioCAsPath(r.Host, r.Host)
+	case v1alpha1.Docker:
+		return dockerCAsPath(r.Host, r.Host)
+	}
+	return containerdCAsPath(cluster.Registry{Registry: r})
+}

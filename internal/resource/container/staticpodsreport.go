@@ -65,7 +65,8 @@ func (r StaticPodsReport) Look(ctx context.Context, env *resource.Env) (any, err
 			p.Ours = p.Copy && first.Annotations[resource.ManifestAnnotation] != ""
 		}
 		if !p.Copy {
-			p.Unhealthy, err = StaticPodRuns{Name: pod.Name, Digest: pod.Annotations[resource.ManifestAnnotation]}.Check(ctx, env)
+			p.Unhealthy, err = StaticPodRuns{Name: pod.Name,
+				Digest: pod.Annotations[resource.ManifestAnnotation]}.Check(ctx, env)
 			if err != nil {
 				return nil, err
 			}

@@ -64,8 +64,9 @@ func TestReportsTravel(t *testing.T) {
 		kernel.NameServersReport{Servers: []string{"192.0.2.1"}},
 		kernel.PathsReport{To: []netip.Addr{netip.MustParseAddr("192.0.2.1")}},
 		kernel.ConflictsReport{Own: []netip.Addr{netip.MustParseAddr("192.0.2.1")}},
-		kubeapi.PodTargetsReport{API: api}, container.PodReachReport{Restricted: []string{"shop"}, Targets: []measure.Target{{At: netip.MustParseAddrPort("10.96.0.10:53"),
-			Name: "a.", IPv6: true}}},
+		kubeapi.PodTargetsReport{API: api}, container.PodReachReport{Restricted: []string{"shop"},
+			Targets: []measure.Target{{At: netip.MustParseAddrPort("10.96.0.10:53"),
+				Name: "a.", IPv6: true}}},
 	} {
 		e, err := resource.EncodeReport(r)
 		if err != nil {
