@@ -239,7 +239,23 @@ func (g cgroup) kill(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	g.thaw()
 	return g.waitEmpty(ctx)
+}
+
+// thaw lets killed processes end that the freezer of version 1 holds: runc freezes a container while it sets it up.
+func (g cgroup) thaw() {
+	for _, h := range g.trees {
+		if filepath.Base(h.mount) != "freezer" {
+			continue
+		}
+		_ = filepath.WalkDir(filepath.Join(h.mount, g.path), func(path string, d fs.DirEntry, err error) error {
+			if err == nil && d.IsDir() {
+				_ = writeCgroup(path, "freezer.state", "THAWED") // the wait tells what is left
+			}
+			return nil
+		})
+	}
 }
 
 func (g cgroup) waitEmpty(ctx context.Context) error {

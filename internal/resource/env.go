@@ -234,6 +234,8 @@ type Kernel interface {
 	RemoveRoutes(to netip.Prefix) error
 	// RemoveIPSets removes the IP sets whose names begin in some way.
 	RemoveIPSets(prefix string) error
+	// Thaw thaws a control group and those below it, and says whether any was frozen.
+	Thaw(name string) (bool, error)
 	// RemoveCgroup removes a control group below the root and those in it, in all hierarchies. It fails if there are
 	// processes in any.
 	RemoveCgroup(name string) error

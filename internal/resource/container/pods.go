@@ -146,6 +146,9 @@ func (p Pods) stop(ctx context.Context, env *resource.Env) error {
 	if ctx.Err() != nil {
 		return ctx.Err()
 	}
+	if err := p.endFrozen(ctx, env); err != nil {
+		return fmt.Errorf("ending frozen containers: %w; %s", err, remedy)
+	}
 	tasks, err = p.tasks(env)
 	switch {
 	case err != nil:
@@ -157,6 +160,18 @@ func (p Pods) stop(ctx context.Context, env *resource.Env) error {
 			strings.Join(tasks, ", "))
 	}
 	return nil
+}
+
+// endFrozen ends what is left of containers whose start a restart of the kubelet cut off. With cgroup v1 they can stay
+// frozen, and the runtime has forgotten them. It clears such remains away when it starts.
+func (p Pods) endFrozen(ctx context.Context, env *resource.Env) error {
+	if some, err := env.Kernel.Thaw(p.Slice); err != nil || !some {
+		return err
+	}
+	if err := env.Systemd.Stop(ctx, p.Slice); err != nil {
+		return err
+	}
+	return env.Systemd.Restart(ctx, p.Runtime)
 }
 
 // unmount takes away what is mounted for Pods, the last first. Volumes lose nothing: only what is mounted here goes.

@@ -130,6 +130,16 @@ func TestPodsThatDoNotGo(t *testing.T) {
 				"machine ends them, too"},
 		{name: "one of no Pod", crictl: func(env *resource.Env) fake.Program { return removes(env, "a") },
 			wrong: "1 containers run that are of no Pod: b"},
+		{name: "one is frozen", crictl: func(env *resource.Env) fake.Program { return removes(env, "a") },
+			change: func(m *fake.Machine, env *resource.Env) {
+				m.SetCgroups("system.slice", "kubepods.slice", "kubepods.slice/frozen")
+				m.Before = func(op string) error {
+					if op == "restart runtime.service" {
+						return env.Files.RemoveAll("/run/runtime/tasks/b")
+					}
+					return nil
+				}
+			}},
 		{name: "the runtime was stopped", change: func(m *fake.Machine, _ *resource.Env) {
 			m.SetUnit("runtime.service", "inactive")
 		},

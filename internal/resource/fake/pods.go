@@ -121,3 +121,10 @@ func (k kernel) RemoveCgroup(name string) error {
 		func(g string) bool { return g == name || strings.HasPrefix(g, name+"/") })
 	return nil
 }
+
+// Thaw takes a group called "frozen" for that.
+func (k kernel) Thaw(name string) (bool, error) {
+	k.m.mu.Lock()
+	defer k.m.mu.Unlock()
+	return slices.Contains(k.m.cgroups, name+"/frozen"), nil
+}

@@ -157,6 +157,21 @@ func whole[T any](list func() ([]T, error)) (found []T, err error) {
 // cgroups is where control groups are: the hierarchy of version 2, or a directory for each hierarchy of version 1.
 const cgroups = "/sys/fs/cgroup"
 
+// Thaw looks in the freezer of version 1. With version 2, frozen processes can be killed.
+func (Local) Thaw(name string) (some bool, err error) {
+	err = filepath.WalkDir(filepath.Join(cgroups, "freezer", name), func(path string, d fs.DirEntry, err error) error {
+		if err != nil || d.Name() != "freezer.state" {
+			return nil // groups come and go
+		}
+		if state, err := os.ReadFile(path); err != nil || string(state) == "THAWED\n" {
+			return nil
+		}
+		some = true
+		return os.WriteFile(path, []byte("THAWED"), 0)
+	})
+	return some, err
+}
+
 // RemoveCgroup looks in all hierarchies: systemd knows but some of version 1, and who makes a group there makes it in
 // all.
 func (Local) RemoveCgroup(name string) error {
