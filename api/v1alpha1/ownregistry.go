@@ -78,7 +78,7 @@ func (v *validation) checkOwnRegistry(stated *Cluster) {
 	c.Hosts = v.hosts
 	c.setKubernetesDefaults()
 	if !c.HasRegistry() {
-		if v.stated("registry") && !v.hasProblem("hosts") {
+		if (len(c.Registry.Users) > 0 || c.Registry.Address != "") && !v.hasProblem("hosts") {
 			v.say("registry", "hosts with that role; other registries belong in registries",
 				"no host has the role %s", RegistryRole)
 		}

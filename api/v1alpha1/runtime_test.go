@@ -9,7 +9,7 @@ import (
 func TestRuntimeOfAHost(t *testing.T) {
 	for _, c := range []struct{ cluster, host, want string }{
 		{"", "", "containerd in /var/lib/containerd"},
-		{"name: cri-o", "", "cri-o in /var/lib/containers/storage"},
+		{"name: cri-o", "", "cri-o in /var/lib/crio"},
 		{"name: docker, root: /data/d", "name: docker", "docker in /data/d"},
 		{"name: docker, root: /data/d", "name: containerd", "containerd in /var/lib/containerd"},
 		{"", "name: docker, root: /data/d", "docker in /data/d"},

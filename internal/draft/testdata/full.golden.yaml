@@ -396,11 +396,38 @@ hosts:
 ## registries are the image registries that need something said about them.
 #registries: []
 
+## registry is the cluster's own image registry, on hosts with that role.
+#registry:
+#  # address in image names: a DNS name or IP address that leads to the registry from all nodes; endpoint.address by default. An endpoint of kind local has none, so it is required then.
+#  address: ""
+#  # dataDir is the directory of images; /var/lib/kubewright-registry by default. Kubewright never deletes them, not even in a reset.
+#  dataDir: ""
+#  # mirrorOf are the registries whose images nodes look for here first; by default those of the bundle's images: docker.io, ghcr.io, kubewright.dev and registry.k8s.io; with Docker, which mirrors no other, docker.io. [] is none.
+#  mirrorOf: []
+#  # port at that address and on each of these hosts; 5000 by default.
+#  port:
+#  # pullCredentials make pulls need a login. They are one more user, who may only pull, and as whom nodes log in. Without them, anybody who reaches the registry may pull.
+#  pullCredentials:
+#    # passwordCommand prints the password: a program and its arguments.
+#    passwordCommand: []
+#    # passwordEnv is the environment variable that holds the password when Kubewright runs.
+#    passwordEnv: ""
+#    # passwordFile holds the password, relative to the cluster file. One of it, passwordEnv and passwordCommand.
+#    passwordFile: ""
+#    # username to log in as.
+#    username: ""
+#  # users may push, pull and delete; at least one. "kubewright bundle push" logs in as the first.
+#  users: []
+
 ## runtime is the container runtime.
 #runtime:
+#  # docker holds for hosts whose runtime is docker.
+#  docker:
+#    # external says that hosts have a Docker of their own, which you install and configure. Kubewright adds only cri-dockerd. False by default: Docker comes from the bundle.
+#    external: false
 #  # maxConcurrentDownloads of layers of one image; 3 by default.
 #  maxConcurrentDownloads: 3
-#  # name is containerd.
+#  # name is containerd, cri-o or docker; containerd by default. If it is changed later, hosts are drained and change in turn.
 #  name: "containerd"
 #  # proxy is an HTTP proxy that images are pulled through. Pods and kubelets do not use it.
 #  proxy:
@@ -418,7 +445,7 @@ hosts:
 #    noProxy: []
 #    # url of the proxy, for both HTTP and HTTPS: http://proxy.example:3128, or https://.
 #    url: ""
-#  # root is the directory of images and containers, and for nothing else, such as /data/containerd where /data is mounted; /var/lib/containerd by default. If it is changed later, each host stops its Pods while its images are copied there.
+#  # root is the directory of images and containers, and for nothing else, such as /data/containerd where /data is mounted; by default /var/lib/containerd, /var/lib/crio or /var/lib/docker. Only containerd's can be changed later: each host stops its Pods while its images are copied there.
 #  root: "/var/lib/containerd"
 
 ## scheduler are the options of schedulers.
