@@ -52,7 +52,7 @@ func TestFirstReference(t *testing.T) {
 		file += `- {host: far.test, mirrors: ["https://registry.example.com:5000"]}` + "\n"
 		wants(t, file)
 		o.staged(t)
-		o.on(t, "m1", "crictl pull far.test/hub/basic")
+		o.on(t, "m1", "crictl pull far.test/hub/token")
 		mentions(t, o.on(t, "m1", "crictl inspecti "+pause), `"/pause"`)
 		for m, restarted := range map[string]string{"m1": "kube-scheduler", "m4": "kube-proxy"} {
 			mentions(t, o.on(t, m, "crictl inspecti"+approver), `"pinned": true`, "approver")
@@ -123,7 +123,7 @@ func (o operator) largeExample(t *testing.T) string {
 
 // crioPods leaves two Pods: web on m4, pulled by a short name from the mirror, and team on m1, by its own secret.
 func (o operator) crioPods(t *testing.T) {
-	const private = "registry.example.com:5000/team/basic:1"
+	const private = "registry.example.com:5000/team/token:1"
 	o.on(t, "m1", "! crictl pull "+private)
 	o.kube(t, "create secret docker-registry team --docker-server=registry.example.com:5000 --docker-username=team "+
 		`--docker-password="$(cat /root/test/password)"`)

@@ -32,12 +32,12 @@ func serveRegistry(port, password string) error {
 		token := strings.TrimPrefix(r.Header.Get("Authorization"), "Basic ")
 		_, _ = fmt.Fprintf(w, `{"token": %q}`, cmp.Or(token, "anonymous"))
 	})
-	mux.HandleFunc("GET /v2/{$}", func(w http.ResponseWriter, r *http.Request) { // Docker asks here how to log in
+	mux.HandleFunc("GET /v2/{$}", func(w http.ResponseWriter, r *http.Request) { // Docker and CRI-O learn the way here
 		w.Header().Set("WWW-Authenticate", `Bearer realm="https://`+r.Host+`/token"`)
 		w.WriteHeader(http.StatusUnauthorized)
 	})
 	mux.HandleFunc("GET /v2/{owner}/{way}/", func(w http.ResponseWriter, r *http.Request) {
-		scheme := map[string]string{"basic": "Basic", "library": "Basic", "token": "Bearer"}[r.PathValue("way")]
+		scheme := map[string]string{"basic": "Basic", "library": "Bearer", "token": "Bearer"}[r.PathValue("way")]
 		user := userOf(r.Header.Get("Authorization"), scheme, password)
 		log.Printf("%s %s as %q", r.Method, r.URL, user)
 		switch user {

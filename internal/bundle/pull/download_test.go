@@ -109,8 +109,8 @@ func TestStall(t *testing.T) {
 func TestBadAnswers(t *testing.T) {
 	plain := httptest.NewServer(http.HandlerFunc(withRanges))
 	defer plain.Close()
-	downloads(t, newStore(t), "HTTPS to HTTP", http.RedirectHandler(plain.URL+"?secret", 302).ServeHTTP)
-	downloads(t, newStore(t), "loop", http.RedirectHandler("/?secret", 302).ServeHTTP)
+	downloads(t, newStore(t), "HTTPS to HTTP", http.RedirectHandler(plain.URL+"?secret", http.StatusFound).ServeHTTP)
+	downloads(t, newStore(t), "loop", http.RedirectHandler("/?secret", http.StatusFound).ServeHTTP)
 	downloads(t, newStore(t), "anonymous", status(401), withRanges)
 	downloads(t, newStore(t), "--mirror that has it", status(404), withRanges)
 }

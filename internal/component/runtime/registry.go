@@ -31,7 +31,8 @@ func registries(c *cluster.Cluster) []resource.Resource {
 	for _, r := range c.Registries {
 		list = append(list, files.Directory{Path: registryDir(r)})
 		if len(r.CAs) > 0 {
-			list = append(list, files.File{Path: containerdCAsPath(r), Digest: resource.DigestOf(r.CAs), Content: r.CAs})
+			list = append(list,
+				files.File{Path: containerdCAsPath(r), Digest: resource.DigestOf(r.CAs), Content: r.CAs})
 		}
 		f := files.NewFile(registryDir(r)+"/hosts.toml", hosts(r, byHost))
 		f.Mode, f.Secret = 0o600, true // there may be a password in it, or was before
