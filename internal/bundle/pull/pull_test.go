@@ -244,6 +244,7 @@ func TestRefusals(t *testing.T) {
 			}
 		})
 	}
+	u.Set(nil)
 	edit(t, o.Distro+"/upstream.yaml", `flannel-io/flannel/\.github`, "other/flannel/.github")
 	pulls(t, newStore(t), o, "is signed by")
 }
