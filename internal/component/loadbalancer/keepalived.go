@@ -134,8 +134,10 @@ func keepalivedConfig(c *cluster.Cluster, h v1alpha1.Host, f facts.Host, p progr
 	if !k.Preempt {
 		line("    nopreempt")
 	}
-	line("    unicast_src_ip %s", own)
-	if list := peers(c, h); len(list) > 0 {
+	if list := peers(c, h); len(list) == 0 { // "keepalived --config-test" refuses unicast without peers
+		line("    mcast_src_ip %s", own)
+	} else {
+		line("    unicast_src_ip %s", own)
 		line("    unicast_peer {")
 		for _, a := range list {
 			line("        %s", a)
