@@ -98,6 +98,7 @@ func (c *Cluster) setKubernetesDefaults() {
 		e.External.Prefix = cmp.Or(e.External.Prefix, "/registry")
 	}
 	c.APIServer.Port = cmp.Or(c.APIServer.Port, 6443)
+	c.APIServer.setAdmissionDefaults()
 	if c.Endpoint.Kind == ExternalEndpoint {
 		c.Endpoint.Port = cmp.Or(c.Endpoint.Port, c.APIServer.Port)
 	}

@@ -246,6 +246,14 @@ type APIServer struct {
 	// authorization-mode, api-audiences and service-account-issuer. Of several issuers, with commas between, the first
 	// signs tokens; those of the cluster's own are always accepted, too.
 	ExtraArgs map[string]string `json:"extraArgs,omitempty"`
+	// ExtraMounts are directories of the host that API servers see, for sockets and for files that others keep up to
+	// date. Files that flags name need none.
+	ExtraMounts []Mount `json:"extraMounts,omitempty"`
+	// PodSecurity is which Pod Security Standard applies in namespaces whose labels name none.
+	PodSecurity PodSecurity `json:"podSecurity,omitzero"`
+	// EventRateLimit is how many events a second each API server takes from one namespace, after a burst of ten times
+	// as many; 200 by default. It keeps a flood of events from filling etcd.
+	EventRateLimit int `json:"eventRateLimit,omitempty"`
 }
 
 // Program are the options of a program of the control plane.
@@ -253,6 +261,9 @@ type Program struct {
 	// ExtraArgs are flags, without dashes. They take the place of Kubewright's own of the same name, but for those that
 	// other parts of the cluster rely on. The list controllers is added to Kubewright's own.
 	ExtraArgs map[string]string `json:"extraArgs,omitempty"`
+	// ExtraMounts are directories of the host that it sees, for sockets and for files that others keep up to date.
+	// Files that flags name need none.
+	ExtraMounts []Mount `json:"extraMounts,omitempty"`
 }
 
 // KubeProxy are the options of kube-proxy.

@@ -94,7 +94,8 @@ func TestDefaults(t *testing.T) {
 			Flannel: FlannelOptions{Backend: VXLAN, Port: 8472}, Masquerade: new(true)},
 		Etcd: EtcdOptions{Quota: "8Gi", CompactionRetention: "8h", CompactionMode: "periodic",
 			DataDir: "/var/lib/etcd", ClientPort: 2379, PeerPort: 2380},
-		APIServer:    APIServer{Port: 6443},
+		APIServer: APIServer{Port: 6443, EventRateLimit: 200,
+			PodSecurity: PodSecurity{Enforce: Privileged, Warn: Baseline}},
 		Kubelet:      Kubelet{MaxPods: 110},
 		Certificates: Certificates{Algorithm: ECDSAP256, Validity: "8760h", AuthorityValidity: "87600h"},
 		Encryption:   Encryption{Provider: Secretbox, Resources: []string{"secrets"}},
@@ -304,7 +305,8 @@ func TestExpand(t *testing.T) {
 func TestFieldsAreDocumented(t *testing.T) {
 	var source []byte
 	for _, file := range []string{"cluster.go", "hostpreparation.go", "kubernetes.go", "backup.go",
-		"packagemanagers.go", "keys.go", "calico.go", "monitoring.go", "nodelocaldns.go", "ownregistry.go"} {
+		"packagemanagers.go", "keys.go", "calico.go", "monitoring.go", "nodelocaldns.go", "ownregistry.go",
+		"admission.go", "mount.go"} {
 		b, err := os.ReadFile(file)
 		if err != nil {
 			t.Fatal(err)

@@ -116,6 +116,7 @@ func Load(ctx context.Context, spec *v1alpha1.Cluster, dir string) (*Cluster, er
 		}
 		c.Files = append(c.Files, File{f, content})
 	}
+	wrong = append(wrong, c.checkFlagFiles())
 	var err error
 	for i, s := range spec.Backup.S3 {
 		loaded := Store{S3Store: s}

@@ -14,8 +14,7 @@ import (
 
 // UsersFile is a file of the user's as a resource, and whether a host is to have it.
 func UsersFile(f cluster.File, h v1alpha1.Host) (file files.File, wanted bool) {
-	has := func(r v1alpha1.Role) bool { return slices.Contains(h.Roles, r) }
-	if len(f.Roles) > 0 && !slices.ContainsFunc(f.Roles, has) {
+	if !f.IsFor(h) {
 		return files.File{}, false
 	}
 	owner, group, _ := strings.Cut(f.Owner, ":")

@@ -1,8 +1,21 @@
 package converge
 
 import (
+	"fmt"
+	"path/filepath"
+	"regexp"
 	"slices"
+	"strings"
 	"testing"
+
+	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/cluster"
+	"github.com/kubewright/kubewright/internal/component"
+	"github.com/kubewright/kubewright/internal/component/hostprep"
+	"github.com/kubewright/kubewright/internal/facts"
+	"github.com/kubewright/kubewright/internal/plan"
+	"github.com/kubewright/kubewright/internal/resource/files"
+	"github.com/kubewright/kubewright/internal/staticpod"
 )
 
 func TestSwitchedOff(t *testing.T) {
@@ -13,20 +26,83 @@ controllerManager: {extraArgs: {controllers: "*,-tokencleaner,-nodeipam"}}
 etcd: {extraArgs: {feature-gates: InitialCorruptCheck=false}}
 `)
 	var got []string
-	for _, p := range switchedOff(c) {
+	for _, p := range extraArgs(c) {
 		if p.Blocks || p.Remedy == "" {
 			t.Errorf("%+v stops somebody who means it, or says not what to do", p)
 		}
 		got = append(got, p.Message)
 	}
 	want := []string{
+		"etcd.extraArgs.feature-gates has InitialCorruptCheck=false: a member of etcd whose data are damaged starts, " +
+			"and answers with them",
 		"apiServer.extraArgs.disable-admission-plugins has NodeRestriction: a kubelet may change other nodes than its " +
 			"own, and delete their Pods",
 		"controllerManager.extraArgs.controllers has -tokencleaner: tokens that have expired stay in the API",
-		"etcd.extraArgs.feature-gates has InitialCorruptCheck=false: a member of etcd whose data are damaged starts, " +
-			"and answers with them",
 	}
 	if !slices.Equal(got, want) {
 		t.Errorf("it warns of %q; want %q", got, want)
+	}
+}
+
+func TestRelativePathOfAFlag(t *testing.T) {
+	got := extraArgs(ringCluster(t, "scheduler: {extraArgs: {config: profiles.yaml}}\n"))
+	if len(got) != 1 || !got[0].Blocks || !strings.Contains(got[0].Message, "scheduler.extraArgs.config") {
+		t.Errorf("it says %+v", got)
+	}
+}
+
+// Each flag of each version that is named like a file is refused by validation, or has its file mounted.
+func TestAllFlagsOfFilesAreKnown(t *testing.T) {
+	likeFile := regexp.MustCompile(`(file|filepath-\w+|config|-key|-cert|certificate|cacert)$`)
+	records, err := filepath.Glob("testdata/settings/*.json")
+	if err != nil || len(records) == 0 {
+		t.Fatalf("there are no records: %v", err)
+	}
+	for _, record := range records {
+		r := readSettings(t, record)
+		r.Kubernetes.Flags["etcd"] = r.Etcd.Flags["etcd"]
+		for _, o := range component.AllOptions(ringCluster(t, "")) {
+			for name := range r.Kubernetes.Flags[o.Program] {
+				if !likeFile.MatchString(name) || name == "runtime-config" {
+					continue
+				}
+				_, err := v1alpha1.Parse("f", fmt.Appendf(nil, "%s%s: {extraArgs: {%s: /a}}", ringFile, o.Field, name))
+				if err == nil && len(staticpod.Files(map[string]string{name: "/a"})) == 0 {
+					t.Errorf("%s: %s would not see the file of --%s", record, o.Program, name)
+				}
+			}
+		}
+	}
+}
+
+// Whichever programs share a file, a host writes it once; and none of Kubewright's own is overwritten by one.
+func TestFilesOfFlagsAreWrittenOnce(t *testing.T) {
+	const ours = "/etc/kubernetes/audit-policy.yaml"
+	w := wishOf(t, planesFile+"etcd: {extraArgs: {client-crl-file: /crl}}\n"+
+		"apiServer: {extraArgs: {token-auth-file: /tokens, tracing-config-file: "+ours+"}}\n",
+		func(string, *facts.Host) {})
+	for _, path := range []string{"/crl", "/tokens", ours} {
+		w.Cluster.Files = append(w.Cluster.Files, cluster.File{Content: []byte("/crl"),
+			File: v1alpha1.File{Path: path, Mode: "0644", Owner: "root:root"}})
+	}
+	steps, _ := Standard(everything())(w)
+	steps, problems := own(w.Cluster, steps)
+	host := w.Cluster.With(v1alpha1.ControlPlane)[0].Name
+	if !slices.ContainsFunc(problems, func(p plan.Finding) bool { return p.Host == host && p.Blocks }) {
+		t.Errorf("%s is not refused: %+v", ours, problems)
+	}
+	var got []string
+	for _, s := range steps {
+		for _, r := range s.Resources {
+			f, is := r.(files.File)
+			if is && s.Host == host && (f.Owner != "" || strings.Contains(string(f.Content), "mountPath: /crl\n")) {
+				got = append(got, s.Name+": "+filepath.Base(f.Path))
+			}
+		}
+	}
+	want := []string{hostprep.Step + ": crl", "etcd: etcd.yaml", component.ControlPlane + ": tokens",
+		component.ControlPlane + ": kube-apiserver.yaml"}
+	if !slices.Equal(got, want) {
+		t.Errorf("it writes %q; want %q", got, want)
 	}
 }

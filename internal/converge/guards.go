@@ -20,7 +20,7 @@ func (w Input) guards(c component.Context) []plan.Finding {
 		}
 	}
 	return slices.Concat(list, etcd.ExternalGuard(c.Cluster, every), w.External.Problems(), etcd.MoveEvents(c),
-		controlplane.Guard(c.Cluster, c.Hosts), kubelet.Guard(c.Cluster, c.Hosts), switchedOff(c.Cluster), apart(c))
+		controlplane.Guard(c.Cluster, c.Hosts), kubelet.Guard(c.Cluster, c.Hosts), extraArgs(c.Cluster), apart(c))
 }
 
 // apart is what to know of a new cluster whose control planes have no Node objects.

@@ -30,11 +30,17 @@ func deliberate() []difference {
 		metrics  = "what nodes and Pods use, for \"kubectl top\" and autoscalers, which kubeadm leaves to you"
 		backups  = "kubeadm takes no backups"
 		budget   = "drained nodes take away one Pod at a time"
+
+		scheduler = "/etc/kubernetes/manifests/kube-scheduler.yaml"
+		admission = "kubeadm sets no Pod Security defaults, and no limit of events"
+		profiling = "the CIS benchmark asks for it: profiles tell of internals, and cost CPU"
+		ciphers   = "only ciphers with forward secrecy and authenticated encryption"
 	)
 	return []difference{
 		{"/etc/kubernetes/audit-policy.yaml", "", "", whole, audit},
 		{"/etc/kubernetes/authentication.yaml", "", "", whole, anonymous},
 		{"/etc/kubernetes/encryption.yaml", "", "", whole, encryption},
+		{"/etc/kubernetes/kubewright-admission.yaml", "", "", whole, admission},
 		{"/etc/kubernetes/backup.key", "", "", whole, backups},
 		{"/etc/kubernetes/pki/backup-etcd-client.crt", "", "", whole, backups},
 		{"/etc/kubernetes/pki/backup-etcd-client.key", "", "", whole, backups},
@@ -55,6 +61,13 @@ func deliberate() []difference {
 		{etcd, "--auto-compaction-mode", "", "periodic", "goes with the retention"},
 		{etcd, "--auto-compaction-retention", "", "8h", "old revisions go even if no API server is there to see to it"},
 
+		{apiServer, "--admission-control-config-file", "", "/etc/kubernetes/kubewright-admission.yaml", admission},
+		{apiServer, "--enable-admission-plugins", "NodeRestriction", "NodeRestriction,EventRateLimit", admission},
+		{apiServer, "spec.volumes[admission]", "", something, admission},
+		{apiServer, "spec.containers[kube-apiserver].volumeMounts[admission]", "", something, admission},
+		{apiServer, "--goaway-chance", "", "0.001", "clients spread over all API servers again after a restart"},
+		{apiServer, "--profiling", "", "false", profiling},
+		{apiServer, "--tls-cipher-suites", "", something, ciphers},
 		{apiServer, "--audit-policy-file", "", "/etc/kubernetes/audit-policy.yaml", audit},
 		{apiServer, "--audit-log-path", "", "/var/log/kubernetes/audit/audit.log", audit},
 		{apiServer, "--audit-log-maxage", "", "30", audit},
@@ -87,6 +100,11 @@ func deliberate() []difference {
 		{apiServer, "spec.containers[kube-apiserver].volumeMounts[encryption]", "",
 			`{"mountPath":"/etc/kubernetes/encryption.yaml","name":"encryption","readOnly":true}`, encryption},
 
+		{scheduler, "--profiling", "", "false", profiling},
+		{scheduler, "--tls-cipher-suites", "", something, ciphers},
+
+		{manager, "--profiling", "", "false", profiling},
+		{manager, "--tls-cipher-suites", "", something, ciphers},
 		{manager, "--kube-api-qps", "", "100", leads},
 		{manager, "--kube-api-burst", "", "200", leads},
 		{manager, "--node-cidr-mask-size", "", "24", pods},
@@ -96,6 +114,7 @@ func deliberate() []difference {
 		{"/etc/kubernetes/pki/sa.pub", "permissions", "-rw-------", "-rw-r--r--", "it is public, as certificates are"},
 
 		{kubelet, "failSwapOn", "", "false", "swap that cannot be turned off does not cost the node"},
+		{kubelet, "tlsCipherSuites", "", something, ciphers},
 		{kubelet, "maxPods", "", "110", pods},
 		{kubelet, "serverTLSBootstrap", "", "true", serving},
 		{"/var/lib/kubelet/kubeadm-flags.env", "--hostname-override", "", "cp1",
@@ -113,9 +132,11 @@ func deliberate() []difference {
 		{kubeadmConfig, "data.ClusterConfiguration.apiServer.extraArgs", "", something, upgrade},
 		{kubeadmConfig, "data.ClusterConfiguration.apiServer.extraVolumes", "", something, upgrade},
 		{kubeadmConfig, "data.ClusterConfiguration.controllerManager.extraArgs", "", something, upgrade},
+		{kubeadmConfig, "data.ClusterConfiguration.scheduler.extraArgs", "", something, upgrade},
 		{kubeadmConfig, "data.ClusterConfiguration.etcd.local.extraArgs", "", something, upgrade},
 
 		{kubeletObject, "data.kubelet.failSwapOn", "", "false", "swap that cannot be turned off does not cost the node"},
+		{kubeletObject, "data.kubelet.tlsCipherSuites", "", something, ciphers},
 		{kubeletObject, "data.kubelet.maxPods", "", "110", pods},
 		{kubeletObject, "data.kubelet.serverTLSBootstrap", "", "true", serving},
 		{kubeletObject, hash, something, "", users},

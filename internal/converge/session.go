@@ -329,9 +329,10 @@ func own(c *cluster.Cluster, steps []plan.Step) ([]plan.Step, []plan.Finding) {
 	for _, f := range c.Files {
 		users[f.Path] = true
 	}
+	// Some are written in the step of what reads them. Unlike Kubewright's own, they always name their owner.
 	ofUser := func(s plan.Step, r resource.Resource) bool {
 		f, ok := r.(files.File)
-		return ok && s.Name == hostprep.Step && users[f.Path]
+		return ok && users[f.Path] && (s.Name == hostprep.Step || f.Owner != "")
 	}
 	type place struct{ host, path string }
 	ours := map[place]bool{}

@@ -40,10 +40,13 @@ func settings(c component.Context, wanted *bundle.Bundle) []plan.Finding {
 	s := settingsCheck{bundle: wanted, unchanged: c.Running && !c.Upgrades(),
 		emulated: c.Ahead != nil && wanted == c.Bundle}
 	f := c.Cluster.Cluster
-	s.flags("etcd", "etcd", "etcd.extraArgs", f.Etcd.ExtraArgs)
-	s.flags("kubernetes", "kube-apiserver", "apiServer.extraArgs", f.APIServer.ExtraArgs)
-	s.flags("kubernetes", "kube-controller-manager", "controllerManager.extraArgs", f.ControllerManager.ExtraArgs)
-	s.flags("kubernetes", "kube-scheduler", "scheduler.extraArgs", f.Scheduler.ExtraArgs)
+	for _, o := range component.AllOptions(c.Cluster) {
+		of := "kubernetes"
+		if o.Program == "etcd" {
+			of = "etcd"
+		}
+		s.flags(of, o.Program, o.Field+".extraArgs", o.Args)
+	}
 	s.config("kubelet", "kubelet.config", "KubeletConfiguration", f.Kubelet.Config)
 	if !f.KubeProxy.Disabled {
 		s.config("kube-proxy", "kubeProxy.config", "KubeProxyConfiguration", f.KubeProxy.Config)

@@ -2,6 +2,7 @@ package staticpod
 
 import (
 	"maps"
+	"path"
 	"slices"
 	"strings"
 )
@@ -15,9 +16,12 @@ type treatment struct {
 	repeated bool
 	// off are values that switch something off that is on by default, with what comes of it.
 	off map[string]string
+	// files finds the paths in its value, of files that the program has to see.
+	files func(value string) []string
 }
 
-// treatments are those of flags that do not just take the place of Kubewright's own.
+// treatments are those of flags that do not just take the place of Kubewright's own: of API server, controller manager,
+// scheduler and etcd, among which one name has one meaning.
 var treatments = map[string]treatment{
 	"api-audiences": {list: true},
 	"authorization-mode": {list: true, off: map[string]string{"AlwaysAllow": "whoever has a name may do everything, " +
@@ -31,6 +35,52 @@ var treatments = map[string]treatment{
 		"InitialCorruptCheck=false": "a member of etcd whose data are damaged starts, and answers with them",
 	}},
 	"service-account-issuer": {list: true, repeated: true},
+
+	"admission-control-config-file":              {files: oneFile},
+	"audit-webhook-config-file":                  {files: oneFile},
+	"authentication-config":                      {files: oneFile},
+	"authentication-token-webhook-config-file":   {files: oneFile},
+	"authorization-config":                       {files: oneFile},
+	"authorization-policy-file":                  {files: oneFile},
+	"authorization-webhook-config-file":          {files: oneFile},
+	"client-crl-file":                            {files: oneFile},
+	"cloud-config":                               {files: oneFile},
+	"config":                                     {files: oneFile},
+	"egress-selector-config-file":                {files: oneFile},
+	"leader-migration-config":                    {files: oneFile},
+	"peer-ca-file":                               {files: oneFile},
+	"peer-crl-file":                              {files: oneFile},
+	"pv-recycler-pod-template-filepath-hostpath": {files: oneFile},
+	"pv-recycler-pod-template-filepath-nfs":      {files: oneFile},
+	"tls-cert-file":                              {files: oneFile},
+	"tls-private-key-file":                       {files: oneFile},
+	"tls-sni-cert-key":                           {files: keyPair},
+	"token-auth-file":                            {files: oneFile},
+	"tracing-config-file":                        {files: oneFile},
+}
+
+func oneFile(value string) []string { return []string{value} }
+
+// keyPair finds those of "CERTIFICATE,KEY:NAME,NAME".
+func keyPair(value string) []string {
+	pair, _, _ := strings.Cut(value, ":")
+	return entries(pair)
+}
+
+// File is a path that a flag names.
+type File struct{ Flag, Path string }
+
+// Files are those that flags of the user's name, in the order of the flags.
+func Files(users map[string]string) []File {
+	var list []File
+	for _, name := range slices.Sorted(maps.Keys(users)) {
+		if t := treatments[name]; t.files != nil && users[name] != "" {
+			for _, p := range t.files(users[name]) {
+				list = append(list, File{name, path.Clean(p)})
+			}
+		}
+	}
+	return list
 }
 
 // controllersOff has their names and the older ones (cmd/kube-controller-manager/names).

@@ -2,7 +2,10 @@ package staticpod
 
 import (
 	"cmp"
+	"crypto/sha256"
+	"fmt"
 	"slices"
+	"strings"
 
 	corev1 "k8s.io/api/core/v1"
 )
@@ -17,6 +20,23 @@ type Mount struct {
 	Type corev1.HostPathType
 	// Writable says that the container may write to it.
 	Writable bool
+}
+
+// With adds what a container does not see yet by the mounts that it has. The names of volumes come of the paths.
+func With(has []Mount, more ...Mount) []Mount {
+	all := slices.Clone(has)
+	for _, m := range more {
+		if !slices.ContainsFunc(all, m.within) {
+			sum := sha256.Sum256([]byte(m.Path))
+			m.Name = fmt.Sprintf("extra-%x", sum[:4])
+			all = append(all, m)
+		}
+	}
+	return all
+}
+
+func (m Mount) within(other Mount) bool {
+	return m.Path == other.Path || strings.HasPrefix(m.Path, other.Path+"/") && (other.Writable || !m.Writable)
 }
 
 // split makes volumes and their mounts, in the order of their names.

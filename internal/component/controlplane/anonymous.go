@@ -4,6 +4,7 @@ import (
 	"cmp"
 
 	"github.com/kubewright/kubewright/internal/cluster"
+	"github.com/kubewright/kubewright/internal/plan"
 	"github.com/kubewright/kubewright/internal/resource/files"
 )
 
@@ -26,6 +27,17 @@ anonymous:
 // authenticationPath is that file, or the one that the user names in its place.
 func authenticationPath(c *cluster.Cluster) string {
 	return cmp.Or(c.Cluster.APIServer.ExtraArgs["authentication-config"], authenticationFile)
+}
+
+// guardAnonymous warns of a file of the user's that opens more to anonymous clients than Kubewright's own.
+func guardAnonymous(c *cluster.Cluster) []plan.Finding {
+	if !c.AnonymousEverywhere() {
+		return nil
+	}
+	return []plan.Finding{{
+		Message: authenticationPath(c) + " does not limit anonymous requests: they get whatever a role grants to " +
+			"system:unauthenticated",
+		Remedy: "Add to it: " + cluster.AnonymousSection}}
 }
 
 // authenticationFiles is the file, unless there is one of the user's.

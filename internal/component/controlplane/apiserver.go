@@ -10,6 +10,7 @@ import (
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/cluster"
+	"github.com/kubewright/kubewright/internal/component"
 	"github.com/kubewright/kubewright/internal/facts"
 	"github.com/kubewright/kubewright/internal/resource/credential"
 	"github.com/kubewright/kubewright/internal/resource/etcdmember"
@@ -31,7 +32,7 @@ func apiServerPod(c *cluster.Cluster, h v1alpha1.Host, hosts map[string]facts.Ho
 		ReadinessProbe: asked.Readiness(c.Health("/readyz")),
 		StartupProbe:   asked.Startup(c.Health("/livez")),
 		Ports:          staticpod.Port(int32(c.Cluster.APIServer.Port)),
-	}, apiServerMounts(c, hosts[h.Name]),
+	}, apiServerMounts(c, h, hosts[h.Name]),
 		map[string]string{"kubeadm.kubernetes.io/kube-apiserver.advertise-address.endpoint": c.APIServer(h)})
 }
 
@@ -71,8 +72,8 @@ func apiServerFlags(c *cluster.Cluster, h v1alpha1.Host) map[string]string {
 func apiServerLists(c *cluster.Cluster) map[string]string {
 	extra := c.Cluster.APIServer.ExtraArgs
 	flags := map[string]string{issuerFlag: issuer(c)}
-	if !staticpod.Has(extra["disable-admission-plugins"], "NodeRestriction") { // no API server starts that is told both
-		flags["enable-admission-plugins"] = "NodeRestriction"
+	if plugins := admissionPlugins(c); plugins != "" {
+		flags[pluginsFlag] = plugins
 	}
 	if _, structured := extra["authorization-config"]; !structured {
 		flags["authorization-mode"] = "Node,RBAC"
@@ -98,6 +99,12 @@ func ownAPIServerFlags(c *cluster.Cluster) map[string]string {
 		// What comes while it ends is told to come again, which clients do by themselves, instead of being
 		// disconnected.
 		"shutdown-send-retry-after": "true",
+		// Clients keep their connections for ever otherwise: after a rolling restart, the last API server has none.
+		"goaway-chance": "0.001",
+	}
+	maps.Copy(flags, hardened())
+	if !c.Cluster.APIServer.OwnAdmission() {
+		flags[v1alpha1.AdmissionFlag] = admissionFile
 	}
 	if c.ControlPlane.Standalone {
 		// There is no kube-proxy on its host: it asks aggregated API servers at the addresses of their Pods, which are
@@ -156,13 +163,17 @@ func serversOf(e cluster.EtcdCluster, h v1alpha1.Host) []string {
 	return list
 }
 
-func apiServerMounts(c *cluster.Cluster, f facts.Host) []staticpod.Mount {
-	return append(append(trustedCAs(f), keys), ownAPIServerMounts(c)...)
+func apiServerMounts(c *cluster.Cluster, h v1alpha1.Host, f facts.Host) []staticpod.Mount {
+	has := append(append(trustedCAs(f), keys), ownAPIServerMounts(c)...)
+	return component.OptionsOf(c, apiServer).Mounts(c, h, has...)
 }
 
 // ownAPIServerMounts are those that kubeadm does not give them itself.
 func ownAPIServerMounts(c *cluster.Cluster) []staticpod.Mount {
 	mounts := []staticpod.Mount{file("authentication", authenticationPath(c))}
+	if !c.Cluster.APIServer.OwnAdmission() {
+		mounts = append(mounts, file("admission", admissionFile))
+	}
 	if !c.Audit.Disabled {
 		mounts = append(mounts, file("audit-policy", AuditPolicyFile),
 			staticpod.Mount{Name: "audit-logs", Path: auditDir, Type: corev1.HostPathDirectoryOrCreate, Writable: true})

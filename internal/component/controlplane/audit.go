@@ -38,7 +38,8 @@ func auditFiles(c *cluster.Cluster) []files.File {
 }
 
 // defaultAuditPolicy records who did what, without contents, which may be secret. Left out is what the cluster's own
-// programs read and renew all the time; whoever reads a secret is recorded all the same.
+// programs read and renew all the time; whoever reads a secret or enters a Pod is recorded all the same: by
+// WebSocket, exec has the verb "get".
 const defaultAuditPolicy = `# Kubewright wrote this, and writes it again when it is changed here: name a file of yours in audit.policy of the cluster file.
 apiVersion: audit.k8s.io/v1
 kind: Policy
@@ -49,6 +50,7 @@ rules:
 - level: Metadata
   resources:
   - {group: "", resources: [secrets, serviceaccounts/token]}
+  - {group: "", resources: [pods/exec, pods/attach, pods/portforward, pods/proxy, services/proxy, nodes/proxy]}
 - level: None
   resources:
   - {group: "", resources: [events]}

@@ -11,7 +11,9 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/cluster"
+	"github.com/kubewright/kubewright/internal/component"
 	"github.com/kubewright/kubewright/internal/facts"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/credential"
@@ -23,7 +25,7 @@ import (
 const signedFor = 365 * 24 * time.Hour
 
 // controllerManagerPod is a controller manager as kubeadm 1.37 runs it (GetStaticPodSpecs).
-func controllerManagerPod(c *cluster.Cluster, f facts.Host, image string) corev1.Pod {
+func controllerManagerPod(c *cluster.Cluster, h v1alpha1.Host, f facts.Host, image string) corev1.Pod {
 	extra := c.ControllerManager.ExtraArgs
 	asked := bound(extra)
 	return staticpod.Pod(corev1.Container{
@@ -33,7 +35,8 @@ func controllerManagerPod(c *cluster.Cluster, f facts.Host, image string) corev1
 		LivenessProbe: asked.Liveness("/healthz"),
 		StartupProbe:  asked.Startup("/healthz"),
 		Ports:         staticpod.Port(controllerManagerPort),
-	}, append(trustedCAs(f), keys, kubeconfig(controllerManagerConf)), nil)
+	}, component.OptionsOf(c, controllerManager).Mounts(c, h,
+		append(trustedCAs(f), keys, kubeconfig(controllerManagerConf))...), nil)
 }
 
 // controllerManagerPort is where it says how it is.
@@ -94,6 +97,7 @@ func ownControllerManagerFlags(c *cluster.Cluster) map[string]string {
 		// and 5.1); API servers protect themselves since they have priorities.
 		"kube-api-qps": "100", "kube-api-burst": "200",
 	}
+	maps.Copy(flags, hardened())
 	maps.Copy(flags, metricsFlags(c))
 	for name, mask := range nodeMasks(c) {
 		flags[name] = strconv.Itoa(mask)

@@ -149,8 +149,8 @@ func controlPlane(in component.Context, h v1alpha1.Host, f facts.Host, images ma
 	c := in.Cluster
 	s := plan.Step{StepID: plan.StepID{Host: h.Name, Name: Step}, Group: cluster.GroupOf(h)}
 	s.Resources = append(certificates(in, h), kubeconfigs(in, h)...)
-	settings := append(auditFiles(c), authenticationFiles(c)...)
-	for _, file := range settings {
+	settings := slices.Concat(auditFiles(c), authenticationFiles(c), admissionFiles(c))
+	for _, file := range append(component.ControlPlaneFiles(c, h), settings...) {
 		s.Resources = append(s.Resources, file)
 	}
 	if !c.Audit.Disabled {
@@ -161,8 +161,8 @@ func controlPlane(in component.Context, h v1alpha1.Host, f facts.Host, images ma
 		restart(scheduler, schedulerConf))
 	pods := []corev1.Pod{
 		apiServerPod(c, h, in.Hosts, images[apiServer].Name),
-		controllerManagerPod(c, f, images[controllerManager].Name),
-		schedulerPod(c, images[scheduler].Name),
+		controllerManagerPod(c, h, f, images[controllerManager].Name),
+		schedulerPod(c, h, images[scheduler].Name),
 	}
 	for i := range pods {
 		emulate(&pods[i], in.Emulated())
@@ -173,6 +173,7 @@ func controlPlane(in component.Context, h v1alpha1.Host, f facts.Host, images ma
 	}
 	for _, pod := range pods {
 		reads := []string{images[pod.Name].Content()} // an image of the same name with other content is another Pod
+		reads = append(reads, component.OptionsOf(c, pod.Name).Digests(c, h)...)
 		if pod.Name == apiServer {
 			for _, file := range settings {
 				// It is read at the start, and a file that is mounted alone stays what it was in a container when

@@ -179,29 +179,33 @@ func TestAuditPolicyOfTheUser(t *testing.T) {
 // Programs says of each what kubeadm has to be told: all that TestLikeKubeadm (internal/converge) finds to be different
 // in manifests.
 func TestPrograms(t *testing.T) {
+	const hardened = "profiling tls-cipher-suites +"
+	const always = "goaway-chance kubelet-certificate-authority profiling shutdown-delay-duration " +
+		"shutdown-send-retry-after shutdown-watch-termination-grace-period tls-cipher-suites"
 	for _, c := range []struct {
 		name, more string
 		want       map[string]string // flags and volumes, in order
 	}{
 		{"standard", "", map[string]string{
-			apiServer: "audit-log-maxage audit-log-maxbackup audit-log-maxsize audit-log-path audit-policy-file " +
-				"authentication-config encryption-provider-config kubelet-certificate-authority " +
-				"shutdown-delay-duration shutdown-send-retry-after shutdown-watch-termination-grace-period" +
-				" + authentication audit-policy audit-logs encryption",
-			controllerManager: "kube-api-burst kube-api-qps node-cidr-mask-size +"}},
+			apiServer: "admission-control-config-file audit-log-maxage audit-log-maxbackup audit-log-maxsize " +
+				"audit-log-path audit-policy-file authentication-config enable-admission-plugins " +
+				"encryption-provider-config " + always +
+				" + authentication admission audit-policy audit-logs encryption",
+			controllerManager: "kube-api-burst kube-api-qps node-cidr-mask-size " + hardened, scheduler: hardened}},
 		{"little",
 			"audit: {disabled: true}\nencryption: {provider: none}\ncloudProvider: external\n" +
 				"certificates: {validity: 720h}\n", map[string]string{
-				apiServer: "authentication-config kubelet-certificate-authority shutdown-delay-duration " +
-					"shutdown-send-retry-after shutdown-watch-termination-grace-period + authentication",
+				apiServer: "admission-control-config-file authentication-config enable-admission-plugins " + always +
+					" + authentication admission",
 				controllerManager: "cloud-provider cluster-signing-duration kube-api-burst kube-api-qps " +
-					"node-cidr-mask-size +"}},
-		{"events apart", "audit: {disabled: true}\nencryption: {provider: none}\netcd: {events: {hosts: [cp1]}}\n",
+					"node-cidr-mask-size " + hardened, scheduler: hardened}},
+		{"events apart", "audit: {disabled: true}\nencryption: {provider: none}\netcd: {events: {hosts: [cp1]}}\n" +
+			"scheduler: {extraArgs: {config: /etc/profiles.yaml}}\n",
 			map[string]string{
-				apiServer: "authentication-config etcd-servers-overrides kubelet-certificate-authority " +
-					"shutdown-delay-duration shutdown-send-retry-after shutdown-watch-termination-grace-period" +
-					" + authentication",
-				controllerManager: "kube-api-burst kube-api-qps node-cidr-mask-size +"}},
+				apiServer: "admission-control-config-file authentication-config enable-admission-plugins " +
+					"etcd-servers-overrides " + always + " + authentication admission",
+				controllerManager: "kube-api-burst kube-api-qps node-cidr-mask-size " + hardened,
+				scheduler:         hardened + " extra-030dc805"}},
 	} {
 		got := map[string]string{}
 		model := load(t, hosts, c.more)
@@ -310,11 +314,11 @@ func flagsOf(manifest, name string) string {
 func TestListsOfTheUser(t *testing.T) {
 	const ours = "https://kubernetes.default.svc.cluster.local"
 	for _, c := range []struct{ more, program, flag, want string }{
-		{"", apiServer, "enable-admission-plugins", "NodeRestriction"},
+		{"", apiServer, "enable-admission-plugins", "NodeRestriction,EventRateLimit"},
 		{"apiServer: {extraArgs: {enable-admission-plugins: AlwaysPullImages}}\n", apiServer,
-			"enable-admission-plugins", "AlwaysPullImages,NodeRestriction"},
+			"enable-admission-plugins", "AlwaysPullImages,NodeRestriction,EventRateLimit"},
 		{"apiServer: {extraArgs: {disable-admission-plugins: NodeRestriction}}\n", apiServer,
-			"enable-admission-plugins", ""},
+			"enable-admission-plugins", "EventRateLimit"},
 		{"apiServer: {extraArgs: {authorization-mode: RBAC}}\n", apiServer, "authorization-mode", "RBAC,Node"},
 		{"apiServer: {extraArgs: {authorization-config: /etc/kubernetes/pki/who.yaml}}\n", apiServer,
 			"authorization-mode", ""},

@@ -46,6 +46,7 @@ func Guard(c *cluster.Cluster, hosts map[string]facts.Host) []plan.Finding {
 		}
 	}
 	problems = append(problems, guardIssuers(c, hosts)...)
+	problems = append(problems, guardAnonymous(c)...)
 	return append(problems, GuardEncryption(c, hosts)...)
 }
 

@@ -3,7 +3,10 @@ package controlplane
 import (
 	"maps"
 
+	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/cluster"
+	"github.com/kubewright/kubewright/internal/component"
+	"github.com/kubewright/kubewright/internal/facts"
 	"github.com/kubewright/kubewright/internal/staticpod"
 )
 
@@ -16,18 +19,23 @@ type Program struct {
 	Mounts []staticpod.Mount
 }
 
-// Programs are those that have something, by name. It is the same on all hosts.
+// Programs are all of them, by name. It is the same on all hosts.
 func Programs(c *cluster.Cluster) map[string]Program {
-	all := map[string]Program{
-		apiServer: {Flags: besides(ownAPIServerFlags(c), apiServerLists(c), c.Cluster.APIServer.ExtraArgs),
-			Mounts: ownAPIServerMounts(c)},
-		controllerManager: {Flags: besides(ownControllerManagerFlags(c), map[string]string{"controllers": controllers},
-			c.ControllerManager.ExtraArgs)},
+	// mounts are what a program has besides those that kubeadm gives it.
+	mounts := func(program string, kubeadms []staticpod.Mount, own ...staticpod.Mount) []staticpod.Mount {
+		h := v1alpha1.Host{Roles: []v1alpha1.Role{v1alpha1.ControlPlane}}
+		return component.OptionsOf(c, program).Mounts(c, h, append(kubeadms, own...)...)[len(kubeadms):]
 	}
-	if flags := metricsFlags(c); flags != nil {
-		all[scheduler] = Program{Flags: flags}
+	flags := besides(ownAPIServerFlags(c), apiServerLists(c), c.Cluster.APIServer.ExtraArgs)
+	flags[pluginsFlag] = admissionPlugins(c) // kubeadm has fewer
+	return map[string]Program{
+		apiServer: {flags, mounts(apiServer, append(trustedCAs(facts.Host{}), keys), ownAPIServerMounts(c)...)},
+		controllerManager: {
+			besides(ownControllerManagerFlags(c), map[string]string{"controllers": controllers},
+				c.ControllerManager.ExtraArgs),
+			mounts(controllerManager, append(trustedCAs(facts.Host{}), keys, kubeconfig(controllerManagerConf)))},
+		scheduler: {ownSchedulerFlags(c), mounts(scheduler, []staticpod.Mount{kubeconfig(schedulerConf)})},
 	}
-	return all
 }
 
 // besides are flags with those of some lists that the user gives, too.

@@ -5,7 +5,9 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/cluster"
+	"github.com/kubewright/kubewright/internal/component"
 	"github.com/kubewright/kubewright/internal/staticpod"
 )
 
@@ -13,7 +15,7 @@ import (
 const schedulerPort = 10259
 
 // schedulerPod is a scheduler as kubeadm 1.37 runs it (GetStaticPodSpecs).
-func schedulerPod(c *cluster.Cluster, image string) corev1.Pod {
+func schedulerPod(c *cluster.Cluster, h v1alpha1.Host, image string) corev1.Pod {
 	const conf = kubernetesDir + "/" + schedulerConf
 	extra := c.Scheduler.ExtraArgs
 	asked := bound(extra)
@@ -21,7 +23,7 @@ func schedulerPod(c *cluster.Cluster, image string) corev1.Pod {
 		"bind-address": loopback, "leader-elect": "true",
 		"kubeconfig": conf, "authentication-kubeconfig": conf, "authorization-kubeconfig": conf,
 	}
-	maps.Copy(flags, metricsFlags(c))
+	maps.Copy(flags, ownSchedulerFlags(c))
 	return staticpod.Pod(corev1.Container{
 		Name: scheduler, Image: image,
 		Command:        staticpod.Command(scheduler, flags, extra),
@@ -30,5 +32,12 @@ func schedulerPod(c *cluster.Cluster, image string) corev1.Pod {
 		ReadinessProbe: asked.Readiness("/readyz"),
 		StartupProbe:   asked.Startup("/livez"),
 		Ports:          staticpod.Port(schedulerPort),
-	}, []staticpod.Mount{kubeconfig(schedulerConf)}, nil)
+	}, component.OptionsOf(c, scheduler).Mounts(c, h, kubeconfig(schedulerConf)), nil)
+}
+
+// ownSchedulerFlags are those that kubeadm does not give them itself.
+func ownSchedulerFlags(c *cluster.Cluster) map[string]string {
+	flags := hardened()
+	maps.Copy(flags, metricsFlags(c))
+	return flags
 }

@@ -154,7 +154,7 @@ func member(in Input, h v1alpha1.Host, f facts.Host, image bundle.Part) (plan.St
 	if err != nil {
 		return plan.Step{}, err
 	}
-	manifest, runs, err := manifest(in.Context, pod(in.Cluster, in.Etcd, h, own, image.Name), image)
+	manifest, runs, err := manifest(in.Context, h, pod(in.Cluster, in.Etcd, h, own, image.Name), image)
 	if err != nil {
 		return plan.Step{}, err
 	}

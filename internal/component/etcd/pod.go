@@ -39,16 +39,18 @@ func pod(c *cluster.Cluster, e cluster.EtcdCluster, h v1alpha1.Host, own map[str
 		// Not /readyz: a learner is not ready before it votes, and one with much to copy would be restarted meanwhile.
 		StartupProbe: asked.Startup("/livez"),
 		Ports:        staticpod.Port(int32(e.MetricsPort)),
-	}, []staticpod.Mount{
-		{Name: "etcd-data", Path: e.DataDir, Type: corev1.HostPathDirectoryOrCreate, Writable: true},
-		{Name: "etcd-certs", Path: pkiDir, Type: corev1.HostPathDirectoryOrCreate, Writable: true},
-	}, annotations)
+	}, component.OptionsOf(c, "etcd").Mounts(c, h,
+		staticpod.Mount{Name: "etcd-data", Path: e.DataDir, Type: corev1.HostPathDirectoryOrCreate, Writable: true},
+		staticpod.Mount{Name: "etcd-certs", Path: pkiDir, Type: corev1.HostPathDirectoryOrCreate, Writable: true},
+	), annotations)
 }
 
 // manifest is the file of a Pod. An image of the same name with other content is another Pod.
-func manifest(in component.Context, pod corev1.Pod, image bundle.Part) (files.File, resource.Probe, error) {
+func manifest(in component.Context, h v1alpha1.Host, pod corev1.Pod,
+	image bundle.Part) (files.File, resource.Probe, error) {
 	component.MarkKeys(&pod, in.Keys.Accepts(rotation.Etcd))
-	return staticpod.Manifest(pod, image.Content())
+	return staticpod.Manifest(pod,
+		append(component.OptionsOf(in.Cluster, "etcd").Digests(in.Cluster, h), image.Content())...)
 }
 
 // flags are kubeadm's (getEtcdCommand), and what the cluster file says of quota and compaction. Joins are all members

@@ -82,7 +82,7 @@ func (in RecoveryInput) runs(name string, more map[string]string) (plan.Step, er
 		return plan.Step{}, err
 	}
 	maps.Copy(own, more)
-	manifest, runs, err := manifest(in.Context, pod(in.Cluster, in.Etcd, in.Host, own, image.Name), image)
+	manifest, runs, err := manifest(in.Context, in.Host, pod(in.Cluster, in.Etcd, in.Host, own, image.Name), image)
 	if err != nil {
 		return plan.Step{}, err
 	}

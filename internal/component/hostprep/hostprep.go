@@ -141,11 +141,12 @@ func usersFiles(c *cluster.Cluster, h v1alpha1.Host, ours []resource.Resource) (
 	for _, r := range ours {
 		taken[placeOf(r)] = true
 	}
-	var list []resource.Resource
+	list, later := component.RequiredFiles(c, h), component.ControlPlaneFiles(c, h)
 	var wrong []plan.Finding
 	for _, f := range c.Files {
 		file, wanted := component.UsersFile(f, h)
-		if !wanted || component.IsDropIn(c, h, f.Path) {
+		if !wanted || component.IsDropIn(c, h, f.Path) ||
+			slices.ContainsFunc(later, func(l files.File) bool { return l.Path == f.Path }) {
 			continue
 		}
 		if taken[f.Path] {

@@ -75,6 +75,7 @@ func common(c *cluster.Cluster) map[string]any {
 		"staticPodPath":      staticpod.Dir,
 		// kubeadm leaves kubelets serve by certificates of their own making, which nobody can verify.
 		"serverTLSBootstrap": true,
+		"tlsCipherSuites":    component.CipherSuites(),
 		"maxPods":            c.Kubelet.MaxPods,
 		// A container cannot turn its host's swap off, and a service may turn some on at boot.
 		"failSwapOn": false,

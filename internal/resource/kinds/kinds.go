@@ -51,7 +51,7 @@ func (k kinds[T]) decode(e resource.Encoded) (decoded T, err error) {
 // By subject, those of a host before those of a cluster.
 var resourceKinds = kindsOf[resource.Resource](
 	files.File{}, files.Directory{}, files.Link{}, files.Block{}, files.SetAside{}, files.Identity{}, files.Program{},
-	files.OwnProgram{}, files.HostImage{}, files.Noticed{},
+	files.OwnProgram{}, files.HostImage{}, files.Noticed{}, files.Required{},
 	systemd.Unit{}, systemd.UnitStopped{},
 	kernel.Sysctl{}, kernel.SysctlFile{}, kernel.Module{}, kernel.Swap{}, kernel.FstabSwap{}, kernel.LoopbackAddress{},
 	kernel.Hostname{}, kernel.SELinux{}, kernel.NftablesTables{}, kernel.FirewallPorts{}, kernel.Forwarding{},
