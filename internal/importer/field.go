@@ -1,0 +1,195 @@
+package importer
+
+import (
+	"fmt"
+	"math"
+	"reflect"
+	"strconv"
+	"strings"
+)
+
+// field is a part of the cluster file. Asking for one does not write it: only fields with values are written.
+type field struct {
+	name   string // in a list: what tells the item from others
+	parent *field
+	typ    reflect.Type // what v1alpha1 has there
+	rank   int          // among the fields of its struct
+	isList bool
+	kids   []*field
+	byName map[string]*field
+
+	value any     // a string, a bool or a number
+	from  []*node // the keys that it came from
+	note  string  // for the report, if the field is written
+}
+
+// child is the field, entry or item of that name. A field that cluster files do not have is a mistake in a table.
+func (f *field) child(name string) *field {
+	if k := f.byName[name]; k != nil {
+		return k
+	}
+	k := &field{name: name, parent: f, typ: f.typ}
+	switch f.typ.Kind() {
+	case reflect.Map, reflect.Slice:
+		k.typ = f.typ.Elem()
+	case reflect.Struct:
+		for !strings.HasPrefix(f.typ.Field(k.rank).Tag.Get("json")+",", name+",") {
+			k.rank++
+		}
+		k.typ = f.typ.Field(k.rank).Type
+	}
+	if k.typ.Kind() == reflect.Pointer {
+		k.typ = k.typ.Elem()
+	}
+	k.isList = k.typ.Kind() == reflect.Slice
+	if f.byName == nil {
+		f.byName = map[string]*field{}
+	}
+	f.byName[name], f.kids = k, append(f.kids, k)
+	return k
+}
+
+// at is the field at a dotted path. Where the type does not tell, [] at the end makes it a list and {} a map.
+func (f *field) at(path string) *field {
+	for name := range strings.SplitSeq(strings.TrimRight(path, "[]{}"), ".") {
+		f = f.child(name)
+	}
+	if strings.HasSuffix(path, "{}") {
+		f.typ = reflect.TypeFor[map[string]any]()
+	}
+	f.isList = f.isList || strings.HasSuffix(path, "[]")
+	return f
+}
+
+// next is a new item of a list.
+func (f *field) next() *field { return f.child("#" + strconv.Itoa(len(f.kids))) }
+
+// stated says whether the field will be written.
+func (f *field) stated() bool {
+	for _, k := range f.kids {
+		if k.stated() {
+			return true
+		}
+	}
+	return f.value != nil
+}
+
+func (f *field) String() string { text, _ := f.value.(string); return text }
+
+// set gives a field a value, in the field's type, or adds it to a list. The first value stays.
+func (f *field) set(text string, from ...*node) {
+	if f.isList {
+		f.child(text).set(text, from...)
+		return
+	}
+	value, want := f.typed(text, len(from) == 1 && from[0] != nil && from[0].quoted)
+	for _, n := range from {
+		switch {
+		case n == nil:
+		case value == nil:
+			n.refuse("expected %s", want)
+		case f.value == nil || f.value == value:
+			f.from = append(f.from, n)
+		case len(f.from) == 0:
+			n.refuse("the command line overrides it")
+		default:
+			n.refuse("the cluster file has one such setting, and %s:%d gives it another value", f.from[0].file,
+				f.from[0].line)
+		}
+	}
+	if f.value == nil {
+		f.value = value
+	}
+}
+
+func (f *field) typed(text string, quoted bool) (value any, want string) {
+	kind := f.typ.Kind()
+	if kind == reflect.String || kind == reflect.Interface && quoted {
+		return text, ""
+	}
+	if b, ok := truth(text); ok && (kind == reflect.Bool || kind == reflect.Interface) {
+		return b, ""
+	}
+	if i, err := strconv.ParseInt(text, 10, 64); err == nil && (kind == reflect.Int || kind == reflect.Interface) {
+		return i, ""
+	}
+	switch kind {
+	case reflect.Bool:
+		return nil, "true or false"
+	case reflect.Int:
+		return nil, "a whole number"
+	case reflect.Interface:
+		if x, err := strconv.ParseFloat(text, 64); err == nil && !math.IsNaN(x) && !math.IsInf(x, 0) {
+			return x, ""
+		}
+		return text, ""
+	}
+	return nil, "keys with values"
+}
+
+// say sets fields to constants: "path=value path=value".
+func (f *field) say(settings string, from ...*node) {
+	for setting := range strings.FieldsSeq(settings) {
+		path, value, _ := strings.Cut(setting, "=")
+		f.at(path).set(value, from...)
+	}
+}
+
+// take carries a node over, in the form that the field has: "a,b" may be a list and "a=1,b<2" a map.
+func (f *field) take(n *node) {
+	kind := f.typ.Kind()
+	switch {
+	case n == nil:
+	case n.withheld() != "":
+		n.refuse("%s", n.withheld())
+	case n.kind == mapping && !f.isList && (kind == reflect.Map || kind == reflect.Interface):
+		for _, k := range n.children() {
+			if !k.empty() || f.name == "labels" {
+				f.child(k.name).take(k)
+			}
+		}
+	case n.kind == mapping:
+		n.refuse("expected a value or a list, not keys with values")
+	case kind == reflect.Map:
+		for _, item := range n.items() {
+			text, ok := item.text()
+			if i := strings.IndexAny(text, "=<"); i > 0 {
+				f.child(text[:i]).set(text[i+1:], item)
+			} else if ok && text != "" {
+				item.refuse("expected name=value")
+			}
+		}
+	case f.isList || n.kind == list && f.value == nil && (kind == reflect.Interface || f.parent.name == "extraArgs"):
+		f.isList = true // where the field is text, it is written with commas
+		for _, item := range n.items() {
+			if item.kind == mapping && kind == reflect.Interface {
+				f.next().take(item)
+			} else if text, ok := item.text(); ok && text != "" {
+				f.set(text, item)
+			}
+		}
+	default:
+		if text, ok := n.text(); ok {
+			f.set(text, n)
+		}
+	}
+}
+
+// remove takes a field out of the file, and gives the keys that it came from the reason.
+func (f *field) remove(reason string) (fromSource bool) {
+	for _, n := range f.from {
+		n.refuse("%s", reason)
+	}
+	fromSource = len(f.from) > 0
+	for _, k := range f.kids {
+		fromSource = k.remove(reason) || fromSource
+	}
+	f.value, f.from = nil, nil
+	return fromSource
+}
+
+// absorb takes the place of a field with the same value.
+func (f *field) absorb(other *field) {
+	f.set(fmt.Sprint(other.value), other.from...)
+	other.value, other.from = nil, nil
+}

@@ -1,0 +1,220 @@
+package importer
+
+import (
+	"cmp"
+	"strings"
+)
+
+var flagForm = form(`(?s)^--?([a-z][a-z0-9_-]*)(?:[= ]\s*(.*))?$`)
+
+// flags applies rules to flags, however they are written: as a map, as a list of name and value, as a list of
+// --name=value, or as a command line. Each flag becomes a node, so it has its own outcome.
+func flags(rules ...rule) action {
+	return func(f *field, n *node) {
+		if n.kind == scalar {
+			splitCommandLine(n)
+		}
+		all := n.children()
+		if n.kind == list {
+			all = nil
+			for _, item := range n.children() {
+				nameFlag(item)
+				if item.kind == mapping {
+					all = append(all, item.children()...)
+				}
+			}
+		}
+		for _, flag := range all {
+			flag.quoted = false // all flags are text, and the field decides the type
+			if flag.kind == scalar && flag.empty() {
+				flag.refuse("a flag without a value is not carried over: add it by hand if it is meant")
+			}
+		}
+		apply(f, group(all), rules...)
+	}
+}
+
+func splitCommandLine(n *node) {
+	text, _ := n.text()
+	all, ok := words(text)
+	if !ok {
+		n.refuse("a quote is not closed")
+	}
+	if n.refused {
+		return
+	}
+	n.kind, n.raw = list, ""
+	for i, word := range all {
+		if i > 0 && !strings.HasPrefix(word, "-") && !strings.Contains(n.kids[len(n.kids)-1].raw, "=") {
+			n.kids[len(n.kids)-1].raw += "=" + word
+		} else {
+			n.kids = append(n.kids, &node{place: n.place, name: n.name, raw: word})
+		}
+	}
+}
+
+// nameFlag turns an item of a list into a mapping of the flag's name to its value.
+func nameFlag(item *node) {
+	name, value := item.get("name"), item.get("value")
+	switch m := flagForm().FindStringSubmatch(item.raw); {
+	case m != nil:
+		text := cmp.Or(m[2], "true")
+		if quoted, ok := words(text); ok && len(quoted) == 1 && strings.ContainsAny(text[:1], `"'`) {
+			text = quoted[0]
+		}
+		item.kind, item.raw, item.kids = mapping, "", []*node{{place: item.place, name: m[1], raw: text}}
+	case len(item.kids) == 2 && name.peek() != "" && value != nil:
+		value.moveInto(name.raw, name.place)
+		item.kids = []*node{value}
+	case name != nil || value != nil || item.kind != mapping:
+		item.ignored = true
+		item.refuse("%s", cmp.Or(item.withheld(), "expected --name=value, or name and value"))
+	}
+}
+
+const (
+	flagGone = "supported versions of Kubernetes no longer have this flag"
+	perNode  = "node-labels register-with-taints node-ip hostname-override"
+	notOwn   = "Kubewright sets up the kubelet's files, runtime and identity itself"
+)
+
+// extraArgs are the flags of a component. Rules map those that have fields; validation names others that it owns.
+func extraArgs(component string, rules ...rule) action {
+	return flags(append(rules,
+		rule{"port address insecure-port insecure-bind-address logtostderr alsologtostderr log-dir log-file",
+			not(flagGone)},
+		rule{"cloud-config", not(forTheCloud)},
+		rule{"*", func(f *field, n *node) { f.at(component + ".extraArgs").child(n.name).take(n) }})...)
+}
+
+func apiServerFlags() action {
+	return extraArgs("apiServer",
+		rule{"secure-port", to("apiServer.port")},
+		rule{"service-cluster-ip-range", to("network.serviceRanges")},
+		rule{"audit-log-maxage", to("audit.maxAge")},
+		rule{"audit-log-maxbackup", to("audit.maxBackup")},
+		rule{"audit-log-maxsize", to("audit.maxSize")},
+		rule{"audit-policy-file", not(auditPolicy)},
+		rule{"enable-admission-plugins", admissionPlugins},
+		rule{"cloud-provider", cloudProvider()})
+}
+
+func admissionPlugins(f *field, n *node) {
+	for _, plugin := range n.items() {
+		if plugin.peek() == "PodSecurityPolicy" {
+			plugin.refuse(noPSP)
+		} else {
+			f.at("apiServer.extraArgs.enable-admission-plugins[]").take(plugin)
+		}
+	}
+}
+
+func controllerManagerFlags() action {
+	return extraArgs("controllerManager",
+		rule{"cluster-cidr", to("network.podRanges")},
+		rule{"service-cluster-ip-range", to("network.serviceRanges")},
+		rule{"node-cidr-mask-size node-cidr-mask-size-ipv4", to("network.nodeMask")},
+		rule{"node-cidr-mask-size-ipv6", to("network.nodeMaskIPv6")},
+		rule{"experimental-cluster-signing-duration", to("controllerManager.extraArgs.cluster-signing-duration")},
+		rule{"pod-eviction-timeout", not(flagGone + ": use the API server's default-unreachable-toleration-seconds")},
+		rule{"cloud-provider", cloudProvider()})
+}
+
+func etcdFlags() action {
+	return extraArgs("etcd",
+		rule{"data-dir", to("etcd.dataDir")},
+		rule{"quota-backend-bytes", to("etcd.quota")},
+		rule{"auto-compaction-mode", to("etcd.compactionMode")},
+		rule{"auto-compaction-retention", compactionRetention},
+		rule{"enable-v2 experimental-*", not("etcd 3.7 no longer has this flag; see its --feature-gates")})
+}
+
+// compactionRetention gives a plain number the unit that etcd takes it in.
+func compactionRetention(f *field, n *node) {
+	text, ok := n.text()
+	if strings.Trim(text, "0123456789") == "" && f.at("etcd.compactionMode").String() != "revision" {
+		text += "h"
+	}
+	if ok {
+		f.at("etcd.compactionRetention").set(text, n)
+	}
+}
+
+// nodeFlags are the kubelet's flags that belong to a host. kubeletFlags leaves them alone.
+func nodeFlags() action {
+	return flags(rule{"node-labels", to("labels")}, rule{"register-with-taints", taints},
+		rule{"node-ip", internalAddresses}, rule{"hostname-override", hostName})
+}
+
+func kubeletFlags() action {
+	return flags(
+		rule{perNode, not("it belongs to a host: set its labels, taints, internalAddresses or name")},
+		rule{"max-pods", to("kubelet.maxPods")},
+		rule{"kube-reserved", to("kubelet.kubeReserved")},
+		rule{"system-reserved", to("kubelet.systemReserved")},
+		rule{"eviction-hard", to("kubelet.evictionHard")},
+		rule{"enforce-node-allocatable", to("kubelet.enforceNodeAllocatable")},
+		rule{"cluster-domain", to("network.dnsDomain")},
+		rule{"cluster-dns", not(clusterDNS)},
+		rule{"cloud-provider", cloudProvider()},
+		rule{"v", to("kubelet.config.logging.verbosity")},
+		rule{"image-gc-high-threshold", to("kubelet.config.imageGCHighThresholdPercent")},
+		rule{"image-gc-low-threshold", to("kubelet.config.imageGCLowThresholdPercent")},
+		rule{"event-qps", to("kubelet.config.eventRecordQPS")},
+		rule{"registry-qps", to("kubelet.config.registryPullQPS")},
+		rule{"reserved-cpus", func(f *field, n *node) {
+			n.quoted = true // text, even if it is one number
+			f.at("kubelet.config.reservedSystemCPUs").take(n)
+		}},
+		rule{"feature-gates eviction-soft eviction-soft-grace-period eviction-minimum-reclaim",
+			configField("kubelet", "{}")},
+		rule{"tls-cipher-suites allowed-unsafe-sysctls", configField("kubelet", "[]")},
+		rule{"root-dir container-runtime* *kubeconfig config cert-dir pod-infra-container-image network-plugin cni-*",
+			not(notOwn)},
+		rule{"*", configField("kubelet", "")})
+}
+
+func kubeProxyFlags() action {
+	return flags(
+		rule{"proxy-mode", to("kubeProxy.mode")},
+		rule{"cluster-cidr", to("network.podRanges")},
+		rule{"ipvs-scheduler", to("kubeProxy.config.ipvs.scheduler")},
+		rule{"ipvs-strict-arp", to("kubeProxy.config.ipvs.strictARP")},
+		rule{"masquerade-all", to("kubeProxy.config.iptables.masqueradeAll")},
+		rule{"conntrack-max-per-core", to("kubeProxy.config.conntrack.maxPerCore")},
+		rule{"nodeport-addresses", to("kubeProxy.config.nodePortAddresses[]")},
+		rule{"v", to("kubeProxy.config.logging.verbosity")},
+		rule{"feature-gates", configField("kubeProxy", "{}")},
+		rule{"*", configField("kubeProxy", "")})
+}
+
+// configField carries a flag over to the field that is called like it: kube-api-qps to kubeAPIQPS. Validation names
+// the flag if there is no such field.
+func configField(component, shape string) action {
+	return func(f *field, n *node) {
+		parts := strings.FieldsFunc(n.name, func(r rune) bool { return r < '0' || r > '9' && r < 'a' || r > 'z' })
+		for i := 1; i < len(parts); i++ {
+			if strings.Contains(" api cfs cidr gc qos qps ", " "+parts[i]+" ") {
+				parts[i] = strings.ToUpper(parts[i])
+			}
+			parts[i] = strings.ToUpper(parts[i][:1]) + parts[i][1:]
+		}
+		f.at(component + ".config." + strings.Join(parts, "") + shape).take(n)
+	}
+}
+
+// config carries keys over to the fields of the same name in a component's configuration.
+func config(component string) action {
+	return func(f *field, n *node) { f.at(component + ".config").child(n.name).take(n) }
+}
+
+func kubeletConfiguration() action {
+	return in(
+		rule{"apiVersion kind", needless(isFormat)},
+		rule{"maxPods systemReserved kubeReserved evictionHard enforceNodeAllocatable",
+			func(f *field, n *node) { f.at("kubelet").child(n.name).take(n) }},
+		rule{"clusterDomain", to("network.dnsDomain")},
+		rule{"clusterDNS", not(clusterDNS)},
+		rule{"cgroupDriver", only("systemd", "Kubewright uses the systemd cgroup driver")},
+		rule{"*", config("kubelet")})
+}

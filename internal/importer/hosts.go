@@ -1,0 +1,192 @@
+package importer
+
+import (
+	"net/netip"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+var notInName = form(`[^a-z0-9.-]+`)
+
+// dnsName makes a name one that Kubernetes takes.
+func dnsName(name string) string {
+	return strings.Trim(notInName().ReplaceAllString(strings.ToLower(name), "-"), "-.")
+}
+
+func isIP(text string) bool { _, err := netip.ParseAddr(text); return err == nil }
+
+// nodeName is a name in lower case and without underscores; empty if that is not enough, or it is an IP address.
+func nodeName(text string) string {
+	if name := dnsName(text); !isIP(text) && name == strings.ReplaceAll(strings.ToLower(text), "_", "-") {
+		return name
+	}
+	return ""
+}
+
+func hostName(h *field, n *node) {
+	switch text, ok := n.text(); {
+	case !ok:
+	case nodeName(text) == "":
+		n.refuse("it cannot be a host name, so the host is named by its address or role")
+	default:
+		h.at("name").set(nodeName(text), n)
+	}
+}
+
+func internalAddresses(h *field, n *node) {
+	for _, item := range n.items() {
+		if text, _ := item.text(); isIP(text) {
+			h.at("internalAddresses").take(item)
+		} else {
+			item.refuse("expected an IP address; set the host's internalAddresses")
+		}
+	}
+}
+
+// taints takes objects, or texts such as key=value:NoSchedule.
+func taints(h *field, n *node) {
+	for _, item := range n.items() {
+		t := h.at("taints").next()
+		if item.kind == mapping {
+			apply(t, item, rule{"key", to("key")}, rule{"value", to("value")}, rule{"effect", to("effect")})
+		} else if text, ok := item.text(); ok && text != "" {
+			pair, effect, _ := strings.Cut(text, ":")
+			key, value, _ := strings.Cut(pair, "=")
+			t.at("key").set(key, item)
+			t.at("effect").set(effect, item)
+			if value != "" {
+				t.at("value").set(value, item)
+			}
+		}
+	}
+}
+
+// bastion joins the address, user and port in a section. Any of them may be missing.
+func bastion(f *field, address, user, port *node) {
+	text, _ := address.text()
+	if text == "" {
+		return
+	}
+	from := []*node{address}
+	if isIP(text) && strings.Contains(text, ":") {
+		text = "[" + text + "]"
+	}
+	if name, _ := user.text(); name != "" {
+		text, from = name+"@"+text, append(from, user)
+	}
+	if number, _ := port.text(); number != "" {
+		text, from = text+":"+number, append(from, port)
+	}
+	f.at("ssh.bastion").set(text, from...)
+}
+
+func bastionSection(f *field, n *node) {
+	bastion(f, n.get("address"), n.get("user"), n.get("port"))
+	apply(f, n, rule{"ssh_* keyPath", not(bastionKey)})
+}
+
+func hasRole(h *field, role string) bool { return h.at("roles").child(role).stated() }
+
+// shared picks the value that a setting has for the cluster, given the one that each host has, or nil. It has to be set
+// for all hosts of some role; the most common value wins. It returns all definitions with that value, and
+// tells lose of the others.
+func (c *conversion) shared(hosts []*field, of []*node, lose func(n *node, why string)) []*node {
+	var all []*node
+	values, votes := map[*node]string{}, map[string]int{}
+	has, lacks := map[string]bool{}, map[string]bool{}
+	for i, n := range of {
+		for _, role := range hosts[i].at("roles").kids {
+			if role.stated() {
+				has[role.name], lacks[role.name] = true, lacks[role.name] || n == nil
+			}
+		}
+		if _, seen := values[n]; n != nil && !seen {
+			values[n], all = n.fingerprint(), append(all, n)
+		}
+		if n != nil {
+			votes[values[n]]++
+		}
+	}
+	whole := slices.ContainsFunc([]string{"control-plane", "worker", "etcd"},
+		func(role string) bool { return has[role] && !lacks[role] })
+	winner := slices.MaxFunc(all, func(a, b *node) int { return votes[values[a]] - votes[values[b]] })
+	return slices.DeleteFunc(all, func(n *node) bool {
+		switch {
+		case !whole:
+			lose(n, "only some hosts have it, and a cluster file has one such setting for all")
+		case values[n] != values[winner]:
+			lose(n, "other hosts have another value, and a cluster file has one such setting for all")
+		default:
+			if strings.Contains(n.name, "kubelet") && (lacks["worker"] || lacks["control-plane"]) {
+				c.note("%s is set for hosts of some roles only; what is carried over of it holds for all.", n.name)
+			}
+			return false
+		}
+		return true
+	})
+}
+
+// fingerprint is equal for equal values.
+func (n *node) fingerprint() string {
+	if n == nil {
+		return ""
+	}
+	parts := []string{strconv.Quote(n.name), strconv.Quote(n.raw)}
+	for _, k := range n.kids {
+		parts = append(parts, k.fingerprint())
+	}
+	return "(" + strings.Join(parts, " ") + ")"
+}
+
+// finishHosts names the hosts that have no name, and says once what all hosts have in common.
+func (c *conversion) finishHosts() {
+	hosts := slices.DeleteFunc(slices.Clone(c.file.at("hosts").kids), func(h *field) bool { return !h.stated() })
+	taken, numbers := map[string]bool{}, map[string]int{}
+	for _, h := range hosts {
+		taken[h.at("name").String()] = true
+	}
+	for _, h := range hosts {
+		name, address, internal := h.at("name"), h.at("address"), h.at("internalAddresses")
+		if len(internal.kids) == 1 && internal.kids[0].value == address.value {
+			address.absorb(internal.kids[0])
+		}
+		if c.User != "" {
+			h.at("ssh.user").remove("the command line overrides it")
+		}
+		if !name.stated() && nodeName(address.String()) != "" {
+			name.set(nodeName(address.String()))
+		}
+		for !name.stated() {
+			role := "worker"
+			if hasRole(h, "control-plane") {
+				role = "cp"
+			} else if hasRole(h, "etcd") {
+				role = "etcd"
+			}
+			if numbers[role]++; !taken[role+strconv.Itoa(numbers[role])] {
+				name.set(role + strconv.Itoa(numbers[role]))
+				name.note = "Hosts without a name are named by their role. A host's name becomes its host name and " +
+					"that of its node: change it now if it matters."
+			}
+		}
+	}
+	if c.User != "" {
+		c.file.at("ssh.user").set(c.User)
+	}
+	for _, path := range []string{"ssh.user", "ssh.port", "ssh.key", "ssh.bastion"} {
+		all := c.file.at(path)
+		same := !slices.ContainsFunc(hosts, func(h *field) bool {
+			return h.at(path).value != hosts[0].at(path).value || all.stated() && h.at(path).value != all.value
+		})
+		for _, h := range append(hosts, c.file) {
+			f := h.at(path)
+			if same && h != c.file && f.stated() {
+				all.absorb(f)
+			}
+			if path == "ssh.key" && strings.IndexAny(f.String(), "/~") != 0 {
+				f.note = "The path of an SSH key is relative. Kubewright looks for it from the cluster file."
+			}
+		}
+	}
+}

@@ -1,0 +1,222 @@
+package importer
+
+import (
+	"encoding/json"
+	"flag"
+	"fmt"
+	"os"
+	"path/filepath"
+	"reflect"
+	"strings"
+	"testing"
+	"testing/fstest"
+	"time"
+
+	"github.com/aymanbagabas/go-udiff"
+	encoding "golang.org/x/text/encoding/unicode"
+
+	"github.com/kubewright/kubewright/api/v1alpha1"
+)
+
+var update = flag.Bool("update", false, "rewrite the files that tests compare with")
+
+func input(text string) Input {
+	return Input{File: "source", Content: []byte(text), Beside: fstest.MapFS{}, Output: "cluster.yaml",
+		Versions: []string{"v1.37.3", "v1.37.1", "v1.36.4"}}
+}
+
+// samples are the sources in testdata, by directory.
+func samples(t testing.TB) map[string]Input {
+	all := map[string]Input{}
+	for dir, file := range map[string]string{"rke": "cluster.yml", "rke-minimal": "cluster.yml",
+		"kubeadm-v1beta2": "kubeadm.yaml", "kubeadm-v1beta4": "kubeadm.yaml", "kubespray-ini": "inventory.ini",
+		"kubespray-yaml": "hosts.yaml", "k0sctl": "k0sctl.yaml"} {
+		content, err := os.ReadFile(filepath.Join("testdata", dir, file))
+		if err != nil {
+			t.Fatal(err)
+		}
+		in := input(string(content))
+		in.File, in.Beside = file, os.DirFS(filepath.Join("testdata", dir))
+		if dir == "kubeadm-v1beta4" {
+			in.ControlPlanes, in.User = []string{"192.0.2.11", "192.0.2.12", "192.0.2.13"}, "admin"
+			in.Workers = []string{"192.0.2.13", "big=192.0.2.21"}
+		}
+		all[dir] = in
+	}
+	return all
+}
+
+func convert(t *testing.T, in Input) *Report {
+	t.Helper()
+	r, err := Convert(in)
+	if err != nil {
+		t.Fatalf("%v\n%s", err, in.Content)
+	}
+	return r
+}
+
+// shown is all that a user may get to see.
+func shown(t *testing.T, r *Report) string {
+	t.Helper()
+	all, err := json.Marshal(r)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return string(all)
+}
+
+func TestSamples(t *testing.T) {
+	for name, in := range samples(t) {
+		r := convert(t, in)
+		if len(r.Problems) > 0 || !strings.HasPrefix(name, r.Format) {
+			t.Errorf("%s, as %s: %v", name, r.Format, r.Problems)
+		}
+		if all := shown(t, r); strings.Contains(strings.ReplaceAll(all, "S3_SECRET_KEY", ""), "SECRET") ||
+			strings.Contains(all, "0123456789abcdef") {
+			t.Errorf("%s: a secret is shown:\n%s", name, r.Content)
+		}
+		got := r.Content + "\n# Carried over:\n"
+		for _, k := range r.Keys {
+			if k.Outcome == Carried {
+				got += fmt.Sprintf("#   %s:%d: %s -> %s\n", k.File, k.Line, k.Key, strings.Join(k.Fields, " "))
+			}
+		}
+		golden := filepath.Join("testdata", name+".golden")
+		if *update {
+			if err := os.WriteFile(golden, []byte(got), 0o644); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if want, err := os.ReadFile(golden); err != nil || string(want) != got {
+			t.Errorf("%v; -update rewrites it\n%s", err, udiff.Unified(golden, "now", string(want), got))
+		}
+	}
+}
+
+func TestFilesAsPeopleSaveThem(t *testing.T) {
+	utf16 := encoding.UTF16(encoding.LittleEndian, encoding.UseBOM).NewEncoder()
+	for name, in := range samples(t) {
+		text, want := string(in.Content), convert(t, in).Content
+		wide, err := utf16.String(text)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for how, saved := range map[string]string{
+			"BOM": "\ufeff" + text, "UTF-16": wide, "CRLF": strings.ReplaceAll(text, "\n", "\r\n"),
+			"CR": strings.ReplaceAll(text, "\n", "\r"), "no-break spaces": strings.ReplaceAll(text, " ", "\u00a0"),
+			"a comment in GBK": text + "# \xbc\xaf\xc8\xba\n", "a code fence": text + "```\n",
+		} {
+			in.Content = []byte(saved)
+			if got := convert(t, in).Content; got != want {
+				t.Errorf("%s with %s:\n%s", name, how, udiff.Unified("plain", how, want, got))
+			}
+		}
+	}
+}
+
+func TestRefusals(t *testing.T) {
+	bomb := "a0: &a0 [x, x, x, x, x, x, x, x]\n"
+	for i := range 12 {
+		bomb += fmt.Sprintf("a%d: &a%d [%s]\n", i+1, i+1, strings.Repeat(fmt.Sprintf("*a%d,", i), 8))
+	}
+	for text, want := range map[string]string{
+		"# nothing\n":                             "source is empty",
+		"a: b\n":                                  "--format",
+		"- a\n":                                   "source:1: expected keys with values",
+		"apiVersion: kubewright.dev/v1alpha1":     "already",
+		"nodes:\n- address: a\n\tuser: b\n":       "source:3: invalid YAML: it is indented with a tab",
+		"nodes:\n- password: *SECRET\n":           "source:2: invalid YAML: an alias has no anchor",
+		"nodes:\n- address: {{ ip }}.lab\n":       "render it first",
+		"nodes: []\n\x00":                         "source:2: it has a control character",
+		"nodes: &a [*a]\n":                        "refers to itself",
+		"$ANSIBLE_VAULT;1.1;AES256\nSECRET\n":     "Ansible Vault",
+		"[etcd]\na SECRET\n":                      "source:2: expected name=value",
+		"[etcd]\na pass='SECRET\n":                "source:2: a quote is not closed",
+		"[etcd]\na\n[etcd:var]\n":                 "source:3: expected a host",
+		"[etcd]\na[3:1]\n":                        "source:2: the range of hosts ends before it begins",
+		"[etcd]\na[1-3]\n":                        "source:2: invalid range",
+		"[etcd]\na[1:999][1:999]\n":               "more than 10000 hosts",
+		"etcd:\n  hosts: [a]\n":                   "source:2: expected hosts as keys",
+		bomb:                                      "more than 300000 values",
+		"nodes: " + strings.Repeat("x", MaxBytes): "larger than 4 MiB",
+	} {
+		start := time.Now()
+		_, err := Convert(input(text))
+		if err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "SECRET") {
+			t.Errorf("%.60q: %v; want %q", text, err, want)
+		}
+		if took := time.Since(start); took > 10*time.Second {
+			t.Errorf("%.60q took %s", text, took)
+		}
+	}
+}
+
+// What only the user knows stays a problem of the file, and nothing is made up for it.
+func TestIncompleteSources(t *testing.T) {
+	const kubeadm, planes = "apiVersion: kubeadm.k8s.io/v1beta3\nkind: InitConfiguration\n", "[kube_control_plane]\n"
+	for _, c := range []struct{ text, field string }{
+		{kubeadm + "localAPIEndpoint: {advertiseAddress: 1.2.3.4}", "hosts"},
+		{"nodes:\n- address: {{ ip }}\n  role: [controlplane]", "hosts[0].address"},
+		{planes + "a ansible_host='{{ x }}'", "hosts[0].address"},
+		{planes + "a\nb", "hosts"},
+		{planes + "a kube_service_addresses=10.0.0.0/11", "network.serviceRanges[0]"},
+	} {
+		if r := convert(t, input(c.text)); len(r.Problems) != 1 || r.Problems[0].Field != c.field {
+			t.Errorf("%s\nhas the problems %v; want one of %s", c.text, r.Problems, c.field)
+		}
+	}
+}
+
+func TestPrecedenceOfVariables(t *testing.T) {
+	// From the weakest to the strongest. A file name stands for a file; anything else is added to the inventory.
+	layers := []string{"[all:vars]\n", "[kube_node:vars]\n", "[a:vars]\n", "[b:vars]\n", "group_vars/all/1.yml",
+		"group_vars/all/2/x", "group_vars/k8s_cluster.yaml", "group_vars/kube_node.json", "group_vars/a",
+		"[a]\nh.example ", "host_vars/h.example"}
+	text, files := "[kube_node:children]\nb\na\n[b]\nh.example\n[a]\nh.example\n", fstest.MapFS{}
+	for i, layer := range layers {
+		if layer[0] == '[' {
+			text = fmt.Sprintf("%sansible_user=u%d\n%s", layer, i, text)
+		} else {
+			files[layer] = &fstest.MapFile{Data: fmt.Appendf(nil, `{"ansible_user": "u%d"}`, i)}
+		}
+		in := input(text)
+		in.Beside = files
+		if r := convert(t, in); !strings.Contains(r.Content, fmt.Sprintf("{user: u%d}", i)) {
+			t.Errorf("%q does not win:\n%s", layer, r.Content)
+		}
+	}
+}
+
+func TestPortOfAHostOverridesThatOfItsGroup(t *testing.T) {
+	r := convert(t, input("[kube_control_plane]\na:2201\n[all:vars]\nansible_port=3"))
+	if !strings.Contains(r.Content, "{port: 2201}") {
+		t.Error(r.Content)
+	}
+}
+
+func TestRanges(t *testing.T) {
+	for pattern, want := range map[string]string{"a": "a", "a[08:10]": "a08 a09 a10", "a[:1]": "a0 a1",
+		"[a:b]-[1:5:4]": "a-1 a-5 b-1 b-5"} {
+		if got, err := expand(pattern); err != nil || strings.Join(got, " ") != want {
+			t.Errorf("%s: %q, %v", pattern, got, err)
+		}
+	}
+}
+
+// Validation would name a misspelled field as the user's mistake; field.child panics instead. Here each rule runs.
+func TestTablesNameFieldsThatExist(t *testing.T) {
+	for _, value := range []string{"true", "false", "6"} {
+		c := &conversion{file: &field{typ: reflect.TypeFor[v1alpha1.Cluster]()}}
+		for f, tables := range map[*field][][]rule{
+			c.file: {c.rkeCluster(), rkeEtcd(), rkeAPIServer(),
+				c.kubeadmCluster(), kubeadmNode(), c.kubespraySettings(nil)},
+			c.file.at("hosts").next(): {rkeNode(), k0sHost()},
+		} {
+			for _, table := range tables {
+				for _, r := range table {
+					r.do(f, &node{name: "a", raw: value})
+				}
+			}
+		}
+	}
+}

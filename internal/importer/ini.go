@@ -1,0 +1,104 @@
+package importer
+
+import (
+	"cmp"
+	"strings"
+)
+
+var (
+	iniSection  = form(`^\[([^:\]\s]+)(?::(vars|children|hosts))?\]\s*([#;].*)?$`)
+	iniVariable = form(`^([A-Za-z_][\w.-]*)\s*=\s*(.*)$`)
+	// Ansible takes a quoted value before a comment; after one without quotes, only if that is a number or boolean.
+	iniLiteral = form(`^(?:"([^"]*)"|'([^']*)'|(\d+|True|False))\s*(?:#.*)?$`)
+)
+
+// isINI says whether a text has the sections of an inventory.
+func isINI(text string) bool {
+	for line := range strings.Lines(text) {
+		if iniSection().MatchString(strings.TrimSpace(line)) {
+			return true
+		} else if name, _, _ := strings.Cut(line, " "); strings.HasSuffix(strings.TrimSpace(name), ":") &&
+			!strings.ContainsAny(name, "#;") {
+			return false // a key of YAML
+		}
+	}
+	return false
+}
+
+// ini reads an inventory into the tree that it would have in YAML: groups with hosts, vars and children. Errors quote
+// nothing, as the line may hold a password.
+func (r *reader) ini(file, text string) ([]*node, error) {
+	root, at := group(nil), place{file: file}
+	var section *node
+	begin := func(name, part string) {
+		section = &node{place: at, name: part, kind: mapping}
+		root.kids = append(root.kids, &node{place: at, name: name, kind: mapping, kids: []*node{section}})
+	}
+	for line := range strings.Lines(text) {
+		at.line++
+		if line = strings.TrimSpace(line); line == "" || line[0] == '#' || line[0] == ';' {
+			continue
+		}
+		if err := r.spend(at, 1); err != nil {
+			return nil, err
+		}
+		if m := iniSection().FindStringSubmatch(line); m != nil {
+			begin(m[1], cmp.Or(m[2], "hosts"))
+			continue
+		}
+		if section == nil {
+			begin("ungrouped", "hosts")
+		}
+		into, assignments := section, []string{line}
+		if section.name != "vars" {
+			all, ok := words(line)
+			if !ok || len(all) == 0 {
+				return nil, at.errorf("a quote is not closed")
+			}
+			if strings.Contains(all[0], "=") || line[0] == '[' && strings.HasSuffix(line, "]") {
+				return nil, at.errorf("expected a host, a group, or [GROUP], [GROUP:vars] or [GROUP:children]")
+			}
+			into, assignments = &node{place: at, name: all[0], kind: mapping}, all[1:]
+			section.kids = append(section.kids, into)
+		}
+		for _, assignment := range assignments {
+			at.column++
+			v, err := r.iniVariable(at, assignment)
+			if err != nil {
+				return nil, err
+			}
+			into.kids = append(into.kids, v)
+		}
+	}
+	return []*node{root}, nil
+}
+
+func (r *reader) iniVariable(at place, assignment string) (*node, error) {
+	m := iniVariable().FindStringSubmatch(assignment)
+	if m == nil {
+		return nil, at.errorf("expected name=value; put a value with spaces in quotes")
+	}
+	v := &node{place: at, name: m[1], raw: m[2]}
+	if literal := iniLiteral().FindStringSubmatch(v.raw); literal != nil {
+		v.raw = literal[1] + literal[2] + literal[3]
+	}
+	// Python's lists and dictionaries are YAML, too. What does not parse stays text, as in Ansible.
+	if strings.IndexAny(v.raw, "[{") == 0 && v.withheld() == "" {
+		if docs, err := r.yaml(at.file, "v: "+v.raw); err == nil && len(docs) == 1 {
+			v.kind, v.kids, v.raw = docs[0].kids[0].kind, docs[0].kids[0].kids, ""
+			v.moveInto(m[1], at)
+		}
+	}
+	return v, r.spend(at, 1)
+}
+
+// moveInto gives a node that was parsed alone its name and its line.
+func (n *node) moveInto(name string, at place) {
+	n.name, n.place = name, at
+	for _, k := range n.kids {
+		if n.kind == mapping {
+			name = k.name
+		}
+		k.moveInto(name, at)
+	}
+}

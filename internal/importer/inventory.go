@@ -1,0 +1,236 @@
+package importer
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"maps"
+	"path"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// inventory is what Ansible makes of groups, hosts and variables.
+type inventory struct {
+	hosts   []*ansibleHost
+	byName  map[string]*ansibleHost
+	parents map[string][]string // of groups
+	vars    map[string][]*node  // of groups, in the inventory itself
+	files   map[string][]*node  // variables by group_vars/NAME and host_vars/NAME
+}
+
+type ansibleHost struct {
+	name     string
+	mentions map[string][]*node // its keys, by group
+	vars     []*node            // in the inventory itself
+}
+
+// groupName takes the names that kubespray had before v2.16 for those that it has now.
+func groupName(name string) string {
+	return cmp.Or(cases{"kube-master": "kube_control_plane", "kube-node": "kube_node", "k8s-cluster": "k8s_cluster",
+		"calico-rr": "calico_rr"}[name], name)
+}
+
+// readGroup adds a group and those in it.
+func (c *conversion) readGroup(inv *inventory, g *node, parent string) error {
+	name := groupName(g.name)
+	inv.parents[name] = append(inv.parents[name], parent)
+	if g.empty() && parent != "all" {
+		g.explain(NotNeeded, "groups are resolved to the roles and settings of their hosts")
+	}
+	inv.vars[name] = append(inv.vars[name], variables(g.get("vars"))...)
+	for _, child := range g.get("children").children() {
+		if err := c.readGroup(inv, child, name); err != nil {
+			return err
+		}
+	}
+	for _, n := range g.get("hosts").children() {
+		if g.get("hosts").kind != mapping {
+			return n.errorf("expected hosts as keys (\"node1:\"), as Ansible does, not as a list")
+		}
+		if template().MatchString(n.name) || n.secretKey() {
+			n.refuse("the host's name is a template or looks like a secret: add the host by hand")
+			continue
+		}
+		pattern, port := n.name, ""
+		if m := hostAndPort().FindStringSubmatch(pattern); m != nil {
+			pattern, port = m[1], m[2]
+		}
+		names, err := expand(pattern)
+		if err != nil {
+			return n.errorf("%v", err)
+		}
+		if err := c.spend(n.place, len(names)*(1+len(n.kids)+len(pattern)/32)); err != nil {
+			return err
+		}
+		for _, host := range names {
+			h := inv.byName[host]
+			if h == nil {
+				h = &ansibleHost{name: host, mentions: map[string][]*node{}}
+				inv.byName[host], inv.hosts = h, append(inv.hosts, h)
+				if port != "" {
+					h.vars = []*node{{place: n.place, name: "ansible_port", raw: port}}
+				}
+			}
+			h.mentions[name], h.vars = append(h.mentions[name], n), append(h.vars, variables(n)...)
+		}
+		if len(inv.hosts) > maxHosts {
+			return n.errorf("there are more than %d hosts", maxHosts)
+		}
+	}
+	return nil
+}
+
+// variables are those in a node. One from Ansible Vault is among them, as it overrides others.
+func variables(n *node) []*node {
+	if n == nil || n.kind != mapping {
+		return nil
+	}
+	return slices.DeleteFunc(slices.Clone(n.kids), func(k *node) bool { return k.ignored && !k.refused })
+}
+
+var (
+	hostAndPort = form(`^((?:[^:\[\]]|\[[^\]]*\])+):(\d+)$`)
+	hostRange   = form(`^([^\[]*)\[(?:(\d{0,9}):(\d{1,9})|([a-zA-Z]):([a-zA-Z]))(?::([1-9]\d{0,3}))?\](.*)$`)
+)
+
+// expand writes out Ansible's ranges: node[01:10], rack[a:c], node[1:9:2].
+func expand(pattern string) (names []string, err error) {
+	if !strings.Contains(pattern, "[") {
+		return []string{pattern}, nil
+	}
+	m := hostRange().FindStringSubmatch(pattern)
+	if m == nil || len(pattern) > 253 {
+		return nil, errors.New("invalid range of hosts; expected one such as node[01:10] or node-[a:f]")
+	}
+	from, _ := strconv.Atoi(m[2])
+	last, _ := strconv.Atoi(m[3])
+	step, _ := strconv.Atoi(cmp.Or(m[6], "1"))
+	format := "%s%d%s"
+	if m[4] != "" {
+		from, last, format = int(m[4][0]), int(m[5][0]), "%s%c%s"
+	} else if strings.HasPrefix(m[2], "0") {
+		format = "%s%0" + strconv.Itoa(len(m[2])) + "d%s"
+	}
+	rests, err := expand(m[7])
+	switch {
+	case err != nil:
+		return nil, err
+	case last < from:
+		return nil, errors.New("the range of hosts ends before it begins")
+	case ((last-from)/step+1)*len(rests) > maxHosts:
+		return nil, fmt.Errorf("the range has more than %d hosts", maxHosts)
+	}
+	for i := from; i <= last; i += step {
+		for _, rest := range rests {
+			names = append(names, fmt.Sprintf(format, m[1], i, rest))
+		}
+	}
+	return names, nil
+}
+
+// readVariables reads group_vars or host_vars, or a directory in them. owner is whose variables those are.
+func (c *conversion) readVariables(inv *inventory, dir, owner string) error {
+	entries, err := fs.ReadDir(c.Beside, dir)
+	if owner == "" && errors.Is(err, fs.ErrNotExist) {
+		return nil
+	} else if err != nil {
+		return fmt.Errorf("beside %s: %w", c.File, err)
+	}
+	// Of NAME, NAME.yml, NAME.yaml and NAME.json, Ansible reads the first that is there.
+	extensions, first := []string{"", ".yml", ".yaml", ".json"}, map[string]string{}
+	for _, ext := range slices.Backward(extensions) {
+		for _, e := range entries {
+			if name, ok := strings.CutSuffix(e.Name(), ext); ok {
+				first[name] = e.Name()
+			}
+		}
+	}
+	for _, e := range entries {
+		name, ext := e.Name(), path.Ext(e.Name())
+		at := place{file: filepath.Join(filepath.Dir(c.File), dir, name), line: 1}
+		if strings.HasPrefix(name, ".") || strings.HasSuffix(name, "~") {
+			continue
+		}
+		whose, known := owner, slices.Contains(extensions, ext)
+		if owner == "" {
+			if known {
+				name = strings.TrimSuffix(name, ext)
+			}
+			whose, known = dir+"/"+groupName(name), first[name] == e.Name() && (known || inv.byName[name] != nil)
+		}
+		info, err := fs.Stat(c.Beside, dir+"/"+e.Name())
+		switch err = cmp.Or(err, c.spend(at, 10)); {
+		case err != nil:
+			return fmt.Errorf("beside %s: %w", c.File, err)
+		case known && info.IsDir() && strings.Count(dir, "/") < 8:
+			err = c.readVariables(inv, dir+"/"+e.Name(), whose)
+		case known && info.Mode().IsRegular():
+			err = c.readVariableFile(inv, dir+"/"+e.Name(), whose, at)
+		default:
+			c.roots = append(c.roots, &node{place: at, outcome: NotNeeded, reason: "Ansible does not read it"})
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (c *conversion) readVariableFile(inv *inventory, name, owner string, at place) error {
+	file, err := c.Beside.Open(name)
+	if err != nil {
+		return fmt.Errorf("beside %s: %w", c.File, err)
+	}
+	content, err := io.ReadAll(io.LimitReader(file, MaxBytes+1))
+	if err = errors.Join(err, file.Close()); err != nil {
+		return fmt.Errorf("beside %s: %w", c.File, err)
+	}
+	text, err := c.decode(at.file, content)
+	if isVault(text) {
+		c.roots = append(c.roots, &node{place: at, outcome: NotCarried,
+			reason: "it is encrypted by Ansible Vault; if it has settings besides secrets, import a decrypted copy"})
+		return nil
+	} else if err != nil {
+		return err
+	}
+	docs, err := c.yaml(at.file, text)
+	for _, doc := range docs {
+		c.roots, inv.files[owner] = append(c.roots, doc), append(inv.files[owner], variables(doc)...)
+	}
+	return err
+}
+
+// groups are all that a host is in, with how deep each is below all.
+func (inv *inventory) groups(h *ansibleHost) map[string]int {
+	depths := map[string]int{"all": 0}
+	var depth func(name string) int
+	depth = func(name string) int {
+		if _, seen := depths[name]; !seen {
+			depths[name] = 1 // also ends a cycle
+			for _, parent := range inv.parents[name] {
+				depths[name] = max(depths[name], depth(parent)+1)
+			}
+		}
+		return depths[name]
+	}
+	for _, name := range slices.Sorted(maps.Keys(h.mentions)) {
+		depth(name)
+	}
+	return depths
+}
+
+// layers are the variables of a host from the weakest to the strongest, as Ansible orders them.
+func (inv *inventory) layers(h *ansibleHost, groups map[string]int) []*node {
+	var inline, files []*node
+	for _, name := range slices.SortedFunc(maps.Keys(groups), func(a, b string) int {
+		return cmp.Or(groups[a]-groups[b], cmp.Compare(a, b))
+	}) {
+		inline, files = append(inline, inv.vars[name]...), append(files, inv.files["group_vars/"+name]...)
+	}
+	return slices.Concat(inline, files, h.vars, inv.files["host_vars/"+h.name])
+}

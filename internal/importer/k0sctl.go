@@ -1,0 +1,211 @@
+package importer
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+)
+
+// k0sctl converts k0sctl.k0sproject.io/v1beta1. The configuration of k0s is in it, or is a document beside it.
+func (c *conversion) k0sctl() {
+	for _, doc := range c.roots {
+		switch strings.ToLower(doc.get("kind").peek()) {
+		case "clusterconfig":
+			c.k0sConfig(c.file, doc)
+		case "cluster", "":
+			c.k0sHosts(doc.get("spec.hosts").children())
+			apply(c.file, doc,
+				rule{"apiVersion kind", needless(isFormat)},
+				rule{"metadata.name", clusterName()},
+				rule{"metadata.user", not("\"kubewright kubeconfig\" names users")},
+				rule{"spec.k0s.version", c.version},
+				rule{"spec.k0s.config", c.k0sConfig},
+				rule{"spec.options spec.k0s.dynamicConfig spec.k0s.versionChannel", needless(ownRollout)})
+		default:
+			doc.explain(NotCarried, notAnAddon)
+		}
+	}
+	c.assumeCIDRs("", "10.96.0.0/12")
+	c.assume("network.plugin=flannel network.policy=true", "in place of kube-router, k0s's default, which Kubewright "+
+		"does not have; it enforces NetworkPolicies too")
+}
+
+func (c *conversion) k0sHosts(all []*node) {
+	var hosts []*field
+	var kubelets []*node
+	for _, n := range all {
+		if n.get("reset").isTrue() || n.get("winRM") != nil {
+			n.explain(NotCarried, "the host is marked for reset or runs Windows, and is left out")
+			continue
+		}
+		h := c.file.at("hosts").next()
+		var kubelet *node
+		untaint := func(h *field, flag *node) {
+			if flag.isTrue() && (n.get("role").peek() != "controller" ||
+				strings.Contains(n.get("installFlags").fingerprint(), "enable-worker")) {
+				h.say("roles=worker", flag)
+			}
+			flag.explain(NotNeeded, "the roles of a host decide on this taint")
+		}
+		apply(h, n, append(k0sHost(), rule{"noTaints", untaint}, rule{"installFlags", flags(
+			rule{"no-taints", untaint},
+			rule{"enable-worker", needless("control planes are nodes, unless controlPlane.standalone is true")},
+			rule{"labels", to("labels")},
+			rule{"taints", taints},
+			rule{"kubelet-extra-args", func(h *field, args *node) { nodeFlags()(h, args); kubelet = args }},
+			rule{"enable-cloud-provider", func(_ *field, n *node) { either("cloudProvider=external", "")(c.file, n) }},
+			rule{"disable-components", func(_ *field, n *node) { k0sDisabled(c.file, n) }},
+			rule{"profile", not(k0sProfiles)},
+			rule{"data-dir kubelet-root-dir", not(ownPaths)})})...)
+		if n.get("role").peek() == "controller" {
+			c.note("Controllers of k0s are not nodes. Here they are nodes with a taint, so that API servers reach " +
+				"webhooks without konnectivity; controlPlane.standalone is the closer match.")
+		}
+		hosts, kubelets = append(hosts, h), append(kubelets, withoutNodeFlags(kubelet))
+	}
+	if slices.ContainsFunc(kubelets, func(n *node) bool { return n != nil }) {
+		for _, args := range c.shared(hosts, kubelets, func(n *node, why string) {
+			for _, flag := range n.kids {
+				flag.explain(NotCarried, why)
+			}
+		}) {
+			kubeletFlags()(c.file, args)
+		}
+	}
+}
+
+// withoutNodeFlags are the kubelet's flags that hosts may have in common; nil if there are none.
+func withoutNodeFlags(args *node) *node {
+	var common []*node
+	for _, item := range args.children() {
+		if item.get(perNode) == nil {
+			common = append(common, item.children()...)
+		}
+	}
+	if common == nil {
+		return nil
+	}
+	return &node{name: args.name, kind: mapping, kids: common}
+}
+
+const k0sProfiles = "all kubelets have one configuration: put what all need into kubelet.config"
+
+func k0sHost() []rule {
+	return []rule{
+		// A controller+worker has the taint of a control plane, unless noTaints says otherwise.
+		{"role", choose(cases{"controller": "roles=control-plane", "controller+worker": "roles=control-plane",
+			"single": "roles=control-plane roles=worker", "worker": "roles=worker"},
+			"expected controller, controller+worker, single or worker")},
+		{"hostname", hostName},
+		{"privateAddress", internalAddresses},
+		{"privateInterface", not(byAddress)},
+		{"ssh.address openSSH.address", to("address")},
+		{"ssh.user openSSH.user", to("ssh.user")},
+		{"ssh.port openSSH.port", to("ssh.port")},
+		{"ssh.keyPath openSSH.keyPath", to("ssh.key")},
+		{"ssh.bastion", bastionSection},
+		{"ssh openSSH", not("Kubewright reads SSH options from ~/.ssh/config, and host keys from known_hosts")},
+		{"localhost", not("Kubewright reaches all hosts by SSH: give this one an address")},
+		{"files", not("list them in files, which go to hosts by role")},
+		{"hooks", not("Kubewright runs no commands of the cluster file on hosts")},
+		{"environment", not(noEnv)},
+		{"dataDir kubeletRootDir", not(ownPaths)},
+		{"uploadBinary useExistingK0s k0sBinaryPath k0sDownloadURL k0sInstallPath", needless(fromBundle)},
+		{"os reset", needless(ownRollout)},
+	}
+}
+
+func k0sDisabled(f *field, n *node) {
+	for _, component := range n.items() {
+		choose(cases{"kube-proxy": "kubeProxy.disabled=true", "coredns": "addons.coreDNS.disabled=true",
+			"metrics-server": "addons.metricsServer.disabled=true", "konnectivity-server": "",
+			"helm": "", "autopilot": ""},
+			"Kubewright cannot leave this component out")(f, component)
+	}
+}
+
+func (c *conversion) k0sConfig(f *field, doc *node) {
+	apply(f, doc, rule{"apiVersion kind metadata", needless(isFormat)}, rule{"spec", in([]rule{
+		{"network", c.k0sNetwork},
+		{"api.externalAddress", func(f *field, n *node) {
+			if f.at("endpoint").stated() {
+				to("endpoint.address")(f, n)
+			} else {
+				externalEndpoint(f, n)
+			}
+		}},
+		{"api.sans", to("apiServer.extraSANs")},
+		{"api.port", to("apiServer.port")},
+		{"api.extraArgs", apiServerFlags()},
+		{"api.address storage.etcd.peerAddress", not(byAddress)},
+		{"controllerManager.extraArgs", controllerManagerFlags()},
+		{"scheduler.extraArgs", extraArgs("scheduler")},
+		{"storage.type", only("etcd", "Kubewright stores the cluster in etcd")},
+		{"storage.kine", not("Kubewright stores the cluster in etcd")},
+		{"storage.etcd.extraArgs", etcdFlags()},
+		{"storage.etcd.externalCluster.endpoints", externalEtcd},
+		{"storage.etcd.externalCluster.etcdPrefix", changed("etcd.external.prefix",
+			func(prefix string) string { return "/" + strings.Trim(prefix, "/") }, "")},
+		{"storage.etcd.externalCluster.*File", not(etcdFiles)},
+		{"workerProfiles", not(k0sProfiles)},
+		{"featureGates", not("set feature-gates in extraArgs, and featureGates in kubelet.config")},
+		{"extensions", not(notAnAddon)},
+		{"images", not(fromBundle)},
+		{"podSecurityPolicy", not(noPSP)},
+		{"installConfig", not(ownPaths)},
+		{"api.k0sApiPort konnectivity telemetry", needless("it is for a part of k0s that Kubewright does without")},
+	}...)})
+}
+
+func (c *conversion) k0sNetwork(f *field, n *node) {
+	apply(f, n, []rule{
+		{"provider", plugin},
+		{"podCIDR", to("network.podRanges")},
+		{"serviceCIDR", to("network.serviceRanges")},
+		{"clusterDomain", to("network.dnsDomain")},
+		{"dualStack", ifEnabled(func(f *field, n *node) {
+			c.assume("network.podRanges=10.244.0.0/16", "the default of k0s and of Kubewright")
+			c.assumeCIDRs("", "10.96.0.0/12")
+			c.assume("network.nodeMaskIPv6=117", "Kubewright's default, 64, does not fit a small Pod CIDR such as a /108")
+			apply(f, n, rule{"IPv6podCIDR", to("network.podRanges")},
+				rule{"IPv6serviceCIDR", to("network.serviceRanges")},
+				rule{"enabled", needless("a CIDR of each family says so")})
+		})},
+		{"kubeProxy", in(
+			rule{"disabled", either("kubeProxy.disabled=true", "")},
+			rule{"mode", to("kubeProxy.mode")},
+			rule{"extraArgs", kubeProxyFlags()},
+			rule{"*", config("kubeProxy")})},
+		{"kuberouter", not("it is for kube-router, which Kubewright does not have")},
+		{"calico", func(f *field, n *node) {
+			if !c.uses("calico") {
+				n.explain(NotNeeded, otherPlugin)
+				return
+			}
+			mode, overlay := n.get("mode"), n.get("overlay")
+			tunnel := cases{"": "vxlan", "vxlan": "vxlan", "bird": "ipip", "ipip": "ipip"}[mode.peek()]
+			encapsulate(f, encapsulation(tunnel, cmp.Or(overlay.peek(), "Always")), mode, overlay)
+			apply(f, n, rule{"mtu", unlessZero(to("network.mtu"))}, rule{"ipAutodetectionMethod", not(byAddress)},
+				rule{"wireguard", only("false", noWireGuard)})
+		}},
+		{"nodeLocalLoadBalancing", needless("workers have their own load balancers, unless endpoint.kind is set")},
+		{"controlPlaneLoadBalancing", ifEnabled(k0sVirtualIP)},
+	}...)
+}
+
+// k0sVirtualIP takes the first virtual IP. Kubewright has one.
+func k0sVirtualIP(f *field, n *node) {
+	n.explain(NotCarried, "Kubewright configures keepalived itself, with one virtual IP: see endpoint.keepalived")
+	for _, instance := range n.get("keepalived.vrrpInstances").children() {
+		for _, ip := range instance.get("virtualIPs").items() {
+			if text, ok := ip.text(); ok {
+				address, _, _ := strings.Cut(text, "/")
+				f.at("endpoint.address").set(address, ip)
+				f.say("endpoint.kind=keepalived", n.get("enabled"))
+				apply(f, n, rule{"type", only("keepalived", "Kubewright has keepalived")})
+				apply(f, instance, rule{"virtualRouterID", to("endpoint.keepalived.routerID")})
+				return
+			}
+		}
+	}
+}

@@ -1,0 +1,194 @@
+package importer
+
+import (
+	"slices"
+	"strings"
+)
+
+// kubeadm converts the documents of kubeadm.k8s.io/v1beta2 to v1beta4, and those of the kubelet and kube-proxy.
+func (c *conversion) kubeadm() {
+	c.hostsFromFlags()
+	for _, doc := range c.roots {
+		switch kind := doc.get("kind").peek(); kind {
+		case "ClusterConfiguration":
+			apply(c.file, doc, c.kubeadmCluster()...)
+		case "InitConfiguration", "JoinConfiguration":
+			c.kubeadmHost(doc, kind == "InitConfiguration" || doc.get("controlPlane") != nil)
+			apply(c.file, doc, kubeadmNode()...)
+		case "KubeletConfiguration":
+			kubeletConfiguration()(c.file, doc)
+		case "KubeProxyConfiguration":
+			apply(c.file, doc, rule{"apiVersion kind", needless(isFormat)}, rule{"mode", to("kubeProxy.mode")},
+				rule{"clusterCIDR", to("network.podRanges")}, rule{"*", config("kubeProxy")})
+		default:
+			doc.explain(NotCarried, "documents of this kind say nothing that a cluster file has")
+		}
+	}
+	c.assumeCIDRs("", "10.96.0.0/12")
+	c.assume("network.podRanges=10.244.0.0/16", "Kubewright's default; kubeadm has none")
+	c.assume("network.plugin=flannel", "Kubewright's default, which enforces no NetworkPolicies; kubeadm leaves the "+
+		"plugin to you. Choose calico, or none to install your own")
+	if len(c.ControlPlanes) == 0 {
+		c.note("A kubeadm configuration names few hosts or none, and no SSH user. Add the missing ones to the file, " +
+			"or import again with --control-plane, --worker and --user.")
+	}
+}
+
+func (c *conversion) hostsFromFlags() {
+	for i, given := range slices.Concat(c.ControlPlanes, c.Workers) {
+		name, address, named := strings.Cut(strings.TrimSpace(given), "=")
+		if !named {
+			address = name
+		}
+		h := c.file.at("hosts").child(address)
+		if h.at("address").set(address); named {
+			h.at("name").set(name)
+		}
+		if i < len(c.ControlPlanes) {
+			h.say("roles=control-plane")
+		} else {
+			h.say("roles=worker")
+		}
+	}
+}
+
+// kubeadmHost converts what a document says of its own host. Flags name all hosts of a role, so with them it only adds
+// to the host of the same name or address.
+func (c *conversion) kubeadmHost(doc *node, controlPlane bool) {
+	name, address := doc.get("nodeRegistration.name"),
+		doc.get("localAPIEndpoint.advertiseAddress controlPlane.localAPIEndpoint.advertiseAddress")
+	if text, _ := address.text(); !isIP(text) || text == "1.2.3.4" || text == "0.0.0.0" { // kubeadm prints these
+		address.refuse("it is a placeholder, not the address of a host")
+		address = nil
+	}
+	hosts, role, flagged := c.file.at("hosts"), "worker", c.Workers
+	if controlPlane {
+		role, flagged = "control-plane", c.ControlPlanes
+	}
+	h := hosts.byName[address.peek()]
+	for i := 0; h == nil && nodeName(name.peek()) != "" && i < len(hosts.kids); i++ {
+		if hosts.kids[i].at("name").String() == nodeName(name.peek()) {
+			h = hosts.kids[i]
+		}
+	}
+	if h == nil && address != nil && len(flagged) == 0 {
+		h = hosts.child(address.peek())
+		h.at("address").take(address)
+	}
+	if h == nil {
+		for _, n := range append(doc.find("nodeRegistration.name nodeRegistration.taints"), address) {
+			n.explain(NotCarried, "its host is not in the cluster file: name it by --"+role+" NAME=ADDRESS")
+		}
+		return
+	}
+	h.say("roles=" + role)
+	internalAddresses(h, address)
+	apply(h, doc.get("nodeRegistration"), rule{"name", hostName}, rule{"kubeletExtraArgs", nodeFlags()})
+	if list := doc.get("nodeRegistration.taints"); list != nil && list.kind != scalar && controlPlane {
+		kubeadmTaints(h, list)
+	} else {
+		taints(h, list)
+	}
+}
+
+// kubeadmTaints converts those of a control plane: without the usual taint, it is a worker too.
+func kubeadmTaints(h *field, list *node) {
+	tainted := false
+	for _, t := range list.children() {
+		if key := t.get("key").peek(); key == "node-role.kubernetes.io/control-plane" ||
+			key == "node-role.kubernetes.io/master" {
+			t.ignored, tainted = true, tainted || t.get("effect").peek() == "NoSchedule"
+			t.explain(NotNeeded, "the roles of a host decide on this taint")
+		}
+	}
+	if taints(h, list); !tainted {
+		h.say("roles=worker", list)
+	}
+}
+
+func kubeadmNode() []rule {
+	return []rule{
+		{"apiVersion kind", needless(isFormat)},
+		{"localAPIEndpoint.bindPort controlPlane.localAPIEndpoint.bindPort", unlessZero(to("apiServer.port"))},
+		{"nodeRegistration.kubeletExtraArgs", func(f *field, n *node) {
+			kubeletFlags()(f, n)
+			f.at("kubelet").note = "kubeletExtraArgs are for one host; what is carried over of them holds for all."
+		}},
+		{"nodeRegistration.criSocket", changed("runtime.name", runtimeOf, "choose runtime.name")},
+		{"bootstrapTokens certificateKey controlPlane.certificateKey discovery caCertPath",
+			needless("Kubewright joins hosts with its own tokens and certificates")},
+		{"skipPhases", func(f *field, n *node) {
+			for _, phase := range n.items() {
+				choose(cases{"addon/kube-proxy": "kubeProxy.disabled=true",
+					"addon/coredns": "addons.coreDNS.disabled=true"},
+					"Kubewright has no phases to skip")(f, phase)
+			}
+		}},
+		{"patches", not("Kubewright writes the manifests itself: use extraArgs and kubelet.config")},
+		{"timeouts dryRun nodeRegistration.ignorePreflightErrors nodeRegistration.imagePull*", needless(ownRollout)},
+	}
+}
+
+// extraMounts takes the volumes that are directories, and have the same path on the host and in the container.
+func extraMounts(component string) action {
+	return func(f *field, n *node) {
+		for _, v := range n.children() {
+			if !strings.HasPrefix(v.get("pathType").peek(), "Directory") || v.get("hostPath").peek() == "" ||
+				v.get("hostPath").peek() != v.get("mountPath").peek() {
+				v.explain(NotCarried, mounts)
+				continue
+			}
+			m := f.at(component + ".extraMounts").next()
+			apply(m, v, rule{"hostPath mountPath", to("path")}, rule{"readOnly", either("", "writable=true")},
+				rule{"name pathType", needless(asItIs)})
+			if v.get("readOnly").empty() {
+				m.say("writable=true")
+			}
+		}
+	}
+}
+
+// runtimeOf is the runtime that listens at a socket.
+func runtimeOf(socket string) string {
+	for _, r := range [][2]string{{"docker", "docker"}, {"containerd", "containerd"}, {"crio", "cri-o"}} {
+		if strings.Contains(socket, r[0]) {
+			return r[1]
+		}
+	}
+	return ""
+}
+
+func (c *conversion) kubeadmCluster() []rule {
+	return []rule{
+		{"apiVersion kind", needless(isFormat)},
+		{"clusterName", clusterName()},
+		{"kubernetesVersion", c.version},
+		{"controlPlaneEndpoint", externalEndpoint},
+		{"networking.podSubnet", to("network.podRanges")},
+		{"networking.serviceSubnet", to("network.serviceRanges")},
+		{"networking.dnsDomain", to("network.dnsDomain")},
+		{"apiServer.certSANs", to("apiServer.extraSANs")},
+		{"apiServer.extraArgs", apiServerFlags()},
+		{"controllerManager.extraArgs", controllerManagerFlags()},
+		{"scheduler.extraArgs", extraArgs("scheduler")},
+		{"etcd.local.dataDir", to("etcd.dataDir")},
+		{"etcd.local.extraArgs", etcdFlags()},
+		{"etcd.local.*CertSANs", not("etcd's certificates have the names and addresses of its hosts")},
+		{"etcd.external.endpoints", externalEtcd},
+		{"etcd.external.*File", not(etcdFiles)},
+		{"dns.disabled", either("addons.coreDNS.disabled=true", "")},
+		{"dns.type", only("coredns", "Kubewright has CoreDNS")},
+		{"proxy.disabled", either("kubeProxy.disabled=true", "")},
+		{"encryptionAlgorithm", to("certificates.algorithm")},
+		{"certificateValidityPeriod", to("certificates.validity")},
+		{"caCertificateValidityPeriod", to("certificates.authorityValidity")},
+		{"certificatesDir", only("/etc/kubernetes/pki", ownPaths)},
+		{"apiServer.extraVolumes", extraMounts("apiServer")},
+		{"controllerManager.extraVolumes", extraMounts("controllerManager")},
+		{"scheduler.extraVolumes", extraMounts("scheduler")},
+		{"*.extraEnvs etcd.local.extraEnvs", not(noEnv)},
+		{"imageRepository dns.image* etcd.local.image* useHyperKubeImage", not(fromBundle)},
+		{"featureGates", not("these are kubeadm's own; Kubernetes' go into extraArgs and kubelet.config")},
+		{"apiServer.timeoutForControlPlane", needless(ownRollout)},
+	}
+}

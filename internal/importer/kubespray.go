@@ -1,0 +1,371 @@
+package importer
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+)
+
+// maxLookups bounds hosts times their groups and variables.
+const maxLookups = 5_000_000
+
+// kubespray converts an inventory, with group_vars and host_vars beside it.
+func (c *conversion) kubespray(doc *node) error {
+	inv := &inventory{byName: map[string]*ansibleHost{}, vars: map[string][]*node{}, files: map[string][]*node{},
+		// kubespray makes this group itself if the inventory lacks it.
+		parents: map[string][]string{"kube_control_plane": {"k8s_cluster"}, "kube_node": {"k8s_cluster"}}}
+	for _, g := range doc.children() {
+		if err := c.readGroup(inv, g, "all"); err != nil {
+			return err
+		}
+	}
+	for _, dir := range []string{"group_vars", "host_vars"} {
+		if c.Beside == nil {
+			c.note("%s was not read: the inventory came from standard input.", dir)
+		} else if err := c.readVariables(inv, dir, ""); err != nil {
+			return err
+		}
+	}
+	var hosts []*field
+	byName, counts, lookups := map[string][]*node{}, map[*node]bool{}, 0
+	for _, h := range inv.hosts {
+		groups := inv.groups(h)
+		layers := inv.layers(h, groups)
+		if lookups += len(layers) + len(groups) + len(byName); lookups > maxLookups {
+			return fmt.Errorf("%s: hosts times variables are more than %d; import a part", c.File, maxLookups)
+		}
+		vars := map[string]*node{}
+		for _, v := range layers {
+			vars[v.name] = v
+		}
+		f, own := c.kubesprayHost(inv, h, vars)
+		for _, v := range own {
+			if err := c.spend(v.place, 1+len(v.kids)); err != nil {
+				return err
+			}
+			counts[v] = true
+			delete(vars, v.name)
+		}
+		if f == nil {
+			continue
+		}
+		for name, v := range vars {
+			counts[v] = true
+			byName[name] = append(append(byName[name], make([]*node, len(hosts)-len(byName[name]))...), v)
+		}
+		hosts = append(hosts, f)
+	}
+	var common []*node
+	for _, name := range slices.Sorted(maps.Keys(byName)) {
+		of := append(byName[name], make([]*node, len(hosts)-len(byName[name]))...)
+		common = append(common, c.shared(hosts, of, func(n *node, why string) { n.explain(NotCarried, why) })...)
+	}
+	all := slices.Concat(slices.Concat(slices.Collect(maps.Values(inv.vars))...),
+		slices.Concat(slices.Collect(maps.Values(inv.files))...))
+	for _, h := range inv.hosts {
+		all = append(all, h.vars...)
+	}
+	for _, v := range all {
+		if !counts[v] {
+			v.explain(NotNeeded, "it counts for no host of the cluster: it is overridden, or is for other hosts")
+		}
+	}
+	c.kubesprayCluster(group(common))
+	return nil
+}
+
+// kubesprayHost adds a host if it has a role, and returns the variables that are about the host alone.
+func (c *conversion) kubesprayHost(inv *inventory, h *ansibleHost, vars map[string]*node) (*field, []*node) {
+	var own, mentions []*node
+	for name, v := range vars {
+		if strings.HasPrefix(name, "ansible_") || slices.Contains([]string{"ip", "ip6", "access_ip", "access_ip6",
+			"etcd_member_name", "node_labels", "node_taints"}, name) {
+			own = append(own, v)
+		}
+	}
+	f, v := c.file.at("hosts").next(), group(own)
+	for _, name := range slices.Sorted(maps.Keys(h.mentions)) {
+		mentions = append(mentions, h.mentions[name]...)
+	}
+	groups := inv.groups(h)
+	for _, r := range [][2]string{{"kube_control_plane", "control-plane"}, {"etcd", "etcd"}, {"kube_node", "worker"}} {
+		if _, member := groups[r[0]]; member {
+			f.at("roles").set(r[1], h.mentions[r[0]]...)
+		}
+	}
+	address := v.get("ansible_host ansible_ssh_host")
+	if h.name == "bastion" && !f.stated() {
+		bastion(c.file, address, v.get("ansible_user ansible_ssh_user"), v.get("ansible_port ansible_ssh_port"))
+		for _, n := range slices.Concat(mentions, h.vars) {
+			n.explain(NotCarried, "ssh.bastion is [user@]address[:port]; put the rest into ~/.ssh/config")
+		}
+		return nil, nil
+	}
+	if !f.stated() {
+		for _, n := range slices.Concat(mentions, h.vars) {
+			n.explain(NotCarried, "the host is in none of the groups kube_control_plane, kube_node and etcd")
+		}
+		return nil, nil
+	}
+	if name := nodeName(h.name); name != "" {
+		f.at("name").set(name, mentions...)
+	}
+	if vars["ansible_host"] == nil && vars["ansible_ssh_host"] == nil {
+		f.at("address").set(h.name, mentions...)
+	}
+	apply(f, v, []rule{
+		{"ansible_host ansible_ssh_host", to("address")},
+		{"ansible_user ansible_ssh_user", to("ssh.user")},
+		{"ansible_port ansible_ssh_port", to("ssh.port")},
+		{"ansible_ssh_private_key_file ansible_private_key_file", to("ssh.key")},
+		{"ip", internalAddresses},
+		{"ip6", func(f *field, n *node) {
+			if !vars["enable_dual_stack_networks"].isTrue() && !vars["ipv6_stack"].isTrue() {
+				n.explain(NotNeeded, "the cluster has no IPv6")
+				return
+			}
+			if first := f.at("address").String(); isIP(first) && !f.at("internalAddresses").stated() {
+				f.at("internalAddresses").set(first)
+			}
+			internalAddresses(f, n)
+		}},
+		{"access_ip access_ip6", func(f *field, n *node) {
+			if inside := f.at("internalAddresses"); inside.byName[n.peek()] != nil || !inside.stated() &&
+				n.peek() == f.at("address").String() {
+				internalAddresses(f, n)
+			}
+			n.explain(NotCarried, "hosts reach each other at their internalAddresses, without NAT")
+		}},
+		{"etcd_member_name", needless("members of etcd are named like their hosts")},
+		{"node_labels", to("labels")},
+		{"node_taints", taints},
+		{"ansible_*pass ansible_*password", not("Kubewright asks for passwords; \"kubewright authorize\" installs a key")},
+		{"ansible_ssh_*_args ansible_ssh_args", not("set ssh.bastion, or put the options into ~/.ssh/config")},
+		{"ansible_connection", only("ssh", "Kubewright reaches all hosts by SSH")},
+		{"ansible_group_priority", not("it is not applied: check the variables that several groups set")},
+		{"ansible_become* ansible_python_interpreter", needless("Kubewright uses sudo by itself, and no Python")},
+	}...)
+	return f, own
+}
+
+func (c *conversion) kubesprayCluster(vars *node) {
+	f := c.file
+	apply(f, vars, c.kubespraySettings(vars)...)
+	c.assumeCIDRs("10.233.64.0/18", "10.233.0.0/18")
+	c.assume("network.plugin=calico", "kubespray's default, kept in place of Kubewright's flannel")
+	if !f.at("kubeProxy.disabled").stated() {
+		c.assume("kubeProxy.mode=ipvs", "kubespray's default, kept in place of Kubewright's nftables")
+	}
+	c.assume("addons.nodeLocalDNS.enabled=true", "kubespray's default; Kubewright's is no DNS cache")
+	if vars.get("ipv6_stack").isTrue() || vars.get("enable_dual_stack_networks").isTrue() {
+		apply(f, vars, rule{"kube_pods_subnet_ipv6", to("network.podRanges")},
+			rule{"kube_service_addresses_ipv6", to("network.serviceRanges")},
+			rule{"kube_network_node_prefix_ipv6", to("network.nodeMaskIPv6")})
+		if vars.get("kube_pods_subnet_ipv6").peek() == "" {
+			f.say("network.podRanges=fd85:ee78:d8a6:8607::1:0/112")
+		}
+		if vars.get("kube_service_addresses_ipv6").peek() == "" {
+			f.say("network.serviceRanges=fd85:ee78:d8a6:8607::1000/116")
+		}
+		c.assume("network.nodeMaskIPv6=120", "kubespray's default")
+	} else {
+		apply(f, vars, rule{"kube_*_ipv6", needless("the cluster has no IPv6")})
+	}
+	if c.uses("calico") {
+		ipip, vxlan := vars.get("calico_ipip_mode"), vars.get("calico_vxlan_mode")
+		if cmp.Or(ipip.peek(), "Never") == "Never" {
+			encapsulate(f, encapsulation("vxlan", cmp.Or(vxlan.peek(), "Always")), ipip, vxlan)
+		} else {
+			encapsulate(f, encapsulation("ipip", ipip.peek()), ipip)
+			only("never", "calico_ipip_mode is set too, and Calico takes one of them")(f, vxlan)
+		}
+		apply(f, vars, rule{"calico_pool_blocksize", to("network.calico.blockSize")},
+			rule{"calico_veth_mtu calico_mtu", unlessZero(to("network.mtu"))},
+			rule{"calico_wireguard_enabled", only("false", noWireGuard)},
+			rule{"calico_*", not("Kubewright configures Calico by network.calico; apply the rest as Calico's resources")})
+	}
+	if c.uses("flannel") {
+		apply(f, vars, rule{"flannel_backend_type", to("network.flannel.backend")},
+			rule{"flannel_vxlan_port", to("network.flannel.port")},
+			rule{"flannel_interface* canal_iface", not(byAddress)})
+	}
+	if vars.get("kube_vip_enabled").isTrue() && vars.get("kube_vip_controlplane_enabled").isTrue() &&
+		vars.get("kube_vip_address").peek() != "" {
+		f.at("endpoint").remove("the virtual IP of kube_vip_address is the endpoint")
+		f.say("endpoint.kind=keepalived", vars.find("kube_vip_enabled kube_vip_controlplane_enabled")...)
+		apply(f, vars, rule{"kube_vip_address", to("endpoint.address")})
+	}
+	c.kubesprayRuntime(vars)
+	plugins := needless(otherPlugin)
+	if c.uses("none") {
+		plugins = not("give it to the network plugin, which you install")
+	}
+	for _, n := range vars.find("*_enabled enable_* deploy_* kube_network_plugin_multus") {
+		if on, ok := truth(n.peek()); ok && !on {
+			n.explain(NotNeeded, "it is switched off")
+		}
+	}
+	apply(f, vars,
+		rule{"kube_vip_*", not("Kubewright has keepalived for the API's virtual IP; for Services, install kube-vip")},
+		rule{"calico_* flannel_* cilium_* kube_ovn_* kube_router_* weave_* macvlan_*", plugins},
+		rule{"helm_* ingress_* metallb_* cert_manager_* dashboard_* argocd_* registry_* local_*_provisioner_* " +
+			"*_csi_* gateway_api_* krew_* node_feature_discovery_* kube_network_plugin_multus", not(notAnAddon)},
+		rule{"*_version *_repo *_image_tag *_download_url *_checksum* download_*", not(fromBundle)},
+		rule{"*_dir kube_owner kube_cert_group nodelocaldns_*_port loadbalancer_apiserver_*", not(ownPaths)})
+}
+
+// kubesprayRuntime takes the settings of the runtime that is in use.
+func (c *conversion) kubesprayRuntime(vars *node) {
+	mirror := func(r *field, n *node) {
+		apply(r, n, rule{"host", to("mirrors")}, rule{"skip_verify", either("insecure=true", "")},
+			rule{"capabilities", needless("mirrors serve pulls")})
+	}
+	byRuntime := map[string][]rule{
+		"containerd": {
+			{"containerd_storage_dir", to("runtime.root")},
+			{"containerd_registry_auth", logins("registry", "username")},
+			{"containerd_registries_mirrors", func(f *field, n *node) {
+				for _, item := range n.children() {
+					if host, ok := item.get("prefix").text(); ok {
+						for _, m := range item.get("mirrors").children() {
+							mirror(registry(f, host, item.get("prefix")), m)
+						}
+					}
+				}
+			}},
+			{"containerd_*registr*", not("add it to registries")},
+		},
+		"cri-o": {
+			{"crio_registry_auth", logins("registry", "username")},
+			{"crio_*registr*", not("add it to registries")},
+		},
+		"docker": {
+			{"docker_daemon_graph", to("runtime.root")},
+			{"docker_registry_mirrors", func(f *field, n *node) { to("mirrors")(registry(f, "docker.io", nil), n) }},
+			{"docker_insecure_registries", func(f *field, n *node) {
+				for _, item := range n.items() {
+					if host, ok := item.text(); ok {
+						registry(f, host, item).say("insecure=true", item)
+					}
+				}
+			}},
+		},
+	}
+	name := cmp.Or(c.file.at("runtime.name").String(), "containerd")
+	apply(c.file, vars, append(byRuntime[name],
+		rule{strings.ReplaceAll(name, "-", "") + "_*", not("Kubewright configures the runtime; add drop-ins with files")},
+		rule{"containerd_* crio_* docker_*", needless("it is for another container runtime")})...)
+}
+
+func (c *conversion) kubespraySettings(vars *node) []rule {
+	const gates = "apiServer.extraArgs.feature-gates[] controllerManager.extraArgs.feature-gates[] " +
+		"scheduler.extraArgs.feature-gates[] kubelet.config.featureGates{} kubeProxy.config.featureGates{}"
+	return []rule{
+		{"kube_version", c.version},
+		{"dns_domain cluster_name", to("network.dnsDomain")},
+		{"kube_network_plugin", plugin},
+		{"kube_pods_subnet", to("network.podRanges")},
+		{"kube_service_addresses", to("network.serviceRanges")},
+		{"kube_network_node_prefix", to("network.nodeMask")},
+		{"ipv6_stack enable_dual_stack_networks", needless("the families of the CIDRs say so")},
+		{"ipv4_stack", only("true", "remove the IPv4 CIDRs from network by hand")},
+		{"container_manager", choose(cases{"containerd": "runtime.name=containerd", "crio": "runtime.name=cri-o",
+			"docker": "runtime.name=docker"}, "Kubewright has containerd, CRI-O and Docker")},
+		{"https_proxy http_proxy", to("runtime.proxy.url")},
+		{"no_proxy additional_no_proxy", to("runtime.proxy.noProxy")},
+		{"cloud_provider", cloudProvider()},
+
+		{"loadbalancer_apiserver.address", externalEndpoint},
+		{"loadbalancer_apiserver.port", to("endpoint.port")},
+		{"loadbalancer_apiserver_localhost", func(f *field, n *node) {
+			if f.at("endpoint").stated() {
+				either("endpoint.local=true", "")(f, n)
+			}
+			n.explain(NotNeeded, "workers have their own load balancers, unless endpoint.kind is set")
+		}},
+		{"apiserver_loadbalancer_domain_name supplementary_addresses_in_ssl_keys", to("apiServer.extraSANs")},
+		{"kube_apiserver_port", to("apiServer.port")},
+		{"kube_apiserver_node_port_range", to("apiServer.extraArgs.service-node-port-range")},
+		{"kube_apiserver_enable_admission_plugins", admissionPlugins},
+		{"kube_apiserver_disable_admission_plugins", to("apiServer.extraArgs.disable-admission-plugins")},
+		{"event_ttl_duration", to("apiServer.extraArgs.event-ttl")},
+		{"kube_kubeadm_apiserver_extra_args", apiServerFlags()},
+		{"kube_kubeadm_controller_extra_args", controllerManagerFlags()},
+		{"kube_kubeadm_scheduler_extra_args", extraArgs("scheduler")},
+		{"kube_feature_gates", to(gates)},
+		{"kube_api_anonymous_auth", not("anonymous requests reach only health endpoints and what hosts need to join")},
+		{"kube_oidc_*", not("write an AuthenticationConfiguration, install it with files, and name it in " +
+			"apiServer.extraArgs.authentication-config")},
+		{"kube_encrypt_secret_data", only("true", "Secrets are encrypted, unless encryption.provider is none")},
+		{"kube_encryption_algorithm", to("encryption.provider")},
+		{"kube_encryption_resources", to("encryption.resources")},
+		{"kubernetes_audit", only("true", "Kubewright keeps an audit log, unless audit.disabled is true")},
+		{"audit_log_maxage", to("audit.maxAge")},
+		{"audit_log_maxbackups", to("audit.maxBackup")},
+		{"audit_log_maxsize", to("audit.maxSize")},
+		{"audit_policy_*", not(auditPolicy)},
+		{"kube_pod_security_use_default", func(f *field, n *node) {
+			if n.isTrue() {
+				apply(f, vars, rule{"kube_pod_security_default_enforce", to("apiServer.podSecurity.enforce")},
+					rule{"kube_pod_security_default_warn", to("apiServer.podSecurity.warn")},
+					rule{"kube_pod_security_exemptions_namespaces", to("apiServer.podSecurity.exemptNamespaces")})
+				c.assume("apiServer.podSecurity.enforce=baseline", "kubespray's default with kube_pod_security_use_default")
+			}
+			n.explain(NotNeeded, "apiServer.podSecurity says so")
+		}},
+		{"podsecuritypolicy_enabled", only("false", noPSP)},
+		{"auto_renew_certificates*", needless("hosts renew their certificates by themselves")},
+
+		{"etcd_data_dir", to("etcd.dataDir")},
+		{"etcd_quota_backend_bytes", to("etcd.quota")},
+		{"etcd_compaction_retention", compactionRetention},
+		{"etcd_heartbeat_interval", to("etcd.extraArgs.heartbeat-interval")},
+		{"etcd_election_timeout", to("etcd.extraArgs.election-timeout")},
+		{"etcd_snapshot_count", to("etcd.extraArgs.snapshot-count")},
+		{"etcd_deployment_type", needless("etcd runs as a static Pod")},
+		{"etcd_events_cluster_enabled", only("false", "name its hosts in etcd.events.hosts")},
+
+		{"kubelet_max_pods", to("kubelet.maxPods")},
+		{"kubelet_enforce_node_allocatable", to("kubelet.enforceNodeAllocatable")},
+		{"eviction_hard", to("kubelet.evictionHard")},
+		{"kube_cpu_reserved", to("kubelet.kubeReserved.cpu")},
+		{"kube_memory_reserved", to("kubelet.kubeReserved.memory")},
+		{"kube_ephemeral_storage_reserved", to("kubelet.kubeReserved.ephemeral-storage")},
+		{"system_cpu_reserved", to("kubelet.systemReserved.cpu")},
+		{"system_memory_reserved", to("kubelet.systemReserved.memory")},
+		{"system_ephemeral_storage_reserved", to("kubelet.systemReserved.ephemeral-storage")},
+		{"kubelet_config_extra_args", kubeletConfiguration()},
+		{"kubelet_custom_flags", kubeletFlags()},
+		{"kube_proxy_remove", either("kubeProxy.disabled=true", "")},
+		{"kube_proxy_mode", to("kubeProxy.mode")},
+		{"kube_proxy_strict_arp", either("kubeProxy.config.ipvs.strictARP=true", "")},
+		{"kube_proxy_scheduler", to("kubeProxy.config.ipvs.scheduler")},
+		{"kube_proxy_nodeport_addresses", to("kubeProxy.config.nodePortAddresses[]")},
+
+		{"dns_mode", choose(cases{"coredns": "", "none": "addons.coreDNS.disabled=true"}, clusterDNS)},
+		{"upstream_dns_servers", to("addons.coreDNS.upstream")},
+		{"enable_nodelocaldns", to("addons.nodeLocalDNS.enabled")},
+		{"nodelocaldns_ip", func(f *field, n *node) {
+			if f.at("addons.nodeLocalDNS.enabled").value != false {
+				to("addons.nodeLocalDNS.address")(f, n)
+			}
+			n.explain(NotNeeded, "it is switched off")
+		}},
+		{"metrics_server_enabled", either("", "addons.metricsServer.disabled=true")},
+		{"ntp_timezone", to("hostPreparation.timeZone")},
+		{"ntp_servers", not("list them in timeSync.servers")},
+		{"additional_sysctl", func(f *field, n *node) {
+			for _, item := range n.children() {
+				if name, ok := item.get("name").text(); ok {
+					if value, ok := item.get("value").text(); ok {
+						f.at("hostPreparation.sysctls").child(name).set(value, item.find("name value")...)
+					}
+				}
+			}
+		}},
+
+		{"retry_stagger kubeconfig_localhost* kubectl_localhost unsafe_show_logs", needless(ownRollout)},
+	}
+}

@@ -1,0 +1,225 @@
+package importer
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"strconv"
+	"strings"
+	"unicode"
+
+	"go.yaml.in/yaml/v3"
+	encoding "golang.org/x/text/encoding/unicode"
+	"golang.org/x/text/transform"
+)
+
+// Limits of a source: all of its files, and what aliases and ranges make of them.
+const (
+	MaxBytes = 4 << 20
+	maxNodes = 300_000
+	maxDepth = 50
+	maxHosts = 10_000
+)
+
+// reader makes trees of files, within the limits.
+type reader struct{ bytes, nodes int }
+
+// spend counts nodes against the limit.
+func (r *reader) spend(at place, nodes int) error {
+	if r.nodes += nodes; r.nodes > maxNodes {
+		return at.errorf("the source has more than %d values, with aliases and ranges written out", maxNodes)
+	}
+	return nil
+}
+
+func (p place) errorf(format string, a ...any) error {
+	return fmt.Errorf("%s:%d: %s", printable(p.file), p.line, fmt.Sprintf(format, a...))
+}
+
+var codeFence = form("(?m)^```.*$")
+
+// decode undoes what editors and web pages do to a file. Lines keep their numbers. A byte that is not UTF-8 becomes
+// U+FFFD: harmless in a comment, and a value with it is named.
+func (r *reader) decode(file string, content []byte) (string, error) {
+	if r.bytes += len(content); r.bytes > MaxBytes {
+		return "", fmt.Errorf("%s: the source is larger than %d MiB; is it the right file?", printable(file),
+			MaxBytes>>20)
+	}
+	content, _, err := transform.Bytes(encoding.BOMOverride(encoding.UTF8.NewDecoder()), content)
+	if err != nil {
+		return "", fmt.Errorf("%s: %w", printable(file), err)
+	}
+	text := strings.NewReplacer("\r\n", "\n", "\r", "\n", "\u00a0", " ", "\u3000", " ", "\u200b", "", "\ufeff", "").
+		Replace(strings.ToValidUTF8(string(content), "\uFFFD"))
+	control := func(r rune) bool { return unicode.IsControl(r) && r != '\n' && r != '\t' }
+	if i := strings.IndexFunc(text, control); i >= 0 {
+		return "", place{file: file, line: 1 + strings.Count(text[:i], "\n")}.errorf(
+			"it has a control character; save the file as text in UTF-8")
+	}
+	return codeFence().ReplaceAllString(text, ""), nil
+}
+
+func isVault(text string) bool { return strings.HasPrefix(text, "$ANSIBLE_VAULT;") }
+
+// yaml reads the documents of a file that are not empty.
+func (r *reader) yaml(file, text string) (docs []*node, err error) {
+	decoder := yaml.NewDecoder(strings.NewReader(text))
+	for {
+		var doc yaml.Node
+		if err := decoder.Decode(&doc); errors.Is(err, io.EOF) {
+			return docs, nil
+		} else if err != nil {
+			return nil, syntaxError(file, text, err)
+		}
+		root := &node{place: place{file, doc.Content[0].Line, 0}}
+		if err := r.fill(root, doc.Content[0], 0); err != nil {
+			return nil, err
+		}
+		if root.empty() {
+			continue
+		}
+		if root.kind != mapping {
+			return nil, root.errorf("expected keys with values (key: value)")
+		}
+		docs = append(docs, root)
+	}
+}
+
+var (
+	yamlLine   = form(`^yaml: line (\d+): (.*)`)
+	yamlAnchor = form(`unknown anchor '(.*)' referenced`)
+)
+
+// syntaxError gives the line and the likely cause. It quotes nothing: an unknown anchor may be a password.
+func syntaxError(file, text string, err error) error {
+	at, cause := place{file: file, line: 1}, strings.TrimPrefix(err.Error(), "yaml: ")
+	if m := yamlAnchor().FindStringSubmatch(cause); m != nil {
+		before, _, _ := strings.Cut(text, "*"+m[1])
+		at.line += strings.Count(before, "\n")
+		return at.errorf("invalid YAML: an alias has no anchor; put a value that begins with * in quotes")
+	}
+	if m := yamlLine().FindStringSubmatch(err.Error()); m != nil {
+		at.line, _ = strconv.Atoi(m[1])
+		cause = m[2]
+	}
+	// The parser may name the line before the mistake.
+	lines := strings.Split(text, "\n")
+	for i := max(0, at.line-1); i < min(len(lines), at.line+2); i++ {
+		switch line := strings.TrimLeft(lines[i], " "); {
+		case strings.HasPrefix(line, "\t"):
+			return place{file: file, line: i + 1}.errorf("invalid YAML: it is indented with a tab; use spaces")
+		case strings.Contains(line, "：") && !strings.Contains(line, "#"):
+			return place{file: file, line: i + 1}.errorf("invalid YAML: it has a full-width colon; use \": \"")
+		}
+	}
+	if template().MatchString(text) {
+		cause += "; if the file is a template, render it first"
+	}
+	return at.errorf("invalid YAML at or after this line: %s", cause)
+}
+
+// fill gives a node its value, with aliases and merges written out.
+func (r *reader) fill(n *node, y *yaml.Node, depth int) error {
+	if err := r.spend(n.place, 1+(len(n.name)+len(y.Value))/32); err != nil {
+		return err
+	}
+	switch {
+	case depth > maxDepth:
+		return n.errorf("it is nested more than %d deep, or an alias refers to itself", maxDepth)
+	case y.Kind == yaml.AliasNode:
+		n.copied = true
+		return r.fill(n, y.Alias, depth+1)
+	case !strings.HasPrefix(y.ShortTag(), "!!") || y.ShortTag() == "!!binary":
+		n.ignored = true
+		n.refuse("it is encrypted by Ansible Vault, or has another YAML tag: set the value by hand")
+	case y.Kind == yaml.SequenceNode:
+		n.kind = list
+		for _, item := range y.Content {
+			n.kids = append(n.kids, &node{place: place{n.file, item.Line, item.Column}, name: n.name, copied: n.copied})
+			if err := r.fill(n.kids[len(n.kids)-1], item, depth+1); err != nil {
+				return err
+			}
+		}
+	case y.Kind == yaml.MappingNode && len(y.Content) == 2 && y.Content[0].Kind == yaml.MappingNode:
+		n.raw = "{{ }}" // YAML takes a template without quotes for a mapping
+	case y.Kind == yaml.MappingNode:
+		return r.fillMapping(n, y, depth)
+	case y.ShortTag() != "!!null":
+		n.raw, n.quoted = y.Value, y.Style != 0
+	}
+	return nil
+}
+
+func (r *reader) fillMapping(n *node, y *yaml.Node, depth int) error {
+	n.kind = mapping
+	var merged []*node
+	byName := map[string]*node{}
+	for i := 0; i < len(y.Content); i += 2 {
+		key := y.Content[i]
+		k := &node{place: place{n.file, key.Line, key.Column}, name: key.Value, copied: n.copied}
+		if key.Kind != yaml.ScalarNode {
+			return k.errorf("expected a plain key; if the file is a template, render it first")
+		}
+		if err := r.fill(k, y.Content[i+1], depth+1); err != nil {
+			return err
+		}
+		switch {
+		case key.ShortTag() == "!!merge" && k.kind == mapping:
+			merged = append(merged, k.kids...)
+		case key.ShortTag() == "!!merge" && k.kind == list:
+			for _, from := range k.kids {
+				if from.kind != mapping {
+					return from.errorf("<< merges only keys with values")
+				}
+				merged = append(merged, from.kids...)
+			}
+		default:
+			byName[k.name].overriddenBy(k) // as in Ansible and RKE, the last one counts
+			byName[k.name], n.kids = k, append(n.kids, k)
+		}
+	}
+	for _, k := range merged {
+		if own := byName[k.name]; own != nil {
+			k.overriddenBy(own)
+		} else if !k.ignored || k.refused {
+			byName[k.name] = k
+		}
+		n.kids = append(n.kids, k)
+	}
+	return nil
+}
+
+func (n *node) overriddenBy(other *node) {
+	if n != nil {
+		n.ignored = true
+		n.explain(NotNeeded, fmt.Sprintf("line %d overrides it", other.line))
+	}
+}
+
+// words splits a line as a shell does, up to a comment. It fails if a quote is not closed.
+func words(line string) (all []string, ok bool) {
+	var word strings.Builder
+	var quote rune
+	escaped := false
+	for _, r := range line + " " {
+		switch {
+		case escaped:
+			word.WriteRune(r)
+			escaped = false
+		case r == '\\' && quote != '\'':
+			escaped = true
+		case r == quote:
+			quote = 0
+		case quote == 0 && (r == '"' || r == '\''):
+			quote = r
+		case quote == 0 && r == '#' && word.Len() == 0:
+			return all, true
+		case quote != 0 || !unicode.IsSpace(r):
+			word.WriteRune(r)
+		case word.Len() > 0:
+			all = append(all, word.String())
+			word.Reset()
+		}
+	}
+	return all, word.Len() == 0 && quote == 0
+}

@@ -1,0 +1,198 @@
+package importer
+
+import (
+	"fmt"
+	"strconv"
+	"strings"
+	"time"
+)
+
+// rke converts cluster.yml of RKE 1 (RancherKubernetesEngineConfig).
+func (c *conversion) rke(doc *node) {
+	for _, n := range doc.get("nodes").children() {
+		apply(c.file.at("hosts").next(), n, rkeNode()...)
+	}
+	apply(c.file, doc, c.rkeCluster()...)
+	c.assumeCIDRs("10.42.0.0/16", "10.43.0.0/16")
+	c.assume("network.plugin=flannel network.policy=true", "the same as Canal, RKE's default")
+	if c.uses("calico") {
+		c.assume("network.calico.encapsulation=ipip", "RKE's default, kept in place of Kubewright's vxlan")
+	}
+	c.note("The container runtime is containerd, Kubewright's default, in place of Docker. To keep the Docker that " +
+		"hosts have, set runtime: {name: docker, docker: {external: true}}.")
+	if doc.get("ingress.provider").peek() != "none" {
+		c.note("RKE installs ingress-nginx. Kubewright installs no ingress controller.")
+	}
+}
+
+func rkeSSH() []rule {
+	return []rule{
+		{"ssh_key_path", to("ssh.key")},
+		{"ssh_key", not(inlineKey)},
+		{"ssh_cert ssh_cert_path", not("name the certificate by CertificateFile in ~/.ssh/config")},
+		{"ssh_agent_auth", needless("Kubewright asks ssh-agent by itself")},
+	}
+}
+
+func rkeNode() []rule {
+	role := choose(cases{"controlplane": "roles=control-plane", "etcd": "roles=etcd", "worker": "roles=worker"},
+		"expected controlplane, etcd or worker")
+	return append(rkeSSH(), []rule{
+		{"address", to("address")},
+		{"hostname_override", hostName},
+		{"internal_address", internalAddresses},
+		{"role", func(h *field, n *node) {
+			for _, item := range n.items() {
+				role(h, item)
+			}
+		}},
+		{"user", to("ssh.user")},
+		{"port", to("ssh.port")},
+		{"labels", to("labels")},
+		{"taints", taints},
+		{"docker_socket", needless(rkeDocker)},
+	}...)
+}
+
+const rkeDocker = "Kubewright does not work through Docker"
+
+func (c *conversion) rkeCluster() []rule {
+	service := func(name string) string { return "services." + name + ".extra_args*" }
+	return append(rkeSSH(), []rule{
+		{"cluster_name", clusterName()},
+		{"kubernetes_version", c.version},
+		{"bastion_host", bastionSection},
+		{"private_registries", logins("url", "user")},
+		{"cloud_provider.name", cloudProvider()},
+		{"cloud_provider", not(forTheCloud)},
+		{"authentication.sans", to("apiServer.extraSANs")},
+		{"authentication.strategy", only("x509", "set authentication-token-webhook-config-file in apiServer.extraArgs")},
+		{"authorization.mode", only("rbac", "Kubewright always has RBAC")},
+
+		{"network.plugin", plugin},
+		{"network.mtu", unlessZero(to("network.mtu"))},
+		{"network.options.*_backend_type", to("network.flannel.backend")},
+		{"network.options.*_backend_port", to("network.flannel.port")},
+		{"network.options.*_iface", not(byAddress)},
+		{"dns.provider", choose(cases{"coredns": "", "none": "addons.coreDNS.disabled=true"},
+			"Kubewright has CoreDNS")},
+		{"dns.upstreamnameservers", to("addons.coreDNS.upstream")},
+		{"dns.nodelocal.ip_address", func(f *field, n *node) {
+			if text, _ := n.text(); isIP(text) {
+				f.say("addons.nodeLocalDNS.enabled=true", n)
+				f.at("addons.nodeLocalDNS.address").take(n)
+			}
+		}},
+		{"dns.stubdomains dns.reversecidrs", not("write a Corefile, and name it in addons.coreDNS.corefile")},
+		{"monitoring.provider", choose(cases{"metrics-server": "", "none": "addons.metricsServer.disabled=true"},
+			"Kubewright has metrics-server")},
+		{"monitoring.replicas", to("addons.metricsServer.replicas")},
+		{"ingress.provider", only("none", notAnAddon)},
+		{"ingress addons addons_include", not(notAnAddon)},
+
+		{"services.etcd", in(rkeEtcd()...)},
+		{"services.kube-api", in(rkeAPIServer()...)},
+		{"services.kube-controller.cluster_cidr", to("network.podRanges")},
+		{"services.kube-controller.service_cluster_ip_range", to("network.serviceRanges")},
+		{"services.kubelet.cluster_domain", to("network.dnsDomain")},
+		{"services.kubelet.cluster_dns_server", not(clusterDNS)},
+		{"services.kubelet.fail_swap_on", needless("Kubewright turns swap off, unless hostPreparation.swap is true")},
+		{"services.kubelet.generate_serving_certificate", needless("kubelets always get serving certificates")},
+		{service("etcd"), etcdFlags()},
+		{service("kube-api"), apiServerFlags()},
+		{service("kube-controller"), controllerManagerFlags()},
+		{service("scheduler"), extraArgs("scheduler")},
+		{service("kubelet"), kubeletFlags()},
+		{service("kubeproxy"), kubeProxyFlags()},
+		{"services.kubelet.extra_binds", needless("the kubelet runs on the host, and sees all of its files")},
+		{"services.*.extra_binds", not(mounts)},
+		{"services.*.extra_env", not(noEnv)},
+		{"services.*.win_* win_*", not("Kubewright has no Windows nodes")},
+
+		{"system_images services.*.image services.kubelet.infra_container_image", not(fromBundle)},
+		{"prefix_path services.etcd.uid services.etcd.gid", not(ownPaths)},
+		{"ignore_docker_version enable_cri_dockerd", needless(rkeDocker)},
+		{"addon_job_timeout upgrade_strategy restore rotate_certificates rotate_encryption_key", needless(ownRollout)},
+	}...)
+}
+
+func rkeAPIServer() []rule {
+	const eventRateLimit = "Kubewright always limits events by namespace: see apiServer.eventRateLimit"
+	return []rule{
+		{"service_cluster_ip_range", to("network.serviceRanges")},
+		{"service_node_port_range", to("apiServer.extraArgs.service-node-port-range")},
+		{"always_pull_images", either("apiServer.extraArgs.enable-admission-plugins[]=AlwaysPullImages", "")},
+		{"pod_security_policy", only("false", noPSP)},
+		{"pod_security_configuration", to("apiServer.podSecurity.enforce")},
+		{"secrets_encryption_config.enabled", only("true", "Secrets are encrypted, unless encryption.provider is none")},
+		{"secrets_encryption_config.custom_config", not("Kubewright makes its own keys: see the field encryption")},
+		{"audit_log.enabled", either("", "audit.disabled=true")},
+		{"audit_log.configuration.max_age", unlessZero(to("audit.maxAge"))},
+		{"audit_log.configuration.max_backup", unlessZero(to("audit.maxBackup"))},
+		{"audit_log.configuration.max_size", unlessZero(to("audit.maxSize"))},
+		{"audit_log.configuration.format", to("apiServer.extraArgs.audit-log-format")},
+		{"audit_log.configuration.path", not(ownPaths)},
+		{"audit_log.configuration.policy", not(auditPolicy)},
+		{"event_rate_limit.enabled", only("true", eventRateLimit)},
+		{"event_rate_limit.configuration", not(eventRateLimit)},
+		{"admission_configuration", not("set apiServer.podSecurity; or install it as a file with files, and name that " +
+			"in apiServer.extraArgs.admission-control-config-file")},
+	}
+}
+
+func rkeEtcd() []rule {
+	const byHand = "set backup.schedule and backup.retention"
+	return []rule{
+		{"external_urls", externalEtcd},
+		{"ca_cert cert key", not(etcdFiles)},
+		{"path", func(f *field, n *node) {
+			if f.at("etcd.external").stated() {
+				to("etcd.external.prefix")(f, n)
+			}
+		}},
+		{"backup_config.enabled", either("", "backup.disabled=true")},
+		{"backup_config.interval_hours", changed("backup.schedule", everyHours, byHand)},
+		{"backup_config.retention", to("backup.retention.hourly")}, // both count backups
+		{"backup_config.s3backupconfig", rkeS3},
+		{"backup_config.safe_timestamp backup_config.timeout", needless(ownRollout)},
+		{"snapshot", only("true", "Kubewright takes backups, unless backup.disabled is true")},
+		{"creation", changed("backup.schedule", everyHours, byHand)},
+		{"retention", not("Kubewright keeps a number of backups, not a span of time: set backup.retention")},
+	}
+}
+
+// everyHours is the schedule for an interval such as 6 or 6h; empty if cron cannot say it.
+func everyHours(interval string) string {
+	d, err := time.ParseDuration(interval)
+	if hours, notHours := strconv.ParseUint(interval, 10, 8); notHours == nil {
+		d, err = time.Duration(hours)*time.Hour, nil
+	}
+	switch {
+	case err != nil || d < time.Hour || d%time.Hour != 0 || 24*time.Hour%d != 0:
+		return ""
+	case d == 24*time.Hour:
+		return "0 0 * * *"
+	}
+	return fmt.Sprintf("0 */%d * * *", d/time.Hour)
+}
+
+func rkeS3(f *field, n *node) {
+	s3 := f.at("backup.s3").next()
+	apply(s3, n,
+		rule{"bucket_name", to("bucket")},
+		rule{"region", to("region")},
+		rule{"folder", changed("prefix", func(s string) string { return strings.Trim(s, "/") }, "expected a name")},
+		rule{"endpoint", changed("endpoint", func(s string) string {
+			if strings.Contains(s, "://") {
+				return s
+			}
+			return "https://" + s
+		}, "")},
+		rule{"custom_ca", not("put it into a file, and name that in backup.s3[].ca")},
+		rule{"access_key secret_key", not("keys stay out of what import writes: see the notes")})
+	if s3.stated() {
+		s3.say("credentials.username=ACCESS-KEY credentials.passwordEnv=S3_SECRET_KEY")
+		s3.note = "In backup.s3, replace ACCESS-KEY by the access key, and set S3_SECRET_KEY to the secret key when " +
+			"you run Kubewright. Add backup.recipients, or nobody can open the copies once the control planes are lost."
+	}
+}

@@ -1,0 +1,1 @@
+etcd_compaction_retention: "8"

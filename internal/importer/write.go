@@ -1,0 +1,165 @@
+package importer
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"reflect"
+	"slices"
+	"strings"
+	"unicode"
+
+	"go.yaml.in/yaml/v3"
+
+	"github.com/kubewright/kubewright/api/v1alpha1"
+)
+
+// written is a cluster file as text, and the fields that it has.
+type written struct {
+	text   string
+	byPath map[string]*field  // by the paths that validation uses
+	went   map[*node][]string // the paths that each key went to
+	notes  []string
+}
+
+// write makes YAML of the fields. Values go through the encoder, so that text stays text.
+func write(file *field) (*written, error) {
+	w := &written{byPath: map[string]*field{}, went: map[*node][]string{}}
+	var b strings.Builder
+	encoder := yaml.NewEncoder(&b)
+	encoder.SetIndent(2)
+	encoder.CompactSeqIndent()
+	if err := errors.Join(encoder.Encode(w.node(file, "")), encoder.Close()); err != nil {
+		return nil, fmt.Errorf("internal error: please report it: writing YAML: %w", err)
+	}
+	w.text = b.String()
+	return w, nil
+}
+
+func (w *written) node(f *field, path string) *yaml.Node {
+	w.byPath[path] = f
+	if f.note != "" {
+		w.notes = append(w.notes, f.note)
+	}
+	for _, n := range f.from {
+		w.went[n] = append(w.went[n], path)
+	}
+	if f.value != nil {
+		return scalarNode(f.value)
+	}
+	kids := slices.DeleteFunc(slices.Clone(f.kids), func(k *field) bool { return !k.stated() })
+	slices.SortStableFunc(kids, func(a, b *field) int { return cmp.Compare(a.rank, b.rank) })
+	y := &yaml.Node{Kind: yaml.MappingNode}
+	var joined []string
+	for i, k := range kids {
+		switch {
+		case f.typ.Kind() == reflect.String:
+			joined = append(joined, w.node(k, path).Value)
+		case f.isList:
+			y.Kind, y.Content = yaml.SequenceNode, append(y.Content, w.node(k, fmt.Sprintf("%s[%d]", path, i)))
+		default:
+			y.Content = append(y.Content, scalarNode(k.name), w.node(k, strings.TrimPrefix(path+"."+k.name, ".")))
+		}
+	}
+	if joined != nil {
+		w.byPath[path] = f // in place of its items
+		return scalarNode(strings.Join(joined, ","))
+	}
+	if short := width(y) <= 90; short && (f.parent != nil && f.parent.isList || f.isList && kids[0].value != nil ||
+		f.name == "ssh") {
+		y.Style = yaml.FlowStyle
+	}
+	return y
+}
+
+// width is about how long a node is in one line.
+func width(y *yaml.Node) int {
+	n := len(y.Value) + 2
+	for _, c := range y.Content {
+		n += width(c)
+	}
+	return n
+}
+
+func scalarNode(value any) *yaml.Node {
+	y := &yaml.Node{Kind: yaml.ScalarNode, Value: fmt.Sprint(value)}
+	if text, ok := value.(string); ok {
+		y.Tag = "!!str"
+		if _, isSwitch := truth(text); isSwitch || text == "<<" || printable(text) != text {
+			y.Style = yaml.DoubleQuotedStyle
+		}
+	}
+	return y
+}
+
+// printable is a text of the source for one line of a comment or a terminal.
+func printable(text string) string {
+	return strings.Map(func(r rune) rune {
+		if unicode.IsPrint(r) {
+			return r
+		}
+		return '?'
+	}, text)
+}
+
+// maxRounds bounds settle. One removal may cause the next, but chains are short.
+const maxRounds = 8
+
+// settle removes what validation refuses or warns of, until the rest passes or only the user can help. So the importer
+// needs no copy of the rules, and follows them when they change.
+func (c *conversion) settle() (*written, error) {
+	for round := 0; ; round++ {
+		w, err := write(c.file)
+		if err != nil {
+			return nil, err
+		}
+		problems, removed := validate(c.Output, w.text), false
+		for _, p := range problems {
+			f := w.culprit(p.Field)
+			if f == nil || !f.stated() || round == maxRounds {
+				continue
+			}
+			reason := strings.TrimPrefix(p.String(), fmt.Sprintf("%s:%d:%d: ", p.File, p.Line, p.Column))
+			if f.parent.parent != nil && f.parent.parent.name == "taints" {
+				f = f.parent // a part of a taint means something else
+			}
+			if removed = true; !f.remove(reason) {
+				c.note("A value that %s implies is left out: %s.", c.Format, reason)
+			}
+		}
+		if !removed {
+			return w, nil
+		}
+	}
+}
+
+// validate returns what is wrong with a cluster file, and what has no effect in it.
+func validate(name, text string) []v1alpha1.Problem {
+	_, warnings, err := v1alpha1.ParseWithWarnings(name, []byte(text))
+	var invalid v1alpha1.InvalidError
+	errors.As(err, &invalid)
+	return append(invalid.Problems, warnings...)
+}
+
+var (
+	// Without these the file would have other machines, CIDRs or another etcd: the user has to correct them.
+	essential = form(`^(|name|hosts|hosts\[\d+\](\.(name|address|roles|internalAddresses).*)?|etcd\.external.*|` +
+		`network\.(pod|service)Ranges.*)$`)
+	// These go as a whole if a required field is missing.
+	whole = form(`(\]|^endpoint|\.credentials|\.proxy)$`)
+)
+
+// culprit is the field to remove for a problem; nil if that would not help.
+func (w *written) culprit(path string) *field {
+	if essential().MatchString(path) {
+		return nil
+	}
+	if f := w.byPath[path]; f != nil {
+		return f
+	}
+	if parent := path[:max(0, strings.LastIndex(path, "."))]; whole().MatchString(parent) &&
+		!essential().MatchString(parent) {
+		return w.byPath[parent]
+	}
+	return nil
+}
