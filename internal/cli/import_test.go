@@ -1,0 +1,66 @@
+package cli
+
+import (
+	"encoding/json"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/kubewright/kubewright/internal/importer"
+)
+
+func importSample(t *testing.T, name string) string {
+	t.Helper()
+	path, err := filepath.Abs("../importer/testdata/" + name)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Chdir(t.TempDir())
+	return path
+}
+
+func TestImport(t *testing.T) {
+	source := importSample(t, "kubespray-ini/inventory.ini")
+	out, err := said("import", source, "--name", "prod")
+	for _, want := range []string{"does not adopt a running cluster", "k8s-cluster.yml:3: dns_domain"} {
+		if err != nil || !strings.Contains(out, want) {
+			t.Fatalf("%v; want %q in\n%s", err, want, out)
+		}
+	}
+	if out, err := said("validate"); err != nil || !strings.Contains(out, "cluster prod, 7 hosts") {
+		t.Errorf("%s%v", out, err)
+	}
+	if _, err := said("import", source); exitCode(err) != exitUsage || !strings.Contains(err.Error(), "already") {
+		t.Errorf("a second time: %v", err)
+	}
+	out, err = said("import", source, "-", "--name", "prod", "-o", "json")
+	var report importer.Report
+	if err != nil || json.Unmarshal([]byte(out), &report) != nil || report.Count(importer.Carried) == 0 {
+		t.Fatalf("as JSON: %s%v", out, err)
+	}
+	if content, err := os.ReadFile("cluster.yaml"); err != nil || string(content) != report.Content {
+		t.Errorf("%v; the file is now\n%s", err, content)
+	}
+	for _, args := range [][]string{{"."}, {"missing"}, {"cluster.yaml"}, {source, "--format", "talos"},
+		{source, "--worker", "192.0.2.1"}, {source, "-o", "yaml"}} {
+		_, err := said(append([]string{"import", args[0], "other.yaml"}, args[1:]...)...)
+		if exitCode(err) != exitUsage {
+			t.Errorf("%q: %v", args, err)
+		}
+	}
+	if left, err := os.ReadDir("."); err != nil || len(left) != 1 {
+		t.Errorf("left behind: %v, %v", left, err)
+	}
+}
+
+func TestImportOfTooLittle(t *testing.T) {
+	source := importSample(t, "kubeadm-v1beta4/kubeadm.yaml")
+	_, err := said("import", source, "--control-plane", "192.0.2.11,192.0.2.12")
+	if err == nil || exitCode(err) != exitFailed {
+		t.Errorf("with two members of etcd: %v", err)
+	}
+	if _, err := os.Stat("cluster.yaml"); err != nil {
+		t.Error(err)
+	}
+}
