@@ -112,6 +112,7 @@ group-fuzz:
 	$(GO) test -run='^$$' -fuzz=FuzzSign -fuzztime=1m ./internal/pki
 	$(GO) test -run='^$$' -fuzz=FuzzParse -fuzztime=1m ./internal/rotation
 	$(GO) test -run='^$$' -fuzz=FuzzRates -fuzztime=1m ./internal/cli
+	$(GO) test -run='^$$' -fuzz=FuzzConvert -fuzztime=1m -fuzzminimizetime=10x ./internal/importer
 	$(GO) test -run='^$$' -fuzz=FuzzImport -fuzztime=1m ./internal/bundle
 	$(GO) test -run='^$$' -fuzz=FuzzImportable -fuzztime=1m ./internal/bundle/build
 	$(GO) test -run='^$$' -fuzz=FuzzExtract -fuzztime=1m ./internal/bundle/pull

@@ -29,7 +29,7 @@ var rows = [][]string{
 	{"internal/backup", "internal/registry"},
 	{"internal/kube", "internal/etcd"},
 	{"internal/ssh", "internal/bundle", "internal/machines"},
-	{"internal/cluster", "internal/clusterfile", "internal/draft", "internal/sizing"},
+	{"internal/cluster", "internal/clusterfile", "internal/draft", "internal/importer", "internal/sizing"},
 	{"internal/facts", "internal/event", "internal/measure"},
 	{"internal/rotation"},
 	{"internal/pki"},

@@ -123,6 +123,7 @@ touched; with "plan --detailed-exitcode": there is something to do · 130 interr
 	root.AddCommand(newHostRenewal(), newHostRegistry())
 	root.AddCommand(newAgent(), newApply(components), newBackup(components), newBundle(), newCheck(components),
 		newDoctor(components), newEndpoint(), newEtcd(components), newExplain(), newHostBackup(), newInit(),
+		newImport(),
 		newJoinCommand(components), newKubeconfig(components), newLogs(components), newMachines(),
 		newNetwork(components), newNode(components), newPlan(components), newRecoverConfig(), newReset(components),
 		newRestore(components), newRuns(), newSchema(), newSize(), newStatus(components), newSupportBundle(components),

@@ -22,8 +22,8 @@ const repository = "../.."
 
 // needNothing are the commands that need no machines: what pages say of them is really run. A command belongs to the
 // longest beginning of it that stands here or below.
-var needNothing = []string{"backup key", "bundle list", "completion", "endpoint config", "explain", "help", "init",
-	"node add", "node remove", "node replace", "runs", "schema", "size", "validate", "version"}
+var needNothing = []string{"backup key", "bundle list", "completion", "endpoint config", "explain", "help", "import",
+	"init", "node add", "node remove", "node replace", "runs", "schema", "size", "validate", "version"}
 
 // needMachines are all others, with the test in test/e2e that runs them.
 var needMachines = []struct{ command, test string }{
@@ -196,6 +196,10 @@ func group(words []string) (runs bool, test string, known bool) {
 // that runs them.
 func TestDocumentedCommands(t *testing.T) {
 	example := exampleFile(t)
+	sources, err := filepath.Abs("../importer/testdata")
+	if err != nil {
+		t.Fatal(err)
+	}
 	home := t.TempDir()
 	for name, dir := range map[string]string{"HOME": "", "XDG_DATA_HOME": "data", "XDG_STATE_HOME": "state",
 		"XDG_CONFIG_HOME": "config"} {
@@ -226,6 +230,11 @@ func TestDocumentedCommands(t *testing.T) {
 					if err := accepts(words, true); err != nil {
 						t.Errorf("line %d: kubewright %s: %v", c.line, strings.Join(words, " "), err)
 						continue
+					}
+					if len(words) > 1 && words[0] == "import" { // it reads the importer's sample of that name
+						if found, _ := filepath.Glob(filepath.Join(sources, "*", words[1])); found != nil {
+							words[1] = found[0]
+						}
 					}
 					switch runs, _, known := group(words); {
 					case !known:
