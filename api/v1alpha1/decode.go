@@ -5,6 +5,7 @@ import (
 	"maps"
 	"reflect"
 	"slices"
+	"strconv"
 	"strings"
 
 	"go.yaml.in/yaml/v3"
@@ -23,6 +24,7 @@ type document struct {
 	nodes     int  // that were looked at, aliases followed
 	values    int  // of fields that may have any
 	tooLarge  bool // there were too many
+	notYAML   bool
 }
 
 // visit counts a node, and says whether there may be more.
@@ -42,7 +44,11 @@ const maxMerges = 8
 
 // say notes what is wrong with a field.
 func (d *document) say(field, want, wrong string, a ...any) {
-	d.problems = append(d.problems, d.problem(field, want, fmt.Sprintf(wrong, a...)))
+	wrong = fmt.Sprintf(wrong, a...)
+	if at, name, _ := lookalike(wrong); at >= 0 { // the value that it quotes looks right
+		wrong += ": it has " + name
+	}
+	d.problems = append(d.problems, d.problem(field, want, wrong))
 }
 
 // warn notes what is wrong with a field, and does not keep the file from being used.
@@ -181,8 +187,11 @@ func (d *document) decodeStruct(n *yaml.Node, field string, v reflect.Value) {
 		index, known := fields[k.Value]
 		if !known {
 			d.positions[join(field, k.Value)] = position{k.Line, k.Column}
-			d.say(join(field, k.Value), "one of "+strings.Join(slices.Sorted(maps.Keys(fields)), ", "),
-				"unknown field")
+			want := calledHere(k.Value)
+			if _, here := fields[want]; !here {
+				want = "one of " + strings.Join(slices.Sorted(maps.Keys(fields)), ", ")
+			}
+			d.say(join(field, k.Value), want, "unknown field")
 			continue
 		}
 		d.decode(values[k.Value], join(field, k.Value), v.Field(index))
@@ -231,20 +240,43 @@ func (d *document) decodeScalar(n *yaml.Node, field string, v reflect.Value) {
 		v.SetString(n.Value)
 	case reflect.Bool:
 		var b bool
-		if n.Tag != "!!bool" || n.Decode(&b) != nil {
+		if n = unquoted(n); n.Tag != "!!bool" || n.Decode(&b) != nil {
 			d.say(field, wantOf(v), "%q is %s", n.Value, kindOf(n))
 			return
 		}
 		v.SetBool(b)
 	case reflect.Int:
 		var i int
-		if n.Tag != "!!int" || n.Decode(&i) != nil {
+		if n = unquoted(n); n.Tag != "!!int" || n.Decode(&i) != nil {
 			d.say(field, wantOf(v), "%q is %s", n.Value, kindOf(n))
 			return
 		}
+		d.warnOfOctal(field, n, int64(i))
 		v.SetInt(int64(i))
 	default:
 		panic("the cluster file has a field of a kind that cannot be read: " + v.Type().String())
+	}
+}
+
+// unquoted is the number, true or false that a text spells, as templates write them; any other node is itself.
+func unquoted(n *yaml.Node) *yaml.Node {
+	if n.Tag != "!!str" {
+		return n
+	}
+	if i, err := strconv.Atoi(n.Value); err == nil && strconv.Itoa(i) == n.Value { // "010" may be 8 or 10
+		return &yaml.Node{Kind: yaml.ScalarNode, Tag: "!!int", Value: n.Value}
+	}
+	if n.Value == "true" || n.Value == "false" {
+		return &yaml.Node{Kind: yaml.ScalarNode, Tag: "!!bool", Value: n.Value}
+	}
+	return n
+}
+
+// warnOfOctal warns of a number that a leading zero made another one.
+func (d *document) warnOfOctal(field string, n *yaml.Node, read int64) {
+	if decimal, err := strconv.ParseInt(n.Value, 10, 64); err == nil && decimal != read {
+		d.warn(field, fmt.Sprintf("%d or %d, without a leading zero", decimal, read),
+			fmt.Sprintf("%s is octal, and is read as %d", n.Value, read))
 	}
 }
 

@@ -92,6 +92,7 @@ func (d *document) decodeAnyScalar(n *yaml.Node, field string) any {
 	case "!!int":
 		var i int64
 		if n.Decode(&i) == nil {
+			d.warnOfOctal(field, n, i)
 			return i
 		}
 	case "!!float":

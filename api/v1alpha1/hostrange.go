@@ -15,7 +15,7 @@ var (
 	rangeOfIPs      = form(`^([0-9a-fA-F.:]+)-([0-9a-fA-F.:]+)$`)
 )
 
-// expand writes out a range: "worker[001-200]", "10.0.0.[11-13]". Numbers are as long as the first is written. A text
+// expand writes out a range: "worker[001-200]", "192.0.2.[11-13]". Numbers are as long as the first is written. A text
 // without a range stands for itself.
 func expand(s string) ([]string, error) {
 	if !strings.ContainsAny(s, "[]") {
@@ -76,6 +76,9 @@ func expandAddress(s string) ([]string, error) {
 
 // Names are those that the name of a host stands for: one, or those of a range.
 func Names(name string) ([]string, error) { return expand(name) }
+
+// Addresses are those that the address of a host stands for: one, or those of a range.
+func Addresses(address string) ([]string, error) { return expandAddress(address) }
 
 // PartOfNames writes the names of a range from number i to before j, counted from 0: of "worker[01-20]" those from 6 to
 // before 20 are "worker[07-20]". A single one is written as it is.

@@ -21,14 +21,16 @@ func Parse(name string, content []byte) (*Cluster, error) {
 // ParseWithWarnings is Parse, and says what has no effect in a file that can be used.
 func ParseWithWarnings(name string, content []byte) (*Cluster, []Problem, error) {
 	d := &document{file: name, positions: map[string]position{"": {1, 1}}, empty: map[string]bool{}}
-	root := d.read(content)
-	if root == nil {
-		return nil, nil, InvalidError{d.problems}
-	}
 	c := &Cluster{}
-	d.decode(root, "", reflect.ValueOf(c).Elem())
 	v := validation{document: d}
-	v.check(c)
+	if root := d.read(content); root != nil {
+		d.decode(root, "", reflect.ValueOf(c).Elem())
+		if versionForm().MatchString("v" + c.KubernetesVersion) {
+			c.KubernetesVersion = "v" + c.KubernetesVersion
+		}
+		v.check(c)
+	}
+	d.blame(typos(name, content))
 	if len(d.problems) > 0 {
 		return nil, sortProblems(d.warnings), InvalidError{sortProblems(d.problems)}
 	}
@@ -40,6 +42,9 @@ func ParseWithWarnings(name string, content []byte) (*Cluster, []Problem, error)
 // yamlLine is where a YAML parser says that something is wrong.
 var yamlLine = form(`line (\d+): (.*)`)
 
+// countedFromZero are the errors of its parser proper, whose lines it counts from 0, unlike those of its scanner.
+var countedFromZero = form(`^did not find expected (key|node content|'-' indicator|',' or |<document start>)`)
+
 // read makes a tree of a file, or says why not.
 func (d *document) read(content []byte) *yaml.Node {
 	decoder := yaml.NewDecoder(bytes.NewReader(content))
@@ -47,6 +52,9 @@ func (d *document) read(content []byte) *yaml.Node {
 	err := decoder.Decode(&n)
 	if errors.Is(err, io.EOF) || err == nil && (len(n.Content) == 0 || n.Content[0].Tag == "!!null") {
 		d.say("", "apiVersion, kind, name and hosts", "the file is empty")
+		return nil
+	}
+	if err == nil && d.foreign(n.Content[0]) {
 		return nil
 	}
 	if err == nil {
@@ -63,10 +71,13 @@ func (d *document) read(content []byte) *yaml.Node {
 	wrong := strings.TrimPrefix(err.Error(), "yaml: ")
 	if m := yamlLine().FindStringSubmatch(err.Error()); m != nil {
 		if line, err := strconv.Atoi(m[1]); err == nil {
+			if wrong = m[2]; countedFromZero().MatchString(wrong) {
+				line++
+			}
 			d.positions[""] = position{line, 1}
-			wrong = m[2]
 		}
 	}
+	d.notYAML = true
 	d.say("", "YAML", "it is not YAML: %s", wrong)
 	return nil
 }

@@ -369,6 +369,9 @@ func FuzzParse(f *testing.F) {
 		}
 		f.Add(b)
 	}
+	for _, c := range slices.Concat(savedAlike(), savedWrong(), savedDoubtful()) {
+		f.Add([]byte(c.file))
+	}
 	f.Add([]byte("a: &a [*a, *a]\n<<: *a\n"))
 	f.Add([]byte("&a {<<: *a, hosts: [&b {<<: [*a, *b]}]}"))
 	f.Fuzz(func(t *testing.T, content []byte) {

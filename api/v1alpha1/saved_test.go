@@ -1,0 +1,166 @@
+package v1alpha1
+
+import (
+	"encoding/binary"
+	"reflect"
+	"strings"
+	"testing"
+	"unicode/utf16"
+)
+
+// typed is a cluster file as it is meant.
+const typed = `apiVersion: kubewright.dev/v1alpha1
+kind: Cluster
+name: prod
+kubernetesVersion: v1.37.3
+ssh:
+  user: admin # who's that?
+  port: 2222
+hosts:
+- {name: "cp[1-3]", address: "192.0.2.[11-13]", roles: [control-plane]}
+- {name: "worker[01-20]", address: "198.51.100.[1-20]", roles: [worker]}
+hostPreparation: {swap: true}
+`
+
+// saved is a form of that file, and all that is said of it.
+type saved struct{ name, file, says string }
+
+// retyped is that file with each of some texts replaced by the one behind it.
+func retyped(pairs ...string) string { return strings.NewReplacer(pairs...).Replace(typed) }
+
+func inUTF16(order binary.AppendByteOrder, text string) string {
+	var b []byte
+	for _, unit := range utf16.Encode([]rune(text)) {
+		b = order.AppendUint16(b, unit)
+	}
+	return string(b)
+}
+
+func savedAlike() []saved {
+	return []saved{
+		{name: "byte order mark", file: "\ufeff" + typed},
+		{name: "Windows line ends", file: retyped("\n", "\r\n")},
+		{name: "carriage returns", file: retyped("\n", "\r")},
+		{name: "UTF-16 LE", file: inUTF16(binary.LittleEndian, "\ufeff"+retyped("\n", "\r\n"))},
+		{name: "UTF-16 BE", file: inUTF16(binary.BigEndian, "\ufeff"+typed)},
+		{name: "no last line end", file: strings.TrimSpace(typed)},
+		{name: "tabs behind keys", file: retyped(": ", ":\t")},
+		{name: "version without v", file: retyped("v1.37.3", "1.37.3")},
+		{name: "quoted number", file: retyped("2222", `"2222"`)},
+		{name: "quoted true", file: retyped("true", "'true'")},
+		{name: "any character in comments", file: "# 生产：“甲”，\u00a0{w[1-3]}\n" + retyped("who's", "ops – who’s")},
+	}
+}
+
+func TestSavedAlike(t *testing.T) {
+	want, err := Parse("f", []byte(typed))
+	if err != nil || want.KubernetesVersion != "v1.37.3" || len(want.Hosts) != 23 || !*want.HostPreparation.Swap ||
+		want.Hosts[22].Address != "198.51.100.20" || want.Hosts[22].SSH != (SSH{User: "admin", Port: 2222}) {
+		t.Fatalf("%+v, %v", want, err)
+	}
+	for _, c := range savedAlike() {
+		got, warnings, err := ParseWithWarnings("f", []byte(c.file))
+		if err != nil || len(warnings) > 0 || !reflect.DeepEqual(got, want) {
+			t.Errorf("%s: %v, %v, %+v", c.name, err, warnings, got)
+		}
+		if text, save := Text([]byte(c.file)); string(save(text)) != c.file || !strings.Contains(text, "\nhosts:") {
+			t.Errorf("%s: its text is %q, and is saved as %q", c.name, text, save(text))
+		}
+	}
+}
+
+func savedWrong() []saved {
+	const (
+		notUTF8  = "the line is not UTF-8, but GBK, Windows-1252 or the like"
+		asUTF8   = "; expected a file saved as UTF-8"
+		noBreak  = "the line has a no-break space (U+00A0)"
+		toImport = `; expected name and hosts at the top level; "kubewright import" converts files of other installers`
+		block    = "files:\n- source: |\n    a：\n    \t{w[1-3]} it's\n\n    ```\n  path: /etc/a\n"
+	)
+	return []saved{
+		{"tabs", retyped("  ", "\t"), "f:6:1: the line is indented with a tab (also line 7); expected spaces"},
+		{"a tab in UTF-16", inUTF16(binary.LittleEndian, "\ufeff"+retyped("  port", "\tport")),
+			"f:7:1: the line is indented with a tab; expected spaces"},
+		{"a tab behind a block", typed + block + "\tmode: '0600'\n",
+			"f:19:1: the line is indented with a tab; expected spaces"},
+		{"no-break space behind a key", retyped("name: prod", "name:\u00a0prod"),
+			"f:3:6: " + noBreak + "; expected a plain space"},
+		{"no-break spaces everywhere", retyped(" ", "\u00a0"),
+			"f:1:12: " + noBreak + " (also lines 2, 3, 4, 6, 7 and 3 more); expected a plain space"},
+		{"no-break spaces as indentation", retyped("  ", "\u00a0\u00a0"),
+			"f:6:1: " + noBreak + " (also line 7); expected a plain space"},
+		{"no-break space behind a value", retyped("prod", "prod\u00a0"),
+			"f:3:11: " + noBreak + "; expected a plain space"},
+		{"zero-width space", retyped("kind", "\u200bkind"),
+			"f:2:1: the line has an invisible character (U+200B); expected the line without it"},
+		{"GBK", retyped("who's that?", "\xd4\xcb\xce\xac"), "f:6:17: " + notUTF8 + asUTF8},
+		{"Windows-1252", "# Gr\xf6\xdfe\n# f\xfcr\n" + typed, "f:1:5: " + notUTF8 + " (also line 2)" + asUTF8},
+		{"UTF-16 without a mark", inUTF16(binary.LittleEndian, "kind: Cluster"), "f:1:2: " + notUTF8 + asUTF8},
+		{"end of file of DOS", typed + "\x1a",
+			"f:12:1: the line has a control character (U+001A); expected the line without it"},
+		{"full-width colon", retyped("name: prod", "name：prod"),
+			"f:3:5: the line has a full-width character (U+FF1A '：'); expected ':'"},
+		{"full-width comma", retyped("[control-plane]", "[control-plane，worker]"),
+			"f:9:70: the line has a full-width character (U+FF0C '，'); expected ','"},
+		{"curly quotes", retyped(`"cp[1-3]"`, "“cp[1-3]”"),
+			"f:9:10: the line has a curly quote (U+201C '“'); expected a straight one"},
+		{"a dash within quotes", retyped("cp[1-3]", "cp[1–3]"),
+			`f:9:10: hosts[0].name: "cp[1–3]" is no range: it has a typographic dash (U+2013 '–'); expected a DNS ` +
+				"name in lower case, at most 63 characters, or a range such as worker[001-200]"},
+		{"code fence", "```yaml\n" + typed + "```\n",
+			"f:1:1: the line is a code fence of Markdown (also line 13); expected the file without it"},
+		{"ranges without quotes", retyped(`"`, ""),
+			`f:9:10: a range within { } or [ ] needs quotes (also line 10); expected "cp[1-3]"`},
+		{"a range in a second line", typed + "timeSync: {mode: chrony,\n  serverHosts: [cp[1-2]]}\n",
+			`f:13:17: a range within { } or [ ] needs quotes; expected "cp[1-2]"`},
+		{"a range that needs none is not blamed", retyped("hostPrep", "- name: db[1-3]\n  roles: [a}\nhostPrep"),
+			"f:12:1: it is not YAML: did not find expected ',' or ']'; expected YAML"},
+		{"tabs of JSON are not blamed", "\n{\n\t\"name\": \"a\"\n\t\"kind\": \"b\"\n}\n",
+			"f:2:1: it is not YAML: did not find expected ',' or '}'; expected YAML"},
+		{"a quoted number with a zero", retyped("2222", `"022"`),
+			`f:7:9: ssh.port: "022" is text; expected a whole number`},
+		{"another name of a field", typed + "network: {podCIDR: 10.244.0.0/16}\n",
+			"f:12:11: network.podCIDR: unknown field; expected podRanges"},
+		{"k0sctl", "apiVersion: kubewright.dev/v1alpha1\nkind: Cluster\nmetadata: {name: a}\nspec: {hosts: []}\n",
+			"f:3:1: metadata: the file is laid out like k0sctl.yaml, with metadata and spec" + toImport},
+		{"RKE", "nodes: []\n", "f:1:1: nodes: the file is laid out like RKE's cluster.yml" + toImport},
+		{"kubespray", "all: {hosts: {}}\n", "f:1:1: all: the file is laid out like an Ansible inventory" + toImport},
+		{"kubeadm", "apiVersion: kubeadm.k8s.io/v1beta4\n---\nkind: KubeletConfiguration\n",
+			"f:1:1: apiVersion: the file is laid out like kubeadm's configuration" + toImport},
+	}
+}
+
+func TestSavedWrong(t *testing.T) {
+	for _, c := range savedWrong() {
+		if _, err := Parse("f", []byte(c.file)); err == nil || err.Error() != c.says {
+			t.Errorf("%s: it says\n%v\nnot\n%s", c.name, err, c.says)
+		}
+	}
+}
+
+// savedDoubtful are valid, and may not say what was meant. Those of which nothing is said do.
+func savedDoubtful() []saved {
+	const file = typed + "files:\n- path: /etc/motd\n  source: "
+	return []saved{
+		{"a comment that is none", file + "hello\u00a0# for all\n", "f:14:16: the line has a no-break space (U+00A0); " +
+			"expected a plain space, or quotes around a value that is meant so"},
+		{"quotes that are none", file + "“hello”\n", "f:14:11: the line has a curly quote (U+201C '“'); " +
+			"expected a straight one, or quotes around a value that is meant so"},
+		{"octal", retyped("2222", "022"),
+			"f:7:9: ssh.port: 022 is octal, and is read as 18; expected 22 or 18, without a leading zero"},
+		{"octal for the kubelet", typed + "kubelet: {config: {podsPerCore: 010}}\n", "f:12:33: kubelet.config." +
+			"podsPerCore: 010 is octal, and is read as 8; expected 10 or 8, without a leading zero"},
+		{"in quotes", file + `"\"你好，` + "\n    世界！\"\n", ""},
+		{"in single quotes", file + "'it''s “so”'\n", ""},
+		{"in a block", file + "|- # why\n    你好，\n\n    \t世界！\n", ""},
+	}
+}
+
+func TestSavedDoubtful(t *testing.T) {
+	for _, c := range savedDoubtful() {
+		_, warnings, err := ParseWithWarnings("f", []byte(c.file))
+		if got := (InvalidError{warnings}).Error(); err != nil || got != c.says {
+			t.Errorf("%s: %v, and it warns\n%s\nnot\n%s", c.name, err, got, c.says)
+		}
+	}
+}
