@@ -10,6 +10,7 @@ import (
 	"github.com/google/renameio/v2"
 	"github.com/spf13/cobra"
 
+	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/plan"
 	"github.com/kubewright/kubewright/internal/ui"
 )
@@ -83,7 +84,9 @@ func (e *nodeEdit) edit(c *cobra.Command, change func(input) ([]byte, error)) er
 	if err != nil {
 		return err
 	}
-	done := edited{File: in.name, Diff: udiff.Unified(in.name, in.name, string(in.content), string(content))}
+	before, _ := v1alpha1.Text(in.content)
+	after, _ := v1alpha1.Text(content)
+	done := edited{File: in.name, Diff: udiff.Unified(in.name, in.name, before, after)}
 	if done.Changed = done.Diff != ""; done.Changed {
 		if err := replaceFile(in.name, content); err != nil {
 			return fmt.Errorf("writing %s, which is unchanged: %w", in.name, err)

@@ -149,6 +149,7 @@ func Replace(file string, content []byte, name, address, as string) ([]byte, err
 type text struct {
 	file  string
 	lines []string // each with its end
+	save  func(string) []byte
 	items []*item
 	hosts map[string]v1alpha1.Host // by name, as the file says
 }
@@ -170,7 +171,11 @@ func read(file string, content []byte) (*text, error) {
 	if err != nil {
 		return nil, err
 	}
-	f := &text{file: file, lines: slices.Collect(strings.Lines(string(content))), hosts: map[string]v1alpha1.Host{}}
+	body, save, err := editable(file, content)
+	if err != nil {
+		return nil, err
+	}
+	f := &text{file: file, lines: slices.Collect(strings.Lines(body)), save: save, hosts: map[string]v1alpha1.Host{}}
 	for _, h := range spec.Hosts {
 		f.hosts[h.Name] = h
 	}
@@ -332,10 +337,7 @@ func offset(line string, column int) int {
 // written are the lines of a host, written as another one.
 func (f *text) written(like *item, h v1alpha1.Host, roles []v1alpha1.Role) []string {
 	line := f.lines[like.first]
-	end := "\n"
-	if strings.HasSuffix(line, "\r\n") {
-		end = "\r\n"
-	}
+	end := lineEnd(f.lines[0])
 	begin := line[:offset(line, like.node.Column)]
 	if strings.TrimSpace(begin) != "-" {
 		begin = line[:strings.Index(line, "-")] + "- "
@@ -393,7 +395,7 @@ func (f *text) checked(want map[string]v1alpha1.Host) ([]byte, error) {
 	piece := func(lines []string) {
 		for _, l := range lines {
 			if b.Len() > 0 && !strings.HasSuffix(b.String(), "\n") {
-				b.WriteString("\n")
+				b.WriteString(lineEnd(f.lines[0]))
 			}
 			b.WriteString(l)
 		}
@@ -405,7 +407,7 @@ func (f *text) checked(want map[string]v1alpha1.Host) ([]byte, error) {
 		at = it.last
 	}
 	piece(f.lines[at:])
-	made := []byte(b.String())
+	made := f.save(b.String())
 	spec, err := v1alpha1.Parse(f.file, made)
 	if err != nil {
 		return nil, fmt.Errorf("%s is left as it is, since it would not be valid:\n%w", f.file, err)

@@ -18,14 +18,18 @@ func Set(file string, content []byte, path string, number int) ([]byte, error) {
 	if _, err := v1alpha1.Parse(file, content); err != nil {
 		return nil, err
 	}
-	body := strings.TrimPrefix(string(content), "\ufeff") // columns do not count it
+	whole, save, err := editable(file, content)
+	if err != nil {
+		return nil, err
+	}
+	body := strings.TrimPrefix(whole, "\ufeff") // columns do not count it
 	var document yaml.Node
 	if err := yaml.Unmarshal([]byte(body), &document); err != nil {
 		return nil, fmt.Errorf("%s: %w", file, err)
 	}
 	keys, root := strings.Split(path, "."), document.Content[0]
 	s := newSetter(body, root, number)
-	made := append(slices.Clone(content[:len(content)-len(body)]), s.set(root, keys, s.documentEnd(root))...)
+	made := save(whole[:len(whole)-len(body)] + s.set(root, keys, s.documentEnd(root)))
 	var was, is any
 	if root.Decode(&was) != nil || yaml.Unmarshal(made, &is) != nil || !reflect.DeepEqual(is, with(was, keys, number)) {
 		return nil, fmt.Errorf("%s is written in a way that is not changed by this command: set %s to %d by hand",
@@ -60,11 +64,8 @@ type setter struct {
 }
 
 func newSetter(text string, root *yaml.Node, number int) setter {
-	s := setter{text: text, number: strconv.Itoa(number), lines: slices.Collect(strings.Lines(text)), end: "\n",
-		step: 2}
-	if strings.HasSuffix(s.lines[0], "\r\n") {
-		s.end = "\r\n"
-	}
+	s := setter{text: text, number: strconv.Itoa(number), lines: slices.Collect(strings.Lines(text)), step: 2}
+	s.end = lineEnd(s.lines[0])
 	if root.Content[0].Style == yaml.DoubleQuotedStyle { // JSON stays JSON
 		s.quote = `"`
 	}
