@@ -31,7 +31,7 @@ it fails and names the nodes. Nodes without Pods are not asked.
 With network.plugin: none or cloudProvider: external, it does not wait for Pods
 until you have installed the plugin or the controller, and says so at the end.
 
-FILE may be a plan that "kubewright plan -o" saved; it is executed without being asked about, if nothing changed since.
+FILE may be a plan that "kubewright plan --out" saved; it is executed without being asked about, if nothing changed since.
 
 Some plans are refused because of what would be lost: most often the file is not the right one. Where the refusal says so, --force overrides it. The plan says under "Warnings" what is
 lost then, and the name of the cluster is to be typed; in scripts, --yes and --cluster NAME say the same. All other refusals stay, and without one --force changes nothing.

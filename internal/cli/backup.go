@@ -34,7 +34,7 @@ who has a key for one of backup.recipients.`,
 // backupFlags are those of all commands that ask hosts for backups.
 func backupFlags(c *cobra.Command, components Components) (*clusterFlags, *string) {
 	f := &clusterFlags{components: components}
-	f.addOutput(c, "")
+	f.addOutput(c, "o")
 	f.addHosts(c)
 	return f, c.Flags().StringP("file", "f", clusterFile, "cluster file")
 }

@@ -32,12 +32,13 @@ Where it is refused for what would be lost, it says so, and whether "kubewright 
 
 With --to it shows the upgrade to another version of Kubernetes, as if the cluster file named that one.
 
-With -o the plan is saved, to be executed by "kubewright apply FILE" until it is stale.
+With --out the plan is saved, to be executed by "kubewright apply FILE" until it is stale. -o json is short for
+--output json, and -o with any other name for --out.
 
 Exits with 0 if the plan could be made, 1 if something blocks it: an unreachable host, something unknown. With
 --detailed-exitcode it exits with 0 if there is nothing to do, 1 on errors, 2 if there is something to do.`,
 		Example: "  kubewright plan\n  kubewright plan prod.yaml --full\n" +
-			"  kubewright plan -o changes.plan && kubewright apply changes.plan\n" +
+			"  kubewright plan --out changes.plan && kubewright apply changes.plan\n" +
 			"  kubewright plan --detailed-exitcode --output json\n  kubewright plan --force\n" +
 			"  kubewright plan --to v1.37.3",
 		Args: cobra.MaximumNArgs(1),
@@ -91,8 +92,9 @@ Exits with 0 if the plan could be made, 1 if something blocks it: an unreachable
 			return nil
 		},
 	}
-	f.add(c, "") // -o is the file, as terraform's -out
-	c.Flags().StringVarP(&out, "out", "o", "", "save the plan in this file")
+	f.add(c, "")
+	c.Flags().StringVar(&out, "out", "", "save the plan in this `file`")
+	addOutOrOutput(c)
 	c.Flags().BoolVar(&detailed, "detailed-exitcode", false, "exit with 2 if there is something to do")
 	c.Flags().BoolVar(&f.force, "force", false,
 		"override refusals that say what is lost by that, as \"kubewright apply --force\" would")
@@ -103,6 +105,17 @@ Exits with 0 if the plan could be made, 1 if something blocks it: an unreachable
 	c.MarkFlagsMutuallyExclusive("to", "kubernetes")
 	c.Flags().BoolVar(&full, "full", false, "show all lines of files that change")
 	return c
+}
+
+// addOutOrOutput adds -o, which is the format on other commands and was released as the file on this one.
+func addOutOrOutput(c *cobra.Command) {
+	c.Flags().FuncP("o", "o", "", func(value string) error {
+		if value == "json" {
+			return c.Flags().Set("output", value)
+		}
+		return c.Flags().Set("out", value)
+	})
+	c.Flag("o").Hidden = true
 }
 
 // checkComplete fails for a plan that something blocks.

@@ -5,6 +5,7 @@ import (
 	"os"
 	"path/filepath"
 	"reflect"
+	"strings"
 	"testing"
 
 	"github.com/kubewright/kubewright/internal/plan"
@@ -52,5 +53,24 @@ func TestPlanJSON(t *testing.T) {
 	var is, want any // the order of fields says nothing
 	if json.Unmarshal(got, &is) != nil || json.Unmarshal(released, &want) != nil || !reflect.DeepEqual(is, want) {
 		t.Errorf("%s differs from what is printed now:\n%s", golden, got)
+	}
+}
+
+func TestPlanOutOrOutput(t *testing.T) {
+	for line, want := range map[string][2]string{
+		"-o json": {"json", ""}, "-ojson --out a": {"json", "a"}, "-o json -o a": {"json", "a"},
+		"-o a.plan": {"text", "a.plan"}, "-o text": {"text", "text"}, "-o ./json": {"text", "./json"},
+		"--out json": {"text", "json"}, "--output json -o a": {"json", "a"},
+	} {
+		c := newPlan(nil)
+		err := c.ParseFlags(strings.Fields(line))
+		if got := [2]string{c.Flag("output").Value.String(), c.Flag("out").Value.String()}; err != nil || got != want {
+			t.Errorf("%s: output and out are %q, %v", line, got, err)
+		}
+	}
+	for file, wrong := range map[string]bool{"json": false, "a.plan": true} {
+		if err := accepts([]string{"plan", "--to", "v1.37.3", "-o", file}, true); (err != nil) != wrong {
+			t.Errorf("--to with -o %s: %v", file, err)
+		}
 	}
 }
