@@ -21,50 +21,50 @@ import (
 func newInit() *cobra.Command {
 	var in draft.Input
 	var hosts []string
-	var fromMachines bool
-	var look bool
+	var out string
+	var fromMachines, look bool
 	local, at := &machinesFlags{cacheDir: machines.DefaultCacheDir}, &clusterFlags{}
 	c := &cobra.Command{
-		Use:   "init [FILE]",
+		Use:   "init [FILE] [HOST...]",
 		Short: "Write a first cluster file",
-		Long: `Writes a cluster file, cluster.yaml by default, of the hosts that are named, as addresses or as name=address: short, with a word on what may want to be
-changed. Three of the hosts become control planes if there are as many, and with fewer than four hosts these carry what you run, too. A file that is there
-is not touched. - writes to standard output.
+		Long: `Writes a short cluster file, cluster.yaml by default, for the hosts that you name. It never overwrites a file.
 
-The file says which version of Kubernetes the cluster has, so that a newer bundle is not taken for an upgrade request: that of the newest bundle in the store, or the newest
-that can be built here if there is none yet.
+HOST is ` + hostForm + `. ADDRESS is an IP address, a DNS name or a range. An IPv6 address needs brackets before a
+port. The first three hosts become control planes, or the first one if there are fewer. With one or three hosts, control
+planes are workers too.
 
-With --full all other fields are in the file, too, as comments with what they do and what they are by default. With --from-machines the hosts are local
-machines ("kubewright machines"), with the key that opens them.
+FILE ends with .yaml, .yml or .json; - is standard output. For another name use --file. With --hosts or
+--from-machines, a single argument is always FILE.
 
-It connects to no host, unless --look is given: then it asks each host by SSH what it is, as "kubewright check" does, and changes nothing. What was found stands above the host in the
-file. Hosts without a name are called what they call themselves; one that is too small does not become a control plane if another is not; and where a host is reached at an address that
-is none of its own, or has several, the file says by which others reach it. If no host answers, nothing is written; if some do not, or carry something already, the file says so, and with
-hosts that do not answer it exits with 1.`,
-		Example: "  kubewright init --hosts 10.0.0.11,10.0.0.12,10.0.0.13,10.0.0.21\n" +
-			"  kubewright init --name prod --user admin --hosts cp1=10.0.0.11 --hosts w1=10.0.0.21 --full\n" +
-			"  kubewright init --look --user admin --hosts 10.0.0.11,10.0.0.12,10.0.0.13,10.0.0.21\n" +
-			"  kubewright init --from-machines && kubewright apply",
-		Args: cobra.MaximumNArgs(1),
+The file pins kubernetesVersion, so that a newer bundle is not taken for an upgrade request: to that of the newest
+bundle in the store, or else to the newest that this program can build.
+
+It connects to no host unless you give --look. Then it asks each host over SSH what it is, changes no configuration, and
+writes what it found above the host. Hosts without a name keep their host names. One that is too small becomes a worker
+if there is a larger one. A host behind NAT, or with several addresses, gets internalAddresses. If some hosts are
+unreachable, the file says so and the exit code is 1; if all are, nothing is written.`,
+		Example: `  kubewright init 192.0.2.11 192.0.2.12 192.0.2.13 192.0.2.21
+  kubewright init prod.yaml --name prod "admin@192.0.2.[11-19]:2222"
+  kubewright init "cp[1-3]=192.0.2.[11-13]" "w[01-20]=198.51.100.[1-20]"
+  kubewright init "admin@[2001:db8::11]:2222" 2001:db8::21 --full
+  kubewright init --look --user admin 192.0.2.11-192.0.2.15
+  kubewright init --from-machines && kubewright apply`,
 		RunE: func(c *cobra.Command, args []string) error {
-			file := "cluster.yaml"
-			if len(args) > 0 {
-				file = args[0]
+			file, args, err := fileAndHosts(out, args, fromMachines || len(hosts) > 0)
+			if err != nil {
+				return usageError{err}
 			}
-			if fromMachines == (len(hosts) > 0) {
-				return usageError{errors.New("say the hosts, with --hosts or with --from-machines")}
+			if fromMachines == (len(args)+len(hosts) > 0) {
+				return usageError{errors.New("either name the hosts, as in \"kubewright init admin@192.0.2.11\", or " +
+					"say --from-machines")}
 			}
 			if fromMachines {
 				if err := machinesOf(c, local, &in); err != nil {
 					return err
 				}
 			}
-			for _, h := range hosts {
-				name, address, named := strings.Cut(strings.TrimSpace(h), "=")
-				if !named {
-					name, address = "", name
-				}
-				in.Hosts = append(in.Hosts, draft.Host{Name: name, Address: address})
+			if in, err = withHosts(in, args, hosts, look); err != nil {
+				return usageError{err}
 			}
 			in.Version = cmp.Or(version(in.Version), newestKubernetes(c.Context()))
 			var unreachable []string
@@ -72,21 +72,20 @@ hosts that do not answer it exits with 1.`,
 				if _, err := os.Lstat(file); err == nil {
 					return thereAlready(file) // before hosts are troubled
 				}
-				var err error
 				if unreachable, err = lookAt(c, at, &in); err != nil {
 					return err
 				}
 			}
 			text, err := draft.File(in)
 			if err != nil {
-				return notAFile(err)
+				return notAFile(in, err)
 			}
 			if file == "-" {
 				_, err = io.WriteString(c.OutOrStdout(), text)
 			} else if err = writeNew(file, []byte(text)); err == nil {
 				_, err = fmt.Fprintf(c.OutOrStdout(),
-					"%s: cluster %s, %s. What would be done says\n\n  kubewright plan%s\n", file, in.Name,
-					count(len(in.Hosts), "host"), unlessDefault(file))
+					"%s: cluster %s, %s. To preview the installation:\n\n  kubewright plan%s\n", file, in.Name,
+					count(draft.Machines(in.Hosts), "host"), unlessDefault(file))
 			}
 			if err == nil && len(unreachable) > 0 {
 				err = fmt.Errorf("%s did not answer; the file is written, and says so where such a host stands",
@@ -96,7 +95,8 @@ hosts that do not answer it exits with 1.`,
 		},
 	}
 	f := c.Flags()
-	f.StringSliceVar(&hosts, "hosts", nil, "addresses of hosts, or name=address, separated by commas")
+	f.StringVarP(&out, "file", "f", "", "cluster file to write; "+clusterFile+" by default")
+	f.StringSliceVar(&hosts, "hosts", nil, "hosts, separated by commas, in place of arguments")
 	f.StringVar(&in.Name, "name", "kubernetes", "name of the cluster")
 	f.StringVar(&in.Version, "kubernetes", "",
 		"version of Kubernetes, such as v1.37.1; that of the newest bundle by default, or the newest that can be "+
@@ -106,8 +106,8 @@ hosts that do not answer it exits with 1.`,
 		"file of the private key to log in with; what ~/.ssh/config and ssh-agent say by default")
 	f.IntVar(&in.ControlPlanes, "control-planes", 0,
 		"how many hosts are control planes, the first ones; 3, or 1 of fewer hosts than 3, by default")
-	f.BoolVar(&in.Full, "full", false, "write all fields, the others as comments")
-	f.BoolVar(&fromMachines, "from-machines", false, "name the local machines of a set")
+	f.BoolVar(&in.Full, "full", false, "add all other fields as comments, with their defaults")
+	f.BoolVar(&fromMachines, "from-machines", false, "use the local test machines of a set as hosts")
 	f.StringVar(&local.set, "set", defaultSet(), "name of the set of machines")
 	f.BoolVar(&look, "look", false, "connect to the hosts, and write what they are")
 	at.addHosts(c)
@@ -126,7 +126,7 @@ func lookAt(c *cobra.Command, f *clusterFlags, in *draft.Input) (unreachable []s
 	}
 	text, err := draft.File(asked)
 	if err != nil {
-		return nil, notAFile(err)
+		return nil, notAFile(asked, err)
 	}
 	w, err := f.open(c, input{name: clusterFile, content: []byte(text)}, "look at")
 	if err != nil {
@@ -137,7 +137,7 @@ func lookAt(c *cobra.Command, f *clusterFlags, in *draft.Input) (unreachable []s
 	w.Close()
 	in.Hosts, in.ControlPlanes = nil, len(w.cluster.With(v1alpha1.ControlPlane)) // a range counted as one
 	for _, h := range w.cluster.Hosts {
-		host := draft.Host{Name: h.Name, Address: h.Address,
+		host := draft.Host{Name: h.Name, Address: h.Address, User: h.SSH.User, Port: h.SSH.Port,
 			Unreachable: strings.TrimPrefix(missing[h.Name], h.Name+": ")}
 		if found, answered := hosts[h.Name]; answered {
 			host.Found = &found
@@ -159,11 +159,6 @@ func lookAt(c *cobra.Command, f *clusterFlags, in *draft.Input) (unreachable []s
 					"--look, hosts are not asked")
 	}
 	return unreachable, nil
-}
-
-// notAFile is that what was said makes no cluster file.
-func notAFile(err error) error {
-	return usageError{fmt.Errorf("this would be no cluster file:\n%w", err)}
 }
 
 // thereAlready is that a file is there, which is left alone.

@@ -1,16 +1,11 @@
 package cli
 
 import (
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
-	"net"
-	"net/netip"
 	"os"
 	"path/filepath"
-	"strconv"
-	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -105,53 +100,20 @@ func whoRemembers(c *cobra.Command, args []string, from, key string) (in input, 
 
 // fileOfOne is a cluster file of the host alone that is to be asked, and the name that it has there.
 func fileOfOne(from, key string) (host, text string, err error) {
-	user, where := "", from
-	if at := strings.LastIndex(from, "@"); at >= 0 {
-		user, where = from[:at], from[at+1:]
-		if user == "" {
-			return "", "", errors.New("expected [USER@]HOST[:PORT]")
-		}
+	h, err := draft.ParseHost(from)
+	if err != nil {
+		return "", "", fmt.Errorf("%w; expected [USER@]HOST[:PORT]", err)
 	}
-	address, port := where, 0
-	if h, p, err := net.SplitHostPort(where); err == nil {
-		if port, err = strconv.Atoi(p); err != nil || port < 1 || port > 65535 {
-			return "", "", fmt.Errorf("there is no port %s", p)
-		}
-		address = h
-	}
-	address = strings.TrimSuffix(strings.TrimPrefix(address, "["), "]")
-	if address == "" {
+	if h.Name != "" {
 		return "", "", errors.New("expected [USER@]HOST[:PORT]")
 	}
-	if host = address; !draft.IsName(host) {
-		host = "control-plane" // an address with colons is no name
+	if h.Name = h.Address; !draft.IsName(h.Name) {
+		h.Name = "control-plane" // an address with colons is no name
 	}
-	ssh := map[string]any{}
-	if user != "" {
-		ssh["user"] = user
-	}
-	if port != 0 {
-		ssh["port"] = port
-	}
-	if key != "" {
-		ssh["key"] = key
-	}
-	spec := map[string]any{"apiVersion": v1alpha1.APIVersion, "kind": v1alpha1.Kind, "name": "cluster",
-		"hosts": []any{map[string]any{"name": host, "address": address,
-			"roles": []string{string(v1alpha1.ControlPlane)}, "ssh": ssh}}}
-	// ranges are never used, and have to be of the family
-	if ip, err := netip.ParseAddr(address); err == nil && ip.Is6() {
-		spec["network"] = map[string]any{"podRanges": []string{"fd00:1::/56"},
-			"serviceRanges": []string{"fd00:2::/112"}}
-	}
-	content, err := json.Marshal(spec)
-	if err != nil {
-		return "", "", err
-	}
-	if _, err := v1alpha1.Parse("--from", content); err != nil {
+	if text, err = draft.File(draft.Input{Name: "cluster", Key: key, Hosts: []draft.Host{h}}); err != nil {
 		return "", "", errors.New("expected [USER@]HOST[:PORT], with an address or a name of a host")
 	}
-	return host, string(content), nil
+	return h.Name, text, nil
 }
 
 // writeRecovered writes the file, and says what is to be known about it.

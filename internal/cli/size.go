@@ -66,7 +66,7 @@ Below that stands a cluster file for such a cluster, with examples of names and 
 			in.Version, in.Kubelet = newestKubernetes(c.Context()), kubelet
 			file, err := draft.File(in)
 			if err != nil {
-				return notAFile(err)
+				return notAFile(in, err)
 			}
 			return showSize(c.OutOrStdout(), s, f.pods, left, file)
 		},
@@ -174,18 +174,19 @@ func quantities(flag string, said map[string]string, of map[string]resource.Quan
 func sized(s sizing.Size) draft.Input {
 	in := draft.Input{Name: "kubernetes", ControlPlanes: 1,
 		Network: v1alpha1.Network{PodRanges: []string{s.PodRange.String()}, NodeMask: s.NodeMask}}
-	in.Hosts = append(in.Hosts, several("cp", s.ControlPlanes, netip.AddrFrom4([4]byte{10, 0, 0, 11})))
+	in.Hosts = append(in.Hosts, several("cp", s.ControlPlanes, netip.AddrFrom4([4]byte{192, 0, 2, 11})))
 	if s.EtcdHosts > 0 {
-		in.Hosts, in.EtcdHosts = append(in.Hosts, several("etcd", s.EtcdHosts, netip.AddrFrom4([4]byte{10, 0, 0, 31}))),
-			1
+		in.Hosts = append(in.Hosts, several("etcd", s.EtcdHosts, netip.AddrFrom4([4]byte{192, 0, 2, 31})))
+		in.EtcdHosts = 1
 	}
 	if workers := s.Nodes - s.ControlPlanes; workers > 0 {
-		in.Hosts = append(in.Hosts, several("worker", workers, netip.AddrFrom4([4]byte{10, 0, 1, 1})))
+		in.Hosts = append(in.Hosts, several("worker", workers, netip.AddrFrom4([4]byte{198, 51, 100, 1})))
 	}
 	return in
 }
 
-// several are so many hosts, as a range if they are more than one.
+// several are so many hosts, as a range if they are more than one. Their addresses are nobody's: of a /24 for
+// documentation (RFC 5737), or names under .example (RFC 2606) if that is too small.
 func several(name string, n int, first netip.Addr) draft.Host {
 	if n == 1 {
 		return draft.Host{Name: name + "1", Address: first.String()}
@@ -194,8 +195,11 @@ func several(name string, n int, first netip.Addr) draft.Host {
 	for range n - 1 {
 		last = last.Next()
 	}
-	return draft.Host{Name: fmt.Sprintf("%s[%0*d-%d]", name, len(strconv.Itoa(n)), 1, n), Address: first.String() +
-		"-" + last.String()}
+	names := fmt.Sprintf("%s[%0*d-%d]", name, len(strconv.Itoa(n)), 1, n)
+	if !netip.PrefixFrom(first, 24).Contains(last.Next()) {
+		return draft.Host{Name: names, Address: names + ".example"}
+	}
+	return draft.Host{Name: names, Address: first.String() + "-" + last.String()}
 }
 
 // showSize says what a cluster wants as comments of its file, so that all of it can be kept as one.

@@ -65,6 +65,10 @@ func TestSizeIsAFile(t *testing.T) {
 		}
 		roles := map[v1alpha1.Role]int{}
 		for _, h := range c.Hosts {
+			if !strings.HasPrefix(h.Address, "192.0.2.") && !strings.HasPrefix(h.Address, "198.51.100.") &&
+				!strings.HasSuffix(h.Address, ".example") {
+				t.Fatalf("%s: %s may be somebody's address", test.args, h.Address)
+			}
 			for _, r := range h.Roles {
 				roles[r]++
 			}

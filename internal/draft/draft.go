@@ -4,10 +4,12 @@
 package draft
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
+	"net/netip"
 	"slices"
 	"strings"
 
@@ -22,6 +24,11 @@ import (
 // it was looked at, or one by its role.
 type Host struct {
 	Name, Address string
+	// User and Port are how it is logged in to, if not as all others are; may be empty.
+	User string
+	Port int
+	// Argument is what a command line said of it, for messages; may be empty.
+	Argument string
 	// Found is what it is; nil if it was not looked at, or did not answer.
 	Found *facts.Host
 	// Unreachable is why it did not answer; empty if it did, or was not looked at.
@@ -36,7 +43,7 @@ type Input struct {
 	// User and Key are how hosts are logged in to; may be empty.
 	User, Key string
 	Hosts     []Host
-	// ControlPlanes is how many of the hosts are; 0 leaves it to Split.
+	// ControlPlanes is how many of the hosts are, a range counted as one; 0 leaves it to Split.
 	ControlPlanes int
 	// EtcdHosts is how many after them carry etcd and nothing else; by default control planes carry it.
 	EtcdHosts int
@@ -70,8 +77,8 @@ func File(in Input) (string, error) {
 	if in.ControlPlanes != 0 {
 		planes, workers = in.ControlPlanes, in.ControlPlanes == len(in.Hosts)
 	}
-	if planes > len(in.Hosts) {
-		return "", fmt.Errorf("of %d hosts, %d cannot be control planes", len(in.Hosts), planes)
+	if planes < 0 || planes > len(in.Hosts) {
+		return "", tooMany(len(in.Hosts), planes)
 	}
 	hosts := arranged(in.Hosts)
 	named(hosts, planes)
@@ -81,28 +88,22 @@ func File(in Input) (string, error) {
 	line("# A cluster file of Kubewright. \"kubewright explain\" says what else there is,")
 	line("# \"kubewright validate\" what is wrong, \"kubewright plan\" what would be done.")
 	line("apiVersion: %s\nkind: %s", v1alpha1.APIVersion, v1alpha1.Kind)
-	line("# It names the cluster in certificates and cannot be changed later.")
+	line("# endpoint.name, which is fixed at creation, is api.NAME.internal by default.")
 	line("name: %s", quoted(in.Name))
 	if in.Version != "" {
 		line("# Another version is an upgrade.")
 		line("kubernetesVersion: %s", in.Version)
 	}
-	if in.User != "" || in.Key != "" {
-		var ssh []string
-		if in.User != "" {
-			ssh = append(ssh, "user: "+quoted(in.User))
-		}
-		if in.Key != "" {
-			ssh = append(ssh, "key: "+quoted(in.Key))
-		}
-		line("ssh: {%s}", strings.Join(ssh, ", "))
+	common := commonLogin(in)
+	if common != (v1alpha1.SSH{}) {
+		line("ssh: %s", login(common))
 	} else {
 		line("# Hosts are logged in to as ~/.ssh/config says, or as root. Any user who may use")
 		line("# sudo will do.")
 		line("#ssh: {user: root, key: ~/.ssh/id_ed25519}")
 	}
 	line("hosts:")
-	switch n := machines(hosts[:planes]); {
+	switch n := Machines(hosts[:planes]); {
 	case in.EtcdHosts > 0:
 		line("# They carry no etcd: of %d control planes, %d may fail.", n, n-1)
 	case n == 1:
@@ -120,17 +121,17 @@ func File(in Input) (string, error) {
 		carriesEtcd := i >= planes && i < planes+in.EtcdHosts
 		switch {
 		case carriesEtcd && i == planes:
-			n := machines(hosts[planes : planes+in.EtcdHosts])
+			n := Machines(hosts[planes : planes+in.EtcdHosts])
 			line("# Of %d members of etcd, %d may fail.", n, (n-1)/2)
-		case i == planes && machines(hosts) == len(hosts):
-			line("# Ranges will do: {name: \"w[4-9]\", address: \"10.0.1.[4-9]\", roles: [worker]}")
+		case i == planes && Machines(hosts) == len(hosts):
+			line("# Ranges will do: {name: \"w[4-9]\", address: \"198.51.100.[4-9]\", roles: [worker]}")
 		}
 		moved := i >= planes && slices.ContainsFunc(in.Hosts[:planes],
 			func(o Host) bool { return o.Address == h.Address })
 		for _, r := range h.remarks(inside[i], i < planes, moved) {
 			line("# %s", r)
 		}
-		roles, internal := "worker", ""
+		roles, more := "worker", ""
 		switch {
 		case i < planes && workers:
 			roles = "control-plane, worker"
@@ -140,9 +141,16 @@ func File(in Input) (string, error) {
 			roles = "etcd"
 		}
 		if inside[i] != "" {
-			internal = ", internalAddresses: [" + quoted(inside[i]) + "]"
+			more = ", internalAddresses: [" + quoted(inside[i]) + "]"
 		}
-		line("- {name: %s, address: %s%s, roles: [%s]}", quoted(h.Name), quoted(h.Address), internal, roles)
+		if own := h.ownLogin(common); own != (v1alpha1.SSH{}) {
+			more += ", ssh: " + login(own)
+		}
+		line("- {name: %s, address: %s%s, roles: [%s]}", quoted(h.Name), quoted(h.Address), more, roles)
+	}
+	if len(in.Network.PodRanges) == 0 && ofIPv6(hosts, inside) {
+		line("# Hosts have IPv6 addresses, so Pods and Services do. Fixed at creation.")
+		in.Network.PodRanges, in.Network.ServiceRanges = []string{"fd00:10:244::/56"}, []string{"fd00:10:96::/112"}
 	}
 	settings, err := object(struct {
 		Network v1alpha1.Network `json:"network"`
@@ -151,9 +159,11 @@ func File(in Input) (string, error) {
 	if err != nil {
 		return "", err
 	}
+	said := []string{"apiVersion", "kind", "name", "hosts", "kubernetesVersion", "ssh"}
 	for _, name := range slices.Sorted(maps.Keys(settings)) {
 		if text := InLine(settings[name]); text != "" {
 			line("%s: %s", name, text)
+			said = append(said, name)
 		}
 	}
 	c, err := v1alpha1.Parse("cluster.yaml", []byte(b.String()))
@@ -161,7 +171,7 @@ func File(in Input) (string, error) {
 		return "", err
 	}
 	if in.Full {
-		rest, err := everything(c)
+		rest, err := everything(c, said)
 		if err != nil {
 			return "", err
 		}
@@ -170,14 +180,17 @@ func File(in Input) (string, error) {
 	return b.String(), nil
 }
 
-// machines is how many the hosts are, with ranges written out.
-func machines(hosts []Host) int {
-	n := 0
-	for _, h := range hosts {
-		names, _ := v1alpha1.Names(h.Name) // what is wrong with a name, Parse says
-		n += len(names)
+// ofIPv6 says whether hosts reach each other by IPv6, going by the first that has an IP address.
+func ofIPv6(hosts []Host, inside []string) bool {
+	for i, h := range hosts {
+		addresses, _ := v1alpha1.Addresses(cmp.Or(inside[i], h.Address)) // what is wrong with them, Parse says
+		for _, address := range addresses {
+			if a, err := netip.ParseAddr(address); err == nil {
+				return a.Unmap().Is6()
+			}
+		}
 	}
-	return n
+	return false
 }
 
 // object is a part of the file as JSON has it.
@@ -218,17 +231,14 @@ func InLine(v any) string {
 // quoted is a text as YAML has it in a line: plain where that is the same.
 func quoted(s string) string {
 	b, err := yaml.Marshal(s)
-	if err != nil || strings.ContainsAny(s, ",[]{}\n") {
+	if err != nil || strings.ContainsAny(s, ",[]{}?\n") || strings.HasPrefix(s, ":") { // plain only outside of { }
 		return fmt.Sprintf("%q", s)
 	}
 	return strings.TrimSpace(string(b))
 }
 
-// said are the fields that the file says already.
-var said = []string{"apiVersion", "kind", "name", "hosts", "kubernetesVersion", "ssh"}
-
-// everything are all other fields of a cluster, as comments, with its defaults.
-func everything(c *v1alpha1.Cluster) (string, error) {
+// everything are all fields of a cluster but those that are said already, as comments, with its defaults.
+func everything(c *v1alpha1.Cluster, said []string) (string, error) {
 	s, err := schema.Read(v1alpha1.Schema())
 	if err != nil {
 		return "", err

@@ -10,6 +10,8 @@ import (
 
 	"github.com/docker/go-units"
 	"k8s.io/apimachinery/pkg/util/validation"
+
+	"github.com/kubewright/kubewright/api/v1alpha1"
 )
 
 // What a control plane needs at least: kubeadm's (ControlPlaneMem and ControlPlaneNumCPU in cmd/kubeadm/app/constants
@@ -54,7 +56,10 @@ func arranged(hosts []Host) []Host {
 func named(hosts []Host, planes int) {
 	taken, themselves := map[string]bool{}, map[string]int{}
 	for _, h := range hosts {
-		taken[h.Name] = true
+		names, _ := v1alpha1.Names(h.Name) // what is wrong with a name, Parse says
+		for _, name := range names {
+			taken[name] = true
+		}
 		themselves[h.hostname()]++
 	}
 	for i := range hosts {
@@ -62,16 +67,21 @@ func named(hosts []Host, planes int) {
 			hosts[i].Name, taken[own] = own, true
 		}
 	}
-	for i := range hosts {
-		for n := i; hosts[i].Name == ""; n++ {
-			name := fmt.Sprintf("cp%d", n+1)
-			if i >= planes {
-				name = fmt.Sprintf("w%d", n+1-planes)
-			}
-			if !taken[name] {
-				hosts[i].Name, taken[name] = name, true
+	role, number := "cp", 1
+	for i, h := range hosts {
+		if i == planes {
+			role, number = "w", 1
+		}
+		for n := number; hosts[i].Name == ""; n++ {
+			name, names := byRole(role, n, h.size())
+			if !slices.ContainsFunc(names, func(name string) bool { return taken[name] }) {
+				hosts[i].Name = name
+				for _, name := range names {
+					taken[name] = true
+				}
 			}
 		}
+		number += h.size()
 	}
 }
 

@@ -2,7 +2,7 @@
 # "kubewright validate" what is wrong, "kubewright plan" what would be done.
 apiVersion: kubewright.dev/v1alpha1
 kind: Cluster
-# It names the cluster in certificates and cannot be changed later.
+# endpoint.name, which is fixed at creation, is api.NAME.internal by default.
 name: prod
 # Another version is an upgrade.
 kubernetesVersion: v1.37.1
@@ -12,6 +12,6 @@ hosts:
 - {name: m1, address: 198.18.0.11, roles: [control-plane]}
 - {name: m2, address: 198.18.0.12, roles: [control-plane]}
 - {name: m3, address: 198.18.0.13, roles: [control-plane]}
-# Ranges will do: {name: "w[4-9]", address: "10.0.1.[4-9]", roles: [worker]}
+# Ranges will do: {name: "w[4-9]", address: "198.51.100.[4-9]", roles: [worker]}
 - {name: m4, address: 198.18.0.14, roles: [worker]}
 - {name: m5, address: 198.18.0.15, roles: [worker]}

@@ -2,7 +2,7 @@
 # "kubewright validate" what is wrong, "kubewright plan" what would be done.
 apiVersion: kubewright.dev/v1alpha1
 kind: Cluster
-# It names the cluster in certificates and cannot be changed later.
+# endpoint.name, which is fixed at creation, is api.NAME.internal by default.
 name: prod
 # Hosts are logged in to as ~/.ssh/config says, or as root. Any user who may use
 # sudo will do.
@@ -12,7 +12,7 @@ hosts:
 - {name: cp1, address: 10.0.0.11, roles: [control-plane]}
 - {name: cp2, address: 10.0.0.12, roles: [control-plane]}
 - {name: cp3, address: 10.0.0.13, roles: [control-plane]}
-# Ranges will do: {name: "w[4-9]", address: "10.0.1.[4-9]", roles: [worker]}
+# Ranges will do: {name: "w[4-9]", address: "198.51.100.[4-9]", roles: [worker]}
 - {name: w1, address: 10.0.0.21, roles: [worker]}
 - {name: w2, address: 10.0.0.22, roles: [worker]}
 

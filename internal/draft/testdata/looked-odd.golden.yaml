@@ -2,7 +2,7 @@
 # "kubewright validate" what is wrong, "kubewright plan" what would be done.
 apiVersion: kubewright.dev/v1alpha1
 kind: Cluster
-# It names the cluster in certificates and cannot be changed later.
+# endpoint.name, which is fixed at creation, is api.NAME.internal by default.
 name: prod
 # Hosts are logged in to as ~/.ssh/config says, or as root. Any user who may use
 # sudo will do.
@@ -17,7 +17,7 @@ hosts:
 - {name: cp2, address: node3.example.com, internalAddresses: [10.0.0.13], roles: [control-plane]}
 # Unreachable: 10.0.0.14:22: no route to host. Is it on?
 - {name: cp3, address: 10.0.0.14, roles: [control-plane]}
-# Ranges will do: {name: "w[4-9]", address: "10.0.1.[4-9]", roles: [worker]}
+# Ranges will do: {name: "w[4-9]", address: "198.51.100.[4-9]", roles: [worker]}
 # Debian GNU/Linux 12 (bookworm), Linux 6.1.0-18-amd64, amd64, 4 CPUs, 16GiB of memory.
 # It belongs to the cluster old (2c4e) already; "kubewright reset" with that cluster's file makes it free.
 - {name: w2, address: 10.0.0.15, roles: [worker]}

@@ -2,7 +2,7 @@
 # "kubewright validate" what is wrong, "kubewright plan" what would be done.
 apiVersion: kubewright.dev/v1alpha1
 kind: Cluster
-# It names the cluster in certificates and cannot be changed later.
+# endpoint.name, which is fixed at creation, is api.NAME.internal by default.
 name: prod
 # Hosts are logged in to as ~/.ssh/config says, or as root. Any user who may use
 # sudo will do.

@@ -2,7 +2,7 @@
 # "kubewright validate" what is wrong, "kubewright plan" what would be done.
 apiVersion: kubewright.dev/v1alpha1
 kind: Cluster
-# It names the cluster in certificates and cannot be changed later.
+# endpoint.name, which is fixed at creation, is api.NAME.internal by default.
 name: home
 # Hosts are logged in to as ~/.ssh/config says, or as root. Any user who may use
 # sudo will do.
@@ -11,5 +11,5 @@ hosts:
 # One control plane: when it is down, nothing can be changed in the cluster.
 # With three, one may fail.
 - {name: cp1, address: 10.0.0.11, roles: [control-plane]}
-# Ranges will do: {name: "w[4-9]", address: "10.0.1.[4-9]", roles: [worker]}
+# Ranges will do: {name: "w[4-9]", address: "198.51.100.[4-9]", roles: [worker]}
 - {name: w1, address: 10.0.0.12, roles: [worker]}

@@ -1,0 +1,48 @@
+package draft
+
+import (
+	"errors"
+	"fmt"
+	"strconv"
+	"strings"
+)
+
+// ParseHost reads a host as a command line has it: [NAME=][USER@]ADDRESS[:PORT]. An IPv6 address needs brackets before
+// a port. Whether name, user and address are valid, File says.
+func ParseHost(argument string) (Host, error) {
+	h := Host{Argument: strings.TrimSpace(argument)}
+	login := h.Argument
+	if name, rest, named := strings.Cut(login, "="); named {
+		h.Name, login = name, rest
+	}
+	if at := strings.LastIndex(login, "@"); at == 0 {
+		return h, errors.New("there is no user before the @")
+	} else if at > 0 {
+		h.User, login = login[:at], login[at+1:]
+	}
+	address, port, hasPort := splitPort(login)
+	if h.Address = address; address == "" {
+		return h, errors.New("there is no address")
+	}
+	if hasPort {
+		n, err := strconv.ParseUint(port, 10, 16)
+		if err != nil || n == 0 {
+			return h, fmt.Errorf("there is no port %q", port)
+		}
+		h.Port = int(n)
+	}
+	return h, nil
+}
+
+// splitPort is net.SplitHostPort for addresses that may lack a port, and may have the brackets of a range.
+func splitPort(s string) (address, port string, hasPort bool) {
+	if end := strings.LastIndex(s, "]"); strings.HasPrefix(s, "[") && end > 0 {
+		if port, hasPort = strings.CutPrefix(s[end+1:], ":"); hasPort || port == "" {
+			return s[1:end], port, hasPort
+		}
+	}
+	if strings.Count(s, ":") == 1 {
+		return strings.Cut(s, ":")
+	}
+	return s, "", false
+}

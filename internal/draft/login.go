@@ -1,0 +1,48 @@
+package draft
+
+import (
+	"cmp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/kubewright/kubewright/api/v1alpha1"
+)
+
+// commonLogin is what a file says of SSH for all hosts: a user or a port that all have is said once.
+func commonLogin(in Input) v1alpha1.SSH {
+	common, first := v1alpha1.SSH{User: in.User, Key: in.Key}, in.Hosts[0]
+	if !slices.ContainsFunc(in.Hosts, func(h Host) bool { return h.User != first.User }) {
+		common.User = cmp.Or(first.User, in.User)
+	}
+	if !slices.ContainsFunc(in.Hosts, func(h Host) bool { return h.Port != first.Port }) {
+		common.Port = first.Port
+	}
+	return common
+}
+
+// ownLogin is what is left to say for one host.
+func (h Host) ownLogin(common v1alpha1.SSH) (own v1alpha1.SSH) {
+	if h.User != common.User {
+		own.User = h.User
+	}
+	if h.Port != common.Port {
+		own.Port = h.Port
+	}
+	return own
+}
+
+// login is that in a line of YAML, the user first.
+func login(s v1alpha1.SSH) string {
+	var fields []string
+	if s.User != "" {
+		fields = append(fields, "user: "+quoted(s.User))
+	}
+	if s.Port != 0 {
+		fields = append(fields, "port: "+strconv.Itoa(s.Port))
+	}
+	if s.Key != "" {
+		fields = append(fields, "key: "+quoted(s.Key))
+	}
+	return "{" + strings.Join(fields, ", ") + "}"
+}

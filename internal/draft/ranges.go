@@ -1,0 +1,73 @@
+package draft
+
+import (
+	"cmp"
+	"fmt"
+
+	"github.com/kubewright/kubewright/api/v1alpha1"
+)
+
+// size is how many machines a host stands for. What is wrong with a range, File says.
+func (h Host) size() int {
+	addresses, _ := v1alpha1.Addresses(h.Address)
+	return max(1, len(addresses))
+}
+
+// Machines is how many the hosts are, with ranges written out.
+func Machines(hosts []Host) int {
+	n := 0
+	for _, h := range hosts {
+		n += h.size()
+	}
+	return n
+}
+
+// cut is a range as two: its first n machines, and the others. What cannot be cut there stays one.
+func (h Host) cut(n int) []Host {
+	size := h.size()
+	if names, _ := v1alpha1.Names(h.Name); n <= 0 || n >= size || h.Name != "" && len(names) != size {
+		return []Host{h}
+	}
+	part := func(i, j int) Host { // both ranges are valid
+		p := h
+		p.Name, _ = v1alpha1.PartOfNames(h.Name, i, j)
+		p.Address, _ = v1alpha1.PartOfAddresses(h.Address, i, j)
+		return p
+	}
+	return []Host{part(0, n), part(n, size)}
+}
+
+// ByMachines makes of an input whose ControlPlanes counts machines one for File, where it counts a range as one: a
+// range is cut where the control planes end.
+func ByMachines(in Input) (Input, error) {
+	all := Machines(in.Hosts)
+	planes, _ := Split(all)
+	if planes = cmp.Or(in.ControlPlanes, planes); planes < 0 || planes > all {
+		return in, tooMany(all, planes)
+	}
+	hosts := in.Hosts
+	in.Hosts, in.ControlPlanes = nil, 0
+	for _, h := range hosts {
+		for _, part := range h.cut(planes) {
+			if planes > 0 {
+				in.ControlPlanes++
+			}
+			in.Hosts, planes = append(in.Hosts, part), planes-part.size()
+		}
+	}
+	return in, nil
+}
+
+func tooMany(hosts, planes int) error {
+	return fmt.Errorf("of %d hosts, %d cannot be control planes", hosts, planes)
+}
+
+// byRole is a name such as w3, or w[3-7] for a range, and the names that it stands for.
+func byRole(role string, first, size int) (string, []string) {
+	name := fmt.Sprintf("%s%d", role, first)
+	if size > 1 {
+		name = fmt.Sprintf("%s[%d-%d]", role, first, first+size-1)
+	}
+	names, _ := v1alpha1.Names(name) // it is valid
+	return name, names
+}
