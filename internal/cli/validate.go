@@ -7,17 +7,22 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/draft"
 )
 
 func newValidate() *cobra.Command {
 	var output string
+	var complete bool
 	c := &cobra.Command{
 		Use:   "validate [FILE]",
 		Short: "Say what is wrong with a cluster file",
-		Long: `Reads a cluster file, cluster.yaml by default, and says all that is wrong with it at once, each with line and column, the reason and the
-expected form. Of what has no effect it warns. It looks at the file alone and touches nothing. Exits with 2 if anything is wrong.`,
+		Long: `Reads a cluster file, cluster.yaml by default, and reports all its errors at once, each with line, column,
+reason and expected form. It warns of settings that have no effect. It connects to no host. Exits with 2 on errors.
+
+With --print it shows the file as Kubewright reads it: with defaults filled in, and one entry for each host. With
+--output json that is the field "cluster".`,
 		Example: "  kubewright validate\n  kubewright validate prod.yaml --output json\n" +
-			"  generate | kubewright validate -",
+			"  kubewright validate --print\n  generate | kubewright validate -",
 		Args: cobra.MaximumNArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
 			if output != "text" && output != "json" {
@@ -40,8 +45,11 @@ expected form. Of what has no effect it warns. It looks at the file alone and to
 				if warnings == nil {
 					warnings = []v1alpha1.Problem{}
 				}
-				if err := writeJSON(c.OutOrStdout(), map[string]any{"file": in.name, "problems": problems,
-					"warnings": warnings}); err != nil {
+				answer := map[string]any{"file": in.name, "problems": problems, "warnings": warnings}
+				if complete {
+					answer["cluster"] = cluster
+				}
+				if err := writeJSON(c.OutOrStdout(), answer); err != nil {
 					return err
 				}
 				if len(problems) > 0 {
@@ -53,12 +61,18 @@ expected form. Of what has no effect it warns. It looks at the file alone and to
 			if err != nil {
 				return err
 			}
-			_, err = fmt.Fprintf(c.OutOrStdout(), "%s: cluster %s, %s\n", in.name, cluster.Name,
-				count(len(cluster.Hosts), "host"))
+			text := fmt.Sprintf("%s: cluster %s, %s\n", in.name, cluster.Name, count(len(cluster.Hosts), "host"))
+			if complete {
+				if text, err = draft.Complete(cluster); err != nil {
+					return err
+				}
+			}
+			_, err = fmt.Fprint(c.OutOrStdout(), text)
 			return err
 		},
 	}
 	c.Flags().StringVarP(&output, "output", "o", "text", "text, or json on standard output")
+	c.Flags().BoolVar(&complete, "print", false, "print the file with defaults filled in and ranges written out")
 	return c
 }
 

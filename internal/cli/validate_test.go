@@ -28,6 +28,11 @@ func TestValidate(t *testing.T) {
 	if out, err := run(file); err != nil || out != "-: cluster home, 1 host\n" {
 		t.Errorf("a good file: %q, %v", out, err)
 	}
+	for format, want := range map[string]string{"text": "\n  maxPods: 110\n", "json": `"maxPods": 110`} {
+		if out, err := run(file, "--print", "-o", format); err != nil || !strings.Contains(out, want) {
+			t.Errorf("with defaults: %s%v", out, err)
+		}
+	}
 	var invalid v1alpha1.InvalidError
 	if _, err := run(file + "colour: red\n"); !errors.As(err, &invalid) ||
 		!strings.HasPrefix(err.Error(), "-:6:1: colour: unknown field") || exitCode(err) != exitUsage {
