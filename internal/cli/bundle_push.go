@@ -45,7 +45,7 @@ http://HOST/PROJECT.`,
 		RunE: f.run,
 	}
 	p := c.Flags()
-	p.StringVar(&f.file, "file", "", "the cluster file; "+clusterFile+" by default")
+	p.StringVarP(&f.file, "file", "f", clusterFile, "cluster file")
 	p.StringVar(&f.kubernetes, "kubernetes", "",
 		"version of the bundle; what the cluster file says, or the newest in the store by default")
 	p.StringVar(&f.saveCA, "save-ca", "", "write the CA of the cluster's registry to this `file`")
@@ -101,7 +101,7 @@ func (f *pushFlags) ownRegistry(c *cobra.Command, _ []string) (to push.Target, e
 	if f.ca+f.username != "" || f.passwordStdin {
 		return to, usageError{errors.New("--ca, --username and --password-stdin need HOST/PROJECT")}
 	}
-	in, err := readInput(c, []string{cmp.Or(f.file, clusterFile)}, false)
+	in, err := readInput(c, []string{f.file}, false)
 	if err != nil {
 		return to, err
 	}
@@ -169,7 +169,7 @@ func (f *pushFlags) otherRegistry(c *cobra.Command, args []string) (push.Target,
 func (f *pushFlags) howToPush(w io.Writer, to push.Target, images []push.Image) {
 	fmt.Fprintf(w, "%s has the bundle's %d images. To push your own:\n\n", to.Host, len(images))
 	if f.saveCA == "" {
-		fmt.Fprintf(w, "  kubewright bundle push --file %s --save-ca ca.crt%s\n", cmp.Or(f.file, clusterFile),
+		fmt.Fprintf(w, "  kubewright bundle push --file %s --save-ca ca.crt%s\n", f.file,
 			f.storeFlag())
 	}
 	fmt.Fprintf(w, `  sudo install -D -m 644 %[1]s /etc/docker/certs.d/%[2]s/ca.crt

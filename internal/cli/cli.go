@@ -102,24 +102,36 @@ func exitCode(err error) int {
 func newRoot(components Components) *cobra.Command {
 	root := &cobra.Command{
 		Use:   "kubewright",
-		Short: "Builds highly available Kubernetes clusters from one file, and keeps them so",
-		Long: `Kubewright turns one file and a set of Linux machines reachable over SSH into a production, highly available
-Kubernetes cluster. Each change is shown before it is made, can be interrupted anywhere and made again, and what was made is kept as the file says.
-It also makes the software that runs on nodes, and machines to try all of it on: local ones, on this computer.
+		Short: "Install and maintain highly available Kubernetes clusters",
+		Long: `Kubewright installs and maintains highly available Kubernetes clusters on Linux machines over SSH. One file,
+cluster.yaml, describes the cluster: "plan" previews every change, and "apply" makes it.
 
-Exit codes: 0 done · 1 failed, the message says what, where and why · 2 the command line or a file is wrong, nothing was
-touched; with "plan --detailed-exitcode": there is something to do · 130 interrupted. "machines ssh" exits as the command on the machine did.`,
-		Example: "  kubewright bundle build\n  kubewright machines up --count 5\n" +
-			"  kubewright init --from-machines\n  kubewright validate\n  kubewright plan\n  kubewright apply\n" +
-			"  kubewright status\n  kubewright kubeconfig --merge\n  kubewright runs show",
+To upgrade, scale or repair a cluster, edit the file if need be and run "apply". To remove it, run "reset --all".
+
+Exit codes:
+  0    done
+  1    failed; the message says what, where and why
+  2    the command line or a file is wrong, and nothing was touched;
+       with "plan --detailed-exitcode": there is something to do
+  130  interrupted`,
+		Example: `  kubewright bundle pull
+  kubewright init admin@192.0.2.11 admin@192.0.2.12 admin@192.0.2.13
+  kubewright check
+  kubewright plan
+  kubewright apply
+  kubewright kubeconfig --merge`,
 		SilenceErrors: true,
 		SilenceUsage:  true,
 		Args:          cobra.NoArgs,
-		RunE:          func(c *cobra.Command, _ []string) error { return c.Help() },
 	}
-	root.SetFlagErrorFunc(func(c *cobra.Command, err error) error {
-		return usageError{fmt.Errorf("%w\nSee '%s --help'", err, c.CommandPath())}
-	})
+	showVersion := root.Flags().Bool("version", false, "print the version")
+	root.RunE = func(c *cobra.Command, _ []string) error {
+		if *showVersion {
+			return newVersion().RunE(c, nil)
+		}
+		return c.Help()
+	}
+	root.SetFlagErrorFunc(explainFlags)
 	root.AddCommand(newHostRenewal(), newHostRegistry())
 	root.AddCommand(newAgent(), newApply(components), newBackup(components), newBundle(), newCheck(components),
 		newDoctor(components), newEndpoint(), newEtcd(components), newExplain(), newHostBackup(), newInit(),
@@ -128,23 +140,18 @@ touched; with "plan --detailed-exitcode": there is something to do · 130 interr
 		newNetwork(components), newNode(components), newPlan(components), newRecoverConfig(), newReset(components),
 		newRestore(components), newRuns(), newSchema(), newSize(), newStatus(components), newSupportBundle(components),
 		newValidate(), newAuthorize(), newCertificates(components), newVersion())
-	markUsageErrors(root)
+	walk(root, addFileFlag)
+	walk(root, explainArguments)
+	addGroups(root)
 	completed(root)
 	narrow(root)
 	return root
 }
 
-// markUsageErrors makes wrong arguments of any command a usageError, as wrong flags are.
-func markUsageErrors(c *cobra.Command) {
-	if check := c.Args; check != nil {
-		c.Args = func(c *cobra.Command, args []string) error {
-			if err := check(c, args); err != nil {
-				return usageError{fmt.Errorf("%w\nUsage: %s", err, c.UseLine())}
-			}
-			return nil
-		}
-	}
+// walk visits a command and all below it.
+func walk(c *cobra.Command, visit func(*cobra.Command)) {
+	visit(c)
 	for _, sub := range c.Commands() {
-		markUsageErrors(sub)
+		walk(sub, visit)
 	}
 }

@@ -36,10 +36,10 @@ func completed(root *cobra.Command) {
 			c.ValidArgsFunction = offer(of.many, of.choices...)
 		}
 	}
-	completeFlags(root)
+	walk(root, completeFlags)
 }
 
-// completeFlags has the flags of a command, and of those below it, completed by their names.
+// completeFlags has the flags of a command completed by their names.
 func completeFlags(c *cobra.Command) {
 	var roles []string
 	for _, r := range v1alpha1.Roles {
@@ -51,9 +51,6 @@ func completeFlags(c *cobra.Command) {
 			// a flag that comes from the command above has it already
 			_ = c.RegisterFlagCompletionFunc(name, offer(true, of))
 		}
-	}
-	for _, sub := range c.Commands() {
-		completeFlags(sub)
 	}
 }
 

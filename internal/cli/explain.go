@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"io"
 	"maps"
-	"os"
 	"regexp"
 	"slices"
 	"strings"
@@ -18,7 +17,7 @@ import (
 )
 
 func newExplain() *cobra.Command {
-	var output string
+	var output, file string
 	c := &cobra.Command{
 		Use:   "explain [FIELD]",
 		Short: "Say what a field of the cluster file is for",
@@ -40,8 +39,10 @@ It is what the types of the file say of themselves, as does "kubewright schema".
 			if len(args) > 0 {
 				path = args[0]
 			}
-			if content, err := os.ReadFile(clusterFile); err == nil {
+			if content, err := readFile(c, file); err == nil {
 				_ = yaml.Unmarshal(content, &s.file) // "kubewright validate" says what is wrong with it
+			} else if c.Flags().Changed("file") {
+				return usageError{err}
 			}
 			f, err := s.find(path)
 			if err != nil {
@@ -50,10 +51,11 @@ It is what the types of the file say of themselves, as does "kubewright schema".
 			if output == "json" {
 				return writeJSON(c.OutOrStdout(), f)
 			}
-			return f.show(c.OutOrStdout())
+			return f.show(c.OutOrStdout(), file)
 		},
 	}
 	c.Flags().StringVarP(&output, "output", "o", "text", "text, or json on standard output")
+	c.Flags().StringVarP(&file, "file", "f", clusterFile, "cluster file whose values are shown")
 	return c
 }
 
@@ -213,10 +215,10 @@ func (s fileSchema) holds(n *schema.Node, many bool) string {
 }
 
 // show writes it as text, for terminals of 80 columns.
-func (f explained) show(w io.Writer) error {
+func (f explained) show(w io.Writer, file string) error {
 	var b strings.Builder
 	if f.Field != "" {
-		fmt.Fprintf(&b, "%s: %s\n", f.Field, f.holds())
+		fmt.Fprintf(&b, "%s: %s\n", f.Field, f.holds(file))
 	}
 	for _, line := range wrapped(f.What, 78) {
 		b.WriteString("  " + line + "\n")
@@ -225,7 +227,7 @@ func (f explained) show(w io.Writer) error {
 		b.WriteString("\n")
 	}
 	for _, sub := range f.Fields {
-		fmt.Fprintf(&b, "%s: %s\n", sub.Field[strings.LastIndex(sub.Field, ".")+1:], sub.holds())
+		fmt.Fprintf(&b, "%s: %s\n", sub.Field[strings.LastIndex(sub.Field, ".")+1:], sub.holds(file))
 		for _, line := range wrapped(sub.What, 78) {
 			b.WriteString("  " + line + "\n")
 		}
@@ -235,7 +237,7 @@ func (f explained) show(w io.Writer) error {
 }
 
 // holds is all that is said of a field's value.
-func (f explained) holds() string {
+func (f explained) holds(file string) string {
 	text := f.Holds
 	if f.Required {
 		text += ", required"
@@ -247,7 +249,7 @@ func (f explained) holds() string {
 		text += "; default: " + draft.InLine(f.Default)
 	}
 	if f.Said != nil {
-		text += "; " + clusterFile + ": " + draft.InLine(f.Said)
+		text += "; " + file + ": " + draft.InLine(f.Said)
 	}
 	return text
 }

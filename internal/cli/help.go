@@ -15,14 +15,7 @@ func narrow(root *cobra.Command) {
 	root.SetUsageTemplate(strings.NewReplacer(".LocalFlags.FlagUsages", ".LocalFlags.FlagUsagesWrapped 80",
 		".InheritedFlags.FlagUsages", ".InheritedFlags.FlagUsagesWrapped 80",
 		"more information about", "more about").Replace(usage))
-	var all func(c *cobra.Command)
-	all = func(c *cobra.Command) {
-		c.Long = folded(c.Long, helpColumns)
-		for _, sub := range c.Commands() {
-			all(sub)
-		}
-	}
-	all(root)
+	walk(root, func(c *cobra.Command) { c.Long = folded(c.Long, helpColumns) })
 }
 
 // folded is a text whose lines have so many columns at most, if its words allow it. Lines that begin with a space stay

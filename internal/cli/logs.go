@@ -2,6 +2,7 @@ package cli
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -44,11 +45,7 @@ kube-apiserver, kube-controller-manager, kube-scheduler, kube-proxy, kube-flanne
 				return usageError{errors.New(
 					"a container that ended says no more: --follow and --previous exclude each other")}
 			}
-			var names []string
-			if file != "" {
-				names = []string{file}
-			}
-			in, err := readInput(c, names, false)
+			in, err := readInput(c, []string{cmp.Or(file, clusterFile)}, false)
 			if err != nil {
 				return err
 			}
@@ -63,7 +60,7 @@ kube-apiserver, kube-controller-manager, kube-scheduler, kube-proxy, kube-flanne
 	}
 	f.addOutput(c, "o")
 	f.addHosts(c)
-	c.Flags().StringVar(&file, "file", "", "the cluster file; "+clusterFile+" by default")
+	c.Flags().StringVar(&file, "file", clusterFile, "cluster file; -f is --follow here")
 	c.Flags().IntVarP(&of.Lines, "lines", "n", 100, "how many lines, the last ones")
 	c.Flags().BoolVarP(&of.Previous, "previous", "p", false,
 		"of the container that ended last: the one before the one that runs")

@@ -1,0 +1,42 @@
+package cli
+
+import (
+	"os"
+	"strings"
+	"testing"
+)
+
+// Every command that reads the cluster file takes it by -f and --file. There is none, so no host is asked.
+func TestFileFlag(t *testing.T) {
+	t.Chdir(t.TempDir())
+	for _, line := range []string{
+		"apply", "authorize", "backup now", "backup list", "backup show", "backup test", "backup get", "backup open",
+		"backup recover a/b", "bundle push", "certificates", "certificates rotate --all", "check", "doctor",
+		"endpoint config", "etcd recover --from a --yes --cluster a", "explain", "join-command", "kubeconfig",
+		"logs a b", "network routes", "node add a b", "node list", "node drain a", "plan",
+		"recover-config --last-healthy", "reset --all", "restore a --yes --cluster a", "status", "support-bundle",
+		"validate",
+	} {
+		for _, flag := range []string{"-f", "--file"} {
+			want := "open other.yaml: no such file"
+			if line == "logs a b" && flag == "-f" { // which follows
+				want = "accepts 2 arg(s), received 3"
+			}
+			_, err := said(append(strings.Fields(line), flag, "other.yaml")...)
+			if exitCode(err) != exitUsage || !strings.Contains(err.Error(), want) {
+				t.Errorf("%s %s other.yaml: %v", line, flag, err)
+			}
+		}
+	}
+	if _, err := said("apply", "a.yaml", "-f", "b.yaml"); exitCode(err) != exitUsage ||
+		!strings.Contains(err.Error(), "a.yaml and --file b.yaml") {
+		t.Errorf("with two files: %v", err)
+	}
+	if err := os.WriteFile("other.yaml", []byte("name: mine\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if out, err := said("explain", "name", "-f", "other.yaml"); err != nil ||
+		!strings.Contains(out, "other.yaml: mine") {
+		t.Errorf("%s%v", out, err)
+	}
+}

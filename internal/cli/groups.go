@@ -1,0 +1,29 @@
+package cli
+
+import (
+	"slices"
+
+	"github.com/spf13/cobra"
+)
+
+// addGroups sorts the list of commands in help by what people come for. Those in no group are listed last.
+func addGroups(root *cobra.Command) {
+	for _, g := range []struct {
+		title    string
+		commands []string
+	}{
+		{"Main commands:", []string{"init", "validate", "check", "plan", "apply", "status", "kubeconfig"}},
+		{"Operate:", []string{"node", "backup", "restore", "certificates", "etcd", "join-command", "reset"}},
+		{"Diagnose:", []string{"doctor", "logs", "runs", "support-bundle"}},
+		{"Write a cluster file:", []string{"explain", "import", "recover-config", "schema", "size"}},
+		{"Prepare hosts, networks and software:", []string{"authorize", "bundle", "endpoint", "network"}},
+		{"Test:", []string{"machines"}},
+	} {
+		root.AddGroup(&cobra.Group{ID: g.title, Title: g.title})
+		for _, c := range root.Commands() {
+			if slices.Contains(g.commands, c.Name()) {
+				c.GroupID = g.title
+			}
+		}
+	}
+}

@@ -1,0 +1,65 @@
+package cli
+
+import (
+	"os"
+	"regexp"
+	"strings"
+	"testing"
+)
+
+// A wrong command line does nothing, exits with 2, and leads to a right one.
+func TestWrongCommandsLeadOn(t *testing.T) {
+	t.Chdir(t.TempDir())
+	for line, want := range map[string]string{
+		"aply": `Did you mean "kubewright apply"?`, "paln --full": `Did you mean "kubewright plan"?`,
+		"nodes": `Did you mean "kubewright node"?`, "drain w1": `Did you mean "kubewright node drain"?`,
+		"rotate --all":       `Did you mean "kubewright certificates rotate"?`,
+		"node drian w1":      `Did you mean "kubewright node drain"?`,
+		"bundle biuld":       `Did you mean "kubewright bundle build"?`,
+		"certificates rotat": `Did you mean "kubewright certificates rotate"?`,
+		"certificates renew": "by a timer", "certificates none.yaml": "no such file",
+		"supervise": "\"kubewright\"\nSee", "xyzzy": "\"kubewright\"\nSee 'kubewright --help'",
+		"destroy": `"kubewright reset --all"`, "destroy --yes -f x": `"kubewright reset --all"`,
+		"upgrade v1.37.3": "Set kubernetesVersion", "install": `"kubewright apply"`, "diff": `"kubewright plan"`,
+		"preflight": `"kubewright check"`, "config print": "--print", "scale": "node add",
+		"node delete w1": "node remove", "etcd snapshot save": `"kubewright backup now"`,
+		"backup restore x": `"kubewright restore BACKUP"`,
+
+		"plan --fulll": `Did you mean "--full"?`, "node list --ouput json": `Did you mean "--output"?`,
+		"plan --detailed": `Did you mean "--detailed-exitcode"?`, "plan --xyzzy": "--xyzzy\nSee",
+		"apply --dry-run": `"kubewright plan"`, "apply --yes --dry-run=server": `"kubewright plan"`,
+		"reset --all --dry-run": "Without --yes", "node remove w1 --dry-run": "changes only the cluster file",
+		"apply --auto-approve": "--yes skips", "apply -auto-approve": "--yes skips",
+		"plan --auto-approve": "--auto-approve\nSee", "status --config x": "--file names",
+		"status --json": "--output json", "apply --verbose": "--full shows", "apply --limit w1": "for all hosts",
+		"plan --out": "needs an argument",
+	} {
+		out, err := said(strings.Fields(line)...)
+		if exitCode(err) != exitUsage || out != "" || !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: %s%v; want %s", line, out, err, want)
+			continue
+		}
+		for _, m := range regexp.MustCompile(`"kubewright ([^"]+)"`).FindAllStringSubmatch(err.Error(), -1) {
+			if err := accepts(strings.Fields(m[1]), false); err != nil {
+				t.Errorf("%s leads to %s: %v", line, m[0], err)
+			}
+		}
+	}
+}
+
+func TestFileNamedLikeACommand(t *testing.T) {
+	t.Chdir(t.TempDir())
+	if err := os.WriteFile("rotat", nil, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := said("certificates", "rotat"); err == nil || !strings.Contains(err.Error(), "the file is empty") {
+		t.Error(err)
+	}
+}
+
+func TestVersionFlag(t *testing.T) {
+	want, _ := said("version")
+	if got, err := said("--version"); err != nil || got != want || !strings.HasPrefix(got, "kubewright ") {
+		t.Errorf("%s%v", got, err)
+	}
+}
