@@ -21,7 +21,7 @@ func newApply(components Components) *cobra.Command {
 	var full bool
 	c := &cobra.Command{
 		Use:   "apply [FILE]",
-		Short: "Make hosts what the cluster file says",
+		Short: "Create or update the cluster",
 		Long: `Shows the plan of a cluster file, cluster.yaml by default, asks, and executes it: each step starts when what it needs is there, and it goes on
 until nothing is left to do. Applied again, it does nothing and restarts nothing. It can be interrupted anywhere and run again.
 
@@ -39,8 +39,8 @@ lost then, and the name of the cluster is to be typed; in scripts, --yes and --c
 Meanwhile a terminal shows what each host is at, or, of more hosts than it has rows, how many run, wait and for what, failed or do not answer, and those that tell the most;
 what fails stays above. Elsewhere there is a line for each step that begins, waits or ends, and with --output json one for everything that happens.
 
-Two runs never change a cluster at once: one waits for the other, and says who has the locks. The first interrupt (Ctrl-C) finishes what is in progress on the
-hosts and stops; a second one cuts.
+Two runs never change a cluster at once: one waits for the other, and says who has the locks. First Ctrl-C: finish the running steps, then stop. Second: abort.
+Both are safe; run the command again.
 
 Each run is recorded: see "kubewright runs".`,
 		Example: "  kubewright apply\n  kubewright apply prod.yaml --yes\n  kubewright apply changes.plan\n" +

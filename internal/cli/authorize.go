@@ -31,7 +31,7 @@ func newAuthorize() *cobra.Command {
 	var command string
 	c := &cobra.Command{
 		Use:   "authorize [FILE]",
-		Short: "Install your SSH key on hosts that know only a password",
+		Short: "Install your SSH key on hosts, using a password",
 		Long: `Tries your keys on each host of a cluster file, cluster.yaml by default, and on its bastions. Where none is
 accepted, it logs in with a password, adds your public key to ~/.ssh/authorized_keys, and checks that the key logs in.
 Other hosts are not changed.
@@ -39,8 +39,8 @@ Other hosts are not changed.
 The key is ssh.key of the cluster file, or else the first of ~/.ssh/config, ~/.ssh/id_* and ssh-agent. A password is
 sent only after the host key is verified. One that you type is tried on the other hosts of that user, too; where it is
 refused, you are asked again. Exits with 1 if a host still accepts no key.`,
-		Example: "  kubewright authorize\n" +
-			"  kubewright authorize prod.yaml --password-command 'pass show hosts/$KUBEWRIGHT_HOST'",
+		Example: `  kubewright authorize
+  kubewright authorize --password-command 'pass show hosts/$KUBEWRIGHT_HOST'`,
 		Args: cobra.MaximumNArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
 			if f.output != "text" && f.output != "json" {

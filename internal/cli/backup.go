@@ -16,7 +16,7 @@ import (
 func newBackup(components Components) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "backup",
-		Short: "Take, list, test and fetch backups of state and keys",
+		Short: "Take, list, test and download backups",
 		Long: `Control planes back up the cluster by themselves, every hour unless the cluster file says otherwise (backup), and restore the newest backup every week to see that it can be.
 These commands do the same at once, and show what there is. A backup has etcd's state and the keys without which that is worthless. It is encrypted: the cluster itself can open it, and
 who has a key for one of backup.recipients.`,
@@ -84,7 +84,7 @@ func newBackupNow(components Components) *cobra.Command {
 
 func newBackupList(components Components) *cobra.Command {
 	c := &cobra.Command{
-		Use: "list", Short: "List the backups of a cluster, and where they are", Args: cobra.NoArgs,
+		Use: "list", Short: "List backups and where they are stored", Args: cobra.NoArgs,
 		Example: "  kubewright backup list\n  kubewright backup list --output json | jq -r '.[0].name'",
 		Long: "Asks control planes and the stores of the cluster file. Exits with 1 if one of them does not " +
 			"answer; the others are listed.",
@@ -146,7 +146,7 @@ func tested(t *backup.Test, now time.Time) string {
 }
 
 func newBackupShow(components Components) *cobra.Command {
-	c := &cobra.Command{Use: "show [NAME]", Short: "Show what is known of a backup; of the newest one by default",
+	c := &cobra.Command{Use: "show [NAME]", Short: "Show the details of a backup, the newest by default",
 		Args: cobra.MaximumNArgs(1), Example: "  kubewright backup show"}
 	f, file := backupFlags(c, components)
 	c.RunE = func(c *cobra.Command, args []string) error {
@@ -198,7 +198,7 @@ func showBackup(out io.Writer, k converge.KeptBackup) error {
 
 func newBackupTest(components Components) *cobra.Command {
 	c := &cobra.Command{
-		Use: "test [NAME]", Short: "Restore a backup beside the cluster, to see that it can be",
+		Use: "test [NAME]", Short: "Test that a backup can be restored",
 		Args: cobra.MaximumNArgs(1),
 		Long: `Has a control plane fetch a backup from where it is kept, restore it, and start etcd and an API server from it, on its loopback alone, for some seconds. These count what there is, and
 read a Secret that was written just before the backup was taken. Without a name, that is done with the newest backup of the host and of each store.

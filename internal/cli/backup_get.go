@@ -16,7 +16,7 @@ import (
 
 func newBackupGet(components Components) *cobra.Command {
 	c := &cobra.Command{
-		Use: "get [NAME]", Short: "Fetch a backup; the newest one by default", Args: cobra.MaximumNArgs(1),
+		Use: "get [NAME]", Short: "Download a backup, the newest by default", Args: cobra.MaximumNArgs(1),
 		Long:    "Writes the file of a backup, encrypted as it is, from a control plane or a store that has it.",
 		Example: "  kubewright backup get\n  kubewright backup get prod-20261220T130000Z-m1 --to /mnt/usb/prod.backup",
 	}

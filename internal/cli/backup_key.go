@@ -13,7 +13,7 @@ import (
 
 func newBackupKey() *cobra.Command {
 	return &cobra.Command{
-		Use: "key FILE", Short: "Make a key that opens backups, for you to keep", Args: cobra.ExactArgs(1),
+		Use: "key FILE", Short: "Create a key that decrypts backups", Args: cobra.ExactArgs(1),
 		Long: `Writes a new secret key into a file, and prints its public part for backup.recipients in the cluster file. Keep the file where the cluster is not: with it and a backup, the cluster can be
 restored onto new machines when nothing else is left. Keys that age-keygen made do as well.`,
 		Example: "  kubewright backup key backup.key",

@@ -14,13 +14,13 @@ import (
 
 func newBackupOpen(components Components) *cobra.Command {
 	c := &cobra.Command{
-		Use: "open [NAME] [-- COMMAND...]", Short: "Look into a backup by kubectl, while the cluster goes on",
+		Use: "open [NAME] [-- COMMAND...]", Short: "Browse a backup with kubectl",
 		Long: `Has a control plane start etcd and an API server from a backup, on its loopback alone, and leads a port of this workstation there. No controller runs and nothing leaves: what you change there
 is gone with it. With a command, KUBECONFIG leads that into the backup; otherwise a shell is started so. When it ends, all of it does.
 
 A single object comes back with "kubewright backup recover".`,
-		Example: "  kubewright backup open\n  kubewright backup open prod-20261220T130000Z-m1 -- kubectl get " +
-			"deployments -A",
+		Example: `  kubewright backup open
+  kubewright backup open prod-20261220T130000Z-m1 -- kubectl get deployments -A`,
 	}
 	f, file := backupFlags(c, components)
 	c.RunE = func(c *cobra.Command, args []string) error {

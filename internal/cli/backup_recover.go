@@ -15,7 +15,7 @@ import (
 
 func newBackupRecover(components Components) *cobra.Command {
 	c := &cobra.Command{
-		Use: "recover KIND/NAME", Short: "Have one deleted object, or a namespace with all in it, come back",
+		Use: "recover KIND/NAME", Short: "Restore one deleted object or namespace",
 		Args: cobra.ExactArgs(1),
 		Long: `Reads an object from a backup, the newest one by default, and makes it again in the cluster. Nothing that is there is changed. A namespace comes with all that was in it but what controllers
 re-create. A PersistentVolumeClaim asks for the volume that it had: whether that is still there depends on its storage.`,

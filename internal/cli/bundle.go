@@ -22,20 +22,21 @@ func newBundle() *cobra.Command {
 	f := &bundleFlags{}
 	c := &cobra.Command{
 		Use:   "bundle",
-		Short: "Make, show and carry the software that runs on nodes",
+		Short: "Build, download and move the software for nodes",
 		Long: `A bundle is all software of nodes for one version of Kubernetes and one platform: container images, binaries for hosts,
 and packages of the hosts' distribution. Clusters are built from bundles alone, so nodes need no internet.
 
 Bundles are kept in a store, a directory in the OCI image layout, which skopeo and others read, too.
 By default it is $XDG_DATA_HOME/kubewright/bundles, or ~/.local/share/kubewright/bundles.`,
-		Example: `  kubewright bundle build                          # the newest Kubernetes, from upstream's source
-  kubewright bundle pull                           # or from its releases
+		Example: `  kubewright bundle build                    # newest Kubernetes, from source
+  kubewright bundle pull                     # or from upstream's releases
   kubewright bundle list
   kubewright bundle show v1.37.3
   kubewright bundle verify
   kubewright bundle export v1.37.3 --file v1.37.3.tar.zst
-  kubewright bundle import v1.37.3.tar.zst         # at an air-gapped site
-  skopeo inspect oci:$HOME/.local/share/kubewright/bundles:registry.k8s.io/kube-apiserver:v1.37.3`,
+  kubewright bundle import v1.37.3.tar.zst   # at an air-gapped site
+  cd ~/.local/share/kubewright &&
+    skopeo inspect oci:bundles:registry.k8s.io/kube-apiserver:v1.37.3`,
 		Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error { return c.Help() },
 		PersistentPreRunE: func(*cobra.Command, []string) error {

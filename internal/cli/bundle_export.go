@@ -19,14 +19,14 @@ func newBundleExport(f *bundleFlags) *cobra.Command {
 	var platform, file string
 	c := &cobra.Command{
 		Use:   "export [VERSION…]",
-		Short: "Write bundles to one file, to carry to another site",
+		Short: "Write bundles to a file, for an air-gapped site",
 		Long: `Writes bundles to one file: an OCI image layout as a tar archive, compressed with zstd. "bundle import" reads it; so do "ctr image
 import" and others. Without a version it is the newest bundle of the store. What several bundles share is in the file once.
 
 The file appears when it is complete.`,
 		Example: `  kubewright bundle export v1.37.3
   kubewright bundle export v1.36.8 v1.37.3 --file upgrade.tar.zst
-  kubewright bundle export v1.37.3 --file - | ssh site kubewright bundle import -`,
+  kubewright bundle export --file - | ssh site kubewright bundle import -`,
 		RunE: func(c *cobra.Command, versions []string) error {
 			store, err := f.open(c)
 			if err != nil {

@@ -15,7 +15,7 @@ func newBundleList(f *bundleFlags) *cobra.Command {
 	return &cobra.Command{
 		Use:     "list",
 		Aliases: []string{"ls"},
-		Short:   "Show which bundles the store holds",
+		Short:   "List the bundles in the store",
 		Example: "  kubewright bundle list\n  kubewright bundle list --output json",
 		Args:    cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {

@@ -15,7 +15,7 @@ func newBundlePrune(f *bundleFlags) *cobra.Command {
 	var yes, dryRun bool
 	c := &cobra.Command{
 		Use:   "prune [VERSION…]",
-		Short: "Remove what no bundle needs, and bundles that are named",
+		Short: "Remove unused data and the bundles that you name",
 		Long: `Removes from the store what no bundle needs: parts of bundles that were replaced, finished parts of builds that were never completed,
 and what interrupted commands left. Bundles that are named go, too, with all that no other bundle needs.
 

@@ -17,7 +17,7 @@ func newBundlePull(f *bundleFlags) *cobra.Command {
 	o := pull.Options{Program: "/proc/self/exe"}
 	c := &cobra.Command{
 		Use:   "pull",
-		Short: "Make a bundle from upstream's releases, without compiling",
+		Short: "Download upstream's releases into a bundle",
 		Long: `Downloads the binaries and images that upstream releases, verifies their
 checksums and the signatures that upstream makes, and says what was verified of
 each part. It needs no Go and no compiler. An interrupted pull resumes.

@@ -12,11 +12,12 @@ func newBundleUnpack(f *bundleFlags) *cobra.Command {
 	var platform string
 	c := &cobra.Command{
 		Use:   "unpack VERSION programs|packages DIR",
-		Short: "Put binaries or packages of a bundle below a directory",
+		Short: "Extract binaries or packages into a directory",
 		Long: `Puts the binaries for hosts below a directory that stands for a host's root directory, or the packages as a repository that a host's
 package manager can use by itself (see var/lib/kubewright/packages/apt.conf below it). Clusters don't need it; it is for looking inside
 and for what Kubewright does not manage. For images, use any program that reads OCI image layouts.`,
-		Example: `  kubewright bundle unpack v1.37.3 programs /tmp/root && /tmp/root/usr/local/bin/kubectl version --client
+		Example: `  kubewright bundle unpack v1.37.3 programs /tmp/root
+  /tmp/root/usr/local/bin/kubectl version --client
   kubewright bundle unpack v1.37.3 packages /`,
 		Args: cobra.ExactArgs(3),
 		RunE: func(c *cobra.Command, args []string) error {

@@ -9,7 +9,7 @@ import (
 func newBundleVerify(f *bundleFlags) *cobra.Command {
 	return &cobra.Command{
 		Use:   "verify",
-		Short: "Compare everything in the store with its digest",
+		Short: "Verify the digests of everything in the store",
 		Long: `Reads every blob of every bundle and compares it with its digest. Each one that is missing or damaged is named, with what cannot be used
 because of it. Exits with 1 if there are any. It changes nothing; "bundle build", "bundle pull" and "bundle import" repair what they find damaged.`,
 		Example: "  kubewright bundle verify",

@@ -13,7 +13,7 @@ func newCertificatesDistrust(components Components) *cobra.Command {
 		rotation.FrontProxy, rotation.Kubelet, rotation.ServiceAccounts}}
 	return k.command(components, &cobra.Command{
 		Use:   "distrust",
-		Short: "Have a rotation stop waiting for users of the old key",
+		Short: "Block the old key of a rotation in progress",
 		Long: `Sets "distrust" of a key in the cluster file, and shows the plan. Once that is applied, the rotation in
 progress blocks the old key: certificates and tokens that it signed stop working. No new key is made.`,
 		Example: "  kubewright certificates distrust --ca kubernetes\n" +

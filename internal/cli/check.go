@@ -18,23 +18,24 @@ func newCheck(components Components) *cobra.Command {
 	f := &clusterFlags{components: components, bundleOptional: true}
 	c := &cobra.Command{
 		Use:   "check [FILE]",
-		Short: "Check whether hosts are fit (preflight checks)",
+		Short: "Run preflight checks on the hosts",
 		Long: `Connects to all hosts of a cluster file, cluster.yaml by default, and checks everything that can be
 known before a change: SSH and sudo, distribution, kernel, control groups, CPUs, memory and the size of etcd's disks
 against the tables of "kubewright size", disk space, fsync latency of etcd's disks (against etcd's documented limit),
 clock skew, name servers, duplicate IP addresses, the path MTU between hosts, ports in use, and what of the plan
 cannot be applied.
 
-It takes no locks and changes nothing. For 3 seconds, and 1 on a running cluster, it writes to the disks of etcd as
-etcd does; it sends pings between hosts, asks their networks by ARP who else has their addresses, and asks their name
-servers for kubernetes.io. It works on fresh machines and on a running cluster.
+It takes no locks and changes no configuration. It writes to etcd's disks as etcd does, for 3 seconds, or 1 on a
+running cluster: a busy etcd may be slower meanwhile. It sends pings between hosts, asks by ARP who else has their
+addresses, and asks their name servers for kubernetes.io. It works on fresh machines and on a running cluster.
 
 Exits with 0 if nothing fails, warnings aside, and with 1 if something does or could not be found out.
 
 With --output json the same is printed as one object: cluster, time, ready, checks (name, kind, host, outcome, value,
 message, remedy). Outcomes are pass, warn, fail or unknown.`,
-		Example: "  kubewright check\n  kubewright check prod.yaml --output json | jq '.checks[] | select(.outcome != " +
-			"\"pass\")'",
+		Example: `  kubewright check
+  kubewright check -f prod.yaml -o json |
+    jq '.checks[] | select(.outcome != "pass")'`,
 		Args: cobra.MaximumNArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
 			in, err := readInput(c, args, false)

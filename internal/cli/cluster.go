@@ -75,7 +75,7 @@ func (f *clusterFlags) addHosts(c *cobra.Command) {
 // addAccept adds the flag about hosts that are not known yet.
 func (f *clusterFlags) addAccept(c *cobra.Command) {
 	c.Flags().BoolVar(&f.accept, "accept-new-host-keys", false,
-		"take hosts that answer for the first time for what they say they are; changed keys are refused all the same")
+		"trust unknown host keys; changed keys are still refused")
 }
 
 // addLockTimeout adds the flag of commands that change hosts.

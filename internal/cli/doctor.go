@@ -23,7 +23,7 @@ memory (OOM), clock skew, duplicate IP addresses, MTU mismatch, full conntrack a
 for etcd, expired or invalid certificates, swap, ports in use, missing kernel modules, missing images, dead name
 servers, what keeps Pods from other nodes, from Services and from DNS, and configuration drift.
 
-It takes no locks and changes nothing, and measures what "kubewright check" measures.
+It takes no locks and changes no configuration, and measures what "kubewright check" measures.
 
 Exits with 0 if the cluster is healthy, and with 1 if it is not.
 

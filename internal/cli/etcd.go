@@ -16,7 +16,7 @@ import (
 func newEtcd(components Components) *cobra.Command {
 	c := &cobra.Command{
 		Use:     "etcd",
-		Short:   "Recover etcd when most of its members are lost for good",
+		Short:   "Recover etcd after a permanent loss of quorum",
 		Example: "  kubewright etcd recover --from cp1",
 		Args:    cobra.NoArgs,
 		RunE:    func(c *cobra.Command, _ []string) error { return c.Help() },
@@ -32,7 +32,7 @@ func newEtcdRecover(components Components) *cobra.Command {
 	var events bool
 	c := &cobra.Command{
 		Use:   "recover --from HOST",
-		Short: "Go on with the data of one member when the others are lost",
+		Short: "Rebuild etcd from one surviving member",
 		Long: `For when etcd has no quorum, and never will: most of its members are gone with their data. The member on HOST becomes a cluster of itself, with what it has. Writes are lost that only
 other members had. On all other hosts that answer, etcd ends, and its data is set aside, never deleted: it lies beside as member.aside-TIME.
 

@@ -20,9 +20,9 @@ func newExplain() *cobra.Command {
 	var output, file string
 	c := &cobra.Command{
 		Use:   "explain [FIELD]",
-		Short: "Say what a field of the cluster file is for",
-		Long: `Says of a field of the cluster file what it holds, what it does and what it is by default, and which fields it has; without a field, which there are.
-It is what the types of the file say of themselves, as does "kubewright schema". If there is a cluster.yaml here, it says what stands in that, too.`,
+		Short: "Describe the fields of the cluster file",
+		Long: `Describes a field of the cluster file: its type, what it does, its default and the fields within it. Without
+FIELD it lists the top level. If there is a cluster file, cluster.yaml by default, it shows that file's values too.`,
 		Example: "  kubewright explain\n  kubewright explain hosts\n" +
 			"  kubewright explain network.flannel.backend\n  kubewright explain etcd --output json",
 		Args:              cobra.MaximumNArgs(1),

@@ -1,6 +1,9 @@
 package cli
 
 import (
+	"cmp"
+	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"unicode/utf8"
@@ -8,21 +11,39 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// Help fits a terminal of 80 columns, but for examples and the line of usage, which are to be copied.
-func TestHelpIsNarrow(t *testing.T) {
-	var look func(c *cobra.Command)
-	look = func(c *cobra.Command) {
-		text := c.Long + "\n" + strings.NewReplacer(c.Example, "", c.UseLine(), "").Replace(c.UsageString())
+// Help fits a terminal of 80 columns, sends nobody to pages that an installed program lacks, and has no address in it
+// that a copied example would reach.
+func TestHelp(t *testing.T) {
+	addresses := regexp.MustCompile(`\b\d+\.\d+\.\d+\.[\d[]`)
+	harmless := regexp.MustCompile(`^(192\.0\.2|198\.51\.100|203\.0\.113)\.|^198\.18\.0\.0`)
+	walk(newRoot(nil), func(c *cobra.Command) {
+		text := cmp.Or(c.Long, c.Short) + "\n" + c.UsageString()
 		for line := range strings.Lines(text) {
 			if n := utf8.RuneCountInString(strings.TrimSuffix(line, "\n")); n > helpColumns {
 				t.Errorf("%s --help has a line of %d columns: %s", c.CommandPath(), n, line)
 			}
+			if strings.Contains(line, "docs/") ||
+				slices.ContainsFunc(addresses.FindAllString(line, -1), func(a string) bool {
+					return !harmless.MatchString(a)
+				}) {
+				t.Errorf("%s --help says %s", c.CommandPath(), line)
+			}
 		}
-		for _, sub := range c.Commands() {
-			look(sub)
-		}
+	})
+}
+
+func TestHelpHasGroups(t *testing.T) {
+	out, err := said("--help")
+	_, rest, _ := strings.Cut(out, "\nAdditional Commands:\n")
+	rest, _, _ = strings.Cut(rest, "\n\n")
+	var others []string
+	for line := range strings.Lines(rest) {
+		others = append(others, strings.Fields(line)[0])
 	}
-	look(newRoot(nil))
+	if err != nil || !strings.Contains(out, "\nMain commands:\n  apply ") ||
+		!slices.Equal(others, []string{"completion", "help", "version"}) {
+		t.Errorf("in no group are %q, %v:\n%s", others, err, out)
+	}
 }
 
 func TestFolded(t *testing.T) {

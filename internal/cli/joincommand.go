@@ -16,15 +16,17 @@ func newJoinCommand(components Components) *cobra.Command {
 	var ttl time.Duration
 	c := &cobra.Command{
 		Use:   "join-command [FILE]",
-		Short: "Say how a machine joins by kubeadm, with a new token",
-		Long: `Has the cluster know a new token, for a limited time, and prints the line of kubeadm by which a machine joins as a worker that Kubewright knows nothing of. FILE is the cluster file,
-cluster.yaml by default. Hosts of the cluster file need none of this: apply joins them.
+		Short: "Print a kubeadm join command with a new token",
+		Long: `Creates a bootstrap token, and prints the kubeadm command by which a machine joins as a worker that Kubewright
+does not manage. FILE is the cluster file, cluster.yaml by default. Its hosts need none of this: apply joins them.
 
-On standard output stands that line alone. What it needs before is on standard error: a line in its /etc/hosts, unless name servers know the endpoint. Further needs, and what is not done for
-such a machine, stand in docs/operating.md.
+The machine needs a container runtime, a kubelet, kubeadm, and the CNI configuration and plugins of another worker
+(/etc/cni/net.d, /opt/cni/bin); with Calico, its images too. Unless DNS knows the endpoint, it also needs a line in
+/etc/hosts, which is printed on standard error. Afterwards, approve its kubelet's serving certificate with "kubectl
+certificate approve". It gets no local load balancer for the API.
 
-Until it ends, whoever has the token can have a certificate in the name of any node. "kubeadm token list" on a control plane shows which there are, and "kubeadm token delete" takes one away. The token is
-written into no log and no record here.`,
+Until the token expires, whoever has it can get a certificate in the name of any node. "kubeadm token list" on a control
+plane node shows tokens, and "kubeadm token delete" revokes one. Kubewright does not log the token.`,
 		Example: "  kubewright join-command\n  kubewright join-command prod.yaml --ttl 10m\n" +
 			"  kubewright join-command --output json | jq -r .hosts",
 		Args: cobra.MaximumNArgs(1),
@@ -61,6 +63,6 @@ written into no log and no record here.`,
 	}
 	f.addOutput(c, "o")
 	f.addHosts(c)
-	c.Flags().DurationVar(&ttl, "ttl", 24*time.Hour, "how long the token is good for; at least 1m")
+	c.Flags().DurationVar(&ttl, "ttl", 24*time.Hour, "how long the token is valid; at least 1m")
 	return c
 }

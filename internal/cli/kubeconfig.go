@@ -39,7 +39,7 @@ func newKubeconfig(components Components) *cobra.Command {
 	var k kubeconfigFlags
 	c := &cobra.Command{
 		Use:   "kubeconfig [FILE]",
-		Short: "Let a person in, for a limited time",
+		Short: "Create a kubeconfig with temporary credentials",
 		Long: `Makes a key here, has the cluster sign a certificate for it, and prints a kubeconfig with both, for kubectl and all that reads such files. FILE is the cluster
 file, cluster.yaml by default. A control plane that answers over SSH asks its API for the certificate; the key never leaves this workstation, and no key of the cluster leaves
 the cluster. Which requests were made, "kubectl get csr" shows for an hour, and the audit log for longer.
@@ -56,7 +56,7 @@ in the certificates of API servers, where apiServer.extraSANs in the cluster fil
 With --merge cluster, user and context go into the file that kubectl uses ($KUBECONFIG, or ~/.kube/config), beside what it holds, and the context becomes the current one.`,
 		Example: `  kubewright kubeconfig > prod.kubeconfig
   kubewright kubeconfig --merge && kubectl get nodes
-  kubewright kubeconfig prod.yaml --user jane --group developers --ttl 8h -o jane.kubeconfig
+  kubewright kubeconfig --user jane --group developers --ttl 8h --out jane.conf
   kubewright kubeconfig --server k8s.example.com:443 --merge`,
 		Args: cobra.MaximumNArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {

@@ -28,7 +28,7 @@ func newLogs(components Components) *cobra.Command {
 	var follow bool
 	c := &cobra.Command{
 		Use:   "logs HOST COMPONENT",
-		Short: "Show what a component on a host said, also without an API",
+		Short: "Show the logs of a component on a host",
 		Long: `Connects to one host and shows the last lines of what a component on it said. It asks the host itself, so it works for static Pods that no API server shows, and when the kubelet
 does not run.
 
@@ -64,7 +64,7 @@ kube-apiserver, kube-controller-manager, kube-scheduler, kube-proxy, kube-flanne
 	c.Flags().IntVarP(&of.Lines, "lines", "n", 100, "how many lines, the last ones")
 	c.Flags().BoolVarP(&of.Previous, "previous", "p", false,
 		"of the container that ended last: the one before the one that runs")
-	c.Flags().BoolVarP(&follow, "follow", "f", false, "go on with what it says from now on, until interrupted")
+	c.Flags().BoolVarP(&follow, "follow", "f", false, "keep printing new lines, until interrupted")
 	return c
 }
 

@@ -26,7 +26,7 @@ func newMachines() *cobra.Command {
 	f := &machinesFlags{}
 	c := &cobra.Command{
 		Use:   "machines",
-		Short: "Make local machines to build clusters on",
+		Short: "Manage local test machines",
 		Long: `Local test machines are systemd-nspawn containers on this computer that behave like fresh servers: systemd, sshd, a network, limits and
 disks of their own, root, and two users: admin (sudo without a password) and ops (sudo with the password
 "ops"). They know nothing of Kubernetes and reach nothing but each other and this computer.
@@ -37,11 +37,11 @@ A set has an address range of its own out of 198.18.0.0/15.
 They need root, and a few Debian packages; "up" names what is missing.`,
 		Example: `  kubewright machines up --count 5          # five machines, m1 to m5
   kubewright machines ssh m1                # a shell as root on the first
-  kubewright machines cut m1 m2             # these two no longer reach each other
+  kubewright machines cut m1 m2             # they no longer reach each other
   kubewright machines kill m3               # as in a power failure
   kubewright machines start m3              # its disk is unchanged
   kubewright machines reset --all           # all are fresh again
-  kubewright machines down --all            # nothing is left`,
+  kubewright machines down --all            # only the cached image stays`,
 		Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error { return c.Help() },
 		PersistentPreRunE: func(c *cobra.Command, _ []string) error {

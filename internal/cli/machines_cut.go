@@ -9,7 +9,7 @@ import (
 func newMachinesCut(f *machinesFlags) *cobra.Command {
 	return &cobra.Command{
 		Use:   "cut NAME [OTHER…]",
-		Short: "Cut a machine off from everybody, or from others",
+		Short: "Cut a machine off from the network, or from others",
 		Long: `Makes the switch drop what goes from and to a machine, or, with others, between it and these only. Its cable stays in:
 nothing inside notices but that no answers come. A cut holds across restarts until it is healed.`,
 		Example: "  kubewright machines cut m1          # from everybody, this computer included\n" +

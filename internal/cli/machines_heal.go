@@ -9,7 +9,7 @@ import (
 func newMachinesHeal(f *machinesFlags) *cobra.Command {
 	return &cobra.Command{
 		Use:     "heal NAME [OTHER…]",
-		Short:   "Undo what cut did",
+		Short:   "Reconnect a machine that was cut off",
 		Long:    "Undoes all cuts of a machine or, with others, those between it and these.",
 		Example: "  kubewright machines heal m1\n  kubewright machines heal m1 m2",
 		Args:    cobra.MinimumNArgs(1),

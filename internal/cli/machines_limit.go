@@ -14,7 +14,7 @@ func newMachinesLimit(f *machinesFlags) *cobra.Command {
 	var rate rateValue
 	return &cobra.Command{
 		Use:     "limit NAME… RATE",
-		Short:   "Set the rate of machines' links",
+		Short:   "Limit the bandwidth of machines",
 		Long:    `Sets how fast a machine sends and receives, in each direction. RATE is such as 10mbit, 500kbit, 1gbit, or none.`,
 		Example: "  kubewright machines limit m1 10mbit\n  kubewright machines limit m1 m2 none",
 		Args: func(_ *cobra.Command, args []string) error {

@@ -9,7 +9,7 @@ import (
 func newMachinesStart(f *machinesFlags) *cobra.Command {
 	c := &cobra.Command{
 		Use:     "start NAME… | --all",
-		Short:   "Switch machines on",
+		Short:   "Start machines",
 		Long:    "Switches machines on and returns when they answer over SSH. Their disks are unchanged.",
 		Example: "  kubewright machines start m1 m2",
 		RunE: func(c *cobra.Command, names []string) error {

@@ -14,7 +14,7 @@ func newMachinesUp(f *machinesFlags) *cobra.Command {
 	memory, disk := bytesValue(o.Memory), bytesValue(o.Disk)
 	c := &cobra.Command{
 		Use:   "up",
-		Short: "Make machines, and start those that are off",
+		Short: "Create machines, and start those that are off",
 		Long: `Makes the machines that are missing, starts those that are off, and returns when all of them answer over SSH. Existing
 machines keep what they have; --cpus and --memory, where given, take effect on them at once.
 

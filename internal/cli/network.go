@@ -32,12 +32,12 @@ func newNetworkRoutes(components Components) *cobra.Command {
 	var file, format string
 	c := &cobra.Command{
 		Use:   "routes",
-		Short: "Print the route to each node's Pod CIDR, as the nodes have it now",
+		Short: "Print the route to each node's Pod CIDR",
 		Long: `Prints a route for each node, from its Pod CIDR to its address, as the API knows them. With "network: {plugin: routed}" in the cluster file, your routers have to hold
 these; with flannel they let others than nodes reach Pods. The routers are those that nodes send by: a node sends what is for Pods of others to its gateway, the router there to the other node.
 
 Put them on your routers as soon as nodes are registered, from another terminal while the first "kubewright apply" waits for CoreDNS, and again when
-nodes come or go. A node keeps its range as long as it is a node of the cluster. It takes no locks and changes nothing.
+nodes come or go. A node keeps its range as long as it is a node of the cluster. It takes no locks and changes no configuration.
 
 Formats: text, a table; ip, commands for a router that is a Linux machine, to be run there as root; frr, static routes of FRR; bird, protocols of BIRD 2; json.
 Nodes that have no range yet are named on standard error, and the exit code is 1.`,
@@ -55,7 +55,8 @@ Nodes that have no range yet are named on standard error, and the exit code is 1
 			nodes, model, err := f.nodes(c, file, "network routes")
 			if err == nil && model.Network.Plugin == v1alpha1.Calico {
 				err = errors.New("with network.plugin calico, nodes take blocks of addresses as they need them: make " +
-					"your routers BGP peers (docs/calico.md). \"kubectl get blockaffinities\" lists the blocks")
+					"your routers BGP peers, by Calico's BGPPeer objects. " +
+					"\"kubectl get blockaffinities\" lists the blocks")
 			}
 			if err != nil {
 				return err

@@ -19,8 +19,8 @@ func newNode(components Components) *cobra.Command {
 
 The others work on nodes by way of a control plane of the cluster file whose API server answers: neither kubectl nor a kubeconfig is needed here.
 What a person cordons stays cordoned: apply changes nothing about it.`,
-		Example: "  kubewright node add worker21 10.0.1.21\n  kubewright node remove worker7 --apply\n" +
-			"  kubewright node list\n  kubewright node drain worker7\n  kubewright node uncordon worker7",
+		Example: "  kubewright node add worker21 198.51.100.21\n  kubewright node remove worker07 --apply\n" +
+			"  kubewright node list\n  kubewright node drain worker07\n  kubewright node uncordon worker07",
 		Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error { return c.Help() },
 	}

@@ -19,12 +19,12 @@ func newNodeAdd(components Components, file *string) *cobra.Command {
 		Long: `Writes hosts into the cluster file, behind the last one of their role, and leaves the rest of it as it is, comments included. The file is replaced at once, and only if it is valid then.
 "kubewright apply" has the hosts join, or --apply right away.
 
-Names and addresses may be ranges of as many: "worker[21-24]" "10.0.1.[21-24]".
+Names and addresses may be ranges of as many: "worker[21-24]" "198.51.100.[21-24]".
 
 The number of control planes is odd, so they come in pairs: name two at once. Each comes as a learner of etcd, and votes when it has caught up.`,
-		Example: "  kubewright node add worker21 10.0.1.21\n" +
-			"  kubewright node add cp4 10.0.0.14 cp5 10.0.0.15 --role control-plane\n" +
-			"  kubewright node add worker21 10.0.1.21 --apply --yes",
+		Example: `  kubewright node add worker21 198.51.100.21
+  kubewright node add cp4 192.0.2.14 cp5 192.0.2.15 --role control-plane
+  kubewright node add worker21 198.51.100.21 --apply --yes`,
 		Args: func(_ *cobra.Command, args []string) error {
 			if len(args) == 0 || len(args)%2 != 0 {
 				return errors.New("expected a name and an address for each host")

@@ -13,19 +13,19 @@ func newNodeCordon(components Components, file *string, cordoned bool) *cobra.Co
 	f := &clusterFlags{components: components}
 	name, is := "cordon", "cordoned"
 	c := &cobra.Command{
-		Short: "Have no Pods be put on a node",
+		Short: "Mark a node unschedulable",
 		Long: `Has no Pods be put on a node any more; those that are on it stay, and so do those of DaemonSets that come. It stays so until somebody uncordons it, also if it is restarted and
 whatever is applied.`,
 		Args: cobra.ExactArgs(1),
 	}
 	if !cordoned {
 		name, is = "uncordon", "not cordoned"
-		c.Short, c.Long = "Make a node schedulable again",
+		c.Short, c.Long = "Mark a node schedulable",
 			"Has Pods be put on a node again that was cordoned or drained. What left it does not come back by that: "+
 				"it stays where it is until something moves it."
 	}
-	c.Use, c.Example = name+" NAME", "  kubewright node "+name+" worker7\n  kubewright node "+name+
-		" worker7 --file prod.yaml"
+	c.Use, c.Example = name+" NAME", "  kubewright node "+name+" worker07\n  kubewright node "+name+
+		" worker07 --file prod.yaml"
 	c.RunE = func(c *cobra.Command, args []string) error {
 		in, err := readInput(c, []string{*file}, false)
 		if err != nil {

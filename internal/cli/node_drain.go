@@ -20,7 +20,7 @@ func newNodeDrain(components Components, file *string) *cobra.Command {
 	var timeout time.Duration
 	c := &cobra.Command{
 		Use:   "drain NAME",
-		Short: "Drain a node: cordon it, and evict its Pods",
+		Short: "Cordon a node and evict its Pods",
 		Long: `Cordons a node, so that no Pods are put on it any more, and evicts those that are on it: their controllers re-create them on other nodes. Pods of DaemonSets, static Pods and
 those that have ended stay. It shows before what becomes of them, and asks: which are lost because no controller re-creates them, whose data in emptyDir volumes is lost, and which
 PodDisruptionBudgets let none go at the moment.
@@ -29,7 +29,7 @@ Budgets are respected: a Pod that its budget needs is asked again every few seco
 goes on. Once it is drained, the node stays so until somebody uncordons it, also if it is restarted and whatever is applied.
 
 The first interrupt (Ctrl-C) ends the waiting; Pods that were told to leave do so.`,
-		Example: "  kubewright node drain worker7\n  kubewright node drain worker7 --timeout 30m --yes",
+		Example: "  kubewright node drain worker07\n  kubewright node drain worker07 --timeout 30m --yes",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
 			if timeout < time.Second {

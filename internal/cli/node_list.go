@@ -17,11 +17,11 @@ func newNodeList(components Components, file *string) *cobra.Command {
 	c := &cobra.Command{
 		Use:     "list",
 		Aliases: []string{"ls"},
-		Short:   "Show the nodes that the cluster has",
-		Long: `Shows the nodes as the API knows them, in order of their names, also those of hosts that the cluster file does not have. It takes no locks and changes nothing. How they are, and what is
+		Short:   "List the nodes of the cluster",
+		Long: `Shows the nodes as the API knows them, in order of their names, also those of hosts that the cluster file does not have. It takes no locks and changes no configuration. How they are, and what is
 wrong, "kubewright status" says.`,
-		Example: "  kubewright node list\n  kubewright node list --output json | jq -r '.[] | select(.cordoned) | " +
-			".name'",
+		Example: `  kubewright node list
+  kubewright node list -o json | jq -r '.[] | select(.cordoned) | .name'`,
 		Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
 			nodes, _, err := f.nodes(c, *file, "node list")

@@ -22,10 +22,10 @@ func newPlan(components Components) *cobra.Command {
 	var out string
 	c := &cobra.Command{
 		Use:   "plan [FILE]",
-		Short: "Say what apply would change, and change nothing",
+		Short: "Preview what apply would change",
 		Long: `Connects to all hosts of a cluster file, cluster.yaml by default, compares them with the file, and shows
 the difference by host and step: changed lines of files, what restarts and why, what is unknown. It takes no locks and
-changes nothing but the agent's own binary.
+changes no configuration; the agent's binary stays in /var/lib/kubewright/agent.
 
 Where it is refused for what would be lost, it says so, and whether "kubewright apply --force" overrides that; with
 --force here it shows what that would do.

@@ -20,8 +20,8 @@ func newRecoverConfig() *cobra.Command {
 	var from, key, out string
 	var healthy bool
 	c := &cobra.Command{
-		Use:   "recover-config {--from [USER@]HOST[:PORT] | --last-healthy [FILE]}",
-		Short: "Have the cluster file again, from a control plane",
+		Use:   "recover-config {--from HOST | --last-healthy [FILE]}",
+		Short: "Restore cluster.yaml from a control plane node",
 		Long: `Writes the cluster file that was applied last, byte by byte, with its comments. Every apply leaves it on the control planes: one of them that answers by SSH is enough, when the
 workstation that had the file is lost. "kubewright plan" on it finds nothing, if nothing was changed since. A file that is there is not touched. - writes to standard output.
 
@@ -32,11 +32,11 @@ them. Paths in the cluster file are relative to where it lies.
 none. Who to ask says the cluster file that is here, cluster.yaml by default, or --from. With -o it is written to a new
 file instead.
 
-Nothing is changed on the host.`,
-		Example: "  kubewright recover-config --from admin@10.0.0.11\n" +
-			"  kubewright recover-config --from root@cp2.example.com:2222 --key ~/.ssh/rescue -o prod.yaml\n" +
-			"  kubewright plan\n" +
-			"  kubewright recover-config --last-healthy -o last-healthy.yaml",
+No configuration is changed on the host.`,
+		Example: `  kubewright recover-config --from admin@192.0.2.11
+  kubewright recover-config --from root@cp2.example.com:2222 \
+    --key ~/.ssh/rescue --out prod.yaml
+  kubewright recover-config --last-healthy --out last-healthy.yaml`,
 		Args: cobra.MaximumNArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
 			switch {

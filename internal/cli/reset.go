@@ -19,16 +19,17 @@ func newReset(components Components) *cobra.Command {
 	var file string
 	c := &cobra.Command{
 		Use:   "reset HOST... | --all | --forget HOST...",
-		Short: "Reset hosts to what they were before Kubewright",
+		Short: "Uninstall from some hosts, or remove the whole cluster",
 		Long: `Removes all that Kubewright put on hosts, in reverse order, and restores what was there before: files, units, packages, kernel parameters, swap.
 What the cluster's containers and images stored on them is lost; a registry's images stay. A host that left the cluster file is forgotten after it.
 
 Only hosts of the file's own cluster are reset. A host that left the file and is gone for good can be forgotten with --forget: it is not reached, what may be on it
 stays there, and plans mention it no more.
 
-The first interrupt (Ctrl-C) finishes what is in progress on the hosts and stops; a second one cuts.`,
-		Example: "  kubewright reset worker7\n  kubewright reset --all --file prod.yaml\n" +
-			"  kubewright reset --forget worker9",
+First Ctrl-C: finish the running steps, then stop. Second: abort.
+Both are safe; run the command again.`,
+		Example: "  kubewright reset worker07\n  kubewright reset --all --file prod.yaml\n" +
+			"  kubewright reset --forget worker09",
 		RunE: func(c *cobra.Command, args []string) error {
 			if all == (len(args) > 0) {
 				return usageError{errors.New("name hosts, or say --all")}

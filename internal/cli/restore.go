@@ -24,7 +24,7 @@ func newRestore(components Components) *cobra.Command {
 	var file, identity string
 	c := &cobra.Command{
 		Use:   "restore BACKUP",
-		Short: "Have a cluster go back to a backup, also on other hosts",
+		Short: "Restore the cluster from a backup",
 		Long: `BACKUP is a file, or the name of a backup as "kubewright backup list" shows it; "newest" is the newest one. The cluster becomes what it was then: what was written since is lost.
 
 Hosts are those of the cluster file. They may be the same as then, others, more or fewer; control planes that have lost all get their keys from the backup. All control-plane and etcd hosts have

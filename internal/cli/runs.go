@@ -18,7 +18,7 @@ func newRuns() *cobra.Command {
 	var output string
 	c := &cobra.Command{
 		Use:   "runs",
-		Short: "List runs from this workstation, and where the time went",
+		Short: "Show past runs",
 		Long: `Lists the runs of apply, reset and node that were made from this workstation, newest first; "runs show" tells of one which steps the end waited for.
 They lie in $XDG_STATE_HOME/kubewright/runs, or ~/.local/state/kubewright/runs, one file of JSON lines each. No command needs them: delete what you like.`,
 		Example: "  kubewright runs\n  kubewright runs show\n" +

@@ -28,18 +28,19 @@ func newSize() *cobra.Command {
 	f := &sizeFlags{}
 	c := &cobra.Command{
 		Use:   "size",
-		Short: "Say what machines and address ranges a cluster needs",
+		Short: "Recommend machine sizes and CIDRs",
 		Long: `Says how many control planes a cluster of so many nodes needs, what they and etcd's disk have at least, and how large the Pod CIDR must be
 for twice as many nodes. The values are those of etcd's and Kubernetes' own documentation; what a cluster does with them depends on what runs on it.
 
 With --worker it says, too, what a worker has left for Pods after what is kept for the system, for Kubernetes and before eviction.
 
 Below that stands a cluster file for such a cluster, with examples of names and addresses. What is above it are comments, so that all can be kept as one file.`,
-		Example: "  kubewright size --nodes 200\n  kubewright size --nodes 200 >cluster.yaml\n" +
-			"  kubewright size --nodes 50 --pods 30 --output json\n" +
-			"  kubewright size --nodes 20 --worker cpu=32,memory=64Gi,disk=100Gi --kube-reserved " +
-			"cpu=1,memory=2Gi,disk=1Gi \\\n" +
-			"    --system-reserved cpu=1,memory=1Gi,disk=1Gi --eviction memory=500Mi,disk=10%",
+		Example: `  kubewright size --nodes 200
+  kubewright size --nodes 200 >cluster.yaml
+  kubewright size --nodes 50 --pods 30 --output json
+  kubewright size --nodes 20 --worker cpu=32,memory=64Gi,disk=100Gi \
+    --kube-reserved cpu=1,memory=2Gi,disk=1Gi \
+    --system-reserved cpu=1,memory=1Gi,disk=1Gi --eviction memory=500Mi,disk=10%`,
 		Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
 			if f.output != "text" && f.output != "json" {

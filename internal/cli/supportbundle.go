@@ -27,12 +27,12 @@ func newSupportBundle(components Components) *cobra.Command {
 	var out string
 	c := &cobra.Command{
 		Use:   "support-bundle [FILE]",
-		Short: "Put all that tells how a cluster is into one file",
+		Short: "Collect logs and diagnostics into an archive",
 		Long: `Gathers what "kubewright doctor" finds, the plan, what hosts are, the last lines of what all components on them said, the cluster file, and the last runs from this workstation, and writes
 one compressed archive that only you may read. What looks like a key, a token or a password is taken out and counted; look through it all the same before you hand it on: names and addresses
 of hosts are in it.
 
-Hosts that do not answer are named in it, and nothing waits for them. It takes no locks and changes nothing, and measures what "kubewright check" measures.`,
+Hosts that do not answer are named in it, and nothing waits for them. It takes no locks and changes no configuration, and measures what "kubewright check" measures.`,
 		Example: "  kubewright support-bundle\n  kubewright support-bundle prod.yaml --out prod.tar.gz",
 		Args:    cobra.MaximumNArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {

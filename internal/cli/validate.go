@@ -15,7 +15,7 @@ func newValidate() *cobra.Command {
 	var complete bool
 	c := &cobra.Command{
 		Use:   "validate [FILE]",
-		Short: "Say what is wrong with a cluster file",
+		Short: "Check a cluster file for errors",
 		Long: `Reads a cluster file, cluster.yaml by default, and reports all its errors at once, each with line, column,
 reason and expected form. It warns of settings that have no effect. It connects to no host. Exits with 2 on errors.
 

@@ -27,7 +27,7 @@ func newVersion() *cobra.Command {
 	output := ""
 	c := &cobra.Command{
 		Use:   "version",
-		Short: "Say which version this is, and which Kubernetes it builds",
+		Short: "Print the version, and the Kubernetes versions it builds",
 		Long: "Says version, commit and platform of this program, and the versions of Kubernetes whose bundles it " +
 			"can build.",
 		Example: "  kubewright version\n  kubewright version --output json",
