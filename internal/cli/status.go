@@ -42,8 +42,8 @@ dns, from), backups (newest, tested). States are well (healthy), wrong (unhealth
 stay as they are; new ones may come. With --watch each look is an object on a line of its own.`,
 		Example: "  kubewright status\n  kubewright status prod.yaml --output json | jq .findings\n" +
 			"  kubewright status --watch\n" +
-			"  kubewright status --watch --interval 30s --output json | jq --unbuffered -r '.time + \" \" + " +
-			".findings[].message'",
+			"  kubewright status --watch --interval 30s --output json |\n" +
+			"    jq --unbuffered -r '.time + \" \" + .findings[].message'",
 		Args: cobra.MaximumNArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
 			if err := checkInterval(c, watch, interval); err != nil {
