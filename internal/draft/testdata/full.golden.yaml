@@ -43,10 +43,22 @@ hosts:
 
 ## apiServer are the options of API servers.
 #apiServer:
+#  # eventRateLimit is how many events a second each API server takes from one namespace, after a burst of ten times as many; 200 by default. It keeps a flood of events from filling etcd.
+#  eventRateLimit: 200
 #  # extraArgs are flags, without dashes. They take the place of Kubewright's own of the same name, but for those that other parts of the cluster rely on. Lists are added to Kubewright's own: enable-admission-plugins, authorization-mode, api-audiences and service-account-issuer. Of several issuers, with commas between, the first signs tokens; those of the cluster's own are always accepted, too.
 #  extraArgs: {}
+#  # extraMounts are directories of the host that API servers see, for sockets and for files that others keep up to date. Files that flags name need none.
+#  extraMounts: []
 #  # extraSANs are further DNS names and IP addresses in their certificates: those by which users reach them.
 #  extraSANs: []
+#  # podSecurity is which Pod Security Standard applies in namespaces whose labels name none.
+#  podSecurity:
+#    # enforce is the standard below which new Pods are rejected: privileged (default), which allows everything; baseline, which keeps Pods from taking over their node; or restricted. Pods that run stay.
+#    enforce: "privileged"
+#    # exemptNamespaces are never checked, whatever their labels say. kube-system and kube-flannel always are exempt.
+#    exemptNamespaces: []
+#    # warn is the standard below which clients get a warning and the audit log an annotation; by default baseline, or restricted where that is enforced.
+#    warn: "baseline"
 #  # port that API servers and the endpoint have; 6443 by default. It cannot be changed later.
 #  port: 6443
 
@@ -161,6 +173,8 @@ hosts:
 #controllerManager:
 #  # extraArgs are flags, without dashes. They take the place of Kubewright's own of the same name, but for those that other parts of the cluster rely on. The list controllers is added to Kubewright's own.
 #  extraArgs: {}
+#  # extraMounts are directories of the host that it sees, for sockets and for files that others keep up to date. Files that flags name need none.
+#  extraMounts: []
 
 ## encryption is what etcd holds encrypted.
 #encryption:
@@ -452,6 +466,8 @@ hosts:
 #scheduler:
 #  # extraArgs are flags, without dashes. They take the place of Kubewright's own of the same name, but for those that other parts of the cluster rely on. The list controllers is added to Kubewright's own.
 #  extraArgs: {}
+#  # extraMounts are directories of the host that it sees, for sockets and for files that others keep up to date. Files that flags name need none.
+#  extraMounts: []
 
 ## timeSync is how clocks are kept together.
 #timeSync:
