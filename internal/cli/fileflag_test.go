@@ -28,9 +28,13 @@ func TestFileFlag(t *testing.T) {
 			}
 		}
 	}
-	if _, err := said("apply", "a.yaml", "-f", "b.yaml"); exitCode(err) != exitUsage ||
-		!strings.Contains(err.Error(), "a.yaml and --file b.yaml") {
-		t.Errorf("with two files: %v", err)
+	for line, want := range map[string]string{
+		"apply a.yaml -f b.yaml": "a.yaml and --file b.yaml", "import a.yaml -f b.yaml": "a.yaml: no such file",
+		"import source a.yaml -f b.yaml": "a.yaml and --file b.yaml",
+	} {
+		if _, err := said(strings.Fields(line)...); exitCode(err) != exitUsage || !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: %v", line, err)
+		}
 	}
 	if err := os.WriteFile("other.yaml", []byte("name: mine\n"), 0o600); err != nil {
 		t.Fatal(err)
