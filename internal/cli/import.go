@@ -33,7 +33,7 @@ configuration names few hosts: give them with --control-plane and --worker.
 An existing file is never overwritten. - is standard input or standard output.
 Exits with 1 if the file is written but does not pass "kubewright validate" yet.`,
 		Example: "  kubewright import cluster.yml\n  kubewright import inventory/prod/hosts.ini prod.yaml --name prod\n" +
-			"  kubewright import kubeadm.yaml --control-plane cp1=192.0.2.11 --worker 192.0.2.21\n" +
+			"  kubewright import kubeadm.yaml --control-plane 192.0.2.11 --worker 192.0.2.21\n" +
 			"  kubewright import k0sctl.yaml - --output json",
 		Args: cobra.RangeArgs(1, 2),
 		RunE: func(c *cobra.Command, args []string) error {
