@@ -250,7 +250,7 @@ type APIServer struct {
 	// date. Files that flags name need none.
 	ExtraMounts []Mount `json:"extraMounts,omitempty"`
 	// PodSecurity is which Pod Security Standard applies in namespaces whose labels name none.
-	PodSecurity PodSecurity `json:"podSecurity,omitzero"`
+	PodSecurity PodSecurity `json:"podSecurity,omitempty,omitzero"`
 	// EventRateLimit is how many events a second each API server takes from one namespace, after a burst of ten times
 	// as many; 200 by default. It keeps a flood of events from filling etcd.
 	EventRateLimit int `json:"eventRateLimit,omitempty"`
