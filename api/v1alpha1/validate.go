@@ -349,7 +349,7 @@ func (v *validation) expandField(field, value string, expand func(string) ([]str
 
 // expandAddressField writes out addresses.
 func (v *validation) expandAddressField(field, value string) []string {
-	const want = "an IP address, a range such as 10.0.0.[11-13], or a DNS name"
+	const want = "an IP address, a range such as 192.0.2.[11-13], or a DNS name"
 	if value == "" {
 		v.wrongOrMissing(field, "", want)
 		return nil

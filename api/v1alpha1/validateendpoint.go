@@ -155,9 +155,9 @@ func (v *validation) checkEndpointName(e Endpoint) {
 func (v *validation) checkEndpointAddress(c *Cluster) {
 	const field = "endpoint.address"
 	e := c.Endpoint
-	want := "an IP address or a DNS name with a dot, such as 10.0.0.10 or api.example.com"
+	want := "an IP address or a DNS name with a dot, such as 192.0.2.10 or api.example.com"
 	if e.Kind == KeepalivedEndpoint {
-		want = "an unused IP address, such as 10.0.0.10, in the network of the VRRP hosts"
+		want = "an unused IP address, such as 192.0.2.10, in the network of the VRRP hosts"
 	}
 	a, err := netip.ParseAddr(e.Address)
 	if e.Address == "" {

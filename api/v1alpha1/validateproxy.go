@@ -28,7 +28,7 @@ func (v *validation) checkProxy(p Proxy) {
 		host := strings.TrimPrefix(strings.TrimPrefix(entry, "*."), ".")
 		if _, err := netip.ParsePrefix(entry); err != nil && !isHostAndPort(host) {
 			v.wrongOrMissing(fmt.Sprintf("runtime.proxy.noProxy[%d]", i), withoutSecrets(entry),
-				"one domain, IP address or CIDR, such as example.com, 10.0.0.5:5000 or 10.0.0.0/8")
+				"one domain, IP address or CIDR, such as example.com, 192.0.2.5:5000 or 192.0.2.0/24")
 		}
 	}
 }

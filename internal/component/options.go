@@ -12,7 +12,6 @@ import (
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/resource/credential"
 	"github.com/kubewright/kubewright/internal/resource/files"
 	"github.com/kubewright/kubewright/internal/staticpod"
 )
@@ -105,17 +104,18 @@ func (o Options) runsOn(c *cluster.Cluster, h v1alpha1.Host) bool {
 }
 
 // ControlPlaneFiles are the user's files that are written in the step of a control plane, which reads them: one that
-// breaks it does not reach all hosts. Those that etcd or a unit reads have to be there earlier.
-func ControlPlaneFiles(c *cluster.Cluster, h v1alpha1.Host) []files.File {
+// breaks it does not reach all hosts. Those that etcd or a unit reads have to be there earlier, and a new control
+// plane gets all with its preparation, since others may read them, too.
+func (c Context) ControlPlaneFiles(h v1alpha1.Host) []files.File {
 	var list []files.File
 	var taken []string
-	for _, o := range AllOptions(c) {
-		if len(o.Args) == 0 || !o.runsOn(c, h) {
+	for _, o := range AllOptions(c.Cluster) {
+		if !Serves(c.Hosts[h.Name]) || !o.runsOn(c.Cluster, h) {
 			continue
 		}
-		paths, users := o.reads(c, h)
+		paths, users := o.reads(c.Cluster, h)
 		for _, f := range users {
-			if o.Program != "etcd" && !slices.Contains(taken, f.Path) && !IsDropIn(c, h, f.Path) {
+			if o.Program != "etcd" && !slices.Contains(taken, f.Path) && !IsDropIn(c.Cluster, h, f.Path) {
 				list = append(list, f)
 			}
 		}
@@ -124,9 +124,9 @@ func ControlPlaneFiles(c *cluster.Cluster, h v1alpha1.Host) []files.File {
 	return list
 }
 
-// clusterKeys are the certificates and keys that Kubewright makes. A flag may name one before it is there.
-var clusterKeys = regexp.MustCompile(`^` + credential.PKIDir + `/(ca|sa|apiserver(-kubelet-client|-etcd-client)?|` +
-	`front-proxy-(ca|client)|etcd/(ca|server|peer|healthcheck-client))\.(crt|key|pub)$`)
+// ownFiles are made by Kubewright, and a flag may name one before it is there.
+var ownFiles = regexp.MustCompile(`^/etc/kubernetes/(authentication\.yaml|pki/(ca|sa|front-proxy-(ca|client)|` +
+	`apiserver(-kubelet-client|-etcd-client)?|etcd/(ca|server|peer|healthcheck-client))\.(crt|key|pub))$`)
 
 // RequiredFiles are those that flags name and that the cluster file does not bring: a host has to have them.
 func RequiredFiles(c *cluster.Cluster, h v1alpha1.Host) []resource.Resource {
@@ -135,7 +135,7 @@ func RequiredFiles(c *cluster.Cluster, h v1alpha1.Host) []resource.Resource {
 	for _, o := range AllOptions(c) {
 		for _, f := range staticpod.Files(o.Args) {
 			_, brought := c.FileOn(h, f.Path)
-			if brought || seen[f.Path] || !o.runsOn(c, h) || !path.IsAbs(f.Path) || clusterKeys.MatchString(f.Path) {
+			if brought || seen[f.Path] || !o.runsOn(c, h) || !path.IsAbs(f.Path) || ownFiles.MatchString(f.Path) {
 				continue
 			}
 			seen[f.Path] = true

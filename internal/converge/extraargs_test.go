@@ -80,7 +80,10 @@ func TestFilesOfFlagsAreWrittenOnce(t *testing.T) {
 	const ours = "/etc/kubernetes/audit-policy.yaml"
 	w := wishOf(t, planesFile+"etcd: {extraArgs: {client-crl-file: /crl}}\n"+
 		"apiServer: {extraArgs: {token-auth-file: /tokens, tracing-config-file: "+ours+"}}\n",
-		func(string, *facts.Host) {})
+		func(_ string, f *facts.Host) {
+			f.Kubernetes = facts.Kubernetes{Formed: true,
+				Manifests: map[string]string{"kube-apiserver.yaml": "registry.k8s.io/kube-apiserver:v1.37.1"}}
+		})
 	for _, path := range []string{"/crl", "/tokens", ours} {
 		w.Cluster.Files = append(w.Cluster.Files, cluster.File{Content: []byte("/crl"),
 			File: v1alpha1.File{Path: path, Mode: "0644", Owner: "root:root"}})

@@ -32,6 +32,7 @@ current-context: a
 const schedulerProfiles = `apiVersion: kubescheduler.config.k8s.io/v1
 kind: KubeSchedulerConfiguration
 clientConnection: {kubeconfig: /etc/kubernetes/scheduler.conf}
+enableProfiling: false
 profiles: [{schedulerName: default-scheduler}, {schedulerName: mine}]
 `
 

@@ -150,7 +150,7 @@ func controlPlane(in component.Context, h v1alpha1.Host, f facts.Host, images ma
 	s := plan.Step{StepID: plan.StepID{Host: h.Name, Name: Step}, Group: cluster.GroupOf(h)}
 	s.Resources = append(certificates(in, h), kubeconfigs(in, h)...)
 	settings := slices.Concat(auditFiles(c), authenticationFiles(c), admissionFiles(c))
-	for _, file := range append(component.ControlPlaneFiles(c, h), settings...) {
+	for _, file := range append(in.ControlPlaneFiles(h), settings...) {
 		s.Resources = append(s.Resources, file)
 	}
 	if !c.Audit.Disabled {

@@ -62,6 +62,7 @@ func TestFilesOfFlags(t *testing.T) {
 			"/etc/hook/ca.pem /etc/hook/conf /etc/k/authz", ""},
 		{"seen anyway", "{extraArgs: {token-auth-file: /etc/kubernetes/pki/t}}", nil, "", "/etc/kubernetes/pki/t"},
 		{"made by the run", "{extraArgs: {peer-ca-file: /etc/kubernetes/pki/ca.crt}}", nil, "", ""},
+		{"written by the run", "{extraArgs: {authentication-config: " + authenticationFile + "}}", nil, "", ""},
 		{"in a directory", "{extraArgs: {token-auth-file: /srv/t, tracing-config-file: /srvx}, extraMounts: " +
 			"[{path: /srv}, {path: /srv}, {path: /srv/run, writable: true}]}", nil,
 			"/srv /srv/run* /srvx", "/srv/t /srvx"},
@@ -81,9 +82,8 @@ func TestFilesOfFlags(t *testing.T) {
 			if got := strings.Join(required, " "); got != c.required {
 				t.Errorf("the host has to have %q; want %q", got, c.required)
 			}
-			worker := model.Hosts[1]
-			if len(component.RequiredFiles(model, worker))+len(component.ControlPlaneFiles(model, worker)) > 0 {
-				t.Error("a worker has to do with it")
+			if got := component.RequiredFiles(model, model.Hosts[1]); len(got) > 0 {
+				t.Errorf("a worker has to have %v", got)
 			}
 		})
 	}
@@ -101,7 +101,8 @@ func TestAChangedFileRestartsItsReader(t *testing.T) {
 			t.Errorf("%s restarts: %t; want %t", program, got, want)
 		}
 	}
-	s, _ := steps(t, with("a"), facts.Host{})
+	s, _ := steps(t, with("a"),
+		facts.Host{Kubernetes: facts.Kubernetes{Manifests: map[string]string{apiServer + ".yaml": "image"}}})
 	var written []string
 	for _, r := range s[0].Resources {
 		if f, is := r.(files.File); is && (f.Owner != "" || strings.HasSuffix(f.Path, "/kube-scheduler.yaml")) {

@@ -52,7 +52,7 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 		} {
 			s.Resources = append(s.Resources, part...)
 		}
-		usersFiles, wrong := usersFiles(in.Cluster, h, s.Resources)
+		usersFiles, wrong := usersFiles(in, h, s.Resources)
 		s.Resources = append(s.Resources, usersFiles...)
 		problems = append(problems, wrong...)
 		s.Requires, s.Provides = in.First(h.Name), []plan.Goal{component.Prepared(h.Name)}
@@ -136,12 +136,12 @@ func header(field string) string {
 }
 
 // usersFiles are the user's, for hosts with some roles. What Kubewright itself puts somewhere cannot be the user's.
-func usersFiles(c *cluster.Cluster, h v1alpha1.Host, ours []resource.Resource) ([]resource.Resource, []plan.Finding) {
-	taken := map[string]bool{}
+func usersFiles(in component.Context, h v1alpha1.Host, ours []resource.Resource) ([]resource.Resource, []plan.Finding) {
+	c, taken := in.Cluster, map[string]bool{}
 	for _, r := range ours {
 		taken[placeOf(r)] = true
 	}
-	list, later := component.RequiredFiles(c, h), component.ControlPlaneFiles(c, h)
+	list, later := component.RequiredFiles(c, h), in.ControlPlaneFiles(h)
 	var wrong []plan.Finding
 	for _, f := range c.Files {
 		file, wanted := component.UsersFile(f, h)

@@ -95,6 +95,7 @@ func priority(c *cluster.Cluster, h v1alpha1.Host) int {
 //     each move breaks connections.
 //   - Adverts go to the other hosts by their addresses, since many networks carry no multicast, and are taken from
 //     these alone. No password stands in them, which anybody on the network could read (RFC 5798 has none, either).
+//     A single host has no peers: it uses multicast, and yields to any router there with the same router ID.
 //   - They come every 300 ms, not 2 s: another host takes over after 0.9 to 1.2 s.
 //   - It runs the script, and itself, as a user that may do nothing else.
 func keepalivedConfig(c *cluster.Cluster, h v1alpha1.Host, f facts.Host, p program) string {
