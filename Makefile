@@ -40,7 +40,7 @@ e2e-kills = TestUnlucky TestDisturbed
 e2e-members = TestMembersComeAndGo
 e2e-memberskilled = TestMembersKilled
 e2e-endpoint = TestEndpoint
-e2e-topologies = TestStandalone TestEtcdClusters TestExternal TestRouted
+e2e-topologies = TestSecondReference TestEtcdClusters TestExternal TestFourthReference
 e2e-docker = TestDocker TestExternalDocker
 e2e-calico = TestCalico TestCalicoIsKept TestCalicoManifest
 e2e-runtimechange = TestRuntimeChange
@@ -55,7 +55,7 @@ e2e-renewal = TestRenewal
 e2e-hours = TestFourHours
 e2e-trouble = TestRenamedHost TestNodesChangedByHand TestFullEtcd TestEtcdElection TestEtcdWithUsers TestPodNetwork
 e2e-hosts = TestPastIsTold TestHostsWithAPast TestRuntime
-e2e-settings = TestBadSettings TestReservations
+e2e-settings = TestBadSettings TestFifthReference
 e2e-upgrades = TestUpgrade TestUpgradeKilled TestBrokenBundle
 e2e-rotation = TestRotation
 e2e-rotationkilled = TestRotationKilled
@@ -118,7 +118,7 @@ group-fuzz:
 
 group-upstream: E2E_FLAGS += -v
 
-group-calico group-networks group-upstream: group-%:
+group-calico group-networks group-topologies group-upstream: group-%:
 	bin/kubewright bundle build --with calico
 	$(GO) test -count=1 -tags=programs ./internal/component/network -run TestBundledRelease
 	$(call e2e,$(e2e-$*))

@@ -3,7 +3,6 @@ package e2e
 import (
 	"encoding/pem"
 	"net/http/httptest"
-	"os"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -93,10 +92,6 @@ func TestFirstReference(t *testing.T) {
 // largeExample is the example for the machines. It writes the files that this names, and has m1 serve its registry.
 func (o operator) largeExample(t *testing.T) string {
 	t.Helper()
-	example, err := os.ReadFile("../../docs/examples/large.yaml")
-	if err != nil {
-		t.Fatal(err)
-	}
 	o.machines(t, "kill", "m4") // a first boot runs units that no other does
 	o.machines(t, "start", "m4")
 	o.servesRegistry(t)
@@ -109,16 +104,11 @@ func (o operator) largeExample(t *testing.T) string {
 		o.on(t, m, "echo "+o.address(t, "m1")+
 			" registry.example.com far.test docker.io registry-1.docker.io registry.k8s.io kubewright.dev >>/etc/hosts")
 	}
-	file := strings.NewReplacer(
+	return o.example(t, "large.yaml",
 		"cp[1-3]", "m1", "192.0.2.[11-13]", o.address(t, "m1"),
 		"etcd[1-3]", "m2", "192.0.2.[21-23]", o.address(t, "m2"),
 		"events[1-3]", "m3", "192.0.2.[31-33]", o.address(t, "m3"),
-		"worker[1-200]", "m4", "192.0.2.[51-250]", o.address(t, "m4"),
-		"~/.ssh", filepath.Dir(o.SSHConfig())).Replace(string(example))
-	if strings.Contains(file, "192.0.2.") {
-		t.Fatalf("the example has hosts that no machine stands for:\n%s", file)
-	}
-	return file
+		"worker[1-200]", "m4", "192.0.2.[51-250]", o.address(t, "m4"))
 }
 
 // crioPods leaves two Pods: web on m4, pulled by a short name from the mirror, and team on m1, by its own secret.

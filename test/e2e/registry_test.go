@@ -195,10 +195,9 @@ func TestThirdReference(t *testing.T) {
 	o := registryMachines(t, "registry", "3")
 	defer o.registryLogs(t)
 	vip, before := o.virtualIP(t), o.snapshot(t, "m2")
-	o.write(t, filepath.Join(o.dir, "cluster.yaml"), strings.NewReplacer("cp1", "m1", "lb1", "m2", "lb2", "m3",
+	o.write(t, filepath.Join(o.dir, "cluster.yaml"), o.example(t, "docker.yaml", "cp1", "m1", "lb1", "m2", "lb2", "m3",
 		"192.0.2.11", o.address(t, "m1"), "192.0.2.21", o.address(t, "m2"), "192.0.2.22", o.address(t, "m3"),
-		"192.0.2.100", vip, "~/.ssh", filepath.Dir(o.SSHConfig()),
-	).Replace(must(t, "cat", "../../docs/examples/docker.yaml")))
+		"192.0.2.100", vip))
 	if plan := o.must(t, "plan"); strings.Contains(plan, registryPassword) || strings.Contains(plan, `"hash"`) {
 		t.Errorf("the plan shows a secret:\n%s", plan)
 	}

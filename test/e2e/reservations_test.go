@@ -1,23 +1,23 @@
 package e2e
 
 import (
+	"fmt"
 	"path/filepath"
 	"strings"
 	"testing"
 )
 
-// TestReservations enforces reservations in a running cluster, and lifts them again. No container is restarted for it.
-func TestReservations(t *testing.T) {
+// TestFifthReference builds the cluster of docs/examples/reserved.yaml, with one control plane and one worker. Then it
+// enforces the reservations, and lifts them again. No container is restarted for it.
+func TestFifthReference(t *testing.T) {
 	f := newFixture(t, "reserved")
-	f.machines(t, "up", "--count", "1")
+	f.machines(t, "up", "--count", "2")
 	o := newOperator(t, f, "")
 	apply := func(enforced string) {
-		o.write(t, filepath.Join(o.dir, "cluster.yaml"), strings.Replace(o.file(t, `
-addons: {metricsServer: {disabled: true}}
-kubelet:
-  kubeReserved: {cpu: 250m, memory: 2Gi}
-  systemReserved: {cpu: 250m, memory: 1Gi}
-  enforceNodeAllocatable: [`+enforced+"]\n"), "[control-plane]", "[control-plane, worker]", 1))
+		o.write(t, filepath.Join(o.dir, "cluster.yaml"), o.example(t, "reserved.yaml",
+			"cp[1-3]", "m1", "192.0.2.[11-13]", o.address(t, "m1"),
+			"worker[1-5]", "m2", "192.0.2.[21-25]", o.address(t, "m2"),
+			`cpu: "1"`, "cpu: 250m", "[pods]", "["+enforced+"]"))
 		o.must(t, "apply", "--yes")
 	}
 	// The slices of kubelet and runtime, and those with a memory limit, in GiB, by either version of cgroups.
@@ -33,6 +33,11 @@ done; true`
 	}
 	const both = "runtime.slice runtime.slice runtime=2 system=1"
 	apply("pods")
+	o.allocatable(t, "m2", 500, 3<<10+500)
+	mentions(t, o.on(t, "m2", "kubectl --kubeconfig=/etc/kubernetes/kubelet.conf --server=https://127.0.0.1:6443 "+
+		"--tls-server-name=k8s.example.com get --raw /readyz"), "ok") // by the worker's own load balancer
+	o.must(t, "backup", "now")
+	mentions(t, o.on(t, "m1", "ls /srv/snapshots"), "-m1.backup")
 	before := o.containers(t, "m1")
 	apply("pods, kube-reserved, system-reserved")
 	has("with both enforced", both)
@@ -49,4 +54,18 @@ done; true`
 	apply("pods")
 	has("with neither", "system.slice runtime.slice") // its shims keep containerd there until a boot
 	o.nothing(t, "with neither")
+}
+
+// allocatable holds that Pods of a node get all of it but so many thousandths of a CPU, and MiB of memory.
+func (o operator) allocatable(t *testing.T, node string, milliCPU, memory int) {
+	t.Helper()
+	got := o.kube(t, "get node "+node+" -o jsonpath='{.status.capacity.cpu} {.status.allocatable.cpu} "+
+		"{.status.capacity.memory} {.status.allocatable.memory}'")
+	var cpu, milli, capacity, allocatable int
+	if _, err := fmt.Sscanf(got, "%d %dm %dKi %dKi", &cpu, &milli, &capacity, &allocatable); err != nil {
+		t.Fatalf("%s has %q: %v", node, got, err)
+	}
+	if cpu*1000-milli != milliCPU || capacity-allocatable != memory<<10 {
+		t.Errorf("%s has %q", node, got)
+	}
 }

@@ -20,18 +20,18 @@ import (
 	"github.com/kubewright/kubewright/internal/event"
 )
 
-// TestStandalone builds a cluster as in guide B: three control planes that have no Node objects, other ports and ranges
-// than the usual, two workers. What API servers reach there works: "kubectl top", and a webhook.
-func TestStandalone(t *testing.T) {
+// TestSecondReference builds the cluster of docs/examples/standalone.yaml, without IPIP and IPVS, which machines lack.
+// What API servers reach from hosts without Node objects works: "kubectl top", and a webhook.
+func TestSecondReference(t *testing.T) {
 	f := newFixture(t, "standalone")
 	f.machines(t, "up", "--count", "5")
 	o := newOperator(t, f, "")
-	file := o.fileOf(t, "m1 m2 m3", "m4 m5") + `apiServer: {port: 7443}
-etcd: {clientPort: 4001}
-network: {podRanges: [172.18.0.0/16], serviceRanges: [192.168.0.0/16]}
-`
-	o.write(t, filepath.Join(o.dir, "cluster.yaml"), file+"controlPlane: {standalone: true}\n")
-	o.must(t, "apply", "--yes")
+	file := o.example(t, "standalone.yaml",
+		"cp[1-3]", "m[1-3]", "192.0.2.[11-13]", o.addresses(t, "m1", "m3"),
+		"worker[1-2]", "m[4-5]", "192.0.2.[21-22]", o.addresses(t, "m4", "m5"), "192.0.2.100", o.virtualIP(t),
+		"ipip-cross-subnet", "vxlan-cross-subnet", "mode: ipvs", "mode: nftables")
+	o.write(t, filepath.Join(o.dir, "cluster.yaml"), file)
+	o.staged(t)
 	o.planEmpty(t)
 	if got := o.must(t, "apply", "--yes"); !strings.Contains(got, "nothing to do") {
 		t.Errorf("a second apply says:\n%s", got)
@@ -44,18 +44,26 @@ network: {podRanges: [172.18.0.0/16], serviceRanges: [192.168.0.0/16]}
 	}
 	o.eventually(t, "kubectl top to know all nodes", kubectl+"top nodes --no-headers | wc -l", "2")
 	o.connected(t, "m4", "m5")
+	mentions(t, o.kube(t, "get ippools -o yaml"), "cidr: 172.18.0.0/16", "vxlanMode: CrossSubnet")
+	mentions(t, o.kube(t, "get service kubernetes"), " 192.168.0.1 ")
+	mentions(t, o.on(t, "m1", "grep etcd-servers /etc/kubernetes/manifests/kube-apiserver.yaml"), ":4001")
+	mentions(t, o.on(t, "m4", "cat /var/lib/kubelet/config.yaml"), "pki/kubelet-ca.crt", "serializeImagePulls: false")
+	mentions(t, o.on(t, "m4", "cat /proc/$(pgrep -o testserver)/root/etc/resolv.conf"), "nameserver "+cacheAddress)
 	o.hooked(t, "m4")
 	if got := o.must(t, "logs", "m1", "kube-apiserver"); got == "" {
 		t.Error("there are no logs of the API server of m1")
 	}
-	// Standalone kubelets come back standalone.
-	f.machines(t, "kill", "m1")
-	f.machines(t, "start", "m1")
-	o.eventuallyOn(t, "m1", "the API server of m1", kubectl+"--server=https://"+o.address(t, "m1")+
+	// The virtual IP moves, and standalone kubelets come back standalone.
+	holder := o.holder(t, "m1", "m2", "m3")
+	f.machines(t, "kill", holder)
+	o.eventuallyOn(t, "m4", "the API at the virtual IP", "kubectl --kubeconfig=/etc/kubernetes/kubelet.conf "+
+		"--request-timeout=5s --server=https://"+o.virtualIP(t)+":7443 get --raw /readyz", "ok")
+	f.machines(t, "start", holder)
+	o.eventuallyOn(t, holder, "the API server of "+holder, kubectl+"--server=https://"+o.address(t, holder)+
 		":7443 get --raw /readyz", "ok")
 	o.planEmpty(t)
 	// It can be undone: control planes become nodes.
-	o.write(t, filepath.Join(o.dir, "cluster.yaml"), file)
+	o.write(t, filepath.Join(o.dir, "cluster.yaml"), strings.Replace(file, "controlPlane: {standalone: true}\n", "", 1))
 	o.must(t, "apply", "--yes")
 	o.planEmpty(t)
 	if got := o.kube(t, "get nodes -o jsonpath='{.items[*].metadata.name}'"); got != "m1 m2 m3 m4 m5" {
@@ -221,15 +229,15 @@ func TestEtcdClusters(t *testing.T) {
 	}
 }
 
-// TestRouted builds a cluster as in guide D: no overlay; a router, here a fourth machine, has the routes to the ranges
-// of each node.
-func TestRouted(t *testing.T) {
+// TestFourthReference builds the cluster of docs/examples/routed.yaml, with one control plane and two workers. A fourth
+// machine is the router.
+func TestFourthReference(t *testing.T) {
 	f := newFixture(t, "routed")
 	f.machines(t, "up", "--count", "4")
 	o := newOperator(t, f, "")
-	o.write(t, filepath.Join(o.dir, "cluster.yaml"), o.fileOf(t, "m1", "m2 m3")+
-		"network: {plugin: routed}\nkubelet: {kubeReserved: {cpu: 100m, memory: 200Mi}, systemReserved: {cpu: 100m, "+
-		"memory: 100Mi}, evictionHard: {memory.available: 100Mi}}\n")
+	file := o.example(t, "routed.yaml", "cp[1-3]", "m1", "192.0.2.[11-13]", o.address(t, "m1"),
+		"worker[01-20]", "m[2-3]", "192.0.2.[21-40]", o.addresses(t, "m2", "m3"))
+	o.write(t, filepath.Join(o.dir, "cluster.yaml"), file)
 	router := o.address(t, "m4")
 	for _, m := range []string{"m1", "m2", "m3"} {
 		o.on(t, m, "ip route add 10.244.0.0/16 via "+router+
@@ -264,26 +272,15 @@ func TestRouted(t *testing.T) {
 		t.Errorf("a Pod does not reach another: %s", got)
 	}
 	if got := o.on(t, "m2", "ip -brief link; ip route"); strings.Contains(got, "flannel") ||
-		strings.Contains(got, "10.244.0.0/24 via") {
+		strings.Contains(got, "/26 via") {
 		t.Errorf("there is an overlay, or routes of ours:\n%s", got)
 	}
-	file := filepath.Join(o.dir, "cluster.yaml")
-	o.write(t, file, strings.Replace(must(t, "cat", file), "routed}", "routed, masquerade: true}", 1))
+	mentions(t, o.on(t, "m4", "ip route"), "10.244.0.0/26 via", "10.244.0.64/26 via", "10.244.0.128/26 via")
+	o.write(t, filepath.Join(o.dir, "cluster.yaml"), strings.Replace(file, "masquerade: false", "masquerade: true", 1))
 	o.must(t, "apply", "--yes")
 	o.on(t, "m2", "systemctl start nftables") // its configuration flushes all rules
 	mentions(t, o.run(t, "status").stdout, "somebody flushed its rules")
 	o.succeedsSoon(t, "m2", "pgrep --older 31 kube-proxy")
 	o.must(t, "apply", "--yes")
 	mentions(t, o.on(t, "m2", "nft list tables"), "kubewright_pods")
-	// What is reserved is not given to Pods: of 4 GiB, 200 and 100 MiB, and 100 MiB before the node is full.
-	got := o.kube(t,
-		"get node m2 -o jsonpath='{.status.capacity.cpu} {.status.allocatable.cpu} {.status.capacity.memory} "+
-			"{.status.allocatable.memory}'")
-	var cpu, milli, capacity, allocatable int
-	if _, err := fmt.Sscanf(got, "%d %dm %dKi %dKi", &cpu, &milli, &capacity, &allocatable); err != nil {
-		t.Fatalf("m2 has %q: %v", got, err)
-	}
-	if cpu*1000-milli != 200 || capacity-allocatable != 400<<10 {
-		t.Errorf("m2 has %q", got)
-	}
 }

@@ -1,0 +1,14 @@
+# No overlay: your routers have a route to each node's Pod CIDR. "kubewright network routes" prints the routes.
+apiVersion: kubewright.dev/v1alpha1
+kind: Cluster
+name: routed
+ssh: {user: root, key: ~/.ssh/id_ed25519}
+hosts:
+- {name: "cp[1-3]", address: "192.0.2.[11-13]", roles: [control-plane]}
+- {name: "worker[01-20]", address: "192.0.2.[21-40]", roles: [worker]}
+network:
+  plugin: routed
+  podRanges: [10.244.0.0/16]
+  nodeMask: 26         # 64 addresses a node, for up to 1,024 nodes
+  masquerade: false    # your edge router does it
+kubelet: {maxPods: 30}

@@ -1,0 +1,26 @@
+# Control planes without Node objects behind a virtual IP, with Calico, a DNS cache, and ports and CIDRs of your choice.
+# Its bundle: kubewright bundle build --with calico
+apiVersion: kubewright.dev/v1alpha1
+kind: Cluster
+name: standalone
+ssh: {user: root, key: ~/.ssh/id_ed25519}
+hosts:
+- {name: "cp[1-3]", address: "192.0.2.[11-13]", roles: [control-plane]}
+- {name: "worker[1-2]", address: "192.0.2.[21-22]", roles: [worker]}
+controlPlane: {standalone: true}
+endpoint: {kind: keepalived, address: 192.0.2.100}
+apiServer: {port: 7443}
+etcd: {clientPort: 4001}
+certificates:
+  authorities:
+    kubelet: {generation: 1}    # a separate CA for what API servers show to kubelets
+network:
+  podRanges: [172.18.0.0/16]
+  serviceRanges: [192.168.0.0/16]
+  plugin: calico
+  calico: {encapsulation: ipip-cross-subnet}
+kubeProxy: {mode: ipvs}
+kubelet:
+  config: {serializeImagePulls: false, imageGCHighThresholdPercent: 80, imageGCLowThresholdPercent: 70}
+addons:
+  nodeLocalDNS: {enabled: true}
