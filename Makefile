@@ -1,6 +1,7 @@
 # Targets install what they need (Debian packages by apt-get, Go modules) and say what they do. `make help` lists them.
 
 GO ?= go
+PREFIX ?= /usr/local
 E2E_FLAGS ?=
 E2E_TIMEOUT ?= 60m
 
@@ -75,6 +76,10 @@ help: ## list the targets
 .PHONY: build
 build: ## build bin/kubewright
 	CGO_ENABLED=0 $(GO) build -trimpath -ldflags="-s -w" -o bin/kubewright ./cmd/kubewright
+
+.PHONY: install
+install: ## copy bin/kubewright, which "make build" made, to PREFIX/bin
+	install -D -m 755 bin/kubewright $(DESTDIR)$(PREFIX)/bin/kubewright
 
 .PHONY: bundles
 bundles: bundle-packages build ## build the bundle of node software that tests use: minutes the first time, nothing when nothing has changed
