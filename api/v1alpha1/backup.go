@@ -14,12 +14,12 @@ import (
 // Backup is how the state of a cluster is saved, and its keys. Control planes do that by themselves. Of an external
 // etcd there are no backups: it is saved where it runs.
 type Backup struct {
-	// Disabled says that no backups are taken; false by default.
+	// Disabled stops taking backups, and deletes none; false by default.
 	Disabled bool `json:"disabled,omitempty"`
 	// Schedule is when a backup is taken, as cron has it, by the time zone of hosts: "30 */6 * * *"; "0 * * * *", every
 	// hour, by default.
 	Schedule string `json:"schedule,omitempty"`
-	// Retention is how many are kept.
+	// Retention keeps the newest backup of each of the last hours, days and weeks that have any.
 	Retention Retention `json:"retention,omitempty"`
 	// Directory of control planes for their backups, and for nothing else; /var/lib/kubewright/backups by default.
 	// Resetting a control plane deletes this directory; another directory is kept.
@@ -27,17 +27,17 @@ type Backup struct {
 	// Recipients are public keys of age, such as age1…, whose owners can open backups. Without one, no backup can be
 	// opened once all control planes are lost.
 	Recipients []string `json:"recipients,omitempty"`
-	// S3 are stores that get copies.
+	// S3 are buckets that get copies, so that backups outlive the control planes.
 	S3 []S3Store `json:"s3,omitempty"`
 }
 
 // Retention is how many backups are kept: the newest one of each of the last hours, days and weeks that have any.
 type Retention struct {
-	// Hourly is of how many hours; 48 by default, if none of the three is given.
+	// Hourly is how many hourly backups are kept; 48 by default, if none of the three is given.
 	Hourly int `json:"hourly,omitempty"`
-	// Daily is of how many days.
+	// Daily is how many daily backups are kept.
 	Daily int `json:"daily,omitempty"`
-	// Weekly is of how many weeks.
+	// Weekly is how many weekly backups are kept.
 	Weekly int `json:"weekly,omitempty"`
 }
 
@@ -49,7 +49,7 @@ type S3Store struct {
 	Endpoint string `json:"endpoint,omitempty"`
 	// Region of the bucket; us-east-1 by default, which stores accept that have none.
 	Region string `json:"region,omitempty"`
-	// Bucket that is there already.
+	// Bucket to write to. Create it first.
 	Bucket string `json:"bucket"`
 	// Prefix begins the names of what is kept, like a directory; the name of the cluster by default.
 	Prefix string `json:"prefix,omitempty"`

@@ -11,62 +11,68 @@ const SignerPort = 10270
 
 // Cluster is a cluster file.
 type Cluster struct {
-	// APIVersion is kubewright.dev/v1alpha1.
+	// APIVersion is the format of this file: always kubewright.dev/v1alpha1.
 	APIVersion string `json:"apiVersion"`
-	// Kind is Cluster.
+	// Kind is always Cluster.
 	Kind string `json:"kind"`
 	// Name of the cluster: a DNS label. It names the cluster in kubeconfigs, certificates and questions.
 	Name string `json:"name"`
-	// SSH is how all hosts are reached, unless a host says otherwise.
+	// SSH sets user, port, key and bastion for all hosts. Leave it out if ~/.ssh/config has them.
 	SSH SSH `json:"ssh,omitempty"`
-	// Hosts are the machines of the cluster.
+	// Hosts are the machines and their roles. Three control planes survive the loss of one. A host that is taken out of
+	// this list is drained and reset.
 	Hosts []Host `json:"hosts"`
-	// HostPreparation is what is made true of every host before anything runs on it.
+	// HostPreparation sets firewall, swap, SELinux, packages and kernel settings of every host. Use it for what your
+	// workloads or storage need.
 	HostPreparation HostPreparation `json:"hostPreparation,omitempty"`
-	// TimeSync is how clocks are kept together.
+	// TimeSync runs chrony on hosts. Set it unless something else keeps their clocks within two seconds.
 	TimeSync TimeSync `json:"timeSync,omitempty"`
-	// Runtime is the container runtime.
+	// Runtime chooses the container runtime, its directory, and an HTTP proxy for image pulls.
 	Runtime Runtime `json:"runtime,omitempty"`
-	// Registries are the image registries that need something said about them.
+	// Registries are mirrors, CAs and logins for image pulls. A public registry needs no entry.
 	Registries []Registry `json:"registries,omitempty"`
 	// Registry is the cluster's own image registry, on hosts with that role.
 	Registry OwnRegistry `json:"registry,omitempty,omitzero"`
-	// Files are user-supplied files to install on hosts.
+	// Files are copied to hosts: systemd drop-ins, or files that flags in extraArgs name.
 	Files []File `json:"files,omitempty"`
-	// KubernetesVersion is the version of the cluster, such as v1.37.1; that of the newest bundle in the store by
-	// default. What is in use is better said here: otherwise a new bundle is an upgrade request.
+	// KubernetesVersion is the version of the cluster, such as v1.37.3; that of the newest bundle in the store by
+	// default. Change it to upgrade. Without it, plan refuses to go on once the newest bundle is of another version.
 	KubernetesVersion string `json:"kubernetesVersion,omitempty"`
-	// Endpoint is where the API is found.
+	// Endpoint is how workers and users reach the API. Set it if users need one address that survives the loss of a
+	// control plane.
 	Endpoint Endpoint `json:"endpoint,omitempty"`
-	// Network is the network of Pods and Services.
+	// Network chooses the network plugin, and the Pod and Service CIDRs. Check before the first apply that the CIDRs
+	// overlap none of your networks: they cannot be changed later.
 	Network Network `json:"network,omitempty"`
-	// Etcd are the options of etcd.
+	// Etcd sets etcd's directory, quota and ports, a second etcd for events, or an external etcd.
 	Etcd EtcdOptions `json:"etcd,omitempty"`
-	// ControlPlane are the options of hosts with that role.
+	// ControlPlane decides whether control plane hosts are nodes. Choose before the first apply.
 	ControlPlane ControlPlaneOptions `json:"controlPlane,omitempty"`
-	// APIServer are the options of API servers.
+	// APIServer sets the port of the API, more names for its certificates, and flags of kube-apiserver.
 	APIServer APIServer `json:"apiServer,omitempty"`
-	// ControllerManager are the options of controller managers.
+	// ControllerManager sets flags of kube-controller-manager, such as node-monitor-grace-period.
 	ControllerManager Program `json:"controllerManager,omitempty"`
-	// Scheduler are the options of schedulers.
+	// Scheduler sets flags of kube-scheduler.
 	Scheduler Program `json:"scheduler,omitempty"`
-	// KubeProxy are the options of kube-proxy; false is short for {disabled: true}.
+	// KubeProxy chooses how Services are implemented. Turn it off if your network plugin replaces it; false is short
+	// for {disabled: true}.
 	KubeProxy KubeProxy `json:"kubeProxy,omitempty"`
-	// Kubelet are the options of kubelets.
+	// Kubelet sets Pods per node, reserved resources, eviction and other kubelet settings, for all hosts.
 	Kubelet Kubelet `json:"kubelet,omitempty"`
-	// Certificates are how keys and certificates are made.
+	// Certificates sets key algorithm and lifetimes, and your own CAs. Its generations drive rotations.
 	Certificates Certificates `json:"certificates,omitempty"`
-	// Encryption is what etcd holds encrypted.
+	// Encryption is encryption at rest in etcd. Secrets are encrypted unless you say otherwise.
 	Encryption Encryption `json:"encryption,omitempty"`
-	// Audit is the audit log of API servers.
+	// Audit sets policy and retention of the audit log, which is on unless you disable it.
 	Audit Audit `json:"audit,omitempty"`
 	// Monitoring lets Prometheus read etcd, kube-proxy, the scheduler and the controller manager; off by default.
 	Monitoring Monitoring `json:"monitoring,omitempty"`
-	// Backup is how the cluster's state and keys are saved.
+	// Backup sets schedule, retention and S3 copies of the backups of etcd and the keys. Set recipients and s3 to
+	// survive the loss of all control planes.
 	Backup Backup `json:"backup,omitempty"`
-	// Upgrade is how the cluster is upgraded to another minor version of Kubernetes.
+	// Upgrade lets a minor upgrade pause while it can still be undone.
 	Upgrade Upgrade `json:"upgrade,omitempty"`
-	// Addons are what runs in every cluster.
+	// Addons are the components installed into the cluster: CoreDNS, metrics-server, and a DNS cache on request.
 	Addons Addons `json:"addons,omitempty"`
 	// CloudProvider is external for clusters with an external cloud controller manager; none by default.
 	CloudProvider string `json:"cloudProvider,omitempty"`
@@ -105,7 +111,7 @@ type Host struct {
 	// Name of the host: a DNS name in lower case, which becomes its host name and its node's name. A range such as
 	// worker[001-200] stands for as many hosts; its addresses must be ranges of as many, too.
 	Name string `json:"name"`
-	// Address that Kubewright reaches it by: an IP address, a range such as 10.0.0.[11-13], or a DNS name.
+	// Address that Kubewright reaches it by: an IP address, a range such as 192.0.2.[11-13], or a DNS name.
 	Address string `json:"address"`
 	// InternalAddresses are the IP addresses that other hosts reach it by, one for each address family; its address by
 	// default, if that is an IP address, and otherwise found out on the host. The first is its node's. Ranges as in
@@ -115,11 +121,11 @@ type Host struct {
 	// that a cloud controller manager gives its node. A request for any other is not approved, nor one for the name
 	// or an internal address of another host, nor a worker's for a name of the API. Ranges as in address.
 	KubeletSANs []string `json:"kubeletSANs,omitempty"`
-	// SSH overrides how it is reached.
+	// SSH overrides the cluster's ssh for this host.
 	SSH SSH `json:"ssh,omitempty"`
 	// Roles of the host, at least one. A control plane carries a member of etcd unless some host has the role etcd.
 	Roles []Role `json:"roles"`
-	// Labels of its node.
+	// Labels of its node, for node selectors and affinity.
 	Labels map[string]string `json:"labels,omitempty"`
 	// Taints of its node. Control planes that are not workers have node-role.kubernetes.io/control-plane:NoSchedule,
 	// too.
@@ -149,11 +155,12 @@ const (
 
 // Taint keeps Pods off a node that don't tolerate it.
 type Taint struct {
-	// Key of the taint.
+	// Key that tolerations of Pods have to match.
 	Key string `json:"key"`
 	// Value of the taint; may be empty.
 	Value string `json:"value,omitempty"`
-	// Effect is NoSchedule, PreferNoSchedule or NoExecute.
+	// Effect on Pods that do not tolerate it: NoSchedule keeps new ones away, PreferNoSchedule only tries to, and
+	// NoExecute also evicts running ones.
 	Effect TaintEffect `json:"effect"`
 }
 
@@ -180,11 +187,12 @@ type Runtime struct {
 	// mounted; by default /var/lib/containerd, /var/lib/crio or /var/lib/docker. Only containerd's can
 	// be changed later: each host stops its Pods while its images are copied there.
 	Root string `json:"root,omitempty"`
-	// MaxConcurrentDownloads of layers of one image; 3 by default.
+	// MaxConcurrentDownloads of layers of one image; 3 by default. Raise it for a fast link to a distant registry.
+	// CRI-O ignores it.
 	MaxConcurrentDownloads int `json:"maxConcurrentDownloads,omitempty"`
 	// Proxy is an HTTP proxy that images are pulled through. Pods and kubelets do not use it.
 	Proxy Proxy `json:"proxy,omitempty"`
-	// Docker holds for hosts whose runtime is docker.
+	// Docker chooses between the bundle's Docker and the host's own, where the runtime is docker.
 	Docker DockerRuntime `json:"docker,omitempty,omitzero"`
 }
 
@@ -208,7 +216,7 @@ type Registry struct {
 	Mirrors []string `json:"mirrors,omitempty"`
 	// CA is a file of certificates, relative to the cluster file, that are trusted for it and its mirrors.
 	CA string `json:"ca,omitempty"`
-	// Insecure says that its certificate is not verified; false by default.
+	// Insecure skips the verification of its certificate; false by default. Prefer ca.
 	Insecure bool `json:"insecure,omitempty"`
 	// Credentials that hosts log in with, for all Pods. If the registry refuses them an image, the Pod's
 	// imagePullSecrets are tried.

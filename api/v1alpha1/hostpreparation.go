@@ -24,13 +24,16 @@ const (
 
 // HostPreparation is what is made true of every host.
 type HostPreparation struct {
-	// Hostname says whether a host's name is set to its name here; true by default.
+	// Hostname sets each host's name to its name in this file; true by default. Turn it off if something else owns host
+	// names.
 	Hostname *bool `json:"hostname,omitempty"`
-	// Swap says whether swap may stay; false by default: it is off now and after restarts.
+	// Swap lets swap stay on; false by default: it is turned off, also after reboots.
 	Swap *bool `json:"swap,omitempty"`
-	// Firewall is what becomes of a firewall that runs: open (default), disable or leave.
+	// Firewall is what to do where firewalld or ufw runs: open (default) opens the cluster's ports, disable stops it,
+	// and with leave you open them yourself.
 	Firewall Handling `json:"firewall,omitempty"`
-	// SELinux is what becomes of SELinux where it is enforcing: permissive (default) or leave.
+	// SELinux is what to do where it is enforcing: permissive (default), or leave. A cluster under an enforcing policy
+	// was not tried.
 	SELinux Handling `json:"selinux,omitempty"`
 	// Packages are installed by each host's package manager, such as xfsprogs for volumes with XFS. They come from the
 	// bundle ("kubewright bundle show --packages" lists what it has) unless packageManagers says otherwise. A host

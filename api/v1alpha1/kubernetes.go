@@ -35,7 +35,7 @@ type Endpoint struct {
 	// Local gives each worker its own load balancer besides: then only users connect to the address. Without effect for
 	// the kind local, which is that already; false by default.
 	Local bool `json:"local,omitempty"`
-	// Keepalived are the options of the kind keepalived.
+	// Keepalived tunes the virtual IP. Set routerID if other VRRP routers share its network.
 	Keepalived Keepalived `json:"keepalived,omitempty"`
 }
 
@@ -62,7 +62,7 @@ type Keepalived struct {
 	// BalancerPort is the one that load balancers have on control planes, where API servers have theirs; 16443 by
 	// default. What comes to the address at the API's port is led there.
 	BalancerPort int `json:"balancerPort,omitempty"`
-	// Statistics is a page of each load balancer's; none by default.
+	// Statistics turns on HAProxy's statistics page, over plain HTTP; none by default.
 	Statistics Statistics `json:"statistics,omitempty"`
 }
 
@@ -71,7 +71,7 @@ type Keepalived struct {
 type Statistics struct {
 	// Port of the page, at the address of each load balancer's host; 9000 by default.
 	Port int `json:"port,omitempty"`
-	// Credentials that the page wants to be shown.
+	// Credentials to log in to the page with. Without them there is no page.
 	Credentials Credentials `json:"credentials,omitempty"`
 }
 
@@ -115,7 +115,7 @@ type Network struct {
 	NodeMask int `json:"nodeMask,omitempty"`
 	// NodeMaskIPv6 is the same for IPv6; 64 by default.
 	NodeMaskIPv6 int `json:"nodeMaskIPv6,omitempty"`
-	// DNSDomain is the domain of the cluster's names; cluster.local by default.
+	// DNSDomain ends the names of Services; cluster.local by default. It cannot be changed later.
 	DNSDomain string `json:"dnsDomain,omitempty"`
 	// Plugin is flannel (default); calico; routed: your routers have a route to the Pod CIDR of each node, and there is
 	// no overlay ("kubewright network routes" prints the routes); or none: then you install a network plugin before
@@ -123,11 +123,11 @@ type Network struct {
 	Plugin Plugin `json:"plugin,omitempty"`
 	// Policy has Calico enforce NetworkPolicies beside flannel or routed; false by default. A change evicts all Pods.
 	Policy bool `json:"policy,omitempty"`
-	// Calico are its options.
+	// Calico sets Calico's encapsulation, address blocks and version.
 	Calico CalicoOptions `json:"calico,omitempty"`
-	// Flannel are its options.
+	// Flannel chooses between an overlay and plain routes, where the plugin is flannel.
 	Flannel FlannelOptions `json:"flannel,omitempty"`
-	// Routed are the options of routed.
+	// Routed exempts networks from masquerading, where the plugin is routed.
 	Routed RoutedOptions `json:"routed,omitempty"`
 	// MTU of Pods' interfaces, 576 to 65535, and 1280 at least with IPv6; by default derived from that of the hosts'
 	// interfaces.
@@ -150,7 +150,7 @@ type FlannelOptions struct {
 // RoutedOptions are the options of routed.
 type RoutedOptions struct {
 	// Unmasqueraded are CIDRs that Pods reach with their own addresses although network.masquerade is true: networks
-	// whose routers have routes to Pods, such as 10.0.0.0/8. Pod CIDRs always are.
+	// whose routers have routes to Pods, such as 198.51.100.0/24. Pod CIDRs always are.
 	Unmasqueraded []string `json:"unmasqueraded,omitempty"`
 }
 
@@ -162,9 +162,11 @@ type EtcdOptions struct {
 	// CompactionRetention is for how long old revisions are kept, such as 5m or 8h, or how many are with compactionMode
 	// revision; 8h by default. The API server compacts every 5 minutes besides.
 	CompactionRetention string `json:"compactionRetention,omitempty"`
-	// CompactionMode is periodic (default) or revision.
+	// CompactionMode is periodic (default), which keeps old revisions for a time, or revision, which keeps a number of
+	// them.
 	CompactionMode string `json:"compactionMode,omitempty"`
-	// DataDir is the directory of the data; /var/lib/etcd by default. A dedicated disk is recommended.
+	// DataDir is the directory of the data; /var/lib/etcd by default. A dedicated SSD is recommended. It cannot be
+	// changed later.
 	DataDir string `json:"dataDir,omitempty"`
 	// ClientPort is the one that API servers reach members at; 2379 by default. It cannot be changed later.
 	ClientPort int `json:"clientPort,omitempty"`
@@ -251,13 +253,13 @@ type APIServer struct {
 // Program are the options of a program of the control plane.
 type Program struct {
 	// ExtraArgs are flags, without dashes. They take the place of Kubewright's own of the same name, but for those that
-	// other parts of the cluster rely on. The list controllers is added to Kubewright's own.
+	// other parts of the cluster rely on. The controller manager's list controllers is added to Kubewright's own.
 	ExtraArgs map[string]string `json:"extraArgs,omitempty"`
 }
 
 // KubeProxy are the options of kube-proxy.
 type KubeProxy struct {
-	// Disabled says that there is none, because a network plugin does its work; false by default.
+	// Disabled leaves kube-proxy out, for a network plugin that replaces it; false by default.
 	Disabled bool `json:"disabled,omitempty"`
 	// Mode is nftables, iptables or ipvs. Without it, a new cluster gets nftables, or iptables if a node's kernel is
 	// older than 5.13, and keeps that. With nftables, NodePorts answer only at a node's internal addresses, unless
@@ -277,7 +279,8 @@ type Kubelet struct {
 	// SystemReserved is what a node keeps for the system, by resource: {cpu: 500m, memory: 1Gi, ephemeral-storage:
 	// 1Gi}; nothing by default.
 	SystemReserved map[string]string `json:"systemReserved,omitempty"`
-	// KubeReserved is what it keeps for Kubernetes itself; nothing by default.
+	// KubeReserved is what a node keeps for the kubelet and the container runtime, as in systemReserved; nothing by
+	// default.
 	KubeReserved map[string]string `json:"kubeReserved,omitempty"`
 	// EnforceNodeAllocatable names what cgroups limit: pods to what is not reserved, kube-reserved the kubelet and the
 	// container runtime (runtime.slice) to kubeReserved, system-reserved all other services (system.slice) to
@@ -294,7 +297,8 @@ type Kubelet struct {
 
 // Certificates are how keys and certificates are made. What is there already stays until it is renewed.
 type Certificates struct {
-	// Algorithm of keys: ECDSA-P256 (default), ECDSA-P384, RSA-2048, RSA-3072 or RSA-4096.
+	// Algorithm of keys: ECDSA-P256 (default), ECDSA-P384, RSA-2048, RSA-3072 or RSA-4096. Take RSA only if a client or
+	// a policy requires it.
 	Algorithm string `json:"algorithm,omitempty"`
 	// Validity of certificates, such as 8760h (default), one year.
 	Validity string `json:"validity,omitempty"`
@@ -334,19 +338,19 @@ type Audit struct {
 
 // Addons are what runs in every cluster.
 type Addons struct {
-	// CoreDNS are the options of the cluster's name service.
+	// CoreDNS is the cluster DNS. Set it to name upstream servers, or to bring your own Corefile.
 	CoreDNS CoreDNS `json:"coreDNS,omitempty"`
-	// NodeLocalDNS is a DNS cache on each node; none by default.
+	// NodeLocalDNS is a DNS cache on each node; none by default. It keeps DNS queries of Pods out of conntrack.
 	NodeLocalDNS NodeLocalDNS `json:"nodeLocalDNS,omitempty"`
-	// MetricsServer are the options of what "kubectl top" and autoscalers ask.
+	// MetricsServer serves "kubectl top" and autoscalers.
 	MetricsServer MetricsServer `json:"metricsServer,omitempty"`
 }
 
 // CoreDNS are the options of the cluster's name service.
 type CoreDNS struct {
-	// Disabled says that there is none; false by default.
+	// Disabled leaves CoreDNS out, for a cluster DNS that you install; false by default.
 	Disabled bool `json:"disabled,omitempty"`
-	// Replicas are 1 to 100; 2 by default, or 1 where there is one node.
+	// Replicas of CoreDNS, 1 to 100; 2 by default, or 1 where there is one node. Raise it for large clusters.
 	Replicas int `json:"replicas,omitempty"`
 	// Corefile takes the place of Kubewright's own: a file, relative to the cluster file.
 	Corefile string `json:"corefile,omitempty"`
@@ -357,9 +361,9 @@ type CoreDNS struct {
 
 // MetricsServer are the options of metrics-server.
 type MetricsServer struct {
-	// Disabled says that there is none; false by default.
+	// Disabled leaves metrics-server out, for a metrics API that you install; false by default.
 	Disabled bool `json:"disabled,omitempty"`
-	// Replicas are 1 to 100; 1 by default.
+	// Replicas of metrics-server, 1 to 100; 1 by default. With two, autoscalers have metrics while one is down.
 	Replicas int `json:"replicas,omitempty"`
 }
 
