@@ -47,10 +47,11 @@ func TestClusterFilePage(t *testing.T) {
 	}
 }
 
-// reference are all fields, a table for the file and for each object in it.
+// reference are all fields, a table for the file and for each object in it. Objects of one type share a table.
 func reference(t *testing.T, s fileSchema) string {
 	t.Helper()
 	var b strings.Builder
+	first := map[string]string{} // by its fields, the object that a table was written for
 	var section func(path string)
 	section = func(path string) {
 		f, err := s.find(path)
@@ -60,9 +61,9 @@ func reference(t *testing.T, s fileSchema) string {
 		if path == "" {
 			b.WriteString("## All fields\n\n")
 		} else {
-			fmt.Fprintf(&b, "\n### %s\n\n%s\n\n", path, plainMarkdown(f.What))
+			fmt.Fprintf(&b, "\n### %s\n\n", path)
 		}
-		b.WriteString("| Field | Holds | By default | What it is |\n| --- | --- | --- | --- |\n")
+		var rows strings.Builder
 		var deeper []string
 		for _, sub := range f.Fields {
 			name := sub.Field[strings.LastIndex(sub.Field, ".")+1:]
@@ -72,7 +73,7 @@ func reference(t *testing.T, s fileSchema) string {
 			}
 			if len(inside.Fields) > 0 {
 				deeper = append(deeper, sub.Field)
-				name = fmt.Sprintf("[%s](#%s)", name, strings.ToLower(strings.ReplaceAll(sub.Field, ".", "")))
+				name = fmt.Sprintf("[%s](#%s)", name, anchor(sub.Field))
 			}
 			holds := sub.Holds
 			if sub.Required {
@@ -85,9 +86,15 @@ func reference(t *testing.T, s fileSchema) string {
 			if sub.Default != nil {
 				byDefault = draft.InLine(sub.Default)
 			}
-			fmt.Fprintf(&b, "| %s | %s | %s | %s |\n", name, plainMarkdown(holds), plainMarkdown(byDefault),
+			fmt.Fprintf(&rows, "| %s | %s | %s | %s |\n", name, plainMarkdown(holds), plainMarkdown(byDefault),
 				plainMarkdown(sub.What))
 		}
+		if same, is := first[rows.String()]; is {
+			fmt.Fprintf(&b, "As [%s](#%s).\n", same, anchor(same))
+			return
+		}
+		first[rows.String()] = path
+		b.WriteString("| Field | Holds | By default | What it is |\n| --- | --- | --- | --- |\n" + rows.String())
 		for _, sub := range deeper {
 			section(sub)
 		}
@@ -95,6 +102,9 @@ func reference(t *testing.T, s fileSchema) string {
 	section("")
 	return b.String()
 }
+
+// anchor is that of the heading of a field.
+func anchor(field string) string { return strings.ToLower(strings.ReplaceAll(field, ".", "")) }
 
 // plainMarkdown is a text in which nothing means anything to Markdown.
 func plainMarkdown(text string) string {
