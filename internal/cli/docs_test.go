@@ -9,12 +9,16 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 	"testing"
+	"unicode/utf8"
 
 	"github.com/spf13/cobra"
+
+	"github.com/kubewright/kubewright/api/v1alpha1"
 )
 
 // repository is where the documentation is, from here.
@@ -107,6 +111,12 @@ func pages(t *testing.T) []page {
 		list = append(list, readPage(t, file))
 	}
 	return list
+}
+
+// allPages are also those for contributors, whose commands are not run.
+func allPages(t *testing.T) []page {
+	t.Helper()
+	return append(pages(t), readPage(t, repository+"/CONTRIBUTING.md"), readPage(t, repository+"/CHANGELOG.md"))
 }
 
 func readPage(t *testing.T, file string) page {
@@ -397,7 +407,7 @@ func TestEveryCommandIsInAGroup(t *testing.T) {
 
 // Links within the repository lead to files and headings that are there.
 func TestLinksOfPages(t *testing.T) {
-	all := pages(t)
+	all := allPages(t)
 	for _, p := range all {
 		links := p.links()
 		for _, l := range p.prose {
@@ -428,12 +438,96 @@ func TestLinksOfPages(t *testing.T) {
 			}
 		}
 	}
-	index := readPage(t, repository+"/docs/README.md")
-	for _, p := range all {
-		name, inDocs := strings.CutPrefix(p.path, "docs/")
-		if inDocs && name != "README.md" &&
-			!slices.ContainsFunc(index.links(), func(l markdownLine) bool { return l.text == name }) {
-			t.Errorf("docs/README.md does not lead to %s", name)
+	for _, readme := range []string{"README.md", "README.zh.md"} {
+		links := readPage(t, filepath.Join(repository, readme)).links()
+		for _, p := range all {
+			// A page and its translation lead to each other.
+			topic := func(path string) string { return strings.Replace(path, ".zh.md", ".md", 1) }
+			if strings.HasPrefix(p.path, "docs/") &&
+				!slices.ContainsFunc(links, func(l markdownLine) bool { return topic(l.text) == topic(p.path) }) {
+				t.Errorf("%s does not lead to %s", readme, p.path)
+			}
+		}
+	}
+}
+
+// Prose ends at 120 columns. Headings and rows of tables cannot be broken, nor can a link that fills its line.
+func TestPagesAreWrapped(t *testing.T) {
+	unbreakable := regexp.MustCompile(`^(#|\||<!--| *!?\[[^\]]*\]\(\S+$)`)
+	for _, p := range allPages(t) {
+		if slices.Contains(notWrapped, p.path) {
+			continue
+		}
+		for _, l := range p.prose {
+			if n := utf8.RuneCountInString(l.text); n > 120 && !unbreakable.MatchString(l.text) {
+				t.Errorf("%s:%d has %d columns; break it before 120", p.path, l.line, n)
+			}
+		}
+	}
+}
+
+// notWrapped are the pages whose lines may be longer.
+var notWrapped = []string{"docs/kubeadm-differences.md", "docs/reservations.md", "docs/security.md"}
+
+// A line that somebody copies must not lead to another's machines.
+func TestAddressesOfExamples(t *testing.T) {
+	files, err := filepath.Glob(repository + "/docs/*/*.y*ml")
+	if err != nil || len(files) < 5 {
+		t.Fatalf("there are %d examples, %v", len(files), err)
+	}
+	for _, p := range pages(t) {
+		if p.path != "docs/kubeadm-differences.md" { // it quotes what kubeadm wrote for hosts of a test
+			files = append(files, filepath.Join(repository, p.path))
+		}
+	}
+	for _, file := range files {
+		content, err := os.ReadFile(file)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, address := range foreignAddresses(string(content)) {
+			t.Errorf("%s has %s; take 192.0.2.0/24, 198.51.100.0/24 or 203.0.113.0/24", file, address)
+		}
+	}
+}
+
+// foreignAddresses are the IPv4 addresses, ranges and CIDRs of a text that might be somebody's.
+func foreignAddresses(text string) []string {
+	harmless := regexp.MustCompile(`^(192\.0\.2\.|198\.51\.100\.|203\.0\.113\.|` + // RFC 5737
+		`127\.|0\.0\.0\.0|169\.254\.(0\.0|1\.1|20\.10)\b|` + // never leave a host
+		`10\.244\.|10\.96\.|(172\.18|192\.168)\.0\.0/16)`) // Pod and Service CIDRs
+	all := regexp.MustCompile(`\b(\d{1,3}\.){3}(\d+(/\d+)?|\\?\[\d+)`).FindAllString(text, -1)
+	return slices.DeleteFunc(all, harmless.MatchString)
+}
+
+func TestForeignAddresses(t *testing.T) {
+	got := foreignAddresses(`v1.37.3 192.0.2.[1-9] 10.244.0.0/16 admin@10.0.0.11 "10.0.1.[1-20]" 10.0.2.\[1-3\] ` +
+		"192.168.0.0/16 192.168.0.1 169.254.20.10 169.254.20.100")
+	want := []string{"10.0.0.11", "10.0.1.[1", `10.0.2.\[1`, "192.168.0.1", "169.254.20.100"}
+	if !slices.Equal(got, want) {
+		t.Errorf("foreign are %q, not %q", got, want)
+	}
+}
+
+// The example clusters are valid as they stand, also in the lines that their end-to-end tests change, and the page
+// leads to each.
+func TestExampleClusters(t *testing.T) {
+	files, err := filepath.Glob(repository + "/docs/examples/*.yaml")
+	if err != nil || len(files) < 5 {
+		t.Fatalf("there are %d examples, %v", len(files), err)
+	}
+	links := readPage(t, repository+"/docs/examples.md").links()
+	for _, file := range files {
+		content, err := os.ReadFile(file)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if _, err := v1alpha1.Parse(file, content); err != nil {
+			t.Error(err)
+		}
+		name := "examples/" + filepath.Base(file)
+		if !slices.ContainsFunc(links, func(l markdownLine) bool { return l.text == name }) {
+			t.Errorf("docs/examples.md does not lead to %s", name)
 		}
 	}
 }
@@ -481,8 +575,8 @@ func at(list []string, i int) string {
 	return ""
 }
 
-// The messages that the page about troubles quotes, in code that is called text, are ones that the program gives: each
-// piece between … stands in a text of its source.
+// The messages that the page about troubles quotes, as headings of the third level and in code that is called text, are
+// ones that the program gives: each piece between … stands in a text of its source.
 func TestTroubleshootingQuotesMessages(t *testing.T) {
 	var source strings.Builder
 	for _, dir := range []string{"internal", "api"} {
@@ -508,22 +602,28 @@ func TestTroubleshootingQuotesMessages(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	quoted := 0
-	for _, c := range readPage(t, repository+"/docs/troubleshooting.md").fenced {
-		if c.language != "text" {
-			continue
+	p := readPage(t, repository+"/docs/troubleshooting.md")
+	var quoted []markdownLine
+	for _, l := range p.prose {
+		if message, is := strings.CutPrefix(l.text, "### "); is {
+			quoted = append(quoted, markdownLine{l.line, message})
 		}
-		for message := range strings.Lines(c.text) {
-			quoted++
-			for piece := range strings.SplitSeq(message, "…") {
-				if piece = strings.TrimSpace(piece); !strings.Contains(source.String(), piece) {
-					t.Errorf("docs/troubleshooting.md, line %d and after: nothing in the program says %q", c.line,
-						piece)
-				}
+	}
+	for _, c := range p.fenced {
+		for i, message := range strings.Split(strings.TrimSpace(c.text), "\n") {
+			if c.language == "text" {
+				quoted = append(quoted, markdownLine{c.line + i, message})
 			}
 		}
 	}
-	if quoted < 40 {
-		t.Errorf("only %d messages are quoted", quoted)
+	for _, message := range quoted {
+		for piece := range strings.SplitSeq(message.text, "…") {
+			if piece = strings.TrimSpace(piece); !strings.Contains(source.String(), piece) {
+				t.Errorf("%s:%d: nothing in the program says %q", p.path, message.line, piece)
+			}
+		}
+	}
+	if len(quoted) < 100 {
+		t.Errorf("only %d messages are quoted", len(quoted))
 	}
 }
