@@ -16,32 +16,32 @@ hosts:
 - {name: w1, address: 10.0.0.21, roles: [worker]}
 - {name: w2, address: 10.0.0.22, roles: [worker]}
 
-## addons are what runs in every cluster.
+## addons are the components installed into the cluster: CoreDNS, metrics-server, and a DNS cache on request.
 #addons:
-#  # coreDNS are the options of the cluster's name service.
+#  # coreDNS is the cluster DNS. Set it to name upstream servers, or to bring your own Corefile.
 #  coreDNS:
 #    # corefile takes the place of Kubewright's own: a file, relative to the cluster file.
 #    corefile: ""
-#    # disabled says that there is none; false by default.
+#    # disabled leaves CoreDNS out, for a cluster DNS that you install; false by default.
 #    disabled: false
-#    # replicas are 1 to 100; 2 by default, or 1 where there is one node.
+#    # replicas of CoreDNS, 1 to 100; 2 by default, or 1 where there is one node. Raise it for large clusters.
 #    replicas: 2
 #    # upstream are name servers that are asked for names outside of the cluster, by address; those of the node's /etc/resolv.conf by default.
 #    upstream: []
-#  # metricsServer are the options of what "kubectl top" and autoscalers ask.
+#  # metricsServer serves "kubectl top" and autoscalers.
 #  metricsServer:
-#    # disabled says that there is none; false by default.
+#    # disabled leaves metrics-server out, for a metrics API that you install; false by default.
 #    disabled: false
-#    # replicas are 1 to 100; 1 by default.
+#    # replicas of metrics-server, 1 to 100; 1 by default. With two, autoscalers have metrics while one is down.
 #    replicas: 1
-#  # nodeLocalDNS is a DNS cache on each node; none by default.
+#  # nodeLocalDNS is a DNS cache on each node; none by default. It keeps DNS queries of Pods out of conntrack.
 #  nodeLocalDNS:
 #    # address that it has on every node, in 169.254.0.0/16 or fd00::/8; 169.254.20.10 by default, or fd69:254:20::10 where Pods have only IPv6.
 #    address: ""
 #    # enabled runs it; false by default. Pods that start from then on ask it first, then the cluster's DNS.
 #    enabled: false
 
-## apiServer are the options of API servers.
+## apiServer sets the port of the API, more names for its certificates, and flags of kube-apiserver.
 #apiServer:
 #  # extraArgs are flags, without dashes. They take the place of Kubewright's own of the same name, but for those that other parts of the cluster rely on. Lists are added to Kubewright's own: enable-admission-plugins, authorization-mode, api-audiences and service-account-issuer. Of several issuers, with commas between, the first signs tokens; those of the cluster's own are always accepted, too.
 #  extraArgs: {}
@@ -50,7 +50,7 @@ hosts:
 #  # port that API servers and the endpoint have; 6443 by default. It cannot be changed later.
 #  port: 6443
 
-## audit is the audit log of API servers.
+## audit sets policy and retention of the audit log, which is on unless you disable it.
 #audit:
 #  # disabled turns it off; false by default.
 #  disabled: false
@@ -63,30 +63,30 @@ hosts:
 #  # policy is a file that says what is recorded (audit.k8s.io/v1 Policy), relative to the cluster file; by default who did what, without contents.
 #  policy: ""
 
-## backup is how the cluster's state and keys are saved.
+## backup sets schedule, retention and S3 copies of the backups of etcd and the keys. Set recipients and s3 to survive the loss of all control planes.
 #backup:
 #  # directory of control planes for their backups, and for nothing else; /var/lib/kubewright/backups by default. Resetting a control plane deletes this directory; another directory is kept.
 #  directory: "/var/lib/kubewright/backups"
-#  # disabled says that no backups are taken; false by default.
+#  # disabled stops taking backups, and deletes none; false by default.
 #  disabled: false
 #  # recipients are public keys of age, such as age1…, whose owners can open backups. Without one, no backup can be opened once all control planes are lost.
 #  recipients: []
-#  # retention is how many are kept.
+#  # retention keeps the newest backup of each of the last hours, days and weeks that have any.
 #  retention:
-#    # daily is of how many days.
+#    # daily is how many daily backups are kept.
 #    daily:
-#    # hourly is of how many hours; 48 by default, if none of the three is given.
+#    # hourly is how many hourly backups are kept; 48 by default, if none of the three is given.
 #    hourly: 48
-#    # weekly is of how many weeks.
+#    # weekly is how many weekly backups are kept.
 #    weekly:
-#  # s3 are stores that get copies.
+#  # s3 are buckets that get copies, so that backups outlive the control planes.
 #  s3: []
 #  # schedule is when a backup is taken, as cron has it, by the time zone of hosts: "30 */6 * * *"; "0 * * * *", every hour, by default.
 #  schedule: "0 * * * *"
 
-## certificates are how keys and certificates are made.
+## certificates sets key algorithm and lifetimes, and your own CAs. Its generations drive rotations.
 #certificates:
-#  # algorithm of keys: ECDSA-P256 (default), ECDSA-P384, RSA-2048, RSA-3072 or RSA-4096.
+#  # algorithm of keys: ECDSA-P256 (default), ECDSA-P384, RSA-2048, RSA-3072 or RSA-4096. Take RSA only if a client or a policy requires it.
 #  algorithm: "ECDSA-P256"
 #  # authorities are the CAs: their generations, and those that you bring.
 #  authorities:
@@ -152,17 +152,17 @@ hosts:
 ## cloudProvider is external for clusters with an external cloud controller manager; none by default.
 #cloudProvider: ""
 
-## controlPlane are the options of hosts with that role.
+## controlPlane decides whether control plane hosts are nodes. Choose before the first apply.
 #controlPlane:
 #  # standalone says that control plane hosts have no Node objects: their standalone kubelets run etcd and the control plane; false by default. API servers then reach no Pods and Services but Pods with hostNetwork, which webhooks and aggregated APIs need. It can be turned off later, but not on.
 #  standalone: false
 
-## controllerManager are the options of controller managers.
+## controllerManager sets flags of kube-controller-manager, such as node-monitor-grace-period.
 #controllerManager:
-#  # extraArgs are flags, without dashes. They take the place of Kubewright's own of the same name, but for those that other parts of the cluster rely on. The list controllers is added to Kubewright's own.
+#  # extraArgs are flags, without dashes. They take the place of Kubewright's own of the same name, but for those that other parts of the cluster rely on. The controller manager's list controllers is added to Kubewright's own.
 #  extraArgs: {}
 
-## encryption is what etcd holds encrypted.
+## encryption is encryption at rest in etcd. Secrets are encrypted unless you say otherwise.
 #encryption:
 #  # generation counts the keys; 1 by default. A higher one has apply rotate the key.
 #  generation:
@@ -171,11 +171,11 @@ hosts:
 #  # resources that are encrypted, such as secrets or configmaps, "*.apps" for all of a group, or "*.*" for all; [secrets] by default. When they change, apply rewrites their objects.
 #  resources: ["secrets"]
 
-## endpoint is where the API is found.
+## endpoint is how workers and users reach the API. Set it if users need one address that survives the loss of a control plane.
 #endpoint:
 #  # address of an external load balancer, an IP address or a DNS name; with keepalived the virtual IP, in the network of the VRRP hosts. Kubeconfigs of users have it, and those of workers too unless local is true. It is in certificates, and can be changed later.
 #  address: ""
-#  # keepalived are the options of the kind keepalived.
+#  # keepalived tunes the virtual IP. Set routerID if other VRRP routers share its network.
 #  keepalived:
 #    # balancerPort is the one that load balancers have on control planes, where API servers have theirs; 16443 by default. What comes to the address at the API's port is led there.
 #    balancerPort:
@@ -189,9 +189,9 @@ hosts:
 #    role: ""
 #    # routerID is the virtual router ID (VRID) in its network, 1 to 255; its last byte by default.
 #    routerID:
-#    # statistics is a page of each load balancer's; none by default.
+#    # statistics turns on HAProxy's statistics page, over plain HTTP; none by default.
 #    statistics:
-#      # credentials that the page wants to be shown.
+#      # credentials to log in to the page with. Without them there is no page.
 #      credentials:
 #        # passwordCommand prints the password: a program and its arguments.
 #        passwordCommand: []
@@ -212,15 +212,15 @@ hosts:
 #  # port of an external load balancer; that of API servers by default. With another one local has to be true: nodes use one name and one port for the API.
 #  port:
 
-## etcd are the options of etcd.
+## etcd sets etcd's directory, quota and ports, a second etcd for events, or an external etcd.
 #etcd:
 #  # clientPort is the one that API servers reach members at; 2379 by default. It cannot be changed later.
 #  clientPort: 2379
-#  # compactionMode is periodic (default) or revision.
+#  # compactionMode is periodic (default), which keeps old revisions for a time, or revision, which keeps a number of them.
 #  compactionMode: "periodic"
 #  # compactionRetention is for how long old revisions are kept, such as 5m or 8h, or how many are with compactionMode revision; 8h by default. The API server compacts every 5 minutes besides.
 #  compactionRetention: "8h"
-#  # dataDir is the directory of the data; /var/lib/etcd by default. A dedicated disk is recommended.
+#  # dataDir is the directory of the data; /var/lib/etcd by default. A dedicated SSD is recommended. It cannot be changed later.
 #  dataDir: "/var/lib/etcd"
 #  # events is a second etcd cluster, only for events, which are most of what large clusters write; none by default. The other options of etcd apply to it, too.
 #  events:
@@ -251,14 +251,14 @@ hosts:
 #  # quota is how large the database may become before it refuses writes, 128Mi to 16Gi; 8Gi by default, the largest that etcd recommends.
 #  quota: "8Gi"
 
-## files are user-supplied files to install on hosts.
+## files are copied to hosts: systemd drop-ins, or files that flags in extraArgs name.
 #files: []
 
-## hostPreparation is what is made true of every host before anything runs on it.
+## hostPreparation sets firewall, swap, SELinux, packages and kernel settings of every host. Use it for what your workloads or storage need.
 #hostPreparation:
-#  # firewall is what becomes of a firewall that runs: open (default), disable or leave.
+#  # firewall is what to do where firewalld or ufw runs: open (default) opens the cluster's ports, disable stops it, and with leave you open them yourself.
 #  firewall: "open"
-#  # hostname says whether a host's name is set to its name here; true by default.
+#  # hostname sets each host's name to its name in this file; true by default. Turn it off if something else owns host names.
 #  hostname: true
 #  # journalSize is the disk space that the journal may take, such as 1G (default).
 #  journalSize: "1G"
@@ -300,25 +300,25 @@ hosts:
 #      suite: ""
 #  # packages are installed by each host's package manager, such as xfsprogs for volumes with XFS. They come from the bundle ("kubewright bundle show --packages" lists what it has) unless packageManagers says otherwise. A host that neither covers only gets a warning.
 #  packages: []
-#  # selinux is what becomes of SELinux where it is enforcing: permissive (default) or leave.
+#  # selinux is what to do where it is enforcing: permissive (default), or leave. A cluster under an enforcing policy was not tried.
 #  selinux: "permissive"
-#  # swap says whether swap may stay; false by default: it is off now and after restarts.
+#  # swap lets swap stay on; false by default: it is turned off, also after reboots.
 #  swap: false
 #  # sysctls are set in addition to those that clusters need, and instead of them where they have the same name. An empty value leaves one as it is. fs.nr_open is openFiles at least.
 #  sysctls: {}
 #  # timeZone of hosts, such as Europe/Berlin; unchanged by default.
 #  timeZone: ""
 
-## kubeProxy are the options of kube-proxy; false is short for {disabled: true}.
+## kubeProxy chooses how Services are implemented. Turn it off if your network plugin replaces it; false is short for {disabled: true}.
 #kubeProxy:
 #  # config are fields of KubeProxyConfiguration (kubeproxy.config.k8s.io/v1alpha1). They take the place of Kubewright's own, field by field.
 #  config: {}
-#  # disabled says that there is none, because a network plugin does its work; false by default.
+#  # disabled leaves kube-proxy out, for a network plugin that replaces it; false by default.
 #  disabled: false
 #  # mode is nftables, iptables or ipvs. Without it, a new cluster gets nftables, or iptables if a node's kernel is older than 5.13, and keeps that. With nftables, NodePorts answer only at a node's internal addresses, unless config has nodePortAddresses.
 #  mode: ""
 
-## kubelet are the options of kubelets.
+## kubelet sets Pods per node, reserved resources, eviction and other kubelet settings, for all hosts.
 #kubelet:
 #  # clusterDNS are the addresses of the DNS servers that Pods use; the tenth of each Service CIDR by default.
 #  clusterDNS: []
@@ -328,7 +328,7 @@ hosts:
 #  enforceNodeAllocatable: []
 #  # evictionHard are thresholds at which Pods are evicted, by signal: {memory.available: 500Mi, nodefs.available: 10%}; the kubelet's own by default.
 #  evictionHard: {}
-#  # kubeReserved is what it keeps for Kubernetes itself; nothing by default.
+#  # kubeReserved is what a node keeps for the kubelet and the container runtime, as in systemReserved; nothing by default.
 #  kubeReserved: {}
 #  # maxPods of a node; 110 by default. A node's Pod CIDR must be large enough for them.
 #  maxPods: 110
@@ -348,9 +348,9 @@ hosts:
 #    # username to log in as.
 #    username: ""
 
-## network is the network of Pods and Services.
+## network chooses the network plugin, and the Pod and Service CIDRs. Check before the first apply that the CIDRs overlap none of your networks: they cannot be changed later.
 #network:
-#  # calico are its options.
+#  # calico sets Calico's encapsulation, address blocks and version.
 #  calico:
 #    # blockSize is the prefix length of the blocks of IPv4 addresses that nodes take as they need them, 20 to 32; 26 by default. It cannot be changed later.
 #    blockSize:
@@ -362,9 +362,9 @@ hosts:
 #    manifest: ""
 #    # typha is how many Pods of Typha watch the API for all nodes, 1 to 20. By default there are none below 50 nodes, then 3, and one more for each 250 nodes.
 #    typha:
-#  # dnsDomain is the domain of the cluster's names; cluster.local by default.
+#  # dnsDomain ends the names of Services; cluster.local by default. It cannot be changed later.
 #  dnsDomain: "cluster.local"
-#  # flannel are its options.
+#  # flannel chooses between an overlay and plain routes, where the plugin is flannel.
 #  flannel:
 #    # backend is vxlan (default), or host-gw: routes and no overlay, for hosts in one network.
 #    backend: "vxlan"
@@ -386,14 +386,14 @@ hosts:
 #  podRanges: ["10.244.0.0/16"]
 #  # policy has Calico enforce NetworkPolicies beside flannel or routed; false by default. A change evicts all Pods.
 #  policy: false
-#  # routed are the options of routed.
+#  # routed exempts networks from masquerading, where the plugin is routed.
 #  routed:
-#    # unmasqueraded are CIDRs that Pods reach with their own addresses although network.masquerade is true: networks whose routers have routes to Pods, such as 10.0.0.0/8. Pod CIDRs always are.
+#    # unmasqueraded are CIDRs that Pods reach with their own addresses although network.masquerade is true: networks whose routers have routes to Pods, such as 198.51.100.0/24. Pod CIDRs always are.
 #    unmasqueraded: []
 #  # serviceRanges are the Service CIDRs, of the same families in the same order, at most 2^20 addresses each; 10.96.0.0/16 by default.
 #  serviceRanges: ["10.96.0.0/16"]
 
-## registries are the image registries that need something said about them.
+## registries are mirrors, CAs and logins for image pulls. A public registry needs no entry.
 #registries: []
 
 ## registry is the cluster's own image registry, on hosts with that role.
@@ -419,13 +419,13 @@ hosts:
 #  # users may push, pull and delete; at least one. "kubewright bundle push" logs in as the first.
 #  users: []
 
-## runtime is the container runtime.
+## runtime chooses the container runtime, its directory, and an HTTP proxy for image pulls.
 #runtime:
-#  # docker holds for hosts whose runtime is docker.
+#  # docker chooses between the bundle's Docker and the host's own, where the runtime is docker.
 #  docker:
 #    # external says that hosts have a Docker of their own, which you install and configure. Kubewright adds only cri-dockerd. False by default: Docker comes from the bundle.
 #    external: false
-#  # maxConcurrentDownloads of layers of one image; 3 by default.
+#  # maxConcurrentDownloads of layers of one image; 3 by default. Raise it for a fast link to a distant registry. CRI-O ignores it.
 #  maxConcurrentDownloads: 3
 #  # name is containerd, cri-o or docker; containerd by default. If it is changed later, hosts are drained and change in turn.
 #  name: "containerd"
@@ -448,12 +448,12 @@ hosts:
 #  # root is the directory of images and containers, and for nothing else, such as /data/containerd where /data is mounted; by default /var/lib/containerd, /var/lib/crio or /var/lib/docker. Only containerd's can be changed later: each host stops its Pods while its images are copied there.
 #  root: "/var/lib/containerd"
 
-## scheduler are the options of schedulers.
+## scheduler sets flags of kube-scheduler.
 #scheduler:
-#  # extraArgs are flags, without dashes. They take the place of Kubewright's own of the same name, but for those that other parts of the cluster rely on. The list controllers is added to Kubewright's own.
+#  # extraArgs are flags, without dashes. They take the place of Kubewright's own of the same name, but for those that other parts of the cluster rely on. The controller manager's list controllers is added to Kubewright's own.
 #  extraArgs: {}
 
-## timeSync is how clocks are kept together.
+## timeSync runs chrony on hosts. Set it unless something else keeps their clocks within two seconds.
 #timeSync:
 #  # mode is chrony, or leave for hosts whose clocks are somebody else's business; a clock that is off is refused all the same. By default it is chrony if servers or serverHosts are given, and leave otherwise: what keeps the clocks of hosts usually does it well. With chrony and neither of them, control planes serve time to all and follow each other.
 #  mode: "leave"
@@ -462,7 +462,7 @@ hosts:
 #  # servers outside of the cluster, by address or DNS name.
 #  servers: []
 
-## upgrade is how the cluster is upgraded to another minor version of Kubernetes.
+## upgrade lets a minor upgrade pause while it can still be undone.
 #upgrade:
 #  # soak is how long control planes run the new binaries, which behave as the older version, before the rest follows: 24h, for instance; 0s, not at all, by default. As long as they do, the older version in this file leads back.
 #  soak: "0s"
