@@ -1,6 +1,7 @@
 # Targets install what they need (Debian packages by apt-get, Go modules) and say what they do. `make help` lists them.
 
 GO ?= go
+PREFIX ?= /usr/local
 E2E_FLAGS ?=
 E2E_TIMEOUT ?= 60m
 
@@ -40,7 +41,7 @@ e2e-kills = TestUnlucky TestDisturbed
 e2e-members = TestMembersComeAndGo
 e2e-memberskilled = TestMembersKilled
 e2e-endpoint = TestEndpoint
-e2e-topologies = TestStandalone TestEtcdClusters TestExternal TestRouted
+e2e-topologies = TestSecondReference TestEtcdClusters TestExternal TestFourthReference
 e2e-docker = TestDocker TestExternalDocker
 e2e-calico = TestCalico TestCalicoIsKept TestCalicoManifest
 e2e-runtimechange = TestRuntimeChange
@@ -55,7 +56,7 @@ e2e-renewal = TestRenewal
 e2e-hours = TestFourHours
 e2e-trouble = TestRenamedHost TestNodesChangedByHand TestFullEtcd TestEtcdElection TestEtcdWithUsers TestPodNetwork
 e2e-hosts = TestPastIsTold TestHostsWithAPast TestRuntime
-e2e-settings = TestSettings TestBadSettings TestReservations
+e2e-settings = TestSettings TestBadSettings TestFifthReference TestSingleSignOn
 e2e-upgrades = TestUpgrade TestUpgradeKilled TestBrokenBundle
 e2e-rotation = TestRotation
 e2e-rotationkilled = TestRotationKilled
@@ -75,6 +76,10 @@ help: ## list the targets
 .PHONY: build
 build: ## build bin/kubewright
 	CGO_ENABLED=0 $(GO) build -trimpath -ldflags="-s -w" -o bin/kubewright ./cmd/kubewright
+
+.PHONY: install
+install: ## copy bin/kubewright, which "make build" made, to PREFIX/bin
+	install -D -m 755 bin/kubewright $(DESTDIR)$(PREFIX)/bin/kubewright
 
 .PHONY: bundles
 bundles: bundle-packages build ## build the bundle of node software that tests use: minutes the first time, nothing when nothing has changed
@@ -119,7 +124,7 @@ group-fuzz:
 
 group-upstream: E2E_FLAGS += -v
 
-group-calico group-networks group-upstream: group-%:
+group-calico group-networks group-topologies group-upstream: group-%:
 	bin/kubewright bundle build --with calico
 	$(GO) test -count=1 -tags=programs ./internal/component/network -run TestBundledRelease
 	$(call e2e,$(e2e-$*))
