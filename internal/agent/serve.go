@@ -744,14 +744,16 @@ func (a *agent) applyResource(env *resource.Env, r resource.Resource, step []res
 	if err != nil {
 		return before, false, err
 	}
-	differs := len(r.Diff(before)) > 0
-	if !differs && len(pending) == 0 {
+	changes := r.Diff(before)
+	if len(changes) == 0 && len(pending) == 0 {
 		return before, false, nil
 	}
 	if resource.Remembered(r) {
 		if err := a.owned.add(r, before); err != nil {
 			return before, false, fmt.Errorf("remembering what was there before: %w", err)
 		}
+	}
+	if resource.Remembered(r) && (resource.Triggers(changes) || len(pending) > 0) {
 		if err := a.owned.mark(r.ID(), step, boot); err != nil {
 			return before, false, fmt.Errorf("remembering what it triggers: %w", err)
 		}

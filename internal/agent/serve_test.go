@@ -1055,3 +1055,29 @@ func TestFileLock(t *testing.T) {
 		t.Errorf("what the one before wrote shows: %v, %v", busy, err)
 	}
 }
+
+// Taking permissions away restarts nothing, in the plan or on the machine. Granting some does.
+func TestModeAndRestart(t *testing.T) {
+	h := newHost(t)
+	c := h.session(t)
+	mustApply(t, c, h.service("one\n"))
+	for restarts, mode := range []fs.FileMode{0o600, 0o640} {
+		s := h.service("one\n")
+		for i, r := range s.Resources {
+			if f, ok := r.(files.File); ok && f.Path == "/etc/a/a.conf" {
+				f.Mode = mode
+				s.Resources[i] = f
+			}
+		}
+		steps := []plan.Step{s}
+		p, err := plan.Make(plan.Input{Steps: steps, Hosts: []string{s.Host},
+			Found: map[string]plan.Difference{s.Host: new(plan.Comparison).Compare(steps, observe(t, c, s))}})
+		if err != nil || len(p.Steps) != 1 || p.Steps[0].Disturbs() != (restarts > 0) {
+			t.Errorf("for %o the plan is %+v, %v", mode, p, err)
+		}
+		if changed := mustApply(t, c, s); !slices.Contains(changed, "file /etc/a/a.conf") ||
+			h.Restarts("a.service") != restarts {
+			t.Errorf("for %o changed are %q, restarts %d", mode, changed, h.Restarts("a.service"))
+		}
+	}
+}

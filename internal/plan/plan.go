@@ -250,7 +250,7 @@ func compare(s Step, all Observation) StepChange {
 		if len(changes) == 0 {
 			continue
 		}
-		changed[id] = true
+		changed[id] = resource.Triggers(changes)
 		action := Update
 		if o.State == resource.Absent {
 			action = Create

@@ -8,6 +8,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 )
@@ -161,6 +162,13 @@ type Change struct {
 	Why string `json:"why,omitempty"`
 	// Disturbs says that something that runs will not for a moment.
 	Disturbs bool `json:"disturbs,omitempty"`
+	// Inert says that what reads the resource need not be restarted for it.
+	Inert bool `json:"-"`
+}
+
+// Triggers says whether what reads a resource has to be restarted after some changes of it.
+func Triggers(changes []Change) bool {
+	return slices.ContainsFunc(changes, func(c Change) bool { return !c.Inert })
 }
 
 func (c Change) String() string {

@@ -151,11 +151,10 @@ func endFirst(in component.Context, h v1alpha1.Host) []resource.StaticPod {
 func resources(in component.Context, h v1alpha1.Host, f facts.Host, program files.Program,
 	config string) []resource.Resource {
 	written := []files.File{
-		files.NewFile(dir+"/config.yaml", config),
+		private(dir+"/config.yaml", config),
 		files.NewFile(dir+"/kubeadm-flags.env", environment(in.Cluster, h)),
-		files.NewFile("/etc/systemd/system/"+unit, service(in.Runtime(h).Unit, in.ToolsInPath())),
-		files.NewFile(systemd.KubeadmDropIn,
-			dropIn(f, program, in.Cluster.Standalone(h))+in.Cluster.RuntimeSliceDirective()),
+		private("/etc/systemd/system/"+unit, service(in.Runtime(h).Unit, in.ToolsInPath())),
+		private(systemd.KubeadmDropIn, dropIn(f, program, in.Cluster.Standalone(h))+in.Cluster.RuntimeSliceDirective()),
 	}
 	list := []resource.Resource{
 		files.Directory{Path: staticpod.Dir, Mode: 0o700}, // as kubeadm makes it
@@ -199,6 +198,13 @@ func resources(in component.Context, h v1alpha1.Host, f facts.Host, program file
 		list = append(list, copies(in, h))
 	}
 	return list
+}
+
+// private is a file that only root reads (CIS Kubernetes Benchmark 4.1.1 and 4.1.9). Plans still show what changes.
+func private(path, content string) files.File {
+	f := files.NewFile(path, content)
+	f.Mode, f.ShowMasked = 0o600, true
+	return f
 }
 
 // copies are what Pods that share the node's network know of its address, and on a control plane, which is its own

@@ -76,6 +76,10 @@ func replaceIn(env *resource.Env, path, from, to string) error {
 	if err != nil || len(content) == 0 {
 		return err
 	}
-	return env.Files.Write(path, resource.Attributes{Mode: 0o644},
+	is, err := env.Files.Stat(path)
+	if err != nil {
+		return err
+	}
+	return env.Files.Write(path, resource.Attributes{Mode: is.Mode},
 		strings.NewReader(strings.ReplaceAll(string(content), from, to)))
 }

@@ -137,7 +137,10 @@ func (f File) Diff(o resource.Observed) []resource.Change {
 		changes = append(changes, f.contentChange(o))
 	}
 	if want := ModeName(f.mode()); o.Value("mode") != want {
-		changes = append(changes, resource.Change{What: "mode", Old: o.Value("mode"), New: want})
+		// A restart helps a program that may read the file only now. It helps none when permissions are taken away.
+		is, _ := strconv.ParseUint(o.Value("mode"), 8, 32)
+		changes = append(changes, resource.Change{What: "mode", Old: o.Value("mode"), New: want,
+			Inert: f.mode()&^fs.FileMode(is) == 0})
 	}
 	if want := cmp.Or(f.Owner, "root") + ":" + cmp.Or(f.Group, "root"); o.Value("owner") != want {
 		changes = append(changes, resource.Change{What: "owner", Old: o.Value("owner"), New: want})
