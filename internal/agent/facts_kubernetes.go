@@ -27,6 +27,7 @@ import (
 	"github.com/kubewright/kubewright/internal/facts"
 	"github.com/kubewright/kubewright/internal/pki"
 	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/checkpoint"
 	"github.com/kubewright/kubewright/internal/resource/container"
 	"github.com/kubewright/kubewright/internal/resource/container/crio"
 	"github.com/kubewright/kubewright/internal/resource/credential"
@@ -122,6 +123,8 @@ func (g *gathering) kubernetes() facts.Kubernetes {
 			g.env)
 		k.Kubelet = unhealthy == "" && err == nil
 	}
+	k.Checkpoints, err = checkpoint.Read(g.ctx, g.env)
+	g.note(err)
 	if k.Runtime != "" {
 		unhealthy, err := container.RuntimeAnswers{Name: k.Runtime}.Check(g.ctx, g.env)
 		k.RuntimeDown = unhealthy != "" || err != nil

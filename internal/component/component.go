@@ -120,11 +120,11 @@ func Serves(f facts.Host) bool {
 // static Pods as their manifests say. It is restarted last then, since after a restart it does that no more until an
 // API server lets it in, at the address and by the certificate that it is to have. A newer kubelet must not come before
 // its API server either. One that becomes of another minor version comes last whatever its static Pods do: they may be
-// restarting, after an interrupted upgrade. So does one whose runtime changes last.
+// restarting, after an interrupted upgrade. So does one whose runtime changes last, or that loses checkpoints last.
 func (c Context) ManagesPods(h v1alpha1.Host) bool {
 	k := c.Hosts[h.Name].Kubernetes
 	return k.Kubelet && (c.olderKubelet(h) && len(k.Manifests) > 0 || c.ChangesRuntimeLast(h) ||
-		k.API && slices.Contains(h.Roles, v1alpha1.ControlPlane))
+		k.API && slices.Contains(h.Roles, v1alpha1.ControlPlane) || len(k.Manifests) > 0 && c.DropsCheckpointsLast(h))
 }
 
 // ControlPlanePods are the static Pods of a control plane; etcd stays until it has left its cluster.

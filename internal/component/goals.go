@@ -21,7 +21,7 @@ var (
 	APIPath       = onHost("path to the API")         // loadbalancer, on nodes that have not joined
 	APIPort       = onHost("free port of the API")    // loadbalancer, on VRRP hosts
 	StaticPods    = onHost("kubelet for static Pods") // kubelet, unless it runs them already
-	Drained       = onHost("drained node")            // node, for another minor version or runtime
+	Drained       = onHost("drained node")            // node, where Context.Drains
 	Kubelet       = onHost("kubelet")                 // kubelet
 	PodsRestarted = onHost("restarted static Pods")   // kubelet of another minor version; runtime that changes
 	APIServer     = onHost("API server")              // controlplane
@@ -60,6 +60,8 @@ var (
 	PlanesAreNodes = plan.Goal{Name: "nodes of the control planes"}
 	// runtime, on nodes whose change of it an earlier apply did not finish
 	RuntimesProven = plan.Goal{Name: "Pods under new container runtimes"}
+	// kubelet, on nodes where an earlier apply removed a checkpoint and the kubelet did not come up
+	CheckpointsProven = plan.Goal{Name: "kubelets with new checkpoints"}
 	// kubeproxy, network, dns: what has to follow Pods that move
 	Networked = plan.Goal{Name: "kube-proxy, Pod network and DNS"}
 )

@@ -20,10 +20,13 @@ func (c Context) ChangesRuntime(h v1alpha1.Host) bool {
 
 // ChangesRuntimeLast says whether it does so when all else is settled, and its node drained. A host that is unhealthy
 // changes first instead: its runtime may be why, and this the way back.
-func (c Context) ChangesRuntimeLast(h v1alpha1.Host) bool {
+func (c Context) ChangesRuntimeLast(h v1alpha1.Host) bool { return c.ChangesRuntime(h) && c.steady(h) }
+
+// steady says whether a host is healthy as it is, so that a change of its kubelet or runtime can wait for all else.
+func (c Context) steady(h v1alpha1.Host) bool {
 	f := c.Hosts[h.Name]
 	k := f.Kubernetes
-	return c.ChangesRuntime(h) && c.Restore == nil && k.Kubelet && !k.RuntimeDown && (k.API || !Serves(f)) &&
+	return c.Restore == nil && k.Kubelet && !k.RuntimeDown && (k.API || !Serves(f)) &&
 		k.Etcd.Unhealthy == "" && k.Events.Unhealthy == ""
 }
 

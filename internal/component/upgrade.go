@@ -54,8 +54,8 @@ func (c Context) Outdated(h v1alpha1.Host) bool {
 	return c.olderKubelet(h) && c.Hosts[h.Name].Kubernetes.Joined && c.Cluster.IsNode(h)
 }
 
-// Drains says whether the node of a host is drained for that, or for another runtime. It is not where Pods could go to
-// no other node, or where static Pods have to wait for the kubelet.
+// Drains says whether the node of a host is drained for that, for another runtime, or for stale checkpoints. It is not
+// where Pods could go to no other node, or where static Pods have to wait for the kubelet.
 func (c Context) Drains(h v1alpha1.Host) bool {
 	takes := func(other v1alpha1.Host) bool { // what runs on h tolerates the taints of that
 		return other.Name != h.Name && !slices.ContainsFunc(cluster.TaintsOf(other), func(t v1alpha1.Taint) bool {
@@ -64,7 +64,7 @@ func (c Context) Drains(h v1alpha1.Host) bool {
 	}
 	staticPods := len(c.Hosts[h.Name].Kubernetes.Manifests) > 0 || c.Cluster.Carries(h)
 	changes := c.ChangesRuntimeLast(h) && c.Hosts[h.Name].Kubernetes.Joined && c.Cluster.IsNode(h)
-	return (c.Outdated(h) || changes) && (!staticPods || c.ManagesPods(h)) &&
+	return (c.Outdated(h) || changes || c.DropsCheckpointsLast(h)) && (!staticPods || c.ManagesPods(h)) &&
 		slices.ContainsFunc(c.Cluster.Nodes(), takes)
 }
 

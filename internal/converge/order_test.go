@@ -235,6 +235,14 @@ func topologies(t *testing.T) map[string]recorded {
 	halfChanged, changed := maps.Clone(onDocker), onDocker["cp1"]
 	changed.Runtime = v1alpha1.Containerd
 	halfChanged["cp1"] = changed
+	unpinned := running(plane, beside)
+	for name, k := range unpinned {
+		k.Kubelet, k.Checkpoints = true, defaultCheckpoints()
+		if name == "w1" { // an earlier apply got this far
+			k.Kubelet, k.Checkpoints.Down, k.Checkpoints.CPU = false, true, facts.Checkpoint{}
+		}
+		unpinned[name] = k
+	}
 	fourth := "- {name: cp4, address: 10.0.0.14, roles: [control-plane]}\n"
 	return map[string]recorded{
 		"one host": {
@@ -254,6 +262,7 @@ func topologies(t *testing.T) map[string]recorded {
 		"running, Docker gives way to containerd": {file: threeAndTwo, is: onDocker},
 		"running, one host has left Docker":       {file: threeAndTwo, is: halfChanged},
 		"running, nothing changes":                {file: threeAndTwo, is: running(plane, beside)},
+		"running, CPU manager policy changes":     {file: threeAndTwo + staticPolicy, is: unpinned},
 		"running, hosts are added": {file: threeAndTwo + fourth +
 			"- {name: cp5, address: 10.0.0.15, roles: [control-plane]}\n" +
 			"- {name: w3, address: 10.0.0.23, roles: [worker]}\n", is: running(plane, beside)},

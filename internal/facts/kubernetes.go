@@ -51,6 +51,8 @@ type Kubernetes struct {
 	Calico *Calico `json:"calico,omitempty"`
 	// Kubelet says that its kubelet says that it is healthy.
 	Kubelet bool `json:"kubelet,omitempty"`
+	// Checkpoints are those of its kubelet.
+	Checkpoints Checkpoints `json:"checkpoints,omitzero"`
 	// Unchanged is for how long its API server is to be as it is; 0 if it has none.
 	Unchanged time.Duration `json:"unchanged,omitempty"`
 	// API says that an API server on it says that it is ready.

@@ -13,6 +13,7 @@ import (
 	"github.com/kubewright/kubewright/internal/facts"
 	"github.com/kubewright/kubewright/internal/plan"
 	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/checkpoint"
 	"github.com/kubewright/kubewright/internal/resource/container"
 	"github.com/kubewright/kubewright/internal/resource/files"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
@@ -95,7 +96,10 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 		if !in.ManagesPods(h) {
 			s.Provides = append(s.Provides, component.StaticPods(h.Name))
 		}
-		steps = append(steps, s)
+		if in.CheckpointsUnproven(h) {
+			s.Provides = append(s.Provides, component.CheckpointsProven)
+		}
+		steps, problems = append(steps, s), append(problems, checkpointFindings(in, h)...)
 	}
 	return steps, problems
 }
@@ -151,7 +155,7 @@ func endFirst(in component.Context, h v1alpha1.Host) []resource.StaticPod {
 func resources(in component.Context, h v1alpha1.Host, f facts.Host, program files.Program,
 	config string) []resource.Resource {
 	written := []files.File{
-		private(dir+"/config.yaml", config),
+		private(checkpoint.Config, config),
 		files.NewFile(dir+"/kubeadm-flags.env", environment(in.Cluster, h)),
 		private("/etc/systemd/system/"+unit, service(in.Runtime(h).Unit, in.ToolsInPath())),
 		private(systemd.KubeadmDropIn, dropIn(f, program, in.Cluster.Standalone(h))+in.Cluster.RuntimeSliceDirective()),
@@ -169,6 +173,7 @@ func resources(in component.Context, h v1alpha1.Host, f facts.Host, program file
 		files.NewFile(dir+"/instance-config.yaml",
 			fmt.Sprintf("containerRuntimeEndpoint: %q\n", in.Runtime(h).Endpoint())),
 	}
+	list = append(list, checkpoints(in, h, written[0])...)
 	var restart []resource.ID
 	for _, file := range append(written, component.DropIns(in.Cluster, h, unit)...) {
 		list, restart = append(list, file), append(restart, file.ID())

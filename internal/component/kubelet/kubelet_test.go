@@ -1,6 +1,7 @@
 package kubelet
 
 import (
+	"errors"
 	"reflect"
 	"slices"
 	"strings"
@@ -17,6 +18,7 @@ import (
 	"github.com/kubewright/kubewright/internal/plan"
 	"github.com/kubewright/kubewright/internal/plan/plantest"
 	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/checkpoint"
 	"github.com/kubewright/kubewright/internal/resource/files"
 	"github.com/kubewright/kubewright/internal/resource/systemd"
 )
@@ -230,6 +232,30 @@ func TestRestartAfterRestore(t *testing.T) {
 		})
 		if restarts != (in.Restored != nil) {
 			t.Errorf("after %v, that the kubelet restarts is %t", in.Restored, restarts)
+		}
+	}
+}
+
+// If the two differed, checkpoints would be stale at every apply.
+func TestManagersAreThoseOfTheConfiguration(t *testing.T) {
+	for _, more := range []string{"", `
+kubelet:
+  kubeReserved: {cpu: 700m}
+  systemReserved: {cpu: 700m}
+  config:
+    cpuManagerPolicy: static
+    cpuManagerPolicyOptions: {strict-cpu-reservation: "true"}
+    memoryManagerPolicy: Static
+    reservedMemory: [{numaNode: 0, limits: {memory: 100Mi}}]
+`} {
+		in := input(load(t, hosts, more), "a", nil)
+		text, err := configuration(in, in.Cluster.Hosts[1], server)
+		var fields map[string]any
+		if err := errors.Join(err, yaml.Unmarshal([]byte(text), &fields)); err != nil {
+			t.Fatal(err)
+		}
+		if got := checkpoint.ManagersOf(fields); got != in.Managers() || (got.ReservedCount == 2) != (more != "") {
+			t.Errorf("the configuration says %+v; want %+v", got, in.Managers())
 		}
 	}
 }

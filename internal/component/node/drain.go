@@ -9,9 +9,9 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
 )
 
-// drain empties a node for another minor version or container runtime. Nothing else restarts meanwhile: without a
-// controller manager or kube-proxy, Services go on sending requests to Pods that are gone. The node counts as
-// disrupted until its new kubelet has brought it back.
+// drain empties a node for another minor version, container runtime or kubelet checkpoint. Nothing else restarts
+// meanwhile: without a controller manager or kube-proxy, Services go on sending requests to Pods that are gone. The
+// node counts as disrupted until its new kubelet has brought it back.
 func drain(in component.Context, h v1alpha1.Host) plan.Step {
 	s := plan.Step{
 		StepID: plan.StepID{Host: in.Executor, Name: "drain " + h.Name}, Group: cluster.GroupOf(h),
@@ -22,6 +22,9 @@ func drain(in component.Context, h v1alpha1.Host) plan.Step {
 	}
 	if in.Outdated(h) {
 		s.Requires = in.UnreachableControlPlanes()
+	}
+	if in.DropsCheckpointsLast(h) {
+		s.Needs = append(s.Needs, component.CheckpointsProven)
 	}
 	if h.Name != in.Executor {
 		s.About = h.Name

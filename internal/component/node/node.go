@@ -5,6 +5,7 @@ package node
 import (
 	"maps"
 	"slices"
+	"time"
 
 	"golang.org/x/mod/semver"
 
@@ -35,6 +36,9 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 		}
 		if in.Drains(h) {
 			node.Kubelet = semver.MajorMinor(in.Bundle.Kubernetes)
+			if in.DropsCheckpointsLast(h) {
+				node.Replaces = in.Hosts[h.Name].Kubernetes.Checkpoints.Started.UTC().Format(time.RFC3339Nano)
+			}
 			steps = append(steps, drain(in, h))
 		}
 		s := plan.Step{

@@ -8,6 +8,7 @@ import (
 	"reflect"
 
 	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/checkpoint"
 	"github.com/kubewright/kubewright/internal/resource/container"
 	"github.com/kubewright/kubewright/internal/resource/container/containerd"
 	"github.com/kubewright/kubewright/internal/resource/container/crio"
@@ -60,7 +61,7 @@ var resourceKinds = kindsOf[resource.Resource](
 	container.Pods{}, container.PodNetwork{}, container.PodRestart{}, container.HostsCopies{},
 	container.StaticPodStarted{}, container.StaticPodsGone{}, container.ManifestCopies{}, container.RootMoved{},
 	container.PodRules{}, container.Calico{}, container.CalicoAddresses{},
-	container.RuntimeChanged{}, container.ImagesCopied{},
+	container.RuntimeChanged{}, container.ImagesCopied{}, checkpoint.Valid{},
 	credential.CA{}, credential.Certificate{}, credential.Kubeconfig{}, credential.SharedFile{},
 	credential.KubeletIdentity{}, credential.KubeletBootstrap{}, credential.KubeletJoined{},
 	credential.KubeletCertificate{}, credential.KeyRecord{}, credential.NoCAKey{},

@@ -115,3 +115,23 @@ func TestNodeWithAnotherKubelet(t *testing.T) {
 		t.Error("it is still cordoned")
 	}
 }
+
+// The plan is made before the drain, and a step without a difference is not run: the node would stay cordoned.
+func TestNodeComesBackAfterEachRestart(t *testing.T) {
+	a, env, api := withAPI(t)
+	a.Put(aNode)
+	for _, started := range []string{"10:00", "11:00"} {
+		n := kubeapi.Node{API: api, Name: "m1", Replaces: started}
+		if o, err := n.Observe(t.Context(), env); err != nil || len(n.Diff(o)) != 1 {
+			t.Errorf("before the drain it differs by %v, %v", n.Diff(o), err)
+		}
+		resourcetest.Settled(t, kubeapi.Drain{API: api, Node: "m1"}, env)
+		resourcetest.Settled(t, n, env)
+		n.Replaces = ""
+		for _, r := range []resource.Resource{kubeapi.Cordon{API: api, Node: "m1"}, n} {
+			if o, err := r.Observe(t.Context(), env); err != nil || len(r.Diff(o)) > 0 {
+				t.Errorf("afterwards %s differs by %v, %v", r.ID(), r.Diff(o), err)
+			}
+		}
+	}
+}

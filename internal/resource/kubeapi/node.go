@@ -42,6 +42,9 @@ type Node struct {
 	Kubelet string `json:"kubelet,omitempty"`
 	// Runtime is the name of the container runtime that it has to report, likewise.
 	Runtime string `json:"runtime,omitempty"`
+	// Replaces is when the kubelet was started that the node is drained to restart, where the API shows no difference
+	// between the two. The node notes it (replacedAnnotation), so that the plan has the uncordon ahead of time.
+	Replaces string `json:"replaces,omitempty"`
 }
 
 const (
@@ -56,6 +59,8 @@ const (
 	// listType=atomic.)
 	labelsAnnotation = "kubewright.dev/labels"
 	taintsAnnotation = "kubewright.dev/taints"
+	// replacedAnnotation is Node.Replaces of the last such drain.
+	replacedAnnotation = "kubewright.dev/replaced-kubelet"
 )
 
 // ID is the name.
@@ -90,6 +95,9 @@ func (n Node) Observe(ctx context.Context, env *resource.Env) (resource.Observed
 	}
 	o.Values["set labels"], o.Values["set taints"] = annotations[labelsAnnotation], annotations[taintsAnnotation]
 	o.Values["kubelet"], o.Values["runtime"] = kubeletOf(live), runtimeOf(live)
+	if n.Replaces != "" {
+		o.Values["replaced"] = annotations[replacedAnnotation]
+	}
 	if isLeaving(live) {
 		o.Values["leaving"] = resource.YesNo(isCordoned(live))
 	}
@@ -177,6 +185,9 @@ func (n Node) Diff(o resource.Observed) []resource.Change {
 	}
 	if is := o.Value("runtime"); o.State != resource.Absent && n.Runtime != "" && is != n.Runtime {
 		changes = append(changes, resource.Change{What: "container runtime", Old: is, New: n.Runtime})
+	}
+	if o.Value("replaced") != n.Replaces {
+		changes = append(changes, resource.Change{What: "back in service", Why: "after its kubelet has restarted"})
 	}
 	switch o.Value("leaving") {
 	case "yes":
@@ -305,6 +316,9 @@ func (n Node) patch(live *unstructured.Unstructured) map[string]any {
 	}
 	if len(n.Taints) > 0 {
 		annotations[taintsAnnotation] = strings.Join(n.taintNames(), ",")
+	}
+	if n.Replaces != "" {
+		annotations[replacedAnnotation] = n.Replaces
 	}
 	spec := map[string]any{"taints": taints}
 	if isLeaving(live) {

@@ -1,0 +1,95 @@
+package converge
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/kubewright/kubewright/internal/facts"
+	"github.com/kubewright/kubewright/internal/plan"
+	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/checkpoint"
+	"github.com/kubewright/kubewright/internal/rotation"
+)
+
+const staticPolicy = "kubelet: {kubeReserved: {cpu: 500m}, config: {cpuManagerPolicy: static}}\n"
+
+// defaultCheckpoints are those of a kubelet without settings for its managers.
+func defaultCheckpoints() facts.Checkpoints {
+	return facts.Checkpoints{CPU: facts.Checkpoint{Policy: "none"}, Memory: facts.Checkpoint{Policy: "None"},
+		Configured: checkpoint.ManagersOf()}
+}
+
+// withCheckpoints gives all kubelets of a recorded cluster those. One may be down.
+func withCheckpoints(t *testing.T, r recorded, down string) Input {
+	t.Helper()
+	w := r.wish(t)
+	for host := range r.is {
+		if f, there := w.Hosts[host]; there {
+			f.Kubernetes.Checkpoints = defaultCheckpoints()
+			f.Kubernetes.Kubelet, f.Kubernetes.Checkpoints.Down = host != down, host == down
+			w.Hosts[host] = f
+		}
+	}
+	return w
+}
+
+func TestDrainsForCheckpoints(t *testing.T) {
+	const all, w2 = "cp1 cp2 cp3 w1 w2", "- {name: w2, address: 10.0.0.22, roles: [worker]}\n"
+	running := topologies(t)["running, nothing changes"]
+	apart := topologies(t)["running, new keys are trusted"].is
+	for _, c := range []struct {
+		name                   string
+		cluster                recorded
+		down, drained, removed string
+	}{
+		{"the policy", recorded{file: running.file + staticPolicy, is: running.is}, "", all, all},
+		{"a reservation alone", recorded{file: running.file + "kubelet: {kubeReserved: {cpu: '2'}}\n", is: running.is},
+			"", "", ""},
+		{"a kubelet crash-loops", recorded{file: running.file + staticPolicy, is: running.is}, "w1", "cp1 cp2 cp3 w2",
+			all},
+		{"one worker", recorded{file: planesFile + workerFile + staticPolicy, is: running.is}, "", "cp1 cp2 cp3",
+			"cp1 cp2 cp3 w1"},
+		{"standalone kubelets", recorded{file: apartFile + w2 + staticPolicy, is: apart}, "", all,
+			"cp1 cp2 cp3 e1 e2 e3 w1 w2"},
+	} {
+		steps, _ := Standard(everything())(withCheckpoints(t, c.cluster, c.down))
+		var drained, removed []string
+		for _, s := range steps {
+			if host, ok := strings.CutPrefix(s.Name, "drain "); ok {
+				drained = append(drained, host)
+				if !waitsFor(steps, plan.StepID{Host: host, Name: "kubelet"}, s.StepID) {
+					t.Errorf("%s: the kubelet of %s does not wait for its drain", c.name, host)
+				}
+			}
+			removes := func(r resource.Resource) bool { return r.ID().Kind == "checkpoints" }
+			if slices.ContainsFunc(s.Resources, removes) {
+				removed = append(removed, s.Host)
+			}
+		}
+		slices.Sort(removed)
+		if strings.Join(drained, " ") != c.drained || strings.Join(removed, " ") != c.removed {
+			t.Errorf("%s: %q are drained, and %q lose checkpoints", c.name, drained, removed)
+		}
+	}
+}
+
+// Checkpoints go beside every other change, also where an earlier apply left a kubelet down without one.
+func TestOrderWhileCheckpointsGo(t *testing.T) {
+	for name, r := range topologies(t) {
+		for _, down := range []string{"", "cp1", "e1", "w1"} {
+			for _, r.stage = range []rotation.Stage{"", rotation.Issued} {
+				w := withCheckpoints(t, r, down)
+				w.Cluster.Kubelet.Config = map[string]any{"cpuManagerPolicy": "static"}
+				if f, there := w.Hosts[down]; there {
+					f.Kubernetes.Checkpoints.CPU = facts.Checkpoint{}
+					w.Hosts[down] = f
+				}
+				steps, _ := Standard(everything())(w)
+				if err := plan.Check(steps, groups(w.Cluster)); err != nil {
+					t.Errorf("%s, %q down, keys %q: %v", name, down, r.stage, err)
+				}
+			}
+		}
+	}
+}

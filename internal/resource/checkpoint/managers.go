@@ -1,0 +1,65 @@
+package checkpoint
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	quantity "k8s.io/apimachinery/pkg/api/resource"
+	"k8s.io/utils/cpuset"
+
+	"github.com/kubewright/kubewright/internal/facts"
+)
+
+// The policies under which managers keep assignments.
+const (
+	StaticCPUs   = "static"
+	staticMemory = "Static"
+)
+
+// configuration is the part of a KubeletConfiguration that checkpoints depend on.
+type configuration struct {
+	CPUManagerPolicy             string
+	CPUManagerPolicyOptions      map[string]string
+	ReservedSystemCPUs           string
+	KubeReserved, SystemReserved map[string]quantity.Quantity
+	MemoryManagerPolicy          string
+	ReservedMemory               []struct {
+		NUMANode int
+		Limits   map[string]quantity.Quantity
+	}
+}
+
+// ManagersOf reads the settings from the fields of a KubeletConfiguration, later layers over earlier ones. An invalid
+// value counts as not set: the kubelet refuses it before it reads a checkpoint, and says why.
+func ManagersOf(layers ...map[string]any) facts.Managers {
+	var c configuration
+	for _, fields := range layers {
+		if b, err := json.Marshal(fields); err == nil {
+			_ = json.Unmarshal(b, &c)
+		}
+	}
+	m := facts.Managers{CPUPolicy: cmp.Or(c.CPUManagerPolicy, "none"),
+		MemoryPolicy: cmp.Or(c.MemoryManagerPolicy, "None")}
+	m.Strict, _ = strconv.ParseBool(c.CPUManagerPolicyOptions["strict-cpu-reservation"])
+	if set, err := cpuset.Parse(c.ReservedSystemCPUs); err == nil && !set.IsEmpty() {
+		m.ReservedCPUs = set.String()
+	} else {
+		sum := c.KubeReserved["cpu"]
+		sum.Add(c.SystemReserved["cpu"])
+		m.ReservedCount = sum.Value() // rounded up, as by the kubelet
+	}
+	var limits []string
+	for _, r := range c.ReservedMemory {
+		for name, amount := range r.Limits {
+			limits = append(limits,
+				fmt.Sprintf("%d:%s=%s", r.NUMANode, name, quantity.NewQuantity(amount.Value(), quantity.BinarySI)))
+		}
+	}
+	slices.Sort(limits)
+	m.ReservedMemory = strings.Join(limits, ";")
+	return m
+}

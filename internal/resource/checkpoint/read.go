@@ -1,0 +1,104 @@
+package checkpoint
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"regexp"
+	"slices"
+	"time"
+
+	"k8s.io/utils/cpuset"
+	"sigs.k8s.io/yaml"
+
+	"github.com/kubewright/kubewright/internal/facts"
+	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/systemd"
+)
+
+// Config is the kubelet's configuration file.
+const Config = "/var/lib/kubelet/config.yaml"
+
+const (
+	// settleTime is how long a kubelet that systemd restarted has to run until it counts as up. One that refuses a
+	// checkpoint exits within a few seconds, and answers /healthz until then.
+	settleTime = 15 * time.Second
+	// logLines reach back over a start of the kubelet to the exit before it.
+	logLines = 300
+)
+
+// Read finds the checkpoints of a machine, and how its kubelet fares with them.
+func Read(ctx context.Context, env *resource.Env) (is facts.Checkpoints, err error) {
+	if is.CPU, err = readOne(env, CPU); err != nil {
+		return is, err
+	}
+	if is.Memory, err = readOne(env, Memory); err != nil {
+		return is, err
+	}
+	content, err := resource.ReadIfThere(env, Config)
+	if err != nil || content == nil && is == (facts.Checkpoints{}) {
+		return is, err
+	}
+	var fields map[string]any
+	_ = yaml.Unmarshal(content, &fields) // a damaged file is a difference of its own
+	is.Configured = ManagersOf(fields)
+	unit, err := env.Systemd.Unit(ctx, systemd.KubeletUnit)
+	if err != nil {
+		return is, fmt.Errorf("asking systemd for %s: %w", systemd.KubeletUnit, err)
+	}
+	is.Started, is.Down = unit.Since, unit.Active != "active"
+	if !is.Down && env.Kernel.Now().Sub(unit.Since) < settleTime {
+		service, err := env.Systemd.Service(ctx, systemd.KubeletUnit)
+		if err != nil {
+			return is, err
+		}
+		is.Down = service.Restarts > 0
+	}
+	if is.Down {
+		lines, _ := env.Systemd.Log(ctx, systemd.KubeletUnit, logLines) // without a log, the settings alone decide
+		is.Refused = refusal(lines)
+	}
+	return is, nil
+}
+
+// readOne reads the fields that all formats of checkpoints have at their top, for the sake of rollbacks.
+func readOne(env *resource.Env, path string) (facts.Checkpoint, error) {
+	content, err := resource.ReadFile(env, path)
+	if errors.Is(err, fs.ErrNotExist) {
+		return facts.Checkpoint{}, nil
+	}
+	if err != nil {
+		return facts.Checkpoint{}, err
+	}
+	var stored struct {
+		PolicyName string
+		Entries    map[string]map[string]any // by Pod and container: a CPU set, or blocks of memory
+	}
+	if json.Unmarshal(content, &stored) != nil || stored.PolicyName == "" {
+		return facts.Checkpoint{Policy: "unreadable"}, nil
+	}
+	exclusive := cpuset.New()
+	for _, containers := range stored.Entries {
+		for _, entry := range containers {
+			text, _ := entry.(string)
+			set, _ := cpuset.Parse(text)
+			exclusive = exclusive.Union(set)
+		}
+	}
+	return facts.Checkpoint{Policy: stored.PolicyName, Exclusive: exclusive.String()}, nil
+}
+
+// refusal is the last error of a manager's start in the kubelet's log (Start in
+// pkg/kubelet/cm/container_manager_linux.go), without upstream's advice.
+func refusal(log []string) string {
+	failed := regexp.MustCompile(`start (?:cpu|memory) manager error: (.*?)(?:, please drain.*|")?$`)
+	quotes := regexp.MustCompile(`\\?"`)
+	for _, line := range slices.Backward(log) {
+		if m := failed.FindStringSubmatch(line); m != nil {
+			return quotes.ReplaceAllString(m[1], "")
+		}
+	}
+	return ""
+}

@@ -1,0 +1,92 @@
+package checkpoint
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"path"
+	"slices"
+
+	"github.com/kubewright/kubewright/internal/facts"
+	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/files"
+	"github.com/kubewright/kubewright/internal/resource/systemd"
+)
+
+// Valid is that the kubelet has no checkpoint that it would refuse under a new configuration. It stands before that
+// file in its step, and writes it itself: a kubelet that starts in between would write the old checkpoints again.
+type Valid struct {
+	// Config is the new configuration, and Wanted what it says.
+	Config files.File     `json:"config"`
+	Wanted facts.Managers `json:"wanted"`
+	// EndFirst is that of the kubelet's systemd.Unit.
+	EndFirst []resource.StaticPod `json:"endFirst,omitempty"`
+}
+
+// ID is the same everywhere.
+func (Valid) ID() resource.ID { return resource.ID{Kind: "checkpoints", Name: "kubelet"} }
+
+// Observe finds why checkpoints are stale, by their paths.
+func (v Valid) Observe(ctx context.Context, env *resource.Env) (resource.Observed, error) {
+	is, err := Read(ctx, env)
+	return resource.Observed{State: resource.Present, Values: Stale(is, v.Wanted)}, err
+}
+
+// Diff names each with its reason.
+func (Valid) Diff(o resource.Observed) []resource.Change {
+	var changes []resource.Change
+	for _, file := range slices.Sorted(maps.Keys(o.Values)) {
+		changes = append(changes, resource.Change{What: path.Base(file), Old: "stale", New: "removed",
+			Why: o.Values[file], Disturbs: true})
+	}
+	return changes
+}
+
+// Apply removes them while the kubelet is stopped. It never leaves a kubelet stopped that ran.
+func (v Valid) Apply(ctx context.Context, env *resource.Env, before resource.Observed) (err error) {
+	unit, err := env.Systemd.Unit(ctx, systemd.KubeletUnit)
+	if err != nil {
+		return fmt.Errorf("asking systemd for %s: %w", systemd.KubeletUnit, err)
+	}
+	if !unit.Runs() {
+		return remove(env, before)
+	}
+	// Fetched first, so that a lost connection cannot come between the stop and the start.
+	config := v.Config
+	if config.Content, err = fetch(ctx, env, config); err != nil {
+		return fmt.Errorf("getting the content of %s: %w", config.Path, err)
+	}
+	defer func() { err = errors.Join(err, env.Systemd.Start(context.WithoutCancel(ctx), systemd.KubeletUnit)) }()
+	if err := env.Systemd.Stop(ctx, systemd.KubeletUnit); err != nil {
+		return err
+	}
+	for _, p := range v.EndFirst {
+		if err := resource.EndStaticPod(ctx, env, p); err != nil {
+			return err
+		}
+	}
+	if err := remove(env, before); err != nil {
+		return err
+	}
+	return resource.Ensure(ctx, env, config)
+}
+
+func remove(env *resource.Env, stale resource.Observed) error {
+	for file := range stale.Values {
+		if err := env.Files.Remove(file); err != nil {
+			return fmt.Errorf("removing %s: %w", file, err)
+		}
+	}
+	return nil
+}
+
+func fetch(ctx context.Context, env *resource.Env, f files.File) ([]byte, error) {
+	r, err := env.Blob(ctx, f.Digest)
+	if err != nil {
+		return nil, err
+	}
+	content, err := io.ReadAll(r)
+	return content, errors.Join(err, r.Close())
+}
