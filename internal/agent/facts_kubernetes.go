@@ -301,7 +301,7 @@ func (g *gathering) member(e *facts.Etcd, clients, client string) {
 	if err != nil {
 		s.Unhealthy = err.Error()
 	}
-	e.ID, e.Leader, e.Learner, e.Unhealthy = s.ID, s.Leader, s.Learner, s.Unhealthy
+	e.ID, e.Leader, e.Learner, e.Unhealthy, e.Alarms = s.ID, s.Leader, s.Learner, s.Unhealthy, s.Alarms
 	e.Quorum = s.ID != "" && s.Unhealthy == "" && !s.Learner
 	for _, m := range s.Members {
 		e.Members = append(e.Members, facts.EtcdMember{ID: m.ID, Name: m.Name, Learner: m.Learner,

@@ -40,6 +40,8 @@ var (
 	// all that read keys (Context.KeysInUse)
 	KeysInUse     = plan.Goal{Name: "keys of this stage in use"}
 	KeysOnWorkers = plan.Goal{Name: "keys of this stage on workers", Mostly: true}
+	// etcd, while the main one has the alarm NOSPACE
+	Writable = plan.Goal{Name: "etcd takes writes"}
 	// backups, before an upgrade that only one undoes
 	Saved    = plan.Goal{Name: "a tested backup"}
 	VIPHeld  = plan.Goal{Name: "a holder of the virtual IP", AtLeast: 1} // loadbalancer, on VRRP hosts

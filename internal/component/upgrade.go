@@ -108,7 +108,7 @@ func (c Context) RestartsPods(h v1alpha1.Host) bool {
 // Settled is what a host waits for before it is drained or its static Pods restart: that no API server or etcd member
 // is still to be restarted in another group. Groups know nothing of each other's disruptions.
 func (c Context) Settled(h v1alpha1.Host) []plan.Goal {
-	list, carriers := []plan.Goal{Upgraded, RuntimesProven}, c.Cluster.With(v1alpha1.ControlPlane)
+	list, carriers := []plan.Goal{Upgraded, RuntimesProven, Writable}, c.Cluster.With(v1alpha1.ControlPlane)
 	for _, e := range c.Cluster.EtcdClusters() {
 		for _, m := range e.Hosts {
 			list = append(list, Member(e, m.Name))

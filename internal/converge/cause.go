@@ -89,8 +89,8 @@ func rules() []rule {
 		}, {
 			name: "the database of etcd is full", tells: re(`NOSPACE|database space exceeded`),
 			evidence: finding(plan.KindFull, re(`database space exceeded`)),
-			remedy: "Run the commands that \"kubewright status\" shows for it: they compact and defragment it, " +
-				"and clear the alarm",
+			remedy: "\"kubewright apply\" compacts and defragments it, and disarms the alarm; for an external " +
+				"etcd, \"kubewright status\" shows the commands",
 		}, {
 			name: "the kernel ran out of memory, or stalls", title: "out of memory (OOM), or the kernel stalls",
 			tells:    re(`MemoryPressure|OOMKilled|ended with code 137`),

@@ -161,7 +161,7 @@ func TestStatusOfExternalEtcd(t *testing.T) {
 			t.Errorf("%s: it is %+v: %q; want %q", name, s, s.Text(), c.text)
 		}
 		f := &found{}
-		ofExternalEtcd(f, s)
+		w.ofExternalEtcd(f, s)
 		same := len(f.list) == len(c.want)
 		for i := range min(len(f.list), len(c.want)) {
 			same = same && strings.Contains(f.list[i].Message, c.want[i])

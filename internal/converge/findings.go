@@ -48,7 +48,7 @@ func (v *seen) findings(s Status) []plan.Finding {
 	}
 	f.problems(controlplane.GuardEncryption(v.cluster, v.hosts))
 	if s.Etcd.External {
-		ofExternalEtcd(f, s.Etcd)
+		v.ofExternalEtcd(f, s.Etcd)
 	} else {
 		v.ofEtcd(f, s.Etcd)
 	}
@@ -193,17 +193,17 @@ func (v *seen) ofEtcd(f *found, e EtcdStatus) {
 		if a == "NOSPACE" {
 			message, kind = "etcd is full and rejects writes (alarm NOSPACE)", plan.KindFull
 		}
-		f.failOf(kind, "", message, alarmRemedy(a, main, e))
+		f.failOf(kind, "", message, alarmRemedy(main, e))
 	}
 }
 
-// alarmRemedy is what to do about an alarm of an etcd cluster of Kubewright's.
-func alarmRemedy(alarm string, of cluster.EtcdCluster, e EtcdStatus) string {
-	if alarm != "NOSPACE" {
-		return "CORRUPT says that members hold different data: replace the one that differs, " +
-			"and restore a backup if most do"
+// alarmRemedy is what to do about the alarms of an etcd cluster of Kubewright's.
+func alarmRemedy(of cluster.EtcdCluster, e EtcdStatus) string {
+	if slices.Contains(e.Alarms, "CORRUPT") {
+		return etcd.CorruptRemedy
 	}
-	return "A larger etcd.quota alone does not clear the alarm. " + freeSpace(of, e)
+	return "\"kubewright apply\" compacts and defragments it, and disarms the alarm; raise etcd.quota first if live " +
+		"data fill it. Or do it by hand. " + freeSpace(of, e)
 }
 
 // freeSpace says how to free what old revisions take, by a healthy member if there is one.
@@ -220,7 +220,12 @@ func freeSpace(of cluster.EtcdCluster, e EtcdStatus) string {
 }
 
 // ofExternalEtcd is about an external etcd, which Kubewright repairs nothing of.
-func ofExternalEtcd(f *found, e EtcdStatus) {
+func (v *seen) ofExternalEtcd(f *found, e EtcdStatus) {
+	commands := etcd.ExternalRemedy(v.cluster.Etcd.External, e.Alarms)
+	nearlyFull := "See what fills it. " + commands // once: they are for all members
+	if len(e.Alarms) > 0 {
+		nearlyFull = "See what fills it"
+	}
 	switch e.Quorum {
 	case Unhealthy:
 		f.fail("", "etcd: "+e.Text()+noQuorum, "Repair it where it runs, or the path of control planes to it; "+
@@ -240,11 +245,12 @@ func ofExternalEtcd(f *found, e EtcdStatus) {
 			f.warn("",
 				fmt.Sprintf("the database of external etcd at %s has reached %d%% of %s",
 					m.Host, m.Size*100/m.Quota, quota),
-				"See what fills it; \"etcdctl defrag --cluster\" frees space; its own --quota-backend-bytes sets it")
+				nearlyFull)
+			nearlyFull = "See what fills it"
 		}
 	}
 	for _, a := range e.Alarms {
-		f.fail("", "external etcd has raised the alarm "+a, etcd.ExternalAlarmRemedy)
+		f.fail("", "external etcd has raised the alarm "+a, commands)
 	}
 }
 
@@ -267,7 +273,7 @@ func (v *seen) ofEvents(f *found, e EtcdStatus) {
 		}
 	}
 	for _, a := range e.Alarms {
-		f.fail("", "etcd for events has raised the alarm "+a, alarmRemedy(a, of, e))
+		f.fail("", "etcd for events has raised the alarm "+a, alarmRemedy(of, e))
 	}
 }
 

@@ -283,10 +283,15 @@ func TestGroups(t *testing.T) {
 		for i := range c.n {
 			m.Hosts = append(m.Hosts, v1alpha1.Host{Name: fmt.Sprint("m", i), Roles: []v1alpha1.Role{c.role}})
 		}
-		g := groups(m)
-		if len(g) != 1 || g[0].AtOnce != c.atOnce || g[0].MinHealthy != c.minHealthy || g[0].StopAfter != c.stop ||
-			g[0].Canary != (c.role == v1alpha1.Worker) || len(g[0].Members) != c.n {
-			t.Errorf("%d with the role %s: %+v", c.n, c.role, g)
+		all := groups(m) // control planes are also the members of etcd
+		for _, g := range all {
+			if g.AtOnce != c.atOnce || g.MinHealthy != c.minHealthy || g.StopAfter != c.stop ||
+				g.Canary != (c.role == v1alpha1.Worker) || len(g.Members) != c.n {
+				t.Errorf("%d with the role %s: %+v", c.n, c.role, g)
+			}
+		}
+		if len(all) != map[v1alpha1.Role]int{v1alpha1.ControlPlane: 2, v1alpha1.Worker: 1}[c.role] {
+			t.Errorf("%d with the role %s are in %d groups", c.n, c.role, len(all))
 		}
 	}
 }

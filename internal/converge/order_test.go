@@ -243,6 +243,12 @@ func topologies(t *testing.T) map[string]recorded {
 		}
 		unpinned[name] = k
 	}
+	full := running(plane, beside)
+	for name := range beside {
+		k := full[name]
+		k.Etcd.Alarms, k.Etcd.Leader = []string{"NOSPACE"}, "id-cp1"
+		full[name] = k
+	}
 	fourth := "- {name: cp4, address: 10.0.0.14, roles: [control-plane]}\n"
 	return map[string]recorded{
 		"one host": {
@@ -263,6 +269,7 @@ func topologies(t *testing.T) map[string]recorded {
 		"running, one host has left Docker":       {file: threeAndTwo, is: halfChanged},
 		"running, nothing changes":                {file: threeAndTwo, is: running(plane, beside)},
 		"running, CPU manager policy changes":     {file: threeAndTwo + staticPolicy, is: unpinned},
+		"running, etcd is full":                   {file: threeAndTwo, is: full},
 		"running, hosts are added": {file: threeAndTwo + fourth +
 			"- {name: cp5, address: 10.0.0.15, roles: [control-plane]}\n" +
 			"- {name: w3, address: 10.0.0.23, roles: [worker]}\n", is: running(plane, beside)},

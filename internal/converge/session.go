@@ -408,10 +408,8 @@ func groups(c *cluster.Cluster) []plan.Group {
 			members[cluster.RegistryHosts] = append(members[cluster.RegistryHosts], h.Name)
 		}
 	}
-	if len(c.With(v1alpha1.Etcd)) > 0 {
-		for _, h := range c.EtcdHosts() {
-			members[cluster.MainMembers] = append(members[cluster.MainMembers], h.Name)
-		}
+	for _, h := range c.EtcdHosts() {
+		members[cluster.MainMembers] = append(members[cluster.MainMembers], h.Name)
 	}
 	for _, h := range c.EventsEtcd().Hosts {
 		members[cluster.EventsMembers] = append(members[cluster.EventsMembers], h.Name)

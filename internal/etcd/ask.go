@@ -45,7 +45,13 @@ func connected(config *tls.Config, member string, do func(c *grpc.ClientConn) er
 // ask has a member answer in time. What etcd refuses is an error of refusal.
 func ask[Asked, Answer any](ctx context.Context, by func(context.Context, Asked, ...grpc.CallOption) (Answer, error),
 	asked Asked) (Answer, error) {
-	limited, cancel := context.WithTimeout(ctx, answerTime)
+	return askWithin(ctx, answerTime, by, asked)
+}
+
+// askWithin is ask for what takes another time.
+func askWithin[Asked, Answer any](ctx context.Context, limit time.Duration,
+	by func(context.Context, Asked, ...grpc.CallOption) (Answer, error), asked Asked) (Answer, error) {
+	limited, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	answer, err := by(limited, asked)
 	switch {
@@ -54,7 +60,7 @@ func ask[Asked, Answer any](ctx context.Context, by func(context.Context, Asked,
 	case ctx.Err() != nil:
 		return answer, ctx.Err()
 	case errors.Is(limited.Err(), context.DeadlineExceeded):
-		return answer, fmt.Errorf("it does not answer within %v", answerTime)
+		return answer, fmt.Errorf("it does not answer within %v", limit)
 	}
 	return answer, refusal(err)
 }

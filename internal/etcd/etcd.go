@@ -29,6 +29,8 @@ type Status struct {
 	// Size of its database, and how large that may become, in bytes; Quota is 0 before etcd 3.6, which does not say.
 	Size  int64 `json:"size"`
 	Quota int64 `json:"quota,omitempty"`
+	// InUse is how much of Size a defragmentation would keep.
+	InUse int64 `json:"inUse,omitempty"`
 	// Alarms are those that are raised, of any member: "NOSPACE", "CORRUPT".
 	Alarms []string `json:"alarms,omitempty"`
 	// Members are all, as it knows them, itself among them; none of a learner, which refuses to say.
@@ -59,7 +61,7 @@ func Ask(ctx context.Context, config *tls.Config, member string) (s Status, err 
 		}
 		s = Status{
 			ID: hex(said.Header.MemberId), Version: said.Version, Learner: said.IsLearner,
-			Size: said.DbSize, Quota: said.DbSizeQuota, Alarms: alarms(said.Errors),
+			Size: said.DbSize, InUse: said.DbSizeInUse, Quota: said.DbSizeQuota, Alarms: alarms(said.Errors),
 		}
 		if said.Leader != 0 {
 			s.Leader = hex(said.Leader)

@@ -149,6 +149,8 @@ type Etcd struct {
 	// Quorum says that it answers what only a member can that has a quorum with it. It is not said of a learner,
 	// whatever the others have.
 	Quorum bool `json:"quorum,omitempty"`
+	// Alarms are those that it knows to be raised, of any member: "NOSPACE", "CORRUPT".
+	Alarms []string `json:"alarms,omitempty"`
 	// Unhealthy is why it does not answer that, or nothing at all; empty if it does, if it is a learner that answers,
 	// or if there is no manifest.
 	Unhealthy string `json:"unwell,omitempty"`

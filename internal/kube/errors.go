@@ -59,7 +59,8 @@ func BudgetCause(err error) string {
 
 // MayPass says that waiting may help: nobody answers, or who does cannot now, or what has to be there first is not.
 func MayPass(err error) bool {
-	if errors.Is(err, context.Canceled) {
+	// A full etcd stays so until its alarm is disarmed.
+	if errors.Is(err, context.Canceled) || err != nil && strings.Contains(err.Error(), "database space exceeded") {
 		return false
 	}
 	if _, ok := errors.AsType[*UnreachableError](err); ok {

@@ -200,6 +200,7 @@ func TestWhatMayPass(t *testing.T) {
 		{fake.Failure{Code: 422, Reason: metav1.StatusReasonInvalid}, false, true},
 		{fake.Failure{Code: 429, Reason: metav1.StatusReasonTooManyRequests}, true, false},
 		{fake.Failure{Code: 500, Reason: metav1.StatusReasonInternalError}, true, true},
+		{fake.Failure{Code: 500, Message: "etcdserver: mvcc: database space exceeded"}, false, true},
 		{fake.Failure{Code: 503, Reason: metav1.StatusReasonServiceUnavailable}, true, false},
 	} {
 		a.SetFailure(func(*http.Request) *fake.Failure { return &f.Failure })

@@ -19,37 +19,6 @@ import (
 	"github.com/kubewright/kubewright/internal/pki"
 )
 
-// TestFullEtcd fills the database of etcd until it refuses writes, and frees it by the commands of
-// docs/troubleshooting.md, word by word.
-func TestFullEtcd(t *testing.T) {
-	f := newFixture(t, "full")
-	f.machines(t, "up", "--count", "2")
-	o := newOperator(t, f, "")
-	o.write(t, filepath.Join(o.dir, "cluster.yaml"), o.fileOf(t, "m1", "m2")+"etcd: {quota: 128Mi}\n")
-	o.must(t, "apply", "--yes")
-	o.on(t, "m1", `head -c 1400000 /dev/zero | tr '\0' x >/root/filler
-put="crictl exec -i $(crictl ps -q --name '^etcd$') etcdctl --endpoints=https://127.0.0.1:2379 --command-timeout=1m --cacert=/etc/kubernetes/pki/etcd/ca.crt
-  --cert=/etc/kubernetes/pki/etcd/healthcheck-client.crt --key=/etc/kubernetes/pki/etcd/healthcheck-client.key put /filler"
-until $put </root/filler 2>&1 | grep -q 'database space exceeded'; do :; done`)
-	if r := o.run(t, "status"); r.code == 0 || !strings.Contains(r.stdout, "etcd is full and rejects writes") ||
-		!strings.Contains(r.stdout, "$etcdctl alarm disarm") {
-		t.Errorf("status exits with %d, and says:\n%s", r.code, r.stdout)
-	}
-	const create = kubectl + "create configmap written"
-	if r := o.try(t, "m1", create); r.ExitCode == 0 {
-		t.Error("the API stores something although etcd is full")
-	}
-	o.on(t, "m1", documented(t, "troubleshooting.md", "etcd is full and rejects writes"))
-	o.on(t, "m1", create)
-	// The scheduler and the controller manager ended when they could not write, and take a while to be back.
-	wait(t, "status to find nothing wrong", func(context.Context) error {
-		if r := o.run(t, "status"); r.code != 0 || strings.Contains(r.stdout, "etcd is full") {
-			return fmt.Errorf("status exits with %d, and says:\n%s", r.code, r.stdout)
-		}
-		return nil
-	})
-}
-
 // documented are the first commands of a page after some words.
 func documented(t *testing.T, page, after string) string {
 	t.Helper()

@@ -81,7 +81,13 @@ func Steps(c component.Context) ([]plan.Step, []plan.Finding) {
 			continue // its members end all at once (endEvents)
 		}
 		m := MembersOf(c, e)
-		list, wrong := stepsOf(Input{Context: c, Etcd: e, Members: m})
+		in := Input{Context: c, Etcd: e, Members: m}
+		list, wrong := stepsOf(in)
+		if len(wrong) == 0 {
+			var free []plan.Step
+			free, wrong = freeSteps(in)
+			list = append(list, free...)
+		}
 		steps, problems = slices.Concat(steps, m.Steps, list), slices.Concat(problems, m.Problems, wrong)
 	}
 	return append(steps, endEvents(c)...), problems
@@ -137,12 +143,13 @@ anew: with enough of them, that would be another, empty cluster.
 `
 
 // group is the one that members disrupt together or not at all. Where control planes carry the main cluster it is
-// theirs, since API servers ask the member beside them.
-func group(c *cluster.Cluster, e cluster.EtcdCluster) string {
+// theirs, since API servers ask the member beside them. Not while it is full: control planes are unhealthy for that,
+// and their group would let no member restart, or all at once.
+func (in Input) group() string {
 	switch {
-	case e.Events():
+	case in.Etcd.Events():
 		return cluster.EventsMembers
-	case len(c.With(v1alpha1.Etcd)) > 0:
+	case len(in.Cluster.With(v1alpha1.Etcd)) > 0 || in.full():
 		return cluster.MainMembers
 	}
 	return cluster.ControlPlanes
@@ -159,7 +166,7 @@ func member(in Input, h v1alpha1.Host, f facts.Host, image bundle.Part) (plan.St
 		return plan.Step{}, err
 	}
 	s := plan.Step{
-		StepID: plan.StepID{Host: h.Name, Name: StepOf(in.Etcd)}, Group: group(in.Cluster, in.Etcd),
+		StepID: plan.StepID{Host: h.Name, Name: StepOf(in.Etcd)}, Group: in.group(),
 		Ensures: []resource.Probe{runs, answers(in.Etcd, h)},
 		Needs: []plan.Goal{component.Images(h.Name), component.StaticPods(h.Name), component.KeysPlaced,
 			component.MemberListed(in.Etcd, h.Name), component.Saved, component.CAs(h.Name)},

@@ -329,12 +329,6 @@ func (p *externalProblems) which() {
 	}
 }
 
-// ExternalAlarmRemedy is what to do about an alarm of an etcd of the user's.
-const ExternalAlarmRemedy = "NOSPACE: \"etcdctl compact REVISION\" with the revision that \"etcdctl endpoint status " +
-	"--write-out=json\" says, " +
-	"\"etcdctl defrag --cluster\", then \"etcdctl alarm disarm\"; CORRUPT says that members differ: replace the one that " +
-	"does"
-
 // health is about each that answered.
 func (p *externalProblems) health() {
 	for _, s := range p.servers() {
@@ -344,7 +338,8 @@ func (p *externalProblems) health() {
 				s.Version, oldestExternal)
 		}
 		for _, a := range s.Alarms {
-			p.say(!p.lives(), ExternalAlarmRemedy, "external etcd: it has the alarm %s", a)
+			p.say(!p.lives(), ExternalRemedy(p.Cluster.Etcd.External, s.Alarms),
+				"external etcd: it has the alarm %s", a)
 		}
 	}
 }

@@ -1,6 +1,7 @@
 package etcd
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -26,6 +27,10 @@ type Membership struct {
 	initial map[string]string // of members that have not begun: all whom they find there
 	order   []string          // of hosts whose members leave
 	learner map[string]bool   // by host: its member does not vote yet
+
+	changeHost string   // speaks with etcd; empty without a quorum
+	alarms     []string // as its member knows them
+	voters     []string // hosts whose members answer and vote, the leader's last
 }
 
 // InOrder are hosts that leave in the order in which their members are removed, or they would wait for each other;
@@ -68,6 +73,7 @@ func Members(in MembershipInput) Membership {
 	if m.changeHost == "" {
 		return m.Membership
 	}
+	m.alarms, m.voters = in.Hosts[m.changeHost].Kubernetes.EtcdOf(in.Etcd.Name).Alarms, m.votingHosts()
 	m.plan()
 	m.Problems = told(m.Etcd, m.Problems)
 	return m.Membership
@@ -89,13 +95,25 @@ func changeHost(in MembershipInput) (host string, members []facts.EtcdMember) {
 type membership struct {
 	MembershipInput
 	Membership
-	changeHost string
-	listed     []facts.EtcdMember
-	last       []plan.Condition // what the next change waits for
+	listed []facts.EtcdMember
+	last   []plan.Condition // what the next change waits for
 	// replaced are members, by host, whose data is gone: what comes there is not what is listed.
 	replaced map[string]string
 	// moved is the host whose member is the last that is told to be elsewhere.
 	moved string
+}
+
+func (m *membership) votingHosts() []string {
+	var hosts []string
+	of := func(host string) facts.Etcd { return m.Hosts[host].Kubernetes.EtcdOf(m.Etcd.Name) }
+	for _, is := range m.listed {
+		if name := m.nameOf(is); !is.Learner && of(name).ID == is.ID {
+			hosts = append(hosts, name)
+		}
+	}
+	leads := func(host string) int { return boolean(of(host).ID == of(m.changeHost).Leader) }
+	slices.SortFunc(hosts, func(a, b string) int { return cmp.Or(leads(a)-leads(b), strings.Compare(a, b)) })
+	return hosts
 }
 
 // found is the member of a host: with its address, or with its name, which one has that was begun.

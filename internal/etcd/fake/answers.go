@@ -89,12 +89,15 @@ func (m *member) said() *pb.Member {
 
 func (a answers) Status(context.Context, *pb.StatusRequest) (*pb.StatusResponse, error) {
 	return answer(a, question{kind: "status", alone: true, learner: true}, func() (*pb.StatusResponse, error) {
-		s := &pb.StatusResponse{Header: a.header(), Version: "3.7.3", DbSize: 20480, DbSizeQuota: 8 << 30,
-			IsLearner: a.m.learner}
+		s := &pb.StatusResponse{Header: a.header(), Version: "3.7.3", DbSize: a.m.size, DbSizeQuota: Quota,
+			DbSizeInUse: a.c.inUse, IsLearner: a.m.learner}
 		if lead := a.c.lead(); lead != nil {
 			s.Leader = lead.id
 		} else {
 			s.Errors = []string{"etcdserver: no leader"}
+		}
+		for _, alarm := range a.c.alarms {
+			s.Errors = append(s.Errors, alarm.String())
 		}
 		return s, nil
 	})

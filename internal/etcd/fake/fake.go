@@ -39,6 +39,9 @@ type Cluster struct {
 	fail     func(member, question string) string
 	requests []string
 	added    int
+	// live and inUse are bytes of each database: without old revisions, and with those that are not compacted.
+	live, inUse int64
+	alarms      []*pb.AlarmMember
 }
 
 // member is one of the cluster.
@@ -51,6 +54,7 @@ type member struct {
 	down     bool
 	server   *grpc.Server // nil until it was started
 	url      string
+	size     int64 // of its database
 }
 
 // New is a cluster of healthy voting members, the first of which leads. Their peer URLs are
@@ -247,7 +251,7 @@ func (c *Cluster) add(peerURLs []string) *member {
 	c.added++
 	h := fnv.New64a()
 	_, _ = fmt.Fprintln(h, c.added, peerURLs)
-	m := &member{id: h.Sum64(), peerURLs: peerURLs, learner: true}
+	m := &member{id: h.Sum64(), peerURLs: peerURLs, learner: true, size: 20480}
 	c.members = append(c.members, m)
 	return m
 }

@@ -1,0 +1,75 @@
+package converge
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/kubewright/kubewright/internal/cluster"
+	"github.com/kubewright/kubewright/internal/plan"
+	"github.com/kubewright/kubewright/internal/rotation"
+)
+
+// raise has all members of both clusters of etcd know some alarms.
+func raise(w Input, alarms ...string) {
+	for name, f := range w.Hosts {
+		f.Kubernetes.Etcd.Alarms, f.Kubernetes.Events.Alarms = alarms, alarms
+		w.Hosts[name] = f
+	}
+}
+
+// A full etcd is freed beside every other change, which may need its writes.
+func TestOrderWhileEtcdIsFull(t *testing.T) {
+	for name, r := range topologies(t) {
+		for _, r.stage = range []rotation.Stage{"", rotation.Issued} {
+			w := r.wish(t)
+			raise(w, "NOSPACE")
+			steps, _ := Standard(everything())(w)
+			if err := plan.Check(steps, groups(w.Cluster)); err != nil {
+				t.Errorf("%s, keys %q: %v", name, r.stage, err)
+			}
+			if r.is != nil && len(hostsOf(steps, "etcd alarm")) != 1 {
+				t.Errorf("%s: no step disarms the alarm", name)
+			}
+		}
+	}
+}
+
+func TestFullEtcdSteps(t *testing.T) {
+	all := topologies(t)
+	for _, c := range []struct {
+		name, topology string
+		breaks         func(Input)
+		step, hosts    string
+		says           string
+	}{
+		{"the leader is last", "etcd is full", func(Input) {}, "etcd defragmented", "cp2 cp3 cp1", "the leader last"},
+		{"a member that leaves", "hosts are replaced", func(w Input) { raise(w, "NOSPACE") }, "etcd defragmented",
+			"cp1 cp2 cp3", "the leader last"},
+		{"events", "etcd for events moves", func(w Input) { raise(w, "NOSPACE") }, "etcd-events alarm", "cp1",
+			"etcd-events is full"},
+		{"unreachable", "etcd is full", func(w Input) { delete(w.Hosts, "cp3") }, "etcd alarm", "",
+			"stays so while cp3 is unreachable"},
+		{"corrupt", "etcd is full", func(w Input) { raise(w, "CORRUPT", "NOSPACE") }, "etcd alarm", "",
+			"alarm CORRUPT"},
+		{"no alarm", "nothing changes", func(Input) {}, "etcd defragmented", "", ""},
+	} {
+		w := all["running, "+c.topology].wish(t)
+		c.breaks(w)
+		steps, problems := Standard(everything())(w)
+		if got := strings.Join(hostsOf(steps, c.step), " "); got != c.hosts ||
+			!strings.Contains(fmt.Sprint(problems), c.says) {
+			t.Errorf("%s: %s is a step of %q, and the plan says %v", c.name, c.step, got, problems)
+		}
+	}
+}
+
+// Controller managers and schedulers exit when they cannot renew their leases. That says nothing of the quorum.
+func TestFullEtcdHasItsOwnGroup(t *testing.T) {
+	steps, _ := Standard(everything())(topologies(t)["running, etcd is full"].wish(t))
+	i := slices.IndexFunc(steps, func(s plan.Step) bool { return s.String() == "cp2 etcd" })
+	if steps[i].Group != cluster.MainMembers {
+		t.Errorf("a member restarts by the rule of the %s", steps[i].Group)
+	}
+}

@@ -1,0 +1,57 @@
+package fake
+
+import (
+	"context"
+	"slices"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+)
+
+// Quota is that of all members, in bytes.
+const Quota = 8 << 30
+
+// Fill has all members reach the quota and raise NOSPACE. So many bytes are live data, the rest old revisions.
+func (c *Cluster) Fill(live int64) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.live, c.inUse = live, Quota
+	for _, m := range c.members {
+		m.size, c.alarms = Quota, append(c.alarms, &pb.AlarmMember{MemberID: m.id, Alarm: pb.AlarmType_NOSPACE})
+	}
+}
+
+// Corrupt has a member raise CORRUPT.
+func (c *Cluster) Corrupt(name string) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.alarms = append(c.alarms, &pb.AlarmMember{MemberID: c.named(name).id, Alarm: pb.AlarmType_CORRUPT})
+}
+
+func (a answers) Compact(context.Context, *pb.CompactionRequest) (*pb.CompactionResponse, error) {
+	return answer(a, question{kind: "compact", of: a.m.id}, func() (*pb.CompactionResponse, error) {
+		if a.c.inUse == a.c.live {
+			return nil, rpctypes.ErrGRPCCompacted
+		}
+		a.c.inUse = a.c.live
+		return &pb.CompactionResponse{Header: a.header()}, nil
+	})
+}
+
+func (a answers) Defragment(context.Context, *pb.DefragmentRequest) (*pb.DefragmentResponse, error) {
+	return answer(a, question{kind: "defragment", of: a.m.id, alone: true}, func() (*pb.DefragmentResponse, error) {
+		a.m.size = a.c.inUse
+		return &pb.DefragmentResponse{}, nil
+	})
+}
+
+func (a answers) Alarm(_ context.Context, r *pb.AlarmRequest) (*pb.AlarmResponse, error) {
+	return answer(a, question{kind: "alarm", of: r.MemberID}, func() (*pb.AlarmResponse, error) {
+		if r.Action == pb.AlarmRequest_DEACTIVATE {
+			a.c.alarms = slices.DeleteFunc(a.c.alarms,
+				func(m *pb.AlarmMember) bool { return m.MemberID == r.MemberID && m.Alarm == r.Alarm })
+		}
+		return &pb.AlarmResponse{Header: a.header(), Alarms: slices.DeleteFunc(slices.Clone(a.c.alarms),
+			func(m *pb.AlarmMember) bool { return m.Alarm != r.Alarm })}, nil
+	})
+}

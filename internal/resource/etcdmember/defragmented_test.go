@@ -1,0 +1,104 @@
+package etcdmember_test
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/kubewright/kubewright/internal/etcd"
+	etcdfake "github.com/kubewright/kubewright/internal/etcd/fake"
+	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/etcdmember"
+	"github.com/kubewright/kubewright/internal/resource/resourcetest"
+)
+
+// disk has so many bytes free.
+type disk struct {
+	resource.Files
+	free uint64
+}
+
+func (d disk) Free(string) (uint64, error) { return d.free, nil }
+
+func TestFullEtcdIsFreed(t *testing.T) {
+	c, env, servers := withEtcd(t, "cp1", "cp2", "cp3")
+	env.Files = disk{env.Files, 2 << 30} // less than the database, more than what is in use of it
+	member := func(i int) etcdmember.Defragmented {
+		return etcdmember.Defragmented{Report: etcdmember.Report{URL: servers[i]}}
+	}
+	alarm := etcdmember.Disarmed{Report: member(0).Report}
+	if got := differs(t, member(0), env) + differs(t, alarm, env); got != "" {
+		t.Errorf("without an alarm it says %s", got)
+	}
+	c.Fill(1 << 30)
+	if got := differs(t, member(0), env); !strings.HasPrefix(got,
+		"database: 8GiB of 8GiB → compacted and defragmented") {
+		t.Errorf("it says %s", got)
+	}
+	raised := member(0)
+	if raised.Quota = 16 << 30; differs(t, raised, env) != "" {
+		t.Error("it is defragmented although its quota is doubled")
+	}
+	resourcetest.Settled(t, member(1), env)
+	resourcetest.Settled(t, member(2), env)
+	if err := resource.Ensure(t.Context(), env, alarm); !strings.Contains(fmt.Sprint(err),
+		"of cp1 takes 8GiB of 8GiB") {
+		t.Errorf("while a member is full: %v", err)
+	}
+	resourcetest.Settled(t, member(0), env)
+	resourcetest.Settled(t, alarm, env)
+	if got, want := c.Changes(), []string{"cp2 compact cp2", "cp2 defragment cp2", "cp3 compact cp3",
+		"cp3 defragment cp3", "cp1 compact cp1", "cp1 defragment cp1", "cp1 alarm cp1", "cp1 alarm cp2",
+		"cp1 alarm cp3"}; !slices.Equal(got, want) {
+		t.Errorf("etcd was asked for %q; want %q", got, want)
+	}
+}
+
+func TestFullEtcdStaysFull(t *testing.T) {
+	for _, c := range []struct {
+		name       string
+		live       int64
+		free       uint64
+		breaks     func(*etcdfake.Cluster)
+		says, does string
+	}{
+		{"live data", 15 << 29, 1 << 40, nil, "live data alone take 7.5GiB of 8GiB",
+			"cp1 compact cp1,cp1 defragment cp1"},
+		{"disk", 1 << 30, 1 << 30, nil, "defragmenting etcd needs 1.1GiB in /var/lib/etcd", "cp1 compact cp1"},
+		{"a member is down", 1, 1 << 40, func(c *etcdfake.Cluster) { c.Stop("cp3") }, "cp3 does not answer", ""},
+		{"corrupt", 1, 1 << 40, func(c *etcdfake.Cluster) { c.Corrupt("cp2") }, "alarm CORRUPT", ""},
+	} {
+		cluster, env, servers := withEtcd(t, "cp1", "cp2", "cp3")
+		interrupted := make(chan struct{})
+		close(interrupted) // so that nobody waits for a member
+		env.Files, env.Interrupted = disk{env.Files, c.free}, interrupted
+		if cluster.Fill(c.live); c.breaks != nil {
+			c.breaks(cluster)
+		}
+		at := etcdmember.Report{URL: servers[0]}
+		err := resource.Ensure(t.Context(), env, etcdmember.Defragmented{Report: at, DataDir: "/var/lib/etcd"})
+		if !strings.Contains(fmt.Sprint(err), c.says) {
+			t.Errorf("%s: the error is %v; want %q", c.name, err, c.says)
+		}
+		if resource.Ensure(t.Context(), env, etcdmember.Disarmed{Report: at}) == nil {
+			t.Errorf("%s: the alarm is disarmed", c.name)
+		}
+		if got := strings.Join(cluster.Changes(), ","); got != c.does {
+			t.Errorf("%s: etcd was asked for %q; want %q", c.name, got, c.does)
+		}
+	}
+}
+
+// It may be raised after the last look.
+func TestCorruptIsNeverDisarmed(t *testing.T) {
+	c, _, servers := withEtcd(t, "cp1", "cp2")
+	c.Fill(1)
+	c.Corrupt("cp1")
+	if err := etcd.DisarmNoSpace(t.Context(), c.Client(), servers[0]); err != nil {
+		t.Fatal(err)
+	}
+	if s, err := etcd.Ask(t.Context(), c.Client(), servers[0]); !slices.Equal(s.Alarms, []string{etcd.Corrupt}) {
+		t.Errorf("the alarms are %q, %v", s.Alarms, err)
+	}
+}

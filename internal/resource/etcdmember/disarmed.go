@@ -1,0 +1,97 @@
+package etcdmember
+
+import (
+	"context"
+	"crypto/tls"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/kubewright/kubewright/internal/etcd"
+	"github.com/kubewright/kubewright/internal/resource"
+)
+
+// Disarmed is that the cluster of the member on the machine does not have the alarm NOSPACE. No other alarm is ever
+// disarmed.
+type Disarmed struct{ Report }
+
+// OfCluster says that it is not the machine's.
+func (Disarmed) OfCluster() {}
+
+// ID names the alarm.
+func (d Disarmed) ID() resource.ID {
+	return resource.ID{Kind: "etcd-alarm", Name: etcdName(d.Client, etcd.NoSpace)}
+}
+
+// Observe finds whether it is "raised" (yes or no).
+func (d Disarmed) Observe(ctx context.Context, env *resource.Env) (resource.Observed, error) {
+	s, err := Defragmented{Report: d.Report}.ask(ctx, env)
+	return resource.Observed{State: resource.Present,
+		Values: map[string]string{"raised": resource.YesNo(slices.Contains(s.Alarms, etcd.NoSpace))}}, err
+}
+
+// Diff says that it is disarmed.
+func (Disarmed) Diff(o resource.Observed) []resource.Change {
+	if o.Value("raised") != "yes" {
+		return nil
+	}
+	return []resource.Change{{What: "alarm", Old: "raised", New: "disarmed",
+		Why: fmt.Sprintf("once all members are below %d%% of the quota", fullPercent)}}
+}
+
+// Apply asks each member first: one that is still full would raise it again at the next write.
+func (d Disarmed) Apply(ctx context.Context, env *resource.Env, _ resource.Observed) error {
+	members, err := etcdServers{d.URL}.allHealthy(ctx, env, d.Client)
+	if err != nil {
+		return fmt.Errorf("the alarm stays: %w", err)
+	}
+	for _, name := range slices.Sorted(maps.Keys(members)) {
+		if s := members[name]; full(s.Size, s.Quota) {
+			return fmt.Errorf("the alarm stays: the database of %s takes %s, more than %d%% of its quota. "+
+				"Apply again; a member that is not of the cluster file needs \"etcdctl defrag\"",
+				name, share(s.Size, s.Quota), fullPercent)
+		}
+	}
+	config, err := etcdCredentials(env, d.Client)
+	if err != nil {
+		return err
+	}
+	if err := etcd.DisarmNoSpace(ctx, config, d.URL); err != nil {
+		return resource.TransientError{Err: fmt.Errorf("disarming the alarm: %w", err)}
+	}
+	return nil
+}
+
+// allHealthy waits until all members that vote are healthy, and says how they are, by name. Of a corrupt cluster
+// nothing may be rewritten.
+func (s etcdServers) allHealthy(ctx context.Context, env *resource.Env, client string) (map[string]etcd.Status, error) {
+	var members map[string]etcd.Status
+	why, err := s.change(ctx, env, client, etcdPatience,
+		func(ctx context.Context, config *tls.Config, a etcdAgreed) (string, error) {
+			members = map[string]etcd.Status{}
+			for _, m := range a.members {
+				if m.Learner {
+					continue
+				}
+				if len(m.ClientURLs) == 0 {
+					return called(m) + " has not been started", nil
+				}
+				is, err := etcd.Ask(ctx, config, m.ClientURLs[0])
+				switch {
+				case slices.Contains(is.Alarms, etcd.Corrupt):
+					return "", resource.BlockedError{
+						Reason: "etcd has raised the alarm CORRUPT; see \"kubewright status\""}
+				case err != nil:
+					return fmt.Sprintf("the member %s does not answer: %v", m.Name, err), nil
+				case is.Unhealthy != "":
+					return fmt.Sprintf("the member %s is unhealthy: %s", m.Name, is.Unhealthy), nil
+				}
+				members[m.Name] = is
+			}
+			return "", nil
+		})
+	if err == nil && why != "" {
+		err = fmt.Errorf("%s. Bring it back, or take its host out of the cluster file, and apply again", why)
+	}
+	return members, err
+}

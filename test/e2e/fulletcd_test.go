@@ -1,0 +1,129 @@
+package e2e
+
+import (
+	"context"
+	"fmt"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/kubewright/kubewright/internal/converge"
+	"github.com/kubewright/kubewright/internal/event"
+)
+
+// TestFullEtcd fills the database of etcd until it refuses writes. It frees it by the commands of
+// docs/troubleshooting.md, word by word; by apply; and, when live data fill it, by a larger quota.
+func TestFullEtcd(t *testing.T) {
+	f := newFixture(t, "full")
+	f.machines(t, "up", "--count", "3")
+	o := newOperator(t, f, "")
+	quota := func(size string) {
+		o.write(t, filepath.Join(o.dir, "cluster.yaml"),
+			o.fileWith(t, map[string]string{"control-plane, worker": "m1 m2 m3"})+
+				"addons: {metricsServer: {disabled: true}}\netcd: {events: {hosts: [m1]}, quota: "+size+"}\n")
+	}
+	const create = kubectl + "create configmap written-$RANDOM"
+	quota("128Mi")
+	o.must(t, "apply", "--yes")
+
+	o.fillEtcd(t, "etcd", "/filler")
+	if r := o.run(t, "status"); r.code == 0 || !strings.Contains(r.stdout, "etcd is full and rejects writes") ||
+		!strings.Contains(r.stdout, "$etcdctl alarm disarm") {
+		t.Errorf("status exits with %d, and says:\n%s", r.code, r.stdout)
+	}
+	if r := o.try(t, "m1", create); r.ExitCode == 0 {
+		t.Error("the API stores something although etcd is full")
+	}
+	o.on(t, "m1", documented(t, "troubleshooting.md", "etcd is full and rejects writes"))
+	o.on(t, "m1", create)
+
+	o.fillEtcd(t, "etcd-events", "/filler")
+	o.fillEtcd(t, "etcd", "/filler")
+	o.freedByApply(t)
+	o.on(t, "m1", create)
+	o.event(t, "stored")
+
+	o.kube(t, "create configmap deleted")
+	o.fillEtcd(t, "etcd", "/live/$((n++))")
+	r := o.run(t, "apply", "--yes")
+	if t.Log(r.lastError()); r.code != 1 || !strings.Contains(r.lastError(), "live data alone take") {
+		t.Errorf("with live data, apply exits with %d:\n%s", r.code, r.stdout)
+	}
+	o.kube(t, "delete configmap deleted") // as that message says
+	t.Log(o.kube(t, "get --raw /metrics | grep ^apiserver_resource_ | grep configmaps"))
+	quota("256Mi")
+	start := time.Now()
+	o.oneAfterTheOther(t, "etcd", 3)
+	t.Logf("a larger quota took %s", time.Since(start).Round(time.Second))
+	o.on(t, "m1", create)
+	// The scheduler and the controller manager ended when they could not write, and take a while to be back.
+	wait(t, "status to find nothing wrong", func(context.Context) error {
+		if r := o.run(t, "status"); r.code != 0 || strings.Contains(r.stdout, "etcd is full") {
+			return fmt.Errorf("status exits with %d, and says:\n%s", r.code, r.stdout)
+		}
+		return nil
+	})
+	o.planEmpty(t)
+}
+
+// fillEtcd writes to a key, which the shell expands, until the etcd of a name refuses.
+func (o operator) fillEtcd(t *testing.T, etcd, key string) {
+	t.Helper()
+	port, client := "2379", "healthcheck-client"
+	if etcd == "etcd-events" {
+		port, client = "2382", "events-healthcheck-client"
+	}
+	o.on(t, "m1", fmt.Sprintf(`head -c 1400000 /dev/zero | tr '\0' x >/root/filler; cd /etc/kubernetes/pki/etcd
+put="crictl exec -i $(crictl ps -q --name '^%s$') etcdctl --endpoints=https://127.0.0.1:%s --command-timeout=1m
+  --cacert=$PWD/ca.crt --cert=$PWD/%s.crt --key=$PWD/%[3]s.key put"
+until key=%s; $put $key </root/filler 2>&1 | grep -q 'database space exceeded'; do :; done`, etcd, port, client, key))
+}
+
+// freedByApply has a first apply be killed after one member, and the next do the others, the leader last.
+func (o operator) freedByApply(t *testing.T) {
+	t.Helper()
+	shown := o.must(t, "plan")
+	if t.Log(shown); !strings.Contains(shown, "compacted and defragmented") || !strings.Contains(shown, "disarmed") {
+		t.Error("the plan does not show it")
+	}
+	members := o.podNetwork(t).Etcd.Members
+	leader := members[slices.IndexFunc(members, func(m converge.MemberStatus) bool { return m.Leader })].Host
+	const step = "etcd defragmented"
+	ended := o.killedAt(t, func(v event.Event) bool { return v.Kind == event.StepDone && v.Step == step })
+	if ended != nil {
+		t.Fatalf("apply ended with %d before it defragmented:\n%s", ended.code, ended.stderr)
+	}
+	start := time.Now()
+	order := o.inTurn(t, func(v event.Event) (host string, begins, ends bool) {
+		return v.Host, v.Step == step && v.Kind == event.StepStarted, v.Step == step && v.Kind == event.StepDone
+	})
+	t.Logf("the next apply defragmented %q in %s", order, time.Since(start).Round(time.Second))
+	if len(order) == 0 || len(order) > 2 || order[len(order)-1] != leader {
+		t.Errorf("%q were defragmented; %s leads", order, leader)
+	}
+}
+
+// inTurn applies, and gives the hosts in the order of their turns, no two of which may overlap.
+func (o operator) inTurn(t *testing.T, turn func(event.Event) (host string, begins, ends bool)) (order []string) {
+	t.Helper()
+	s := o.start(t, "apply", "--yes", "--output", "json")
+	defer func() { _ = s.cmd.Process.Kill() }()
+	at := ""
+	s.until(func(v event.Event) bool {
+		switch host, begins, ends := turn(v); {
+		case begins && at != "":
+			t.Errorf("the turn of %s begins during that of %s", host, at)
+		case begins:
+			order, at = append(order, host), host
+		case ends && host == at:
+			at = ""
+		}
+		return false
+	})
+	if code := s.end(); code != 0 {
+		t.Fatalf("apply exits with %d:\n%s", code, s.stderr.String())
+	}
+	return order
+}
