@@ -12,6 +12,10 @@ import (
 	"github.com/kubewright/kubewright/internal/staticpod"
 )
 
+// restartWatchers is because each etcd counts its own revisions. A watch that resumes at one that the other etcd has
+// yet to reach stays open, and gets nothing.
+const restartWatchers = "Afterwards restart what watches events, such as event exporters: their watches may go silent"
+
 // MoveEvents says what becomes of the events that there are when they are stored elsewhere from now on; a new cluster
 // has none.
 func MoveEvents(c component.Context) []plan.Finding {
@@ -22,11 +26,13 @@ func MoveEvents(c component.Context) []plan.Finding {
 		case wanted:
 			return []plan.Finding{{Careful: true,
 				Message: "events move to a separate etcd: API servers switch to it one after the other; existing " +
-					"events stay in the main etcd, are no longer visible, and expire within an hour"}}
+					"events stay in the main etcd, are no longer visible, and expire within an hour",
+				Remedy: restartWatchers}}
 		default:
 			return []plan.Finding{{Careful: true,
 				Message: "the etcd for events is removed: API servers store events in the main etcd again, one after " +
-					"the other, and existing events are lost"}}
+					"the other, and existing events are lost",
+				Remedy: restartWatchers}}
 		}
 	}
 	return nil
