@@ -210,9 +210,11 @@ func certificates(in component.Context, e cluster.EtcdCluster, h v1alpha1.Host) 
 	// kubeadm names the first of the node's addresses only; a host with two families is reached by both.
 	member := request(pki.Request{CommonName: h.Name, DNSNames: []string{h.Name, "localhost"}, Addresses: addresses(h),
 		Server: true})
+	peer := member
+	peer.Addresses = slices.Concat(member.Addresses, sourceAddress(h, in.Hosts[h.Name]))
 	return []resource.Resource{
 		credential.Certificate{Path: file(e, "server"), Request: member},
-		credential.Certificate{Path: file(e, "peer"), Request: member},
+		credential.Certificate{Path: file(e, "peer"), Request: peer},
 		credential.Certificate{Path: file(e, "healthcheck-client"),
 			Request: request(pki.Request{CommonName: "kube-etcd-healthcheck-client"})},
 	}
