@@ -753,7 +753,7 @@ func (a *agent) applyResource(env *resource.Env, r resource.Resource, step []res
 			return before, false, fmt.Errorf("remembering what was there before: %w", err)
 		}
 	}
-	if resource.Remembered(r) && (resource.Triggers(changes) || len(pending) > 0) {
+	if resource.Triggers(changes) || len(pending) > 0 {
 		if err := a.owned.mark(r.ID(), step, boot); err != nil {
 			return before, false, fmt.Errorf("remembering what it triggers: %w", err)
 		}

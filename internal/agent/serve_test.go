@@ -1081,3 +1081,17 @@ func TestModeAndRestart(t *testing.T) {
 		}
 	}
 }
+
+// A trigger need not be something that the machine remembers.
+func TestNoticedRestarts(t *testing.T) {
+	h := newHost(t)
+	c := h.session(t)
+	mustApply(t, c, h.service("one\n"))
+	noticed := files.Noticed{What: "the API", Event: "restore"}
+	s := step(noticed, systemd.Unit{Name: "a.service", Active: true, RestartOn: []resource.ID{noticed.ID()}})
+	for range 2 {
+		if mustApply(t, c, s); h.Restarts("a.service") != 1 {
+			t.Errorf("it was restarted %d times", h.Restarts("a.service"))
+		}
+	}
+}
