@@ -11,6 +11,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
 	"github.com/kubewright/kubewright/internal/resource"
 )
@@ -40,6 +41,15 @@ const DrainTime = 10 * time.Minute
 func (d Drain) ID() resource.ID { return resource.ID{Kind: "drain", Name: d.Node} }
 
 func (d Drain) timeout() time.Duration { return cmp.Or(d.Timeout, DrainTime) }
+
+// leaving are the Pods that have to. A node that returns keeps critical Pods that tolerate its cordon, as it keeps
+// those of DaemonSets: the scheduler may put them back at once, as it does the approver of a single control plane.
+func (d Drain) leaving(pods []unstructured.Unstructured) []*unstructured.Unstructured {
+	return slices.DeleteFunc(leaving(pods), func(pod *unstructured.Unstructured) bool {
+		class, _, _ := unstructured.NestedString(pod.Object, "spec", "priorityClassName")
+		return d.Returns && strings.HasPrefix(class, "system-") && ignoresCordons(pod)
+	})
+}
 
 // What is known of a Pod that has to leave.
 const (
@@ -76,7 +86,7 @@ func (d Drain) Observe(ctx context.Context, env *resource.Env) (resource.Observe
 	if why := silence(node); why != "" {
 		o.Values["silent"] = why
 	}
-	for _, pod := range leaving(pods) {
+	for _, pod := range d.leaving(pods) {
 		var known []string
 		if metav1.GetControllerOfNoCopy(pod) == nil {
 			known = append(known, podAlone)

@@ -367,3 +367,22 @@ func TestDrainWaitsForAControllerManager(t *testing.T) {
 		t.Errorf("with one: %v; the Pod is %v", err, a.Object(podRef("a")))
 	}
 }
+
+func TestCriticalPodsThatComeBackStay(t *testing.T) {
+	a, env, api := withAPI(t)
+	a.Put(aNode)
+	const tolerates = "tolerations: [{operator: Exists, effect: NoSchedule}]"
+	for name, spec := range map[string]string{"approver": "priorityClassName: system-cluster-critical, " + tolerates,
+		"dns": "priorityClassName: system-cluster-critical", "web": tolerates} {
+		a.Put("{apiVersion: v1, kind: Pod, metadata: {namespace: a, name: " + name + "}, spec: {nodeName: m1, " + spec +
+			"}}")
+	}
+	for _, returns := range []bool{false, true} {
+		o, err := kubeapi.Drain{API: api, Node: "m1", Returns: returns}.Observe(t.Context(), env)
+		for pod, want := range map[string]bool{"approver": !returns, "dns": true, "web": true} {
+			if _, leaves := o.Values["pod a/"+pod]; leaves != want || err != nil {
+				t.Errorf("where the node returns (%t), that %s leaves is %t, %v", returns, pod, leaves, err)
+			}
+		}
+	}
+}

@@ -126,7 +126,7 @@ func (e *emptying) pods(ctx context.Context, c *kube.Client) (pods []*unstructur
 	if err != nil {
 		return nil, nil, fmt.Errorf("listing the Pods on %s: %w", e.Node, err)
 	}
-	pods = leaving(all)
+	pods = e.leaving(all)
 	if slices.ContainsFunc(pods, func(pod *unstructured.Unstructured) bool {
 		return pod.GetDeletionTimestamp() == nil
 	}) {
