@@ -102,6 +102,9 @@ func (m *masking) line(line string) string {
 			m.quote = 0
 		}
 		return nothing
+	case m.next && slices.Contains([]string{"mode: Webhook", "mode: AlwaysAllow"}, line[in:]):
+		m.next = false // below "authorization:" in the kubelet's configuration
+		return line
 	case m.of >= 0 && (m.next || in > m.of || m.items && in == m.of && line[in] == '-'):
 		m.next = false
 		m.opens(line)

@@ -259,3 +259,14 @@ kubelet:
 		}
 	}
 }
+
+// Files that only root reads are masked in plans. Nothing that Kubewright writes into them is taken for a secret.
+func TestPlansShowPrivateFiles(t *testing.T) {
+	steps, _ := Steps(input(load(t, hosts, "controlPlane: {standalone: true}\n"), "a",
+		map[string]facts.Host{"cp1": server, "w1": server}))
+	for _, r := range slices.Concat(steps[0].Resources, steps[1].Resources) {
+		if f, ok := r.(files.File); ok && f.ShowMasked && resource.Mask(string(f.Content)) != string(f.Content) {
+			t.Errorf("plans show %s as\n%s", f.Path, resource.Mask(string(f.Content)))
+		}
+	}
+}
