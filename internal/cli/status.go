@@ -29,7 +29,10 @@ problems with their fixes, and warnings. It takes no locks, changes nothing, and
 directly, so it also works when no API server does. What could not be asked is "unknown", which does not mean that it
 is down.
 
-Exits with 0 if the cluster is healthy, warnings aside, and with 1 if it is not.
+Hints say which Pods are pending for want of CPU or memory and what one more worker would do, and which workers are
+idle.
+
+Exits with 0 if the cluster is healthy, warnings and hints aside, and with 1 if it is not.
 
 With --watch it looks again and again, over the same connections, until it is interrupted (Ctrl-C), and then exits
 with 0. Unreachable hosts are retried all the while. On a terminal each look is drawn over the one before, problems
@@ -38,8 +41,8 @@ first; elsewhere they are written one after another.
 With --output json the same is printed as one object: cluster, time, well, findings (severity, kind, host, message,
 remedy), nodes, controlPlanes, etcd (members, quorum, voters, healthy, mayFail, alarms), etcdEvents (likewise, if
 there is one for events), endpoint, certificates, versions, addons, requests, podNetwork (nodes, asked, pods, api,
-dns, from), backups (newest, tested). States are well (healthy), wrong (unhealthy) or unknown. Fields that are there
-stay as they are; new ones may come. With --watch each look is an object on a line of its own.`,
+dns, from), backups (newest, tested), capacity (pending, idle, hints). States are well (healthy), wrong (unhealthy) or
+unknown. Fields that are there stay as they are; new ones may come. With --watch each look is an object on a line of its own.`,
 		Example: "  kubewright status\n  kubewright status prod.yaml --output json | jq .findings\n" +
 			"  kubewright status --watch\n" +
 			"  kubewright status --watch --interval 30s --output json | jq --unbuffered -r '.time + \" \" + " +
@@ -101,6 +104,14 @@ func showStatus(out io.Writer, s converge.Status) error {
 	for _, line := range statusSums(s) {
 		fmt.Fprintln(out, line)
 	}
+	if s.Capacity != nil && len(s.Capacity.Hints) > 0 {
+		fmt.Fprint(out, "\nHints:\n")
+		for _, hint := range s.Capacity.Hints {
+			if err := showFinding(out, s.Cluster, hint); err != nil {
+				return err
+			}
+		}
+	}
 	return showFindings(out, s)
 }
 
@@ -116,6 +127,9 @@ func statusSums(s converge.Status) []string {
 			versionsText(s.Versions)))
 	if s.Backups != nil {
 		list = append(list, fmt.Sprintf("Backups: %s.", s.Backups.Text(s.Time)))
+	}
+	if c := s.Capacity; c != nil && (len(c.Hints) > 0 || c.Why != "") { // --watch has no line to spare
+		list = append(list, fmt.Sprintf("Capacity: %s.", c.Text()))
 	}
 	return list
 }

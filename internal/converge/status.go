@@ -55,6 +55,8 @@ type Status struct {
 	PodNetwork PodNetworkStatus `json:"podNetwork"`
 	// Requests for certificates wait to be approved or denied.
 	Requests []kubeapi.RequestFound `json:"requests"`
+	// Capacity is whether it wants a worker more or less; nil if no API server could be asked.
+	Capacity *CapacityStatus `json:"capacity,omitempty"`
 }
 
 // NodeStatus is how a node is.
@@ -261,7 +263,7 @@ func (s *Session) lookAtCluster(ctx context.Context, v *seen) {
 				probes = append(probes, r)
 			}
 			v.api, err = client.Look(limited, []resource.Report{kubeapi.NodesReport{API: api},
-				kubeapi.RequestsReport{API: api}})
+				kubeapi.RequestsReport{API: api}, capacityReport(v.cluster, api)})
 			if err == nil {
 				var unhealthy error
 				if v.addons, unhealthy = client.Check(limited, probes); v.addons == nil && unhealthy != nil {

@@ -19,6 +19,7 @@ import (
 	"github.com/kubewright/kubewright/internal/component/runtime"
 	"github.com/kubewright/kubewright/internal/etcd"
 	"github.com/kubewright/kubewright/internal/facts"
+	"github.com/kubewright/kubewright/internal/kube/capacity"
 	"github.com/kubewright/kubewright/internal/plan"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/container"
@@ -47,6 +48,7 @@ type world struct {
 	seen
 	nodes    []kubeapi.NodeFound
 	requests []kubeapi.RequestFound
+	space    kubeapi.Capacity
 	pods     map[string][]container.StaticPodFound
 	members  map[string]etcd.Status
 	certs    map[string][]credential.CertificateFound
@@ -145,6 +147,7 @@ func (w *world) look() Status {
 	if w.asked != "" {
 		w.api.Add(kubeapi.NodesReport{}.ID(), w.nodes, nil)
 		w.api.Add(kubeapi.RequestsReport{}.ID(), w.requests, nil)
+		w.api.Add(kubeapi.CapacityReport{}.ID(), w.space, nil)
 	}
 	return w.status()
 }
@@ -157,6 +160,16 @@ func TestStatus(t *testing.T) {
 		healthy bool
 	}{
 		{"well", func(*world) {}, true},
+		{"pending", func(w *world) {
+			some := func(n int, names ...string) capacity.Pods { return capacity.Pods{Count: n, Names: names} }
+			w.space = kubeapi.Capacity{Workers: 2, Examined: 2, Pending: capacity.Pending{Like: "w1",
+				OneWorker: some(2, "shop/web-0", "shop/web-1"), MoreWorkers: some(30, "shop/web-2"),
+				LargerWorker: some(1, "shop/db-0"), NoWorker: some(1, "logs/agent-x")}}
+		}, true},
+		{"idle", func(w *world) {
+			w.space = kubeapi.Capacity{Workers: 300, Examined: 50,
+				Idle: []capacity.Idle{{Name: "w2"}, {Name: "w1", Pods: 3, Percent: 7}}}
+		}, true},
 		{"no-cluster", func(w *world) {
 			for name := range w.hosts {
 				w.hosts[name] = facts.Host{}

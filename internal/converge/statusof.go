@@ -48,6 +48,7 @@ func (v *seen) status() Status {
 	s.Addons = v.workloads()
 	s.Backups = v.backups()
 	s.PodNetwork = v.podNetwork()
+	s.Capacity = v.capacity()
 	if v.asked != "" {
 		_ = v.api.Get(kubeapi.RequestsReport{}.ID(), &s.Requests) // why it is unknown, findings say
 	}

@@ -59,6 +59,7 @@ var kinds = []Kind{
 	{APIVersion: "storage.k8s.io/v1", Kind: "VolumeAttachment", Plural: "volumeattachments", Made: true},
 	{APIVersion: "crd.projectcalico.org/v1", Kind: "IPPool", Plural: "ippools", Made: true},
 	{APIVersion: "coordination.k8s.io/v1", Kind: "Lease", Plural: "leases", Namespaced: true, Made: true},
+	{APIVersion: "metrics.k8s.io/v1beta1", Kind: "NodeMetrics", Plural: "nodes", Made: true},
 }
 
 // Kinds are all that are known.

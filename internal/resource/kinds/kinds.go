@@ -86,7 +86,7 @@ var reportKinds = kindsOf[resource.Report](
 	container.StaticPodsReport{}, container.LogsReport{}, container.LogReport{}, container.PodReachReport{},
 	kubeapi.NodesReport{}, kubeapi.RequestsReport{}, kubeapi.PodTargetsReport{}, kubeapi.EndingAPIsReport{},
 	kubeapi.DrainsReport{}, kubeapi.PodTokensReport{}, kubeapi.HoldersReport{}, kubeapi.CredentialsReport{},
-	kubeapi.RuntimeUsersReport{},
+	kubeapi.RuntimeUsersReport{}, kubeapi.CapacityReport{},
 	etcdmember.Report{}, etcdmember.ExternalReport{}, etcdmember.BackupsReport{},
 )
 

@@ -1,0 +1,115 @@
+package converge
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/cluster"
+	"github.com/kubewright/kubewright/internal/kube/capacity"
+	"github.com/kubewright/kubewright/internal/plan"
+	"github.com/kubewright/kubewright/internal/resource/kubeapi"
+)
+
+// CapacityStatus is whether the cluster wants a worker more or less. It has no part in whether that is healthy.
+type CapacityStatus struct {
+	// Why it is unknown; empty if it is known.
+	Why string `json:"why,omitempty"`
+	kubeapi.Capacity
+	// Hints say it in words, each with what to do.
+	Hints []plan.Finding `json:"hints,omitempty"`
+}
+
+func capacityReport(c *cluster.Cluster, api kubeapi.API) kubeapi.CapacityReport {
+	r := kubeapi.CapacityReport{API: api}
+	for _, h := range c.With(v1alpha1.Worker) {
+		if r.Workers = append(r.Workers, h.Name); len(h.Roles) > 1 {
+			r.Staying = append(r.Staying, h.Name)
+		}
+	}
+	return r
+}
+
+// capacity is nil if nobody could ask the API.
+func (v *seen) capacity() *CapacityStatus {
+	if v.asked == "" {
+		return nil
+	}
+	var s CapacityStatus
+	s.Why = v.api.Get(kubeapi.CapacityReport{}.ID(), &s.Capacity)
+	s.Hints = append(pendingHints(v.cluster, s.Pending), idleHints(s.Idle)...)
+	return &s
+}
+
+// Text is it in a sentence.
+func (s CapacityStatus) Text() string {
+	if s.Why != "" {
+		return "unknown: " + s.Why
+	}
+	text := fmt.Sprintf("%s pending for want of CPU or memory", numberOf(s.Pending.Count(), "Pod"))
+	if s.Pending.Like == "" {
+		text += "; " + numberOf(len(s.Idle), "idle worker")
+	}
+	if s.Pending.Like == "" && s.Examined < s.Workers {
+		text += fmt.Sprintf(" among %d of %d that were examined", s.Examined, s.Workers)
+	}
+	return text
+}
+
+func numberOf(n int, what string) string {
+	switch n {
+	case 0:
+		return "no " + what + "s"
+	case 1:
+		return "1 " + what
+	}
+	return fmt.Sprintf("%d %ss", n, what)
+}
+
+func pendingHints(c *cluster.Cluster, p capacity.Pending) []plan.Finding {
+	const add = "\"kubewright node add NAME ADDRESS --apply\""
+	addLike := add + " adds one"
+	if h := c.Host(p.Like); h != nil && len(h.Labels)+len(h.Taints) > 0 {
+		addLike = "Add one by \"kubewright node add NAME ADDRESS\", give it the labels and taints of " + p.Like +
+			" in the cluster file, and apply"
+	}
+	var hints []plan.Finding
+	for _, of := range []struct {
+		pods            capacity.Pods
+		message, remedy string
+	}{
+		{p.OneWorker, "one more worker like " + p.Like + " would take %s", addLike},
+		{p.MoreWorkers, "further workers would take %s", ""},
+		{p.LargerWorker, "no worker is large enough, even when empty, for %s",
+			"Lower the requests, or add a larger worker: " + add},
+		{p.NoWorker, "no new worker like the existing ones would help %s",
+			"Free CPU or memory on the nodes that node affinity and tolerations allow, or lower the requests"},
+	} {
+		if of.pods.Count == 0 {
+			continue
+		}
+		const most = 5
+		names := slices.Clone(of.pods.Names[:min(most, len(of.pods.Names))])
+		if more := of.pods.Count - len(names); more > 0 {
+			names = append(names, fmt.Sprintf("and %d more", more))
+		}
+		message := fmt.Sprintf(of.message, numberOf(of.pods.Count, "pending Pod")) + ": " + strings.Join(names, ", ")
+		hints = append(hints, plan.Finding{Message: message, Remedy: of.remedy})
+	}
+	return hints
+}
+
+func idleHints(idle []capacity.Idle) []plan.Finding {
+	var hints []plan.Finding
+	for _, w := range idle {
+		message := "it is idle: it has only Pods of DaemonSets"
+		if w.Pods > 0 {
+			message = fmt.Sprintf("it is idle: %d%% of it is requested, and the other workers have space for its %s",
+				w.Percent, numberOf(w.Pods, "Pod"))
+		}
+		hints = append(hints, plan.Finding{Host: w.Name, Message: message,
+			Remedy: "\"kubewright node remove " + w.Name + " --apply\" drains and removes it"})
+	}
+	return hints
+}

@@ -1,0 +1,152 @@
+// Package capacity says whether a cluster wants a worker more or less: which Pods are pending for want of CPU or
+// memory, and which workers are idle. It goes by requests, as the scheduler does. It is pure, and an estimate: it knows
+// resources, taints and node affinity, and of the scheduler's other rules only enough to promise nothing.
+package capacity
+
+import (
+	"maps"
+	"slices"
+
+	corev1 "k8s.io/api/core/v1"
+	quantity "k8s.io/apimachinery/pkg/api/resource"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	requests "k8s.io/component-helpers/resource"
+	scheduling "k8s.io/component-helpers/scheduling/corev1"
+	"k8s.io/component-helpers/scheduling/corev1/nodeaffinity"
+	"k8s.io/klog/v2"
+)
+
+// Worker is a node that takes Pods, with those that it has.
+type Worker struct {
+	Node *corev1.Node
+	Pods []Pod
+	// Removable says that its host has no other role.
+	Removable bool
+}
+
+// Pod is what matters here of one. It is small: there may be very many.
+type Pod struct {
+	name     string // "shop/web-0"
+	owner    string // UID of its controller; empty if it has none
+	requests amounts
+	// load is requests, with the scheduler's defaults for containers that have none: those use something, too.
+	load        amounts
+	tolerations []corev1.Toleration
+	affinity    nodeaffinity.RequiredNodeAffinity
+
+	daemon, static bool
+	// pinned says that it may have data on its node, or devices.
+	pinned bool
+	// apart says that it may share no node with others of its controller.
+	apart bool
+	// within are node labels that its rules about other Pods count by. A move that keeps their values breaks none.
+	within []string
+}
+
+// NewPod reads one.
+func NewPod(pod *corev1.Pod) Pod {
+	unrequested := corev1.ResourceList{corev1.ResourceCPU: quantity.MustParse("100m"),
+		corev1.ResourceMemory: quantity.MustParse("200Mi")}
+	p := Pod{
+		name: pod.Namespace + "/" + pod.Name, tolerations: pod.Spec.Tolerations,
+		affinity: nodeaffinity.GetRequiredNodeAffinity(pod),
+		requests: amountsOf(requests.PodRequests(pod, requests.PodResourcesOptions{})),
+		load: amountsOf(requests.PodRequests(pod,
+			requests.PodResourcesOptions{NonMissingContainerRequests: unrequested})),
+		pinned: len(pod.Spec.ResourceClaims) > 0 || slices.ContainsFunc(pod.Spec.Volumes, func(v corev1.Volume) bool {
+			return v.PersistentVolumeClaim != nil || v.HostPath != nil
+		}),
+	}
+	p.requests[corev1.ResourcePods] = 1
+	_, p.static = pod.Annotations[corev1.MirrorPodAnnotationKey]
+	if owner := metav1.GetControllerOfNoCopy(pod); owner != nil {
+		p.owner, p.daemon = string(owner.UID), owner.Kind == "DaemonSet"
+	}
+	p.readRules(pod.Spec)
+	return p
+}
+
+// readRules reads what a Pod requires of the Pods beside it.
+func (p *Pod) readRules(spec corev1.PodSpec) {
+	spreads := func(key string) {
+		if key == corev1.LabelHostname {
+			p.apart = true
+		} else {
+			p.within = append(p.within, key)
+		}
+	}
+	for _, c := range spec.Containers {
+		for _, port := range c.Ports {
+			p.apart = p.apart || port.HostPort > 0
+		}
+	}
+	for _, c := range spec.TopologySpreadConstraints {
+		if c.WhenUnsatisfiable == corev1.DoNotSchedule {
+			spreads(c.TopologyKey)
+		}
+	}
+	if a := spec.Affinity; a != nil && a.PodAntiAffinity != nil {
+		for _, term := range a.PodAntiAffinity.RequiredDuringSchedulingIgnoredDuringExecution {
+			spreads(term.TopologyKey)
+		}
+	}
+	if a := spec.Affinity; a != nil && a.PodAffinity != nil {
+		for _, term := range a.PodAffinity.RequiredDuringSchedulingIgnoredDuringExecution {
+			p.within = append(p.within, term.TopologyKey)
+		}
+	}
+}
+
+// mayRunOn says whether taints and node affinity let it.
+func (p Pod) mayRunOn(node *corev1.Node) bool {
+	_, repelled := scheduling.FindMatchingUntoleratedTaint(klog.Logger{}, node.Spec.Taints, p.tolerations,
+		func(t *corev1.Taint) bool { return t.Effect != corev1.TaintEffectPreferNoSchedule }, true)
+	matches, _ := p.affinity.Match(node) // the API has validated it
+	return matches && !repelled
+}
+
+// amounts are of resources: CPU in thousandths, all others whole.
+type amounts map[corev1.ResourceName]int64
+
+func amountsOf(list corev1.ResourceList) amounts {
+	a := amounts{}
+	for name, q := range list {
+		if a[name] = q.Value(); name == corev1.ResourceCPU {
+			a[name] = q.MilliValue()
+		}
+	}
+	return a
+}
+
+// bin is a node that Pods are tried on.
+type bin struct {
+	node   *corev1.Node
+	free   amounts
+	owners map[string]bool
+}
+
+func newBin(node *corev1.Node, pods []Pod) bin {
+	b := bin{node, amountsOf(node.Status.Allocatable), map[string]bool{}}
+	for _, p := range pods {
+		b.put(p)
+	}
+	return b
+}
+
+func (b bin) clone() bin { return bin{b.node, maps.Clone(b.free), maps.Clone(b.owners)} }
+
+func (b bin) fits(p Pod) bool {
+	for name, amount := range p.requests {
+		if amount > 0 && amount > b.free[name] {
+			return false
+		}
+	}
+	return (!p.apart || !b.owners[p.owner]) && p.mayRunOn(b.node)
+}
+
+func (b bin) put(p Pod) {
+	for name, amount := range p.requests {
+		b.free[name] -= amount
+	}
+	b.owners[p.owner] = true
+}

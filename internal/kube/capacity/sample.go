@@ -1,0 +1,59 @@
+package capacity
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+
+	corev1 "k8s.io/api/core/v1"
+)
+
+// Most is how many workers are looked at for each of the two questions. Their Pods have to be read, and a cluster may
+// have a hundred times as many.
+const Most = 50
+
+// Takes says whether the scheduler puts Pods on a node.
+func Takes(node *corev1.Node) bool {
+	return !node.Spec.Unschedulable && slices.ContainsFunc(node.Status.Conditions, func(c corev1.NodeCondition) bool {
+		return c.Type == corev1.NodeReady && c.Status == corev1.ConditionTrue
+	})
+}
+
+// Sample chooses the workers whose Pods are read, in their order: those that use least CPU, or without such figures
+// the last ones; and with kinds, one of each size, labels and taints, the largest first.
+func Sample(nodes []*corev1.Node, used map[string]int64, kinds bool) []*corev1.Node {
+	chosen := map[string]bool{}
+	by := slices.Clone(nodes)
+	slices.Reverse(by)
+	slices.SortStableFunc(by, func(a, b *corev1.Node) int { return cmp.Compare(used[a.Name], used[b.Name]) })
+	for _, n := range by[:min(Most, len(by))] {
+		chosen[n.Name] = true
+	}
+	if kinds {
+		slices.SortStableFunc(by, func(a, b *corev1.Node) int {
+			return cmp.Or(b.Status.Allocatable.Cpu().Cmp(*a.Status.Allocatable.Cpu()),
+				cmp.Compare(gibibytes(b), gibibytes(a)))
+		})
+		seen := map[string]bool{}
+		for _, n := range by {
+			if kind := kindOf(n); !seen[kind] && len(seen) < Most {
+				seen[kind], chosen[n.Name] = true, true
+			}
+		}
+	}
+	return slices.DeleteFunc(slices.Clone(nodes), func(n *corev1.Node) bool { return !chosen[n.Name] })
+}
+
+// gibibytes is rounded: equal machines differ by a few pages.
+func gibibytes(n *corev1.Node) int64 { return n.Status.Allocatable.Memory().Value() >> 30 }
+
+func kindOf(n *corev1.Node) string {
+	labels := maps.Clone(n.Labels)
+	delete(labels, corev1.LabelHostname)
+	kind := fmt.Sprint(n.Status.Allocatable.Cpu(), gibibytes(n), labels)
+	for _, t := range n.Spec.Taints {
+		kind += " " + t.ToString()
+	}
+	return kind
+}

@@ -1,0 +1,135 @@
+package kubeapi
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	quantity "k8s.io/apimachinery/pkg/api/resource"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/runtime"
+
+	"github.com/kubewright/kubewright/internal/kube"
+	"github.com/kubewright/kubewright/internal/kube/capacity"
+	"github.com/kubewright/kubewright/internal/resource"
+)
+
+// CapacityReport looks whether the cluster wants a worker more or less. It finds a Capacity. It never lists all Pods:
+// only those without a node, and those of a sample of the workers, for both of which API servers have an index.
+type CapacityReport struct {
+	API API `json:"api"`
+	// Workers are the hosts with that role, in the order of the cluster file. Staying have another role, too.
+	Workers []string `json:"workers"`
+	Staying []string `json:"staying,omitempty"`
+}
+
+// Capacity is what a worker more or less would do.
+type Capacity struct {
+	Pending capacity.Pending `json:"pending"`
+	// Idle is empty while one more worker would help.
+	Idle []capacity.Idle `json:"idle,omitempty"`
+	// Workers is how many take Pods, and Examined of how many of them the Pods were read.
+	Workers  int `json:"workers"`
+	Examined int `json:"examined"`
+}
+
+// capacityTime keeps a hint from taking the time of what is asked together with it.
+const capacityTime = 15 * time.Second
+
+// ID is the same everywhere.
+func (CapacityReport) ID() resource.ID { return resource.ID{Kind: "capacity", Name: "cluster"} }
+
+// Look reads nodes and Pods.
+func (r CapacityReport) Look(ctx context.Context, env *resource.Env) (any, error) {
+	ctx, cancel := context.WithTimeout(ctx, capacityTime)
+	defer cancel()
+	c, err := r.API.open(ctx, env)
+	if err != nil {
+		return nil, err
+	}
+	starved, err := podsOn(ctx, c, "", capacity.Starved)
+	if err != nil {
+		return nil, fmt.Errorf("listing pending Pods: %w", err)
+	}
+	nodes, err := r.nodes(ctx, c)
+	if err != nil {
+		return nil, fmt.Errorf("listing nodes: %w", err)
+	}
+	var used map[string]int64
+	if len(nodes) > capacity.Most {
+		used = usedCPU(ctx, c)
+	}
+	var workers []capacity.Worker
+	for _, n := range capacity.Sample(nodes, used, len(starved) > 0) {
+		pods, err := podsOn(ctx, c, n.Name, func(*corev1.Pod) bool { return true })
+		if err != nil {
+			return nil, fmt.Errorf("listing the Pods on %s: %w", n.Name, err)
+		}
+		workers = append(workers, capacity.Worker{Node: n, Pods: pods, Removable: !slices.Contains(r.Staying, n.Name)})
+	}
+	found := Capacity{Pending: capacity.Place(starved, workers), Workers: len(nodes), Examined: len(workers)}
+	if found.Pending.Like == "" {
+		found.Idle = capacity.FindIdle(workers)
+	}
+	return found, nil
+}
+
+// nodes are those of the workers that take Pods, in their order.
+func (r CapacityReport) nodes(ctx context.Context, c *kube.Client) ([]*corev1.Node, error) {
+	byName := map[string]*corev1.Node{}
+	err := eachTyped(ctx, c, nodeRef(""), "spec.unschedulable!=true", func(n *corev1.Node) {
+		if capacity.Takes(n) {
+			n.ManagedFields, n.Status.Images = nil, nil // most of its size
+			byName[n.Name] = n
+		}
+	})
+	var nodes []*corev1.Node
+	for _, name := range r.Workers {
+		if n := byName[name]; n != nil {
+			nodes = append(nodes, n)
+		}
+	}
+	return nodes, err
+}
+
+// podsOn are some of the Pods that have not ended: on a node, or on none.
+func podsOn(ctx context.Context, c *kube.Client, node string, wanted func(*corev1.Pod) bool) ([]capacity.Pod, error) {
+	var pods []capacity.Pod
+	err := eachTyped(ctx, c, kube.Ref{APIVersion: "v1", Kind: "Pod"},
+		"spec.nodeName="+node+",status.phase!=Succeeded,status.phase!=Failed", func(pod *corev1.Pod) {
+			if wanted(pod) {
+				pods = append(pods, capacity.NewPod(pod))
+			}
+		})
+	return pods, err
+}
+
+func eachTyped[T any](ctx context.Context, c *kube.Client, of kube.Ref, fields string, do func(*T)) error {
+	var invalid error
+	err := c.EachWith(ctx, of, fields, func(u *unstructured.Unstructured) {
+		var object T
+		if err := runtime.DefaultUnstructuredConverter.FromUnstructured(u.Object, &object); err != nil {
+			invalid = err
+			return
+		}
+		do(&object)
+	})
+	return cmp.Or(err, invalid)
+}
+
+// usedCPU is what nodes use, in thousandths, by name; nothing without a metrics-server that answers.
+func usedCPU(ctx context.Context, c *kube.Client) map[string]int64 {
+	ctx, cancel := context.WithTimeout(ctx, resource.AnswerTime)
+	defer cancel()
+	list, _ := c.List(ctx, kube.Ref{APIVersion: "metrics.k8s.io/v1beta1", Kind: "NodeMetrics"}, "")
+	used := map[string]int64{}
+	for _, m := range list {
+		text, _, _ := unstructured.NestedString(m.Object, "usage", "cpu")
+		amount, _ := quantity.ParseQuantity(text)
+		used[m.GetName()] = amount.MilliValue()
+	}
+	return used
+}
