@@ -79,6 +79,7 @@ after the other. With --events all of it is about the etcd for events alone. An 
 				fmt.Fprintf(c.OutOrStdout(),
 					"%s on %s is a cluster of one member, in %s; API servers come back by themselves. %s\n\n  %s\n", of,
 					from, ui.Seconds(time.Since(start)), next, apply)
+				fmt.Fprint(c.OutOrStdout(), afterRecovery(events))
 			}
 			return err
 		},
@@ -92,6 +93,21 @@ after the other. With --events all of it is about the etcd for events alone. An 
 	c.Flags().StringVar(&consent.name, "cluster", "", "name of the cluster, with --yes")
 	_ = c.MarkFlagRequired("from") // the flag is there
 	return c
+}
+
+// afterRecovery says what to restart. The member may have lagged, and a watch that resumes at a revision which it has
+// yet to reach misses all changes until then.
+func afterRecovery(events bool) string {
+	if events {
+		return "\nThen restart what watches events, such as event exporters: their watches may have gone silent.\n"
+	}
+	return `
+If that member lagged, watches miss changes. Then restart all your controllers and operators, and run as root on each
+control plane, one after the other:
+
+  crictl stop $(crictl ps --quiet --name '^kube-(apiserver|controller-manager|scheduler|proxy)$')
+  systemctl restart kubelet
+`
 }
 
 // showRecovery says what is done, and what is lost by it.

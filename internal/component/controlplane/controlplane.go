@@ -70,7 +70,7 @@ func needs(in component.Context, h v1alpha1.Host) []plan.Goal {
 	main := in.Cluster.MainEtcd()
 	list := []plan.Goal{
 		component.Images(h.Name), component.StaticPods(h.Name), component.KeysPlaced, component.APIPort(h.Name),
-		component.Saved,
+		component.Saved, component.Writable,
 	}
 	beside := in.Restore == nil && in.Cluster.HasMember(h) && in.Hosts[h.Name].Kubernetes.Etcd.Quorum
 	if !beside {
