@@ -95,6 +95,7 @@ func deliberate() []difference {
 
 		{"/etc/kubernetes/pki/sa.pub", "permissions", "-rw-------", "-rw-r--r--", "it is public, as certificates are"},
 
+		{kubelet, "permissions", "-rw-r--r--", "-rw-------", "only root reads it (CIS Kubernetes Benchmark 4.1.9)"},
 		{kubelet, "failSwapOn", "", "false", "swap that cannot be turned off does not cost the node"},
 		{kubelet, "maxPods", "", "110", pods},
 		{kubelet, "serverTLSBootstrap", "", "true", serving},
