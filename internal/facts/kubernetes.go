@@ -51,6 +51,8 @@ type Kubernetes struct {
 	Calico *Calico `json:"calico,omitempty"`
 	// Kubelet says that its kubelet says that it is healthy.
 	Kubelet bool `json:"kubelet,omitempty"`
+	// Checkpoints are those of its kubelet.
+	Checkpoints Checkpoints `json:"checkpoints,omitzero"`
 	// Unchanged is for how long its API server is to be as it is; 0 if it has none.
 	Unchanged time.Duration `json:"unchanged,omitempty"`
 	// API says that an API server on it says that it is ready.
@@ -147,6 +149,8 @@ type Etcd struct {
 	// Quorum says that it answers what only a member can that has a quorum with it. It is not said of a learner,
 	// whatever the others have.
 	Quorum bool `json:"quorum,omitempty"`
+	// Alarms are those that it knows to be raised, of any member: "NOSPACE", "CORRUPT".
+	Alarms []string `json:"alarms,omitempty"`
 	// Unhealthy is why it does not answer that, or nothing at all; empty if it does, if it is a learner that answers,
 	// or if there is no manifest.
 	Unhealthy string `json:"unwell,omitempty"`

@@ -8,6 +8,7 @@ import (
 	"reflect"
 
 	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/checkpoint"
 	"github.com/kubewright/kubewright/internal/resource/container"
 	"github.com/kubewright/kubewright/internal/resource/container/containerd"
 	"github.com/kubewright/kubewright/internal/resource/container/crio"
@@ -60,7 +61,7 @@ var resourceKinds = kindsOf[resource.Resource](
 	container.Pods{}, container.PodNetwork{}, container.PodRestart{}, container.HostsCopies{},
 	container.StaticPodStarted{}, container.StaticPodsGone{}, container.ManifestCopies{}, container.RootMoved{},
 	container.PodRules{}, container.Calico{}, container.CalicoAddresses{},
-	container.RuntimeChanged{}, container.ImagesCopied{},
+	container.RuntimeChanged{}, container.ImagesCopied{}, checkpoint.Valid{},
 	credential.CA{}, credential.Certificate{}, credential.Kubeconfig{}, credential.SharedFile{},
 	credential.KubeletIdentity{}, credential.KubeletBootstrap{}, credential.KubeletJoined{},
 	credential.KubeletCertificate{}, credential.KeyRecord{}, credential.NoCAKey{},
@@ -69,7 +70,7 @@ var resourceKinds = kindsOf[resource.Resource](
 	kubeapi.FlannelSubnet{}, kubeapi.PodAddresses{}, kubeapi.PodRangeFile{},
 	kubeapi.Rewritten{}, kubeapi.AggregationCAs{}, kubeapi.TokenSecrets{}, kubeapi.PodTokens{},
 	etcdmember.Member{}, etcdmember.Vote{}, etcdmember.Absent{}, etcdmember.Restored{}, etcdmember.BackupFetched{},
-	etcdmember.BackupBefore{},
+	etcdmember.BackupBefore{}, etcdmember.Defragmented{}, etcdmember.Disarmed{},
 )
 
 var probeKinds = kindsOf[resource.Probe](
@@ -85,7 +86,7 @@ var reportKinds = kindsOf[resource.Report](
 	container.StaticPodsReport{}, container.LogsReport{}, container.LogReport{}, container.PodReachReport{},
 	kubeapi.NodesReport{}, kubeapi.RequestsReport{}, kubeapi.PodTargetsReport{}, kubeapi.EndingAPIsReport{},
 	kubeapi.DrainsReport{}, kubeapi.PodTokensReport{}, kubeapi.HoldersReport{}, kubeapi.CredentialsReport{},
-	kubeapi.RuntimeUsersReport{},
+	kubeapi.RuntimeUsersReport{}, kubeapi.CapacityReport{},
 	etcdmember.Report{}, etcdmember.ExternalReport{}, etcdmember.BackupsReport{},
 )
 
