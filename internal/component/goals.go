@@ -62,7 +62,7 @@ var (
 	PlanesAreNodes = plan.Goal{Name: "nodes of the control planes"}
 	// runtime, on nodes whose change of it an earlier apply did not finish
 	RuntimesProven = plan.Goal{Name: "Pods under new container runtimes"}
-	// kubelet, on nodes where an earlier apply removed a checkpoint and the kubelet did not come up
+	// kubelet, on hosts that lose a checkpoint without a drain, or lost one and whose kubelet did not come up
 	CheckpointsProven = plan.Goal{Name: "kubelets with new checkpoints"}
 	// kubeproxy, network, dns: what has to follow Pods that move
 	Networked = plan.Goal{Name: "kube-proxy, Pod network and DNS"}

@@ -61,6 +61,9 @@ func TestDrainsForCheckpoints(t *testing.T) {
 				if !waitsFor(steps, plan.StepID{Host: host, Name: "kubelet"}, s.StepID) {
 					t.Errorf("%s: the kubelet of %s does not wait for its drain", c.name, host)
 				}
+				if c.name == "one worker" && !waitsFor(steps, s.StepID, plan.StepID{Host: "w1", Name: "kubelet"}) {
+					t.Errorf("%s is drained while the settings are tried on w1", host)
+				}
 			}
 			removes := func(r resource.Resource) bool { return r.ID().Kind == "checkpoints" }
 			if slices.ContainsFunc(s.Resources, removes) {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/plan"
+	"github.com/kubewright/kubewright/internal/resource/files"
 	"github.com/kubewright/kubewright/internal/rotation"
 )
 
@@ -28,6 +29,13 @@ func TestOrderWhileEtcdIsFull(t *testing.T) {
 			steps, _ := Standard(everything())(w)
 			if err := plan.Check(steps, groups(w.Cluster)); err != nil {
 				t.Errorf("%s, keys %q: %v", name, r.stage, err)
+			}
+			for _, s := range steps {
+				for _, wanted := range s.Resources {
+					if f, is := wanted.(files.File); is && r.is != nil && f.EndsFirst.Name != "" {
+						t.Errorf("%s: %s ends an API server, and nothing waits for its return", name, s.StepID)
+					}
+				}
 			}
 			if r.is != nil && len(hostsOf(steps, "etcd alarm")) != 1 {
 				t.Errorf("%s: no step disarms the alarm", name)

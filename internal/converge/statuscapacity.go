@@ -38,7 +38,7 @@ func (v *seen) capacity() *CapacityStatus {
 	}
 	var s CapacityStatus
 	s.Why = v.api.Get(kubeapi.CapacityReport{}.ID(), &s.Capacity)
-	s.Hints = append(pendingHints(v.cluster, s.Pending), idleHints(s.Idle)...)
+	s.Hints = append(pendingHints(v.cluster, s.Pending, s.Workers), idleHints(s.Idle)...)
 	return &s
 }
 
@@ -67,12 +67,17 @@ func numberOf(n int, what string) string {
 	return fmt.Sprintf("%d %ss", n, what)
 }
 
-func pendingHints(c *cluster.Cluster, p capacity.Pending) []plan.Finding {
+func pendingHints(c *cluster.Cluster, p capacity.Pending, workers int) []plan.Finding {
 	const add = "\"kubewright node add NAME ADDRESS --apply\""
 	addLike := add + " adds one"
 	if h := c.Host(p.Like); h != nil && len(h.Labels)+len(h.Taints) > 0 {
 		addLike = "Add one by \"kubewright node add NAME ADDRESS\", give it the labels and taints of " + p.Like +
 			" in the cluster file, and apply"
+	}
+	noWorker, free := "no new worker like the existing ones would help %s",
+		"Free CPU or memory on the nodes that node affinity and tolerations allow, or lower the requests"
+	if workers == 0 { // there is none to compare with
+		noWorker, free = "no worker is ready and schedulable for %s", "Uncordon or repair workers, or add one: "+add
 	}
 	var hints []plan.Finding
 	for _, of := range []struct {
@@ -83,8 +88,7 @@ func pendingHints(c *cluster.Cluster, p capacity.Pending) []plan.Finding {
 		{p.MoreWorkers, "further workers would take %s", ""},
 		{p.LargerWorker, "no worker is large enough, even when empty, for %s",
 			"Lower the requests, or add a larger worker: " + add},
-		{p.NoWorker, "no new worker like the existing ones would help %s",
-			"Free CPU or memory on the nodes that node affinity and tolerations allow, or lower the requests"},
+		{p.NoWorker, noWorker, free},
 	} {
 		if of.pods.Count == 0 {
 			continue

@@ -189,7 +189,9 @@ func member(in Input, h v1alpha1.Host, f facts.Host, image bundle.Part) (plan.St
 		s.Resources = append(s.Resources, files.SetAside{Path: in.Etcd.DataDir + "/member", Unless: "wal"})
 	}
 	// A member with an empty data directory must not wait for the API server: the one before it would leave data again.
-	if !in.Etcd.Events() && !in.Members.learner[h.Name] && (in.ReplacesAPIServer(f) || in.ReplacesMember(f)) {
+	// While etcd is full none is ended: the steps that see to their return come after those of all members.
+	if !in.Etcd.Events() && !in.Members.learner[h.Name] && !in.full() &&
+		(in.ReplacesAPIServer(f) || in.ReplacesMember(f)) {
 		manifest.EndsFirst = resource.StaticPod{Name: "kube-apiserver"}
 		if !in.ReplacesAPIServer(f) { // otherwise its own step sees to it that it is back before the next host's turn
 			s.Restarts = []plan.Goal{component.APIServer(h.Name)}

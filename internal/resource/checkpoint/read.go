@@ -8,6 +8,7 @@ import (
 	"io/fs"
 	"regexp"
 	"slices"
+	"strings"
 	"time"
 
 	"k8s.io/utils/cpuset"
@@ -91,11 +92,15 @@ func readOne(env *resource.Env, path string) (facts.Checkpoint, error) {
 }
 
 // refusal is the last error of a manager's start in the kubelet's log (Start in
-// pkg/kubelet/cm/container_manager_linux.go), without upstream's advice.
+// pkg/kubelet/cm/container_manager_linux.go), without upstream's advice. It is history if a kubelet has got past its
+// managers since (initializeRuntimeDependentModules in pkg/kubelet/kubelet.go).
 func refusal(log []string) string {
 	failed := regexp.MustCompile(`start (?:cpu|memory) manager error: (.*?)(?:, please drain.*|")?$`)
 	quotes := regexp.MustCompile(`\\?"`)
 	for _, line := range slices.Backward(log) {
+		if strings.Contains(line, "Starting Kubelet Plugin Manager") {
+			return ""
+		}
 		if m := failed.FindStringSubmatch(line); m != nil {
 			return quotes.ReplaceAllString(m[1], "")
 		}
