@@ -504,7 +504,8 @@ func TestAddressesOfExamples(t *testing.T) {
 func foreignAddresses(text string) []string {
 	harmless := regexp.MustCompile(`^(192\.0\.2\.|198\.51\.100\.|203\.0\.113\.|` + // RFC 5737
 		`127\.|0\.0\.0\.0|169\.254\.(0\.0|1\.1|20\.10)\b|` + // never leave a host
-		`10\.244\.|10\.96\.|(172\.18|192\.168)\.0\.0/16)`) // Pod and Service CIDRs
+		`10\.244\.|10\.96\.|(172\.18|192\.168)\.0\.0/16|` + // Pod and Service CIDRs
+		`10\.4[23]\.0\.0/16|10\.233\.(0|64)\.0/18)`) // those of RKE and Kubespray
 	all := regexp.MustCompile(`\b(\d{1,3}\.){3}(\d+(/\d+)?|\\?\[\d+)`).FindAllString(text, -1)
 	return slices.DeleteFunc(all, harmless.MatchString)
 }
