@@ -128,19 +128,18 @@ func (c Context) ControlPlaneFiles(h v1alpha1.Host) []files.File {
 var ownFiles = regexp.MustCompile(`^/etc/kubernetes/(authentication\.yaml|pki/(ca|sa|front-proxy-(ca|client)|` +
 	`apiserver(-kubelet-client|-etcd-client)?|etcd/(ca|server|peer|healthcheck-client))\.(crt|key|pub))$`)
 
-// RequiredFiles are those that flags name and that the cluster file does not bring: a host has to have them.
-func RequiredFiles(c *cluster.Cluster, h v1alpha1.Host) []resource.Resource {
+// Required are the files that its flags name and that the cluster file does not bring: a host has to have them. They
+// stand first in the step of the Pod, which then changes nothing without them.
+func (o Options) Required(c *cluster.Cluster, h v1alpha1.Host, pod string) []resource.Resource {
 	var list []resource.Resource
 	seen := map[string]bool{}
-	for _, o := range AllOptions(c) {
-		for _, f := range staticpod.Files(o.Args) {
-			_, brought := c.FileOn(h, f.Path)
-			if brought || seen[f.Path] || !o.runsOn(c, h) || !path.IsAbs(f.Path) || ownFiles.MatchString(f.Path) {
-				continue
-			}
-			seen[f.Path] = true
-			list = append(list, files.Required{Path: f.Path, By: o.Field + ".extraArgs." + f.Flag})
+	for _, f := range staticpod.Files(o.Args) {
+		if _, brought := c.FileOn(h, f.Path); brought || seen[f.Path] || ownFiles.MatchString(f.Path) ||
+			!path.IsAbs(f.Path) {
+			continue
 		}
+		seen[f.Path] = true
+		list = append(list, files.Required{Path: f.Path, Reader: pod, By: o.Field + ".extraArgs." + f.Flag})
 	}
 	return list
 }

@@ -148,7 +148,10 @@ func controlPlane(in component.Context, h v1alpha1.Host, f facts.Host, images ma
 	error) {
 	c := in.Cluster
 	s := plan.Step{StepID: plan.StepID{Host: h.Name, Name: Step}, Group: cluster.GroupOf(h)}
-	s.Resources = append(certificates(in, h), kubeconfigs(in, h)...)
+	for _, name := range component.ControlPlanePods() {
+		s.Resources = append(s.Resources, component.OptionsOf(c, name).Required(c, h, name)...)
+	}
+	s.Resources = slices.Concat(s.Resources, certificates(in, h), kubeconfigs(in, h))
 	settings := slices.Concat(auditFiles(c), authenticationFiles(c), admissionFiles(c))
 	for _, file := range append(in.ControlPlaneFiles(h), settings...) {
 		s.Resources = append(s.Resources, file)

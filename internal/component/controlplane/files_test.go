@@ -11,7 +11,6 @@ import (
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/cluster"
-	"github.com/kubewright/kubewright/internal/component"
 	"github.com/kubewright/kubewright/internal/facts"
 	"github.com/kubewright/kubewright/internal/resource/files"
 )
@@ -76,14 +75,16 @@ func TestFilesOfFlags(t *testing.T) {
 				t.Errorf("others see %q", got)
 			}
 			var required []string
-			for _, r := range component.RequiredFiles(model, model.Hosts[0]) {
-				required = append(required, r.ID().Name)
+			s, _ := steps(t, model, facts.Host{Kubernetes: facts.Kubernetes{API: true}})
+			for _, r := range s[0].Resources {
+				f, is := r.(files.Required)
+				if !is { // nothing is changed before them
+					break
+				}
+				required = append(required, f.Path)
 			}
 			if got := strings.Join(required, " "); got != c.required {
 				t.Errorf("the host has to have %q; want %q", got, c.required)
-			}
-			if got := component.RequiredFiles(model, model.Hosts[1]); len(got) > 0 {
-				t.Errorf("a worker has to have %v", got)
 			}
 		})
 	}

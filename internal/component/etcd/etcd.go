@@ -167,7 +167,8 @@ func member(in Input, h v1alpha1.Host, f facts.Host, image bundle.Part) (plan.St
 	}
 	s := plan.Step{
 		StepID: plan.StepID{Host: h.Name, Name: StepOf(in.Etcd)}, Group: in.group(),
-		Ensures: []resource.Probe{runs, answers(in.Etcd, h)},
+		Resources: component.OptionsOf(in.Cluster, "etcd").Required(in.Cluster, h, in.Etcd.Name),
+		Ensures:   []resource.Probe{runs, answers(in.Etcd, h)},
 		Needs: []plan.Goal{component.Images(h.Name), component.StaticPods(h.Name), component.KeysPlaced,
 			component.MemberListed(in.Etcd, h.Name), component.Saved, component.CAs(h.Name)},
 		Provides: []plan.Goal{component.Quorum(in.Etcd), component.Member(in.Etcd, h.Name), component.KeysInUse},

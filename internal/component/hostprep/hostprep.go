@@ -141,7 +141,8 @@ func usersFiles(in component.Context, h v1alpha1.Host, ours []resource.Resource)
 	for _, r := range ours {
 		taken[placeOf(r)] = true
 	}
-	list, later := component.RequiredFiles(c, h), in.ControlPlaneFiles(h)
+	later := in.ControlPlaneFiles(h)
+	var list []resource.Resource
 	var wrong []plan.Finding
 	for _, f := range c.Files {
 		file, wanted := component.UsersFile(f, h)

@@ -12,12 +12,16 @@ import (
 // Required is a file that somebody else puts on the machine, and without which a program does not start.
 type Required struct {
 	Path string `json:"path"`
+	// Reader is that program.
+	Reader string `json:"reader"`
 	// By is the field of the cluster file that names it.
 	By string `json:"by"`
 }
 
-// ID is its path.
-func (r Required) ID() resource.ID { return resource.ID{Kind: "required-file", Name: r.Path} }
+// ID names the reader, too: each of several needs it in its own step.
+func (r Required) ID() resource.ID {
+	return resource.ID{Kind: "required-file", Name: r.Path + " of " + r.Reader}
+}
 
 // Observe finds it blocked unless the path leads to a file.
 func (r Required) Observe(_ context.Context, env *resource.Env) (resource.Observed, error) {
