@@ -9,17 +9,27 @@ import (
 
 // flagsWithFiles go into the hardened cluster file, whose apiServer ends with extraArgs. The audit webhook leads to a
 // closed port of the machine itself: what counts is that the API server starts, for which it must read the CA.
-const flagsWithFiles = `    token-auth-file: /etc/mine/tokens.csv
+const flagsWithFiles = `    authentication-config: /etc/mine/authentication.yaml
     audit-webhook-config-file: /etc/mine/webhook.conf
     audit-webhook-initial-backoff: 1ms
   eventRateLimit: 1
   extraMounts: [{path: /run/mine, writable: true}]
 scheduler: {extraArgs: {config: /etc/mine/profiles.yaml}}
 files:
-- {source: tokens.csv, path: /etc/mine/tokens.csv, mode: "0600", roles: [control-plane]}
+- {source: authentication.yaml, path: /etc/mine/authentication.yaml, mode: "0600", roles: [control-plane]}
 - {source: webhook.conf, path: /etc/mine/webhook.conf}
 - {source: webhook-ca.pem, path: /etc/mine/webhook-ca.pem}
 - {source: profiles.yaml, path: /etc/mine/profiles.yaml}
+`
+
+// anonymousPaths is open for one more.
+const anonymousPaths = `apiVersion: apiserver.config.k8s.io/v1
+kind: AuthenticationConfiguration
+anonymous:
+  enabled: true
+  conditions:
+  - path: /livez
+  - path: /readyz
 `
 
 const webhookConfig = `apiVersion: v1
@@ -68,7 +78,7 @@ func TestSettings(t *testing.T) {
 			r.stdout, r.stderr)
 	}
 
-	write("tokens.csv", "first-s3cret,jane,1\n")
+	write("authentication.yaml", anonymousPaths)
 	write("webhook.conf", webhookConfig)
 	write("webhook-ca.pem", o.on(t, "m1", "cat /etc/kubernetes/pki/ca.crt"))
 	write("profiles.yaml", schedulerProfiles)
@@ -86,17 +96,16 @@ func TestSettings(t *testing.T) {
 	o.kube(t, `run placed --image=none --image-pull-policy=Never --overrides='{"spec":{"schedulerName":"mine"}}'`)
 	o.eventually(t, "the profile to schedule", kubectl+"get pod placed -o jsonpath={.spec.nodeName}", "m2")
 
-	admits := func(token string) bool { return o.try(t, "m1", o.byToken(t, token)+"auth whoami").ExitCode == 0 }
-	if !admits("first-s3cret") || admits("second-s3cret") {
-		t.Error("the API server does not go by the file of tokens")
+	// API servers ignore passwords, and kubectl would ask for one.
+	anonymous := o.kubectlWith(t, "--username=a --password=b") + "get --raw /version"
+	if r := o.try(t, "m1", anonymous); !strings.Contains(r.Stderr, "must be logged in") {
+		t.Errorf("an anonymous request is not refused: %+v", r)
 	}
-	write("tokens.csv", "second-s3cret,jane,1\n")
+	write("authentication.yaml", anonymousPaths+"  - path: /version # s3cret\n")
 	said += o.must(t, "apply", "--yes")
-	if admits("first-s3cret") || !admits("second-s3cret") {
-		t.Error("the API server does not go by the changed file of tokens")
-	}
+	o.on(t, "m1", anonymous)
 	if strings.Contains(said, "s3cret") {
-		t.Errorf("a token was shown:\n%s", said)
+		t.Errorf("a file that only root may read was shown:\n%s", said)
 	}
 
 	write("cluster.yaml", base)
@@ -105,17 +114,17 @@ func TestSettings(t *testing.T) {
 	o.on(t, "m1", "! ls /etc/mine/*")
 }
 
-// byToken is kubectl on m1 with a token for all its credentials.
-func (o operator) byToken(t *testing.T, token string) string {
+// kubectlWith is kubectl on m1 with no credentials but those of some flags.
+func (o operator) kubectlWith(t *testing.T, flags string) string {
 	t.Helper()
 	return "kubectl --kubeconfig=/dev/null --certificate-authority=/etc/kubernetes/pki/ca.crt --server=https://" +
-		o.address(t, "m1") + ":6443 --token=" + token + " "
+		o.address(t, "m1") + ":6443 " + flags + " "
 }
 
 // execIsAudited has an account of kube-system, whose reads are not recorded, try to enter a Pod by a GET.
 func (o operator) execIsAudited(t *testing.T) {
 	t.Helper()
-	o.try(t, "m1", o.byToken(t, "$("+kubectl+"create token coredns -n kube-system)")+
+	o.try(t, "m1", o.kubectlWith(t, "--token=$("+kubectl+"create token coredns -n kube-system)")+
 		"get --raw /api/v1/namespaces/default/pods/entered/exec")
 	o.eventually(t, "the audit log to have it", "grep pods/entered/exec /var/log/kubernetes/audit/audit.log",
 		`"verb":"get","user":{"username":"system:serviceaccount:kube-system:coredns"`)
