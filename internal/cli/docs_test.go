@@ -476,7 +476,7 @@ func TestPagesAreWrapped(t *testing.T) {
 }
 
 // notWrapped are the pages whose lines may be longer.
-var notWrapped = []string{"docs/kubeadm-differences.md", "docs/reservations.md", "docs/security.md"}
+var notWrapped = []string{"docs/kubeadm-differences.md"}
 
 // A line that somebody copies must not lead to another's machines.
 func TestAddressesOfExamples(t *testing.T) {
