@@ -9,6 +9,7 @@ import (
 
 // The file is replaced as a whole where it really is, with the permissions that it had, or is left alone.
 func TestNodeEdit(t *testing.T) {
+	t.Setenv("XDG_DATA_HOME", t.TempDir()) // without a bundle, an --apply that is not refused reaches no host
 	example := exampleFile(t)
 	t.Chdir(t.TempDir())
 	for _, err := range []error{os.WriteFile("real.yaml", []byte(example), 0o600),
@@ -25,8 +26,8 @@ func TestNodeEdit(t *testing.T) {
 		}
 		return string(content)
 	}
-	out, err := said("node", "add", "worker21", "10.0.1.21")
-	const line = "- {name: worker21, address: 10.0.1.21, roles: [worker]}\n"
+	out, err := said("node", "add", "worker21", "192.0.2.41")
+	const line = "- {name: worker21, address: 192.0.2.41, roles: [worker]}\n"
 	if err != nil || !strings.Contains(out, "\n+"+line) ||
 		!strings.HasSuffix(out, "Nothing was done on hosts. Now: kubewright plan, kubewright apply\n") {
 		t.Fatalf("%v, and it says\n%s", err, out)
@@ -41,7 +42,7 @@ func TestNodeEdit(t *testing.T) {
 		t.Errorf("the link leads to %q, %v", to, err)
 	}
 
-	out, err = said("node", "replace", "worker21", "10.0.1.21", "--file", "prod.yaml")
+	out, err = said("node", "replace", "worker21", "192.0.2.41", "--file", "prod.yaml")
 	if want := "prod.yaml says so already.\nNothing was done on hosts. Now: kubewright plan prod.yaml, kubewright " +
 		"apply prod.yaml\n"; err != nil || out != want {
 		t.Errorf("%v, and it says %q", err, out)
@@ -54,22 +55,22 @@ func TestNodeEdit(t *testing.T) {
 	}
 
 	for args, want := range map[string]string{
-		"node add worker21":                                 "expected a name and an address for each host",
-		"node add worker21 10.0.1.21 --yes":                 "--yes is for --apply",
-		"node add worker21 10.0.1.21 --apply --output json": "say --yes",
-		"node add worker21 10.0.1.21 --role king":           "king",
-		"node add worker21 10.0.1.21 --output xml":          "expected text or json",
-		"node add worker21 10.0.1.21 --file -":              "expected a file that can be changed",
-		"node add worker21 10.0.1.21 --file none.yaml":      "none.yaml",
-		"node add cp4 10.0.0.14 --role control-plane": "is left as it is, since it would not be valid:\n" +
+		"node add worker21":                                  "expected a name and an address for each host",
+		"node add worker21 192.0.2.41 --yes":                 "--yes is for --apply",
+		"node add worker21 192.0.2.41 --apply --output json": "say --yes",
+		"node add worker21 192.0.2.41 --role king":           "king",
+		"node add worker21 192.0.2.41 --output xml":          "expected text or json",
+		"node add worker21 192.0.2.41 --file -":              "expected a file that can be changed",
+		"node add worker21 192.0.2.41 --file none.yaml":      "none.yaml",
+		"node add cp4 192.0.2.14 --role control-plane": "is left as it is, since it would not be valid:\n" +
 			"cluster.yaml:",
 		"node remove":             "requires at least 1 arg",
 		"node remove cp1":         "an even number",
 		"node remove cp1 cp2 cp3": "no control plane would be left",
 		"node remove m9":          "cluster.yaml has no host m9",
 		"node replace cp1":        "accepts 2 arg",
-		"node replace cp1 10.0.0.12 --as cp4 --yes --apply":      "10.0.0.12",
-		"node replace cp1 10.0.0.14 --as worker01 --output text": "cluster.yaml has a host worker01 already",
+		"node replace cp1 192.0.2.12 --as cp4 --yes --apply":      "192.0.2.12",
+		"node replace cp1 192.0.2.14 --as worker01 --output text": "cluster.yaml has a host worker01 already",
 	} {
 		if out, err := said(strings.Fields(args)...); exitCode(err) != exitUsage ||
 			!strings.Contains(err.Error(), want) {
