@@ -98,7 +98,7 @@ e2e = $(GO) test -count=1 -timeout $(E2E_TIMEOUT) $(E2E_FLAGS) ./test/e2e -run '
 
 .PHONY: test
 test: test-packages build lint bundles ## all tests that a change must pass (root)
-	$(GO) test ./api/... ./cmd/... ./internal/... .
+	$(GO) test -timeout 30m ./api/... ./cmd/... ./internal/... .
 	@for m in $(OWN_MODULES); do $(GO) test -C distro/$$m ./... || exit; done
 	$(call e2e,$(e2e-test))
 

@@ -96,8 +96,8 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 		if !in.ManagesPods(h) {
 			s.Provides = append(s.Provides, component.StaticPods(h.Name))
 		}
-		// Where nothing is drained, the new settings are tried before any node is.
-		if in.CheckpointsUnproven(h) || in.StaleCheckpoints(h) && !in.Drains(h) {
+		// Where nothing is drained, the new settings are tried before any node is. An upgrade has its own order.
+		if in.CheckpointsUnproven(h) || in.StaleCheckpoints(h) && !in.Drains(h) && !in.RestartsPods(h) {
 			s.Provides = append(s.Provides, component.CheckpointsProven)
 		}
 		steps, problems = append(steps, s), append(problems, checkpointFindings(in, h)...)
