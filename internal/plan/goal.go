@@ -43,6 +43,7 @@ func Wire(steps []Step) []Step {
 		for _, g := range s.Restarts {
 			for _, id := range by[g] {
 				provider := steps[index[id]]
+				s.Leads = s.Leads || provider.Leads
 				for _, p := range provider.Ensures {
 					// A provider that is not waited for may have yet to write what such a probe follows.
 					if _, follows := p.(resource.Follower); !follows || slices.Contains(s.Needs, g) {

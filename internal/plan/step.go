@@ -36,6 +36,8 @@ type Step struct {
 	Restores []resource.Probe
 	// OtherGroups have to admit it besides Group.
 	OtherGroups []string
+	// Leads says that it restarts the leader of etcd, whose host takes its turn last therefore.
+	Leads bool
 	// Steady has the next steps on its host wait until that stayed healthy. After others they begin as soon as it is
 	// healthy.
 	Steady bool

@@ -134,6 +134,7 @@ type execution struct {
 	nodes  map[plan.StepID]*node
 	order  []*node
 	groups map[string]*group
+	leader leader
 	gone   map[string]bool // hosts that were given up
 	ready  []*node
 	result Result
@@ -272,6 +273,7 @@ func newExecution(p *plan.Plan, o Options) *execution {
 	for _, g := range e.groups {
 		g.recovered(func(host string) bool { return left[host] })
 	}
+	e.leader = newLeader(e.order)
 	return e
 }
 
@@ -371,6 +373,9 @@ func (e *execution) run(ctx context.Context) error {
 // do wait no longer, which may have others start; if it does not, the refused ones are skipped. It says whether any may
 // start now.
 func (e *execution) holdBack() bool {
+	if e.leader.drop() {
+		return true
+	}
 	refused := e.ready
 	for _, n := range e.order {
 		if n.state == idle {

@@ -13,6 +13,7 @@ func (e *execution) next() *node {
 		n := e.ready[i]
 		e.ready = slices.Delete(e.ready, i, i+1)
 		if n.disruptive() {
+			e.leader.begin(n)
 			for _, g := range n.groups {
 				n.disrupts = g.begin(n.Member(), n.trial()) || n.disrupts
 			}
@@ -39,6 +40,9 @@ func (e *execution) refusal(n *node) (why string) {
 		case why != "" || !n.disruptive():
 		case g.isHealthy(n.Member()):
 			why = g.refusal(n.Member(), n.trial())
+			if why == "" && g.Name == n.Group && e.leader.waits(n) {
+				why = "the leader of etcd goes last"
+			}
 		case len(n.Restores) > 0 && g.disrupted[n.Member()] > 0: // another member may have been lost during its drain
 			why = g.tooFew(n.Member())
 		}

@@ -175,6 +175,8 @@ func member(in Input, h v1alpha1.Host, f facts.Host, image bundle.Part) (plan.St
 	}
 	if in.Etcd.Events() {
 		s.Provides = append(s.Provides, component.AnyMember(in.Etcd))
+	} else if is := f.Kubernetes.Etcd; is.ID != "" {
+		s.Leads = is.ID == is.Leader
 	}
 	if in.restoring() {
 		s.Requires = []plan.Condition{RestoredOn(in.Etcd)}
