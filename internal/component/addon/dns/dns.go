@@ -41,6 +41,7 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 			Remedy:  "Build it again with \"kubewright bundle build\""}}
 	}
 	corefile, problems := corefile(in)
+	problems = append(problems, missingPlugins(corefile, image)...)
 	values := map[string]any{
 		"image": image.Name, "corefile": corefile, "replicas": in.Cluster.Addons.CoreDNS.Replicas,
 		"annotations": annotations(in),

@@ -1,0 +1,39 @@
+package dns
+
+import (
+	"os"
+	"strings"
+	"testing"
+)
+
+func TestCorefileWithAPluginThatWasLeftOut(t *testing.T) {
+	for corefile, want := range map[string]string{
+		".:53 {\r\n\terrors\r\n\tdnstap /tmp/sock full\r\n}\r\n":       "line 3: the CoreDNS of this bundle lacks",
+		". {\n cache {\n  prefetch 1\n }\n route53 a.:Z {\n }\n}":      "line 5: the CoreDNS of this bundle lacks",
+		". {\n # trace\n forward . a {\n  grpc\n }\n log . trace\n}\n": "",
+		"quic {\n whoami\n}\n": "",
+	} {
+		in := input(t, "", nil)
+		in.Cluster.Corefile = []byte(corefile)
+		_, problems := Steps(in)
+		if len(problems) != min(len(want), 1) || want != "" && !strings.Contains(problems[0].Message, want) {
+			t.Errorf("%q: %v, want %q", corefile, problems, want)
+		}
+		in.Bundle.Parts[0].Verified = "its signature"
+		if _, problems := Steps(in); len(problems) > 0 {
+			t.Errorf("%q with upstream's image: %v", corefile, problems)
+		}
+	}
+}
+
+func TestPluginsThatWereLeftOut(t *testing.T) {
+	main, err := os.ReadFile("../../../../distro/coredns/main.go")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, name := range leftOut() {
+		if strings.Contains(string(main), `/plugin/`+name+`"`) {
+			t.Errorf("CoreDNS is built with %s", name)
+		}
+	}
+}
