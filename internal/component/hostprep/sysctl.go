@@ -198,7 +198,7 @@ func sysctls(c *cluster.Cluster, h v1alpha1.Host) []resource.Resource {
 // sysctlConf has the last word in /etc/sysctl.conf where that file contradicts: "sysctl --system" reads it after all
 // others, "sysctl -p" alone, and hardening guides turn forwarding off there.
 func sysctlConf(c *cluster.Cluster, h v1alpha1.Host, theirs map[string]string) []resource.Resource {
-	block := files.Block{Path: "/etc/sysctl.conf", Name: "parameters"}
+	block := files.Block{Path: "/etc/sysctl.conf", Name: "parameters", Last: true}
 	if len(theirs) == 0 {
 		return nil
 	}

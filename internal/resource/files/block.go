@@ -18,6 +18,8 @@ type Block struct {
 	Name string `json:"name"`
 	// Text is its lines.
 	Text string `json:"text"`
+	// Last keeps it at the end of a file in which later lines win.
+	Last bool `json:"last,omitempty"`
 	// Once is what has to answer before they are written; nil if nothing has to.
 	Once *systemd.HTTPAnswers `json:"once,omitempty"`
 }
@@ -107,6 +109,9 @@ func (b Block) into(text string) (string, error) {
 	if err != nil {
 		return "", err
 	}
+	if b.Last {
+		before, block, after = before+after, "", ""
+	}
 	if block == "" && before != "" && !strings.HasSuffix(before, "\n") {
 		before += "\n"
 	}
@@ -135,9 +140,11 @@ func (b Block) Observe(_ context.Context, env *resource.Env) (resource.Observed,
 		o.Values["digest"] = resource.DigestOf([]byte(block))
 		if strings.Contains(after, b.begin()) {
 			o.Values["digest"] = "several"
+		} else if b.Last && after != "" {
+			o.Values["digest"] = "not last"
 		}
 	}
-	if before+b.whole()+after != f.Text {
+	if before+b.whole()+after != f.Text || b.Last && after != "" {
 		f.Observe(&o)
 	}
 	return o, nil

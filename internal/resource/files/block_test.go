@@ -41,6 +41,17 @@ func TestBlockInto(t *testing.T) {
 	}
 }
 
+func TestBlockStaysLast(t *testing.T) {
+	const block = "# BEGIN kubewright h\nours\n# END kubewright h\n"
+	m := fake.New("m", nil)
+	env := m.Env(nil)
+	resourcetest.Write("/f", "a\n"+block+"appended")(t, m, env)
+	resourcetest.Settled(t, files.Block{Path: "/f", Name: "h", Text: "ours", Last: true}, env)
+	if got, want := look(t, env.Files, "/f"), quoted("a\nappended\n"+block); got != want {
+		t.Errorf("it is %s, want %s", got, want)
+	}
+}
+
 func quoted(text string) string { return fmt.Sprintf("0664 u:g %q", text) }
 
 func TestBlockDiffShowsTheFile(t *testing.T) {
