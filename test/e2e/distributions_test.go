@@ -65,11 +65,7 @@ func TestDistributions(t *testing.T) {
 	}
 	o.connected(t, "m4", "m5")
 	for _, m := range []string{"m4", "m5"} { // the CNI plugin calls iptables, which neither has
-		o.kube(t, fmt.Sprintf(`run port-%s --image=%s --override-type=strategic --overrides='{"spec": {"nodeName": `+
-			`"%[1]s", "containers": [{"name": "port-%[1]s", "ports": [{"containerPort": 8080, "hostPort": 8081}]}]}}' `+
-			"-- serve 8080", m, testImage))
-		o.eventually(t, "the host port of "+m, "timeout 3 bash -c 'echo >/dev/tcp/"+o.address(t, m)+
-			"/8081' && echo reached", "reached")
+		o.hostPort(t, m, testImage)
 	}
 	o.reloadedWithinImages(t, func() { cluster(51) })
 	o.heldByEach(t)
@@ -176,4 +172,18 @@ func TestPackagesBecomeImages(t *testing.T) {
 			t.Errorf("m2 after reset: %s", line)
 		}
 	}
+}
+
+// hostPort runs a Pod with a host port on a machine, and waits until that answers. What it returns does so again.
+func (o operator) hostPort(t *testing.T, m, image string) (answers func()) {
+	t.Helper()
+	o.kube(t, fmt.Sprintf(`run port-%s --image=%s --override-type=strategic --overrides='{"spec": {"nodeName": `+
+		`"%[1]s", "containers": [{"name": "port-%[1]s", "ports": [{"containerPort": 8080, "hostPort": 8081}]}]}}' `+
+		"-- serve 8080", m, image))
+	answers = func() {
+		o.eventually(t, "the host port of "+m, "timeout 3 bash -c 'echo >/dev/tcp/"+o.address(t, m)+
+			"/8081' && echo reached", "reached")
+	}
+	answers()
+	return answers
 }

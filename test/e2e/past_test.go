@@ -196,9 +196,14 @@ systemd-run dnsmasq -k --bind-interfaces --listen-address=127.0.0.1`)
 	t.Run("rules are flushed", func(t *testing.T) {
 		// Those that have just started are given time to write their rules.
 		o.succeedsSoon(t, "m3", "pgrep --older 31 kube-proxy && pgrep --older 31 flanneld")
-		o.on(t, "m3", "systemctl start nftables")
-		mentions(t, o.must(t, "plan", "--full"), "restart of flannel")
+		answers := o.hostPort(t, "m3", image)
+		o.on(t, "m3", "systemctl start nftables && echo 'net.ipv4.ip_forward = 0' >>/etc/sysctl.conf")
+		mentions(t, o.must(t, "plan", "--full"), "restart of flannel", "default/port-m3 were flushed")
 		o.must(t, "apply", "--yes")
+		mentions(t, o.on(t, "m3", "sysctl --system >/dev/null; sysctl net.ipv4.ip_forward; "+
+			"sed -i '0,/ip_forward = 0/{//d}' /etc/sysctl.conf"), "ip_forward = 1")
+		answers()
+		o.kube(t, "delete pod port-m3 --grace-period=1")
 		o.succeedsSoon(t, "m3", "nft list table ip kube-proxy && nft list table ip flannel-ipv4 | grep masquerade")
 		works(t)
 	})

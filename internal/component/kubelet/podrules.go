@@ -8,11 +8,12 @@ import (
 )
 
 // podRules have the kubelet restart Pods whose rules of nftables were flushed. With iptables they notice it themselves.
+// Host ports are lost in either mode.
 func podRules(in component.Context) []resource.Resource {
+	list := []resource.Resource{container.HostPorts{}}
 	if in.Cluster.ProxyMode() != v1alpha1.NFTables {
-		return nil
+		return list
 	}
-	var list []resource.Resource
 	if !in.Cluster.KubeProxy.Disabled {
 		list = append(list,
 			container.PodRules{Label: "k8s-app", App: "kube-proxy", Chain: "KUBE-SERVICES"})

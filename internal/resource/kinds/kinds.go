@@ -60,7 +60,7 @@ var resourceKinds = kindsOf[resource.Resource](
 	ospackage.Packages{}, containerd.Images{}, crio.Images{}, docker.Images{},
 	container.Pods{}, container.PodNetwork{}, container.PodRestart{}, container.HostsCopies{},
 	container.StaticPodStarted{}, container.StaticPodsGone{}, container.ManifestCopies{}, container.RootMoved{},
-	container.PodRules{}, container.Calico{}, container.CalicoAddresses{},
+	container.PodRules{}, container.HostPorts{}, container.Calico{}, container.CalicoAddresses{},
 	container.RuntimeChanged{}, container.ImagesCopied{}, checkpoint.Valid{},
 	credential.CA{}, credential.Certificate{}, credential.Kubeconfig{}, credential.SharedFile{},
 	credential.KubeletIdentity{}, credential.KubeletBootstrap{}, credential.KubeletJoined{},
