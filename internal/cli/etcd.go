@@ -39,7 +39,7 @@ other members had. On all other hosts that answer, etcd ends, and its data is se
 It is refused while any member answers that has a quorum, and of a host that has no data of a member. Unreachable hosts must not come back as they are: with what they have they could
 make a second cluster. Have them reinstalled, or reset, or take them out of the cluster file.
 
-It asks for the name of the cluster before. In scripts, --yes and --cluster NAME say the same. After it, the API answers again, and "kubewright apply" has the other members rejoin with empty data, one
+It asks for the name of the cluster before. In scripts, --yes and --cluster NAME say the same. After it, the control planes restart, the API answers again, and "kubewright apply" has the other members rejoin with empty data, one
 after the other. With --events all of it is about the etcd for events alone. An interrupt (Ctrl-C) is heard before the member has begun to be alone, or when it runs as always again. An interrupted recovery goes on when it is run again.`,
 		Example: "  kubewright etcd recover --from cp1\n" +
 			"  kubewright etcd recover --from cp1 --file prod.yaml --yes --cluster prod",
@@ -101,13 +101,7 @@ func afterRecovery(events bool) string {
 	if events {
 		return "\nThen restart what watches events, such as event exporters: their watches may have gone silent.\n"
 	}
-	return `
-If that member lagged, watches miss changes. Then restart all your controllers and operators, and run as root on each
-control plane, one after the other:
-
-  crictl stop $(crictl ps --quiet --name '^kube-(apiserver|controller-manager|scheduler|proxy)$')
-  systemctl restart kubelet
-`
+	return "\nThen restart your controllers and operators: if that member lagged, their watches miss changes.\n"
 }
 
 // showRecovery says what is done, and what is lost by it.

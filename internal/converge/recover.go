@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/bundle"
@@ -94,7 +95,7 @@ func (s *Session) recoverEtcd(ctx context.Context, b *bundle.Bundle, name, host 
 	if err != nil {
 		return err
 	}
-	return s.settled(ctx, p, in.Etcd, host)
+	return s.settled(ctx, p, in)
 }
 
 // settleEtcd ends a recovery that was interrupted: the member is alone, and may still be told to forget others.
@@ -116,11 +117,12 @@ func (s *Session) settleEtcd(ctx context.Context, in etcd.RecoveryInput, r EtcdR
 	if err := ask(r); err != nil {
 		return err
 	}
-	return s.settled(ctx, r.Plan, in.Etcd, r.Host)
+	return s.settled(ctx, r.Plan, in)
 }
 
 // settled runs the last plan of a recovery, and looks whether it came to what it is for.
-func (s *Session) settled(ctx context.Context, p *plan.Plan, of cluster.EtcdCluster, host string) error {
+func (s *Session) settled(ctx context.Context, p *plan.Plan, in etcd.RecoveryInput) error {
+	of, host := in.Etcd, in.Host.Name
 	if err := s.runOnce(ctx, p, nil); err != nil {
 		return fmt.Errorf(
 			"%w\nThe member may still forget others each time that it is started: run the command again, before "+
@@ -137,6 +139,19 @@ func (s *Session) settled(ctx context.Context, p *plan.Plan, of cluster.EtcdClus
 	case !e.Quorum:
 		return fmt.Errorf("%s: its member runs, and has no quorum: %s. \"kubewright logs %s %s\" says what it said",
 			host, e.Unhealthy, host, of.Name)
+	}
+	return s.relist(ctx, in)
+}
+
+// relist restarts the control planes, whose watches may be ahead of the member that is left.
+func (s *Session) relist(ctx context.Context, in etcd.RecoveryInput) error {
+	p, err := s.planSteps(ctx, in.Relisting(time.Now()))
+	if err == nil && !p.Empty() {
+		err = s.runOnce(ctx, p, nil)
+	}
+	if err != nil {
+		return fmt.Errorf("%w\netcd is recovered, but that control plane may miss changes until it restarts: reboot "+
+			"it, and run \"kubewright apply\"", err)
 	}
 	return nil
 }

@@ -4,9 +4,11 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/cluster"
+	"github.com/kubewright/kubewright/internal/component"
 	"github.com/kubewright/kubewright/internal/facts"
 	"github.com/kubewright/kubewright/internal/plan"
 	"github.com/kubewright/kubewright/internal/resource"
@@ -68,6 +70,20 @@ func (in RecoveryInput) Ending() []plan.Step {
 
 // Settling is the step after which the member runs as it always does.
 func (in RecoveryInput) Settling() (plan.Step, error) { return in.runs(Settles, nil) }
+
+// Relisting are the steps by which control planes that answer read the cluster's state anew. They ask an API server
+// directly, and so resume their watches; behind a load balancer, a watch ends in a way that has its client list again.
+func (in RecoveryInput) Relisting(at time.Time) []plan.Step {
+	var steps []plan.Step
+	for _, h := range in.Answered(in.Cluster.With(v1alpha1.ControlPlane)) {
+		if !in.Etcd.Events() && in.Hosts[h.Name].Kubernetes.Kubelet {
+			steps = append(steps, plan.Step{StepID: plan.StepID{Host: h.Name, Name: "control plane restarts"},
+				Resources: []resource.Resource{container.Relisted{Pods: component.ControlPlanePods(),
+					Since: "etcd was recovered at " + at.UTC().Format(time.RFC3339)}}})
+		}
+	}
+	return steps
+}
 
 // runs is the step of the member that is left, with flags besides its own.
 func (in RecoveryInput) runs(name string, more map[string]string) (plan.Step, error) {
