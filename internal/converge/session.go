@@ -204,7 +204,7 @@ func (s *Session) Plan(ctx context.Context) (*plan.Plan, error) {
 	in.Problems = slices.Concat(in.Problems, s.toInstall, s.lookForPolicies(ctx), s.runtimeUsers(ctx, hosts))
 	p, err := plan.Make(in)
 	if err == nil {
-		s.wayBack = healthyLast(p)
+		s.wayBack = healthyLast(p) && !changesMinor(s.o.Cluster, hosts)
 		if s.expired { // all else would fail until there is a new CA, and take minutes to
 			p.Steps = slices.DeleteFunc(p.Steps, func(c plan.StepChange) bool { return c.Name != authority.RecordStep })
 		}

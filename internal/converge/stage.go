@@ -11,6 +11,7 @@ import (
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/bundle"
+	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/component"
 	"github.com/kubewright/kubewright/internal/facts"
 	"github.com/kubewright/kubewright/internal/plan"
@@ -85,11 +86,13 @@ func (w Input) stage(wanted *bundle.Bundle) (stage, []plan.Finding) {
 		}
 	}
 	if reached.behaves == to {
+		// Some may have the new version already, from a run that did not come to its end.
+		from := servers[max(0, slices.IndexFunc(servers, func(s server) bool { return s.version != wanted.Kubernetes }))]
 		return last, []plan.Finding{{Careful: true,
 			Message: fmt.Sprintf(
 				"Kubernetes %s becomes %s: control planes one by one, then kubelets; Pods go on. With %s in the "+
 					"cluster file again, apply goes back",
-				servers[0].version, wanted.Kubernetes, servers[0].version)}}
+				from.version, wanted.Kubernetes, from.version)}}
 	}
 	now, problems := w.minorStage(wanted, servers, reached.behaves, minor(programs.version) > reached.behaves)
 	via, lacks := w.via(wanted)
@@ -202,6 +205,13 @@ func (w Input) canGoBack(wanted *bundle.Bundle, servers []server) ([]server, []p
 				wanted.Kubernetes)}}
 	}
 	return others, newer
+}
+
+// changesMinor says that an upgrade to another minor version has begun and is not over. Whether the cluster file of
+// before still leads back depends on its stage, and the plan says so.
+func changesMinor(c *cluster.Cluster, hosts map[string]facts.Host) bool {
+	w := Input{Cluster: c, Hosts: hosts}
+	return slices.ContainsFunc(w.servers(), func(s server) bool { return w.olderKubelet(minor(s.version)) != "" })
 }
 
 // olderKubelet is a reachable host whose kubelet is older than a minor version; empty if there is none.

@@ -23,6 +23,7 @@ func TestStages(t *testing.T) {
 		{"a new cluster", "", "v1.37.3", "v1.37.3", ""},
 		{"the same", "v1.37.3 v1.37.3 v1.37.3", "v1.37.3", "v1.37.3", ""},
 		{"a newer patch", "v1.37.1 v1.37.3 v1.37.1", "v1.37.3", "v1.37.3", "v1.37.1 becomes v1.37.3"},
+		{"a newer patch, resumed", "v1.37.3 v1.37.1 v1.37.1", "v1.37.3", "v1.37.3", "With v1.37.1 in the cluster file"},
 		{"an older patch", "v1.37.3 v1.37.3 v1.37.3", "v1.37.1", "v1.37.1", "v1.37.3 becomes v1.37.1"},
 		{"a newer bundle, and nobody asked", "v1.37.1 v1.37.1 v1.37.1", "", "v1.38.0", "!nobody asked for an upgrade"},
 		{"minor, begins", "v1.36.8 v1.36.8 v1.36.8", "v1.37.3", "v1.36.8, ahead v1.37.3",
@@ -117,5 +118,18 @@ func TestNodesComeBeforeTheNextMinor(t *testing.T) {
 	delete(w.Hosts, "w1")
 	if got, says := w.stage(w.Bundles[0]); got.ahead == nil {
 		t.Errorf("beside a worker that is off it says %v", says)
+	}
+}
+
+// After a failure, apply must not offer a cluster file that it would refuse.
+func TestChangesMinor(t *testing.T) {
+	for server, want := range map[string]bool{"v1.36.4": false, "v1.36.8": false, "v1.37.3": true} {
+		w := wishOf(t, planesFile, func(_ string, f *facts.Host) {
+			f.Kubernetes = facts.Kubernetes{Formed: true, KubeletVersion: "v1.36.4",
+				Manifests: map[string]string{"kube-apiserver.yaml": "registry.k8s.io/kube-apiserver:" + server}}
+		})
+		if got := changesMinor(w.Cluster, w.Hosts); got != want {
+			t.Errorf("with API servers of %s: %v", server, got)
+		}
 	}
 }

@@ -107,11 +107,15 @@ func TestBrokenBundle(t *testing.T) {
 		if r.code == 0 || !strings.Contains(said, "kube-apiserver") {
 			t.Errorf("%s exits with %d", what, r.code)
 		}
+		mentions(t, said, "With "+good+" in the cluster file", "recover-config --last-healthy")
 		images := o.kube(t,
 			"get pods -n kube-system -l component=kube-apiserver -o jsonpath={.items[*].spec.containers[0].image}")
 		if n := strings.Count(images, good); n < 2 {
 			t.Errorf("after %s, API servers are of %s", what, images)
 		}
+	}
+	if r := o.run(t, "status"); r.code == 0 || !strings.Contains(r.stdout, "kube-apiserver") {
+		t.Errorf("status exits with %d:\n%s", r.code, r.stdout)
 	}
 	o.wants(t, brokenVersion, good)
 	o.must(t, "apply", "--yes")
