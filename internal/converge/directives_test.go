@@ -2,6 +2,7 @@ package converge
 
 import (
 	"maps"
+	"path"
 	"slices"
 	"strings"
 	"testing"
@@ -29,7 +30,8 @@ var directives = map[int]string{
 	189: "SuccessExitStatus",
 	197: "OnCalendar",
 	198: "DefaultLimitNOFILE",
-	201: "After Before DefaultDependencies Description Documentation PartOf ReloadPropagatedFrom WantedBy Wants",
+	201: "After Before Conflicts DefaultDependencies Description Documentation PartOf ReloadPropagatedFrom " +
+		"RequiresMountsFor WantedBy Wants",
 	208: "CPUAccounting MemoryAccounting Slice",
 	209: "AccuracySec KillMode=mixed PrivateDevices SystemCallArchitectures",
 	211: "RestrictAddressFamilies RuntimeDirectory",
@@ -39,10 +41,11 @@ var directives = map[int]string{
 	227: "TasksAccounting TasksMax",
 	229: "AmbientCapabilities RuntimeMaxSec StartLimitIntervalSec",
 	230: "TriggerLimitBurst",
-	231: "ExecStop+ ExecStopPost+ MemoryDenyWriteExecute",
+	231: "ExecReload+ ExecStartPre+ ExecStop+ ExecStopPost+ MemoryDenyWriteExecute ReadWritePaths",
 	232: "DynamicUser ProtectControlGroups=yes ProtectKernelModules ProtectKernelTunables ProtectSystem=strict " +
 		"MaxConnectionsPerSource",
 	233: "BindReadOnlyPaths MountAPIVFS RestrictNamespaces",
+	234: "RuntimeDirectoryMode",
 	235: "LockPersonality",
 	236: "CollectMode",
 }
@@ -62,8 +65,25 @@ func broughtBy(line string) (version int, known bool) {
 	return 0, false
 }
 
+// withOptional adds the other runtimes and the registry to a bundle.
+func withOptional(b *bundle.Bundle) *bundle.Bundle {
+	b.Optional = []string{"cri-o", "docker", "registry"}
+	program, _ := b.Program("runc")
+	image, _ := b.Image("pause")
+	for _, program.Title = range []string{"crio", "crio-import", "pinns", "cri-dockerd", "registry"} {
+		b.Parts = append(b.Parts, bundle.Part{Kind: bundle.Programs, Name: program.Title,
+			Blobs: []bundle.Blob{program}})
+	}
+	for _, name := range []string{"conmon", "docker", "cri-dockerd-tools"} {
+		image.Name = "kubewright.dev/host-" + name
+		b.Parts = append(b.Parts, image)
+	}
+	return b
+}
+
 // An older systemd passes over what it does not know, and the service runs without it.
 func TestOldestSystemdKnowsAllDirectives(t *testing.T) {
+	t.Setenv("PASSWORD", "of the registry")
 	clusters := slices.Collect(maps.Values(topologies(t)))
 	clusters = append(clusters, recorded{file: planesFile + workerFile + "timeSync: {mode: chrony}\n" +
 		`network: {plugin: routed}
@@ -71,10 +91,14 @@ runtime: {proxy: {url: "http://10.0.0.1:3128"}}
 kubelet:
   kubeReserved: {memory: 500Mi}
   enforceNodeAllocatable: [pods, kube-reserved]
+`}, recorded{file: planesFile + `- {name: w1, address: 10.0.0.21, roles: [worker], runtime: {name: cri-o}}
+- {name: w2, address: 10.0.0.22, roles: [worker], runtime: {name: docker}}
+- {name: r1, address: 10.0.0.31, roles: [registry]}
+registry: {address: 10.0.0.31, users: [{username: admin, passwordEnv: PASSWORD}]}
 `})
 	lines := map[string]string{} // with a file that has it
 	for _, r := range clusters {
-		for _, b := range []*bundle.Bundle{everything(), withoutHostImages(everything())} {
+		for _, b := range []*bundle.Bundle{withOptional(everything()), withoutHostImages(everything())} {
 			w := r.wish(t)
 			f := w.Hosts["cp1"]
 			f.NoExec = facts.ProgramDirs()
@@ -92,9 +116,14 @@ kubelet:
 		}
 	}
 	for _, line := range []string{"MountAPIVFS=yes", "ProtectSystem=full", "User=haproxy", "Persistent=true",
-		"Slice=runtime.slice", "Before=sysinit.target"} {
+		"Slice=runtime.slice", "Before=sysinit.target", "RuntimeDirectory=kubewright-registry"} {
 		if lines[line] == "" {
 			t.Errorf("no cluster of the test has the unit with %s", line)
+		}
+	}
+	for _, unit := range []string{"crio.service", "docker.service"} {
+		if !slices.ContainsFunc(slices.Collect(maps.Values(lines)), func(f string) bool { return path.Base(f) == unit }) {
+			t.Errorf("no cluster of the test has %s", unit)
 		}
 	}
 	for line, file := range lines {
