@@ -125,6 +125,13 @@ func (o operator) heldByEach(t *testing.T) {
 		o.eventuallyOn(t, "m5", "the API to answer by "+m,
 			"kubectl --kubeconfig /etc/kubernetes/kubelet.conf --request-timeout 3s get --raw /readyz", "ok")
 	}
+	o.on(t, "m3", "ip address del "+o.virtualIP(t)+"/32 dev eth0") // as a network manager does that restarts
+	o.holds(t, "m3")
+	// Advertisements for another virtual router, from a host that is no peer of ours, reach a keepalived of the user's.
+	const raw = `perl -MSocket -e 'socket(S, AF_INET, SOCK_RAW, 112) or die; `
+	o.on(t, "m5", "systemd-run -p RuntimeMaxSec=30 "+raw+`while (1) { send(S, pack("C8", 49, 77, 100), 0, `+
+		`sockaddr_in(0, inet_aton("`+o.address(t, "m3")+`"))); sleep 1 }'`)
+	o.on(t, "m3", raw+`alarm 20; do { recv(S, $p, 99, 0) } until vec($p, 21, 8) == 77'`)
 	left := o.on(t, "m3", "systemctl kill -s KILL kubewright-endpoint-address; "+
 		"systemctl stop kubewright-endpoint-address; ip -brief address")
 	if strings.Contains(left, o.virtualIP(t)) {
