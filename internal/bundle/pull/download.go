@@ -60,7 +60,7 @@ func (c *client) fill(ctx context.Context, f *os.File, address string, want v1.H
 	}
 	has, most := earlier, earlier
 	err = c.retry(ctx, address, func() (further bool, err error) {
-		has, err = c.rest(ctx, f, address, has)
+		has, err = c.rest(ctx, f, address, has, want)
 		further, most = has > most, max(has, most)
 		return further, err
 	})
@@ -81,7 +81,7 @@ func (c *client) fill(ctx context.Context, f *os.File, address string, want v1.H
 }
 
 // rest asks once for what follows the bytes that a file has, and returns how many it has then.
-func (c *client) rest(ctx context.Context, f *os.File, address string, has int64) (int64, error) {
+func (c *client) rest(ctx context.Context, f *os.File, address string, has int64, want v1.Hash) (int64, error) {
 	h := http.Header{}
 	if has > 0 {
 		h.Set("Range", fmt.Sprintf("bytes=%d-", has))
@@ -98,6 +98,12 @@ func (c *client) rest(ctx context.Context, f *os.File, address string, has int64
 		n, err := io.Copy(f, io.LimitReader(body, maxFile-has))
 		if has += n; err == nil && has < min(total, maxFile) {
 			return io.ErrUnexpectedEOF
+		}
+		// An answer that ends by closing the connection looks whole wherever it is cut.
+		if err == nil && r.Close && r.ContentLength < 0 && len(r.TransferEncoding) == 0 && total == 0 {
+			if got, _, _ := v1.SHA256(io.NewSectionReader(f, 0, maxFile)); got != want {
+				return io.ErrUnexpectedEOF
+			}
 		}
 		return err
 	})

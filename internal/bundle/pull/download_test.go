@@ -66,6 +66,10 @@ func TestInterruptedAtAnyByte(t *testing.T) {
 		if got := downloads(t, newStore(t), "", cut(sample[:n]), withRanges); got != len(sample) {
 			t.Errorf("cut at %d: %d bytes travelled", n, got)
 		}
+		downloads(t, newStore(t), "", func(w http.ResponseWriter, _ *http.Request) {
+			w.Header().Set("Transfer-Encoding", "identity") // neither a length nor chunks
+			fmt.Fprint(w, sample[:n])
+		}, withRanges)
 		downloads(t, newStore(t), "", cut(sample[:n]), status(429), withoutRanges)
 		store := newStore(t)
 		downloads(t, store, "next pull resumes", cut(sample[:n]), status(503))

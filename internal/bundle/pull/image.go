@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"os"
 	"slices"
 	"strings"
 
@@ -41,6 +42,9 @@ func (p *puller) image(ctx context.Context, c build.Component, i image, dir stri
 		if err := r.download(ctx, p.store, r.address+"/blobs/"+b.Digest.String(), b.Digest); err != nil {
 			return d, err
 		}
+		if blob, err := os.Stat(p.store.BlobPath(b.Digest)); err != nil || blob.Size() != b.Size {
+			return d, cmp.Or(err, refused(i.Name, fmt.Errorf("its manifest has a wrong size for %s", b.Digest)))
+		}
 	}
 	d = v1.Descriptor{MediaType: types.OCIManifestSchema1, Platform: &p.assembly.Platform,
 		Annotations: c.About(name+"@"+top.digest.String(), verified)}
@@ -67,7 +71,7 @@ func (r *repository) forPlatform(ctx context.Context, index manifest, platform v
 func (p *puller) verifyImage(ctx context.Context, r *repository, i image, digest v1.Hash) (string, error) {
 	what, find, by := "digests, and cosign signature", r.signatures, cmp.Or(i.Cosign, i.Provenance)
 	if by == nil {
-		return "no signature, only digests from the same registry", nil
+		return "no signature, only digests from the same registry" + p.mirrors.note(i.Name), nil
 	}
 	if i.Cosign == nil {
 		what, find = "digests, and build provenance", r.attestations

@@ -52,3 +52,14 @@ func (m mirrors) repository(name string) string {
 	}
 	return "https://" + origin + "/v2/" + rest
 }
+
+// note says, for what has no signature, that it is a mirror who vouches for it.
+func (m mirrors) note(upstream string) string {
+	switch origin, _ := originOf(upstream); {
+	case m[origin] == nil:
+		return ""
+	case m[origin].Scheme == "http":
+		return ", which was a mirror over plain HTTP"
+	}
+	return ", which was a mirror"
+}

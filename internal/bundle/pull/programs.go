@@ -92,7 +92,7 @@ func (c component) settings(ctx context.Context) (*bundle.Settings, []string, er
 		switch err := c.Ask(ctx, filepath.Join(c.dir, name), s); {
 		case errors.Is(err, fs.ErrNotExist), errors.Is(err, fs.ErrPermission): // no glibc, or a store mounted noexec
 		case err != nil:
-			return nil, nil, refused(name, err)
+			return nil, nil, refused(name, fmt.Errorf("%w (or this computer cannot run upstream's binaries)", err))
 		default:
 			asked = append(asked, name)
 		}

@@ -12,6 +12,7 @@ import (
 	"path"
 	"path/filepath"
 	"runtime"
+	"slices"
 	"sync"
 	"time"
 
@@ -180,6 +181,10 @@ func (p *puller) choose(ctx context.Context, temp string) (list []component, kep
 				kept = append(kept, parts...)
 				continue
 			}
+			if known && !slices.Contains(p.With, c.Name()) { // upstream's must not take the place of a built one unasked
+				return nil, nil, fmt.Errorf("the store's %s is damaged: %w; build it again, or pull upstream's with "+
+					"--with %[1]s", c.Name(), err)
+			}
 		}
 		if !known {
 			return nil, nil, build.Invalid("%s cannot be pulled, and the store has no intact build of it: use "+
@@ -203,6 +208,9 @@ func (p *puller) tasks(c component) (list []task) {
 			verified, err := p.file(ctx, f, c.dir)
 			if err != nil {
 				return pulled{}, err
+			}
+			if f.Cosign == nil && f.Provenance == nil && !f.OpenPGP {
+				verified += p.mirrors.note(f.URL)
 			}
 			return p.binaries(c, f.Binaries, f.URL, verified)
 		})

@@ -302,6 +302,8 @@ func TestOptional(t *testing.T) {
 	}
 	says(t, os.Remove(store.BlobPath(node.Blobs[1].Digest)), "")
 	pulls(t, store, o, "no intact build")
+	edit(t, o.Distro+"/upstream.yaml", `(?m)^other:`, "calico:")
+	pulls(t, store, o, "pull upstream's with --with calico")
 	o.Without = []string{"calico"}
 	if _, kept := pulls(t, store, o, "").Bundle.Image("calico/node"); kept {
 		t.Error("Calico stays")
