@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -11,12 +12,14 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/kubewright/kubewright/internal/bundle/build"
+	"github.com/kubewright/kubewright/internal/draft"
 	"github.com/kubewright/kubewright/internal/importer"
 )
 
 func newImport() *cobra.Command {
 	var in importer.Input
 	var output string
+	var planes, workers []string
 	c := &cobra.Command{
 		Use:   "import SOURCE [FILE]",
 		Short: "Convert a file of RKE, kubeadm, k0sctl or kubespray",
@@ -35,13 +38,21 @@ Exits with 1 if the file is written but does not pass "kubewright validate" yet.
 		Example: "  kubewright import cluster.yml\n  kubewright import inventory/prod/hosts.ini prod.yaml --name prod\n" +
 			"  kubewright import kubeadm.yaml --control-plane 192.0.2.11 --worker 192.0.2.21\n" +
 			"  kubewright import k0sctl.yaml - --output json",
-		Args: cobra.RangeArgs(1, 2),
+		Args: func(c *cobra.Command, args []string) error {
+			if len(args) == 0 {
+				return errors.New("name the SOURCE to convert; --file is the cluster file to write")
+			}
+			return cobra.MaximumNArgs(2)(c, args)
+		},
 		RunE: func(c *cobra.Command, args []string) error {
 			if output != "text" && output != "json" {
 				return usageError{fmt.Errorf("--output %q: expected text or json", output)}
 			}
 			in.File, in.Output = args[0], append(args, clusterFile)[1]
-			if err := readSource(c, &in); err != nil {
+			var wrong [2]error
+			in.ControlPlanes, wrong[0] = importedHosts("--control-plane", planes)
+			in.Workers, wrong[1] = importedHosts("--worker", workers)
+			if err := cmp.Or(wrong[0], wrong[1], readSource(c, &in)); err != nil {
 				return usageError{err}
 			}
 			releases, err := build.Releases(defaultDistro())
@@ -62,11 +73,26 @@ Exits with 1 if the file is written but does not pass "kubewright validate" yet.
 	f.StringVar(&in.Format, "format", "", strings.Join(importer.Formats(), ", ")+"; detected by default")
 	f.StringVar(&in.Name, "name", "", "name of the cluster, in place of the source's")
 	f.StringVar(&in.User, "user", "", "user to log in as, in place of the source's")
-	f.StringSliceVar(&in.ControlPlanes, "control-plane", nil, "for kubeadm: control planes, as address or name=address")
-	f.StringSliceVar(&in.Workers, "worker", nil, "for kubeadm: workers, likewise")
+	f.StringSliceVar(&planes, "control-plane", nil, "for kubeadm: control planes, as [NAME=][USER@]ADDRESS[:PORT]")
+	f.StringSliceVar(&workers, "worker", nil, "for kubeadm: workers, likewise")
 	f.StringVarP(&output, "output", "o", "text", "text, or json: the report on standard output")
 	_ = c.RegisterFlagCompletionFunc("format", offer(true, only(importer.Formats()...))) // the flag is there
 	return c
+}
+
+// importedHosts are those that a flag names, in the form that init takes.
+func importedHosts(flag string, arguments []string) (hosts []importer.Host, err error) {
+	for _, argument := range arguments {
+		h, err := draft.ParseHost(argument)
+		if err == nil && strings.Contains(h.Address, "[") {
+			err = errors.New("import takes no range; name each address")
+		}
+		if err != nil {
+			return nil, fmt.Errorf("%s %q: %w", flag, argument, err)
+		}
+		hosts = append(hosts, importer.Host{Name: h.Name, User: h.User, Address: h.Address, Port: h.Port})
+	}
+	return hosts, nil
 }
 
 // readSource reads no more than it takes to see that a source is too large.

@@ -154,6 +154,7 @@ func (f *field) take(n *node) {
 		for _, item := range n.items() {
 			text, ok := item.text()
 			if i := strings.IndexAny(text, "=<"); i > 0 {
+				item.quoted = false // they were around name and value
 				f.child(text[:i]).set(text[i+1:], item)
 			} else if ok && text != "" {
 				item.refuse("expected name=value")

@@ -209,7 +209,7 @@ func config(component string) action {
 }
 
 func kubeletConfiguration() action {
-	return in(
+	carry := in(
 		rule{"apiVersion kind", needless(isFormat)},
 		rule{"maxPods systemReserved kubeReserved evictionHard enforceNodeAllocatable",
 			func(f *field, n *node) { f.at("kubelet").child(n.name).take(n) }},
@@ -217,4 +217,12 @@ func kubeletConfiguration() action {
 		rule{"clusterDNS", not(clusterDNS)},
 		rule{"cgroupDriver", only("systemd", "Kubewright uses the systemd cgroup driver")},
 		rule{"*", config("kubelet")})
+	return func(f *field, n *node) {
+		for _, k := range n.find("evictionHard enforceNodeAllocatable resolvConf") {
+			if k.empty() && (k.kind != scalar || k.quoted) {
+				k.refuse("it is empty, which turns the kubelet's default off; Kubewright keeps that")
+			}
+		}
+		carry(f, n)
+	}
 }

@@ -118,7 +118,8 @@ func (c *conversion) shared(hosts []*field, of []*node, lose func(n *node, why s
 		case values[n] != values[winner]:
 			lose(n, "other hosts have another value, and a cluster file has one such setting for all")
 		default:
-			if strings.Contains(n.name, "kubelet") && (lacks["worker"] || lacks["control-plane"]) {
+			if lacks["control-plane"] && !strings.HasPrefix(n.name, "etcd") ||
+				lacks["worker"] && strings.Contains(n.name, "kubelet") {
 				c.note("%s is set for hosts of some roles only; what is carried over of it holds for all.", n.name)
 			}
 			return false
@@ -151,7 +152,7 @@ func (c *conversion) finishHosts() {
 		if len(internal.kids) == 1 && internal.kids[0].value == address.value {
 			address.absorb(internal.kids[0])
 		}
-		if c.User != "" {
+		if c.User != "" && len(h.at("ssh.user").from) > 0 { // one that a flag gave this host stays
 			h.at("ssh.user").remove("the command line overrides it")
 		}
 		if !name.stated() && nodeName(address.String()) != "" {

@@ -18,6 +18,12 @@ import (
 	"github.com/kubewright/kubewright/api/v1alpha1"
 )
 
+// Host is one that the source does not name. All but its address may be empty.
+type Host struct {
+	Name, User, Address string
+	Port                int
+}
+
 // Input is what is converted.
 type Input struct {
 	// File is the path of the source, for messages, and Content is what it holds.
@@ -29,8 +35,8 @@ type Input struct {
 	Format string
 	// Name and User override the cluster's name and the SSH user of the source.
 	Name, User string
-	// ControlPlanes and Workers are the hosts of a kubeadm configuration, as address or name=address.
-	ControlPlanes, Workers []string
+	// ControlPlanes and Workers are the hosts of a kubeadm configuration.
+	ControlPlanes, Workers []Host
 	// Versions of Kubernetes that a cluster can have, newest first.
 	Versions []string
 	// Output is the name of the cluster file, for messages.

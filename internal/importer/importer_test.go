@@ -38,8 +38,9 @@ func samples(t testing.TB) map[string]Input {
 		in := input(string(content))
 		in.File, in.Beside = file, os.DirFS(filepath.Join("testdata", dir))
 		if dir == "kubeadm-v1beta4" {
-			in.ControlPlanes, in.User = []string{"192.0.2.11", "192.0.2.12", "192.0.2.13"}, "admin"
-			in.Workers = []string{"192.0.2.13", "big=192.0.2.21"}
+			in.ControlPlanes = []Host{{Address: "192.0.2.11"}, {Address: "192.0.2.12"}, {Address: "192.0.2.13"}}
+			in.Workers = []Host{{Address: "192.0.2.13"}, {Name: "big", User: "ops", Address: "192.0.2.21", Port: 2222}}
+			in.User = "admin"
 		}
 		all[dir] = in
 	}
@@ -191,6 +192,33 @@ func TestPortOfAHostOverridesThatOfItsGroup(t *testing.T) {
 	r := convert(t, input("[kube_control_plane]\na:2201\n[all:vars]\nansible_port=3"))
 	if !strings.Contains(r.Content, "{port: 2201}") {
 		t.Error(r.Content)
+	}
+}
+
+func TestValuesKeepTheirMeaning(t *testing.T) {
+	const (
+		inventory = "[kube_control_plane]\na.example\n[kube_node]\nb.example\n"
+		rke       = "nodes: [{address: 192.0.2.1, role: [controlplane, etcd]}]\n"
+		kubelet   = "apiVersion: kubeadm.k8s.io/v1beta3\nkind: InitConfiguration\n---\n" +
+			"apiVersion: kubelet.config.k8s.io/v1beta1\nkind: KubeletConfiguration\n"
+	)
+	for _, c := range []struct{ text, file, vars, want string }{
+		{inventory, "all.yml", `containerd_registries_mirrors: [{prefix: docker.io, ` +
+			`mirrors: [{host: "https://m.example/v2", skip_verify: true}]}]`, "{host: m.example, insecure: true}"},
+		{inventory, "all.yml", `kube_feature_gates: ["Gate=true"]`, "config: featureGates: Gate: true"},
+		{inventory, "kube_node.yml", "containerd_storage_dir: /data", "is set for hosts of some roles only"},
+		{rke + "private_registries: [{url: r.example/rancher, user: bob, password: x}]", "", "", "username: bob"},
+		{rke + "authentication: {sans: [Api.Example]}", "", "", "extraSANs: [api.example]"},
+		{kubelet + "evictionHard: {}", "", "", "turns the kubelet's default off"},
+	} {
+		in := input(c.text)
+		if c.file != "" {
+			in.Beside = fstest.MapFS{"group_vars/" + c.file: {Data: []byte(c.vars)}}
+		}
+		r := convert(t, in)
+		if got := strings.Join(strings.Fields(r.Content+r.Summary()), " "); !strings.Contains(got, c.want) {
+			t.Errorf("%s%s\nlacks %q:\n%s", c.text, c.vars, c.want, r.Content+r.Summary())
+		}
 	}
 }
 

@@ -2,6 +2,7 @@ package importer
 
 import (
 	"slices"
+	"strconv"
 	"strings"
 )
 
@@ -36,13 +37,15 @@ func (c *conversion) kubeadm() {
 
 func (c *conversion) hostsFromFlags() {
 	for i, given := range slices.Concat(c.ControlPlanes, c.Workers) {
-		name, address, named := strings.Cut(strings.TrimSpace(given), "=")
-		if !named {
-			address = name
+		h := c.file.at("hosts").child(given.Address)
+		if h.at("address").set(given.Address); given.Name != "" {
+			h.at("name").set(given.Name)
 		}
-		h := c.file.at("hosts").child(address)
-		if h.at("address").set(address); named {
-			h.at("name").set(name)
+		if given.User != "" {
+			h.at("ssh.user").set(given.User)
+		}
+		if given.Port != 0 {
+			h.at("ssh.port").set(strconv.Itoa(given.Port))
 		}
 		if i < len(c.ControlPlanes) {
 			h.say("roles=control-plane")

@@ -218,9 +218,14 @@ func (c *conversion) kubesprayCluster(vars *node) {
 
 // kubesprayRuntime takes the settings of the runtime that is in use.
 func (c *conversion) kubesprayRuntime(vars *node) {
-	mirror := func(r *field, n *node) {
-		apply(r, n, rule{"host", to("mirrors")}, rule{"skip_verify", either("insecure=true", "")},
-			rule{"capabilities", needless("mirrors serve pulls")})
+	mirror := func(f, r *field, n *node) {
+		apply(r, n, rule{"host", to("mirrors")}, rule{"capabilities", needless("mirrors serve pulls")})
+		if host := n.get("host"); n.get("skip_verify").isTrue() && host.peek() != "" {
+			r = registry(f, host.peek(), host) // it is the mirror that is not verified, and it has an entry for that
+			apply(r, n, rule{"skip_verify", either("insecure=true", "")})
+		} else {
+			apply(r, n, rule{"skip_verify", only("false", "the mirror has no name")})
+		}
 	}
 	byRuntime := map[string][]rule{
 		"containerd": {
@@ -230,7 +235,7 @@ func (c *conversion) kubesprayRuntime(vars *node) {
 				for _, item := range n.children() {
 					if host, ok := item.get("prefix").text(); ok {
 						for _, m := range item.get("mirrors").children() {
-							mirror(registry(f, host, item.get("prefix")), m)
+							mirror(f, registry(f, host, item.get("prefix")), m)
 						}
 					}
 				}

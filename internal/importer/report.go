@@ -104,7 +104,7 @@ func (r *Report) account(n *node, path string, above *node, fields func(*node) [
 	switch {
 	case len(key.Fields) > 0 && !n.refused:
 		key.Outcome = Carried
-	case n.empty() && n != above:
+	case n.empty() && n != above && !n.refused:
 		key.Outcome, key.Reason = NotNeeded, "it is empty"
 	default:
 		key.Reason = printable(cmp.Or(above.reason, n.withheld(), "the importer knows no field for it"))

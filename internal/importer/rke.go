@@ -65,7 +65,11 @@ func (c *conversion) rkeCluster() []rule {
 		{"private_registries", logins("url", "user")},
 		{"cloud_provider.name", cloudProvider()},
 		{"cloud_provider", not(forTheCloud)},
-		{"authentication.sans", to("apiServer.extraSANs")},
+		{"authentication.sans", func(f *field, n *node) {
+			for _, name := range n.items() {
+				changed("apiServer.extraSANs", strings.ToLower, "it is empty")(f, name)
+			}
+		}},
 		{"authentication.strategy", only("x509", "set authentication-token-webhook-config-file in apiServer.extraArgs")},
 		{"authorization.mode", only("rbac", "Kubewright always has RBAC")},
 

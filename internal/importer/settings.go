@@ -148,7 +148,7 @@ func externalEtcd(f *field, n *node) {
 
 // registry is the entry for a registry, which may be given as a URL.
 func registry(f *field, host string, from *node) *field {
-	host = strings.TrimSuffix(strings.TrimPrefix(strings.TrimPrefix(host, "https://"), "http://"), "/")
+	host, _, _ = strings.Cut(strings.TrimPrefix(strings.TrimPrefix(host, "https://"), "http://"), "/")
 	r := f.at("registries").child(host)
 	r.at("host").set(host, from)
 	return r
