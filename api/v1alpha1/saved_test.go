@@ -107,6 +107,9 @@ func savedWrong() []saved {
 		{"a dash within quotes", retyped("cp[1-3]", "cp[1–3]"),
 			`f:9:10: hosts[0].name: "cp[1–3]" is no range: it has a typographic dash (U+2013 '–'); expected a DNS ` +
 				"name in lower case, at most 63 characters, or a range such as worker[001-200]"},
+		{"a dash hides no error", strings.Replace(retyped("name: prod", "name: pr–od"), "[control-plane]", "[a", 1),
+			"f:3:9: the line has a typographic dash (U+2013 '–'); expected '-'\n" +
+				"f:9:1: it is not YAML: did not find expected ',' or ']'; expected YAML"},
 		{"code fence", "```yaml\n" + typed + "```\n",
 			"f:1:1: the line is a code fence of Markdown (also line 13); expected the file without it"},
 		{"ranges without quotes", retyped(`"`, ""),

@@ -90,7 +90,13 @@ func (d *document) blame(found []typo) {
 		hurt[p.Line] = true
 	}
 	if slices.ContainsFunc(found, func(t typo) bool { return d.notYAML || hurt[t.Line] }) {
-		d.problems, d.warnings = summarized(found), nil
+		// A character that YAML allows is not why it cannot read a line far from it.
+		others := slices.DeleteFunc(d.problems, func(p Problem) bool {
+			return !d.notYAML || slices.ContainsFunc(found, func(t typo) bool {
+				return !t.legal || p.Line >= t.Line-1 && p.Line <= t.Line+1
+			})
+		})
+		d.problems, d.warnings = append(summarized(found), others...), nil
 		return
 	}
 	for _, p := range summarized(found) {
