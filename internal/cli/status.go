@@ -25,8 +25,8 @@ func newStatus(components Components) *cobra.Command {
 		Short: "Show the health of a cluster, its problems, and how to fix them",
 		Long: `Connects to all hosts of a cluster file, cluster.yaml by default, and shows nodes, control planes, etcd,
 the endpoint, certificates, versions, the add-ons that Kubewright manages, and what Pods reach over the network; then
-problems with their fixes, and warnings. It takes no locks, changes nothing, and needs no bundle. Hosts are asked
-directly, so it also works when no API server does. What could not be asked is "unknown", which does not mean that it
+problems with their fixes, and warnings. It takes no locks, changes no setting, and needs no bundle. Hosts are
+asked directly, so it also works when no API server does. What could not be asked is "unknown", which does not mean that it
 is down.
 
 Hints say which Pods are pending for want of CPU or memory and what one more worker would do, and which workers are

@@ -181,11 +181,11 @@ func TestMembersComeAndGo(t *testing.T) {
 		t.Errorf("without a quorum, status says:\n%s", said.stdout)
 	}
 	const watchers = "pgrep -x 'kubelet|kube-proxy'"
-	before := strings.Fields(o.on(t, planes[0], watchers))
+	were := strings.Fields(o.on(t, planes[0], watchers))
 	o.must(t, "etcd", "recover", "--from", planes[0], "--yes", "--cluster", "e2e")
-	if now := strings.Fields(o.on(t, planes[0], watchers)); len(before) != 2 ||
-		slices.Contains(now, before[0]) || slices.Contains(now, before[1]) {
-		t.Errorf("kubelet and kube-proxy were the processes %s, and after the recovery are %s", before, now)
+	if now := strings.Fields(o.on(t, planes[0], watchers)); len(were) != 2 ||
+		slices.Contains(now, were[0]) || slices.Contains(now, were[1]) {
+		t.Errorf("kubelet and kube-proxy were the processes %s, and after the recovery are %s", were, now)
 	}
 	for _, m := range planes[1:] {
 		f.machines(t, "start", m)
