@@ -2,7 +2,6 @@ package converge
 
 import (
 	"maps"
-	"path"
 	"slices"
 	"strings"
 	"testing"
@@ -122,7 +121,7 @@ registry: {address: 10.0.0.31, users: [{username: admin, passwordEnv: PASSWORD}]
 		}
 	}
 	for _, unit := range []string{"crio.service", "docker.service"} {
-		if !slices.ContainsFunc(slices.Collect(maps.Values(lines)), func(f string) bool { return path.Base(f) == unit }) {
+		if !slices.Contains(slices.Collect(maps.Values(lines)), "/etc/systemd/system/"+unit) {
 			t.Errorf("no cluster of the test has %s", unit)
 		}
 	}

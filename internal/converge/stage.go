@@ -87,7 +87,8 @@ func (w Input) stage(wanted *bundle.Bundle) (stage, []plan.Finding) {
 	}
 	if reached.behaves == to {
 		// Some may have the new version already, from a run that did not come to its end.
-		from := servers[max(0, slices.IndexFunc(servers, func(s server) bool { return s.version != wanted.Kubernetes }))]
+		older := slices.IndexFunc(servers, func(s server) bool { return s.version != wanted.Kubernetes })
+		from := servers[max(older, 0)]
 		return last, []plan.Finding{{Careful: true,
 			Message: fmt.Sprintf(
 				"Kubernetes %s becomes %s: control planes one by one, then kubelets; Pods go on. With %s in the "+

@@ -181,7 +181,7 @@ func (p *puller) choose(ctx context.Context, temp string) (list []component, kep
 				kept = append(kept, parts...)
 				continue
 			}
-			if known && !slices.Contains(p.With, c.Name()) { // upstream's must not take the place of a built one unasked
+			if known && !slices.Contains(p.With, c.Name()) { // upstream's must not replace a built one unasked
 				return nil, nil, fmt.Errorf("the store's %s is damaged: %w; build it again, or pull upstream's with "+
 					"--with %[1]s", c.Name(), err)
 			}

@@ -71,7 +71,7 @@ func (in RecoveryInput) Ending() []plan.Step {
 // Settling is the step after which the member runs as it always does.
 func (in RecoveryInput) Settling() (plan.Step, error) { return in.runs(Settles, nil) }
 
-// Relisting are the steps by which control planes that answer read the cluster's state anew. They ask an API server
+// Relisting are the steps by which control planes that answer read the cluster's state again. They ask an API server
 // directly, and so resume their watches; behind a load balancer, a watch ends in a way that has its client list again.
 func (in RecoveryInput) Relisting(at time.Time) []plan.Step {
 	var steps []plan.Step

@@ -89,7 +89,7 @@ func withHostPorts(ctx context.Context, env *resource.Env) []attachment {
 }
 
 // withoutRules are those that are known to have none. Both backends of portmap name the sandbox in a comment. Its own
-// CHECK is of no use: it also fails for rules that another version of it wrote.
+// CHECK cannot tell: it also fails for rules that another version of it wrote.
 func withoutRules(ctx context.Context, env *resource.Env) []attachment {
 	list := withHostPorts(ctx, env)
 	if len(list) == 0 {

@@ -9,7 +9,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/systemd"
 )
 
-// Relisted is that the components of a control plane have read the cluster's state anew since etcd went back in time.
+// Relisted is that the components of a control plane have read the cluster's state again since etcd went back in time.
 // A watch that resumes at a revision which etcd has yet to reach misses all changes until then, and only a restart
 // ends it.
 type Relisted struct {
