@@ -506,9 +506,10 @@ func (o operator) snapshot(t testing.TB, machine string) []string {
 	return snapshotOf(o.on(t, machine, snapshotScript))
 }
 
-// snapshotScript says what the machine is that it runs on.
+// snapshotScript says what the machine is that it runs on. In an emulated one, systemd may need longer to list its unit
+// files than systemctl waits by default.
 const snapshotScript = `
-export LC_ALL=C
+export LC_ALL=C SYSTEMD_BUS_TIMEOUT=300
 find / -xdev \( -path /proc -o -path /sys -o -path /dev -o -path /tmp -o -path /run/systemd -o -path /var/log -o -path /var/tmp \) -prune -o -printf 'path %p %y %m %u:%g %l\n'
 find /etc /usr /opt /root /boot /home /srv /var/lib /var/spool -xdev -type f -print0 | xargs -0 md5sum | sed 's/^/content /'
 systemctl list-units --all --plain --no-legend | awk '{print "unit", $1, $2, $3, $4}'
