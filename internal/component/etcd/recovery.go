@@ -76,7 +76,7 @@ func (in RecoveryInput) Settling() (plan.Step, error) { return in.runs(Settles, 
 func (in RecoveryInput) Relisting(at time.Time) []plan.Step {
 	var steps []plan.Step
 	for _, h := range in.Answered(in.Cluster.With(v1alpha1.ControlPlane)) {
-		if !in.Etcd.Events() && in.Hosts[h.Name].Kubernetes.Kubelet {
+		if !in.Etcd.Events() && component.APIVersion(in.Hosts[h.Name]) != "" {
 			steps = append(steps, plan.Step{StepID: plan.StepID{Host: h.Name, Name: "control plane restarts"},
 				Resources: []resource.Resource{container.Relisted{Pods: component.ControlPlanePods(),
 					Since: "etcd was recovered at " + at.UTC().Format(time.RFC3339)}}})

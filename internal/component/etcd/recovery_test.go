@@ -4,7 +4,10 @@ import (
 	"maps"
 	"strings"
 	"testing"
+	"time"
 
+	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/component"
 	"github.com/kubewright/kubewright/internal/facts"
 	"github.com/kubewright/kubewright/internal/plan"
@@ -140,4 +143,21 @@ func manifestOf(t *testing.T, s plan.Step) string {
 	}
 	t.Fatalf("%+v", s)
 	return ""
+}
+
+// A kubelet that calls itself unhealthy after hours without an API is no reason to leave its control plane as it is.
+func TestRelisting(t *testing.T) {
+	spec, err := v1alpha1.Parse("cluster.yaml", []byte("apiVersion: kubewright.dev/v1alpha1\nkind: Cluster\nname: a\n"+
+		`hosts: [{name: "cp[1-3]", address: "192.0.2.[1-3]", roles: [control-plane]}]`))
+	if err != nil {
+		t.Fatal(err)
+	}
+	c := &cluster.Cluster{Cluster: spec}
+	serves := facts.Host{Kubernetes: facts.Kubernetes{
+		Manifests: map[string]string{"kube-apiserver.yaml": "registry.k8s.io/kube-apiserver:v1.37.1"}}}
+	in := RecoveryInput{Input: Input{Etcd: c.MainEtcd(),
+		Context: component.Context{Cluster: c, Hosts: map[string]facts.Host{"cp1": serves, "cp2": {}}}}}
+	if steps := in.Relisting(time.Time{}); len(steps) != 1 || steps[0].Host != "cp1" {
+		t.Errorf("%v; want cp1 alone: cp2 is fresh, and cp3 unreachable", steps)
+	}
 }
