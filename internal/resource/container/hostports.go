@@ -5,7 +5,6 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"io"
 	"path"
 	"slices"
 	"strings"
@@ -13,6 +12,7 @@ import (
 	cri "k8s.io/cri-api/pkg/apis/runtime/v1"
 
 	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/files"
 )
 
 // HostPorts is that running Pods have the rules of their host ports. The CNI plugin portmap writes them once, when a
@@ -63,12 +63,9 @@ func withHostPorts(ctx context.Context, env *resource.Env) []attachment {
 		names, _ := env.Files.List(dir)
 		for _, name := range names {
 			var a attachment
-			if f, err := env.Files.Open(path.Join(dir, name)); err == nil {
-				content, _ := io.ReadAll(f)
-				_ = f.Close()
-				if json.Unmarshal(content, &a) == nil && a.portmap() != nil {
-					list = append(list, a)
-				}
+			f, err := files.ReadText(env, path.Join(dir, name))
+			if err == nil && json.Unmarshal([]byte(f.Text), &a) == nil && a.portmap() != nil {
+				list = append(list, a)
 			}
 		}
 	}
