@@ -3,6 +3,7 @@ package systemd
 import (
 	"context"
 	"fmt"
+	"os"
 	"slices"
 	"strconv"
 	"strings"
@@ -112,6 +113,11 @@ func (l *Local) Unit(ctx context.Context, name string) (resource.UnitState, erro
 	u := resource.UnitState{Name: text("Id"), Load: text("LoadState"), Active: text("ActiveState"),
 		File: text("UnitFileState")}
 	u.Reload, _ = properties["NeedDaemonReload"].(bool)
+	// systemd looks only at the file that it read, and misses one that has come to stand before a package's.
+	if from := text("FragmentPath"); strings.HasPrefix(strings.TrimPrefix(from, "/usr"), "/lib/") {
+		before, err := os.Lstat("/etc/systemd/system/" + u.Name)
+		u.Reload = u.Reload || err == nil && before.Mode().IsRegular()
+	}
 	if since, _ := properties["ActiveEnterTimestamp"].(uint64); since > 0 {
 		u.Since = time.UnixMicro(int64(since))
 	}
