@@ -288,10 +288,13 @@ func (u Unit) Undo(ctx context.Context, env *resource.Env, previous resource.Obs
 	if err != nil {
 		return fmt.Errorf("asking systemd for %s: %w", u.Name, err)
 	}
-	if s.Masked() && enabled != "masked" {
+	unmask := s.Masked() && enabled != "masked"
+	if unmask {
 		if err := env.Systemd.Unmask(ctx, u.Name); err != nil {
 			return err
 		}
+	}
+	if unmask || s.Reload && running(previous) {
 		if err := env.Systemd.DaemonReload(ctx); err != nil {
 			return err
 		}
@@ -305,8 +308,14 @@ func (u Unit) Undo(ctx context.Context, env *resource.Env, previous resource.Obs
 			return err
 		}
 	}
-	if s.Load == "not-found" && !s.Runs() {
-		return u.forgetTimer(ctx, env, previous) // its file has gone, and with it what else there was to undo
+	if s.Load == "not-found" { // its file has gone, perhaps with its package: there is nothing to go back to
+		if s.Runs() {
+			_ = env.Systemd.Disable(ctx, u.Name) // some versions refuse without a file; the link that stays is harmless
+			if err := env.Systemd.Stop(ctx, u.Name); err != nil {
+				return err
+			}
+		}
+		return u.forgetTimer(ctx, env, previous)
 	}
 	was := Unit{Name: u.Name, Active: previous.State == resource.Present && running(previous),
 		Masked: enabled == "masked"}

@@ -337,3 +337,21 @@ func TestUnitPausesAnother(t *testing.T) {
 		t.Errorf("it does %q and says %v", got, err)
 	}
 }
+
+// A unit that ran before can have lost its package since.
+func TestUndoWithoutAFile(t *testing.T) {
+	const file = "/etc/systemd/system/a.service"
+	m := fake.New("m", nil)
+	env, u := m.Env(nil), systemd.Unit{Name: "a.service", Active: true, Enabled: true}
+	resourcetest.Write(file, resourcetest.UnitText)(t, m, env)
+	if err := resource.Ensure(t.Context(), env, u); err != nil {
+		t.Fatal(err)
+	}
+	ran, err := u.Observe(t.Context(), env)
+	if err := errors.Join(err, env.Files.Remove(file), u.Undo(t.Context(), env, ran)); err != nil {
+		t.Fatal(err)
+	}
+	if s, err := env.Systemd.Unit(t.Context(), u.Name); err != nil || s.Runs() {
+		t.Errorf("it is %+v, %v", s, err)
+	}
+}
