@@ -109,6 +109,12 @@ func (g *gathering) kubernetes() facts.Kubernetes {
 		k.Settings[facts.Endpoint] = server
 	}
 	k.Runtime = container.InUse(g.content)
+	if k.Runtime == "" {
+		names, _ := g.env.Files.List(facts.CNIDir) // mostly there is no such directory
+		for _, name := range names {
+			k.EarlierCNI = append(k.EarlierCNI, facts.CNIDir+"/"+name)
+		}
+	}
 	k.RuntimeRoot = container.RootIn(g.content(container.ConfigPath))
 	if k.Runtime == "cri-o" {
 		k.RuntimeRoot = container.RootIn(g.content(crio.ConfigPath))

@@ -38,6 +38,8 @@ type Kubernetes struct {
 	Runtime string `json:"runtime,omitempty"`
 	// RuntimeDown says that it does not answer.
 	RuntimeDown bool `json:"runtimeDown,omitempty"`
+	// EarlierCNI are the paths in CNIDir of a machine without a runtime of Kubewright's: another cluster left them.
+	EarlierCNI []string `json:"earlierCNI,omitempty"`
 	// RuntimeRoot is where the runtime that Kubewright set up has its images; empty if there is none.
 	RuntimeRoot string `json:"runtimeRoot,omitempty"`
 	// Joined says that its kubelet has credentials of its own that have not expired.

@@ -36,3 +36,11 @@ func RuntimeNamed(name string) ContainerRuntime {
 	}
 	return ContainerRuntimes()[0]
 }
+
+// CNIDir has the CNI configurations. Runtimes take the one whose name sorts first, and an earlier cluster may have left
+// others (05-cilium.conflist, 10-calico.conflist), so FirstCNI is Kubewright's. Before it come those that lead to the
+// next one on purpose: 00-multus.conf, 02-istio-cni.conflist.
+const (
+	CNIDir   = "/etc/cni/net.d"
+	FirstCNI = CNIDir + "/03-kubewright.conflist"
+)

@@ -30,12 +30,10 @@ const (
 	owner       = "pod-network"
 )
 
-// Where CNI configurations are, and the first of them: containerd takes the one whose name sorts first, and an earlier
-// cluster may have left others (05-cilium.conflist, 10-calico.conflist). Before it come those that lead to the next one
-// on purpose: 00-multus.conf, 02-istio-cni.conflist.
+// Where CNI configurations are, and the first of them.
 const (
-	configurations = "/etc/cni/net.d/"
-	first          = configurations + "03-kubewright.conflist"
+	configurations = facts.CNIDir + "/"
+	first          = facts.FirstCNI
 )
 
 // bridge connects the Pods of a node, and cniNetwork is the name of the configuration, whichever plugin it is of.

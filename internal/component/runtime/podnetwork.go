@@ -1,8 +1,14 @@
 package runtime
 
 import (
+	"path"
+	"slices"
+
+	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/bundle"
+	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/component"
+	"github.com/kubewright/kubewright/internal/facts"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/container"
 	"github.com/kubewright/kubewright/internal/resource/files"
@@ -32,6 +38,18 @@ func podNetwork(in component.Context) container.PodNetwork {
 // cniDirectories are where network plugins put their configuration, and remember which addresses Pods have.
 func cniDirectories() []resource.Resource {
 	return []resource.Resource{
-		files.Directory{Path: "/etc/cni/net.d", Purge: true}, files.Directory{Path: "/var/lib/cni", Purge: true},
+		files.Directory{Path: facts.CNIDir, Purge: true}, files.Directory{Path: "/var/lib/cni", Purge: true},
 	}
+}
+
+// earlierCNI sets aside the configurations of an earlier cluster that a runtime would take instead of this cluster's.
+func earlierCNI(in component.Context, h v1alpha1.Host) (list []resource.Resource) {
+	for _, file := range in.Hosts[h.Name].Kubernetes.EarlierCNI {
+		read := slices.Contains([]string{".conf", ".conflist", ".json"}, path.Ext(file))
+		wanted := slices.ContainsFunc(in.Cluster.Files, func(f cluster.File) bool { return f.Path == file })
+		if read && !wanted && file < facts.FirstCNI && in.Cluster.Network.Plugin != v1alpha1.NoPlugin {
+			list = append(list, files.SetAside{Path: file})
+		}
+	}
+	return list
 }

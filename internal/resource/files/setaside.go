@@ -11,8 +11,8 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
-// SetAside is that a directory is not where it was: it lies beside, under a name that ends with when that was done, and
-// is never deleted. It is for data that must not be used any more, and that somebody may still want.
+// SetAside is that a directory or file is not where it was: it lies beside, under a name that ends with when that was
+// done, and is never deleted. It is for data that must not be used any more, and that somebody may still want.
 type SetAside struct {
 	Path string `json:"path"`
 	// Unless is a directory in it: while that holds something, all stays where it is.
@@ -42,6 +42,9 @@ func (d SetAside) Observe(_ context.Context, env *resource.Env) (resource.Observ
 }
 
 func (d SetAside) there(env *resource.Env) (bool, error) {
+	if is, err := env.Files.Stat(d.Path); err == nil && !is.Type.IsDir() && d.Unless == "" {
+		return true, nil
+	}
 	holds, err := holdsSomething(env, d.Path)
 	if err != nil || !holds || d.Unless == "" {
 		return holds, err

@@ -64,3 +64,15 @@ func TestSetAside(t *testing.T) {
 		})
 	}
 }
+
+func TestSetAsideAFile(t *testing.T) {
+	m := fake.New("m", nil)
+	env := m.Env(nil)
+	resourcetest.Write("/etc/cni/net.d/00-multus.conf", "{}")(t, m, env)
+	if err := resource.Ensure(t.Context(), env, files.SetAside{Path: "/etc/cni/net.d/00-multus.conf"}); err != nil {
+		t.Fatal(err)
+	}
+	if names, _ := env.Files.List("/etc/cni/net.d"); len(names) != 1 || !strings.Contains(names[0], ".conf.aside-") {
+		t.Errorf("there are %q", names)
+	}
+}
