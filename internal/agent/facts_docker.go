@@ -2,9 +2,12 @@ package agent
 
 import (
 	"encoding/json"
+	"path"
+	"strings"
 
 	"github.com/kubewright/kubewright/internal/facts"
 	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/container"
 	"github.com/kubewright/kubewright/internal/resource/container/docker"
 )
 
@@ -19,8 +22,30 @@ func (g *gathering) docker(unit resource.UnitState) facts.Docker {
 		return facts.Docker{Bundled: true, Root: config.Root}
 	case unit.Load != "loaded" || !unit.Runs() && !g.hasProgram("dockerd"): // removed packages leave init scripts
 		return facts.Docker{}
-	case unit.Active != "active": // a question would start it, by docker.socket
-		return facts.Docker{External: true, Unreachable: facts.DockerUnit + " is " + unit.Active}
 	}
-	return docker.API(facts.DockerSocket).Describe(g.ctx)
+	d := facts.Docker{External: true, Unreachable: facts.DockerUnit + " is " + unit.Active}
+	if unit.Active == "active" { // or a question would start it, by docker.socket
+		d = docker.API(facts.DockerSocket).Describe(g.ctx)
+	}
+	config := g.content(container.ConfigPath)
+	d.ContainerdRoot, d.ContainerdBundled = containerdRoot(string(config)), container.RootIn(config) != ""
+	return d
+}
+
+// containerdRoot is the directory of containerd's data by a config.toml that anybody wrote.
+func containerdRoot(config string) string {
+	for line := range strings.Lines(config) {
+		key, value, _ := strings.Cut(line, "=")
+		key, value = strings.Trim(key, " \t\"'"), strings.TrimSpace(value)
+		if strings.HasPrefix(key, "[") { // plugins have roots of their own
+			break
+		}
+		if key != "root" || value == "" {
+			continue
+		}
+		if root, _, _ := strings.Cut(value[1:], value[:1]); root != "" {
+			return path.Clean(root)
+		}
+	}
+	return "/var/lib/containerd"
 }

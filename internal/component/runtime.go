@@ -34,8 +34,11 @@ func (c Context) steady(h v1alpha1.Host) bool {
 func (c Context) RuntimeUnproven(h v1alpha1.Host) bool {
 	f, name := c.Hosts[h.Name], c.Runtime(h).Name
 	former := func(r facts.ContainerRuntime) bool {
+		if r.Name == v1alpha1.Containerd && f.Docker.External { // that Docker runs on it
+			return false
+		}
 		return r.Name != name && (slices.Contains(f.Carries, r.Unit) || r.Name == v1alpha1.Docker && f.Docker.Bundled)
 	}
-	return f.Kubernetes.Runtime == name && f.Kubernetes.Joined && c.Cluster.IsNode(h) && !f.Docker.External &&
+	return f.Kubernetes.Runtime == name && f.Kubernetes.Joined && c.Cluster.IsNode(h) &&
 		c.Restore == nil && !c.olderKubelet(h) && slices.ContainsFunc(facts.ContainerRuntimes(), former)
 }

@@ -21,6 +21,11 @@ type Docker struct {
 	// Root is the directory of its images and containers.
 	Root string `json:"root,omitempty"`
 
+	// ContainerdRoot is that of the containerd which an external one runs on, or would.
+	ContainerdRoot string `json:"containerdRoot,omitempty"`
+	// ContainerdBundled says that the bundle's containerd has taken the place of that one.
+	ContainerdBundled bool `json:"containerdBundled,omitempty"`
+
 	// Unreachable is why an external one does not answer. The other fields are its answers.
 	Unreachable  string         `json:"unreachable,omitempty"`
 	API          string         `json:"api,omitempty"` // the newest version that it speaks: "1.45"

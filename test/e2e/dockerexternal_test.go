@@ -2,6 +2,8 @@ package e2e
 
 import (
 	"path/filepath"
+	"strconv"
+	"strings"
 	"testing"
 )
 
@@ -10,7 +12,7 @@ func TestExternalDocker(t *testing.T) {
 	f := newFixture(t, "owndocker")
 	f.machines(t, "up", "--count", "1", "--debian", "13")
 	o := newOperator(t, f, "")
-	o.installsDocker(t)
+	o.installsDocker(t, "m1")
 	hosts := o.fileWith(t, map[string]string{"control-plane, worker": "m1"})
 	refused := func(settings string, why ...string) {
 		t.Helper()
@@ -35,13 +37,12 @@ func TestExternalDocker(t *testing.T) {
 	configures(`"bip": "172.17.0.1/16", "exec-opts": ["native.cgroupdriver=systemd"]`)
 
 	const pause = "registry.k8s.io/pause:3.10.2"
-	o.on(t, "m1", "tar -C / -ch bin/sleep $(ldd /bin/sleep | grep -o '/[^ ]*') | docker import - mine && "+
-		"docker run --detach --name mine mine sleep infinity && docker tag mine "+pause)
+	o.on(t, "m1", startsMine+" && docker tag mine "+pause)
 	refused(external, "Docker has an image "+pause)
 	o.on(t, "m1", "docker rmi "+pause)
 
 	const own = "cat /etc/docker/daemon.json; which docker containerd containerd-shim-runc-v2 runc; " +
-		"systemctl show -p MainPID docker containerd; docker exec mine sleep 0 && docker inspect -f {{.State.Pid}} mine"
+		"systemctl show -p MainPID docker containerd; " + processOfMine
 	const all = "docker ps -aq; docker images -q; findmnt -lno TARGET | grep -v netns/default | grep docker; " + own
 	wasOwn, wasAll := o.on(t, "m1", own), o.on(t, "m1", all)
 	o.must(t, "apply", "--yes")
@@ -50,15 +51,87 @@ func TestExternalDocker(t *testing.T) {
 	if now := o.on(t, "m1", own); now != wasOwn {
 		t.Errorf("its Docker was\n%s\nand is\n%s", wasOwn, now)
 	}
-	refused("", "its Pods run in a Docker of its own")
+	refused("runtime: {root: /srv/containerd}", "would lose what its containerd has in /var/lib/containerd")
 	o.must(t, "reset", "--all", "--yes")
 	if now := o.on(t, "m1", "docker rmi "+testImage+" >/dev/null; "+all); now != wasAll {
 		t.Errorf("its Docker was\n%s\nand after reset is\n%s", wasAll, now)
 	}
 }
 
-// installsDocker brings the packages to m1, which reaches no mirror, and a runc that needs no CAP_SYS_RESOURCE.
-func (o operator) installsDocker(t *testing.T) {
+// TestLeavingOwnDocker moves Pods from Debian's Docker to containerd, back, and there again. Docker keeps running a
+// container of the user's all the while. At last the user uninstalls it on one host, and reset gives the other its own
+// containerd back.
+func TestLeavingOwnDocker(t *testing.T) {
+	f := newFixture(t, "leavedocker")
+	f.machines(t, "up", "--count", "2", "--debian", "13")
+	o := newOperator(t, f, "")
+	both := []string{"m1", "m2"}
+	o.installsDocker(t, both...)
+	for _, m := range both {
+		o.on(t, m, `echo '{"default-runtime": "mine", "runtimes": {"mine": {"path": "/root/runc"}}, `+
+			`"exec-opts": ["native.cgroupdriver=systemd"]}' >/etc/docker/daemon.json && systemctl restart docker && `+
+			startsMine)
+	}
+	const containerd = "cat /etc/containerd/config.toml; readlink /proc/$(systemctl show -P MainPID containerd)/exe"
+	own, mine := o.on(t, "m1", containerd), o.on(t, "m1", processOfMine)
+	hosts := o.fileWith(t, map[string]string{"control-plane": "m1", "worker": "m2"})
+	becomes := func(runtime, says string) {
+		t.Helper()
+		o.write(t, filepath.Join(o.dir, "cluster.yaml"),
+			hosts+"runtime: {name: "+runtime+", docker: {external: "+strconv.FormatBool(runtime == "docker")+"}}\n")
+		mentions(t, strings.Join(strings.Fields(o.must(t, "plan")), " "), says)
+		o.staged(t)
+		o.eventually(t, "nodes to be ready with "+runtime, kubectl+
+			`get nodes -o wide | awk '$2 == "Ready" {print $NF}' | cut -d: -f1 | xargs`, runtime+" "+runtime)
+		o.planEmpty(t)
+		if now := o.on(t, "m1", processOfMine); now != mine {
+			t.Errorf("the user's container was process %s, and is %s", mine, now)
+		}
+	}
+	serves := func() {
+		t.Helper()
+		o.succeedsSoon(t, "m1", kubectl+"exec deployment/web -- /testserver connect web:8080")
+	}
+	becomes("docker", "cri-dockerd")
+	o.testserver(t, "m2") // no registry has it
+	o.kube(t, "create deployment web --image "+testImage+" --port 8080 -- /testserver serve 8080")
+	o.kube(t, "expose deployment web")
+	serves()
+	for _, next := range [][2]string{{"containerd", "Docker stays"}, {"docker", "containerd stays"},
+		{"containerd", "images are copied"}} {
+		becomes(next[0], next[1])
+		serves()
+		o.on(t, "m2", "docker run --rm --network host mine sleep 0")
+	}
+	o.on(t, "m1", "test $(docker ps -a --format {{.Names}}) = mine && ! pgrep cri-dockerd")
+
+	o.on(t, "m2", "docker rm --force mine && "+
+		"DEBIAN_FRONTEND=noninteractive apt-get purge --yes docker.io docker-cli containerd runc")
+	o.staged(t)
+	o.planEmpty(t)
+	serves()
+	o.must(t, "status")
+
+	o.must(t, "reset", "--all", "--yes")
+	if now := o.on(t, "m1", containerd); now != own {
+		t.Errorf("its containerd was\n%s\nand after reset is\n%s", own, now)
+	}
+	o.on(t, "m1", "docker run --rm --network host mine sleep 0")
+	if now := o.on(t, "m1", processOfMine); now != mine {
+		t.Errorf("the user's container was process %s, and after reset is %s", mine, now)
+	}
+	o.on(t, "m2", "! pgrep containerd && ! pgrep -x pause")
+}
+
+// startsMine runs a container of the user's, and processOfMine prints its PID if Docker can still enter it.
+const (
+	startsMine = "tar -C / -ch bin/sleep $(ldd /bin/sleep | grep -o '/[^ ]*') | docker import - mine && " +
+		"docker run --detach --name mine mine sleep infinity"
+	processOfMine = "docker exec mine sleep 0 && docker inspect -f {{.State.Pid}} mine"
+)
+
+// installsDocker brings the packages to machines, which reach no mirror, and a runc that needs no CAP_SYS_RESOURCE.
+func (o operator) installsDocker(t *testing.T, machines ...string) {
 	t.Helper()
 	dir := t.TempDir()
 	o.write(t, filepath.Join(dir, "status"), o.on(t, "m1", "cat /var/lib/dpkg/status")+"\n")
@@ -69,11 +142,13 @@ for command in update 'install --download-only --no-install-recommends docker.io
 	apt-get -qq -o Dir::State="$0" -o Dir::State::status="$0/status" -o Dir::Cache="$0" \
 		-o Dir::Etc::SourceList="$0/sources.list" -o Dir::Etc::SourceParts=/dev/null $command
 done`, dir)
-	o.copyTo(t, "m1", filepath.Join(dir, "archives"), "/root/packages")
-	o.on(t, "m1", "DEBIAN_FRONTEND=noninteractive apt-get install --yes --no-install-recommends /root/packages/*.deb")
-	o.on(t, "m1", `install /dev/stdin /root/runc <<'END'
+	for _, m := range machines {
+		o.copyTo(t, m, filepath.Join(dir, "archives"), "/root/packages")
+		o.on(t, m, "DEBIAN_FRONTEND=noninteractive apt-get install --yes --no-install-recommends /root/packages/*.deb")
+		o.on(t, m, `install /dev/stdin /root/runc <<'END'
 #!/bin/sh
 case "$*" in *--bundle*) sed -i 's/"oomScoreAdj":-/"oomScoreAdj":/' config.json; esac
 exec runc "$@"
 END`)
+	}
 }

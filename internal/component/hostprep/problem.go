@@ -174,15 +174,10 @@ func left(in component.Context, h v1alpha1.Host, f facts.Host) []plan.Finding {
 // inUse says that a host carries something already that is none of Kubewright's: it would be taken over, and be gone.
 // One that a run began on is Kubewright's.
 func inUse(in component.Context, h v1alpha1.Host, f facts.Host) []plan.Finding {
-	switch r := in.Cluster.RuntimeOf(h); {
-	case r.Name == v1alpha1.Docker && r.Docker.External:
+	if r := in.Cluster.RuntimeOf(h); r.Name == v1alpha1.Docker && r.Docker.External {
 		f.Carries = slices.DeleteFunc(slices.Clone(f.Carries), func(unit string) bool {
 			return unit == facts.DockerUnit || unit == "docker.socket" || unit == "containerd.service"
 		})
-	case r.Name != v1alpha1.Docker && f.Kubernetes.Runtime == v1alpha1.Docker && f.Docker.External:
-		return []plan.Finding{{Blocks: true,
-			Message: "its Pods run in a Docker of its own, whose programs those of " + r.Name + " would hide",
-			Remedy:  "Remove the host from the cluster, uninstall Docker, and add it again"}}
 	}
 	if len(f.Carries) == 0 || f.Identity.Cluster != "" {
 		return nil

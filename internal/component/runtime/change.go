@@ -103,6 +103,9 @@ func changeFinding(in component.Context, h v1alpha1.Host) plan.Finding {
 		return plan.Finding{Host: h.Name, Blocks: true, Message: change + " during a minor upgrade of Kubernetes",
 			Remedy: "Do one after the other: say runtime.name: " + from.Name + " until the upgrade is over"}
 	}
+	if refusal := ownDockerInTheWay(in, h); refusal != nil {
+		return *refusal
+	}
 	if strings.HasPrefix(from.Root+"/", to.Root+"/") || strings.HasPrefix(to.Root, from.Root+"/") {
 		return plan.Finding{Host: h.Name, Blocks: true, Remedy: "Name a directory beside it in runtime.root",
 			Message: fmt.Sprintf("%s, which cannot share %s with it", change, from.Root)}
@@ -114,6 +117,9 @@ func changeFinding(in component.Context, h v1alpha1.Host) plan.Finding {
 	}
 	if copiesImages(from, to) && in.Hosts[h.Name].Kubernetes.RuntimeDown {
 		loss := "all images, containers and volumes in " + from.Root + " on " + h.Name + " are lost"
+		if from.Docker.External {
+			loss = "Pods on " + h.Name + " lose the images that only its Docker has"
+		}
 		return plan.Finding{Host: h.Name, Blocks: true, Loss: loss,
 			Message: change + ", but does not answer, so no image can be copied",
 			Remedy:  "Have apply repair it first, with runtime.name: docker"}
@@ -125,7 +131,13 @@ func changeFinding(in component.Context, h v1alpha1.Host) plan.Finding {
 	if copiesImages(from, to) {
 		images = "images are copied"
 	}
-	return plan.Finding{Host: h.Name, Careful: true, Message: fmt.Sprintf("%s: %s; %s. Then %s is removed "+
-		"with all in %s, also containers and volumes that are not of Pods",
-		change, pods, images, from.Name, from.Root)}
+	rest := fmt.Sprintf("Then %s is removed with all in %s, also containers and volumes that are not of Pods",
+		from.Name, from.Root)
+	if keepsContainerd(in, h) {
+		rest = "The bundle's containerd stays, since Docker runs on it"
+	} else if from.Docker.External {
+		rest = "Docker stays, and runs on the bundle's containerd instead of its own: " + container.ConfigPath +
+			" is replaced, and Docker may restart with your other containers"
+	}
+	return plan.Finding{Host: h.Name, Careful: true, Message: fmt.Sprintf("%s: %s; %s. %s", change, pods, images, rest)}
 }

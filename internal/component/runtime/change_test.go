@@ -30,3 +30,25 @@ func TestChangeFinding(t *testing.T) {
 		}
 	}
 }
+
+func TestChangeBesideOwnDocker(t *testing.T) {
+	for _, c := range []struct {
+		from, to, says string
+		blocks         bool
+	}{
+		{"docker", "root: /srv/containerd", "images are copied. Docker stays", false},
+		{"docker", "name: containerd", "would lose what its containerd has in /srv/containerd", true},
+		{"docker", "name: cri-o", "only containerd", true},
+		{"containerd", "name: cri-o", "only containerd", true},
+		{"containerd", "name: docker, docker: {external: true}", "The bundle's containerd stays", false},
+	} {
+		f := facts.Host{Docker: fitDocker(), Kubernetes: facts.Kubernetes{Runtime: c.from}}
+		f.Docker.ContainerdRoot, f.Docker.ContainerdBundled = "/srv/containerd", c.from == "containerd"
+		in := component.Context{Cluster: load(t, "runtime: {"+c.to+"}\n"), Bundle: testBundle(),
+			Hosts: map[string]facts.Host{"cp1": f}}
+		if got := changeFinding(in, in.Cluster.Hosts[0]); got.Blocks != c.blocks ||
+			!strings.Contains(got.Message, c.says) {
+			t.Errorf("from %s to %s it says %+v; want %q", c.from, c.to, got, c.says)
+		}
+	}
+}

@@ -24,12 +24,15 @@ func TestDockerSteps(t *testing.T) {
 		b.Parts = append(b.Parts,
 			bundle.Part{Kind: bundle.Image, Name: "kubewright.dev/host-" + name + ":1", Digest: hash("f").String()})
 	}
+	returned := fitDocker()
+	returned.ContainerdRoot, returned.ContainerdBundled = "/srv/containerd", true
 	for name, c := range map[string]struct {
 		runtime string
 		host    facts.Host
 	}{
 		"docker":          {`proxy: {url: "http://proxy.example:3128"}`, server},
 		"docker-external": {"docker: {external: true}", facts.Host{Docker: fitDocker()}},
+		"docker-returned": {"docker: {external: true}", facts.Host{Docker: returned}},
 	} {
 		in := component.Context{Bundle: b, Hosts: map[string]facts.Host{"w1": c.host}, All: component.List{Component()},
 			Cluster: load(t, strings.Replace(settings, "runtime: {", "runtime: {name: docker, "+c.runtime+", ", 1))}
@@ -51,7 +54,7 @@ func TestUnfitDocker(t *testing.T) {
 		{"log driver local", "", false, func(d *facts.Docker) { d.LogDriver = "local" }},
 		{"does not answer", "docker", false, func(d *facts.Docker) { d.Unreachable = "stopped" }},
 		{"from the bundle", "docker", true, func(d *facts.Docker) { *d = facts.Docker{Bundled: true} }},
-		{"from the bundle", "containerd", true, func(*facts.Docker) {}},
+		{"from the bundle", "cri-o", true, func(*facts.Docker) {}},
 	} {
 		f := facts.Host{Docker: fitDocker(), Kubernetes: facts.Kubernetes{Runtime: c.runtime}}
 		c.change(&f.Docker)

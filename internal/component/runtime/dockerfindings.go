@@ -92,8 +92,8 @@ func unfitDocker(c *cluster.Cluster, f facts.Host) (list []plan.Finding) {
 		return "Set " + setting + " in " + facts.DockerConfig + ", and restart Docker"
 	}
 	switch {
-	case d.Bundled || f.Kubernetes.Runtime != "" && f.Kubernetes.Runtime != v1alpha1.Docker:
-		unfit("runtime.docker.external is true, but the host has a runtime from the bundle",
+	case d.Bundled || f.Kubernetes.Runtime == v1alpha1.CRIO:
+		unfit("runtime.docker.external is true, but the host has Docker or CRI-O from the bundle",
 			"Remove the host from the cluster, install Docker, and add it again")
 	case !d.External:
 		unfit("runtime.docker.external is true, but the host has no "+facts.DockerUnit,

@@ -70,6 +70,9 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 			continue
 		}
 		e := engineOf(in.Cluster.RuntimeOf(h))
+		if keepsContainerd(in, h) {
+			e = onContainerd(e, in, h)
+		}
 		programs, pause, lacking := parts(in, e)
 		if len(lacking) > 0 {
 			return nil, lacking
@@ -79,8 +82,8 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 		}
 		s := plan.Step{
 			StepID: plan.StepID{Host: h.Name, Name: Step}, Group: cluster.GroupOf(h),
-			Resources: slices.Concat(programs, cniDirectories(), e.resources(in, h, pause)), Ensures: e.ensures,
-			Needs: []plan.Goal{component.Prepared(h.Name)},
+			Resources: slices.Concat(programs, cniDirectories(), earlierCNI(in, h), e.resources(in, h, pause)),
+			Ensures:   e.ensures, Needs: []plan.Goal{component.Prepared(h.Name)},
 		}
 		if in.ChangesRuntime(h) {
 			s, problems = changeStep(in, h, s), append(problems, changeFinding(in, h))
