@@ -51,12 +51,7 @@ kubelet:
 	if off := vm.clockError(t); off < time.Minute {
 		t.Errorf("the clock was set back, and is off by only %s", off)
 	}
-	if r := o.run(t, "apply", "--yes"); strings.Contains(r.lastError(), "it is unhealthy: rollout") {
-		t.Log(r.lastError()) // on a busy computer, emulated Pods take longer to start than apply waits
-		o.must(t, "apply", "--yes")
-	} else if r.code != 0 {
-		t.Errorf("apply exits with %d:\n%s", r.code, r.stderr) // what follows tells more
-	}
+	o.appliesSlowly(t)
 	vm.must(t, "ctr --namespace k8s.io images import /work-in/testserver.tar")
 	o.on(t, "m1", kubectl+"apply -f - <<'END'\n"+confinedWorkload+"END")
 	t.Run("after apply", vm.isNode)
@@ -65,6 +60,17 @@ kubelet:
 	vm.await(t, "another boot", "! grep "+boot+" /proc/sys/kernel/random/boot_id")
 	t.Run("after a reboot", vm.isNode)
 	o.planEmpty(t)
+}
+
+// appliesSlowly applies to a cluster with a virtual machine.
+func (o operator) appliesSlowly(t *testing.T) {
+	t.Helper()
+	if r := o.run(t, "apply", "--yes"); strings.Contains(r.lastError(), "it is unhealthy: rollout") {
+		t.Log(r.lastError()) // on a busy computer, emulated Pods take longer to start than apply waits
+		o.must(t, "apply", "--yes")
+	} else if r.code != 0 {
+		t.Errorf("apply exits with %d:\n%s", r.code, r.stderr) // what follows tells more
+	}
 }
 
 // confinedWorkload is burstable, so that it may swap. The kubelet would refuse it without AppArmor.
@@ -82,22 +88,45 @@ metadata: {name: web}
 spec: {type: NodePort, clusterIP: 10.96.0.80, selector: {app: web}, ports: [{port: 8080, nodePort: 30080}]}
 `
 
-// isNode compares the kernel with what the cluster file asks for.
-func (vm virtualMachine) isNode(t *testing.T) {
+// webProcess is the directory of its process, for a shell.
+const webProcess = "/proc/$(pgrep -xo testserver)"
+
+// servesWeb waits until that workload answers.
+func (vm virtualMachine) servesWeb(t *testing.T) {
+	t.Helper()
 	vm.o.eventually(t, "a Pod to reach a Service by its name",
 		kubectl+"exec web -- /testserver connect web:8080 && echo reached", "reached")
 	vm.o.eventually(t, "the NodePort",
 		"exec 3<>/dev/tcp/"+vm.address+`/30080 && printf 'GET /hostname HTTP/1.0\r\n\r\n' >&3 && cat <&3`, "web")
+}
+
+// fact is what a command prints in /sys/fs/cgroup, with single spaces.
+type fact struct{ what, command, want string }
+
+func (vm virtualMachine) has(t *testing.T, facts []fact) {
+	t.Helper()
+	for _, c := range facts {
+		r := vm.run(t, "cd /sys/fs/cgroup; "+c.command)
+		got := strings.Join(strings.Fields(r.stdout), " ")
+		t.Logf("%s: %s", c.what, got)
+		if got != c.want {
+			t.Errorf("%s: expected %s\n%s", c.what, c.want, r.stderr)
+		}
+	}
+}
+
+// isNode compares the kernel with what the cluster file asks for.
+func (vm virtualMachine) isNode(t *testing.T) {
+	vm.servesWeb(t)
 	memory, err := strconv.Atoi(vm.must(t, "awk '/^MemTotal/ {print $2}' /proc/meminfo")) // KiB
 	if err != nil {
 		t.Fatal(err)
 	}
-	const pod = "/proc/$(pgrep -xo testserver)"
-	for _, c := range []struct{ what, command, want string }{
+	vm.has(t, []fact{
 		{"swap", "swapon --show=NAME --noheadings", "/swap"},
-		{"MiB of swap for the Pod", "echo $(($(cat .$(cut -d: -f3 " + pod + "/cgroup)/memory.swap.max) >> 20))",
+		{"MiB of swap for the Pod", "echo $(($(cat .$(cut -d: -f3 " + webProcess + "/cgroup)/memory.swap.max) >> 20))",
 			fmt.Sprint(256 * (512 << 10) / memory)},
-		{"AppArmor", "cat " + pod + "/attr/current", "cri-containerd.apparmor.d (enforce)"},
+		{"AppArmor", "cat " + webProcess + "/attr/current", "cri-containerd.apparmor.d (enforce)"},
 		{"connections by IPVS to 10.96.0.80:8080", // a closed one may be gone from the table
 			"exec 3<>/dev/tcp/10.96.0.80/8080 && grep -om1 '0A600050 1F90' /proc/net/ip_vs_conn", "0A600050 1F90"},
 		{"cgroups", "cat /proc/{$(pgrep -xo kubelet),$(pgrep -xo containerd)}/cgroup",
@@ -108,14 +137,7 @@ func (vm virtualMachine) isNode(t *testing.T) {
 		{"CPU weights", "cat {runtime,system,kubepods}.slice/cpu.weight", "39 39 79"},
 		{"chrony's source", chronyc + " -n waitsync 60 1 0 1 >&2; " + chronyc +
 			" -nc tracking | cut -d, -f2", vm.gateway},
-	} {
-		r := vm.run(t, "cd /sys/fs/cgroup; "+c.command)
-		got := strings.Join(strings.Fields(r.stdout), " ")
-		t.Logf("%s: %s", c.what, got)
-		if got != c.want {
-			t.Errorf("%s: expected %s\n%s", c.what, c.want, r.stderr)
-		}
-	}
+	})
 	got := vm.o.kube(t, "get node vm -o jsonpath='{.status.allocatable.cpu} {.status.allocatable.memory}'")
 	if want := fmt.Sprintf("2 %dKi", memory-3<<20-500<<10); got != want {
 		t.Errorf("allocatable are %s, not %s", got, want)
