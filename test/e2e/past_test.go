@@ -68,12 +68,13 @@ systemd-run --unit=k0sworker sleep 1h
 systemd-run --unit=snap.docker.dockerd.service sleep 1h
 systemd-run --unit=docker --socket-property=ListenStream=/run/docker.sock true
 ip link set eth0 mtu 1300
+rm -f /etc/resolv.conf; echo nameserver 127.0.0.1 >/etc/resolv.conf
 rm -f /var/lib/dbus/machine-id
 echo `+o.on(t, "m1", "cat /etc/machine-id")+" | tee /etc/machine-id /var/lib/dbus/machine-id")
 	told := []string{"6443/tcp by systemd", "docker.socket, k0sworker.service, snap.docker.dockerd.service",
 		"the same /etc/machine-id", "network.mtu: 1250"}
 	said := o.run(t, "plan").stdout
-	mentions(t, said, told...)
+	mentions(t, said, append(told, "Name servers in addons.coreDNS.upstream")...)
 	if r := o.run(t, "apply", "--yes"); r.code == 0 {
 		t.Errorf("apply succeeds:\n%s", r.stdout)
 	}
@@ -113,6 +114,8 @@ const hardenedPast = `set -e
 for dir in /opt /usr/local /var/lib; do echo "$dir $dir none bind,noexec,nosuid" >>/etc/fstab; mount $dir; done
 echo 'net.ipv4.ip_forward = 0' >>/etc/sysctl.conf
 rm -rf /var/log/journal
+mkdir -p /etc/cni/net.d
+echo '{"cniVersion": "0.3.1", "name": "multus-cni-network", "type": "multus"}' >/etc/cni/net.d/00-multus.conf
 nft add table ip filter
 nft 'add chain ip filter FORWARD { type filter hook forward priority 0; policy drop; }'
 mkdir -p /etc/cloud/templates
@@ -158,7 +161,7 @@ echo server=`+site+` >/etc/dnsmasq.conf
 rm -f /etc/resolv.conf; printf 'nameserver 127.0.0.1\nsearch wild.test tame.test\n' >/etc/resolv.conf
 systemd-run dnsmasq -k --bind-interfaces --listen-address=127.0.0.1`)
 	o.succeedsSoon(t, "m2", "getent hosts outside.test")
-	o.on(t, "m3", hardenedPast)
+	o.on(t, "m3", "systemctl enable nftables\n"+hardenedPast)
 	traces := func() string {
 		return o.on(t, "m1", "firewall-cmd --list-all-zones") + "\n" + o.on(t, "m2", "ufw show added") + "\n" +
 			o.on(t, "m3", "cat /etc/sysctl.conf; find /opt /usr/local/bin; findmnt -no TARGET -T /usr/local/bin")
@@ -182,7 +185,7 @@ systemd-run dnsmasq -k --bind-interfaces --listen-address=127.0.0.1`)
 	t.Run("settings", func(t *testing.T) {
 		mentions(t, o.on(t, "m3", "grep 'open files' /proc/$(pgrep -xo pause)/limits; stat -c %A /var/log/journal;"+
 			"sysctl --system >/dev/null; sysctl net.ipv4.ip_forward; nft list chain ip filter FORWARD; "+
-			"findmnt -no VFS-OPTIONS /opt/cni"),
+			"findmnt -no VFS-OPTIONS /opt/cni; ls /etc/cni/net.d"), "00-multus.conf.aside-",
 			"open files 1024 ", "drwxr-sr-x", "ip_forward = 1", "policy drop", "nosuid")
 		mentions(t, o.on(t, "m2", "cat /proc/$(pgrep -xo testserver)/root/etc/resolv.conf"), "cluster.local tame.test")
 		mentions(t, o.kube(t, "get --raw /api/v1/nodes/m2/proxy/configz"), `"50Mi"`, `"nodefs.available":"10%"`)

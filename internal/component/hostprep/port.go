@@ -65,7 +65,9 @@ func security(in component.Context, h v1alpha1.Host, f facts.Host) []resource.Re
 			list = append(list, rules)
 		}
 	}
-	if p.Firewall != v1alpha1.Leave && f.Firewall == "" && len(f.OtherFirewalls) == 0 {
+	// With a unit that loads rules of iptables, the policy DROP may be the user's wish.
+	own := slices.ContainsFunc(f.OtherFirewalls, func(unit string) bool { return unit != "nftables.service" })
+	if p.Firewall != v1alpha1.Leave && f.Firewall == "" && !own {
 		for _, r := range podRanges(in.Cluster, h) {
 			list = append(list, kernel.Forwarding{Range: r})
 		}

@@ -20,7 +20,7 @@ func upstream(in component.Context) (string, []plan.Finding) {
 	if servers := in.Cluster.Addons.CoreDNS.Upstream; len(servers) > 0 {
 		return strings.Join(servers, " "), nil
 	}
-	inherits := true
+	inherits, resolves := true, false
 	nodes := map[bool]map[string]int{true: {}, false: {}} // by whether they are fit, and by their servers
 	for _, h := range in.Answered(in.Cluster.Nodes()) {
 		f := in.Hosts[h.Name]
@@ -28,7 +28,7 @@ func upstream(in component.Context) (string, []plan.Finding) {
 		if in.Cluster.Kubelet.Config["resolvConf"] != nil { // what the user's file holds is unknown
 			fit = len(f.NameServers) > 0
 		}
-		inherits = inherits && fit
+		inherits, resolves = inherits && fit, resolves || f.DNS.Loops()
 		if servers := f.DNS.Reachable(); len(servers) > 0 {
 			nodes[fit][strings.Join(servers[:min(len(servers), maxUpstreams)], " ")]++
 		}
@@ -38,8 +38,12 @@ func upstream(in component.Context) (string, []plan.Finding) {
 	}
 	known := nodes[len(nodes[true]) > 0]
 	if len(known) == 0 {
-		return "", []plan.Finding{{Message: "no host has a name server that Pods can reach, and " +
-			"addons.coreDNS.upstream says none, so that Pods find names of the cluster alone"}}
+		none := plan.Finding{Message: "no host has a name server that Pods can reach, and " +
+			"addons.coreDNS.upstream says none, so that Pods find names of the cluster alone"}
+		if resolves { // hosts find other names, so users expect Pods to
+			none.Remedy = "Name servers in addons.coreDNS.upstream, by addresses that are not loopback"
+		}
+		return "", []plan.Finding{none}
 	}
 	return slices.MaxFunc(slices.Sorted(maps.Keys(known)), func(a, b string) int { return known[a] - known[b] }), nil
 }
