@@ -70,6 +70,21 @@ func TestNodesChangedByHand(t *testing.T) {
 		o.on(t, "m3", "systemctl restart kubelet")
 		o.reached(t)
 	})
+
+	t.Run("another address", func(t *testing.T) {
+		was := o.address(t, "m3")
+		now := was[:strings.LastIndex(was, ".")] + ".99"
+		o.on(t, "m3", "ip address add "+now+"/32 dev eth0")
+		o.write(t, filepath.Join(o.dir, "cluster.yaml"), strings.Replace(o.fileOf(t, "m1", "m2 m3"),
+			"{name: m3,", "{name: m3, internalAddresses: ["+now+"],", 1))
+		o.must(t, "apply", "--yes")
+		o.planEmpty(t)
+		o.eventually(t, "flannel to use it", kubectl+"get node m3 -o yaml | grep public-ip", now)
+		mentions(t, o.kube(t, "get node m3 -o wide"), now)
+		o.reached(t)
+		o.succeedsSoon(t, "m1", kubectl+"exec $("+kubectl+"get pod -l app=each --field-selector spec.nodeName=m3 "+
+			"-o name) -- /testserver connect kubernetes.default:443")
+	})
 	if got := o.must(t, "status"); !strings.Contains(got, " is healthy.") {
 		t.Errorf("status says:\n%s", got)
 	}
