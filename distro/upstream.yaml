@@ -80,3 +80,9 @@ calico:
   - name: docker.io/calico/cni:${version}
   - name: docker.io/calico/kube-controllers:${version}
   - name: docker.io/calico/typha:${version}
+registry:
+  files:
+  # The stage "releaser" of its Dockerfile. Nothing is signed.
+  - url: https://github.com/distribution/distribution/releases/download/${version}/registry_${number}_linux_${arch}.tar.gz
+    checksum: ${file}.sha256
+    binaries: [registry]

@@ -62,7 +62,7 @@ components of that.`,
 	p.StringVar(&o.Kubernetes, "kubernetes", "", "version of Kubernetes (default the newest that distro declares)")
 	// Not the clone's by default: the current directory must not decide whose signatures count.
 	p.StringVar(&o.Distro, "distro", "", "a directory distro in the place of that which came with this program")
-	p.StringSliceVar(&o.With, "with", nil, "optional `components` to add: calico")
+	p.StringSliceVar(&o.With, "with", nil, "optional `components` to add: calico, registry")
 	p.StringSliceVar(&o.Without, "without", nil, "optional `components` to remove")
 	p.StringArrayVar(&o.Mirrors, "mirror", nil, "`ORIGIN=URL` to ask in the place of an origin; one for each")
 	p.StringVar(&o.CAFile, "ca-file", "", "PEM `file` with CAs of mirrors or the proxy, besides the system's")

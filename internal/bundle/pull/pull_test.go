@@ -48,7 +48,10 @@ func serve(t *testing.T, r build.Release) (*pulltest.Upstream, Options) {
 	says(t, os.CopyFS(distro, os.DirFS("../../../distro")), "")
 	edit(t, distro+"/v1.*.yaml", `(?m)^distributions:.*`, "")
 	edit(t, distro+"/*/component.yaml", `(?m)^  layers:.*`, "")
-	versions := map[string]string{"calico": r.Optional["calico"].Version.Version}
+	versions := map[string]string{}
+	for name, o := range r.Optional {
+		versions[name] = o.Version.Version
+	}
 	for name, v := range r.Components {
 		versions[name] = v.Version
 	}
@@ -93,7 +96,7 @@ func pulls(t *testing.T, s *bundle.Store, o Options, wantError string) *Result {
 func TestLikeBuilt(t *testing.T) {
 	for _, r := range releases(t) {
 		_, o := serve(t, r)
-		o.With, o.Platform = []string{"calico"}, "linux/"+runtime.GOARCH
+		o.With, o.Platform = []string{"calico", "registry"}, "linux/"+runtime.GOARCH
 		store := newStore(t)
 		b := pulls(t, store, o, "").Bundle
 		a, err := build.NewAssembly(t.Context(), store, o.Options)
@@ -124,8 +127,9 @@ func TestPull(t *testing.T) {
 	b := pulls(t, store, o, "").Bundle
 	for _, p := range b.Parts {
 		want, found := map[string]string{"kubernetes": pulltest.Staging + " without the transparency log",
-			"containerd": "provenance", "flannel": "provenance", "runc": "OpenPGP", "crictl": "no signature",
-			"cni": "no signature", "kubewright-approver": "not downloaded"}[p.ShortName()]
+			"containerd": "provenance", "flannel": "provenance", "runc": "OpenPGP",
+			"crictl": "no signature, only a checksum from the same server, which was a mirror",
+			"cni":    "no signature", "kubewright-approver": "not downloaded"}[p.ShortName()]
 		if !found {
 			want = pulltest.Promoter + " with its transparency log entry, against --trusted-root"
 		}
@@ -285,6 +289,26 @@ func TestMirrors(t *testing.T) {
 			t.Errorf("got %s, want %s", got, want)
 		}
 	}
+}
+
+// Nothing vouches for an unsigned manifest, and hosts would trust its sizes.
+func TestWrongSize(t *testing.T) {
+	u, o := serve(t, releases(t)[0])
+	o.With = []string{"calico"}
+	var right, wrong []byte
+	u.Set(changing(`typha/manifests/sha256:`, func(b []byte) []byte {
+		right, wrong = b, bytes.Replace(b, []byte(`"size":`), []byte(`"size":1`), 1)
+		return b
+	}))
+	pulls(t, newStore(t), o, "")
+	sum := func(b []byte) []byte { return fmt.Appendf(nil, "%x", sha256.Sum256(b)) }
+	u.Set(func(_ http.ResponseWriter, r *http.Request, content []byte) []byte {
+		if strings.HasSuffix(r.URL.Path, string(sum(wrong))) {
+			return wrong
+		}
+		return bytes.ReplaceAll(content, sum(right), sum(wrong))
+	})
+	pulls(t, newStore(t), o, "a wrong size")
 }
 
 // An optional component without a source is kept if the store's bundle has it, and refused otherwise.

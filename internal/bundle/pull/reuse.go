@@ -40,6 +40,13 @@ func (p *puller) reuse(ctx context.Context, kubernetes string, components []stri
 func (p *puller) packages(ctx context.Context) (pulled, error) {
 	if p.PackagesFrom != "" {
 		parts, err := p.reuse(ctx, p.PackagesFrom, p.assembly.Release.Distributions)
+		isImage := func(d v1.Descriptor) bool {
+			return strings.Contains(d.Annotations[bundle.RefNameAnnotation], "/"+bundle.HostImagePrefix)
+		}
+		if err == nil && !slices.ContainsFunc(parts, isImage) {
+			err = fmt.Errorf("the bundle of Kubernetes %s is older than host images; import one that this version of "+
+				"Kubewright built or pulled", p.PackagesFrom)
+		}
 		return pulled{parts: parts}, err
 	}
 	parts, err := p.assembly.Collect(ctx, p.UpdatePackages)

@@ -88,6 +88,12 @@ func (u *Upstream) addFiles(r Release) []byte {
 		./host-local ./ipvlan ./loopback ./macvlan ./portmap ./ptp ./sbr ./static ./tap ./tuning ./vlan`)...))
 	c[f+".sha256"] = sum(f)
 
+	if v = r.Versions["registry"]; v != "" {
+		f = assets("distribution/distribution", v) + "registry_" + v[1:] + "_linux_" + arch + ".tar.gz"
+		c[f] = gzipped(Tar(r.Binary, "LICENSE", "registry"))
+		c[f+".sha256"] = []byte(hexSum(c[f]) + "\n")
+	}
+
 	f = assets("opencontainers/runc", r.Versions["runc"]) + "runc." + arch
 	c[f] = r.Binary("runc")
 	var signature, sums bytes.Buffer
