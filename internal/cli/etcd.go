@@ -119,6 +119,9 @@ func showRecovery(out io.Writer, r converge.EtcdRecovery) error {
 	if len(r.Ends) > 0 {
 		fmt.Fprintf(&b, "On %s etcd ends, and what it has is set aside, not deleted.\n", strings.Join(r.Ends, ", "))
 	}
+	if len(r.Restarts) > 0 {
+		fmt.Fprintf(&b, "On %s the control plane, the kubelet and kube-proxy restart.\n", strings.Join(r.Restarts, ", "))
+	}
 	if len(r.Unreachable) > 0 {
 		fmt.Fprintf(&b,
 			"No answer from %s: must not come back as before, for with what is there, that could be a second "+

@@ -36,9 +36,11 @@ func TestShowRecovery(t *testing.T) {
 		r    converge.EtcdRecovery
 		want string
 	}{
-		{converge.EtcdRecovery{Host: "cp1", Ends: []string{"cp2"}, Unreachable: []string{"cp3", "cp4"}},
+		{converge.EtcdRecovery{Host: "cp1", Ends: []string{"cp2"}, Restarts: []string{"cp1", "cp2"},
+			Unreachable: []string{"cp3", "cp4"}},
 			`The data of the member of etcd on cp1 becomes the cluster's, and writes are lost that only other members had.
 On cp2 etcd ends, and what it has is set aside, not deleted.
+On cp1, cp2 the control plane, the kubelet and kube-proxy restart.
 No answer from cp3, cp4: must not come back as before, for with what is there, that could be a second cluster. Reinstall, or remove from the cluster file.
 `},
 		{converge.EtcdRecovery{Host: "cp1", Again: true},

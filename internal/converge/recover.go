@@ -25,6 +25,8 @@ type EtcdRecovery struct {
 	// Unreachable are hosts that carry members, or did, and do not answer: what they have is not known, and must not
 	// come back as it is.
 	Unreachable []string
+	// Restarts are hosts whose control plane, kubelet and kube-proxy restart.
+	Restarts []string
 	// Again says that the member is a cluster of itself already, by a recovery that did not come to its end.
 	Again bool
 	// Plan is what is done first.
@@ -120,9 +122,11 @@ func (s *Session) settleEtcd(ctx context.Context, in etcd.RecoveryInput, r EtcdR
 	return s.settled(ctx, r.Plan, in)
 }
 
-// settled runs the last plan of a recovery, and looks whether it came to what it is for.
+// settled runs the last plan of a recovery, and looks whether it came to what it is for. The control planes restart
+// before: until that plan has run, the next attempt can tell that the recovery is unfinished.
 func (s *Session) settled(ctx context.Context, p *plan.Plan, in etcd.RecoveryInput) error {
 	of, host := in.Etcd, in.Host.Name
+	stale := s.relist(ctx, in)
 	if err := s.runOnce(ctx, p, nil); err != nil {
 		return fmt.Errorf(
 			"%w\nThe member may still forget others each time that it is started: run the command again, before "+
@@ -140,7 +144,7 @@ func (s *Session) settled(ctx context.Context, p *plan.Plan, in etcd.RecoveryInp
 		return fmt.Errorf("%s: its member runs, and has no quorum: %s. \"kubewright logs %s %s\" says what it said",
 			host, e.Unhealthy, host, of.Name)
 	}
-	return s.relist(ctx, in)
+	return stale
 }
 
 // relist restarts the control planes, whose watches may be ahead of the member that is left.
@@ -200,6 +204,9 @@ func (s *Session) recovery(b *bundle.Bundle, name, host string) (etcd.RecoveryIn
 	r := EtcdRecovery{Host: host, Again: again}
 	r.Ends, r.Unreachable = others(of, every, host, leavers)
 	in.Others = r.Ends
+	for _, step := range in.Relisting(time.Time{}) {
+		r.Restarts = append(r.Restarts, step.Host)
+	}
 	return in, r, nil
 }
 
