@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"cmp"
 	"regexp"
 	"slices"
 	"strings"
@@ -16,8 +15,13 @@ import (
 func TestHelp(t *testing.T) {
 	addresses := regexp.MustCompile(`\b\d+\.\d+\.\d+\.[\d[]`)
 	harmless := regexp.MustCompile(`^(192\.0\.2|198\.51\.100|203\.0\.113)\.|^198\.18\.0\.0`)
-	walk(newRoot(nil), func(c *cobra.Command) {
-		text := cmp.Or(c.Long, c.Short) + "\n" + c.UsageString()
+	root := newRoot(nil)
+	root.InitDefaultCompletionCmd()
+	walk(root, func(c *cobra.Command) {
+		text, err := said(append([]string{"help"}, strings.Fields(c.CommandPath())[1:]...)...)
+		if err != nil || !strings.Contains(text, c.CommandPath()) && !c.Hidden || strings.Contains(text, "\t") {
+			t.Errorf("the help of %s: %v\n%s", c.CommandPath(), err, text)
+		}
 		for line := range strings.Lines(text) {
 			if n := utf8.RuneCountInString(strings.TrimSuffix(line, "\n")); n > helpColumns {
 				t.Errorf("%s --help has a line of %d columns: %s", c.CommandPath(), n, line)
@@ -30,6 +34,17 @@ func TestHelp(t *testing.T) {
 			}
 		}
 	})
+}
+
+func TestHelpLeads(t *testing.T) {
+	for command, want := range map[string]string{
+		"upgrade": "Set kubernetesVersion", "destroy": "kubewright reset --all", "etcd snapshot": "backup now",
+	} {
+		if out, err := said(append(strings.Fields(command), "--help")...); err != nil || !strings.Contains(out, want) ||
+			strings.Contains(out, "Usage:") {
+			t.Errorf("%s --help: %v\n%s", command, err, out)
+		}
+	}
 }
 
 func TestHelpHasGroups(t *testing.T) {
