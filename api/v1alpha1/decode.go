@@ -233,7 +233,7 @@ func (d *document) decodeScalar(n *yaml.Node, field string, v reflect.Value) {
 	}
 	switch v.Kind() {
 	case reflect.String:
-		if n.Tag != "!!str" {
+		if n.Tag != "!!str" && field != "kubernetesVersion" { // in quotes, 1.37 would be no version either
 			d.say(field, "text: put it in quotes", "%s is %s", shown(field, n.Value), kindOf(n))
 			return
 		}

@@ -98,6 +98,8 @@ func savedWrong() []saved {
 		{"UTF-16 without a mark", inUTF16(binary.LittleEndian, "kind: Cluster"), "f:1:2: " + notUTF8 + asUTF8},
 		{"end of file of DOS", typed + "\x1a",
 			"f:12:1: the line has a control character (U+001A); expected the line without it"},
+		{"a minor version", retyped("v1.37.3", "1.30"),
+			`f:4:20: kubernetesVersion: "1.30" is invalid; expected a version such as v1.37.1`},
 		{"full-width colon", retyped("name: prod", "name：prod"),
 			"f:3:5: the line has a full-width character (U+FF1A '：'); expected ':'"},
 		{"full-width comma", retyped("[control-plane]", "[control-plane，worker]"),
