@@ -37,6 +37,7 @@ var treatments = map[string]treatment{
 	"service-account-issuer": {list: true, repeated: true},
 
 	"admission-control-config-file":              {files: oneFile},
+	"allow-metric-labels-manifest":               {files: oneFile},
 	"audit-webhook-config-file":                  {files: oneFile},
 	"authentication-config":                      {files: oneFile},
 	"authentication-token-webhook-config-file":   {files: oneFile},
