@@ -23,6 +23,8 @@ var oldWords = map[string]string{
 	`[Hh]ave Pods leave`:                       "drain",
 	`mistake of this program`:                  "internal error: please report it",
 	`[^d/] balancers? (of|in|on|is|are|has) `:  "load balancer",
+	`[Tt]he network of Pods (is|does|works)`:   "Pod network",
+	`key of encryption`:                        "encryption key",
 	`of no use`:                                "invalid",
 	`cannot be meant`:                          "invalid value",
 	`silent hosts?`:                            "unreachable host",

@@ -101,7 +101,7 @@ func TestWayBack(t *testing.T) {
 	}
 	got := toDoctor(t.Context(), "text", "prod.yaml", &converge.PodNetworkError{Why: "no", WayBack: true})
 	if !strings.Contains(got.Error(), "recover-config --last-healthy prod.yaml") {
-		t.Errorf("of a network of Pods that a setting broke, it says %v", got)
+		t.Errorf("of a Pod network that a setting broke, it says %v", got)
 	}
 }
 

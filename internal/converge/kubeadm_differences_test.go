@@ -26,7 +26,7 @@ func deliberate() []difference {
 			"written it"
 		ready    = "kubeadm's is asked every ten seconds whether it is ready, and looks up no names until then"
 		approver = "approves the certificates that kubelets serve with"
-		flannel  = "the network of Pods, which kubeadm leaves to you"
+		flannel  = "the Pod network, which kubeadm leaves to you"
 		metrics  = "what nodes and Pods use, for \"kubectl top\" and autoscalers, which kubeadm leaves to you"
 		backups  = "kubeadm takes no backups"
 		budget   = "drained nodes take away one Pod at a time"

@@ -29,7 +29,7 @@ func TestKubeadmDifferencesPage(t *testing.T) {
 	want := head + generated +
 		", this page is made of the table in internal/converge/kubeadm_differences_test.go: go test " +
 		"./internal/converge -run TestKubeadmDifferencesPage -update -->\n" +
-		inMarkdown(deliberate())
+		strings.ReplaceAll(inMarkdown(deliberate()), "10.0.0.", "192.0.2.") // documents use no real addresses
 	if *update {
 		if err := os.WriteFile(differencesPage, []byte(want), 0o644); err != nil {
 			t.Fatal(err)

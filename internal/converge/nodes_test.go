@@ -168,7 +168,7 @@ func TestApplyAwaitsTheAPI(t *testing.T) {
 	if err := c.Apply(t.Context(), agree); err != nil {
 		t.Fatal(err)
 	}
-	want := []string{"waiting for the network of Pods: no API server is ready"}
+	want := []string{"waiting for the Pod network: no API server is ready"}
 	if got := c.said(event.Note); !slices.Equal(got, want) {
 		t.Errorf("it says %q", got)
 	}

@@ -19,7 +19,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
 )
 
-// tried is what is known of the network of Pods.
+// tried is what is known of the Pod network.
 type tried struct {
 	targets kubeapi.PodTargets
 	// nodes are those whose agents were asked, and found is what each said.
@@ -114,10 +114,10 @@ type PodNetworkError struct {
 func (e *PodNetworkError) Error() string {
 	if len(e.Findings) == 0 {
 		return fmt.Sprintf(
-			"everything is in place, but whether the network of Pods works is still not known after %s: %s\n"+
+			"everything is in place, but whether the Pod network works is still not known after %s: %s\n"+
 				"  \"kubewright status\" shows how API servers are; run it again when they answer", settleTime, e.Why)
 	}
-	head := fmt.Sprintf("everything is in place, but the network of Pods does not work after %s:", settleTime)
+	head := fmt.Sprintf("everything is in place, but the Pod network does not work after %s:", settleTime)
 	lines := []string{head}
 	const most = 10
 	for i, f := range e.Findings {
@@ -155,7 +155,7 @@ func (s *Session) awaitPodNetwork(ctx context.Context, changed map[string]bool) 
 			}
 		})
 	}, func(host, message string) {
-		s.fleet.event(event.Event{Kind: event.Note, Host: host, Message: "waiting for the network of Pods: " + message})
+		s.fleet.event(event.Event{Kind: event.Note, Host: host, Message: "waiting for the Pod network: " + message})
 	})
 	if broken, ok := errors.AsType[*PodNetworkError](err); ok {
 		broken.WayBack = s.wayBack

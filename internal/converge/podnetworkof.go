@@ -152,7 +152,7 @@ func (v *seen) podTargets(node string) []target {
 	return list
 }
 
-// podNetwork is what was found out of the network of Pods.
+// podNetwork is what was found out of the Pod network.
 func (v *seen) podNetwork() PodNetworkStatus {
 	s := PodNetworkStatus{Nodes: len(v.cluster.Nodes()), Why: v.tried.why, From: []NodeReachStatus{}}
 	for _, name := range v.tried.nodes {

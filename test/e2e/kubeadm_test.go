@@ -71,7 +71,7 @@ func (o operator) judged(t *testing.T) {
 	o.on(t, "m6", kubeletUnits+
 		"sysctl -qw net.ipv4.ip_forward=1; mkdir -p /etc/cni/net.d /root/patches; echo 'failCgroupV1: false' "+
 		">/root/patches/kubeletconfiguration.yaml")
-	// What docs/nodes.md names: a line in /etc/hosts, and what the network of Pods wants.
+	// What docs/nodes.md names: a line in /etc/hosts, and what the Pod network wants.
 	var join struct {
 		Command string `json:"command"`
 		Hosts   string `json:"hosts"`

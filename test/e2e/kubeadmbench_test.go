@@ -19,7 +19,7 @@ import (
 // BenchmarkKubeadm measures Kubewright against kubeadm as a good script drives it: from booted fresh machines to all
 // nodes ready and names answered, three control planes and two workers, one after the other in each round, and the
 // ratio of the medians. The script has the same binaries and images from the same bundle, compressed, by SSH to all
-// machines at once; images only where they are needed; the same runtime and its settings, the same network of Pods;
+// machines at once; images only where they are needed; the same runtime and its settings, the same Pod network;
 // workers join at once, control planes one after the other, as etcd's members have to. It installs no packages, keeps
 // no clock, encrypts nothing, and makes no load balancer: what Kubewright does besides counts against Kubewright.
 //
@@ -66,8 +66,8 @@ type kubeadmScript struct {
 	etcd, coredns string            // tags
 	programs      string            // an archive of binaries
 	images        map[string]string // archives of images, by role
-	settings      string            // an archive of what Kubewright set: runtime, network of Pods
-	network       string            // objects of the network of Pods
+	settings      string            // an archive of what Kubewright set: runtime, Pod network
+	network       string            // objects of the Pod network
 	begun         time.Time
 	marks         []string
 }
@@ -174,7 +174,7 @@ kubeadm init --config /root/kubeadm.yaml --upload-certs --skip-token-print --ign
 	k.mark("m1 initialised")
 	must(b, "sh", "-c", `ssh -F "$1" root@m1 "kubectl --kubeconfig=/etc/kubernetes/admin.conf apply -f -" <"$2"`, "sh",
 		k.o.SSHConfig(), k.network)
-	k.mark("network of Pods applied")
+	k.mark("Pod network applied")
 	join := func(ctx context.Context, m, more string) error {
 		r, err := k.o.Run(ctx, m, "kubeadm join api.e2e.internal:6443 --token "+benchToken+
 			" --discovery-token-unsafe-skip-ca-verification --ignore-preflight-errors=all "+more+" 2>&1")

@@ -11,7 +11,7 @@ import (
 	"github.com/kubewright/kubewright/internal/plan"
 )
 
-// podNetwork is the network of Pods as status has it, with its findings; what it prints for humans goes to the log.
+// podNetwork is the Pod network as status has it, with its findings; what it prints for humans goes to the log.
 func (o operator) podNetwork(t *testing.T) converge.Status {
 	t.Helper()
 	r := o.run(t, "status", "--output", "json")
@@ -29,7 +29,7 @@ func (o operator) podNetwork(t *testing.T) converge.Status {
 	return s
 }
 
-// TestPodNetwork breaks the network of Pods on one node, as users do, and has the program say so.
+// TestPodNetwork breaks the Pod network on one node, as users do, and has the program say so.
 func TestPodNetwork(t *testing.T) {
 	f := newFixture(t, "podnetwork")
 	f.machines(t, "up", "--count", "3")
