@@ -142,7 +142,7 @@ func (f *pushFlags) otherRegistry(c *cobra.Command, args []string) (push.Target,
 		return to, usageError{errors.New("expected HOST/PROJECT: name a cluster file with --file")}
 	case err != nil:
 		return to, usageError{err}
-	case f.file+f.saveCA != "":
+	case c.Flags().Changed("file") || f.saveCA != "":
 		return to, usageError{errors.New("--file and --save-ca are for the cluster's registry: leave out HOST/PROJECT")}
 	case f.passwordStdin != (f.username != ""):
 		return to, usageError{errors.New("--username and --password-stdin need each other")}
