@@ -136,8 +136,11 @@ func changeFinding(in component.Context, h v1alpha1.Host) plan.Finding {
 	if keepsContainerd(in, h) {
 		rest = "The bundle's containerd stays, since Docker runs on it"
 	} else if from.Docker.External {
-		rest = "Docker stays, and runs on the bundle's containerd instead of its own: " + container.ConfigPath +
+		stays := "Docker stays, and runs on the bundle's containerd instead of its own: " + container.ConfigPath +
 			" is replaced, and Docker may restart with your other containers"
+		if rest += ". " + stays; from.Name == v1alpha1.Docker {
+			rest = stays
+		}
 	}
 	return plan.Finding{Host: h.Name, Careful: true, Message: fmt.Sprintf("%s: %s; %s. %s", change, pods, images, rest)}
 }

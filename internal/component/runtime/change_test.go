@@ -38,6 +38,7 @@ func TestChangeBesideOwnDocker(t *testing.T) {
 	}{
 		{"docker", "root: /srv/containerd", "images are copied. Docker stays", false},
 		{"docker", "name: containerd", "would lose what its containerd has in /srv/containerd", true},
+		{"cri-o", "root: /srv/containerd", "that are not of Pods. Docker stays", false},
 		{"docker", "name: cri-o", "only containerd", true},
 		{"containerd", "name: cri-o", "only containerd", true},
 		{"containerd", "name: docker, docker: {external: true}", "The bundle's containerd stays", false},
@@ -50,5 +51,15 @@ func TestChangeBesideOwnDocker(t *testing.T) {
 			!strings.Contains(got.Message, c.says) {
 			t.Errorf("from %s to %s it says %+v; want %q", c.from, c.to, got, c.says)
 		}
+	}
+}
+
+// A reset would delete the new root, with all that Docker has put there since.
+func TestRootStaysBelowOwnDocker(t *testing.T) {
+	f := facts.Host{Docker: fitDocker(), Kubernetes: facts.Kubernetes{Runtime: "containerd", RuntimeRoot: "/old"}}
+	f.Docker.ContainerdRoot = "/old"
+	in := component.Context{Cluster: load(t, ""), Hosts: map[string]facts.Host{"cp1": f}}
+	if got := moveFinding(in, in.Cluster.Hosts[0]); !got.Blocks {
+		t.Errorf("it says %+v", got)
 	}
 }

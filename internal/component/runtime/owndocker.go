@@ -32,7 +32,7 @@ func onContainerd(docker engine, in component.Context, h v1alpha1.Host) engine {
 	return e
 }
 
-// ownDockerInTheWay is why Pods cannot leave the host's own Docker for a runtime; nil if they can.
+// ownDockerInTheWay is why the host's own Docker rules out the runtime that it is to have, or its root; may be nil.
 func ownDockerInTheWay(in component.Context, h v1alpha1.Host) *plan.Finding {
 	to, d := in.Cluster.RuntimeOf(h), in.Hosts[h.Name].Docker
 	switch {
@@ -45,7 +45,8 @@ func ownDockerInTheWay(in component.Context, h v1alpha1.Host) *plan.Finding {
 		return &plan.Finding{Host: h.Name, Blocks: true,
 			Message: "runtime.root is " + to.Root + ", but its own Docker would lose what its containerd has in " +
 				d.ContainerdRoot,
-			Remedy: "Set runtime.root of this host to " + d.ContainerdRoot + " until Docker is uninstalled"}
+			Remedy: "Set runtime.root of this host to " + d.ContainerdRoot +
+				". It can move when Docker is uninstalled, and apply has run once since"}
 	}
 	return nil
 }

@@ -35,7 +35,11 @@ func stoppedWithPods(in component.Context, h v1alpha1.Host) []plan.Goal {
 	return goals
 }
 
-func moveWarning(in component.Context, h v1alpha1.Host) plan.Finding {
+// moveFinding says what a move costs, or why it cannot be.
+func moveFinding(in component.Context, h v1alpha1.Host) plan.Finding {
+	if refusal := ownDockerInTheWay(in, h); refusal != nil {
+		return *refusal
+	}
 	return plan.Finding{Host: h.Name, Careful: true, Message: fmt.Sprintf(
 		"runtime.root moves from %s to %s: all Pods of a host stop, without a drain, while its images are copied, "+
 			"and then start again there. What containers wrote outside of volumes is lost",

@@ -88,7 +88,7 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 		if in.ChangesRuntime(h) {
 			s, problems = changeStep(in, h, s), append(problems, changeFinding(in, h))
 		} else if rootMoves(in, h) {
-			s.Restarts, problems = stoppedWithPods(in, h), append(problems, moveWarning(in, h))
+			s.Restarts, problems = stoppedWithPods(in, h), append(problems, moveFinding(in, h))
 		}
 		// While the last differs, the step runs, and the host remembers by which runtime a reset stops Pods.
 		s.Resources = append(s.Resources, podNetwork(in), e.pods, crictlConfig(in.Runtime(h)))
