@@ -122,11 +122,15 @@ func (s *Session) settleEtcd(ctx context.Context, in etcd.RecoveryInput, r EtcdR
 	return s.settled(ctx, r.Plan, in)
 }
 
-// settled runs the last plan of a recovery, and looks whether it came to what it is for. The control planes restart
-// before: until that plan has run, the next attempt can tell that the recovery is unfinished.
+// settled ends a recovery by its last plan. The control planes restart before: until that plan has run, the next
+// attempt can tell that the recovery is unfinished.
 func (s *Session) settled(ctx context.Context, p *plan.Plan, in etcd.RecoveryInput) error {
+	return errors.Join(s.relist(ctx, in), s.settle(ctx, p, in))
+}
+
+// settle runs that plan, and looks whether the member has a quorum.
+func (s *Session) settle(ctx context.Context, p *plan.Plan, in etcd.RecoveryInput) error {
 	of, host := in.Etcd, in.Host.Name
-	stale := s.relist(ctx, in)
 	if err := s.runOnce(ctx, p, nil); err != nil {
 		return fmt.Errorf(
 			"%w\nThe member may still forget others each time that it is started: run the command again, before "+
@@ -144,7 +148,7 @@ func (s *Session) settled(ctx context.Context, p *plan.Plan, in etcd.RecoveryInp
 		return fmt.Errorf("%s: its member runs, and has no quorum: %s. \"kubewright logs %s %s\" says what it said",
 			host, e.Unhealthy, host, of.Name)
 	}
-	return stale
+	return nil
 }
 
 // relist restarts the control planes, whose watches may be ahead of the member that is left.
@@ -154,7 +158,7 @@ func (s *Session) relist(ctx context.Context, in etcd.RecoveryInput) error {
 		err = s.runOnce(ctx, p, nil)
 	}
 	if err != nil {
-		return fmt.Errorf("%w\netcd is recovered, but that control plane may miss changes until it restarts: reboot "+
+		return fmt.Errorf("%w\nThat control plane may miss changes until it restarts: when etcd is recovered, reboot "+
 			"it, and run \"kubewright apply\"", err)
 	}
 	return nil
