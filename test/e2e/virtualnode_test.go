@@ -190,7 +190,7 @@ func (o operator) virtualMachine(t *testing.T) virtualMachine {
 
 	cmd := exec.Command("./vm-run.sh", dir, firstBoot)
 	cmd.Env = append(os.Environ(), "VM_NETNS="+o.network(), "VM_TAP=vm", "VM_REBOOT=yes", "VM_CGROUP=v2", "VM_CPUS=4",
-		"VM_MEM=6144")
+		"VM_MEM=6144", "VM_TIMEOUT=3000")
 	cmd.Stdout, cmd.Stderr = t.Output(), t.Output()
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
