@@ -31,7 +31,7 @@ e2e-test = TestApply TestCluster
 
 # What takes long, in groups of at most 45 minutes each on two cores, but for hours. CONTRIBUTING says which packages each covers;
 # groups_test.go holds that every end-to-end test is in one.
-GROUPS = race simulation fuzz machines ssh distributions hosts bundles kills members memberskilled endpoint topologies calico crio docker runtimechange registry networks upstream etcdmoves backups restore trouble settings renewal rotation rotationkilled rotationrestored keys upgrades released older oldest demo chaos vm vmruntimes hours
+GROUPS = race simulation fuzz machines ssh distributions hosts bundles kills members memberskilled endpoint topologies calico crio docker runtimechange registry networks upstream etcdmoves backups restore trouble settings renewal rotation rotationkilled rotationrestored keys upgrades released older oldest demo chaos vm vmcrio hours
 e2e-machines = TestMachines TestNothingLeaves TestTwoSets TestDiskIsFull TestKilled TestKilledSupervisor TestKilledBuild TestRefusals
 e2e-distributions = TestDistributions TestPackagesBecomeImages
 e2e-ssh = TestSSH TestLikeSSH TestAuthorize TestLaunch TestPackagesReplace TestPackageManagers
@@ -45,7 +45,7 @@ e2e-topologies = TestSecondReference TestEtcdClusters TestExternal TestFourthRef
 e2e-docker = TestDocker TestExternalDocker TestLeavingOwnDocker
 e2e-calico = TestCalico TestCalicoIsKept TestCalicoManifest
 e2e-runtimechange = TestRuntimeChange
-e2e-vmruntimes = TestVirtualRuntimes
+e2e-vmcrio = TestVirtualCRIO
 e2e-crio = TestFirstReference
 e2e-networks = TestPolicy TestOwnPlugin TestNodeServices
 e2e-upstream = TestUpstreamNetwork
@@ -133,9 +133,9 @@ group-calico group-networks group-topologies group-upstream: group-%:
 with-crio = calico cri-o
 with-docker = docker
 with-runtimechange = cri-o docker
-with-vmruntimes = cri-o docker
+with-vmcrio = cri-o
 
-group-crio group-docker group-runtimechange group-vmruntimes: group-%:
+group-crio group-docker group-runtimechange group-vmcrio: group-%:
 	bin/kubewright bundle build $(addprefix --with=,$(with-$*))
 	$(call e2e,$(e2e-$*))
 
