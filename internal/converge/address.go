@@ -1,14 +1,54 @@
 package converge
 
 import (
+	"maps"
 	"net/netip"
 	"slices"
+	"sync"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/facts"
 	"github.com/kubewright/kubewright/internal/plan"
 )
+
+// complete is the cluster with the addresses that other hosts reach each by, where the file leaves them to be found
+// out. A host that does not answer has those that control planes remember: the others must not forget it.
+func complete(c *cluster.Cluster, hosts map[string]facts.Host) *cluster.Cluster {
+	spec := *c.Cluster
+	spec.Hosts = slices.Clone(spec.Hosts)
+	choose := sync.OnceValue(func() func(v1alpha1.Host) []string { return addressChooser(c, hosts) })
+	for i := range spec.Hosts {
+		h := &spec.Hosts[i]
+		if len(h.InternalAddresses) > 0 {
+			continue
+		}
+		if _, answered := hosts[h.Name]; !answered {
+			h.InternalAddresses = remembered(hosts, *h)
+			continue
+		}
+		h.InternalAddresses = choose()(*h)
+	}
+	whole := *c
+	whole.Cluster = &spec
+	return &whole
+}
+
+// remembered are the addresses that other hosts reached one by that was then reached at the address that it has in the
+// file now.
+func remembered(hosts map[string]facts.Host, h v1alpha1.Host) []string {
+	for _, name := range slices.Sorted(maps.Keys(hosts)) {
+		if hosts[name].Inventory == nil {
+			continue
+		}
+		for _, i := range hosts[name].Inventory.Hosts {
+			if i.Name == h.Name && i.Address == h.Address && len(i.InternalAddresses) > 0 {
+				return slices.Clone(i.InternalAddresses)
+			}
+		}
+	}
+	return nil
+}
 
 // addressChooser finds the addresses that other hosts reach a host by: the first of each family that no other host has.
 // Behind NAT, as with Vagrant, all have the same on the default route's interface. A host keeps an address that is

@@ -14,7 +14,6 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
@@ -282,44 +281,6 @@ func (s *Session) steps(ctx context.Context, hosts map[string]facts.Host) (plan.
 	}
 	in.Steps = onlyThere(in.Steps, hosts)
 	return in, nil
-}
-
-// complete is the cluster with the addresses that other hosts reach each by, where the file leaves them to be found
-// out. A host that does not answer has those that control planes remember: the others must not forget it.
-func complete(c *cluster.Cluster, hosts map[string]facts.Host) *cluster.Cluster {
-	spec := *c.Cluster
-	spec.Hosts = slices.Clone(spec.Hosts)
-	choose := sync.OnceValue(func() func(v1alpha1.Host) []string { return addressChooser(c, hosts) })
-	for i := range spec.Hosts {
-		h := &spec.Hosts[i]
-		if len(h.InternalAddresses) > 0 {
-			continue
-		}
-		if _, answered := hosts[h.Name]; !answered {
-			h.InternalAddresses = remembered(hosts, *h)
-			continue
-		}
-		h.InternalAddresses = choose()(*h)
-	}
-	whole := *c
-	whole.Cluster = &spec
-	return &whole
-}
-
-// remembered are the addresses that other hosts reached one by that was then reached at the address that it has in the
-// file now.
-func remembered(hosts map[string]facts.Host, h v1alpha1.Host) []string {
-	for _, name := range slices.Sorted(maps.Keys(hosts)) {
-		if hosts[name].Inventory == nil {
-			continue
-		}
-		for _, i := range hosts[name].Inventory.Hosts {
-			if i.Name == h.Name && i.Address == h.Address && len(i.InternalAddresses) > 0 {
-				return slices.Clone(i.InternalAddresses)
-			}
-		}
-	}
-	return nil
 }
 
 // own takes files of the user's out that Kubewright writes itself, and says so. Those that host preparation writes it
