@@ -52,9 +52,9 @@ type BackupReply struct {
 type OpenBackup struct {
 	// Server is where its API answers: "127.0.0.1:40123".
 	Server string `json:"server"`
-	// Kubeconfig has all rights there, and none elsewhere: its certificate is good for clients of loopback alone, for a
-	// week.
-	Kubeconfig []byte `json:"kubeconfig"`
+	// Credentials are valid only for that API server. The workstation builds the kubeconfig itself, because a
+	// kubeconfig from a host could name a program for kubectl to run.
+	Credentials backup.Credentials `json:"credentials"`
 }
 
 func (a *agent) backup(r *backupRequest, s grpc.ServerStream) error {
@@ -112,7 +112,7 @@ func (a *agent) backup(r *backupRequest, s grpc.ServerStream) error {
 		return explainError(err)
 	}
 	defer past.Close()
-	if err := say(BackupReply{Past: &OpenBackup{past.Server, past.Kubeconfig}}); err != nil {
+	if err := say(BackupReply{Past: &OpenBackup{past.Server, past.Credentials}}); err != nil {
 		return err
 	}
 	return explainError(past.Wait(ctx))

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"net/netip"
 	"os"
 	"path/filepath"
 	"strconv"
@@ -14,8 +13,6 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
-	"k8s.io/client-go/tools/clientcmd"
-	"k8s.io/client-go/tools/clientcmd/api"
 
 	"github.com/kubewright/kubewright/internal/etcd"
 	"github.com/kubewright/kubewright/internal/kube"
@@ -27,8 +24,9 @@ import (
 type Past struct {
 	// Server is where its API answers: "127.0.0.1:40123".
 	Server string
-	// Kubeconfig has all rights there.
-	Kubeconfig []byte
+	// Credentials give full access to that API server. Kubeconfig contains them, for clients on this host.
+	Credentials Credentials
+	Kubeconfig  []byte
 	// Objects is how many there are.
 	Objects int64
 
@@ -36,7 +34,7 @@ type Past struct {
 	mine      *os.File    // the directory, locked: nobody else removes it
 	etcd      *tls.Config // by which its member is asked, at etcdURL
 	etcdURL   string
-	ofEtcd    certified
+	etcdFiles credentialFiles
 	processes []*program
 	ended     chan error // why processes exited
 	client    *kube.Client
@@ -47,6 +45,9 @@ const pastTime = 3 * time.Minute
 
 // revive starts the cluster of an archive.
 func revive(ctx context.Context, a *Archive, within string, say func(string, ...any)) (*Past, error) {
+	if err := errors.Join(a.checkCA(pki.Kubernetes, time.Now()), a.checkServiceAccountKeys()); err != nil {
+		return nil, err
+	}
 	p, err := reviveEtcd(ctx, a, within, say)
 	if err != nil {
 		return nil, err
@@ -61,6 +62,9 @@ func revive(ctx context.Context, a *Archive, within string, say func(string, ...
 
 // reviveEtcd starts its member of etcd alone, in a directory that it makes in another one.
 func reviveEtcd(ctx context.Context, a *Archive, within string, say func(string, ...any)) (past *Past, err error) {
+	if err := a.checkCA(pki.Etcd, time.Now()); err != nil {
+		return nil, err
+	}
 	if err := needRoom(within, 2*a.State, "opening a backup"); err != nil {
 		return nil, hinderedError{err}
 	}
@@ -92,11 +96,11 @@ func reviveEtcd(ctx context.Context, a *Archive, within string, say func(string,
 	if err := p.restoreState(ctx, a, peer); err != nil {
 		return nil, err
 	}
-	c, err := p.certify(a, pki.Etcd, "past")
+	_, c, err := p.certify("etcd", "past")
 	if err != nil {
 		return nil, err
 	}
-	p.ofEtcd = c
+	p.etcdFiles = c
 	if p.etcd, err = c.config(); err != nil {
 		return nil, err
 	}
@@ -151,7 +155,11 @@ func (p *Past) serve(ctx context.Context, a *Archive) error {
 	if err != nil {
 		return err
 	}
-	c, err := p.certify(a, pki.Kubernetes, "kubewright-past", "system:masters")
+	credentials, c, err := p.certify("kube-apiserver", "kubewright-past", "system:masters")
+	if err != nil {
+		return err
+	}
+	keyFlags, err := p.writeAPIServerKeys(a)
 	if err != nil {
 		return err
 	}
@@ -159,34 +167,19 @@ func (p *Past) serve(ctx context.Context, a *Archive) error {
 		"--bind-address=127.0.0.1", "--secure-port=" + ports[0], "--endpoint-reconciler-type=none",
 		"--watch-cache=false", "--authorization-mode=RBAC",
 		"--disable-admission-plugins=MutatingAdmissionWebhook,ValidatingAdmissionWebhook",
-		"--etcd-servers=" + p.etcdURL, "--etcd-cafile=" + p.ofEtcd.ca, "--etcd-certfile=" + p.ofEtcd.certificate,
-		"--etcd-keyfile=" + p.ofEtcd.key,
+		"--etcd-servers=" + p.etcdURL, "--etcd-cafile=" + p.etcdFiles.ca,
+		"--etcd-certfile=" + p.etcdFiles.certificate, "--etcd-keyfile=" + p.etcdFiles.key,
 		"--client-ca-file=" + c.ca, "--tls-cert-file=" + c.certificate, "--tls-private-key-file=" + c.key,
 		"--service-account-issuer=https://kubernetes.default.svc",
 	}
 	if a.Services != "" {
 		flags = append(flags, "--service-cluster-ip-range="+a.Services)
 	}
-	for flag, at := range map[string]string{"service-account-key-file": a.Keys.ServiceAccountPublic,
-		"service-account-signing-key-file": a.Keys.ServiceAccount, "encryption-provider-config": a.Keys.Encryption} {
-		if f, there := a.Files[at]; there {
-			if err := os.WriteFile(filepath.Join(p.dir, flag), f.Content, 0o600); err != nil {
-				return err
-			}
-			flags = append(flags, "--"+flag+"="+flag)
-		}
-	}
-	p.Server = "127.0.0.1:" + ports[0]
-	if p.Kubeconfig, err = clientcmd.Write(api.Config{
-		Clusters: map[string]*api.Cluster{"past": {Server: "https://" + p.Server,
-			CertificateAuthorityData: c.caPEM}},
-		AuthInfos:      map[string]*api.AuthInfo{"past": {ClientCertificateData: c.signed, ClientKeyData: c.secret}},
-		Contexts:       map[string]*api.Context{"past": {Cluster: "past", AuthInfo: "past"}},
-		CurrentContext: "past",
-	}); err != nil {
+	p.Server, p.Credentials = "127.0.0.1:"+ports[0], credentials
+	if p.Kubeconfig, err = credentials.Kubeconfig(p.Server); err != nil {
 		return err
 	}
-	if err := p.start("kube-apiserver", flags...); err != nil {
+	if err := p.start("kube-apiserver", append(flags, keyFlags...)...); err != nil {
 		return err
 	}
 	return p.await(ctx, "API server", func(ctx context.Context) (err error) {
@@ -253,51 +246,6 @@ func (p *Past) restoreState(ctx context.Context, a *Archive, peer string) error 
 		return err
 	}
 	return os.Remove(snapshot)
-}
-
-// certified are the files of a certificate, relative to the directory of a past.
-type certified struct {
-	dir, ca, certificate, key string
-	caPEM, signed, secret     []byte
-}
-
-func (c certified) config() (*tls.Config, error) {
-	return Etcd{CA: filepath.Join(c.dir, c.ca), Certificate: filepath.Join(c.dir, c.certificate),
-		Key: filepath.Join(c.dir, c.key)}.credentials()
-}
-
-// certify makes a certificate for servers on loopback and their clients, by a CA of the backup: that shows that its key
-// is there, and fits.
-func (p *Past) certify(a *Archive, caName, user string, groups ...string) (c certified, err error) {
-	at := func(end string) []byte { return a.Files[a.Keys.Directory+"/"+caName+end].Content }
-	pair, err := pki.ParseCA(at(".crt"), at(".key"))
-	if err != nil {
-		return c, fmt.Errorf("the backup has no usable CA %s: %w", caName, err)
-	}
-	if c.secret, err = pki.NewKey(pki.ECDSAP256); err != nil {
-		return c, err
-	}
-	request, err := pki.NewRequest(c.secret)
-	if err != nil {
-		return c, err
-	}
-	c.signed, err = pki.Sign(pair, pki.Request{
-		CommonName: user, Organizations: groups, Server: true, Client: true, DNSNames: []string{"localhost"},
-		Addresses: []netip.Addr{netip.MustParseAddr("127.0.0.1")},
-		Algorithm: pki.ECDSAP256, Validity: 7 * 24 * time.Hour,
-	}, request, time.Now())
-	if err != nil {
-		return c, err
-	}
-	name := strings.ReplaceAll(caName, "/", "-")
-	c.dir, c.caPEM = p.dir, pair.Certificate
-	c.ca, c.certificate, c.key = name+"-ca.crt", name+".crt", name+".key"
-	for file, content := range map[string][]byte{c.ca: c.caPEM, c.certificate: c.signed, c.key: c.secret} {
-		if err := os.WriteFile(filepath.Join(p.dir, file), content, 0o600); err != nil {
-			return c, err
-		}
-	}
-	return c, nil
 }
 
 // freePorts are ports of loopback that nobody listens at.

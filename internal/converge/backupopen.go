@@ -1,7 +1,6 @@
 package converge
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"net"
@@ -10,8 +9,8 @@ import (
 	"github.com/kubewright/kubewright/internal/agent"
 )
 
-// OpenBackup has a control plane run the cluster of a backup, and leads a port of this workstation to its API, for as
-// long as use takes.
+// OpenBackup starts the cluster of a backup on a control plane and forwards a local port to its API server until use
+// returns.
 func (s *Session) OpenBackup(ctx context.Context, name string, use func(name string, kubeconfig []byte) error) error {
 	k, err := s.Backup(ctx, name)
 	if err != nil {
@@ -36,12 +35,16 @@ func (s *Session) OpenBackup(ctx context.Context, name string, use func(name str
 	return err
 }
 
-// tunnelled does something while a port here leads to the API of a backup.
+// tunnelled forwards a local port to the API server of an opened backup and calls use with a kubeconfig for that port.
 func tunnelled(ctx context.Context, client *agent.Client, past agent.OpenBackup,
 	use func(kubeconfig []byte) error) error {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		return err
+	}
+	kubeconfig, err := past.Credentials.Kubeconfig(l.Addr().String())
+	if err != nil {
+		return errors.Join(err, l.Close())
 	}
 	ctx, cut := context.WithCancel(ctx)
 	var led sync.WaitGroup
@@ -51,11 +54,10 @@ func tunnelled(ctx context.Context, client *agent.Client, past agent.OpenBackup,
 			if err != nil {
 				return
 			}
-			led.Go(func() { _ = client.Tunnel(ctx, past.Server, c) }) // who uses it hears that it ended
+			led.Go(func() { _ = client.Tunnel(ctx, past.Server, c) }) // the client sees the connection close
 		}
 	})
-	err = use(bytes.ReplaceAll(past.Kubeconfig, []byte("https://"+past.Server), []byte("https://"+l.Addr().String())))
-	err = errors.Join(err, l.Close())
+	err = errors.Join(use(kubeconfig), l.Close())
 	cut()
 	led.Wait()
 	return err
