@@ -28,6 +28,8 @@ type backupRequest struct {
 	Key     []byte `json:"key,omitempty"`
 	// Recover is an object that is to come back from the backup of that name.
 	Recover *backup.Wanted `json:"recover,omitempty"`
+	// By identifies the user who opens a backup or recovers from it.
+	By Holder `json:"by,omitzero"`
 }
 
 // BackupReply is what a control plane says meanwhile, and in the end.
@@ -77,6 +79,12 @@ func (a *agent) backup(r *backupRequest, s grpc.ServerStream) error {
 	ctx, stop := context.WithCancel(s.Context())
 	defer stop()
 	defer context.AfterFunc(a.quit, stop)()
+	logAccess := func() {
+		// A broken journal must not prevent a recovery.
+		if err := logBackupAccess(journalSocket, r); err != nil {
+			h.Say("warning: the journal did not record that this backup was opened: " + err.Error())
+		}
+	}
 	switch {
 	case r.Take:
 		info, err := h.Take(ctx, true)
@@ -88,6 +96,7 @@ func (a *agent) backup(r *backupRequest, s grpc.ServerStream) error {
 		}
 		return say(BackupReply{Info: &info})
 	case r.Recover != nil:
+		logAccess()
 		made, err := h.Recover(ctx, r.Place, r.Name, *r.Recover)
 		return errors.Join(say(BackupReply{Made: made}), explainError(err))
 	case r.Compare != "":
@@ -107,6 +116,7 @@ func (a *agent) backup(r *backupRequest, s grpc.ServerStream) error {
 		}
 		return explainError(err)
 	}
+	logAccess()
 	past, err := h.OpenNamed(ctx, r.Place, r.Name)
 	if err != nil {
 		return explainError(err)
@@ -178,9 +188,9 @@ func (c *Client) TestBackup(ctx context.Context, place, name string, said func(s
 }
 
 // RecoverObject has a control plane make an object again that a backup has.
-func (c *Client) RecoverObject(ctx context.Context, place, name string, w backup.Wanted,
+func (c *Client) RecoverObject(ctx context.Context, place, name string, w backup.Wanted, by Holder,
 	said func(string)) (made []string, err error) {
-	err = c.backup(ctx, backupRequest{Place: place, Name: name, Recover: &w}, func(r BackupReply) {
+	err = c.backup(ctx, backupRequest{Place: place, Name: name, Recover: &w, By: by}, func(r BackupReply) {
 		if r.Said != "" {
 			said(r.Said)
 		}
@@ -200,8 +210,9 @@ func (c *Client) CompareBackup(ctx context.Context, path string, key []byte) (d 
 }
 
 // OpenBackup has a control plane run the cluster of a backup until the context ends. opened is told once it answers.
-func (c *Client) OpenBackup(ctx context.Context, place, name string, said func(string), opened func(OpenBackup)) error {
-	return c.backup(ctx, backupRequest{Place: place, Name: name}, func(r BackupReply) {
+func (c *Client) OpenBackup(ctx context.Context, place, name string, by Holder, said func(string),
+	opened func(OpenBackup)) error {
+	return c.backup(ctx, backupRequest{Place: place, Name: name, By: by}, func(r BackupReply) {
 		if r.Past != nil {
 			opened(*r.Past)
 		} else {

@@ -21,7 +21,7 @@ func (s *Session) OpenBackup(ctx context.Context, name string, use func(name str
 	defer done()
 	var used error
 	err = s.backupOf(ctx, hosts, func(client *agent.Client, said func(string)) error {
-		return client.OpenBackup(ctx, store, k.Name, said, func(past agent.OpenBackup) {
+		return client.OpenBackup(ctx, store, k.Name, s.o.Holder, said, func(past agent.OpenBackup) {
 			used = tunnelled(ctx, client, past, func(kubeconfig []byte) error { return use(k.Name, kubeconfig) })
 			done()
 		})

@@ -228,7 +228,7 @@ func (s *Session) Recover(ctx context.Context, name string, w backup.Wanted) (ma
 	hosts, store := s.from(k)
 	// another one would be told the same
 	err = s.backupOf(ctx, hosts[:min(1, len(hosts))], func(client *agent.Client, said func(string)) (err error) {
-		made, err = client.RecoverObject(ctx, store, k.Name, w, said)
+		made, err = client.RecoverObject(ctx, store, k.Name, w, s.o.Holder, said)
 		return err
 	})
 	return made, err

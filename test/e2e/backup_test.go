@@ -215,6 +215,7 @@ func TestBackups(t *testing.T) {
 		"sed -n 's/.*server: //p' $KUBECONFIG"); !strings.Contains(got, "https://127.0.0.1:") {
 		t.Errorf("in a backup that is open, the API is at %q", got)
 	}
+	o.checkOpenedBackup(t, saved, all[0].Hosts[0])
 
 	w := o.watches(t, "m1", "shop")
 	kube("m1", "create configmap changed --namespace shop")
