@@ -1,13 +1,17 @@
 package cli
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io/fs"
 	"os"
 	"os/exec"
+	"os/signal"
 	"path/filepath"
 	"strings"
+	"syscall"
+	"time"
 
 	"github.com/spf13/cobra"
 )
@@ -42,27 +46,41 @@ A single object comes back with "kubewright backup recover".`,
 			return w.OpenBackup(c.Context(), orNewest(args), func(name string, kubeconfig []byte) error {
 				w.view.Pause()
 				defer w.view.Resume()
-				dir, err := os.MkdirTemp("", "kubewright-backup-")
-				if err != nil {
-					return err
-				}
-				defer func() { _ = os.RemoveAll(dir) }()
-				path := filepath.Join(dir, "kubeconfig")
-				if err := writePrivate(path, kubeconfig); err != nil {
-					return err
-				}
-				fmt.Fprintf(c.ErrOrStderr(), "%s is open for %s: KUBECONFIG=%s\n", name, strings.Join(command, " "),
-					path)
-				return runWith(c, command, "KUBECONFIG="+path)
+				return runInBackup(c, name, kubeconfig, command)
 			})
 		})
 	}
 	return c
 }
 
-// runWith runs a program of the user's with a variable, and exits as it does.
-func runWith(c *cobra.Command, command []string, variable string) error {
-	p := exec.CommandContext(c.Context(), command[0], command[1:]...)
+// runInBackup runs a command with a temporary kubeconfig, which is removed even if the terminal is closed.
+func runInBackup(c *cobra.Command, name string, kubeconfig []byte, command []string) error {
+	ctx := c.Context()
+	// SIGHUP is caught here and not in Main, because the agent must outlive a hangup. Under nohup it stays ignored.
+	if !signal.Ignored(syscall.SIGHUP) {
+		var stop context.CancelFunc
+		ctx, stop = signal.NotifyContext(ctx, syscall.SIGHUP)
+		defer stop()
+	}
+	dir, err := os.MkdirTemp("", "kubewright-backup-")
+	if err != nil {
+		return err
+	}
+	defer func() { _ = os.RemoveAll(dir) }()
+	path := filepath.Join(dir, "kubeconfig")
+	if err := writePrivate(path, kubeconfig); err != nil {
+		return err
+	}
+	fmt.Fprintf(c.ErrOrStderr(), "%s is open for %s: KUBECONFIG=%s\n", name, strings.Join(command, " "), path)
+	return runWith(ctx, c, command, "KUBECONFIG="+path)
+}
+
+// runWith runs the user's command with an additional environment variable and passes on its exit code.
+func runWith(ctx context.Context, c *cobra.Command, command []string, variable string) error {
+	p := exec.CommandContext(ctx, command[0], command[1:]...)
+	// A hangup lets a shell save its history and stop its jobs before it is killed.
+	p.Cancel = func() error { return p.Process.Signal(syscall.SIGHUP) }
+	p.WaitDelay = 2 * time.Second
 	p.Stdin, p.Stdout, p.Stderr = c.InOrStdin(), c.OutOrStdout(), c.ErrOrStderr()
 	p.Env = append(os.Environ(), variable)
 	err := p.Run()
