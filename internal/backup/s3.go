@@ -117,7 +117,7 @@ func (s S3) names(ctx context.Context, c *http.Client) ([]string, error) {
 	}
 }
 
-// Put sends the file, in parts if it is large.
+// Put uploads the file, in parts if it is large. It writes the metadata only after the store has confirmed the object.
 func (s S3) Put(ctx context.Context, i Info, from *os.File) error {
 	c, err := s.connect()
 	if err != nil {
@@ -130,14 +130,20 @@ func (s S3) Put(ctx context.Context, i Info, from *os.File) error {
 	} else {
 		err = s.putParts(ctx, c, key, from, i.Size)
 	}
+	if err == nil {
+		err = s.confirm(ctx, c, key, i.Size)
+	}
+	if err == nil {
+		err = s.Note(ctx, i)
+	}
 	if err != nil {
-		return err
+		// A failed request may still have taken effect. Metadata without its object would count as a backup in pruning,
+		// and an object without metadata would never be pruned.
+		limited, cancel := context.WithTimeout(context.WithoutCancel(ctx), cleanupTime)
+		defer cancel()
+		_ = s.Delete(limited, i.Name)
 	}
-	if err := s.Note(ctx, i); err != nil {
-		_, _ = s.ask(ctx, c, request{method: http.MethodDelete, key: key}) // nobody would know of it
-		return err
-	}
-	return nil
+	return err
 }
 
 // part is one that a store has.

@@ -12,6 +12,7 @@ import (
 	"io"
 	"net/http"
 	"net/url"
+	"slices"
 	"strings"
 	"time"
 
@@ -32,6 +33,8 @@ const (
 	// nothing of a body.
 	beginsWithin = time.Minute
 	stallTime    = 2 * time.Minute
+	// cleanupTime limits the removal of a failed upload.
+	cleanupTime = 15 * time.Second
 	// tries is how often a store is asked that failed by itself.
 	tries = 4
 	// maxAnswer is more than a list of a thousand objects takes, in bytes.
@@ -47,6 +50,11 @@ type refusal struct {
 
 func (r *refusal) Error() string { return strings.TrimSuffix(r.Code+": "+r.Message, ": ") }
 
+// temporary reports whether the error code asks for a retry, whatever the HTTP status.
+func (r *refusal) temporary() bool {
+	return slices.Contains([]string{"InternalError", "ServiceUnavailable", "SlowDown", "RequestTimeout"}, r.Code)
+}
+
 // connect makes a client; it speaks to nobody yet.
 func (s S3) connect() (*http.Client, error) {
 	transport := http.DefaultTransport.(*http.Transport).Clone()
@@ -61,36 +69,86 @@ func (s S3) connect() (*http.Client, error) {
 		}
 		transport.TLSClientConfig = &tls.Config{RootCAs: pool, MinVersion: tls.VersionTLS12}
 	}
-	return &http.Client{Transport: transport}, nil
+	return &http.Client{Transport: transport, CheckRedirect: checkRedirect}, nil
 }
 
-// ask sends a request, and reads the answer.
+// checkRedirect stops at a redirect that would turn a write into a GET, whose success says nothing about the write.
+func checkRedirect(next *http.Request, via []*http.Request) error {
+	const maxRedirects = 10
+	if next.Method != via[0].Method || len(via) >= maxRedirects {
+		return http.ErrUseLastResponse
+	}
+	return nil
+}
+
+// confirm returns an error unless the store reports that it has an object of the given size.
+func (s S3) confirm(ctx context.Context, c *http.Client, key string, size int64) error {
+	answer, err := s.send(ctx, c, request{method: http.MethodHead, key: key})
+	if err != nil {
+		return fmt.Errorf("%w; it did not confirm the upload of %s, so older backups are kept", err, key)
+	}
+	_ = answer.Body.Close()
+	if answer.ContentLength != size {
+		return s.explain(fmt.Errorf("it reports %d bytes instead of %d for the upload of %s, so older backups are kept",
+			answer.ContentLength, size, key))
+	}
+	return nil
+}
+
+// ask sends a request and returns the body of the answer. It retries temporary failures, including those in the body.
 func (s S3) ask(ctx context.Context, c *http.Client, r request) ([]byte, error) {
-	answer, err := s.send(ctx, c, r)
+	var content []byte
+	err := s.retry(ctx, func() (again bool, err error) {
+		answer, again, err := s.try(ctx, c, r)
+		if err != nil {
+			return again, err
+		}
+		defer func() { _ = answer.Body.Close() }()
+		if content, err = io.ReadAll(io.LimitReader(answer.Body, maxAnswer)); err != nil {
+			return true, err
+		}
+		if r.method == http.MethodPost {
+			return checkResult(content)
+		}
+		return false, nil
+	})
 	if err != nil {
 		return nil, err
-	}
-	defer func() { _ = answer.Body.Close() }()
-	content, err := io.ReadAll(io.LimitReader(answer.Body, maxAnswer))
-	if err != nil {
-		return nil, s.explain(err)
-	}
-	// To put parts together takes long, so stores say yes first, and what went wrong after that.
-	if refused := (&refusal{}); r.method == http.MethodPost && xml.Unmarshal(content, refused) == nil {
-		return nil, s.explain(refused)
 	}
 	return content, nil
 }
 
-// send sends a request, and again if the store failed by itself.
+// checkResult checks the body of a successful answer to a POST. A store that completes a multipart upload sends status
+// 200 at once, then blanks to keep the connection alive, and finally the result or an error.
+func checkResult(content []byte) (again bool, err error) {
+	if refused := (&refusal{}); xml.Unmarshal(content, refused) == nil {
+		return refused.temporary(), refused
+	}
+	if err := xml.Unmarshal(content, &struct{}{}); err != nil {
+		return true, fmt.Errorf("its answer to a multipart upload is incomplete: %w", err)
+	}
+	return false, nil
+}
+
+// send sends a request and returns the answer with its body unread. It retries temporary failures.
 func (s S3) send(ctx context.Context, c *http.Client, r request) (*http.Response, error) {
+	var answer *http.Response
+	err := s.retry(ctx, func() (again bool, err error) {
+		answer, again, err = s.try(ctx, c, r)
+		return again, err
+	})
+	return answer, err
+}
+
+// retry calls attempt until it succeeds, fails permanently or has used up its tries.
+func (s S3) retry(ctx context.Context, attempt func() (again bool, err error)) error {
 	for try := 1; ; try++ {
-		answer, again, err := s.try(ctx, c, r)
+		again, err := attempt()
 		if err == nil {
-			return answer, nil
+			return nil
 		}
 		if !again || try == tries || ctx.Err() != nil {
-			return nil, s.explain(err)
+			return s.explain(err)
 		}
 		select {
 		case <-time.After(time.Duration(try) * time.Second):
@@ -128,7 +186,8 @@ func (s S3) try(ctx context.Context, c *http.Client, r request) (answer *http.Re
 	if xml.Unmarshal(content, refused) != nil {
 		refused.Code = answer.Status
 	}
-	return nil, answer.StatusCode >= 500 || answer.StatusCode == http.StatusTooManyRequests, refused
+	again = answer.StatusCode >= 500 || answer.StatusCode == http.StatusTooManyRequests || refused.temporary()
+	return nil, again, refused
 }
 
 // sign makes a request with the digest of its body: a store refuses what arrives damaged.

@@ -1,0 +1,157 @@
+package backup
+
+import (
+	"encoding/json"
+	"fmt"
+	"io"
+	"maps"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+)
+
+// uploadStore is a bucket that keeps the content of metadata and only the sizes of backups.
+type uploadStore struct {
+	mu       sync.Mutex
+	metadata map[string][]byte
+	sizes    map[string]int64
+	parts    map[string]int64
+	// fault may answer a request in place of the store, and reports whether it did.
+	fault func(s *uploadStore, w http.ResponseWriter, r *http.Request) bool
+	// faults counts for fault, which runs under mu.
+	faults int
+}
+
+func (s *uploadStore) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	defer func() { _, _ = io.Copy(io.Discard, r.Body) }()
+	if s.fault(s, w, r) {
+		return
+	}
+	key, query := strings.TrimPrefix(r.URL.Path, "/bucket/"), r.URL.Query()
+	switch {
+	case query.Has("list-type"):
+		list := ""
+		for key := range s.metadata {
+			list += "<Contents><Key>" + key + "</Key></Contents>"
+		}
+		_, _ = io.WriteString(w, "<ListBucketResult>"+list+"</ListBucketResult>")
+	case query.Has("uploads"):
+		_, _ = io.WriteString(w, "<InitiateMultipartUploadResult><UploadId>1</UploadId></InitiateMultipartUploadResult>")
+	case query.Has("partNumber"):
+		s.parts[query.Get("partNumber")], _ = io.Copy(io.Discard, r.Body)
+	case r.Method == http.MethodPost:
+		for _, size := range s.parts {
+			s.sizes[key] += size
+		}
+		_, _ = io.WriteString(w, "  \n<CompleteMultipartUploadResult/>")
+	case query.Has("uploadId"):
+		clear(s.parts)
+	case r.Method == http.MethodPut && IsInfo(key):
+		s.metadata[key], _ = io.ReadAll(r.Body)
+	case r.Method == http.MethodPut:
+		s.sizes[key], _ = io.Copy(io.Discard, r.Body)
+	case r.Method == http.MethodDelete:
+		delete(s.metadata, key)
+		delete(s.sizes, key)
+	case r.Method == http.MethodGet:
+		_, _ = w.Write(s.metadata[key])
+	case s.sizes[key] == 0:
+		w.WriteHeader(http.StatusNotFound)
+	default:
+		w.Header().Set("Content-Length", strconv.FormatInt(s.sizes[key], 10))
+	}
+}
+
+// An old backup is pruned, and the new one is listed, only if the store has the whole new one.
+func TestPruningNeedsAConfirmedUpload(t *testing.T) {
+	type fault = func(*uploadStore, http.ResponseWriter, *http.Request) bool
+	const always = 1000
+	// answer replaces the first n answers to the requests whose method and URL contain the given texts.
+	answer := func(n int, method, url string, status int, body string) fault {
+		return func(s *uploadStore, w http.ResponseWriter, r *http.Request) bool {
+			if r.Method != method || !strings.Contains(r.URL.String(), url) || s.faults == n {
+				return false
+			}
+			s.faults++
+			_, _ = io.Copy(io.Discard, r.Body)
+			w.Header().Set("Location", "/bucket/login")
+			w.WriteHeader(status)
+			_, _ = io.WriteString(w, body)
+			return true
+		}
+	}
+	failure := func(code string) string { return fmt.Sprintf("  \n<Error><Code>%s</Code></Error>", code) }
+	const small, large = 100, partSize + 1
+	for name, c := range map[string]struct {
+		size  int64
+		fault fault
+		want  string // in the error; empty for success
+	}{
+		"no fault":             {small, answer(0, "", "", 0, ""), ""},
+		"one request timeout":  {small, answer(1, "PUT", backupEnd, 400, failure("RequestTimeout")), ""},
+		"one late error":       {large, answer(1, "POST", "uploadId", 200, failure("InternalError")), ""},
+		"permanent late error": {large, answer(1, "POST", "uploadId", 200, failure("InvalidPart")), "InvalidPart"},
+		"only blanks":          {large, answer(always, "POST", "uploadId", 200, "  \n "), "incomplete"},
+		"page of a proxy":      {large, answer(always, "POST", "uploadId", 200, "<html/>"), "did not confirm"},
+		"lost part":            {large, answer(always, "PUT", "partNumber=2", 200, ""), "instead of"},
+		"lost object":          {small, answer(always, "PUT", backupEnd, 200, ""), "did not confirm"},
+		"redirected metadata":  {small, answer(always, "PUT", InfoEnd, 302, ""), "302"},
+		"metadata stored despite an error": {small, func(s *uploadStore, w http.ResponseWriter, r *http.Request) bool {
+			if r.Method != http.MethodPut || !IsInfo(r.URL.Path) {
+				return false
+			}
+			s.metadata[strings.TrimPrefix(r.URL.Path, "/bucket/")], _ = io.ReadAll(r.Body)
+			w.WriteHeader(http.StatusConflict)
+			return true
+		}, "409"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			taken := func(at time.Time) Info {
+				return Info{Format: Format, Name: nameOf("prod", "m1", at), Cluster: "prod", Host: "m1", Time: at,
+					Revision: at.Unix(), Size: c.size}
+			}
+			now := time.Now().UTC().Truncate(time.Second)
+			old, fresh := taken(now.Add(-time.Hour)), taken(now)
+			metadata, err := json.Marshal(old)
+			if err != nil {
+				t.Fatal(err)
+			}
+			store := &uploadStore{metadata: map[string][]byte{old.Name + InfoEnd: metadata},
+				sizes: map[string]int64{old.Name + backupEnd: old.Size}, parts: map[string]int64{}, fault: c.fault}
+			server := httptest.NewServer(store)
+			defer server.Close()
+			h := Host{Settings: Settings{Cluster: "prod", Directory: t.TempDir()}}
+			file := Directory(h.Directory).file(fresh.Name, backupEnd)
+			if err := os.WriteFile(file, nil, 0o600); err != nil {
+				t.Fatal(err)
+			}
+			if err := os.Truncate(file, c.size); err != nil {
+				t.Fatal(err)
+			}
+
+			_, err = h.copyTo(t.Context(), S3{Endpoint: server.URL, Region: "eu", Bucket: "bucket"}, fresh)
+			if (err == nil) != (c.want == "") || err != nil && !strings.Contains(err.Error(), c.want) {
+				t.Errorf("got error %v, want %q", err, c.want)
+			}
+			kept := old.Name
+			if c.want == "" {
+				kept = fresh.Name
+			}
+			store.mu.Lock()
+			defer store.mu.Unlock()
+			got := slices.AppendSeq(slices.Collect(maps.Keys(store.sizes)), maps.Keys(store.metadata))
+			if !slices.Equal(got, []string{kept + backupEnd, kept + InfoEnd}) {
+				t.Errorf("the store has %q, want only %s", got, kept)
+			}
+		})
+	}
+}
