@@ -9,27 +9,73 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"os"
 	"path"
+	"path/filepath"
+	"syscall"
 
+	"github.com/docker/go-units"
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 	"github.com/klauspost/compress/zstd"
 )
 
-// maxIndex bounds what an import keeps in memory, in bytes.
+// maxIndex is the size limit in bytes of an index or a manifest, which are read into memory.
 const maxIndex = 64 << 20
 
-// Import reads what Export wrote and adds its bundles to the store. Every blob is verified before it gets its place;
-// the bundles appear when all that they need is there, or not at all. What an interrupted import has stored, the next
-// one does not store again. Progress is told the bytes of blobs read so far; it may be nil.
+// importLockFile is held by the import that uses the staging area.
+const importLockFile = "import.lock"
+
+// staging returns the place where an import keeps new blobs until it knows which of them its bundles reference. Blobs
+// cannot be removed from the store itself at that point, because another command may already rely on them. The area
+// outlives a failed import, so that the next one resumes; Prune removes it.
+func (s *Store) staging() *Store { return &Store{dir: filepath.Join(s.unfinished(), "import")} }
+
+// importedBlob is a blob of the file whose digest was verified.
+type importedBlob struct {
+	size int64
+	// staged is false if the store already has the blob.
+	staged bool
+}
+
+// Import reads what Export wrote and adds its bundles to the store, either all or none. Every blob is verified, and
+// blobs that no bundle references are dropped. A repeated import does not write again what an interrupted one has
+// written. Progress receives the bytes of blobs read so far; it may be nil.
 func (s *Store) Import(ctx context.Context, r io.Reader, progress func(bytes int64)) ([]*Bundle, error) {
 	release, err := s.Add(ctx)
 	if err != nil {
 		return nil, err
 	}
 	defer release()
+	unlock, err := s.lock(ctx, importLockFile, false, "another command imports into")
+	if err != nil {
+		return nil, err
+	}
+	defer unlock()
+	staging := s.staging()
+	for _, dir := range []string{filepath.Join(staging.dir, "blobs", "sha256"), staging.unfinished()} {
+		if err := os.MkdirAll(dir, 0o755); err != nil {
+			return nil, fmt.Errorf("preparing the import: %w", err)
+		}
+	}
+	index, blobs, err := s.readExport(ctx, r, progress)
+	if err != nil {
+		return nil, err
+	}
+	if err := s.adoptBlobs(ctx, index, blobs); err != nil {
+		return nil, err
+	}
+	if err := os.RemoveAll(staging.dir); err != nil {
+		return nil, fmt.Errorf("removing the temporary files of the import: %w", err)
+	}
+	return s.Publish(ctx, bundlesOf(index)...)
+}
+
+// readExport reads an exported file to its end, stages the blobs that the store lacks, and returns the file's index.
+func (s *Store) readExport(ctx context.Context, r io.Reader, progress func(bytes int64)) (*v1.IndexManifest,
+	map[v1.Hash]importedBlob, error) {
 	z, err := zstd.NewReader(r)
 	if err != nil {
-		return nil, notExported(err)
+		return nil, nil, notExported(err)
 	}
 	defer z.Close()
 	var read int64
@@ -40,7 +86,7 @@ func (s *Store) Import(ctx context.Context, r io.Reader, progress func(bytes int
 	}
 	t := tar.NewReader(z)
 	var index *v1.IndexManifest
-	verified := map[v1.Hash]int64{} // on the way in
+	blobs := map[v1.Hash]importedBlob{}
 	for first := true; ; first = false {
 		h, err := t.Next()
 		if errors.Is(err, io.EOF) && !first {
@@ -48,36 +94,48 @@ func (s *Store) Import(ctx context.Context, r io.Reader, progress func(bytes int
 		}
 		switch {
 		case ctx.Err() != nil:
-			return nil, ctx.Err()
+			return nil, nil, ctx.Err()
 		case err != nil && index != nil:
-			return nil, cutShort(err)
+			return nil, nil, cutShort(err)
 		case err != nil:
-			return nil, notExported(err)
+			return nil, nil, notExported(err)
 		case h.Typeflag == tar.TypeDir:
 		case h.Typeflag != tar.TypeReg:
-			return nil, notExported(fmt.Errorf("%q is not a plain file", h.Name))
+			return nil, nil, notExported(fmt.Errorf("%q is not a plain file", h.Name))
 		case path.Clean(h.Name) == layoutFile:
 		case path.Clean(h.Name) == indexFile:
 			if index, err = readIndex(t); err != nil {
-				return nil, notExported(err)
+				return nil, nil, notExported(err)
 			}
 		default:
 			if index == nil {
-				return nil, notExported(fmt.Errorf("%q comes before %s", h.Name, indexFile))
+				return nil, nil, notExported(fmt.Errorf("%q comes before %s", h.Name, indexFile))
 			}
-			blob, err := s.importBlob(ctx, h, t, count)
+			digest, staged, err := s.importBlob(ctx, h, t, count)
 			if err != nil {
-				return nil, err
+				return nil, nil, err
 			}
-			verified[blob] = h.Size
+			blobs[digest] = importedBlob{size: h.Size, staged: staged}
 		}
 	}
 	if index == nil || len(bundlesOf(index)) == 0 {
-		return nil, notExported(errors.New("it names no bundles"))
+		return nil, nil, notExported(errors.New("it names no bundles"))
 	}
-	// All that they need is looked at before the first appears.
-	err = s.walk(&v1.IndexManifest{Manifests: bundlesOf(index)}, func(d v1.Descriptor, what string) (bool, error) {
-		if verified[d.Digest] == d.Size && d.Size > 0 {
+	return index, blobs, nil
+}
+
+// adoptBlobs moves the staged blobs that the bundles of an index reference into the store. It fails if one is missing.
+func (s *Store) adoptBlobs(ctx context.Context, index *v1.IndexManifest, blobs map[v1.Hash]importedBlob) error {
+	err := s.walk(index, func(d v1.Descriptor, what string) (bool, error) {
+		blob, inFile := blobs[d.Digest]
+		if blob.staged {
+			// This also repairs a damaged blob in the store.
+			if err := os.Rename(s.staging().BlobPath(d.Digest), s.BlobPath(d.Digest)); err != nil {
+				return false, fmt.Errorf("storing the blob %s: %w", d.Digest, err)
+			}
+			blobs[d.Digest] = importedBlob{size: blob.size}
+		}
+		if inFile && blob.size == d.Size {
 			return true, nil
 		}
 		if err := s.Check(d.Digest, d.Size); err != nil {
@@ -86,9 +144,9 @@ func (s *Store) Import(ctx context.Context, r io.Reader, progress func(bytes int
 		return true, ctx.Err()
 	})
 	if err != nil {
-		return nil, err
+		return err
 	}
-	return s.Publish(ctx, bundlesOf(index)...)
+	return syncDir(filepath.Join(s.dir, "blobs", "sha256"))
 }
 
 func notExported(err error) error {
@@ -112,34 +170,44 @@ func readIndex(r io.Reader) (*v1.IndexManifest, error) {
 	return &index, nil
 }
 
-// importBlob stores a blob that is what its name says, unless it is there, and returns its digest.
-func (s *Store) importBlob(ctx context.Context, h *tar.Header, r io.Reader, count func(int64)) (v1.Hash, error) {
+// importBlob verifies a blob against its name and returns its digest. Unless the store has the blob, it is staged.
+func (s *Store) importBlob(ctx context.Context, h *tar.Header, r io.Reader, count func(int64)) (digest v1.Hash,
+	staged bool, err error) {
 	dir, name := path.Split(path.Clean(h.Name))
 	want, err := v1.NewHash("sha256:" + name)
 	if dir != "blobs/sha256/" || err != nil {
-		return want, notExported(fmt.Errorf("it holds %q, which is no blob", h.Name))
+		return want, false, notExported(fmt.Errorf("it holds %q, which is no blob", h.Name))
 	}
 	r = counting{ctx, r, count}
 	var got v1.Hash
-	if s.Check(want, h.Size) == nil {
+	staged = s.Check(want, h.Size) != nil
+	if !staged || s.staging().Check(want, h.Size) == nil {
 		sum := sha256.New()
 		_, err = io.Copy(sum, r)
 		got = v1.Hash{Algorithm: "sha256", Hex: hex.EncodeToString(sum.Sum(nil))}
-	} else {
-		got, _, err = s.putAs(r, want)
+	} else if err = s.checkRoom(h.Size); err == nil {
+		got, _, err = s.staging().putAs(r, want)
 	}
 	switch {
 	case ctx.Err() != nil:
-		return want, ctx.Err()
+		return want, false, ctx.Err()
 	case errors.As(err, &readError{}):
-		return want, cutShort(err)
+		return want, false, cutShort(err)
 	case err != nil:
-		return want, fmt.Errorf("importing the blob %s: %w", want, err)
+		return want, false, fmt.Errorf("importing the blob %s: %w", want, err)
 	case got != want:
-		return want,
+		return want, false,
 			fmt.Errorf(
 				"the file is damaged: the blob %s has the content of %s; copy it again and import it again, which "+
 					"goes on from here", want, got)
 	}
-	return want, nil
+	return want, staged, nil
+}
+
+// checkRoom returns ENOSPC if a blob does not fit on the disk, so that the disk is not filled to find that out.
+func (s *Store) checkRoom(size int64) error {
+	if free, known := freeBytes(s.unfinished()); known && uint64(size) > free {
+		return fmt.Errorf("it needs %s: %w", units.BytesSize(float64(size)), syscall.ENOSPC)
+	}
+	return nil
 }

@@ -255,6 +255,9 @@ func (s *Store) Check(h v1.Hash, size int64) error {
 
 // readJSON reads a manifest or index, which is what its digest says.
 func (s *Store) readJSON(d v1.Descriptor, v any) error {
+	if d.Size > maxIndex {
+		return fmt.Errorf("blob %s is too large for a manifest: %d bytes", d.Digest, d.Size)
+	}
 	if err := s.Check(d.Digest, d.Size); err != nil {
 		return fmt.Errorf("blob %s is %w", d.Digest, err)
 	}
