@@ -27,6 +27,13 @@ func TestRedact(t *testing.T) {
 		{
 			"--etcd-keyfile=/etc/kubernetes/pki/apiserver-etcd-client.key " +
 				"--service-account-private-key=/etc/kubernetes/pki/sa.key", "", 0},
+		{"secretKey: wJalrXUtnFEMI", "secretKey: [removed]", 1},
+		{`{"secretKey": "wJalr/XUtn"}`, `{"secretKey": "[removed]"}`, 1},
+		{"AWS_SECRET_ACCESS_KEY=wJalr/XUtn+FEMI aws s3 ls", "AWS_SECRET_ACCESS_KEY=[removed] aws s3 ls", 1},
+		{"mc --secret-key wJalrXUtnFEMI", "mc --secret-key [removed]", 1},
+		{"read AGE-SECRET-KEY-1QQPZRY9X8GF2TVDW0S3JN54KHCE6MUA7L twice", "read [removed] twice", 1},
+		{`{passwordCommand: [sh, -c, "echo a]b"], username: me}`, "{passwordCommand: [removed], username: me}", 1},
+		{"secretName: registry-tls, --authorization-mode=Node,RBAC --token-ttl=24h0m0s", "", 0},
 		{"client-cert-auth: false, auth=true, key-data: null", "", 0},
 	} {
 		want := c.want
@@ -40,6 +47,38 @@ func TestRedact(t *testing.T) {
 		if again, n := redact(got); string(again) != want || n != 0 {
 			t.Errorf("redacted again, %q becomes %q", got, again)
 		}
+	}
+}
+
+func TestRedactPasswordsByValue(t *testing.T) {
+	passwords := []string{`p@ss "w<rd`, "secret", "ab"}
+	for text, want := range map[string]string{
+		`login with p@ss "w<rd failed`:           "login with [removed] failed",
+		`{"message":"p@ss \"w\u003crd"}`:         `{"message":"[removed]"}`,
+		`msg="p@ss \"w<rd"`:                      `msg="[removed]"`,
+		"?p=p%40ss+%22w%3Crd p%40ss%20%22w%3Crd": "?p=[removed] [removed]",
+		"data: cEBzcyAidzxyZA==":                 "data: [removed]==",
+		"secret: another-one":                    "[removed]: [removed]",
+		"a table":                                "a table",
+	} {
+		if got, _ := redact([]byte(text), passwords...); string(got) != want {
+			t.Errorf("%s becomes %s, want %s", text, got, want)
+		}
+	}
+}
+
+func TestMaskConfiguration(t *testing.T) {
+	got, n := maskConfiguration([]byte(`name: prod
+login:
+  passwordCommand:
+  - echo
+  - hunter22
+hosts:
+- {name: m1, address: 10.0.0.11}
+`))
+	if text := string(got); n == 0 || strings.Contains(text, "hunter22") || !strings.Contains(text, "name: prod") ||
+		!strings.Contains(text, "{name: m1, address: 10.0.0.11}") {
+		t.Errorf("%d pieces were removed, leaving:\n%s", n, got)
 	}
 }
 

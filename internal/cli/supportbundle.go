@@ -84,7 +84,8 @@ const runsKept = 5
 
 // gather puts in everything that can be found out. What cannot says so in its place.
 func gather(ctx context.Context, a *archive, w *work, in input) error {
-	a.add("cluster.yaml", in.content)
+	a.passwords = w.cluster.Passwords()
+	a.addConfiguration("cluster.yaml", in.content)
 	d, err := w.Diagnose(ctx, w.noBundle)
 	if err != nil {
 		return err
@@ -198,6 +199,8 @@ type archive struct {
 	dir     string // that all files are in
 	files   int
 	removed int // pieces that looked like secrets
+	// passwords are removed wherever they occur.
+	passwords []string
 
 	content bytes.Buffer
 	zip     *gzip.Writer
@@ -214,7 +217,7 @@ func newArchive(dir string) *archive {
 }
 
 func (a *archive) add(name string, content []byte) {
-	content, n := redact(content)
+	content, n := redact(content, a.passwords...)
 	a.removed += n
 	a.files++
 	err := a.tar.WriteHeader(&tar.Header{Name: path.Join(a.dir, name), Mode: 0o600, Size: int64(len(content)),
@@ -223,6 +226,12 @@ func (a *archive) add(name string, content []byte) {
 		_, err = a.tar.Write(content)
 	}
 	a.err = errors.Join(a.err, err)
+}
+
+func (a *archive) addConfiguration(name string, content []byte) {
+	content, n := maskConfiguration(content)
+	a.removed += n
+	a.add(name, content)
 }
 
 func (a *archive) addJSON(name string, v any) {
