@@ -10,6 +10,7 @@ import (
 	"github.com/kubewright/kubewright/internal/agent"
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/pki"
+	"github.com/kubewright/kubewright/internal/resource/credential"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
 )
 
@@ -35,11 +36,23 @@ func (s *Session) Join(ctx context.Context, ttl time.Duration) (Joining, error) 
 		}
 		made, err := client.Join(ctx, kubeapi.JoinToken{API: api, TTL: ttl})
 		if err == nil {
+			err = checkJoinToken(from.Name, made.Token)
+		}
+		if err == nil {
 			j = joinBy(complete(s.o.Cluster, hosts), from.Name, pins, made)
 		}
 		return err
 	})
 	return j, err
+}
+
+// checkJoinToken rejects anything but a bootstrap token. The user runs the command that contains it as root on another
+// machine, so a host must not be able to add shell code.
+func checkJoinToken(host, token string) error {
+	if _, _, ok := credential.SplitToken(token); !ok {
+		return fmt.Errorf("%s returned a malformed bootstrap token; check whether the host is compromised", host)
+	}
+	return nil
 }
 
 // joinBy is how to join by a token: as kubeadm says it (token create --print-join-command), with the endpoint's own
