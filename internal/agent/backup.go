@@ -10,7 +10,9 @@ import (
 	"google.golang.org/grpc/mem"
 
 	"github.com/kubewright/kubewright/internal/backup"
+	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/etcdmember"
+	"github.com/kubewright/kubewright/internal/resource/mount"
 )
 
 // backupRequest asks a control plane for something to do with backups, as its timers do it. Nothing that steps are
@@ -87,6 +89,9 @@ func (a *agent) backup(r *backupRequest, s grpc.ServerStream) error {
 	}
 	switch {
 	case r.Take:
+		if err := resource.Ensure(ctx, a.env(), mount.Required{Dir: h.Directory}); err != nil {
+			return explainError(err)
+		}
 		info, err := h.Take(ctx, true)
 		if errors.As(err, &backup.UncopiedError{}) {
 			return say(BackupReply{Info: &info, Uncopied: err.Error()})

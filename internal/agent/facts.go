@@ -65,6 +65,7 @@ func Gather(ctx context.Context, env *resource.Env) (facts.Host, error) {
 	if f.Kubernetes.Runtime == "docker" {
 		f.Kubernetes.RuntimeRoot = f.Docker.Root
 	}
+	f.Mounts = g.mounts(f)
 	f.Ways = g.ways()
 	f.DNSCache = g.dnsCache(f.Kubernetes)
 	f.NameServers, f.DNS = g.nameServers(), g.dns(f.Resolver)

@@ -80,6 +80,10 @@ func rules() []rule {
 			remedy: "Check that they run, and that this workstation reaches them by SSH. With two of three " +
 				"control planes down, the whole API is: bring those back first",
 		}, {
+			name: "a disk is not mounted", evidence: finding(plan.KindMount, nil),
+			remedy: "Mount it (\"kubewright status\" shows the command), and run \"kubewright apply\": the " +
+				"services that use the disk do not start without it",
+		}, {
 			name: "a disk is full, or takes nothing", title: "a disk is full or read-only",
 			tells: re(`[Nn]o space left on device|DiskPressure|read-only file system`),
 			evidence: anyOf(checked(checkRoom), complained(kernel.DiskErrors),

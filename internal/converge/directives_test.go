@@ -30,7 +30,7 @@ var directives = map[int]string{
 	197: "OnCalendar",
 	198: "DefaultLimitNOFILE",
 	201: "After Before Conflicts DefaultDependencies Description Documentation PartOf ReloadPropagatedFrom " +
-		"RequiresMountsFor WantedBy Wants",
+		"BindsTo RequiresMountsFor WantedBy Wants",
 	208: "CPUAccounting MemoryAccounting Slice",
 	209: "AccuracySec KillMode=mixed PrivateDevices SystemCallArchitectures",
 	211: "RestrictAddressFamilies RuntimeDirectory",

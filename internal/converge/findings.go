@@ -16,6 +16,7 @@ import (
 	"github.com/kubewright/kubewright/internal/component/controlplane"
 	"github.com/kubewright/kubewright/internal/component/etcd"
 	"github.com/kubewright/kubewright/internal/component/loadbalancer"
+	"github.com/kubewright/kubewright/internal/component/mounts"
 	"github.com/kubewright/kubewright/internal/component/network"
 	"github.com/kubewright/kubewright/internal/facts"
 	"github.com/kubewright/kubewright/internal/plan"
@@ -30,6 +31,7 @@ import (
 func (v *seen) findings(s Status) []plan.Finding {
 	f := &found{list: []plan.Finding{}}
 	v.unreached(f)
+	f.problems(mounts.Findings(v.cluster, v.hosts))
 	if !v.there() {
 		v.unmade(f)
 		return f.sorted()

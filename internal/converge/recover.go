@@ -197,6 +197,9 @@ func (s *Session) recovery(b *bundle.Bundle, name, host string) (etcd.RecoveryIn
 				errors.New("the cluster file has no etcd for events (etcd.events), so there is none to recover")
 		}
 	}
+	if err := checkMountsForRecovery(of, every); err != nil {
+		return etcd.RecoveryInput{}, EtcdRecovery{}, err
+	}
 	keys, _ := keyState(c, hosts)
 	in := etcd.RecoveryInput{Input: etcd.Input{Context: component.Context{Cluster: c, Hosts: every, Bundle: b,
 		Keys: keys}, Etcd: of}}

@@ -113,6 +113,9 @@ func (s *Session) resetAll(ctx context.Context, names []string) error {
 	hosts, _ := s.Facts()
 	r := resetting{Session: s, named: names, left: left, hosts: hosts}
 	r.cluster, r.unclear = whose(s.o.Cluster, hosts, names)
+	if err := checkMountsForReset(s.o.Cluster, hosts, names); err != nil {
+		return err
+	}
 	if err := needed(s.o.Cluster, hosts, names); err != nil {
 		return err
 	}

@@ -21,6 +21,7 @@ import (
 	"github.com/kubewright/kubewright/internal/component/leave"
 	"github.com/kubewright/kubewright/internal/component/loadbalancer"
 	"github.com/kubewright/kubewright/internal/component/monitoring"
+	"github.com/kubewright/kubewright/internal/component/mounts"
 	"github.com/kubewright/kubewright/internal/component/network"
 	"github.com/kubewright/kubewright/internal/component/node"
 	"github.com/kubewright/kubewright/internal/component/registry"
@@ -42,7 +43,7 @@ func Standard(b *bundle.Bundle) Components {
 // steps depend on the Input.
 func (w Input) contents() component.List {
 	return component.List{
-		hostprep.Component(), timesync.Component(hostprep.Provides),
+		hostprep.Component(), timesync.Component(hostprep.Provides), mounts.Component(),
 		{Steps: kubelet.ProgramSteps, PreparesHosts: true}, runtime.Component(),
 		authority.Component(), loadbalancer.Component(), nodelocaldns.Component(), kubelet.Component(),
 		etcd.Component(), {Steps: w.External.Steps}, controlplane.Component(), monitoring.Component(),

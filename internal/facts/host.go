@@ -89,6 +89,8 @@ type Host struct {
 	Free map[string]uint64 `json:"free,omitempty"`
 	// NoExec are those of ProgramDirs and VolumesDir that are mounted noexec, or would be without their ExecUnit.
 	NoExec []string `json:"noExec,omitempty"`
+	// Mounts are the file systems that it is configured to mount.
+	Mounts Mounts `json:"mounts,omitzero"`
 	// Clock is its time when it was asked.
 	Clock time.Time `json:"clock"`
 	// ClockOffset is how far its clock is ahead of the operator's, give or take half of ClockError. Filled in by who

@@ -16,6 +16,7 @@ const (
 	KindCertificate   Kind = "certificate"     // certificates are expired or invalid
 	KindRotation      Kind = "rotation"        // the rotation of a key waits for somebody
 	KindManifest      Kind = "manifest"        // a static Pod has a second manifest
+	KindMount         Kind = "mount"           // a file system that holds state is not mounted
 	KindPodRoute      Kind = "pod-route"       // there is no route between Pods of two nodes
 	KindPodFirewall   Kind = "pod-firewall"    // something drops what Pods send to other nodes
 	KindServices      Kind = "services"        // Services do not work on a node

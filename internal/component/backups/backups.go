@@ -25,6 +25,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/credential"
 	"github.com/kubewright/kubewright/internal/resource/etcdmember"
 	"github.com/kubewright/kubewright/internal/resource/files"
+	"github.com/kubewright/kubewright/internal/resource/mount"
 	"github.com/kubewright/kubewright/internal/rotation"
 )
 
@@ -82,6 +83,7 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 		file.Mode, file.Secret = 0o600, true
 		s := plan.Step{StepID: plan.StepID{Host: h.Name, Name: Step}, Needs: []plan.Goal{component.APIServer(h.Name)},
 			Resources: []resource.Resource{
+				mount.Required{Dir: in.Cluster.Backup.Directory},
 				files.Directory{Path: backup.Dir, Mode: 0o700, Purge: true},
 				defaultDirectory(),
 				files.OwnProgram{Path: program},

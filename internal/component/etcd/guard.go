@@ -138,6 +138,7 @@ func (g guard) runningHosts() []plan.Finding {
 		f, answered := g.hosts[h.Name]
 		switch {
 		case g.movesData(f.Kubernetes.EtcdOf(g.etcd.Name)): // it is said
+		case f.Mounts.Unmounted(g.etcd.DataDir): // its data is unknown; package mounts blocks the host
 		case !answered || f.Kubernetes.EtcdOf(g.etcd.Name).Log || changeHost != "":
 		case f.Kubernetes.FormedOf(g.etcd.Name) || slices.Contains(g.initial(), h.Name):
 			problems = append(problems, plan.Finding{Host: h.Name, Blocks: true,

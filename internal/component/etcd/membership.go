@@ -153,7 +153,7 @@ func (m *membership) plan() {
 		f, answered := m.Hosts[h.Name]
 		begun := f.Kubernetes.EtcdOf(m.Etcd.Name).Log
 		switch {
-		case !answered:
+		case !answered || f.Mounts.Unmounted(m.Etcd.DataDir):
 			if listed {
 				staying[is.ID] = true // nobody knows whether it is there
 			}

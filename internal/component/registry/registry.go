@@ -17,6 +17,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/credential"
 	"github.com/kubewright/kubewright/internal/resource/files"
+	"github.com/kubewright/kubewright/internal/resource/mount"
 	"github.com/kubewright/kubewright/internal/resource/systemd"
 )
 
@@ -82,7 +83,8 @@ func resources(in component.Context, h v1alpha1.Host, users files.File) []resour
 	for _, one := range read {
 		unit.RestartOn = append(unit.RestartOn, one.ID())
 	}
-	return slices.Concat([]resource.Resource{files.Directory{Path: configDir}, data, certificate}, read,
+	return slices.Concat([]resource.Resource{mount.Required{Dir: r.DataDir}, files.Directory{Path: configDir}, data,
+		certificate}, read,
 		[]resource.Resource{files.NewFile(facts.UnitDir+"/"+collectUnit, collectService(r)), unit})
 }
 

@@ -18,6 +18,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/files"
 	"github.com/kubewright/kubewright/internal/resource/kernel"
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
+	"github.com/kubewright/kubewright/internal/resource/mount"
 	"github.com/kubewright/kubewright/internal/resource/ospackage"
 	"github.com/kubewright/kubewright/internal/resource/systemd"
 )
@@ -53,7 +54,7 @@ func (k kinds[T]) decode(e resource.Encoded) (decoded T, err error) {
 var resourceKinds = kindsOf[resource.Resource](
 	files.File{}, files.Directory{}, files.Link{}, files.Block{}, files.SetAside{}, files.Identity{}, files.Program{},
 	files.OwnProgram{}, files.HostImage{}, files.Noticed{}, files.Required{},
-	systemd.Unit{}, systemd.UnitStopped{},
+	systemd.Unit{}, systemd.UnitStopped{}, systemd.Reloaded{}, mount.Required{},
 	kernel.Sysctl{}, kernel.SysctlFile{}, kernel.Module{}, kernel.Swap{}, kernel.FstabSwap{}, kernel.LoopbackAddress{},
 	kernel.Hostname{}, kernel.SELinux{}, kernel.NftablesTables{}, kernel.FirewallPorts{}, kernel.Forwarding{},
 	kernel.ProxyARP{},

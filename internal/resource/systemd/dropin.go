@@ -18,7 +18,7 @@ func ReadsAtStart(unit, file string) bool {
 		"cri-docker.service": {dropIns},
 		KubeletUnit:          {dropIns, "/etc/default/kubelet", "/etc/sysconfig/kubelet"},
 	}
-	own := file == KubeadmDropIn || file == CRIOPinned
+	own := file == KubeadmDropIn || file == CRIOPinned || path.Base(file) == MountsDropIn
 	return !own && slices.ContainsFunc(patterns[unit], func(pattern string) bool {
 		matches, _ := path.Match(pattern, file) // the patterns are valid
 		return matches
@@ -27,6 +27,9 @@ func ReadsAtStart(unit, file string) bool {
 
 // KubeadmDropIn is the drop-in of the kubelet that is Kubewright's own.
 const KubeadmDropIn = "/etc/systemd/system/" + KubeletUnit + ".d/10-kubeadm.conf"
+
+// MountsDropIn is the name of the drop-ins that make units depend on mounts. They need no restart.
+const MountsDropIn = "10-kubewright-mounts.conf"
 
 // CRIOPinned is the drop-in of CRI-O that is Kubewright's own. A reload reads it.
 const CRIOPinned = "/etc/crio/crio.conf.d/00-kubewright-pinned.conf"

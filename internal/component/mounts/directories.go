@@ -1,0 +1,78 @@
+package mounts
+
+import (
+	"slices"
+
+	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/cluster"
+	"github.com/kubewright/kubewright/internal/facts"
+	"github.com/kubewright/kubewright/internal/resource/systemd"
+)
+
+// directory holds state on a host.
+type directory struct {
+	path string
+	// data describes the content in messages.
+	data string
+	// units must not run while the directory is unmounted.
+	units []string
+	// ownStep is true if a missing mount blocks only the step that uses the directory, and not the whole host.
+	ownStep bool
+}
+
+// directories returns the state directories of a host: those that the cluster file gives it, and those that it still
+// uses. A host that left the cluster file has no roles.
+func directories(c *cluster.Cluster, h v1alpha1.Host, f facts.Host) []directory {
+	var list []directory
+	add := func(d directory, paths ...string) {
+		for _, d.path = range paths {
+			if d.path != "" && !slices.ContainsFunc(list, func(other directory) bool { return other.path == d.path }) {
+				list = append(list, d)
+			}
+		}
+	}
+	// etcd is a static Pod, so only the kubelet can start it.
+	kubelet := []string{systemd.KubeletUnit}
+	mainEtcd := directory{data: "the data of etcd", units: kubelet}
+	eventsEtcd := directory{data: "the data of the etcd for events", units: kubelet}
+	if c.HasMember(h) {
+		add(mainEtcd, c.Etcd.DataDir)
+	}
+	if slices.Contains(c.Etcd.Events.Hosts, h.Name) {
+		add(eventsEtcd, c.Etcd.Events.DataDir)
+	}
+	add(mainEtcd, f.Kubernetes.Etcd.DataDir)
+	add(eventsEtcd, f.Kubernetes.Events.DataDir)
+	runtime := directory{data: "the data of the container runtime"}
+	if c.HasKubelet(h) || f.Kubernetes.Runtime != "" {
+		add(directory{data: "the data of the kubelet", units: kubelet}, facts.VolumesDir)
+	}
+	if c.HasKubelet(h) {
+		r := c.RuntimeOf(h)
+		runtime.units = runtimeUnits(r)
+		if r.Name == v1alpha1.Docker && r.Docker.External {
+			add(runtime, f.Docker.Root, f.Docker.ContainerdRoot)
+		} else {
+			add(runtime, r.Root)
+		}
+	}
+	add(runtime, f.Kubernetes.RuntimeRoot)
+	if slices.Contains(h.Roles, v1alpha1.ControlPlane) && !c.Backup.Disabled && !c.Etcd.External.Wanted() {
+		add(directory{data: "backups", ownStep: true,
+			units: []string{"kubewright-backup.service", "kubewright-backup-test.service"}}, c.Backup.Directory)
+	}
+	if cluster.IsRegistry(h) {
+		add(directory{data: "the images of the registry", ownStep: true,
+			units: []string{"kubewright-registry.service", "kubewright-registry-gc.service"}}, c.Registry.DataDir)
+	}
+	return list
+}
+
+// runtimeUnits returns the units of a runtime that Kubewright manages. A host's own Docker is not among them.
+func runtimeUnits(r v1alpha1.Runtime) []string {
+	known := facts.RuntimeNamed(r.Name)
+	if r.Name == v1alpha1.Docker && !r.Docker.External {
+		return append(known.Units(), facts.DockerContainerdUnit)
+	}
+	return []string{known.Unit}
+}

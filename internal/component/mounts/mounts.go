@@ -1,0 +1,127 @@
+// Package mounts keeps a cluster off directories whose disk is not mounted. It blocks hosts with a missing mount, and
+// makes services depend on the mounts of their data. It does no I/O.
+package mounts
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/cluster"
+	"github.com/kubewright/kubewright/internal/component"
+	"github.com/kubewright/kubewright/internal/facts"
+	"github.com/kubewright/kubewright/internal/plan"
+	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/mount"
+)
+
+// Step is the name of the step on each host.
+const Step = "mounts"
+
+// Component checks mounts as a part of host preparation.
+func Component() component.Component { return component.Component{Steps: Steps, PreparesHosts: true} }
+
+// Steps returns a step for each reachable host with state directories, and a blocking finding for each missing mount.
+// The step belongs to no group, because it restarts nothing.
+func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
+	var steps []plan.Step
+	var problems []plan.Finding
+	for _, h := range in.Answered(in.Cluster.Hosts) {
+		f := in.Hosts[h.Name]
+		dirs := directories(in.Cluster, h, f)
+		problems = append(problems, findings(h.Name, f.Mounts, blockingHost(dirs))...)
+		if list := append(checks(dirs, f.Mounts), dropIns(dirs, f.Mounts)...); len(list) > 0 {
+			steps = append(steps, plan.Step{StepID: plan.StepID{Host: h.Name, Name: Step}, Resources: list,
+				Requires: in.First(h.Name), Provides: []plan.Goal{component.Prepared(h.Name)}})
+		}
+	}
+	for _, l := range in.Leaving {
+		if l.Host != nil { // its reset would leave the data on the disk
+			problems = append(problems, Blockers(in.Cluster, l.Name, *l.Host)...)
+		}
+	}
+	return steps, append(problems, bootstrapBlockers(in)...)
+}
+
+// checks returns resources that check the mounts again on the host, where symbolic links to a directory that is new in
+// the cluster file can be followed. It leaves out directories that a finding already names.
+func checks(dirs []directory, all facts.Mounts) []resource.Resource {
+	var list []resource.Resource
+	for _, d := range blockingHost(dirs) {
+		if !all.Unmounted(d.path) {
+			list = append(list, mount.Required{Dir: d.path})
+		}
+	}
+	return list
+}
+
+// Blockers returns a finding for each missing mount of etcd, the runtime or the kubelet on a host. A missing mount of
+// backups or of the registry blocks only that step.
+func Blockers(c *cluster.Cluster, host string, f facts.Host) []plan.Finding {
+	h := v1alpha1.Host{Name: host}
+	if inFile := c.Host(host); inFile != nil {
+		h = *inFile
+	}
+	return findings(host, f.Mounts, blockingHost(directories(c, h, f)))
+}
+
+// blockingHost returns the directories without which nothing on a host may change.
+func blockingHost(dirs []directory) []directory {
+	return slices.DeleteFunc(slices.Clone(dirs), func(d directory) bool { return d.ownStep })
+}
+
+// Findings returns a finding for each missing mount of any state directory on some hosts.
+func Findings(c *cluster.Cluster, hosts map[string]facts.Host) []plan.Finding {
+	var list []plan.Finding
+	for _, h := range c.Hosts {
+		list = append(list, findings(h.Name, hosts[h.Name].Mounts, directories(c, h, hosts[h.Name]))...)
+	}
+	return list
+}
+
+// EtcdBlockers returns a finding for each missing mount of the data of one etcd cluster, on hosts that have a member or
+// are to have one.
+func EtcdBlockers(e cluster.EtcdCluster, hosts map[string]facts.Host) []plan.Finding {
+	var list []plan.Finding
+	for _, name := range slices.Sorted(maps.Keys(hosts)) {
+		f := hosts[name]
+		dir := f.Kubernetes.EtcdOf(e.Name).DataDir
+		if dir == "" && e.Carries(name) {
+			dir = e.DataDir
+		}
+		if dir != "" {
+			list = append(list, findings(name, f.Mounts, []directory{{path: dir, data: "the data of " + e.Name}})...)
+		}
+	}
+	return list
+}
+
+// bootstrapBlockers blocks the whole plan if etcd would be bootstrapped while a member's disk is missing: that disk may
+// hold an existing cluster.
+func bootstrapBlockers(in component.Context) []plan.Finding {
+	if in.Running {
+		return nil
+	}
+	missing := EtcdBlockers(in.Cluster.MainEtcd(), in.Hosts)
+	if len(missing) == 0 {
+		return nil
+	}
+	return []plan.Finding{{Blocks: true, Kind: plan.KindMount, Remedy: "Mount it first",
+		Message: "cannot bootstrap etcd: the unmounted disk of " + missing[0].Host + " may hold an existing cluster"}}
+}
+
+// findings names each missing mount once.
+func findings(host string, all facts.Mounts, dirs []directory) []plan.Finding {
+	var list []plan.Finding
+	named := map[string]bool{}
+	for _, d := range dirs {
+		for _, m := range all.Missing(d.path) {
+			if !named[m.Point] {
+				named[m.Point] = true
+				list = append(list, plan.Finding{Host: host, Blocks: true, Kind: plan.KindMount,
+					Message: mount.Problem(m, d.data+" ("+d.path+")"), Remedy: mount.Remedy(m)})
+			}
+		}
+	}
+	return list
+}
