@@ -241,7 +241,7 @@ func (g *gathering) systemd(f *facts.Host) {
 	switch {
 	case g.used(firewalld, units):
 		f.Firewall = "firewalld"
-	case g.there("/usr/sbin/ufw") && strings.Contains(g.text("/etc/ufw/ufw.conf"), "ENABLED=yes"):
+	case g.there("/usr/sbin/ufw") && ufwEnabled(g.text("/etc/ufw/ufw.conf")):
 		f.Firewall = "ufw"
 	}
 	for _, unit := range otherFirewalls {
@@ -249,6 +249,17 @@ func (g *gathering) systemd(f *facts.Host) {
 			f.OtherFirewalls = append(f.OtherFirewalls, unit)
 		}
 	}
+}
+
+// ufwEnabled reports whether ufw starts at boot. Its start script reads ufw.conf as shell variables.
+func ufwEnabled(conf string) bool {
+	enabled := false
+	for line := range strings.Lines(conf) {
+		if key, value := setting(line, "="); key == "ENABLED" {
+			enabled = strings.EqualFold(strings.Trim(value, `"'`), "yes")
+		}
+	}
+	return enabled
 }
 
 // active are those of some units that are active, in order. What another of them is an alias of is not named twice.

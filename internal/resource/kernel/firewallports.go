@@ -49,24 +49,6 @@ func (f FirewallPorts) within(zone string) FirewallPorts {
 	return f
 }
 
-// zone is the one of firewalld that gets the ports; empty for an interface in the default zone.
-func (f FirewallPorts) zone(ctx context.Context, env *resource.Env) (string, error) {
-	standard, err := env.Output(ctx, "firewall-cmd", "--get-default-zone")
-	if standard = strings.TrimSpace(standard); err != nil || f.Interface == "" {
-		return standard, err
-	}
-	said, err := env.Exec.Run(ctx,
-		resource.Command{Name: "firewall-cmd", Args: []string{"--get-zone-of-interface=" + f.Interface}})
-	switch own := strings.TrimSpace(said.Stdout); {
-	case err != nil, own == standard, strings.Contains(said.Stdout+said.Stderr, "no zone"):
-		return "", err
-	case said.Code != 0:
-		return "", fmt.Errorf("asking firewalld for the zone of %s: %s", f.Interface, said.Last())
-	default:
-		return own, nil
-	}
-}
-
 // How far something is let in, as observed.
 const (
 	firewallOpen   = "open"
@@ -178,53 +160,6 @@ func (f FirewallPorts) unwanted(in letIn) []rule {
 
 // noMore begins the names of values that say how far something is open that is not wanted any more.
 const noMore = "no more "
-
-// firewalldStopped is the code of firewall-cmd(1) where firewalld does not run.
-const firewalldStopped = 252
-
-func (f FirewallPorts) observeFirewalld(ctx context.Context, env *resource.Env) (resource.Observed, error) {
-	state, err := env.Exec.Run(ctx, resource.Command{Name: "firewall-cmd", Args: []string{"--state"}})
-	if err != nil {
-		return resource.Observed{}, err
-	}
-	if state.Code == firewalldStopped {
-		return resource.Observed{State: resource.Absent}, nil
-	}
-	zone, err := f.zone(ctx, env)
-	if err != nil {
-		return resource.Observed{}, err
-	}
-	in, err := f.record().Read(env)
-	if err != nil {
-		return resource.Observed{}, err
-	}
-	o := resource.Observed{State: resource.Present, Values: map[string]string{"zone": zone}}
-	f, zone = f.within(zone), cmp.Or(zone, in.Zone)
-	if len(f.rules())+len(in.Was) == 0 {
-		return o, nil
-	}
-	open := map[bool][]string{}
-	for _, permanent := range []bool{false, true} {
-		for _, what := range [][]string{{"--zone=" + zone, "--list-ports"}, {"--zone=" + zone, "--list-protocols"},
-			{"--zone=trusted", "--list-sources"}} {
-			if permanent {
-				what = append([]string{"--permanent"}, what...)
-			}
-			list, err := env.Output(ctx, "firewall-cmd", what...)
-			if err != nil {
-				return resource.Observed{}, err
-			}
-			open[permanent] = append(open[permanent], strings.Fields(list)...)
-		}
-	}
-	for _, r := range f.rules() {
-		o.Values[r.key()] = r.howFar(open[false], open[true])
-	}
-	for _, r := range f.unwanted(in) {
-		o.Values[noMore+r.key()] = r.howFar(open[false], open[true])
-	}
-	return o, nil
-}
 
 // howFar a port or source is open, by what firewalld lists now and for its next start.
 func (r rule) howFar(now, boot []string) string {
@@ -386,7 +321,7 @@ func (f FirewallPorts) Apply(ctx context.Context, env *resource.Env, o resource.
 	}
 	// What goes goes first: it may have been what let in others, as ranges do.
 	if len(gone) > 0 {
-		if err := f.shut(ctx, env, gone, in, o.State == resource.Present); err != nil {
+		if err := f.shut(ctx, env, gone, in, o); err != nil {
 			return err
 		}
 		for _, r := range gone {
@@ -423,47 +358,13 @@ func (f FirewallPorts) Apply(ctx context.Context, env *resource.Env, o resource.
 		}
 		return nil
 	}
-	return firewalld(ctx, env, "firewall-cmd", o.Value("zone"), "add", missing, o.Values)
-}
-
-// firewalld adds or removes rules as far as they were not open.
-func firewalld(ctx context.Context, env *resource.Env, command, zone, verb string, rules []rule,
-	was map[string]string) error {
-	for _, permanent := range []bool{true, false} {
-		args := map[string][]string{}
-		for _, r := range rules {
-			w := was[r.key()]
-			if w == firewallClosed || w == firewallNow && permanent || w == firewallBoot && !permanent {
-				args[r.kind] = append(args[r.kind], fmt.Sprintf("--%s-%s=%s", verb, r.kind, r.what))
-			}
-		}
-		for kind, zone := range map[string]string{"port": zone, "protocol": zone, "source": "trusted"} {
-			if len(args[kind]) == 0 {
-				continue
-			}
-			all := append([]string{"--zone=" + zone}, args[kind]...)
-			switch {
-			case command == "firewall-offline-cmd" && !permanent:
-				continue // nothing of it runs
-			case command == "firewall-cmd" && permanent:
-				all = append([]string{"--permanent"}, all...)
-			}
-			if _, err := env.Output(ctx, command, all...); err != nil {
-				return err
-			}
-		}
-	}
-	return nil
+	return firewalld(ctx, env, firewalldCommand(o), o.Value("zone"), "add", missing, o.Values)
 }
 
 // shut undoes what was let in, as far as it was not open before.
-func (f FirewallPorts) shut(ctx context.Context, env *resource.Env, rules []rule, in letIn, runs bool) error {
+func (f FirewallPorts) shut(ctx context.Context, env *resource.Env, rules []rule, in letIn, o resource.Observed) error {
 	if f.Tool != "ufw" {
-		command := "firewall-cmd"
-		if !runs {
-			command = "firewall-offline-cmd"
-		}
-		err := firewalld(ctx, env, command, in.Zone, "remove", rules, in.Was)
+		err := firewalld(ctx, env, firewalldCommand(o), in.Zone, "remove", rules, in.Was)
 		if errors.Is(err, fs.ErrNotExist) {
 			return nil // firewalld is not installed any more
 		}
@@ -499,7 +400,7 @@ func (f FirewallPorts) Undo(ctx context.Context, env *resource.Env, _ resource.O
 	if err != nil {
 		return err
 	}
-	if err := f.shut(ctx, env, in.rulesOf(), in, o.State == resource.Present); err != nil {
+	if err := f.shut(ctx, env, in.rulesOf(), in, o); err != nil {
 		return err
 	}
 	return env.Files.Remove(f.record().Path)
