@@ -21,10 +21,12 @@ type document struct {
 	empty     map[string]bool     // fields that are there without a value
 	problems  []Problem
 	warnings  []Problem
-	nodes     int  // that were looked at, aliases followed
-	values    int  // of fields that may have any
-	tooLarge  bool // there were too many
-	notYAML   bool
+	// controls has the first control character of each field that has one where none is allowed.
+	controls map[string]rune
+	nodes    int  // that were looked at, aliases followed
+	values   int  // of fields that may have any
+	tooLarge bool // there were too many
+	notYAML  bool
 }
 
 // visit counts a node, and says whether there may be more.
@@ -222,6 +224,7 @@ func (d *document) decodeMap(n *yaml.Node, field string, v reflect.Value) {
 	for _, k := range keys {
 		value := reflect.New(v.Type().Elem()).Elem()
 		d.decode(values[k.Value], join(field, k.Value), value)
+		d.noteControlCharacter(join(field, k.Value), k.Value)
 		v.SetMapIndex(reflect.ValueOf(k.Value).Convert(v.Type().Key()), value)
 	}
 }
@@ -237,6 +240,7 @@ func (d *document) decodeScalar(n *yaml.Node, field string, v reflect.Value) {
 			d.say(field, "text: put it in quotes", "%s is %s", shown(field, n.Value), kindOf(n))
 			return
 		}
+		d.noteControlCharacter(field, n.Value)
 		v.SetString(n.Value)
 	case reflect.Bool:
 		var b bool

@@ -63,6 +63,8 @@ func (v *validation) check(c *Cluster) {
 	v.checkFiles(c.Files)
 	v.checkKubernetes(c)
 	v.checkOwnRegistry(c)
+	v.warnOfAPINames(c)
+	v.checkControlCharacters()
 }
 
 // stated says whether a field stands in the file.
@@ -418,6 +420,9 @@ func (v *validation) checkTimeSync(t TimeSync) {
 	for i, s := range t.Servers {
 		if at := fmt.Sprintf("timeSync.servers[%d]", i); !isAddressOrName(s) {
 			v.say(at, "an IP address or a DNS name", "%q is invalid", s)
+		} else if strings.Contains(s, "%") {
+			v.warn(at, "an address without a zone",
+				fmt.Sprintf("%q has a zone, and works only on hosts that have an interface of that name", s))
 		}
 	}
 	if t.Mode == "leave" && len(t.Servers)+len(t.ServerHosts) > 0 {

@@ -1,0 +1,50 @@
+package v1alpha1
+
+import (
+	"cmp"
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+)
+
+// warnOfAPINames warns of workers that have a name or an address of the API. One CA signs the certificates of kubelets
+// and API servers, so such a worker gets no serving certificate: it could impersonate the API with it.
+func (v *validation) warnOfAPINames(c *Cluster) {
+	canonical := func(san string) string {
+		if a, err := netip.ParseAddr(san); err == nil {
+			return a.Unmap().String()
+		}
+		return strings.TrimSuffix(strings.ToLower(san), ".")
+	}
+	names := slices.Concat(c.APIServer.ExtraSANs, []string{c.Endpoint.Name, c.Endpoint.Address, "kubernetes",
+		"kubernetes.default", "kubernetes.default.svc",
+		"kubernetes.default.svc." + cmp.Or(c.Network.DNSDomain, "cluster.local")})
+	for _, h := range v.hosts {
+		if slices.Contains(h.Roles, ControlPlane) {
+			names = append(names, h.Address)
+		}
+	}
+	reserved := map[string]bool{}
+	for _, name := range names {
+		reserved[canonical(name)] = name != ""
+	}
+	for i, h := range v.hosts {
+		if !slices.Contains(h.Roles, Worker) || slices.Contains(h.Roles, ControlPlane) {
+			continue
+		}
+		check := func(field, san string) {
+			if reserved[canonical(san)] {
+				v.warn(v.fields[i]+"."+field, "one that is not also the API's", fmt.Sprintf("%s also identifies the "+
+					"API, so this worker's kubelet gets no serving certificate: logs, exec and metrics fail on it", san))
+			}
+		}
+		check("name", h.Name)
+		for _, a := range h.InternalAddresses {
+			check("internalAddresses", a)
+		}
+		if _, err := netip.ParseAddr(h.Address); err == nil && len(h.InternalAddresses) == 0 {
+			check("address", h.Address)
+		}
+	}
+}

@@ -1,0 +1,48 @@
+package v1alpha1
+
+import (
+	"maps"
+	"slices"
+	"strings"
+	"unicode"
+)
+
+// noteControlCharacter records a control character in a text field. Many values go into units and line-based
+// configuration files, where a line break would start a directive of its own. kubelet.config and kubeProxy.config do
+// not pass through here: they are always written by an encoder.
+func (d *document) noteControlCharacter(field, value string) {
+	allowed := ""
+	switch {
+	case strings.Contains(field, ".passwordCommand["),
+		strings.HasPrefix(field, "files[") && strings.HasSuffix(field, ".source"):
+		return // these are used only on the workstation, and a command may be a script
+	case field == "addons.coreDNS.corefile":
+		allowed = "\t\r\n"
+	case strings.HasPrefix(field, "hostPreparation.sysctls."):
+		allowed = "\t" // sysctl(8) prints tabs between numbers
+	}
+	for _, r := range value {
+		if unicode.IsControl(r) && !strings.ContainsRune(allowed, r) {
+			if d.controls == nil {
+				d.controls = map[string]rune{}
+			}
+			d.controls[field] = r
+			return
+		}
+	}
+}
+
+// checkControlCharacters refuses the fields with control characters that no other check has refused. The message does
+// not quote the value, which may be a secret.
+func (v *validation) checkControlCharacters() {
+	refused := map[string]bool{}
+	for _, p := range v.problems {
+		refused[p.Field] = true
+	}
+	for _, field := range slices.Sorted(maps.Keys(v.controls)) {
+		if !refused[field] {
+			v.say(field, "text without line breaks, tabs or other control characters",
+				"it contains the control character %q", v.controls[field])
+		}
+	}
+}
