@@ -8,6 +8,7 @@ import (
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/cluster"
+	"github.com/kubewright/kubewright/internal/component/clusterobjects"
 	"github.com/kubewright/kubewright/internal/facts"
 	"github.com/kubewright/kubewright/internal/plan"
 )
@@ -65,6 +66,7 @@ func addressChooser(c *cluster.Cluster, hosts map[string]facts.Host) func(v1alph
 			had[a]++
 		}
 	}
+	owners := newAddressOwners(c, hosts, known)
 	return func(h v1alpha1.Host) []string {
 		var candidates []netip.Addr
 		for _, s := range known[h.Name].InternalAddresses {
@@ -73,7 +75,7 @@ func addressChooser(c *cluster.Cluster, hosts map[string]facts.Host) func(v1alph
 			}
 		}
 		for _, a := range hosts[h.Name].Addresses {
-			if have[a] == 1 {
+			if have[a] == 1 && owners.allow(h, a) {
 				candidates = append(candidates, a)
 			}
 		}
@@ -86,6 +88,46 @@ func addressChooser(c *cluster.Cluster, hosts map[string]facts.Host) func(v1alph
 		}
 		return list
 	}
+}
+
+// addressOwners decides which of the addresses that a host reports may become its internal address. That address goes
+// into the host's certificates and into configuration files on other hosts.
+type addressOwners struct {
+	cluster *cluster.Cluster
+	ranges  []netip.Prefix // Pod and Service CIDRs
+	sans    clusterobjects.SANs
+	// unreachable has the internal addresses of the hosts that did not answer.
+	unreachable map[string]bool
+}
+
+func newAddressOwners(c *cluster.Cluster, hosts map[string]facts.Host,
+	known map[string]facts.InventoryHost) addressOwners {
+	o := addressOwners{cluster: c, sans: clusterobjects.SANsOf(c), unreachable: map[string]bool{}}
+	for _, s := range slices.Concat(c.Network.PodRanges, c.Network.ServiceRanges) {
+		if p, err := netip.ParsePrefix(s); err == nil {
+			o.ranges = append(o.ranges, p)
+		}
+	}
+	for _, h := range c.Hosts {
+		if _, answered := hosts[h.Name]; !answered {
+			for _, a := range known[h.Name].InternalAddresses {
+				o.unreachable[a] = true
+			}
+		}
+	}
+	return o
+}
+
+// allow reports whether a host may take an address that it did not have before.
+func (o addressOwners) allow(h v1alpha1.Host, a netip.Addr) bool {
+	// A zone may be any text, including line breaks. An IPv4-mapped address would pass the checks for its IPv4 form.
+	if !a.IsGlobalUnicast() || a.Zone() != "" || a.Is4In6() {
+		return false
+	}
+	if slices.ContainsFunc(o.ranges, func(p netip.Prefix) bool { return p.Contains(a) }) {
+		return false
+	}
+	return o.cluster.Carries(h) || !o.unreachable[a.String()] && !o.sans.Reserved(a.String())
 }
 
 // sharedAddresses blocks new hosts that would reach themselves instead of another.

@@ -43,3 +43,41 @@ func TestAddressesBehindNAT(t *testing.T) {
 		}
 	}
 }
+
+func TestReportedAddressesAreChecked(t *testing.T) {
+	c := modelOf(t, `apiVersion: kubewright.dev/v1alpha1
+kind: Cluster
+name: test
+hosts:
+- {name: cp1, address: 192.0.2.1, internalAddresses: [10.0.0.11], roles: [control-plane]}
+- {name: w1, address: w1.example, roles: [worker]}
+- {name: w2, address: w2.example, roles: [worker]}
+- {name: w3, address: 10.0.0.23, roles: [worker]}
+endpoint: {kind: external, address: 10.0.0.100}
+apiServer: {extraSANs: [10.0.0.101]}
+network: {podRanges: [10.244.0.0/16], serviceRanges: [10.96.0.0/12]}
+`)
+	const own = "10.0.0.21"
+	choose := func(claimed netip.Addr, recorded ...string) string {
+		hosts := map[string]facts.Host{
+			"cp1": {Inventory: &facts.Inventory{Hosts: []facts.InventoryHost{{Name: "w1", InternalAddresses: recorded},
+				{Name: "w2", Address: "w2.example", InternalAddresses: []string{"10.0.0.22"}}}}},
+			"w1": {Addresses: []netip.Addr{claimed, netip.MustParseAddr(own)}},
+		}
+		return strings.Join(complete(c, hosts).Host("w1").InternalAddresses, " ")
+	}
+	for what, claimed := range map[string]string{
+		"the Service kubernetes": "10.96.0.1", "the same as IPv6": "::ffff:10.96.0.1", "a Service": "10.96.0.10",
+		"a Pod": "10.244.1.1", "loopback": "127.0.0.1", "multicast": "ff02::1", "a zone": "fd00::1%a\nserver b",
+		"the endpoint": "10.0.0.100", "an extra SAN": "10.0.0.101", "a control plane": "10.0.0.11",
+		"a control plane's public address": "192.0.2.1", "an unreachable host in the inventory": "10.0.0.22",
+		"an unreachable host in the cluster file": "10.0.0.23",
+	} {
+		if got := choose(netip.MustParseAddr(claimed)); got != own {
+			t.Errorf("w1 reports the address of %s and gets %q, want %s", what, got, own)
+		}
+	}
+	if got := choose(netip.MustParseAddr("10.100.0.1"), "10.100.0.1"); got != "10.100.0.1" {
+		t.Errorf("a node that already has an address in the Service CIDR moves to %q", got)
+	}
+}

@@ -41,12 +41,12 @@ func inventory(c *cluster.Cluster) (string, error) {
 // nodeOf is what the cluster file says that a host is reached by. A cloud controller manager may tell the kubelet its
 // public address, too. The addresses of its Node count for nothing: a kubelet can write them itself.
 func nodeOf(h v1alpha1.Host, sans SANs) node {
-	names, addresses := []string{h.Name}, slices.Clone(h.InternalAddresses)
-	for _, san := range further(h) {
+	names, addresses := []string{}, []string(nil)
+	for _, san := range slices.Concat([]string{h.Name}, h.InternalAddresses, further(h)) {
 		if sans.Other(h, san) != "" {
 			continue
 		}
-		if a, err := netip.ParseAddr(san); err != nil {
+		if a, err := netip.ParseAddr(san); err != nil || san == h.Name {
 			names = append(names, san)
 		} else {
 			addresses = append(addresses, a.String())

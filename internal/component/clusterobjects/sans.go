@@ -27,6 +27,12 @@ func SANsOf(c *cluster.Cluster) SANs {
 			in[canonical(san)] = to
 		}
 	}
+	// Later entries win: the API's over a worker's, and a control plane keeps its own.
+	reserve := func(h v1alpha1.Host) { give(s.reserved, h.Name, append([]string{h.Name}, h.InternalAddresses...)...) }
+	for _, h := range c.Hosts {
+		reserve(h)
+		give(s.listed, h.Name, further(h)...)
+	}
 	give(s.reserved, theAPI, "kubernetes", "kubernetes.default", "kubernetes.default.svc",
 		"kubernetes.default.svc."+c.Network.DNSDomain)
 	give(s.reserved, theAPI, slices.Concat(c.EndpointNames(), c.Cluster.APIServer.ExtraSANs)...)
@@ -36,12 +42,14 @@ func SANsOf(c *cluster.Cluster) SANs {
 	for _, h := range c.With(v1alpha1.ControlPlane) {
 		give(s.reserved, theAPI, h.Address)
 	}
-	for _, h := range c.Hosts {
-		give(s.reserved, h.Name, append([]string{h.Name}, h.InternalAddresses...)...)
-		give(s.listed, h.Name, further(h)...)
+	for _, h := range c.With(v1alpha1.ControlPlane) {
+		reserve(h)
 	}
 	return s
 }
+
+// Reserved reports whether the cluster finds the API or a host by a name or an address.
+func (s SANs) Reserved(san string) bool { return s.reserved[canonical(san)] != "" }
 
 // further are the names and addresses of a host besides its name and its internal addresses.
 func further(h v1alpha1.Host) []string { return append([]string{h.Address}, h.KubeletSANs...) }

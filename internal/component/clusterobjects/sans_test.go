@@ -3,6 +3,8 @@ package clusterobjects
 import (
 	"strings"
 	"testing"
+
+	"github.com/kubewright/kubewright/api/v1alpha1"
 )
 
 // Hosts behind one NAT have the address that users reach the API by.
@@ -15,5 +17,21 @@ func TestKubeletsPassForNobodyElse(t *testing.T) {
 	const want = `{"name":"a","addresses":["10.0.3.1"],"dnsNames":["a","a.example"]}`
 	if err != nil || !strings.Contains(got, want) || strings.Count(got, "192.0.2.1") != 1 {
 		t.Errorf("the inventory is %s, %v; want %s in it", got, err, want)
+	}
+}
+
+func TestWorkersGetNoNameOrAddressOfTheAPI(t *testing.T) {
+	c := load(t, `- {name: kubernetes, address: 10.0.3.1, roles: [worker]}
+- {name: b, address: b.example, roles: [worker]}
+- {name: c, address: c.example, roles: [worker]}`)
+	plane := c.With(v1alpha1.ControlPlane)[0]
+	c.Host("b").InternalAddresses = []string{c.ServiceAddress(1)[0].String()}
+	c.Host("c").InternalAddresses = plane.InternalAddresses
+	sans := SANsOf(c)
+	for name, want := range map[string]string{"kubernetes": "10.0.3.1", "b": "b b.example", "c": "c c.example",
+		plane.Name: plane.Name + " " + strings.Join(plane.InternalAddresses, " ")} {
+		if got := strings.Join(sans.Approved(*c.Host(name)), " "); got != want {
+			t.Errorf("the approver allows %s %q, want %q", name, got, want)
+		}
 	}
 }

@@ -126,7 +126,8 @@ func size(h v1alpha1.Host, f facts.Host) []plan.Finding {
 func addresses(h v1alpha1.Host, f facts.Host) []plan.Finding {
 	if len(h.InternalAddresses) == 0 {
 		return []plan.Finding{{Blocks: true, Message: "it is not known by which address other hosts reach it",
-			Remedy: "Say internalAddresses in the cluster file; it has " + join(f.Addresses)}}
+			Remedy: "Say internalAddresses in the cluster file; it has " + join(f.Addresses) + ". Addresses of the " +
+				"API, of other hosts, and in the Pod or Service CIDRs are not chosen"}}
 	}
 	var list []plan.Finding
 	for _, s := range h.InternalAddresses {
