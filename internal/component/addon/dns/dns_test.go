@@ -114,3 +114,13 @@ func TestOddNodeAddsNoServer(t *testing.T) {
 		t.Errorf("it asks %q", got)
 	}
 }
+
+func TestWorkersDoNotOutvoteControlPlanes(t *testing.T) {
+	in := input(t, "", nil)
+	stub := []string{"127.0.0.1"}
+	in.Hosts["cp1"] = facts.Host{DNS: facts.DNS{Servers: stub, Forwarders: []string{"10.0.0.2"}}}
+	in.Hosts["w1"] = facts.Host{DNS: facts.DNS{Servers: stub, Forwarders: []string{"10.0.0.1"}}}
+	if got, _ := upstream(in); got != "10.0.0.2" {
+		t.Errorf("CoreDNS forwards to %q, want the control plane's server", got)
+	}
+}
