@@ -122,7 +122,7 @@ func (f *pushFlags) ownRegistry(c *cobra.Command, _ []string) (to push.Target, e
 	user := spec.Registry.Users[0].Username
 	to = push.Target{Host: spec.Registry.Host(), Username: user, Password: w.cluster.RegistryPasswords[user]}
 	hosts, _ := w.Facts()
-	for _, h := range w.cluster.Hosts {
+	for _, h := range w.cluster.With(v1alpha1.ControlPlane) {
 		if to.CAs = []byte(hosts[h.Name].Kubernetes.CAs[pki.Kubernetes].Certificate); len(to.CAs) == 0 {
 			continue
 		}

@@ -121,18 +121,15 @@ func identitySteps(c *cluster.Cluster, hosts map[string]facts.Host, id string) [
 // are all others: those that have hosts leave among them.
 func inventory(c *cluster.Cluster, hosts map[string]facts.Host, forget []string, leavers []facts.Leaver,
 	steps []plan.Step) (facts.Inventory, []plan.Finding) {
-	known := remembers(hosts)
+	machines := newMachineIDs(c, hosts)
 	var problems []plan.Finding
 	var all facts.Inventory
 	for _, h := range c.Hosts {
 		i := facts.InventoryHost{Name: h.Name, Address: h.Address, Port: h.SSH.Port, User: h.SSH.User,
 			Bastion: h.SSH.Bastion, Key: h.SSH.Key,
-			InternalAddresses: h.InternalAddresses, Machine: known[h.Name].Machine}
+			InternalAddresses: h.InternalAddresses, Machine: machines.of(h)}
 		for _, r := range h.Roles {
 			i.Roles = append(i.Roles, string(r))
-		}
-		if f, ok := hosts[h.Name]; ok {
-			i.Machine = f.Identity.Machine
 		}
 		all.Hosts = append(all.Hosts, i)
 	}

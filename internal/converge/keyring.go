@@ -128,7 +128,8 @@ func (k *keyring) see(c *cluster.Cluster, hosts map[string]facts.Host) (Keys, []
 		if !agree {
 			continue
 		}
-		if content == "" {
+		trusted := coreHostHasCA(c, hosts, name)
+		if content == "" || !trusted && (k.saved[keyPath(name)] != nil || k.fresh[keyPath(name)] != nil) {
 			lacking = append(lacking, certificatePath(name))
 			continue
 		}
@@ -139,7 +140,7 @@ func (k *keyring) see(c *cluster.Cluster, hosts map[string]facts.Host) (Keys, []
 			}
 		}
 		if len(k.at[keyPath(name)]) == 0 && k.fresh[keyPath(name)] == nil && k.saved[keyPath(name)] == nil {
-			problems = append(problems, plan.Finding{Blocks: unreachable == 0,
+			problems = append(problems, plan.Finding{Blocks: unreachable == 0 || !trusted,
 				Message: fmt.Sprintf("the key of the CA %s is on none of the control planes that answered", name),
 				Remedy: "Bring those back that did not answer, or put " + keyPath(name) +
 					" back from where you keep it"})
@@ -205,7 +206,7 @@ func (k *keyring) see(c *cluster.Cluster, hosts map[string]facts.Host) (Keys, []
 
 // takeSaved has what no host has come from the backup that is restored. It returns what that lacks, too.
 func (k *keyring) takeSaved(lacking []string, keys Keys) (left []string) {
-	for name := range keys.Certificates { // workers may know a CA whose key went with the control planes
+	for name := range keys.Certificates { // etcd hosts may know a CA whose key went with the control planes
 		if path := keyPath(name); len(k.at[path]) == 0 && k.saved[path] != nil {
 			k.files[path] = k.saved[path]
 		}

@@ -23,23 +23,17 @@ func toLeave(c *cluster.Cluster, hosts map[string]facts.Host, forget []string) m
 // notInFile are the hosts that control planes remember and that the cluster file does not have, but for those to
 // forget, by name. A machine that is in the file under another name has not left it.
 func notInFile(c *cluster.Cluster, hosts map[string]facts.Host, forget []string) map[string]facts.InventoryHost {
-	known := remembers(hosts)
-	there := map[string]bool{} // machines of the file
+	known, staying := remembers(hosts), machinesInFile(c, hosts)
 	for _, h := range c.Hosts {
-		machine := known[h.Name].Machine
-		if f, answered := hosts[h.Name]; answered {
-			machine = f.Identity.Machine
-		}
-		there[machine] = machine != ""
 		delete(known, h.Name)
 	}
 	maps.DeleteFunc(known, func(name string, h facts.InventoryHost) bool {
-		return there[h.Machine] || slices.Contains(forget, name)
+		return staying[h.Machine] != "" || slices.Contains(forget, name)
 	})
 	return known
 }
 
-// remembers is what control planes remember of hosts, by name.
+// remembers merges the inventories of hosts, by host name. Session.Facts has removed those that are not trusted.
 func remembers(hosts map[string]facts.Host) map[string]facts.InventoryHost {
 	known := map[string]facts.InventoryHost{}
 	for _, name := range slices.Sorted(maps.Keys(hosts)) {
@@ -115,6 +109,10 @@ func (s *Session) leavers(id string) []facts.Leaver {
 	for name, was := range s.renamed {
 		called[was.Name] = name
 	}
+	if len(s.left) == 0 {
+		return nil
+	}
+	staying := machinesInFile(s.o.Cluster, hosts)
 	for _, name := range slices.Sorted(maps.Keys(s.left)) {
 		l := facts.Leaver{InventoryHost: s.left[name], Renamed: called[name]}
 		f, answered := hosts[name]
@@ -123,6 +121,8 @@ func (s *Session) leavers(id string) []facts.Leaver {
 			l.Unreachable = missing[name]
 		case l.Machine != "" && f.Identity.Machine != l.Machine:
 			l.Unreachable = "another machine answers at " + l.Address
+		case staying[f.Identity.Machine] != "":
+			l.Unreachable = fmt.Sprintf("the machine at %s is now %s", l.Address, staying[f.Identity.Machine])
 		case f.Identity.Cluster != "" && f.Identity.Cluster != id:
 			l.Unreachable = fmt.Sprintf("it belongs to another cluster by now, %s", f.Identity.ClusterName)
 		default:

@@ -17,11 +17,12 @@ import (
 // the list of etcd's members. So the machine leaves the cluster under its old name, as any host does that leaves the
 // file, and joins it as a new one.
 func renamed(c *cluster.Cluster, hosts map[string]facts.Host, forget []string) map[string]facts.InventoryHost {
-	known := remembers(hosts)
+	machines := newMachineIDs(c, hosts)
+	known := machines.known
 	all := map[string]facts.InventoryHost{}
 	for _, h := range c.Hosts {
 		f, answered := hosts[h.Name]
-		machine := f.Identity.Machine
+		machine := machines.of(h)
 		if !answered || machine == "" || known[h.Name].Machine == machine {
 			continue
 		}
@@ -92,6 +93,7 @@ func (s *Session) rename(ctx context.Context) ([]plan.Finding, error) {
 	}
 	now := renamed(s.file, hosts, s.o.Forget)
 	rest, problems := withoutRenamed(s.file, now)
+	problems = append(problems, newMachineIDs(s.file, hosts).conflicts(s.o.Forget)...)
 	if len(problems) > 0 {
 		rest, now = s.file, nil
 	}

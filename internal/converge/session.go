@@ -136,7 +136,7 @@ func (s *Session) Facts() (hosts map[string]facts.Host, missing map[string]strin
 		}
 		m.letGo()
 	}
-	return hosts, missing
+	return s.credible(hosts), missing
 }
 
 // Plan asks the components for steps and the hosts for how they differ from them.

@@ -284,8 +284,8 @@ func (w Input) bundleOf(version int, wanted *bundle.Bundle, servers []server) (*
 	for _, s := range servers {
 		patch(s.version)
 	}
-	for _, f := range w.Hosts {
-		patch(f.Kubernetes.KubeletVersion)
+	for _, h := range w.Cluster.CoreHosts() { // a worker must not select the version of other hosts
+		patch(w.Hosts[h.Name].Kubernetes.KubeletVersion)
 	}
 	var found *bundle.Bundle
 	for _, b := range w.Bundles { // the newest first
