@@ -67,6 +67,7 @@ func Gather(ctx context.Context, env *resource.Env) (facts.Host, error) {
 	}
 	f.Mounts = g.mounts(f)
 	f.Ways = g.ways()
+	f.Signer = g.signer()
 	f.DNSCache = g.dnsCache(f.Kubernetes)
 	f.NameServers, f.DNS = g.nameServers(), g.dns(f.Resolver)
 	f.WritesHosts, f.HostsTemplate = g.writesHosts(f.OS)
@@ -378,6 +379,9 @@ func interfaces(found []address) []facts.Interface {
 		}
 		last := &list[len(list)-1]
 		last.Addresses = append(last.Addresses, netip.PrefixFrom(a.ip, a.bits))
+		if a.passing() || a.beside(found) {
+			last.Transient = append(last.Transient, a.ip)
+		}
 	}
 	return list
 }

@@ -45,7 +45,7 @@ var directives = map[int]string{
 		"MaxConnectionsPerSource",
 	233: "BindReadOnlyPaths MountAPIVFS RestrictNamespaces",
 	234: "RuntimeDirectoryMode",
-	235: "LockPersonality",
+	235: "IPAddressAllow IPAddressDeny LockPersonality",
 	236: "CollectMode",
 }
 

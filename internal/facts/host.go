@@ -100,6 +100,8 @@ type Host struct {
 	ClockError time.Duration `json:"clockError"`
 	// Inventory is what it remembers of the cluster's hosts; control planes do.
 	Inventory *Inventory `json:"inventory,omitempty"`
+	// Signer is what a control plane signs for other hosts.
+	Signer Signer `json:"signer,omitzero"`
 	// Kubernetes is what it has of a cluster.
 	Kubernetes Kubernetes `json:"kubernetes"`
 	// Ways are what it has of ways to the API.
@@ -111,6 +113,8 @@ type Interface struct {
 	Name string `json:"name"` // "eth0"
 	// Addresses with the length of their network's prefix: "10.0.0.11/24".
 	Addresses []netip.Prefix `json:"addresses"`
+	// Transient are the Addresses that come and go: temporary or deprecated ones, and virtual IPs.
+	Transient []netip.Addr `json:"transient,omitempty"`
 	// MTU is in bytes; 0 if it is not known.
 	MTU int `json:"mtu,omitempty"`
 }

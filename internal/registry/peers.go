@@ -3,9 +3,12 @@ package registry
 import (
 	"context"
 	"encoding/json"
+	"fmt"
 	"net/http"
 	"sync"
 	"time"
+
+	"github.com/kubewright/kubewright/internal/cluster/source"
 )
 
 // What peers serve each other besides their storage. Hosts of two versions talk during an upgrade.
@@ -82,6 +85,12 @@ func (s *server) servePeer(ctx context.Context, w http.ResponseWriter, r *http.R
 	writes := r.URL.Path == takePath || r.URL.Path != listPath && !reads(r)
 	if _, listed := s.peers[host]; writes && !listed {
 		return refusal(http.StatusForbidden, "DENIED", host+" is no peer of "+s.Host+", and may only read")
+	}
+	if writes && !s.Sources.Allows(host, r.RemoteAddr) {
+		why := fmt.Sprintf("refusing a write by %s: it comes from %s, which is not an address of that host; "+
+			"if its addresses have changed, run \"kubewright apply\"", host, source.IP(r.RemoteAddr))
+		s.refusals.print(s.log, why)
+		return refusal(http.StatusForbidden, "DENIED", why)
 	}
 	switch r.URL.Path {
 	case listPath:

@@ -70,7 +70,7 @@ func newServer(settings Settings, logger *log.Logger) (s *server, err error) {
 	s = &server{Settings: settings, log: logger, local: settings.storage(), peers: map[string]backend{},
 		keys: &keys{certificate: settings.Certificate, ca: settings.CA}}
 	for _, host := range slices.Sorted(maps.Keys(s.Peers)) {
-		s.peers[host] = backend{host, &url.URL{Scheme: "https", Host: s.Peers[host]}, s.keys.transport()}
+		s.peers[host] = backend{host, &url.URL{Scheme: "https", Host: s.Peers[host]}, s.transport()}
 		s.followers = append(s.followers, &follower{server: s, peer: s.peers[host]})
 	}
 	if _, err := s.keys.config(); err != nil {

@@ -24,6 +24,8 @@ type server struct {
 	followers []*follower
 	log       *log.Logger
 
+	refusals refusalLog
+
 	logins              sync.Map
 	hashing, committing sync.Mutex
 	copying             singleflight.Group

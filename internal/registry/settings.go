@@ -7,6 +7,8 @@ import (
 	"encoding/json"
 	"fmt"
 	"os"
+
+	"github.com/kubewright/kubewright/internal/cluster/source"
 )
 
 // Settings are what a host is told.
@@ -15,6 +17,8 @@ type Settings struct {
 	// Listen is its own address and port, Peers are those of the other registries by host.
 	Listen string            `json:"listen"`
 	Peers  map[string]string `json:"peers,omitempty"`
+	// Sources are the addresses that each registry may write from, this one included.
+	Sources source.Addresses `json:"sources,omitempty"`
 	// Program is distribution's binary.
 	Program string `json:"program"`
 	// DataDir holds the images, RunDir the socket and configuration of distribution.

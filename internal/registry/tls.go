@@ -74,23 +74,24 @@ func (k *keys) verify(r *http.Request) error {
 const connectTime = 1200 * time.Millisecond
 
 // transport leads to a peer. Pings end a copy from one that has lost its power.
-func (k *keys) transport() *http.Transport {
-	return &http.Transport{ForceAttemptHTTP2: true, DisableCompression: true, DialTLSContext: k.dial,
+func (s *server) transport() *http.Transport {
+	return &http.Transport{ForceAttemptHTTP2: true, DisableCompression: true, DialTLSContext: s.dial,
 		HTTP2: &http.HTTP2Config{SendPingTimeout: 2 * time.Second, PingTimeout: askTime}}
 }
 
-func (k *keys) dial(ctx context.Context, network, address string) (net.Conn, error) {
-	c, err := k.config()
+func (s *server) dial(ctx context.Context, network, address string) (net.Conn, error) {
+	c, err := s.keys.config()
 	if err != nil {
 		return nil, err
 	}
 	c.ServerName, c.NextProtos = PeerName, []string{"h2"}
-	if c.RootCAs, err = k.roots(); err != nil {
+	if c.RootCAs, err = s.keys.roots(); err != nil {
 		return nil, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, askTime)
 	defer cancel()
-	plain, err := (&net.Dialer{Timeout: connectTime}).DialContext(ctx, network, address)
+	dialer := net.Dialer{Timeout: connectTime, LocalAddr: s.Sources.Local(ctx, s.Host, address)}
+	plain, err := dialer.DialContext(ctx, network, address)
 	if err != nil {
 		return nil, err
 	}

@@ -6,12 +6,14 @@ import (
 	"encoding/json"
 	"fmt"
 
+	"github.com/kubewright/kubewright/internal/agent"
+	"github.com/kubewright/kubewright/internal/cluster/source"
 	"github.com/kubewright/kubewright/internal/pki"
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
 // SettingsPath is where a host has its Settings.
-const SettingsPath = resource.Dir + "/renewal.json"
+const SettingsPath = agent.RenewalFile
 
 // Settings are what a host is told. They hold no secrets.
 type Settings struct {
@@ -29,6 +31,9 @@ type Settings struct {
 	APIServer resource.StaticPod `json:"apiServer,omitzero"`
 	// Grants are what a control plane signs for others, by host and resource ID.
 	Grants map[string]map[string]pki.Request `json:"grants,omitempty"`
+	// Sources are the addresses that hosts may ask from. A host without CA keys has only its own entry. The agent
+	// reads Grants and Sources back as facts.Signer.
+	Sources source.Addresses `json:"sources,omitempty"`
 
 	// Signers are the control planes that a host without CA keys asks: "10.0.0.11:10270".
 	Signers []string `json:"signers,omitempty"`

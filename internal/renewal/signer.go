@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/kubewright/kubewright/internal/cluster"
+	"github.com/kubewright/kubewright/internal/cluster/source"
 	"github.com/kubewright/kubewright/internal/pki"
 	"github.com/kubewright/kubewright/internal/registry"
 	"github.com/kubewright/kubewright/internal/resource"
@@ -75,6 +76,9 @@ func Serve(env *resource.Env, plain net.Conn) error {
 	var a answer
 	r, err := s.granted(peer, q.Of, conn.ConnectionState().ServerName == registrySignerName)
 	if err == nil {
+		err = s.checkSource(peer.Subject.CommonName, plain.RemoteAddr().String())
+	}
+	if err == nil {
 		a.Certificate, err = sign(env, r, q.Request)
 	}
 	if err != nil {
@@ -94,6 +98,15 @@ func (s Settings) granted(peer *x509.Certificate, of resource.ID, asRegistry boo
 		return pki.Request{}, fmt.Errorf("the last apply recorded no %q for %q", of, host)
 	}
 	return r, nil
+}
+
+// checkSource refuses a request that does not come from an address of the host: its key may be stolen.
+func (s Settings) checkSource(host, remote string) error {
+	if s.Sources.Allows(host, remote) {
+		return nil
+	}
+	return fmt.Errorf("refusing to sign for %s: the request comes from %s, which is not an address of that host; "+
+		"if its addresses have changed, run \"kubewright apply\"", host, source.IP(remote))
 }
 
 // signerFor is the CA that a host and its signer know each other by, and the signer's name.
@@ -144,7 +157,7 @@ func (s Settings) askSigners(ctx context.Context, env *resource.Env, q question)
 	}
 	var why []string
 	for _, address := range s.Signers {
-		certificate, err := ask(ctx, config, address, q)
+		certificate, err := ask(ctx, config, s.Sources.Local(ctx, s.Host, address), address, q)
 		if err == nil {
 			return certificate, nil
 		}
@@ -173,10 +186,10 @@ func (s Settings) identity(env *resource.Env) (*tls.Config, error) {
 		strings.Join(why, ", "))
 }
 
-func ask(ctx context.Context, config *tls.Config, address string, q question) ([]byte, error) {
+func ask(ctx context.Context, config *tls.Config, from net.Addr, address string, q question) ([]byte, error) {
 	deadline := time.Now().Add(exchangeTime)
-	conn, err := (&tls.Dialer{Config: config, NetDialer: &net.Dialer{Deadline: deadline}}).DialContext(ctx, "tcp",
-		address)
+	dialer := tls.Dialer{Config: config, NetDialer: &net.Dialer{Deadline: deadline, LocalAddr: from}}
+	conn, err := dialer.DialContext(ctx, "tcp", address)
 	if err != nil {
 		return nil, err
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/bundle"
 	"github.com/kubewright/kubewright/internal/cluster"
+	"github.com/kubewright/kubewright/internal/cluster/source"
 	"github.com/kubewright/kubewright/internal/component"
 	"github.com/kubewright/kubewright/internal/facts"
 	"github.com/kubewright/kubewright/internal/pki"
@@ -75,7 +76,7 @@ func resources(in component.Context, h v1alpha1.Host, users files.File) []resour
 	r := in.Cluster.Registry
 	program, _ := component.Program(in.Bundle, distribution)
 	certificate := credential.Certificate{Path: certificatePath, Request: in.Request(request(r, h))}
-	read := []resource.Resource{program, files.OwnProgram{Path: ownProgram}, settingsFile(in.Cluster, h), users,
+	read := []resource.Resource{program, files.OwnProgram{Path: ownProgram}, settingsFile(in, h), users,
 		files.NewFile(facts.UnitDir+"/"+Unit, service(r))}
 	data := files.Directory{Path: r.DataDir, Mode: 0o700, Owner: user} // never purged: images are the user's
 	unit := systemd.Unit{Name: Unit, Active: true, Enabled: true, RestartOn: []resource.ID{data.ID()},
@@ -103,7 +104,8 @@ func request(r v1alpha1.OwnRegistry, h v1alpha1.Host) pki.Request {
 	return wanted
 }
 
-func settingsFile(c *cluster.Cluster, h v1alpha1.Host) files.File {
+func settingsFile(in component.Context, h v1alpha1.Host) files.File {
+	c := in.Cluster
 	s := registry.Settings{Host: h.Name, Listen: c.RegistryAt(h), Peers: map[string]string{},
 		Program: bundle.ProgramPath(distribution), DataDir: c.Registry.DataDir, RunDir: runDir, CA: cluster.RegistryCA,
 		Certificate: path.Join(runDir, path.Base(certificatePath)), UsersFile: path.Join(runDir, path.Base(usersPath)),
@@ -112,6 +114,9 @@ func settingsFile(c *cluster.Cluster, h v1alpha1.Host) files.File {
 		if peer.Name != h.Name {
 			s.Peers[peer.Name] = c.RegistryAt(peer)
 		}
+	}
+	if len(s.Peers) > 0 {
+		s.Sources = source.Allowed(c, in.Hosts, c.With(v1alpha1.RegistryRole))
 	}
 	return jsonFile(settingsPath, s)
 }

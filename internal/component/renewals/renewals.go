@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/cluster/source"
 	"github.com/kubewright/kubewright/internal/component"
 	"github.com/kubewright/kubewright/internal/facts"
 	"github.com/kubewright/kubewright/internal/pki"
@@ -22,10 +23,18 @@ import (
 // Step is the name of the step on each host.
 const Step = "certificate renewal"
 
+// permissions say what control planes sign for each host, and from which addresses the host may ask.
+type permissions struct {
+	grants  map[string]map[string]pki.Request
+	sources source.Addresses
+}
+
 // StepsAfter are a step for each host that has certificates in the steps of others.
 func StepsAfter(in component.Context, others []plan.Step) (steps []plan.Step, problems []plan.Finding) {
 	byHost := certifying(others)
-	granted := grants(in, byHost)
+	// Registries on control planes ask for nothing, but their peers need the record while they are unreachable.
+	recorded := slices.Concat(askers(in.Cluster), in.Cluster.With(v1alpha1.RegistryRole))
+	granted := permissions{grants: grants(in, byHost), sources: source.Allowed(in.Cluster, in.Hosts, recorded)}
 	for _, h := range in.Cluster.Hosts {
 		if len(byHost[h.Name]) == 0 {
 			continue
@@ -60,17 +69,22 @@ func certifying(steps []plan.Step) map[string][]plan.Step {
 
 // grants are what control planes sign for others.
 func grants(in component.Context, byHost map[string][]plan.Step) map[string]map[string]pki.Request {
-	all := map[string]map[string]pki.Request{}
+	all, records := map[string]map[string]pki.Request{}, source.Recorded(in.Cluster, in.Hosts)
 	for _, h := range askers(in.Cluster) {
 		steps := byHost[h.Name]
-		if _, answered := in.Hosts[h.Name]; !answered {
+		_, answered := in.Hosts[h.Name]
+		if !answered {
 			steps = ifReachable(in, h.Name)
 		}
 		all[h.Name] = map[string]pki.Request{}
 		for _, s := range steps {
 			for _, r := range s.Resources {
 				if c, ok := anyStage(r).(resource.Certified); ok && certified(r) {
-					all[h.Name][r.ID().String()] = c.Requested()
+					id, request := r.ID().String(), c.Requested()
+					if !answered { // an etcd peer certificate may hold an address that only the host reports
+						request.Addresses = records.Certified(h.Name, id, request.Addresses)
+					}
+					all[h.Name][id] = request
 				}
 			}
 		}
@@ -93,10 +107,8 @@ func ifReachable(in component.Context, host string) (steps []plan.Step) {
 }
 
 // step comes after those that it is made from, so that a timer never carries out what an apply failed at.
-func step(in component.Context, h v1alpha1.Host, from []plan.Step, grants map[string]map[string]pki.Request) (
-	plan.Step, error,
-) {
-	told, err := settings(in, h, from, grants)
+func step(in component.Context, h v1alpha1.Host, from []plan.Step, granted permissions) (plan.Step, error) {
+	told, err := settings(in, h, from, granted)
 	if err != nil {
 		return plan.Step{}, err
 	}
@@ -121,7 +133,7 @@ func step(in component.Context, h v1alpha1.Host, from []plan.Step, grants map[st
 	}
 	s.Resources = append(append(s.Resources, file), timer(program.Path, in.Cluster.CertificateValidity())...)
 	if signs(in.Cluster, h) {
-		s.Resources = append(s.Resources, signer(program.Path)...)
+		s.Resources = append(s.Resources, signer(program.Path, granted)...)
 	}
 	return s, nil
 }

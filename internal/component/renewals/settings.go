@@ -8,6 +8,7 @@ import (
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/cluster"
+	"github.com/kubewright/kubewright/internal/cluster/source"
 	"github.com/kubewright/kubewright/internal/component"
 	"github.com/kubewright/kubewright/internal/pki"
 	"github.com/kubewright/kubewright/internal/plan"
@@ -20,7 +21,7 @@ import (
 )
 
 // settings are what a host is told. They leave out what holds for one apply only, or the next would change them.
-func settings(in component.Context, h v1alpha1.Host, from []plan.Step, grants map[string]map[string]pki.Request) (
+func settings(in component.Context, h v1alpha1.Host, from []plan.Step, granted permissions) (
 	s renewal.Settings, failed error,
 ) {
 	encoded := func(e resource.Encoded, err error) resource.Encoded {
@@ -54,9 +55,12 @@ func settings(in component.Context, h v1alpha1.Host, from []plan.Step, grants ma
 		}
 	}
 	if hasKeys(h) {
-		s.Lock, s.Grants = lock(in.Cluster), grants
+		s.Lock, s.Grants, s.Sources = lock(in.Cluster), granted.grants, granted.sources
 		s.APIServer = resource.StaticPod{Name: "kube-apiserver"}
 		return s, failed
+	}
+	if own, restricted := granted.sources[h.Name]; restricted {
+		s.Sources = source.Addresses{h.Name: own}
 	}
 	for _, plane := range in.Cluster.With(v1alpha1.ControlPlane) {
 		s.Signers = append(s.Signers, net.JoinHostPort(cluster.NodeAddress(plane), strconv.Itoa(v1alpha1.SignerPort)))

@@ -2,6 +2,9 @@ package renewals
 
 import (
 	"fmt"
+	"maps"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
@@ -43,7 +46,7 @@ WantedBy=timers.target
 `, period(validity).Seconds()))
 }
 
-func signer(program string) []resource.Resource {
+func signer(program string, granted permissions) []resource.Resource {
 	return activated("kubewright-signer@.service", fmt.Sprintf(`[Unit]
 Description=Sign a certificate of an etcd host
 CollectMode=inactive-or-failed
@@ -68,10 +71,26 @@ MaxConnections=16
 MaxConnectionsPerSource=4
 # A burst of connections must not turn it off.
 TriggerLimitBurst=0
-
+%s
 [Install]
 WantedBy=sockets.target
-`, v1alpha1.SignerPort))
+`, v1alpha1.SignerPort, addressFilter(granted)))
+}
+
+// addressFilter returns the lines that make systemd drop connections from other hosts before it starts a signer. It
+// returns none while a host may still ask from any address. systemd ignores them without cgroup BPF support.
+func addressFilter(granted permissions) string {
+	var lines strings.Builder
+	for _, host := range slices.Sorted(maps.Keys(granted.grants)) {
+		addresses, restricted := granted.sources[host]
+		if !restricted {
+			return ""
+		}
+		for _, a := range addresses {
+			lines.WriteString("IPAddressAllow=" + a.String() + "\n")
+		}
+	}
+	return "IPAddressDeny=any\n" + lines.String()
 }
 
 // activated is a service and the unit that starts it.

@@ -1,0 +1,112 @@
+package source
+
+import (
+	"net/netip"
+	"slices"
+
+	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/cluster"
+	"github.com/kubewright/kubewright/internal/facts"
+)
+
+// maxReported limits how many addresses one host can add to the settings of others.
+const maxReported = 64
+
+// Allowed returns the source addresses of hosts: their internal addresses, then the stable addresses that they report.
+// observed holds the facts of all reachable hosts. An unreachable host keeps the addresses that control planes have
+// recorded.
+func Allowed(c *cluster.Cluster, observed map[string]facts.Host, hosts []v1alpha1.Host) Addresses {
+	if len(hosts) == 0 {
+		return nil
+	}
+	records, all := Recorded(c, observed), Addresses{}
+	owners := ownersOf(c, observed, records)
+	for _, h := range hosts {
+		recorded := records.sources(h)
+		others := recorded
+		if f, reachable := observed[h.Name]; reachable {
+			// A host keeps a recorded address that another one reports too, so a false report takes nothing away.
+			others = slices.DeleteFunc(stable(f), func(a netip.Addr) bool {
+				return owners.claimedByOther(a, h.Name) && !slices.Contains(recorded, a)
+			})
+		} else if records.unrestricted(h) {
+			continue // its addresses are unknown until an apply reaches it
+		}
+		internal := parse(h.InternalAddresses...)
+		others = slices.DeleteFunc(others, func(a netip.Addr) bool {
+			return slices.Contains(internal, a) || owners.reserved(a, h.Name)
+		})
+		slices.SortFunc(others, netip.Addr.Compare)
+		others = slices.Compact(others)
+		all[h.Name] = append(internal, others[:min(len(others), maxReported)]...)
+	}
+	return all
+}
+
+// stable returns the addresses that a host reports, except those that come and go.
+func stable(f facts.Host) (list []netip.Addr) {
+	for _, a := range f.Addresses {
+		transient := slices.ContainsFunc(f.Interfaces,
+			func(i facts.Interface) bool { return slices.Contains(i.Transient, a) })
+		if !transient && a.IsGlobalUnicast() {
+			list = append(list, canonical(a))
+		}
+	}
+	return list
+}
+
+// parse returns the IP addresses among texts. The result is never nil.
+func parse(texts ...string) []netip.Addr {
+	list := []netip.Addr{}
+	for _, text := range texts {
+		if a, err := netip.ParseAddr(text); err == nil {
+			list = append(list, canonical(a))
+		}
+	}
+	return list
+}
+
+// owners knows what each address belongs to.
+type owners struct {
+	// configured and claimed hold host names: from the cluster file, and from what hosts report or last reported.
+	configured, claimed map[netip.Addr][]string
+	// shared are addresses that move between hosts, and ranges are the Pod and Service CIDRs.
+	shared []netip.Addr
+	ranges []netip.Prefix
+}
+
+func ownersOf(c *cluster.Cluster, observed map[string]facts.Host, records Records) owners {
+	o := owners{configured: map[netip.Addr][]string{}, claimed: map[netip.Addr][]string{},
+		shared: parse(c.Endpoint.Address, c.Registry.Address)}
+	for _, text := range slices.Concat(c.Network.PodRanges, c.Network.ServiceRanges) {
+		if p, err := netip.ParsePrefix(text); err == nil {
+			o.ranges = append(o.ranges, p)
+		}
+	}
+	for _, h := range c.Hosts {
+		for _, a := range append(parse(h.InternalAddresses...), parse(h.Address)...) {
+			o.configured[a] = append(o.configured[a], h.Name)
+		}
+		f, reachable := observed[h.Name]
+		claims := f.Addresses
+		if !reachable {
+			claims = records.sources(h)
+		}
+		for _, a := range claims {
+			o.claimed[canonical(a)] = append(o.claimed[canonical(a)], h.Name)
+		}
+	}
+	return o
+}
+
+// reserved reports whether the cluster file assigns an address to something other than host.
+func (o owners) reserved(a netip.Addr, host string) bool {
+	return hasOther(o.configured[a], host) || slices.Contains(o.shared, a) ||
+		slices.ContainsFunc(o.ranges, func(p netip.Prefix) bool { return p.Contains(a) })
+}
+
+func (o owners) claimedByOther(a netip.Addr, host string) bool { return hasOther(o.claimed[a], host) }
+
+func hasOther(names []string, host string) bool {
+	return slices.ContainsFunc(names, func(name string) bool { return name != host })
+}

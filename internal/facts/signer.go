@@ -1,0 +1,18 @@
+package facts
+
+import "net/netip"
+
+// Signer is the part of a control plane's renewal settings that depends on what other hosts reported. It stands in
+// for these reports while a host is unreachable.
+type Signer struct {
+	// Grants are the certificates that the control plane signs, by host and resource ID.
+	Grants map[string]map[string]Grant `json:"grants,omitempty"`
+	// Sources are the addresses that each host may connect from, its node address first.
+	Sources map[string][]netip.Addr `json:"sources,omitempty"`
+}
+
+// Grant describes a certificate that a control plane signs for another host.
+type Grant struct {
+	// Addresses are the IP addresses in the certificate.
+	Addresses []netip.Addr `json:"addresses,omitempty"`
+}

@@ -1,0 +1,31 @@
+package registry
+
+import (
+	"log"
+	"sync"
+	"time"
+)
+
+// refusalsPerMinute keeps a flood of refused requests from pushing the record of pushes out of the journal.
+const refusalsPerMinute = 60
+
+// refusalLog logs refused requests at a limited rate. The zero value is ready to use.
+type refusalLog struct {
+	mu    sync.Mutex
+	since time.Time
+	count int
+}
+
+func (l *refusalLog) print(to *log.Logger, message string) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if time.Since(l.since) >= time.Minute {
+		l.since, l.count = time.Now(), 0
+	}
+	switch l.count++; {
+	case l.count <= refusalsPerMinute:
+		to.Print(message)
+	case l.count == refusalsPerMinute+1:
+		to.Print("too many refused requests: omitting them from the log for the rest of this minute")
+	}
+}
