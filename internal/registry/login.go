@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"golang.org/x/crypto/pbkdf2"
+
+	"github.com/kubewright/kubewright/internal/cluster/source"
 )
 
 // Users may log in, by name.
@@ -60,12 +62,24 @@ func (s *server) byPassword(r *http.Request) string {
 	if _, verified := s.logins.Load(login); verified || !given {
 		return name
 	}
-	s.hashing.Lock() // wrong passwords take one CPU at most
-	defer s.hashing.Unlock()
-	if u := s.users[name]; r.Context().Err() != nil || !hmac.Equal(u.Hash, NewUser(u.Salt, password, false).Hash) {
+	client, verified := source.IP(r.RemoteAddr), false
+	s.hashing.do(r.Context(), client, func() {
+		if _, verified = s.logins.Load(login); verified { // by a request that was ahead in the queue
+			return
+		}
+		u, known := s.users[name]
+		switch verified = hmac.Equal(u.Hash, NewUser(u.Salt, password, false).Hash); {
+		case verified:
+			s.logins.Store(login, true)
+		case known:
+			s.refusals.print(s.log, fmt.Sprintf("login from %s failed: wrong password for %s", client, name))
+		default: // the name may be a password that was typed into the wrong field
+			s.refusals.print(s.log, fmt.Sprintf("login from %s failed: unknown user", client))
+		}
+	})
+	if !verified {
 		return ""
 	}
-	s.logins.Store(login, true)
 	return name
 }
 

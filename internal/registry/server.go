@@ -26,9 +26,10 @@ type server struct {
 
 	refusals refusalLog
 
-	logins              sync.Map
-	hashing, committing sync.Mutex
-	copying             singleflight.Group
+	logins     sync.Map
+	hashing    turns
+	committing sync.Mutex
+	copying    singleflight.Group
 }
 
 // serve answers a request. Copies that it begins are shared with other requests, so they last as long as ctx.

@@ -1,0 +1,64 @@
+package registry
+
+import (
+	"context"
+	"net/netip"
+	"sync"
+)
+
+// turns runs one password check at a time, so that wrong passwords use one CPU at most. Each source has one place in
+// the queue, so a flood delays another source by one check. No source is locked out: all clients behind a load balancer
+// share its address. The zero value is ready to use.
+type turns struct {
+	running sync.Mutex
+
+	mu      sync.Mutex
+	sources map[netip.Addr]*sourceQueue
+}
+
+// sourceQueue holds the requests of one source.
+type sourceQueue struct {
+	place    chan struct{} // full while a request is in the common queue
+	requests int
+}
+
+// do calls check when it is the turn of a client, unless ctx ends first.
+func (t *turns) do(ctx context.Context, client netip.Addr, check func()) {
+	if client.Is6() { // one machine can use a whole /64
+		client = netip.PrefixFrom(client, 64).Masked().Addr()
+	}
+	q := t.enter(client)
+	defer t.leave(client, q)
+	select {
+	case q.place <- struct{}{}:
+		defer func() { <-q.place }()
+	case <-ctx.Done():
+		return
+	}
+	t.running.Lock()
+	defer t.running.Unlock()
+	if ctx.Err() == nil {
+		check()
+	}
+}
+
+func (t *turns) enter(client netip.Addr) *sourceQueue {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.sources == nil {
+		t.sources = map[netip.Addr]*sourceQueue{}
+	}
+	if t.sources[client] == nil {
+		t.sources[client] = &sourceQueue{place: make(chan struct{}, 1)}
+	}
+	t.sources[client].requests++
+	return t.sources[client]
+}
+
+func (t *turns) leave(client netip.Addr, q *sourceQueue) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if q.requests--; q.requests == 0 {
+		delete(t.sources, client)
+	}
+}
