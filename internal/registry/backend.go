@@ -79,6 +79,17 @@ func (b backend) do(ctx context.Context, method, path string, body content, read
 	return read(answer)
 }
 
+var errTooLarge = errors.New("the answer is too large")
+
+// readAnswer returns the body of an answer, or an error if it has more than limit bytes.
+func (b backend) readAnswer(r *http.Response, limit int64) ([]byte, error) {
+	body, err := io.ReadAll(io.LimitReader(r.Body, limit+1))
+	if int64(len(body)) > limit {
+		return nil, fmt.Errorf("%s: %w: the limit is %d MiB", b.host, errTooLarge, limit>>20)
+	}
+	return body, err
+}
+
 func (b backend) has(ctx context.Context, path string) bool {
 	return b.do(ctx, http.MethodHead, path, content{}, nil) == nil
 }
@@ -90,14 +101,20 @@ func (b backend) call(ctx context.Context, path string, question any) (answer li
 		return answer, err
 	}
 	err = b.do(ctx, http.MethodPost, path, content{"application/json", bytes.NewReader(text)},
-		func(r *http.Response) error { return json.NewDecoder(r.Body).Decode(&answer) })
+		func(r *http.Response) error {
+			body, err := b.readAnswer(r, maxListing)
+			if err != nil {
+				return err
+			}
+			return json.Unmarshal(body, &answer)
+		})
 	return answer, err
 }
 
 func (b backend) manifest(ctx context.Context, path string) (m manifest, err error) {
 	err = b.do(ctx, http.MethodGet, path, content{}, func(r *http.Response) (err error) {
 		m.mediaType = r.Header.Get("Content-Type")
-		m.raw, err = io.ReadAll(io.LimitReader(r.Body, maxManifest))
+		m.raw, err = b.readAnswer(r, maxManifest)
 		return err
 	})
 	return m, err

@@ -3,6 +3,7 @@ package registry
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"net/http"
 	"sync"
@@ -22,6 +23,13 @@ const (
 	askTime = 5 * time.Second
 	// shareTime is how long a push waits for peers to copy it. containerd gives up after 30 s.
 	shareTime = 20 * time.Second
+)
+
+// Size limits of messages between peers, in bytes. A tagged image takes about 400 bytes.
+const (
+	maxQuery   = 64 << 10
+	maxTake    = 16 << 20  // one push, or one delete with all its tags
+	maxListing = 128 << 20 // a whole ledger
 )
 
 // askPeers asks all at once. None is skipped for having been down: it may be back, with what no other has.
@@ -95,13 +103,13 @@ func (s *server) servePeer(ctx context.Context, w http.ResponseWriter, r *http.R
 	switch r.URL.Path {
 	case listPath:
 		var q query
-		if err := json.NewDecoder(r.Body).Decode(&q); err != nil {
+		if err := readRequest(w, r, maxQuery, &q); err != nil {
 			return err
 		}
 		reply(w, s.ledger.list(q))
 	case takePath:
 		var l listing
-		if err := json.NewDecoder(r.Body).Decode(&l); err != nil {
+		if err := readRequest(w, r, maxTake, &l); err != nil {
 			return err
 		}
 		if err := s.take(ctx, l.Entries...); err != nil {
@@ -112,4 +120,14 @@ func (s *server) servePeer(ctx context.Context, w http.ResponseWriter, r *http.R
 		s.forward(w, r, s.local)
 	}
 	return nil
+}
+
+// readRequest decodes the JSON body of a request, which may have up to limit bytes.
+func readRequest(w http.ResponseWriter, r *http.Request, limit int64, into any) error {
+	err := json.NewDecoder(http.MaxBytesReader(w, r.Body, limit)).Decode(into)
+	if _, tooLarge := errors.AsType[*http.MaxBytesError](err); tooLarge {
+		return refusal(http.StatusRequestEntityTooLarge, "SIZE_INVALID",
+			fmt.Sprintf("the request is larger than %d bytes", limit))
+	}
+	return err
 }
