@@ -47,7 +47,8 @@ func pages(t *testing.T) []page {
 // allPages are also those for contributors, whose commands are not run.
 func allPages(t *testing.T) []page {
 	t.Helper()
-	return append(pages(t), readPage(t, repository+"/CONTRIBUTING.md"), readPage(t, repository+"/CHANGELOG.md"))
+	return append(pages(t), readPage(t, repository+"/CONTRIBUTING.md"), readPage(t, repository+"/CHANGELOG.md"),
+		readPage(t, repository+"/SECURITY.md"))
 }
 
 func readPage(t *testing.T, file string) page {
