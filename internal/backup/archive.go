@@ -39,6 +39,7 @@ type File struct {
 const (
 	maxFile  = 16 << 20
 	maxFiles = 1000
+	maxTotal = 64 << 20
 )
 
 // window is how much of what was written zstd remembers, in bytes: hosts have little memory to spare.
@@ -138,6 +139,7 @@ func damaged(err error) error {
 
 // readFiles reads what comes before the state.
 func (a *Archive) readFiles() error {
+	total := 0
 	for range maxFiles {
 		h, err := a.tar.Next()
 		if err != nil {
@@ -146,6 +148,9 @@ func (a *Archive) readFiles() error {
 		if h.Name == stateEntry {
 			if a.Format == 0 {
 				return errors.New("it does not say what it is of")
+			}
+			if !validName(a.Name) {
+				return fmt.Errorf("%.80q is not a valid backup name", a.Name)
 			}
 			a.State = h.Size
 			return nil
@@ -156,6 +161,9 @@ func (a *Archive) readFiles() error {
 		}
 		if len(content) > maxFile {
 			return fmt.Errorf("%s is larger than a file of its kind can be", h.Name)
+		}
+		if total += len(h.Name) + len(content); total > maxTotal {
+			return fmt.Errorf("its files exceed %d MiB in total", maxTotal>>20)
 		}
 		if at, is := strings.CutPrefix(h.Name, filesEntry); is && path.IsAbs(at) && path.Clean(at) == at {
 			a.Files[at] = File{Path: at, Mode: fs.FileMode(h.Mode).Perm(), Content: content}

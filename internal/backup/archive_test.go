@@ -62,7 +62,7 @@ func read(content []byte, key age.Identity) (*Archive, []byte, error) {
 
 func TestArchive(t *testing.T) {
 	cluster, person := newKey(t), newKey(t)
-	info := Info{Format: Format, Name: "prod-1", Cluster: "prod", Time: time.Now().UTC().Truncate(time.Second),
+	info := Info{Format: Format, Name: testName, Cluster: "prod", Time: time.Now().UTC().Truncate(time.Second),
 		Revision: 7}
 	files := []File{{"/etc/kubernetes/pki/ca.key", 0o600, []byte("secret")}, {"/var/lib/kubewright/cluster.yaml", 0o600,
 		[]byte("name: prod\n")}}
@@ -98,7 +98,7 @@ func TestArchive(t *testing.T) {
 func TestArchiveIsRefused(t *testing.T) {
 	key := newKey(t)
 	state := snapshotOf(50)
-	info := Info{Format: Format, Name: "prod-1", Cluster: "prod"}
+	info := Info{Format: Format, Name: testName, Cluster: "prod"}
 	whole := sealed(t, info, nil, state, key)
 	refused := func(what string, content []byte, k age.Identity, want string) {
 		t.Helper()

@@ -6,6 +6,7 @@ package backup
 
 import (
 	"cmp"
+	"regexp"
 	"slices"
 	"time"
 )
@@ -73,6 +74,13 @@ func (i Info) Good() bool { return i.Test != nil && i.Test.Failed == "" }
 func nameOf(cluster, host string, at time.Time) string {
 	return cluster + "-" + at.UTC().Format("20060102T150405Z") + "-" + host
 }
+
+// nameForm matches the results of nameOf.
+var nameForm = regexp.MustCompile(`^\w[\w.-]*-[0-9]{8}T[0-9]{6}Z-\w[\w.-]*$`)
+
+// validName reports whether name is a possible name of a backup. Names become paths and object keys, so every name
+// that is read from a store or from an archive must pass this check.
+func validName(name string) bool { return nameForm.MatchString(name) }
 
 // Newer compares backups, the newer one first: by etcd's revision, which only goes up, restores included. Clocks go
 // back.

@@ -47,11 +47,13 @@ func (d Directory) List(context.Context) ([]Info, error) {
 	return all, nil
 }
 
-// ParseInfo reads what is known of a backup. Files of others are none.
+// ParseInfo parses the metadata file of the backup called name. It reports false for any other content.
 func ParseInfo(name string, content []byte) (Info, bool) {
 	var i Info
-	err := json.Unmarshal(content, &i)
-	return i, err == nil && i.Name == name && i.Format > 0
+	if err := json.Unmarshal(content, &i); err != nil || i.Name != name || !validName(name) || i.Format <= 0 {
+		return Info{}, false
+	}
+	return i, true
 }
 
 // create begins a file that becomes a backup, and removes those that were never finished. Only one is written at a time

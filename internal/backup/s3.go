@@ -66,7 +66,9 @@ func (s S3) List(ctx context.Context) ([]Info, error) {
 			if refused, is := errors.AsType[*refusal](err); is && refused.Code == "NoSuchKey" {
 				return nil // it was deleted meanwhile
 			}
-			found[i], _ = ParseInfo(name, content)
+			if info, ok := ParseInfo(name, content); ok {
+				found[i] = info
+			}
 			return err
 		})
 	}

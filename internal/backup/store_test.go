@@ -28,7 +28,7 @@ func TestDirectory(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer func() { _ = f.Close() }()
-	i := Info{Format: Format, Name: "prod-1"}
+	i := Info{Format: Format, Name: testName}
 	if err := d.Put(t.Context(), i, f); err != nil {
 		t.Fatal(err)
 	}

@@ -29,8 +29,8 @@ func savedEtcd(t *testing.T) (content, state, key []byte) {
 	sum := sha256.Sum256(state)
 	state = append(state, sum[:]...)
 	var b bytes.Buffer
-	if err := backup.Write(&b, []age.Recipient{k.Recipient()}, backup.Info{Format: backup.Format, Name: "prod-1",
-		State: int64(len(state))}, nil, bytes.NewReader(state)); err != nil {
+	if err := backup.Write(&b, []age.Recipient{k.Recipient()}, backup.Info{Format: backup.Format,
+		Name: "prod-20261220T130000Z-m1", State: int64(len(state))}, nil, bytes.NewReader(state)); err != nil {
 		t.Fatal(err)
 	}
 	if key, err = backup.FileKey(bytes.NewReader(b.Bytes()), k); err != nil {
