@@ -3,11 +3,13 @@ package backup
 import (
 	"archive/tar"
 	"bytes"
+	"crypto/ed25519"
 	"crypto/sha256"
 	"encoding/hex"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"hash"
 	"io"
 	"io/fs"
 	"os"
@@ -22,10 +24,15 @@ import (
 
 // A backup is a file that age encrypted, of an archive that zstd compressed (tar): what is known of it, files of a
 // control plane by their paths, and last etcd's snapshot.
+//
+// A signed backup has two signatures, both in places that earlier releases skip. The entry before the snapshot signs
+// all entries before it, so that a forgery is refused before anything is written. The bytes after the end of the tar
+// archive sign those entries together with the snapshot.
 const (
-	infoEntry  = "backup.json"
-	filesEntry = "files"
-	stateEntry = "etcd.snapshot"
+	signatureEntry = "signature"
+	infoEntry      = "backup.json"
+	filesEntry     = "files"
+	stateEntry     = "etcd.snapshot"
 )
 
 // File is one of a control plane that every one has alike.
@@ -45,8 +52,20 @@ const (
 // window is how much of what was written zstd remembers, in bytes: hosts have little memory to spare.
 const window = 1 << 20
 
-// Write writes a backup for some recipients, with a snapshot of a known size.
+// Write writes an unsigned backup for some recipients, with a snapshot of a known size.
 func Write(w io.Writer, recipients []age.Recipient, info Info, files []File, state io.Reader) error {
+	return writeArchive(w, recipients, nil, info, files, state)
+}
+
+// Write writes a signed backup for some recipients, with a snapshot of a known size.
+func (k SigningKey) Write(w io.Writer, recipients []age.Recipient, info Info, files []File, state io.Reader) error {
+	info.Signer = k.Signer()
+	return writeArchive(w, recipients, &k, info, files, state)
+}
+
+// writeArchive writes a backup, and signs it unless key is nil.
+func writeArchive(w io.Writer, recipients []age.Recipient, key *SigningKey, info Info, files []File,
+	state io.Reader) error {
 	encrypted, err := age.Encrypt(w, recipients...)
 	if err != nil {
 		return fmt.Errorf("encrypting it: %w", err)
@@ -62,13 +81,23 @@ func Write(w io.Writer, recipients []age.Recipient, info Info, files []File, sta
 	if err != nil {
 		return err
 	}
+	add := func(name string, mode fs.FileMode, content []byte) error {
+		return errors.Join(archive.WriteHeader(&tar.Header{Name: name, Mode: int64(mode), Size: int64(len(content)),
+			ModTime: info.Time}), second(archive.Write(content)))
+	}
+	signed := sha256.New()
 	for _, f := range append([]File{{Path: infoEntry, Mode: 0o600, Content: about}}, files...) {
 		name := f.Path
 		if path.IsAbs(name) {
 			name = filesEntry + name
 		}
-		if err := errors.Join(archive.WriteHeader(&tar.Header{Name: name, Mode: int64(f.Mode),
-			Size: int64(len(f.Content)), ModTime: info.Time}), second(archive.Write(f.Content))); err != nil {
+		hashEntry(signed, name, int64(f.Mode), f.Content)
+		if err := add(name, f.Mode, f.Content); err != nil {
+			return err
+		}
+	}
+	if key != nil {
+		if err := add(signatureEntry, 0o600, key.sign(forFiles, signed.Sum(nil))); err != nil {
 			return err
 		}
 	}
@@ -77,13 +106,26 @@ func Write(w io.Writer, recipients []age.Recipient, info Info, files []File, sta
 		return err
 	}
 	var check etcd.SnapshotCheck
-	if _, err := io.Copy(archive, io.TeeReader(state, &check)); err != nil {
+	if _, err := io.Copy(archive, io.TeeReader(state, io.MultiWriter(&check, signed))); err != nil {
 		return err
 	}
 	if err := check.Err(); err != nil {
 		return err
 	}
-	return errors.Join(archive.Close(), compressed.Close(), encrypted.Close())
+	if err := archive.Close(); err != nil {
+		return err
+	}
+	if key != nil {
+		if _, err := compressed.Write(key.sign(forSnapshot, signed.Sum(nil))); err != nil {
+			return err
+		}
+	}
+	return errors.Join(compressed.Close(), encrypted.Close())
+}
+
+// hashEntry adds an entry of the archive to the hash that is signed.
+func hashEntry(h hash.Hash, name string, mode int64, content []byte) {
+	_, _ = fmt.Fprintf(h, "%d:%s %d %d:%s", len(name), name, mode, len(content), content) // a hash never fails
 }
 
 func second(_ int, err error) error { return err }
@@ -97,16 +139,22 @@ type Archive struct {
 	tar        *tar.Reader
 	compressed *zstd.Decoder
 	encrypted  io.Reader
+	signed     hash.Hash // of everything read so far, except the signature
+	signature  []byte    // of the entries before the snapshot
 }
+
+// errSignature reports that the content of an archive does not match its own signature.
+var errSignature = errors.New("the backup is refused: its signature does not match its content")
 
 // KeyError is that a backup is not for whoever opens it.
 type KeyError struct{}
 
 func (KeyError) Error() string { return "none of the keys given opens it" }
 
-// Open opens a backup by identities that it was encrypted to. Its state comes after: Archive.State.
+// Open opens a backup by identities that it was encrypted to. Archive.WriteState reads its snapshot.
+// Open verifies that a signed backup matches its signature; Trust.Check decides whether the signer is trusted.
 func Open(r io.Reader, identities ...age.Identity) (*Archive, error) {
-	a := &Archive{Files: map[string]File{}}
+	a := &Archive{Files: map[string]File{}, signed: sha256.New()}
 	var err error
 	a.encrypted, err = age.Decrypt(r, identities...)
 	if _, wrong := errors.AsType[*age.NoIdentityMatchError](err); wrong {
@@ -123,6 +171,10 @@ func Open(r io.Reader, identities ...age.Identity) (*Archive, error) {
 	if err := a.readFiles(); err != nil {
 		a.Close()
 		return nil, damaged(err)
+	}
+	if (a.Signer != "" || a.signature != nil) && !a.Signer.verifies(forFiles, a.signed.Sum(nil), a.signature) {
+		a.Close()
+		return nil, errSignature
 	}
 	return a, nil
 }
@@ -165,6 +217,11 @@ func (a *Archive) readFiles() error {
 		if total += len(h.Name) + len(content); total > maxTotal {
 			return fmt.Errorf("its files exceed %d MiB in total", maxTotal>>20)
 		}
+		if h.Name == signatureEntry {
+			a.signature = content
+			continue
+		}
+		hashEntry(a.signed, h.Name, h.Mode, content)
 		if at, is := strings.CutPrefix(h.Name, filesEntry); is && path.IsAbs(at) && path.Clean(at) == at {
 			a.Files[at] = File{Path: at, Mode: fs.FileMode(h.Mode).Perm(), Content: content}
 			continue
@@ -183,10 +240,11 @@ func (a *Archive) readFiles() error {
 	return errors.New("it has too many files")
 }
 
-// WriteState writes etcd's snapshot, and fails if it is not whole. It can be called once.
+// WriteState writes etcd's snapshot, and fails if it is incomplete or does not match the signature. The output must
+// not be used before WriteState has succeeded. It can be called once.
 func (a *Archive) WriteState(w io.Writer) error {
 	var check etcd.SnapshotCheck
-	if _, err := io.Copy(io.MultiWriter(w, &check), reading{a.tar}); err != nil {
+	if _, err := io.Copy(io.MultiWriter(w, &check, a.signed), reading{a.tar}); err != nil {
 		if r, is := errors.AsType[readError](err); is {
 			return damaged(r.error)
 		}
@@ -197,6 +255,15 @@ func (a *Archive) WriteState(w io.Writer) error {
 	}
 	if _, err := a.tar.Next(); !errors.Is(err, io.EOF) {
 		return damaged(errors.Join(err, errors.New("something follows the state of etcd")))
+	}
+	if a.Signer != "" {
+		signature := make([]byte, ed25519.SignatureSize)
+		if _, err := io.ReadFull(a.compressed, signature); err != nil {
+			return damaged(err)
+		}
+		if !a.Signer.verifies(forSnapshot, a.signed.Sum(nil), signature) {
+			return errSignature
+		}
 	}
 	// Whether it was truncated is known at its very end.
 	for _, r := range []io.Reader{a.compressed, a.encrypted} {

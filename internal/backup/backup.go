@@ -46,6 +46,10 @@ type Info struct {
 	Digest string `json:"digest,omitempty"`
 	// Test is how the last test of it ended; nil if there was none.
 	Test *Test `json:"test,omitempty"`
+	// Signer is the key that signed the backup; empty if it is unsigned. Signature covers all other fields, and is
+	// present only in the metadata file. Trust.Verify checks both.
+	Signer    Signer `json:"signer,omitempty"`
+	Signature []byte `json:"signature,omitempty"`
 }
 
 // Keys are the paths of files of control planes that hold keys.

@@ -2,6 +2,7 @@ package backup
 
 import (
 	"fmt"
+	"slices"
 	"time"
 )
 
@@ -43,6 +44,32 @@ func (r Retention) Expired(all []Info) []Info {
 		if !keep[i.Name] {
 			expired = append(expired, i)
 		}
+	}
+	return expired
+}
+
+// prunable returns the backups to delete from one place. Metadata that anyone could have written never causes another
+// backup to be deleted: signed backups are counted alone, and in a remote store an unsigned backup expires only when
+// signed ones replace it. In the host's own directory (local), unsigned backups also replace each other. A backup with
+// an invalid signature is neither counted nor deleted.
+func (r Retention) prunable(all []Info, trust Trust, local bool) []Info {
+	var signed, unsigned []Info
+	for _, i := range all {
+		switch trust.Verify(i) {
+		case Verified:
+			signed = append(signed, i)
+		case Unsigned:
+			unsigned = append(unsigned, i)
+		}
+	}
+	expired := r.Expired(signed)
+	together := 1
+	if local {
+		together = max(1, len(unsigned))
+	}
+	for group := range slices.Chunk(unsigned, together) {
+		expired = append(expired, slices.DeleteFunc(r.Expired(slices.Concat(signed, group)),
+			func(i Info) bool { return i.Signer != "" })...)
 	}
 	return expired
 }

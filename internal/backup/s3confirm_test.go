@@ -115,9 +115,10 @@ func TestPruningNeedsAConfirmedUpload(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
+			cluster := newOrigin(t)
 			taken := func(at time.Time) Info {
-				return Info{Format: Format, Name: nameOf("prod", "m1", at), Cluster: "prod", Host: "m1", Time: at,
-					Revision: at.Unix(), Size: c.size}
+				return noError(cluster.key.Sign(Info{Format: Format, Name: nameOf("prod", "m1", at), Cluster: "prod",
+					ClusterID: "id", Host: "m1", Time: at, Revision: at.Unix(), Size: c.size}))
 			}
 			now := time.Now().UTC().Truncate(time.Second)
 			old, fresh := taken(now.Add(-time.Hour)), taken(now)
@@ -129,7 +130,7 @@ func TestPruningNeedsAConfirmedUpload(t *testing.T) {
 				sizes: map[string]int64{old.Name + backupEnd: old.Size}, parts: map[string]int64{}, fault: c.fault}
 			server := httptest.NewServer(store)
 			defer server.Close()
-			h := Host{Settings: Settings{Cluster: "prod", Directory: t.TempDir()}}
+			h := cluster.host(t)
 			file := Directory(h.Directory).file(fresh.Name, backupEnd)
 			if err := os.WriteFile(file, nil, 0o600); err != nil {
 				t.Fatal(err)

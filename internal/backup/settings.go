@@ -31,6 +31,9 @@ type Settings struct {
 	// Recipients can open them besides the cluster itself, whose key lies at Identity.
 	Recipients []string `json:"recipients,omitempty"`
 	Identity   string   `json:"identity"`
+	// Signing makes the host sign its backups. It is false in the settings of earlier releases, whose timers keep
+	// writing unsigned backups until the next apply.
+	Signing bool `json:"signing,omitempty"`
 	// Services are the Service CIDRs, with commas between, and Keys where control planes have keys.
 	Services string `json:"services"`
 	Keys     Keys   `json:"keys"`

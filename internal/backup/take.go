@@ -182,11 +182,16 @@ func (h Host) ours(all []Info) []Info {
 
 // prune deletes what need not be kept any longer.
 func (h Host) prune(ctx context.Context, s Store) error {
+	trust, err := h.trust()
+	if err != nil {
+		return err
+	}
 	all, err := s.List(ctx)
 	if err != nil {
 		return err
 	}
-	for _, i := range h.Retention.Expired(h.ours(all)) {
+	_, local := s.(Directory)
+	for _, i := range h.Retention.prunable(h.ours(all), trust, local) {
 		if err := s.Delete(ctx, i.Name); err != nil {
 			return err
 		}
@@ -227,6 +232,21 @@ func (h Host) write(ctx context.Context, info *Info, state io.Reader) (err error
 	if err != nil {
 		return err
 	}
+	byPath := map[string]File{}
+	for _, f := range files {
+		byPath[f.Path] = f
+	}
+	if err := complete(*info, byPath); err != nil {
+		return fmt.Errorf("a backup of this host could not be restored: %w; run \"kubewright apply\"", err)
+	}
+	key, err := h.signingKey()
+	if err != nil {
+		return err
+	}
+	write := Write
+	if h.Signing {
+		write = key.Write
+	}
 	dir := Directory(h.Directory)
 	to, err := dir.create()
 	if err != nil {
@@ -244,13 +264,18 @@ func (h Host) write(ctx context.Context, info *Info, state io.Reader) (err error
 		return err
 	}
 	sum := sha256.New()
-	if err := Write(io.MultiWriter(to, sum), recipients, *info, files, state); err != nil {
+	if err := write(io.MultiWriter(to, sum), recipients, *info, files, state); err != nil {
 		return err
 	}
 	if info.Size, err = to.Seek(0, io.SeekCurrent); err != nil {
 		return err
 	}
 	info.Digest = "sha256:" + hex.EncodeToString(sum.Sum(nil))
+	if h.Signing {
+		if *info, err = key.Sign(*info); err != nil {
+			return err
+		}
+	}
 	return dir.adopt(ctx, *info, to)
 }
 
@@ -331,11 +356,11 @@ func (h Host) copy(ctx context.Context, info Info, done map[string]Run) error {
 const together = 30 * time.Minute
 
 func (h Host) copyTo(ctx context.Context, s Store, info Info) (made bool, err error) {
-	all, err := s.List(ctx)
+	all, err := h.selectable(ctx, s)
 	if err != nil {
 		return false, err
 	}
-	for _, i := range h.ours(all) {
+	for _, i := range all {
 		// What is of a time to come was taken by a clock that was wrong.
 		if age := info.Time.Sub(i.Time); !info.Manual && i.Host != info.Host && age >= 0 &&
 			age < min(h.Every/2, together) {

@@ -45,7 +45,11 @@ func (h Host) Test(ctx context.Context, all bool) error {
 		if err := errors.Join(failed...); err != nil || tested || !all {
 			return err
 		}
-		return errors.New("there is no backup to test, here or in a store; \"kubewright backup now\" takes one")
+		missing := "backup"
+		if h.Signing {
+			missing = "signed backup"
+		}
+		return fmt.Errorf("there is no %s to test, here or in a store; \"kubewright backup now\" takes one", missing)
 	})
 }
 
@@ -75,11 +79,10 @@ func (e hinderedError) Unwrap() error { return e.error }
 
 // testNewest tests the newest backup of a place, if there is one.
 func (h Host) testNewest(ctx context.Context, p place, always bool) (tested bool, err error) {
-	found, err := p.List(ctx)
+	found, err := h.selectable(ctx, p)
 	if err != nil {
 		return false, err
 	}
-	found = h.ours(found)
 	now := time.Now()
 	for _, i := range found {
 		if !always && i.Good() && now.Sub(i.Test.Time) < testEvery {
@@ -112,8 +115,7 @@ func (h Host) testOne(ctx context.Context, p place, i Info) error {
 			err = BadError{fmt.Errorf("the backup %s in %s cannot be restored: %w", i.Name, from, err)}
 			test.Failed = err.Error()
 		}
-		i.Test = &test
-		noted = p.Note(ctx, i)
+		noted = h.noteTest(ctx, p, i, test)
 	}
 	return errors.Join(err, noted,
 		h.remember(func(r *Record) { r.Tested = Run{Time: test.Time, Backup: i.Name}.failed(err) }))
@@ -138,8 +140,13 @@ func (h Host) drill(ctx context.Context, p place, i Info) (objects int64, err er
 	return past.Objects, nil
 }
 
-// named finds a backup by its name, in a store or, without one, in the host's own directory.
+// named finds a backup by its name, in a store or, without one, in the host's own directory. It refuses a backup
+// with an invalid signature.
 func (h Host) named(ctx context.Context, store, name string) (place, Info, error) {
+	trust, err := h.trust()
+	if err != nil {
+		return place{}, Info{}, err
+	}
 	for _, p := range h.places() {
 		if p.name != store {
 			continue
@@ -149,6 +156,9 @@ func (h Host) named(ctx context.Context, store, name string) (place, Info, error
 			return p, Info{}, err
 		}
 		if i := slices.IndexFunc(all, func(i Info) bool { return i.Name == name }); i >= 0 {
+			if trust.Verify(all[i]) == Invalid {
+				return p, Info{}, InvalidSignature(name)
+			}
 			return p, all[i], nil
 		}
 		return p, Info{}, fmt.Errorf("there is no backup %s in %s", name, cmp.Or(store, h.Directory))
@@ -192,6 +202,10 @@ func (h Host) revive(ctx context.Context, p place, i Info) (*Past, error) {
 	if err != nil {
 		return nil, err
 	}
+	trust, err := h.trust()
+	if err != nil {
+		return nil, err
+	}
 	r, err := p.Open(ctx, i.Name)
 	if err != nil {
 		return nil, hinderedError{err}
@@ -204,6 +218,13 @@ func (h Host) revive(ctx context.Context, p place, i Info) (*Past, error) {
 			return nil, err
 		}
 		defer a.Close()
+		warning, err := trust.CheckListed(a, i)
+		if err != nil {
+			return nil, err
+		}
+		if warning != "" {
+			h.say("Warning: %s", warning)
+		}
 		return revive(ctx, a, h.Directory, h.say)
 	}()
 	if err != nil && came.failed {

@@ -3,6 +3,7 @@ package cli
 import (
 	"fmt"
 	"io"
+	"strings"
 	"text/tabwriter"
 	"time"
 
@@ -27,7 +28,7 @@ who has a key for one of backup.recipients.`,
 	}
 	c.AddCommand(newBackupNow(components), newBackupList(components), newBackupShow(components),
 		newBackupTest(components), newBackupGet(components), newBackupOpen(components), newBackupRecover(components),
-		newBackupKey())
+		newBackupKey(components))
 	return c
 }
 
@@ -114,10 +115,10 @@ func showBackups(out io.Writer, all []converge.KeptBackup, now time.Time) error 
 		return err
 	}
 	t := tabwriter.NewWriter(out, 0, 0, 3, ' ', 0)
-	fmt.Fprintln(t, "BACKUP\tAGE\tSIZE\tTESTED\tAT")
+	fmt.Fprintln(t, "BACKUP\tAGE\tSIZE\tTESTED\tSIGNATURE\tAT")
 	for _, k := range all {
-		fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%s\n", k.Name, ago(now.Sub(k.Time)), size(k.Size), tested(k.Test, now),
-			k.Where())
+		fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%s\t%s\n", k.Name, ago(now.Sub(k.Time)), size(k.Size), tested(k.Test, now),
+			k.Verdict, k.Where())
 	}
 	return t.Flush()
 }
@@ -177,6 +178,7 @@ func showBackup(out io.Writer, k converge.KeptBackup) error {
 	line("Versions", "Kubernetes %s, etcd %s", k.Kubernetes, k.Etcd)
 	line("State", "%s at revision %d", size(k.State), k.Revision)
 	line("File", "%s, %s", size(k.Size), k.Digest)
+	line("Signature", "%s", strings.TrimSpace(string(k.Verdict)+" "+string(k.Signer)))
 	line("At", "%s", k.Where())
 	switch {
 	case k.Test == nil:
@@ -212,11 +214,14 @@ With --identity the key in a file is tried here instead: whether it opens the ba
 		return withBackups(c, f, *file, "backup test", func(w *work) error {
 			start := time.Now()
 			if *identity != "" {
-				i, err := tryIdentity(c.Context(), w, orNewest(args), *identity)
+				i, warnings, err := tryIdentity(c.Context(), w, orNewest(args), *identity)
 				if err != nil {
 					return err
 				}
 				w.Close()
+				for _, warning := range warnings {
+					fmt.Fprintln(c.ErrOrStderr(), "Warning:", warning)
+				}
 				return f.answer(c, i, true, func(out io.Writer) error {
 					_, err := fmt.Fprintf(out, "The key in %s opens %s, which is intact: %s of etcd's state.\n",
 						*identity, i.Name, size(i.State))

@@ -1,17 +1,20 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"github.com/google/renameio/v2"
 	"github.com/spf13/cobra"
 
 	"github.com/kubewright/kubewright/internal/backup"
+	"github.com/kubewright/kubewright/internal/converge"
 )
 
 func newBackupGet(components Components) *cobra.Command {
@@ -24,17 +27,18 @@ func newBackupGet(components Components) *cobra.Command {
 	to := c.Flags().String("to", "", "file to write; NAME.backup here by default")
 	c.RunE = func(c *cobra.Command, args []string) error {
 		return withBackups(c, f, *file, "backup get", func(w *work) error {
-			path := *to
-			i, err := fetch(c.Context(), w, orNewest(args), func(i backup.Info) string {
-				if path == "" {
-					path = i.Name + ".backup"
-				}
-				return path
-			})
+			k, err := w.Backup(c.Context(), orNewest(args))
 			if err != nil {
 				return err
 			}
+			i, path := k.Info, cmp.Or(*to, k.Name+".backup")
+			if err := fetch(c.Context(), w, k, path); err != nil {
+				return err
+			}
 			w.Close()
+			if k.Verdict != backup.Verified {
+				fmt.Fprintf(c.ErrOrStderr(), "Warning: backup %s is %s\n", k.Name, k.Verdict)
+			}
 			return f.answer(c, i, true, func(out io.Writer) error {
 				_, err := fmt.Fprintf(out, "%s has %s, %s.\n", path, i.Name, size(i.Size))
 				return err
@@ -45,58 +49,54 @@ func newBackupGet(components Components) *cobra.Command {
 }
 
 // fetch writes a backup into a file, all of it or nothing.
-func fetch(ctx context.Context, w *work, name string, to func(backup.Info) string) (backup.Info, error) {
-	k, err := w.Backup(ctx, name)
-	if err != nil {
-		return k.Info, err
-	}
-	path := to(k.Info)
+func fetch(ctx context.Context, w *work, k converge.KeptBackup, path string) error {
 	file, err := renameio.NewPendingFile(path, renameio.WithTempDir(filepath.Dir(path)),
 		renameio.WithStaticPermissions(0o600))
 	if err != nil {
-		return k.Info, err
+		return err
 	}
 	defer func() { _ = file.Cleanup() }()
 	if err := w.GetBackup(ctx, k, func() (io.Writer, error) {
 		_, err := file.Seek(0, io.SeekStart)
 		return file, errors.Join(err, file.Truncate(0))
 	}); err != nil {
-		return k.Info, err
+		return err
 	}
-	return k.Info, file.CloseAtomicallyReplace()
+	return file.CloseAtomicallyReplace()
 }
 
-// fetched has a backup here, in a file that goes again.
-func fetched(ctx context.Context, w *work, name string, use func(path string) error) error {
+// fetched downloads a backup into a temporary file, which exists while use runs.
+func fetched(ctx context.Context, w *work, k converge.KeptBackup, use func(path string) error) error {
 	dir, err := os.MkdirTemp("", "kubewright-backup-")
 	if err != nil {
 		return err
 	}
 	defer func() { _ = os.RemoveAll(dir) }()
-	path := filepath.Join(dir, "backup")
-	if _, err := fetch(ctx, w, name, func(backup.Info) string { return path }); err != nil {
+	path := filepath.Join(dir, k.Name+".backup")
+	if err := fetch(ctx, w, k, path); err != nil {
 		return err
 	}
 	return use(path)
 }
 
-// tryIdentity opens a backup by a key of the user's, here, and reads all of it.
-func tryIdentity(ctx context.Context, w *work, name, identity string) (i backup.Info, err error) {
-	keys, err := readIdentities(identity)
+// tryIdentity opens a backup on the workstation with the user's key file, and reads all of it. It also checks that the
+// key file alone can verify the backup, as it must when no control plane is left.
+func tryIdentity(ctx context.Context, w *work, name, identity string) (i backup.Info, warnings []string, err error) {
+	keys, err := readKeyFile(identity)
 	if err != nil {
-		return i, err
+		return i, nil, err
 	}
-	k, err := w.Backup(ctx, name)
+	k, err := w.BackupWithKeys(ctx, name, keys)
 	if err != nil {
-		return i, err
+		return i, nil, err
 	}
-	return k.Info, fetched(ctx, w, k.Name, func(path string) error {
+	err = fetched(ctx, w, k, func(path string) error {
 		f, err := os.Open(path)
 		if err != nil {
 			return err
 		}
 		defer func() { _ = f.Close() }()
-		a, err := backup.Open(f, keys...)
+		a, err := backup.Open(f, keys.Identities...)
 		if errors.As(err, &backup.KeyError{}) {
 			return fmt.Errorf("the key in %s does not open %s; these do: %v", identity, k.Name, k.Recipients)
 		}
@@ -104,6 +104,21 @@ func tryIdentity(ctx context.Context, w *work, name, identity string) (i backup.
 			return err
 		}
 		defer a.Close()
+		warning, err := k.Check(a)
+		if err != nil {
+			return err
+		}
+		if warning != "" {
+			warnings = append(warnings, warning)
+		}
+		if len(keys.Signers) == 0 {
+			warnings = append(warnings, fmt.Sprintf("%s records no signer, so it cannot detect a forged backup once "+
+				"all control planes are lost; run %s", identity, recordCommand(identity)))
+		} else if !slices.Contains(keys.Signers, a.Origin()) {
+			return fmt.Errorf("%s records only the signers of other clusters, so a restore without control planes "+
+				"would refuse %s; run %s", identity, k.Name, recordCommand(identity))
+		}
 		return a.WriteState(io.Discard)
 	})
+	return k.Info, warnings, err
 }

@@ -4,40 +4,97 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"path/filepath"
 
 	"github.com/spf13/cobra"
 
 	"github.com/kubewright/kubewright/internal/backup"
 	"github.com/kubewright/kubewright/internal/pki"
+	"github.com/kubewright/kubewright/internal/ui"
 )
 
-func newBackupKey() *cobra.Command {
-	return &cobra.Command{
+func newBackupKey(components Components) *cobra.Command {
+	c := &cobra.Command{
 		Use: "key FILE", Short: "Create a key that decrypts backups", Args: cobra.ExactArgs(1),
-		Long: `Writes a new secret key into a file, and prints its public part for backup.recipients in the cluster file. Keep the file where the cluster is not: with it and a backup, the cluster can be
-restored onto new machines when nothing else is left. Keys that age-keygen made do as well.`,
-		Example: "  kubewright backup key backup.key",
-		RunE: func(c *cobra.Command, args []string) error {
-			if _, err := os.Lstat(args[0]); !errors.Is(err, os.ErrNotExist) {
-				return usageError{fmt.Errorf(
-					"%s is there already: a key that is lost makes backups useless, so none is replaced", args[0])}
-			}
-			key, err := pki.NewBackupKey()
-			if err != nil {
-				return err
-			}
-			public, err := backup.Recipient(key)
-			if err != nil {
-				return err
-			}
-			if err := writePrivate(args[0], key); err != nil {
-				return err
-			}
-			fmt.Fprintf(c.ErrOrStderr(),
-				"%s has the secret key: keep it where the cluster is not. Its public part, for the cluster file:\n\n",
-				args[0])
-			_, err = fmt.Fprintf(c.OutOrStdout(), "backup:\n  recipients: [%s]\n", public)
-			return err
-		},
+		Long: `Writes a new secret key to FILE, and prints its public part for backup.recipients in the cluster file. Store FILE outside the cluster: with it and a backup, you can restore the cluster
+onto new machines when nothing else is left. Keys from age-keygen also work.
+
+If the cluster is running, its signer is recorded in FILE too: the public key that lets a restore without control planes refuse a forged backup. To add the signer to an existing file, for
+example after the first apply, use --record-signer.`,
+		Example: "  kubewright backup key backup.key\n  kubewright backup key backup.key --record-signer",
 	}
+	f := &clusterFlags{components: components}
+	f.addHosts(c)
+	file := c.Flags().StringP("file", "f", clusterFile, "cluster file")
+	existing := c.Flags().Bool("record-signer", false, "add the cluster's signer to an existing FILE; create no key")
+	c.RunE = func(c *cobra.Command, args []string) error {
+		path := args[0]
+		if *existing {
+			return recordSigner(c, f, *file, path)
+		}
+		public, err := createBackupKey(path)
+		if err != nil {
+			return err
+		}
+		// The key is often created before the cluster, and is useful without the signer.
+		if _, err := os.Stat(*file); err != nil && *file != "-" {
+			fmt.Fprintf(c.ErrOrStderr(), "Once the cluster is running, run %s.\n", recordCommand(path))
+		} else if err := recordSigner(c, f, *file, path); err != nil {
+			fmt.Fprintf(c.ErrOrStderr(), "Warning: the cluster's signer is not recorded: %s\n"+
+				"Once the cluster is running, run %s.\n", ui.Printable(err.Error()), recordCommand(path))
+		}
+		fmt.Fprintf(c.ErrOrStderr(),
+			"%s has the secret key: store it outside the cluster. Add its public part to the cluster file:\n\n", path)
+		_, err = fmt.Fprintf(c.OutOrStdout(), "backup:\n  recipients: [%s]\n", public)
+		return err
+	}
+	return c
+}
+
+// createBackupKey writes a new key file, and returns its public part.
+func createBackupKey(path string) (string, error) {
+	if _, err := os.Lstat(path); !errors.Is(err, os.ErrNotExist) {
+		return "", usageError{fmt.Errorf(
+			"%s is there already: a key that is lost makes backups useless, so none is replaced", path)}
+	}
+	key, err := pki.NewBackupKey()
+	if err != nil {
+		return "", err
+	}
+	public, err := backup.Recipient(key)
+	if err != nil {
+		return "", err
+	}
+	return public, writePrivate(path, key)
+}
+
+// recordCommand returns the quoted command that records the cluster's signer in a key file.
+func recordCommand(path string) string { return `"kubewright backup key ` + path + ` --record-signer"` }
+
+// recordSigner queries the control planes for the cluster's signer, and adds it to the key file at path.
+func recordSigner(c *cobra.Command, f *clusterFlags, file, path string) error {
+	target, err := filepath.EvalSymlinks(path) // replace the file, not a link to it
+	if err != nil {
+		return usageError{err}
+	}
+	content, err := os.ReadFile(target)
+	if err != nil {
+		return usageError{err}
+	}
+	if _, err := backup.ParseKeyFile(content); err != nil {
+		return usageError{fmt.Errorf("%s: %w", path, err)}
+	}
+	return withBackups(c, f, file, "backup key", func(w *work) error {
+		signer, err := w.BackupSigner(c.Context())
+		if err != nil {
+			return err
+		}
+		w.Close()
+		if err := writePrivate(target, backup.AddSigner(content, signer)); err != nil {
+			return err
+		}
+		fmt.Fprintf(c.ErrOrStderr(), "Recorded the signer of %s in %s: %s. Replace any other copies of the file.\n",
+			w.cluster.Name, path, ui.Printable(string(signer)))
+		return nil
+	})
 }

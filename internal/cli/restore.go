@@ -9,7 +9,6 @@ import (
 	"strings"
 	"time"
 
-	"filippo.io/age"
 	"github.com/spf13/cobra"
 
 	"github.com/kubewright/kubewright/internal/backup"
@@ -34,12 +33,14 @@ servers start first, alone; controllers come when nodes are forgotten that are n
 Without a cluster file, the one that is in the backup is written: say there which hosts it is to be now, and run the command again. With --identity your own key opens the backup, which is
 needed when no control plane is left.
 
+A backup is refused unless it comes from this cluster. Its signature is verified with the key of a control plane, or with the signer that "kubewright backup key" recorded in your key file.
+
 It asks for the name of the cluster before. In scripts, --yes and --cluster NAME say the same. An interrupted restore goes on when it is run again.`,
 		Example: "  kubewright restore newest\n  kubewright restore prod-20261220T130000Z-m1.backup --identity " +
 			"backup.key",
 		Args: cobra.ExactArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
-			keys, err := readIdentities(identity)
+			keys, err := readKeyFile(identity)
 			if err != nil {
 				return err
 			}
@@ -89,24 +90,24 @@ func isFile(name string) bool {
 	return err == nil && i.Mode().IsRegular()
 }
 
-// readIdentities reads the keys in a file; none without one.
-func readIdentities(path string) ([]age.Identity, error) {
+// readKeyFile reads the user's key file. An empty path gives no keys.
+func readKeyFile(path string) (backup.KeyFile, error) {
 	if path == "" {
-		return nil, nil
+		return backup.KeyFile{}, nil
 	}
 	content, err := os.ReadFile(path)
 	if err != nil {
-		return nil, usageError{err}
+		return backup.KeyFile{}, usageError{err}
 	}
-	keys, err := backup.Identities(content)
+	keys, err := backup.ParseKeyFile(content)
 	if err != nil {
-		return nil, usageError{fmt.Errorf("%s: %w", path, err)}
+		return keys, usageError{fmt.Errorf("%s: %w", path, err)}
 	}
 	return keys, nil
 }
 
 // restore has the backup here for as long as it takes.
-func restore(c *cobra.Command, w *work, name string, keys []age.Identity, ask func(converge.Restoration) error) error {
+func restore(c *cobra.Command, w *work, name string, keys backup.KeyFile, ask func(converge.Restoration) error) error {
 	if begun := w.Interrupted(); name == converge.Newest && begun != "" {
 		name = begun // there may be newer ones of what the cluster is by now
 	}
@@ -114,12 +115,17 @@ func restore(c *cobra.Command, w *work, name string, keys []age.Identity, ask fu
 	if isFile(name) {
 		return from(name)
 	}
-	return fetched(c.Context(), w, name, from)
+	k, err := w.BackupWithKeys(c.Context(), name, keys)
+	if err != nil {
+		return err
+	}
+	return fetched(c.Context(), w, k, from)
 }
 
-// writeClusterFile writes the cluster file that is in a backup.
-func writeClusterFile(c *cobra.Command, from string, keys []age.Identity, to string) error {
-	if len(keys) == 0 {
+// writeClusterFile writes the cluster file that is in a backup. The backup is verified first, because a cluster file
+// can name commands that run on the workstation.
+func writeClusterFile(c *cobra.Command, from string, keys backup.KeyFile, to string) error {
+	if len(keys.Identities) == 0 {
 		return usageError{fmt.Errorf("there is no %s; the one in the backup can be had with your key (--identity)", to)}
 	}
 	f, err := os.Open(from)
@@ -127,11 +133,10 @@ func writeClusterFile(c *cobra.Command, from string, keys []age.Identity, to str
 		return err
 	}
 	defer func() { _ = f.Close() }()
-	a, err := backup.Open(f, keys...)
+	a, warning, err := keys.Verify(f)
 	if err != nil {
 		return fmt.Errorf("%s: %w", from, err)
 	}
-	defer a.Close()
 	content := a.Files[files.ClusterFilePath].Content
 	if len(content) == 0 {
 		return fmt.Errorf(
@@ -140,9 +145,15 @@ func writeClusterFile(c *cobra.Command, from string, keys []age.Identity, to str
 	if err := writePrivate(to, content); err != nil {
 		return err
 	}
+	if len(keys.Signers) == 0 {
+		warning += fmt.Sprintf(". Review %s first: every passwordCommand in it runs on this workstation", to)
+	}
+	if warning != "" {
+		fmt.Fprintln(c.ErrOrStderr(), "Warning:", warning)
+	}
 	_, err = fmt.Fprintf(c.OutOrStdout(),
 		"%s is the cluster file of %s, as it was on %s. Say in it which hosts the cluster is to have now, and run "+
-			"the command again.\n", to, a.Cluster, a.Time.Local().Format(time.DateTime))
+			"the command again.\n", to, ui.Printable(a.Cluster), a.Time.Local().Format(time.DateTime))
 	return err
 }
 

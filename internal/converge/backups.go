@@ -8,79 +8,13 @@ import (
 	"fmt"
 	"io"
 	"slices"
-	"strings"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/agent"
 	"github.com/kubewright/kubewright/internal/backup"
 	"github.com/kubewright/kubewright/internal/component/backups"
 	"github.com/kubewright/kubewright/internal/event"
-	"github.com/kubewright/kubewright/internal/resource"
-	"github.com/kubewright/kubewright/internal/resource/etcdmember"
 )
-
-// KeptBackup is a backup, and where it is kept.
-type KeptBackup struct {
-	backup.Info
-	// Hosts are control planes that have it in their directory, and Stores those of the cluster file that do, by their
-	// names.
-	Hosts  []string `json:"hosts,omitempty"`
-	Stores []string `json:"stores,omitempty"`
-}
-
-// Where names all places that have it.
-func (k KeptBackup) Where() string { return strings.Join(slices.Concat(k.Hosts, k.Stores), ", ") }
-
-// Backups are all that control planes and stores have, the newest first, and why some of these could not be asked.
-// Stores are asked from here.
-func (s *Session) Backups(ctx context.Context) (all []KeptBackup, unreachable []string) {
-	add := func(list []backup.Info, keep func(*KeptBackup)) {
-		for _, i := range list {
-			at := slices.IndexFunc(all, func(k KeptBackup) bool { return k.Name == i.Name })
-			if at < 0 {
-				at, all = len(all), append(all, KeptBackup{Info: i})
-			}
-			if k := &all[at]; k.Test == nil || i.Test != nil && i.Test.Time.After(k.Test.Time) {
-				k.Test = i.Test
-			}
-			keep(&all[at])
-		}
-	}
-	report := backups.Report(s.o.Cluster)
-	hosts, missing := s.here()
-	for _, h := range s.o.Cluster.With(v1alpha1.ControlPlane) {
-		if _, answered := hosts[h.Name]; !answered {
-			unreachable = append(unreachable, missing[h.Name])
-			continue
-		}
-		var found etcdmember.BackupsFound
-		client, err := s.fleet.connected(ctx, h.Name)
-		if err == nil {
-			var said resource.Found
-			if said, err = client.Look(ctx, []resource.Report{report}); err == nil {
-				if why := said.Get(report.ID(), &found); why != "" {
-					err = errors.New(why)
-				}
-			}
-		}
-		if err != nil {
-			unreachable = append(unreachable, h.Name+": "+err.Error())
-			continue
-		}
-		add(found.Backups, func(k *KeptBackup) { k.Hosts = append(k.Hosts, h.Name) })
-	}
-	for _, store := range s.o.Cluster.Stores {
-		list, err := backups.StoreOf(store).List(ctx)
-		if err != nil {
-			unreachable = append(unreachable, err.Error())
-			continue
-		}
-		add(slices.DeleteFunc(list, func(i backup.Info) bool { return i.Cluster != s.o.Cluster.Name }),
-			func(k *KeptBackup) { k.Stores = append(k.Stores, store.Name) })
-	}
-	slices.SortStableFunc(all, func(a, b KeptBackup) int { return backup.Newer(a.Info, b.Info) })
-	return all, unreachable
-}
 
 // backupOf has control planes do something with backups, one after the other until one has done it.
 func (s *Session) backupOf(ctx context.Context, hosts []string, do func(client *agent.Client,
@@ -147,25 +81,6 @@ func (s *Session) TestBackup(ctx context.Context, name string) error {
 	}
 	return err
 }
-
-// Backup finds one by its name; the newest one is called "newest".
-func (s *Session) Backup(ctx context.Context, name string) (KeptBackup, error) {
-	all, unreachable := s.Backups(ctx)
-	if name == Newest && len(all) > 0 {
-		return all[0], nil
-	}
-	if i := slices.IndexFunc(all, func(k KeptBackup) bool { return k.Name == name }); i >= 0 {
-		return all[i], nil
-	}
-	if len(unreachable) > 0 {
-		return KeptBackup{}, fmt.Errorf("there is no backup %s in what could be asked; not asked: %s", name,
-			strings.Join(unreachable, "; "))
-	}
-	return KeptBackup{}, fmt.Errorf("there is no backup %s; \"kubewright backup list\" shows which there are", name)
-}
-
-// Newest stands for the name of the newest backup.
-const Newest = "newest"
 
 // from are the control planes that can read a backup, and the store that it is in if none has it itself.
 func (s *Session) from(k KeptBackup) (hosts []string, store string) {

@@ -5,14 +5,12 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"maps"
 	"os"
 	"slices"
 	"strings"
 	"time"
 
-	"filippo.io/age"
 	"golang.org/x/mod/semver"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
@@ -55,15 +53,15 @@ type Restoration struct {
 }
 
 // Restore has the cluster go back to a backup in a file: the state that etcd had then, and the keys where hosts have
-// none. Hosts may be others than then, or the same. identities open the backup; without any, the cluster's own key
+// none. Hosts may be others than then, or the same. keys open the backup; without any, the cluster's own key
 // does, as a control plane has it. ask sees what it comes to, before anything ends. Interrupted anywhere, it goes on
 // when it is run again.
-func (s *Session) Restore(ctx context.Context, b *bundle.Bundle, file string, identities []age.Identity,
+func (s *Session) Restore(ctx context.Context, b *bundle.Bundle, file string, keys backup.KeyFile,
 	ask func(Restoration) error) error {
-	return s.ended(ctx, s.restore(ctx, b, file, identities, ask))
+	return s.ended(ctx, s.restore(ctx, b, file, keys, ask))
 }
 
-func (s *Session) restore(ctx context.Context, b *bundle.Bundle, file string, identities []age.Identity,
+func (s *Session) restore(ctx context.Context, b *bundle.Bundle, file string, keys backup.KeyFile,
 	ask func(Restoration) error) error {
 	if s.o.Cluster.Etcd.External.Wanted() {
 		return errors.New(
@@ -86,11 +84,10 @@ func (s *Session) restore(ctx context.Context, b *bundle.Bundle, file string, id
 	if err := s.meet(ctx); err != nil { // those that left the cluster file may have members
 		return err
 	}
-	a, err := s.openBackup(ctx, file, identities)
+	a, err := s.openBackup(ctx, file, keys)
 	if err != nil {
 		return err
 	}
-	defer a.Close()
 	if err := s.fits(a, b); err != nil {
 		return err
 	}
@@ -107,56 +104,6 @@ func (s *Session) restore(ctx context.Context, b *bundle.Bundle, file string, id
 			"%w\nWhen that is repaired, run the command again, before anything else: it goes on where it stopped", err)
 	}
 	return err
-}
-
-// openBackup opens a backup here, and has hosts be given what they need of it. What it holds stays in memory.
-func (s *Session) openBackup(ctx context.Context, file string, identities []age.Identity) (*backup.Archive, error) {
-	if len(identities) == 0 {
-		hosts, _ := s.here()
-		for _, name := range s.planes() {
-			if hosts[name].Kubernetes.Shared[credential.BackupKey] == "" {
-				continue
-			}
-			keys, err := s.fleet.shared(ctx, name)
-			if err != nil {
-				return nil, err
-			}
-			if identities, err = backup.Identities(keys[credential.BackupKey]); err != nil {
-				return nil, fmt.Errorf("%s: %s: %w", name, credential.BackupKey, err)
-			}
-			break
-		}
-		if len(identities) == 0 {
-			return nil,
-				errors.New(
-					"no control plane that answers has the cluster's own key for backups: say yours (--identity)")
-		}
-	}
-	f, err := os.Open(file)
-	if err != nil {
-		return nil, err
-	}
-	defer func() { _ = f.Close() }()
-	if s.keys.opens, err = backup.FileKey(f, identities...); err != nil {
-		return nil, fmt.Errorf("%s: %w", file, err)
-	}
-	if _, err := f.Seek(0, io.SeekStart); err != nil {
-		return nil, err
-	}
-	a, err := backup.Open(f, identities...)
-	if err != nil {
-		return nil, fmt.Errorf("%s: %w", file, err)
-	}
-	s.keys.saved = map[string][]byte{}
-	for path, saved := range a.Files {
-		s.keys.saved[path] = saved.Content
-	}
-	hosts, _ := s.here()
-	if err := s.keys.record.restore(ctx, s.o.Cluster, hosts, s.keys.saved); err != nil {
-		a.Close()
-		return nil, err
-	}
-	return a, nil
 }
 
 // fits says why a backup cannot become the cluster of the file.
@@ -177,7 +124,7 @@ func (s *Session) fits(a *backup.Archive, b *bundle.Bundle) error {
 	}
 	keys := s.keys.record.see(c, hosts)
 	for name, f := range hosts {
-		if id := f.Identity.Cluster; id != "" && a.ClusterID != "" && id != a.ClusterID {
+		if id := f.Identity.Cluster; id != "" && id != a.ClusterID {
 			return fmt.Errorf(
 				"%s belongs to another cluster than the backup (%s, not %s): \"kubewright reset\" with that cluster's "+
 					"file makes it free", name, id, a.ClusterID)
@@ -191,9 +138,7 @@ func (s *Session) fits(a *backup.Archive, b *bundle.Bundle) error {
 			}
 		}
 	}
-	if a.ClusterID != "" {
-		s.fresh = a.ClusterID
-	}
+	s.fresh = a.ClusterID
 	return nil
 }
 

@@ -193,6 +193,7 @@ func TestBackups(t *testing.T) {
 	if got := o.must(t, "backup", "show"); !strings.Contains(got, "objects") || strings.Contains(got, "FAILED") {
 		t.Errorf("a backup that was tested is shown as\n%s", got)
 	}
+	o.must(t, "backup", "key", key, "--record-signer")
 	o.must(t, "backup", "test", saved, "--identity", key)
 	o.must(t, "backup", "get", saved, "--to", filepath.Join(o.dir, "saved.backup"))
 	if got := o.must(t, "status"); !strings.Contains(got, "the newest tested one") {
@@ -223,6 +224,8 @@ func TestBackups(t *testing.T) {
 	kube("m1", "create configmap after --namespace shop")
 	kube("m1", "delete configmap before --namespace shop")
 	w.isRight(t, "shop")
+	// The forgery claims to be the newest backup, and lacks the ConfigMap "changed".
+	o.storeForgery(t, "m5", filepath.Join(o.dir, "saved.backup"), key)
 
 	for _, m := range []string{"m1", "m2", "m3"} {
 		f.machines(t, "kill", m)
@@ -366,6 +369,7 @@ func TestBadBackups(t *testing.T) {
 	refused("half a backup", "truncated", filepath.Join(o.dir, "half.backup"))
 	refused("another key", "none of the keys given opens it", path, "--identity", filepath.Join(o.dir, "other.key"))
 	refused("a name that there is not", "there is no backup e2e-0", "e2e-0")
+	o.refusesForgeries(t, path)
 	o.on(t, "m1", "fallocate -l $(($(df --output=avail -B1 /var/lib/etcd | tail -1) - 1000000)) /var/lib/etcd/full")
 	refused("a full disk", "restoring etcd's state needs", path)
 	if r := o.run(t, "backup", "now"); r.code == 0 || !strings.Contains(r.stderr, "make room") {

@@ -186,7 +186,7 @@ func settings(in component.Context, h v1alpha1.Host, every time.Duration) backup
 		Directory: c.Backup.Directory, Every: every,
 		Retention: backup.Retention{Hourly: c.Backup.Retention.Hourly, Daily: c.Backup.Retention.Daily,
 			Weekly: c.Backup.Retention.Weekly},
-		Recipients: c.Backup.Recipients, Identity: credential.BackupKey,
+		Recipients: c.Backup.Recipients, Identity: credential.BackupKey, Signing: true,
 		Services: strings.Join(c.Network.ServiceRanges, ","),
 		Keys: backup.Keys{Directory: credential.PKIDir, ServiceAccount: credential.ServiceAccountKey,
 			ServiceAccountPublic: credential.ServiceAccountPublic, Encryption: credential.EncryptionConfig},

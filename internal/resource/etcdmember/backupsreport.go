@@ -26,6 +26,10 @@ type BackupsFound struct {
 	// Told is when it was told last how to take them, and Every how often; zero if it never was.
 	Told  time.Time     `json:"told,omitzero"`
 	Every time.Duration `json:"every,omitempty"`
+	// Signer verifies the cluster's backups; empty if the host has no usable cluster key. Signing is true once the host
+	// is configured to sign.
+	Signer  backup.Signer `json:"signer,omitempty"`
+	Signing bool          `json:"signing,omitempty"`
 	// Backups are those in its directory, the newest first.
 	Backups []backup.Info `json:"backups"`
 }
@@ -52,7 +56,14 @@ func (r BackupsReport) Look(_ context.Context, env *resource.Env) (any, error) {
 	case err != nil || failed != nil:
 		return nil, errors.New("what the host was told of backups cannot be read") // why may quote a secret
 	default:
-		found.Told, found.Every = i.ModTime, told.Every
+		found.Told, found.Every, found.Signing = i.ModTime, told.Every, told.Signing
+	}
+	content, err = resource.ReadFile(env, backup.ClusterKeyPath)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return nil, err
+	}
+	if key, err := backup.DeriveSigningKey(content); err == nil {
+		found.Signer = key.Signer()
 	}
 	names, err := env.Files.List(r.Directory)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {

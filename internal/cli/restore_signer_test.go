@@ -1,0 +1,72 @@
+package cli
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/kubewright/kubewright/internal/backup"
+	"github.com/kubewright/kubewright/internal/pki"
+)
+
+// A restore from nothing writes the cluster file of a backup only if the key file does not contradict its origin.
+func TestRestoreFromNothingVerifiesTheBackup(t *testing.T) {
+	const stored = "../backup/testdata/"
+	must := func(content []byte, err error) []byte {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+		return content
+	}
+	oldKey := must(os.ReadFile(stored + "unsigned/backup.key"))
+	withSigner := func(clusterKey []byte) []byte {
+		key, err := backup.DeriveSigningKey(clusterKey)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return backup.AddSigner(oldKey, key.Signer())
+	}
+	ours, other := withSigner(must(os.ReadFile(stored+"unsigned/cluster.key"))), withSigner(must(pki.NewBackupKey()))
+	for _, c := range []struct {
+		backup  string
+		key     []byte
+		written bool
+		want    string
+	}{
+		{"signed", ours, true, "is the cluster file of prod"},
+		{"unsigned", ours, true, "Warning: backup prod-20261220T130000Z-m1 is unsigned"},
+		{"signed", oldKey, true, "every passwordCommand in it runs"},
+		{"unsigned", oldKey, true, "cannot be verified"},
+		{"signed", other, false, "is refused"},
+		{"unsigned", other, false, "is refused"},
+	} {
+		dir := t.TempDir()
+		key, file := filepath.Join(dir, "backup.key"), filepath.Join(dir, "cluster.yaml")
+		if err := os.WriteFile(key, c.key, 0o600); err != nil {
+			t.Fatal(err)
+		}
+		out, err := said("restore", stored+c.backup+"/prod-20261220T130000Z-m1.backup", "-i", key, "-f", file)
+		if err != nil {
+			out += err.Error()
+		}
+		_, missing := os.Stat(file)
+		if (err == nil) != c.written || (missing == nil) != c.written || !strings.Contains(out, c.want) {
+			t.Errorf("%s backup: got %q and %v; want %q, written: %v", c.backup, out, missing, c.want, c.written)
+		}
+	}
+}
+
+func TestBackupKeyWithoutCluster(t *testing.T) {
+	t.Chdir(t.TempDir())
+	if out, err := said("backup", "key", "k"); err != nil || !strings.Contains(out, "backup key k --record-signer") {
+		t.Fatalf("%s%v", out, err)
+	}
+	if _, err := said("backup", "key", "k", "--record-signer"); exitCode(err) != exitUsage {
+		t.Errorf("recording a signer without a cluster file: %v", err)
+	}
+	if _, err := readKeyFile("k"); err != nil {
+		t.Error(err)
+	}
+}

@@ -1,0 +1,217 @@
+package converge
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/backup"
+	"github.com/kubewright/kubewright/internal/component/backups"
+	"github.com/kubewright/kubewright/internal/event"
+	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/etcdmember"
+)
+
+// Newest stands for the name of the newest backup.
+const Newest = "newest"
+
+// KeptBackup is a backup, and where it is kept.
+type KeptBackup struct {
+	backup.Info
+	// Verdict is the result of verifying its metadata.
+	Verdict backup.Verdict `json:"verification"`
+	// Hosts are control planes that have it in their directory, and Stores those of the cluster file that do, by their
+	// names.
+	Hosts  []string `json:"hosts,omitempty"`
+	Stores []string `json:"stores,omitempty"`
+
+	trust backup.Trust // gave the verdict
+}
+
+// Where names all places that have it.
+func (k KeptBackup) Where() string { return strings.Join(slices.Concat(k.Hosts, k.Stores), ", ") }
+
+// Check verifies that an opened file is this backup, and comes from the cluster.
+func (k KeptBackup) Check(a *backup.Archive) (warning string, err error) {
+	return k.trust.CheckListed(a, k.Info)
+}
+
+func (k KeptBackup) selectable() bool { return k.trust.Selectable(k.Verdict) }
+
+// Backups lists the backups of control planes and stores, and the reasons why some of these could not be queried. The
+// backups that "newest" may choose come first, then all others; each group is sorted from new to old. Stores are
+// queried from the workstation.
+func (s *Session) Backups(ctx context.Context) (all []KeptBackup, unreachable []string) {
+	return s.listBackups(ctx, backup.KeyFile{})
+}
+
+func (s *Session) listBackups(ctx context.Context, keys backup.KeyFile) (all []KeptBackup, unreachable []string) {
+	reports, unreachable := s.backupReports(ctx)
+	trust := keys.Trust()
+	var copies []KeptBackup
+	for _, r := range reports {
+		if r.Signer != "" {
+			trust.Signers = append(trust.Signers, r.Signer)
+		}
+		trust.Signing = trust.Signing || r.Signing
+		for _, i := range r.Backups {
+			copies = append(copies, KeptBackup{Info: i, Hosts: []string{r.host}})
+		}
+	}
+	for _, store := range s.o.Cluster.Stores {
+		list, err := backups.StoreOf(store).List(ctx)
+		if err != nil {
+			unreachable = append(unreachable, err.Error())
+			continue
+		}
+		for _, i := range list {
+			if i.Cluster == s.o.Cluster.Name {
+				copies = append(copies, KeptBackup{Info: i, Stores: []string{store.Name}})
+			}
+		}
+	}
+	return mergeBackups(copies, trust), unreachable
+}
+
+// backupReport is a control plane's report of its backups.
+type backupReport struct {
+	host string
+	etcdmember.BackupsFound
+}
+
+// backupReports queries all control planes, and returns a reason for each that fails.
+func (s *Session) backupReports(ctx context.Context) (reports []backupReport, unreachable []string) {
+	report := backups.Report(s.o.Cluster)
+	hosts, missing := s.here()
+	for _, h := range s.o.Cluster.With(v1alpha1.ControlPlane) {
+		if _, answered := hosts[h.Name]; !answered {
+			unreachable = append(unreachable, missing[h.Name])
+			continue
+		}
+		r := backupReport{host: h.Name}
+		client, err := s.fleet.connected(ctx, h.Name)
+		if err == nil {
+			var found resource.Found
+			if found, err = client.Look(ctx, []resource.Report{report}); err == nil {
+				if why := found.Get(report.ID(), &r.BackupsFound); why != "" {
+					err = errors.New(why)
+				}
+			}
+		}
+		if err != nil {
+			unreachable = append(unreachable, h.Name+": "+err.Error())
+			continue
+		}
+		reports = append(reports, r)
+	}
+	return reports, unreachable
+}
+
+// BackupSigner returns the public key that verifies the cluster's backups.
+func (s *Session) BackupSigner(ctx context.Context) (backup.Signer, error) {
+	reports, unreachable := s.backupReports(ctx)
+	for _, r := range reports {
+		if r.Signing && r.Signer != "" {
+			return r.Signer, nil
+		}
+	}
+	if len(reports) == 0 {
+		return "", fmt.Errorf("no control plane is reachable: %s", strings.Join(unreachable, "; "))
+	}
+	return "", errors.New("the cluster does not sign backups yet; enable backups and run \"kubewright apply\"")
+}
+
+// mergeBackups verifies the copies of backups, and returns one entry per name in the order of Session.Backups. Of
+// copies with the same name only those with the best verdict count, so a forged copy cannot hide a real one.
+func mergeBackups(copies []KeptBackup, trust backup.Trust) []KeptBackup {
+	for i := range copies {
+		v := trust.Verify(copies[i].Info)
+		copies[i].Verdict = v
+		trust.Signing = trust.Signing || v == backup.Verified || v == backup.Unverified
+	}
+	rank := func(k KeptBackup) int {
+		return slices.Index([]backup.Verdict{backup.Verified, backup.Unverified, backup.Unsigned, backup.Invalid},
+			k.Verdict)
+	}
+	slices.SortStableFunc(copies, func(a, b KeptBackup) int { return cmp.Compare(rank(a), rank(b)) })
+	var all []KeptBackup
+	for _, c := range copies {
+		at := slices.IndexFunc(all, func(k KeptBackup) bool { return k.Name == c.Name })
+		if at < 0 {
+			c.trust = trust
+			all = append(all, c)
+			continue
+		}
+		k := &all[at]
+		if c.Verdict != k.Verdict {
+			continue
+		}
+		k.Hosts, k.Stores = append(k.Hosts, c.Hosts...), append(k.Stores, c.Stores...)
+		if k.Test == nil || c.Test != nil && c.Test.Time.After(k.Test.Time) {
+			k.Test = c.Test
+		}
+	}
+	// A signed backup sets trust.Signing, so this order puts the selectable backups first.
+	slices.SortStableFunc(all, func(a, b KeptBackup) int {
+		return cmp.Or(cmp.Compare(rank(a), rank(b)), backup.Newer(a.Info, b.Info))
+	})
+	return all
+}
+
+// Backup finds a backup by its name, or the newest one for Newest. It refuses a backup with an invalid signature.
+func (s *Session) Backup(ctx context.Context, name string) (KeptBackup, error) {
+	return s.BackupWithKeys(ctx, name, backup.KeyFile{})
+}
+
+// BackupWithKeys is Backup, but also trusts the signers of the user's key file.
+func (s *Session) BackupWithKeys(ctx context.Context, name string, keys backup.KeyFile) (KeptBackup, error) {
+	all, unreachable := s.listBackups(ctx, keys)
+	if name == Newest && len(all) > 0 {
+		k, warning, err := newestBackup(all)
+		s.warnOfBackup(warning)
+		return k, err
+	}
+	switch i := slices.IndexFunc(all, func(k KeptBackup) bool { return k.Name == name }); {
+	case i >= 0 && all[i].Verdict == backup.Invalid:
+		return KeptBackup{}, backup.InvalidSignature(name)
+	case i >= 0:
+		return all[i], nil
+	case len(unreachable) > 0:
+		return KeptBackup{}, fmt.Errorf("there is no backup %s in what could be asked; not asked: %s", name,
+			strings.Join(unreachable, "; "))
+	}
+	return KeptBackup{}, fmt.Errorf("there is no backup %s; \"kubewright backup list\" shows which there are", name)
+}
+
+// newestBackup selects the newest backup from a non-empty result of mergeBackups. The warning names a backup that
+// claims to be newer and was skipped.
+func newestBackup(all []KeptBackup) (newest KeptBackup, warning string, err error) {
+	newest = all[0]
+	if !newest.selectable() {
+		return KeptBackup{}, "", errors.New("no backup has a valid signature of this cluster, so none counts as the " +
+			"newest; name an unsigned one from \"kubewright backup list\", or run \"kubewright backup now\"")
+	}
+	for _, k := range all[1:] {
+		if k.Verdict == backup.Unverified && k.Signer != newest.Signer {
+			return KeptBackup{}, "", fmt.Errorf("the newest backup cannot be chosen: %s and %s are signed by "+
+				"different keys, and the cluster's signer is unknown. One may be forged; name the backup to use",
+				newest.Name, k.Name)
+		}
+		if warning == "" && !k.selectable() && backup.Newer(k.Info, newest.Info) < 0 {
+			warning = fmt.Sprintf("skipping backup %s in %s, which has no valid signature of this cluster; using %s",
+				k.Name, k.Where(), newest.Name)
+		}
+	}
+	return newest, warning, nil
+}
+
+// warnOfBackup shows a warning, unless it is empty.
+func (s *Session) warnOfBackup(warning string) {
+	if warning != "" {
+		s.fleet.event(event.Event{Kind: event.Note, Message: "Warning: " + warning})
+	}
+}

@@ -1,0 +1,138 @@
+package e2e
+
+import (
+	"bytes"
+	"crypto/sha256"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"filippo.io/age"
+
+	"github.com/kubewright/kubewright/internal/backup"
+	"github.com/kubewright/kubewright/internal/pki"
+)
+
+// imitation is a kind of backup that a test writes. Its value replaces the host in the backup's name.
+type imitation string
+
+const (
+	forgedSigned   imitation = "forged-signed"   // signed by another key
+	forgedUnsigned imitation = "forged-unsigned" // written without knowledge of the cluster's key
+	earlierRelease imitation = "earlier"         // unsigned, but genuine
+)
+
+// imitate writes a copy of a real backup and its metadata into dir, for the same recipients and with a higher revision.
+// The copy could be restored; only its origin differs. It returns the metadata and the path of the copy.
+func imitate(t *testing.T, original string, key []byte, kind imitation, dir string) (backup.Info, string) {
+	t.Helper()
+	check := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	content, err := os.ReadFile(original)
+	check(err)
+	identities, err := backup.Identities(key)
+	check(err)
+	a, err := backup.Open(bytes.NewReader(content), identities...)
+	check(err)
+	defer a.Close()
+	var state, out bytes.Buffer
+	check(a.WriteState(&state))
+	var recipients []age.Recipient
+	for _, text := range a.Recipients {
+		r, err := age.ParseX25519Recipient(text)
+		check(err)
+		recipients = append(recipients, r)
+	}
+	i := a.Info
+	i.Name, i.Revision, i.Signer = strings.TrimSuffix(i.Name, i.Host)+string(kind), i.Revision+1_000_000, ""
+	otherKey, err := pki.NewBackupKey()
+	check(err)
+	signing, err := backup.DeriveSigningKey(otherKey)
+	check(err)
+	if kind != earlierRelease {
+		a.Files[backup.ClusterKeyPath] = backup.File{Path: backup.ClusterKeyPath, Mode: 0o600, Content: otherKey}
+	}
+	write := backup.Write
+	if kind == forgedSigned {
+		write = signing.Write
+	}
+	check(write(&out, recipients, i, slices.Collect(maps.Values(a.Files)), &state))
+	i.Size, i.Digest = int64(out.Len()), fmt.Sprintf("sha256:%x", sha256.Sum256(out.Bytes()))
+	if kind == forgedSigned {
+		i, err = signing.Sign(i)
+		check(err)
+	}
+	metadata, err := json.Marshal(i)
+	check(err)
+	path := filepath.Join(dir, i.Name+".backup")
+	check(os.WriteFile(path, out.Bytes(), 0o600))
+	check(os.WriteFile(filepath.Join(dir, i.Name+backup.InfoEnd), metadata, 0o600))
+	return i, path
+}
+
+// refusesForgeries puts imitations of the backup in a file among the backups of m1. No command may use the forged ones.
+func (o operator) refusesForgeries(t *testing.T, original string) {
+	t.Helper()
+	key, dir := []byte(o.on(t, "m1", "cat "+backup.ClusterKeyPath)), t.TempDir()
+	signed, signedFile := imitate(t, original, key, forgedSigned, dir)
+	unsigned, unsignedFile := imitate(t, original, key, forgedUnsigned, dir)
+	earlier, _ := imitate(t, original, key, earlierRelease, dir)
+	o.copyTo(t, "m1", dir, "/root/imitations")
+	o.on(t, "m1", "mv /root/imitations/* /var/lib/kubewright/backups/")
+	running := o.containers(t, "m1")
+	for name, file := range map[string]string{signed.Name: signedFile, unsigned.Name: unsignedFile} {
+		for _, args := range [][]string{
+			{"backup", "test", name},
+			{"backup", "open", name, "--", "true"},
+			{"backup", "recover", "namespace/default", "--from", name},
+			{"restore", name, "--yes", "--cluster", "e2e"},
+			{"restore", file, "--yes", "--cluster", "e2e"},
+		} {
+			if r := o.run(t, args...); r.code == 0 || !strings.Contains(r.stderr, "backup "+name+" is refused") {
+				t.Errorf("%v exits with %d; want it to refuse the backup:\n%s%s", args, r.code, r.stdout, r.stderr)
+			}
+		}
+	}
+	if now := o.containers(t, "m1"); now != running {
+		t.Fatalf("a forged backup stopped containers:\n%s\nbefore:\n%s", now, running)
+	}
+	if r := o.run(t, "backup", "show"); r.code != 0 || !strings.Contains(r.stdout, " verified ed25519:") ||
+		!strings.Contains(r.stderr, "skipping backup") {
+		t.Errorf("the newest backup is not a verified one:\n%s%s", r.stdout, r.stderr)
+	}
+	if r := o.run(t, "backup", "test", earlier.Name); r.code != 0 || !strings.Contains(r.stderr, "is unsigned") {
+		t.Errorf("testing an unsigned backup exits with %d; want 0 and a warning:\n%s", r.code, r.stderr)
+	}
+}
+
+// storeForgery uploads a forged imitation of a backup to the store of operator.s3 on a machine.
+func (o operator) storeForgery(t *testing.T, machine, original, keyFile string) {
+	t.Helper()
+	key, err := os.ReadFile(keyFile)
+	if err != nil {
+		t.Fatal(err)
+	}
+	i, path := imitate(t, original, key, forgedSigned, t.TempDir())
+	f, err := os.Open(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = f.Close() }()
+	store := backup.S3{Called: "offsite", Endpoint: "http://" + o.address(t, machine) + ":7070", Region: "eu",
+		Bucket: "backups", Prefix: i.Cluster, AccessKey: "key", SecretKey: "not-a-secret"}
+	if err := store.Put(t.Context(), i, f); err != nil {
+		t.Fatal(err)
+	}
+	if all := o.kept(t); len(all) < 2 || all[len(all)-1].Name != i.Name || all[len(all)-1].Verdict != backup.Invalid {
+		t.Fatalf("the forged backup is not listed last, as invalid: %+v", all)
+	}
+}
