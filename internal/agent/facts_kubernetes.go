@@ -172,7 +172,8 @@ func (g *gathering) etcd(name string, flags map[string]string) facts.Etcd {
 		PeerURL:        flags["initial-advertise-peer-urls"],
 		InitialCluster: flags["initial-cluster"], InitialClusterState: flags["initial-cluster-state"],
 	}
-	dataDir := cmp.Or(e.DataDir, "/var/lib/"+name)
+	_, parked := parseManifest(g.content(etcdmember.ParkedManifest(manifests, name)))
+	dataDir := cmp.Or(e.DataDir, parked["data-dir"], "/var/lib/"+name)
 	e.Log = g.holds(cmp.Or(flags["wal-dir"], dataDir+"/member/wal"))
 	e.Data = e.Log || g.holds(dataDir+"/member")
 	e.Restored = string(g.content(dataDir + "/member/" + etcdmember.RestoredMark))
@@ -182,6 +183,11 @@ func (g *gathering) etcd(name string, flags map[string]string) facts.Etcd {
 			client = etcdmember.EventsClient
 		}
 		g.member(&e, flags["listen-client-urls"], client)
+	}
+	// A log that cannot be read is no evidence of stale data, and must not keep the host from being repaired.
+	if owner, err := etcdmember.DataOwner(g.env, dataDir); err == nil {
+		e.DataMember, e.DataCluster = owner.Member, owner.Cluster
+		e.RolledBack = !e.Quorum && etcdmember.RolledBack(g.ctx, g.env, name, dataDir)
 	}
 	return e
 }

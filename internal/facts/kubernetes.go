@@ -129,6 +129,13 @@ type Etcd struct {
 	// Log says that what it holds is a member's: it has a write-ahead log. A member that could not begin leaves data
 	// without one.
 	Log bool `json:"log,omitempty"`
+	// DataMember and DataCluster are the hexadecimal IDs in the log, which are known even if etcd does not start. They
+	// are empty if the log cannot be read.
+	DataMember  string `json:"dataMember,omitempty"`
+	DataCluster string `json:"dataCluster,omitempty"`
+	// RolledBack reports that etcd crashed because the log lacks entries that the member once acknowledged, and that
+	// the log has not changed since.
+	RolledBack bool `json:"rolledBack,omitempty"`
 	// Restored is the ID of the restore that made its data; empty if none did.
 	Restored string `json:"restored,omitempty"`
 	// DataDir, ClientURL and PeerURL are where its manifest says that a member has its data, and that others find it;

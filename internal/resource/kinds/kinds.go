@@ -72,7 +72,7 @@ var resourceKinds = kindsOf[resource.Resource](
 	kubeapi.FlannelSubnet{}, kubeapi.PodAddresses{}, kubeapi.PodRangeFile{},
 	kubeapi.Rewritten{}, kubeapi.AggregationCAs{}, kubeapi.TokenSecrets{}, kubeapi.PodTokens{},
 	etcdmember.Member{}, etcdmember.Vote{}, etcdmember.Absent{}, etcdmember.Restored{}, etcdmember.BackupFetched{},
-	etcdmember.BackupBefore{}, etcdmember.Defragmented{}, etcdmember.Disarmed{},
+	etcdmember.BackupBefore{}, etcdmember.Defragmented{}, etcdmember.Disarmed{}, etcdmember.StaleData{},
 )
 
 var probeKinds = kindsOf[resource.Probe](

@@ -1,0 +1,45 @@
+package fake
+
+import (
+	"encoding/binary"
+	"hash/crc32"
+	"strconv"
+
+	"google.golang.org/protobuf/encoding/protowire"
+)
+
+// SegmentPath is the path of a member's first log segment within its data directory.
+const SegmentPath = "member/wal/0000000000000000-0000000000000000.wal"
+
+// Segment returns the first log segment of a member, with entries of the given indexes. The IDs are hexadecimal.
+func Segment(member, cluster string, indexes ...uint64) string {
+	number := func(b []byte, field protowire.Number, v uint64) []byte {
+		return protowire.AppendVarint(protowire.AppendTag(b, field, protowire.VarintType), v)
+	}
+	id := func(s string) uint64 {
+		n, err := strconv.ParseUint(s, 16, 64)
+		if err != nil {
+			panic(err)
+		}
+		return n
+	}
+	var segment []byte
+	var sum uint32
+	write := func(kind uint64, data []byte) {
+		sum = crc32.Update(sum, crc32.MakeTable(crc32.Castagnoli), data)
+		record := number(number(nil, 1, kind), 2, uint64(sum))
+		record = protowire.AppendBytes(protowire.AppendTag(record, 3, protowire.BytesType), data)
+		frame, padding := uint64(len(record)), -len(record)&7
+		if padding > 0 {
+			frame |= uint64(0x80|padding) << 56
+		}
+		segment = append(binary.LittleEndian.AppendUint64(segment, frame), record...)
+		segment = append(segment, make([]byte, padding)...)
+	}
+	write(4, nil)
+	write(1, number(number(nil, 1, id(member)), 2, id(cluster)))
+	for _, index := range indexes {
+		write(2, number(nil, 3, index))
+	}
+	return string(append(segment, make([]byte, 64)...))
+}

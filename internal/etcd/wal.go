@@ -1,0 +1,182 @@
+package etcd
+
+import (
+	"bufio"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"io"
+	"regexp"
+	"slices"
+	"strconv"
+
+	"google.golang.org/protobuf/encoding/protowire"
+)
+
+// This file decodes etcd's write-ahead log (server/storage/wal of v3.7), which identifies a member that cannot start.
+// Importing etcd's own decoder would pull in the whole server.
+
+// Record types, from server/storage/wal/wal.go.
+const (
+	metadataRecord = 1
+	entryRecord    = 2
+	crcRecord      = 4
+	snapshotRecord = 5
+)
+
+// maxRecord limits the memory that a damaged length field can claim. Requests are at most 1.5 MiB by default.
+const maxRecord = 64 << 20
+
+// Owner identifies the member that wrote a log, and its cluster. Both IDs are hexadecimal.
+type Owner struct{ Member, Cluster string }
+
+// segmentName matches "SEQUENCE-INDEX.wal", where INDEX is that of the segment's first entry.
+var segmentName = regexp.MustCompile(`^[0-9a-f]{16}-([0-9a-f]{16})\.wal$`)
+
+// NewestSegment returns the newest log segment among sorted file names, or "" if there is none.
+func NewestSegment(names []string) string {
+	for _, name := range slices.Backward(names) {
+		if segmentName.MatchString(name) {
+			return name
+		}
+	}
+	return ""
+}
+
+// ReadOwner reads the metadata with which every segment begins.
+func ReadOwner(segment io.Reader) (Owner, error) {
+	d := walDecoder{in: segment}
+	for {
+		kind, data, err := d.next()
+		if err != nil {
+			return Owner{}, fmt.Errorf("reading the log's metadata: %w", err)
+		}
+		if kind != metadataRecord {
+			continue
+		}
+		m, err := parseMessage(data)
+		if err != nil {
+			return Owner{}, err
+		}
+		if m.numbers[1] == 0 || m.numbers[2] == 0 {
+			return Owner{}, errors.New("the log's metadata names no member or no cluster")
+		}
+		return Owner{Member: hex(m.numbers[1]), Cluster: hex(m.numbers[2])}, nil
+	}
+}
+
+// ReadLastIndex returns the index at which a member's raft log ends, given its newest segment and that file's name.
+func ReadLastIndex(name string, segment io.Reader) (uint64, error) {
+	parts := segmentName.FindStringSubmatch(name)
+	if parts == nil {
+		return 0, fmt.Errorf("%q is not the name of a log segment", name)
+	}
+	first, err := strconv.ParseUint(parts[1], 16, 64)
+	if err != nil {
+		return 0, err
+	}
+	last := max(first, 1) - 1
+	d := walDecoder{in: bufio.NewReader(segment)}
+	for {
+		kind, data, err := d.next()
+		if errors.Is(err, io.EOF) {
+			return last, nil
+		}
+		if err != nil {
+			return 0, err
+		}
+		if kind != entryRecord && kind != snapshotRecord {
+			continue
+		}
+		m, err := parseMessage(data)
+		if err != nil {
+			return 0, err
+		}
+		if kind == entryRecord {
+			last = m.numbers[3] // a lower index overwrites the entries after it
+		} else {
+			last = max(last, m.numbers[1])
+		}
+	}
+}
+
+// walDecoder reads the records of one segment and verifies their running checksum.
+type walDecoder struct {
+	in  io.Reader
+	crc uint32
+}
+
+// next returns the next record, or io.EOF at the end of the file or of its preallocated zeros.
+func (d *walDecoder) next() (kind uint64, data []byte, err error) {
+	var frame uint64
+	if err := binary.Read(d.in, binary.LittleEndian, &frame); err != nil {
+		return 0, nil, err
+	}
+	size, padding := frame&(1<<56-1), frame>>56&7
+	if frame == 0 {
+		return 0, nil, io.EOF
+	}
+	if size > maxRecord {
+		return 0, nil, fmt.Errorf("a log record claims %d bytes", size)
+	}
+	raw := make([]byte, size+padding)
+	if _, err := io.ReadFull(d.in, raw); err != nil {
+		if errors.Is(err, io.EOF) {
+			err = io.ErrUnexpectedEOF
+		}
+		return 0, nil, err
+	}
+	m, err := parseMessage(raw[:size])
+	if err != nil {
+		return 0, nil, err
+	}
+	kind, sum := m.numbers[1], uint32(m.numbers[2])
+	if kind == crcRecord { // continues the checksum of the previous segment
+		d.crc = sum
+	}
+	if d.crc = crc32.Update(d.crc, crc32.MakeTable(crc32.Castagnoli), m.bytes); d.crc != sum {
+		return 0, nil, errors.New("a log record has a wrong checksum")
+	}
+	return kind, m.bytes, nil
+}
+
+// message holds the first integer fields of a protobuf message by field number, and its last bytes field.
+type message struct {
+	numbers [4]uint64
+	bytes   []byte
+}
+
+func parseMessage(raw []byte) (message, error) {
+	var m message
+	for len(raw) > 0 {
+		field, wire, length := protowire.ConsumeField(raw)
+		if length < 0 {
+			return m, fmt.Errorf("a log record is damaged: %w", protowire.ParseError(length))
+		}
+		_, _, tag := protowire.ConsumeTag(raw)
+		switch {
+		case wire == protowire.VarintType && int(field) < len(m.numbers):
+			m.numbers[field], _ = protowire.ConsumeVarint(raw[tag:])
+		case wire == protowire.BytesType:
+			m.bytes, _ = protowire.ConsumeBytes(raw[tag:])
+		}
+		raw = raw[length:]
+	}
+	return m, nil
+}
+
+// rollbackPanic matches the panic of a member whose log ends before an entry that it once acknowledged (commitTo in
+// log.go of go.etcd.io/raft/v3). A leader never asks a member to commit more than the member has acknowledged.
+var rollbackPanic = regexp.MustCompile(`^panic: tocommit\(\d+\) is out of range \[lastIndex\((\d+)\)\]`)
+
+// RollbackPanic reports whether etcd's output ends in a panic over lost log entries, and where the log ended then.
+func RollbackPanic(output []string) (lastIndex uint64, found bool) {
+	for _, line := range slices.Backward(output) {
+		if parts := rollbackPanic.FindStringSubmatch(line); parts != nil {
+			index, err := strconv.ParseUint(parts[1], 10, 64)
+			return index, err == nil
+		}
+	}
+	return 0, false
+}
