@@ -84,6 +84,11 @@ func rules() []rule {
 			remedy: "Mount it (\"kubewright status\" shows the command), and run \"kubewright apply\": the " +
 				"services that use the disk do not start without it",
 		}, {
+			name: "an etcd member has stale data", tells: re(`etcd|apiserver`),
+			evidence: finding(plan.KindStaleData, nil),
+			remedy: "If the other members are a healthy quorum, \"kubewright apply\" sets the data aside and " +
+				"replaces the member; otherwise \"kubewright status\" shows what to do first",
+		}, {
 			name: "a disk is full, or takes nothing", title: "a disk is full or read-only",
 			tells: re(`[Nn]o space left on device|DiskPressure|read-only file system`),
 			evidence: anyOf(checked(checkRoom), complained(kernel.DiskErrors),

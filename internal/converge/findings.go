@@ -58,6 +58,7 @@ func (v *seen) findings(s Status) []plan.Finding {
 		v.ofEvents(f, *s.EtcdEvents)
 	}
 	v.ofAPI(f, s)
+	v.ofStaleData(f)
 	v.ofManifests(f)
 	v.ofProbes(f)
 	s = v.ofPrerequisites(f, s)

@@ -161,7 +161,7 @@ func (s *Session) Plan(ctx context.Context) (*plan.Plan, error) {
 	if err != nil {
 		return nil, err
 	}
-	in.Problems = s.override(slices.Concat(refused, in.Problems, problems, ahead))
+	in.Problems = s.blockUnannounced(s.override(slices.Concat(refused, in.Problems, problems, ahead)))
 	s.blobs.take(in.Steps)
 	s.keys.take(in.Steps)
 	byHost := map[string][]plan.Step{}
@@ -495,6 +495,7 @@ func (s *Session) apply(ctx context.Context, ask func(*plan.Plan) error) error {
 				return err
 			}
 			s.agreed = map[string]bool{}
+			s.agreeToStale(p)
 			for _, q := range p.Overridden() {
 				s.agreed[q.Loss] = true
 			}

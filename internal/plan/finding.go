@@ -13,6 +13,7 @@ const (
 	KindNoImage       Kind = "no-image"        // an image is missing or incomplete
 	KindNoNameServers Kind = "no-name-servers" // no name server is configured
 	KindFull          Kind = "full"            // the database of etcd has reached its quota
+	KindStaleData     Kind = "stale-data"      // an etcd member has data that the cluster cannot use
 	KindCertificate   Kind = "certificate"     // certificates are expired or invalid
 	KindRotation      Kind = "rotation"        // the rotation of a key waits for somebody
 	KindManifest      Kind = "manifest"        // a static Pod has a second manifest

@@ -157,7 +157,7 @@ func (in Input) group() string {
 
 // member is the step of one.
 func member(in Input, h v1alpha1.Host, f facts.Host, image bundle.Part) (plan.Step, error) {
-	own, err := flags(in.Cluster, in.Etcd, h, f.Kubernetes.EtcdOf(in.Etcd.Name), in.Members.initial[h.Name])
+	own, err := flags(in.Cluster, in.Etcd, h, in.dataAtStart(h.Name), in.Members.initial[h.Name])
 	if err != nil {
 		return plan.Step{}, err
 	}
@@ -187,6 +187,9 @@ func member(in Input, h v1alpha1.Host, f facts.Host, image bundle.Part) (plan.St
 		s.Ensures = []resource.Probe{runs} // it is not ready before it votes
 	}
 	s.Resources = append(s.Resources, certificates(in.Context, in.Etcd, h)...)
+	if stale, found := in.Members.stale[h.Name]; found {
+		s.Resources = append(s.Resources, stale) // after the certificates, which it queries the other members with
+	}
 	if in.Members.learner[h.Name] && !f.Kubernetes.EtcdOf(in.Etcd.Name).Log {
 		// What a member leaves that could not begin, or whose log is gone: a new one would take it for its own.
 		s.Resources = append(s.Resources, files.SetAside{Path: in.Etcd.DataDir + "/member", Unless: "wal"})

@@ -116,8 +116,9 @@ func (g guard) initial() []string {
 // runningHosts is for a cluster that was bootstrapped: a member that has no data comes to those that there are, and
 // only to a quorum of them.
 func (g guard) runningHosts() []plan.Finding {
-	problems := g.ports()
-	changeHost, _ := changeHost(MembershipInput{Cluster: g.cluster, Etcd: g.etcd, Hosts: g.hosts})
+	in := MembershipInput{Cluster: g.cluster, Etcd: g.etcd, Hosts: g.hosts}
+	problems := append(g.ports(), splitBrain(in)...)
+	changeHost, _ := changeHost(in)
 	if changeHost == "" && g.elsewhere() != "" {
 		return []plan.Finding{{Blocks: true,
 			Message: fmt.Sprintf(
@@ -224,7 +225,7 @@ func portOf(address string) string {
 // the others are lost for good; nothing if there is none.
 func (g guard) orRecover() string {
 	for _, h := range g.members {
-		if e := g.hosts[h.Name].Kubernetes.EtcdOf(g.etcd.Name); e.Log && !e.Learner {
+		if e := g.hosts[h.Name].Kubernetes.EtcdOf(g.etcd.Name); e.Log && !e.Learner && !e.RolledBack {
 			return fmt.Sprintf(
 				". If they are gone for good, \"kubewright etcd recover%s --from %s\" goes on with what %s has",
 				recovers(g.etcd), h.Name, h.Name)

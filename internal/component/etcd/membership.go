@@ -27,6 +27,8 @@ type Membership struct {
 	initial map[string]string // of members that have not begun: all whom they find there
 	order   []string          // of hosts whose members leave
 	learner map[string]bool   // by host: its member does not vote yet
+	// stale holds, by host, the data that is set aside before the host's new member starts.
+	stale map[string]etcdmember.StaleData
 
 	changeHost string   // speaks with etcd; empty without a quorum
 	alarms     []string // as its member knows them
@@ -48,7 +50,11 @@ func MembersOf(c component.Context, e cluster.EtcdCluster) Membership {
 	for _, l := range c.Leaving {
 		in.Left = append(in.Left, l.Name)
 	}
-	return Members(in)
+	m := Members(in)
+	if c.Restore != nil && !e.Events() { // a restore replaces the data of every member, stale or not
+		m.Problems = slices.DeleteFunc(m.Problems, func(f plan.Finding) bool { return f.Kind == plan.KindStaleData })
+	}
+	return m
 }
 
 // MembershipInput is what a membership is made of.
@@ -66,11 +72,12 @@ type MembershipInput struct {
 // nothing is known, and nobody does.
 func Members(in MembershipInput) Membership {
 	m := membership{MembershipInput: in, Membership: Membership{
-		initial: map[string]string{}, learner: map[string]bool{},
+		initial: map[string]string{}, learner: map[string]bool{}, stale: map[string]etcdmember.StaleData{},
 	}}
 	m.replaced = map[string]string{}
 	m.changeHost, m.listed = changeHost(in)
 	if m.changeHost == "" {
+		m.Problems = told(m.Etcd, staleWarnings(in))
 		return m.Membership
 	}
 	m.alarms, m.voters = in.Hosts[m.changeHost].Kubernetes.EtcdOf(in.Etcd.Name).Alarms, m.votingHosts()
@@ -97,7 +104,7 @@ type membership struct {
 	Membership
 	listed []facts.EtcdMember
 	last   []plan.Condition // what the next change waits for
-	// replaced are members, by host, whose data is gone: what comes there is not what is listed.
+	// replaced are members, by host, whose data is gone or stale: what comes there is not what is listed.
 	replaced map[string]string
 	// moved is the host whose member is the last that is told to be elsewhere.
 	moved string
@@ -148,27 +155,25 @@ func (m *membership) plan() {
 	}
 	var dead, live, moved, learners, fresh []change
 	staying := map[string]bool{} // IDs of members that do
+	blocked := m.planStale()
 	for _, h := range m.Etcd.Hosts {
 		is, listed := m.found(h)
 		f, answered := m.Hosts[h.Name]
-		begun := f.Kubernetes.EtcdOf(m.Etcd.Name).Log
+		data := f.Kubernetes.EtcdOf(m.Etcd.Name)
+		_, stale := m.stale[h.Name]
+		// A learner that never started has promised nothing, and can start on an empty directory.
+		unused := is.Name == "" && (!stale || is.Learner && is.ID != data.DataMember)
 		switch {
 		case !answered || f.Mounts.Unmounted(m.Etcd.DataDir):
 			if listed {
 				staying[is.ID] = true // nobody knows whether it is there
 			}
-		case listed && is.Name != "" && !begun:
-			// Its data is gone. What it had promised the others is gone with it, so it cannot go on as the member that
-			// it was.
+		case listed && !unused && (!data.Log || stale):
+			// Its data is gone or stale. It has forgotten what it promised the others, so it needs a new member ID.
 			dead, fresh = append(dead, change{h, is}), append(fresh, change{host: h})
 			m.replaced[h.Name] = is.ID
-		case listed && begun && f.Kubernetes.EtcdOf(m.Etcd.Name).ID != "" &&
-			f.Kubernetes.EtcdOf(m.Etcd.Name).ID != is.ID,
-			!listed && begun:
-			m.Problems = append(m.Problems, plan.Finding{Host: h.Name, Blocks: true,
-				Message: "its etcd member was removed from the cluster, and its data is that of the removed one",
-				Remedy: fmt.Sprintf(
-					"Reset it, and let it join again: \"kubewright reset %s\" and \"kubewright apply\"", h.Name)})
+		case blocked[h.Name], !stale && data.Log && (!listed || data.ID != "" && data.ID != is.ID):
+			// Its data is of another member, and stays. planStale or Guard has reported why.
 			staying[is.ID] = true
 		case !listed:
 			fresh = append(fresh, change{host: h})

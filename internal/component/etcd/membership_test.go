@@ -310,12 +310,12 @@ cp1 etcd member cp2 leaves: without id-cp2 (cp2 leaves) after API servers use th
 note: etcd has a member that Kubewright did not add: cp3 (id-cp3, at https://10.0.0.13:2380). Whoever added it may remove it with "etcdctl member remove id-cp3"
 blocks: when cp2 has left, 1 of 2 members of etcd would answer, and 2 have to: the cluster would stop. Bring back the members that do not answer, or let their hosts leave first: take them out of the cluster file
 `},
-		{"one that was taken out comes back with its data", planes("cp1", "cp2", "cp3"), func() *runningHosts {
+		{"one that was taken out comes back with an unreadable log", planes("cp1", "cp2", "cp3"), func() *runningHosts {
 			l := lives("cp1", "cp2", "cp3").host("cp3", func(e *facts.Etcd) { e.ID, e.Quorum = "", false })
 			l.members = slices.Delete(l.members, 2, 3)
 			return l
 		}(), nil, `
-blocks: cp3: its etcd member was removed from the cluster, and its data is that of the removed one. Reset it, and let it join again: "kubewright reset cp3" and "kubewright apply"
+blocks: cp3: its etcd data is stale: the cluster lists no member for this host; the member is not replaced, because its write-ahead log cannot be read. If the data is not needed, move /etc/kubernetes/manifests/etcd.yaml and then /var/lib/etcd/member to another directory on cp3, and run "kubewright apply"
 `},
 		{"without a quorum nothing is known", planes("cp1", "cp2", "cp4"), lives("cp1", "cp2", "cp3").unreachable("cp2",
 			"cp3").host("cp1", func(e *facts.Etcd) { e.Quorum = false }).bare("cp4"), []string{"cp3"}, ""},

@@ -1,0 +1,267 @@
+package etcd
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/cluster"
+	"github.com/kubewright/kubewright/internal/facts"
+	"github.com/kubewright/kubewright/internal/plan"
+	"github.com/kubewright/kubewright/internal/resource/etcdmember"
+	"github.com/kubewright/kubewright/internal/staticpod"
+)
+
+// StaleMember describes a host whose etcd data the cluster cannot use.
+type StaleMember struct {
+	Host string
+	// Evidence shows that the data is stale.
+	Evidence string
+	// Obstacle is the reason why apply does not replace the member, and Remedy is what to do instead. Both are empty if
+	// apply replaces it.
+	Obstacle, Remedy string
+}
+
+// Replaceable reports whether apply sets the data aside and replaces the member.
+func (s StaleMember) Replaceable() bool { return s.Obstacle == "" }
+
+// Finding returns the error that status shows, which also blocks the host in a plan.
+func (s StaleMember) Finding() plan.Finding {
+	f := plan.Finding{Kind: plan.KindStaleData, Host: s.Host, Blocks: true,
+		Message: "its etcd data is stale: " + s.Evidence,
+		Remedy:  "\"kubewright apply\" sets the data aside and replaces the member"}
+	if !s.Replaceable() {
+		f.Message, f.Remedy = f.Message+"; the member is not replaced, because "+s.Obstacle, s.Remedy
+	}
+	return f
+}
+
+// announcement returns the finding that announces the replacement in a plan.
+func (s StaleMember) announcement(e cluster.EtcdCluster) plan.Finding {
+	return plan.Finding{Kind: plan.KindStaleData, Host: s.Host, Careful: true,
+		Message: fmt.Sprintf("its etcd data is stale: %s; %s/member is set aside, and the host joins as a new member",
+			s.Evidence, e.DataDir)}
+}
+
+// StaleFindings returns an error for each host with stale data, and the hosts among them that apply does not repair.
+func StaleFindings(c *cluster.Cluster, e cluster.EtcdCluster,
+	hosts map[string]facts.Host) (findings []plan.Finding, stuck []string) {
+	for _, s := range staleMembers(MembershipInput{Cluster: c, Etcd: e, Hosts: hosts}) {
+		findings = append(findings, s.Finding())
+		if !s.Replaceable() {
+			stuck = append(stuck, s.Host)
+		}
+	}
+	return told(e, findings), stuck
+}
+
+// staleMembers returns the hosts with stale data, in the order of the cluster file. A member that is only down, slow or
+// partitioned is never among them. Neither is a member with a quorum: splitBrain reports those that disagree.
+func staleMembers(in MembershipInput) []StaleMember {
+	witness, listed := changeHost(in)
+	m := membership{MembershipInput: in, listed: listed}
+	var stale []StaleMember
+	for _, h := range in.Etcd.Hosts {
+		data := in.etcdOn(h.Name)
+		if in.dataUnknown(h.Name) || !data.Log || data.Quorum ||
+			data.DataDir != "" && data.DataDir != in.Etcd.DataDir { // see guard.movesData
+			continue
+		}
+		s := StaleMember{Host: h.Name}
+		if witness == "" {
+			s.Evidence = in.evidenceWithoutQuorum(h)
+			s.Obstacle = "no reachable member has quorum"
+			s.Remedy = "Restore the quorum of the other members first, then run \"kubewright apply\""
+		} else {
+			s.Evidence = m.evidence(h, witness)
+			s.Obstacle, s.Remedy = m.obstacle(h, witness)
+		}
+		if s.Evidence != "" {
+			stale = append(stale, s)
+		}
+	}
+	return stale
+}
+
+func (in MembershipInput) etcdOn(host string) facts.Etcd {
+	return in.Hosts[host].Kubernetes.EtcdOf(in.Etcd.Name)
+}
+
+// dataUnknown reports whether a host is unreachable or its data directory is not mounted.
+func (in MembershipInput) dataUnknown(host string) bool {
+	f, answered := in.Hosts[host]
+	return !answered || f.Mounts.Unmounted(in.Etcd.DataDir)
+}
+
+// memberID returns the ID of the member whose data a host has, or "" if it is unknown.
+func memberID(e facts.Etcd) string {
+	if e.DataMember != "" {
+		return e.DataMember
+	}
+	return e.ID
+}
+
+func lists(members []facts.EtcdMember, id string) bool {
+	return slices.ContainsFunc(members, func(m facts.EtcdMember) bool { return m.ID == id })
+}
+
+// differentClusters reports whether two hosts are known to have data of different etcd clusters.
+func differentClusters(a, b facts.Etcd) bool {
+	return a.DataCluster != "" && b.DataCluster != "" && a.DataCluster != b.DataCluster
+}
+
+const rolledBack = "its log lacks entries that it had acknowledged, as after a rollback to a disk or VM snapshot"
+
+// evidence returns the reason why a host's data does not fit the quorum that witness is part of, or "" if it fits.
+func (m *membership) evidence(h v1alpha1.Host, witness string) string {
+	data, quorum := m.etcdOn(h.Name), m.etcdOn(witness)
+	id := memberID(data)
+	is, listed := m.found(h)
+	switch {
+	case differentClusters(data, quorum):
+		return fmt.Sprintf("it belongs to etcd cluster %s, not to %s", data.DataCluster, quorum.DataCluster)
+	case id == "" && !listed:
+		return "the cluster lists no member for this host"
+	case id == "":
+		return ""
+	case !lists(m.listed, id):
+		return "it belongs to member " + id + ", which was removed from the cluster"
+	case !listed || is.ID != id:
+		return "it belongs to member " + id + ", which the cluster lists for another host"
+	case data.RolledBack:
+		return rolledBack
+	}
+	return ""
+}
+
+// evidenceWithoutQuorum is evidence for a cluster without a quorum, where any member list may be out of date. It only
+// serves to explain.
+func (in MembershipInput) evidenceWithoutQuorum(h v1alpha1.Host) string {
+	data := in.etcdOn(h.Name)
+	if data.RolledBack {
+		return rolledBack
+	}
+	if data.ID != "" || data.DataMember == "" {
+		return ""
+	}
+	for _, other := range in.Etcd.Hosts {
+		if known := in.etcdOn(other.Name).Members; len(known) > 0 && !lists(known, data.DataMember) {
+			return fmt.Sprintf("it belongs to member %s, which %s does not list (unless %[2]s is the one out of date)",
+				data.DataMember, other.Name)
+		}
+	}
+	return ""
+}
+
+// obstacle returns the reason why a host's stale data must not be set aside, and a remedy. Both are empty if it may be.
+func (m *membership) obstacle(h v1alpha1.Host, witness string) (why, remedy string) {
+	f, data := m.Hosts[h.Name], m.etcdOn(h.Name)
+	is, _ := m.found(h)
+	byHand := "If the data is not needed, " + discardByHand(m.Etcd, h.Name)
+	// A member that bootstrapped alone has a quorum of one. It must not outvote the real cluster while that is down.
+	healthy, all := m.quorumHosts(witness), 0
+	for _, other := range m.Etcd.Hosts {
+		if m.dataUnknown(other.Name) || m.etcdOn(other.Name).Log {
+			all++
+		}
+	}
+	switch {
+	case splitBrain(m.MembershipInput) != nil:
+		return "there are two etcd clusters", "Resolve that first"
+	case 2*len(healthy) <= all:
+		return fmt.Sprintf("only %d of %d members are known to be healthy", len(healthy), all),
+			"Bring the other members back first. " + byHand
+	case data.DataMember == "":
+		return "its write-ahead log cannot be read", byHand
+	case data.DataMember != is.ID && lists(m.listed, data.DataMember):
+		return "that member ID is still in use", "Check the hosts' addresses in the cluster file. " + byHand
+	case f.Identity.Cluster == "" && !f.Kubernetes.FormedOf(m.Etcd.Name):
+		return "the host has not joined this cluster, and another program may use the data", byHand
+	}
+	return "", ""
+}
+
+// discardByHand explains how to turn a host with unwanted data into one that lost its data, which apply repairs.
+func discardByHand(e cluster.EtcdCluster, host string) string {
+	return fmt.Sprintf("move %s/%s.yaml and then %s/member to another directory on %s, and run \"kubewright apply\"",
+		staticpod.Dir, e.Name, e.DataDir, host)
+}
+
+// quorumHosts returns the etcd hosts of the cluster file whose members are healthy voters of witness's cluster.
+func (m *membership) quorumHosts(witness string) []v1alpha1.Host {
+	quorum := m.etcdOn(witness)
+	return slices.DeleteFunc(slices.Clone(m.Etcd.Hosts), func(h v1alpha1.Host) bool {
+		e := m.etcdOn(h.Name)
+		return !e.Quorum || !lists(quorum.Members, e.ID) || differentClusters(e, quorum)
+	})
+}
+
+// splitBrain returns a finding that blocks every change if two hosts each have a quorum, but not of the same cluster.
+// Both clusters may have accepted writes, so the user has to choose. IDs alone do not show this: a founding member that
+// restarts on an empty directory bootstraps again with its old IDs.
+func splitBrain(in MembershipInput) []plan.Finding {
+	sides := in.Etcd.Hosts
+	if witness, _ := changeHost(in); witness != "" && !in.Etcd.Carries(witness) { // etcd is moving to other hosts
+		sides = append(slices.Clip(sides), *in.Cluster.Host(witness))
+	}
+	for _, a := range sides {
+		for _, b := range sides {
+			x, y := in.etcdOn(a.Name), in.etcdOn(b.Name)
+			if !x.Quorum || !y.Quorum || len(x.Members) == 0 || lists(x.Members, y.ID) && !differentClusters(x, y) {
+				continue
+			}
+			return []plan.Finding{{Kind: plan.KindStaleData, Blocks: true,
+				Message: fmt.Sprintf("there are two etcd clusters, each with a quorum: %s is in one of size %d, and %s "+
+					"in one of size %d", a.Name, len(x.Members), b.Name, len(y.Members)),
+				Remedy: "Both may have accepted writes, so decide which to keep. Then " +
+					discardByHand(in.Etcd, "each host of the other")}}
+		}
+	}
+	return nil
+}
+
+// setAside returns the resource that takes a host's stale data out of use.
+func (m *membership) setAside(h v1alpha1.Host) etcdmember.StaleData {
+	data := m.etcdOn(h.Name)
+	r := etcdmember.StaleData{Pod: m.Etcd.Name, ManifestDir: staticpod.Dir, DataDir: m.Etcd.DataDir,
+		MemberID: data.DataMember, ClusterID: data.DataCluster, Client: client(m.Etcd)}
+	for _, other := range m.quorumHosts(m.changeHost) {
+		r.Servers = append(r.Servers, m.Etcd.ClientURL(other))
+	}
+	return r
+}
+
+// planStale reports stale data, and records the data that is set aside. It returns the hosts that are left alone.
+func (m *membership) planStale() (blocked map[string]bool) {
+	blocked = map[string]bool{}
+	for _, s := range staleMembers(m.MembershipInput) {
+		if s.Replaceable() {
+			m.stale[s.Host] = m.setAside(*m.Cluster.Host(s.Host))
+			m.Problems = append(m.Problems, s.announcement(m.Etcd))
+		} else {
+			blocked[s.Host] = true
+			m.Problems = append(m.Problems, s.Finding())
+		}
+	}
+	return blocked
+}
+
+// staleWarnings explains why stale members are not replaced while there is no quorum. The warnings do not block:
+// restarting a member may be the way back to a quorum.
+func staleWarnings(in MembershipInput) []plan.Finding {
+	var warnings []plan.Finding
+	for _, s := range staleMembers(in) {
+		f := s.Finding()
+		f.Blocks = false
+		warnings = append(warnings, f)
+	}
+	return warnings
+}
+
+// dataAtStart returns what a host has of etcd when its member starts. Stale data is set aside by then.
+func (in Input) dataAtStart(host string) facts.Etcd {
+	if _, stale := in.Members.stale[host]; stale {
+		return facts.Etcd{}
+	}
+	return in.Hosts[host].Kubernetes.EtcdOf(in.Etcd.Name)
+}

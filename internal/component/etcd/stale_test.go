@@ -1,0 +1,171 @@
+package etcd
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/kubewright/kubewright/internal/cluster"
+	"github.com/kubewright/kubewright/internal/component"
+	"github.com/kubewright/kubewright/internal/facts"
+	"github.com/kubewright/kubewright/internal/plan"
+	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/etcdmember"
+	"github.com/kubewright/kubewright/internal/resource/files"
+)
+
+// identified returns three healthy members whose logs are readable.
+func identified() *runningHosts {
+	l := lives("cp1", "cp2", "cp3")
+	for name := range l.hosts {
+		l.host(name, func(e *facts.Etcd) { e.DataMember, e.DataCluster, e.InitialCluster = e.ID, "c", allMembers })
+	}
+	return l
+}
+
+// downWith stops a host's member, and gives it the data of a member of a cluster.
+func (l *runningHosts) downWith(host, member, cluster string) *runningHosts {
+	return l.host(host, func(e *facts.Etcd) {
+		e.ID, e.Quorum, e.DataMember, e.DataCluster = "", false, member, cluster
+	})
+}
+
+func (l *runningHosts) rolledBack(host string) *runningHosts {
+	return l.downWith(host, "id-"+host, "c").host(host, func(e *facts.Etcd) { e.RolledBack = true })
+}
+
+func (l *runningHosts) removed(name string) *runningHosts {
+	l.members = slices.DeleteFunc(l.members, func(m facts.EtcdMember) bool { return m.Name == name })
+	return l
+}
+
+// alone returns the facts after a host has become a cluster of its own, with its old IDs.
+func (l *runningHosts) alone(host string) map[string]facts.Host {
+	hosts := l.facts()
+	l.host(host, func(e *facts.Etcd) {
+		e.Members = []facts.EtcdMember{{ID: e.ID, Name: host, PeerURLs: []string{memberURL(host)}}}
+	})
+	return hosts
+}
+
+func threePlanes(t *testing.T, more string) *cluster.Cluster {
+	t.Helper()
+	c := load(t, planes("cp1", "cp2", "cp3"), more)
+	for i := range c.Hosts {
+		c.Hosts[i].InternalAddresses = []string{c.Hosts[i].Address}
+	}
+	return c
+}
+
+func TestStaleMembers(t *testing.T) {
+	const joins, replaced = "cp3 comes, cp3 votes", "cp3 leaves, cp3 comes, cp3 votes"
+	stranger := identified().removed("cp3").downWith("cp3", "x", "other").facts()
+	stranger["cp3"] = facts.Host{Kubernetes: facts.Kubernetes{Etcd: stranger["cp3"].Kubernetes.Etcd}}
+	unmounted := identified().downWith("cp3", "old", "c").facts()
+	unmounted["cp3"] = facts.Host{Kubernetes: unmounted["cp3"].Kubernetes,
+		Mounts: facts.Mounts{Declared: []facts.DeclaredMount{{Point: "/var/lib/etcd"}}}}
+	for _, c := range []struct {
+		name  string
+		hosts map[string]facts.Host
+		steps string // the data of cp3 is set aside if there are any
+		says  string
+	}{
+		{"removed", identified().removed("cp3").downWith("cp3", "id-cp3", "c").facts(), joins,
+			"second look: cp3: its etcd data is stale: it belongs to member id-cp3, which was removed"},
+		{"removed, and a newer member is listed", identified().downWith("cp3", "old", "c").facts(), replaced,
+			"second look: cp3: its etcd data is stale: it belongs to member old"},
+		{"interrupted after the learner was added", identified().downWith("cp3", "old", "c").member("cp3",
+			func(m *facts.EtcdMember) { m.Name, m.Learner = "", true }).facts(), joins, "second look: cp3"},
+		{"a voter was added by hand", identified().downWith("cp3", "old", "c").member("cp3",
+			func(m *facts.EtcdMember) { m.Name = "" }).facts(), replaced, "second look: cp3"},
+		{"rolled back", identified().rolledBack("cp3").facts(), replaced,
+			"second look: cp3: its etcd data is stale: its log"},
+		{"another cluster with the same member ID", identified().downWith("cp3", "id-cp3", "other").facts(),
+			replaced, "second look: cp3: its etcd data is stale: it belongs to etcd cluster other, not to c"},
+
+		{"down", identified().downWith("cp3", "id-cp3", "c").facts(), "", ""},
+		{"down with an unreadable log", identified().downWith("cp3", "", "").facts(), "", ""},
+		{"old data under a missing mount", unmounted, "", ""},
+		{"partitioned", identified().host("cp3", func(e *facts.Etcd) { e.Quorum = false }).facts(), "", ""},
+		{"healthy after a rollback", identified().host("cp3", func(e *facts.Etcd) { e.RolledBack = true }).facts(),
+			"", ""},
+
+		{"no quorum", identified().downWith("cp3", "old", "c").downWith("cp2", "id-cp2", "c").host("cp1",
+			func(e *facts.Etcd) { e.Quorum = false }).facts(), "",
+			"note: cp3: its etcd data is stale: it belongs to member old, which cp1 does not list"},
+		{"rolled back without a quorum", identified().rolledBack("cp3").unreachable("cp1", "cp2").facts(), "",
+			"not replaced, because no reachable member has quorum"},
+		{"another host is unreachable", identified().rolledBack("cp3").unreachable("cp2").facts(), "",
+			"only 1 of 3 members are known to be healthy"},
+		{"a quorum of one while the real cluster is down",
+			identified().downWith("cp2", "id-cp2", "c").downWith("cp3", "id-cp3", "c").alone("cp1"), "",
+			"only 1 of 3 members are known to be healthy"},
+		{"the first host is a cluster of its own", identified().alone("cp1"), "",
+			"blocks: there are two etcd clusters"},
+		{"the last host is a cluster of its own", identified().alone("cp3"), "", "blocks: there are two etcd clusters"},
+		{"a clone of another member", identified().downWith("cp3", "id-cp2", "c").facts(), "", "ID is still in use"},
+		{"a new host with data", stranger, "", "has not joined this cluster"},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			cl := threePlanes(t, "")
+			m := Members(MembershipInput{Cluster: cl, Etcd: cl.MainEtcd(), Hosts: c.hosts})
+			var names []string
+			for _, s := range m.Steps {
+				names = append(names, strings.TrimPrefix(s.Name, "etcd member "))
+			}
+			if got := strings.Join(names, ", "); got != c.steps {
+				t.Errorf("the steps are %q; want %q", got, c.steps)
+			}
+			if _, aside := m.stale["cp3"]; aside != (c.steps != "") || len(m.stale) > 1 {
+				t.Errorf("this data is set aside: %v", m.stale)
+			}
+			said := story(Membership{Problems: append(m.Problems, Guard(cl, cl.MainEtcd(), c.hosts)...)})
+			if !strings.Contains(said, c.says) || c.says == "" && said != "" {
+				t.Errorf("the findings are %q; want %q", said, c.says)
+			}
+		})
+	}
+}
+
+// The data goes before the manifest comes, and the manifest joins the existing cluster.
+func TestStaleMemberStep(t *testing.T) {
+	cl := threePlanes(t, "etcd: {events: {hosts: [cp1, cp2, cp3]}}\n")
+	for _, e := range cl.EtcdClusters() {
+		hosts := identified().rolledBack("cp3").facts()
+		for name, f := range hosts {
+			if k := &f.Kubernetes; e.Events() {
+				k.Events, k.EventsFormed, k.Etcd = k.Etcd, true, facts.Etcd{}
+			}
+			hosts[name] = f
+		}
+		c := component.Context{Cluster: cl, Hosts: hosts, Bundle: testBundle()}
+		all, _ := stepsOf(Input{Context: c, Etcd: e, Members: MembersOf(c, e)})
+		step := all[slices.IndexFunc(all, func(s plan.Step) bool { return s.Host == "cp3" && s.Name == e.Name })]
+		at := slices.IndexFunc(step.Resources, func(r resource.Resource) bool {
+			return r.ID().Kind == "etcd-stale-data"
+		})
+		if at < 0 {
+			t.Fatalf("%s: no data is set aside", e.Name)
+		}
+		r := step.Resources[at].(etcdmember.StaleData)
+		if r.Pod != e.Name || r.DataDir != e.DataDir || r.Client != client(e) || r.MemberID != "id-cp3" ||
+			!slices.Equal(r.Servers, []string{e.ClientURL(e.Hosts[0]), e.ClientURL(e.Hosts[1])}) {
+			t.Errorf("%s: got %+v", e.Name, r)
+		}
+		if !slices.ContainsFunc(step.Resources[at:], func(r resource.Resource) bool {
+			f, ok := r.(files.File)
+			return ok && strings.Contains(string(f.Content), "--initial-cluster-state=existing")
+		}) {
+			t.Errorf("%s: no manifest that joins the cluster follows", e.Name)
+		}
+	}
+}
+
+func TestStaleDataDoesNotBlockRestore(t *testing.T) {
+	cl := threePlanes(t, "")
+	c := component.Context{Cluster: cl, Hosts: identified().downWith("cp3", "id-cp2", "c").facts(),
+		Restore: &component.Restore{}}
+	if problems := MembersOf(c, cl.MainEtcd()).Problems; len(problems) > 0 {
+		t.Errorf("got %v", problems)
+	}
+}

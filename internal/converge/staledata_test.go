@@ -1,0 +1,72 @@
+package converge
+
+import (
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/kubewright/kubewright/internal/etcd"
+	"github.com/kubewright/kubewright/internal/facts"
+	"github.com/kubewright/kubewright/internal/measure"
+	"github.com/kubewright/kubewright/internal/plan"
+)
+
+// withStaleData gives cp3 the data of a member, on which etcd and the API server crash.
+func (w *world) withStaleData(member string) {
+	listed := []facts.EtcdMember{{ID: "a1", Name: "cp1"}, {ID: "a2", Name: "cp2"}, {ID: "a3", Name: "cp3"}}
+	for _, m := range listed {
+		f := w.hosts[m.Name]
+		f.Kubernetes.Etcd = facts.Etcd{Data: true, Log: true, DataMember: member}
+		if e := &f.Kubernetes.Etcd; m.Name != "cp3" {
+			e.DataMember, e.ID, e.Quorum, e.Members = m.ID, m.ID, true, listed
+		}
+		w.hosts[m.Name] = f
+	}
+	w.members["cp3"] = etcd.Status{Unhealthy: "connection refused"}
+	w.pods["cp3"][3].Unhealthy = "the container etcd of etcd ended with code 0: no leader"
+	w.pods["cp3"][0].Unhealthy = "the container kube-apiserver of kube-apiserver ended with code 1"
+}
+
+func TestDoctorNamesStaleData(t *testing.T) {
+	w, m := newWorld(t), newMeasured(t)
+	w.withStaleData("old")
+	m.syncs["cp3"] = measure.Syncs{Dir: "/var/lib/etcd", Count: 300, P99: 23 * time.Millisecond}
+	causes := m.survey().diagnosis(w.look()).Causes
+	if len(causes) != 2 || causes[0].Name != "an etcd member has stale data" || len(causes[0].Explains) != 2 ||
+		len(causes[1].Explains) > 0 {
+		t.Errorf("got %+v; want stale data to explain both crashes, and the slow disk none", causes)
+	}
+}
+
+func TestStatusSuggestsApplyOnlyForReplaceableMembers(t *testing.T) {
+	for member, want := range map[string]bool{"old": true, "a2": false} {
+		w := newWorld(t)
+		w.withStaleData(member)
+		findings := w.look().Findings
+		suggests := slices.ContainsFunc(findings, func(f plan.Finding) bool {
+			return strings.HasPrefix(f.Remedy, `"kubewright apply"`)
+		})
+		if findings[0].Kind != plan.KindStaleData || suggests != want {
+			t.Errorf("with the data of %s: got %v; want apply to be suggested: %t", member, findings, want)
+		}
+	}
+}
+
+func TestStaleDataFoundAfterConfirmation(t *testing.T) {
+	on := func(host string) []plan.Finding {
+		return []plan.Finding{{Kind: plan.KindStaleData, Host: host, Careful: true}}
+	}
+	s := &Session{}
+	if s.blockUnannounced(on("cp2"))[0].Blocks {
+		t.Error("the first plan is blocked")
+	}
+	s.agreed = map[string]bool{}
+	s.agreeToStale(&plan.Plan{Problems: on("cp2")})
+	if s.blockUnannounced(on("cp2"))[0].Blocks {
+		t.Error("the announced replacement is blocked")
+	}
+	if f := s.blockUnannounced(on("cp3"))[0]; !f.Blocks || f.Host != "" {
+		t.Errorf("got %+v; want the whole run to be blocked", f)
+	}
+}
