@@ -39,7 +39,7 @@ e2e-bundles = TestBundles TestBundleIsReadByOthers TestImagesRunAsUpstreams Test
 	TestBuildIsReproducible TestProgramsOnAMachine TestPauseOnAMachine TestPackagesOnAMachine TestControlPlaneAnswers TestPulledBundle
 e2e-kills = TestUnlucky TestDisturbed
 e2e-members = TestMembersComeAndGo
-e2e-memberskilled = TestMembersKilled
+e2e-memberskilled = TestMembersKilled TestStaleEtcdMember
 e2e-endpoint = TestEndpoint
 e2e-topologies = TestSecondReference TestEtcdClusters TestExternal TestFourthReference
 e2e-docker = TestDocker TestExternalDocker TestLeavingOwnDocker
@@ -55,7 +55,7 @@ e2e-backups = TestBackups TestBadBackups
 e2e-restore = TestRestoreKilled TestRestoreOnto
 e2e-renewal = TestRenewal
 e2e-hours = TestFourHours
-e2e-trouble = TestRenamedHost TestNodesChangedByHand TestFullEtcd TestEtcdElection TestEtcdWithUsers TestPodNetwork TestUnmountedEtcdData
+e2e-trouble = TestRenamedHost TestNodesChangedByHand TestFullEtcd TestEtcdElection TestEtcdRollback TestEtcdWithUsers TestPodNetwork TestUnmountedEtcdData
 e2e-hosts = TestPastIsTold TestHostsWithAPast TestRuntime
 e2e-settings = TestSettings TestBadSettings TestFifthReference TestSingleSignOn TestCPUAndMemory
 e2e-upgrades = TestUpgrade TestUpgradeKilled TestBrokenBundle
