@@ -17,9 +17,8 @@ func (v *validation) warnOfAPINames(c *Cluster) {
 		}
 		return strings.TrimSuffix(strings.ToLower(san), ".")
 	}
-	names := slices.Concat(c.APIServer.ExtraSANs, []string{c.Endpoint.Name, c.Endpoint.Address, "kubernetes",
-		"kubernetes.default", "kubernetes.default.svc",
-		"kubernetes.default.svc." + cmp.Or(c.Network.DNSDomain, "cluster.local")})
+	names := []string{c.Endpoint.Name, c.Endpoint.Address, "kubernetes", "kubernetes.default", "kubernetes.default.svc",
+		"kubernetes.default.svc." + cmp.Or(c.Network.DNSDomain, "cluster.local")}
 	for _, h := range v.hosts {
 		if slices.Contains(h.Roles, ControlPlane) {
 			names = append(names, h.Address)

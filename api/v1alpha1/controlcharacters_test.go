@@ -31,7 +31,7 @@ func TestHarmlessValuesStayValid(t *testing.T) {
 		{`registries: [{host: r.example, credentials: {username: u, passwordCommand: [sh, "a\nb"]}}]`, ""},
 		{`timeSync: {servers: ["fe80::1%eth0"]}`, "has a zone"},
 		{`- {name: kubernetes, address: 198.18.0.12, roles: [worker]}`, "kubernetes also"},
-		{`- {name: w, address: 198.18.0.12, roles: [worker]}` + "\napiServer: {extraSANs: [198.18.0.12]}", "12 also"},
+		{`- {name: w, address: 198.18.0.12, roles: [worker]}` + "\napiServer: {extraSANs: [198.18.0.12]}", ""},
 		{`apiServer: {extraSANs: [m1, 198.18.0.11]}`, ""},
 	} {
 		_, warnings, err := ParseWithWarnings("cluster.yaml", []byte(small+c.text))

@@ -27,7 +27,9 @@ func SANsOf(c *cluster.Cluster) SANs {
 			in[canonical(san)] = to
 		}
 	}
-	// Later entries win: the API's over a worker's, and a control plane keeps its own.
+	// Later entries win: the API's over a worker's, and a control plane keeps its own. A worker keeps an entry that the
+	// operator also lists in apiServer.extraSANs, as for a proxy on that worker.
+	give(s.reserved, theAPI, c.Cluster.APIServer.ExtraSANs...)
 	reserve := func(h v1alpha1.Host) { give(s.reserved, h.Name, append([]string{h.Name}, h.InternalAddresses...)...) }
 	for _, h := range c.Hosts {
 		reserve(h)
@@ -35,7 +37,7 @@ func SANsOf(c *cluster.Cluster) SANs {
 	}
 	give(s.reserved, theAPI, "kubernetes", "kubernetes.default", "kubernetes.default.svc",
 		"kubernetes.default.svc."+c.Network.DNSDomain)
-	give(s.reserved, theAPI, slices.Concat(c.EndpointNames(), c.Cluster.APIServer.ExtraSANs)...)
+	give(s.reserved, theAPI, c.EndpointNames()...)
 	for _, a := range c.ServiceAddress(1) {
 		give(s.reserved, theAPI, a.String())
 	}
