@@ -317,7 +317,7 @@ func (g *gathering) member(e *facts.Etcd, clients, client string) {
 	e.Quorum = s.ID != "" && s.Unhealthy == "" && !s.Learner
 	for _, m := range s.Members {
 		e.Members = append(e.Members, facts.EtcdMember{ID: m.ID, Name: m.Name, Learner: m.Learner,
-			PeerURLs: m.PeerURLs})
+			PeerURLs: m.PeerURLs, ClientURLs: m.ClientURLs})
 	}
 }
 

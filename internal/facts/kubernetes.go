@@ -173,6 +173,8 @@ type EtcdMember struct {
 	Learner bool   `json:"learner,omitempty"`
 	// PeerURLs are where others reach it.
 	PeerURLs []string `json:"peerURLs,omitempty"`
+	// ClientURLs is empty until the member has started once.
+	ClientURLs []string `json:"clientURLs,omitempty"`
 }
 
 // Names of settings.

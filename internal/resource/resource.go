@@ -89,6 +89,13 @@ type OfCluster interface {
 	OfCluster()
 }
 
+// Destructive is a resource whose changes cannot be undone by a later apply. The engine never applies it after a failure
+// among its prerequisites, or if the plan that the user saw did not announce it.
+type Destructive interface {
+	// Destructive is a marker.
+	Destructive()
+}
+
 // Remembered says whether a machine remembers a resource: so as to undo it, or to apply it again when what it reads
 // goes.
 func Remembered(r Resource) bool {

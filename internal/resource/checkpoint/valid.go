@@ -28,6 +28,9 @@ type Valid struct {
 // ID is the same everywhere.
 func (Valid) ID() resource.ID { return resource.ID{Kind: "checkpoints", Name: "kubelet"} }
 
+// Destructive implements resource.Destructive.
+func (Valid) Destructive() {}
+
 // Observe finds why checkpoints are stale, by their paths.
 func (v Valid) Observe(ctx context.Context, env *resource.Env) (resource.Observed, error) {
 	is, err := Read(ctx, env)

@@ -56,6 +56,9 @@ func markSpare(env *resource.Env, dir string) error {
 // ID is the same everywhere.
 func (RootMoved) ID() resource.ID { return resource.ID{Kind: "runtime-root", Name: "containerd"} }
 
+// Destructive implements resource.Destructive.
+func (RootMoved) Destructive() {}
+
 // Observe finds the root that data has to be moved "from", if there is one.
 func (r RootMoved) Observe(_ context.Context, env *resource.Env) (resource.Observed, error) {
 	o := resource.Observed{State: resource.Present}

@@ -26,6 +26,9 @@ type RuntimeChanged struct {
 // ID is the same everywhere.
 func (RuntimeChanged) ID() resource.ID { return resource.ID{Kind: "runtime-change", Name: "kubelet"} }
 
+// Destructive implements resource.Destructive.
+func (RuntimeChanged) Destructive() {}
+
 // Observe finds the "runtime" in use.
 func (RuntimeChanged) Observe(_ context.Context, env *resource.Env) (resource.Observed, error) {
 	var failed error

@@ -42,6 +42,9 @@ func (p StaticPodsGone) ID() resource.ID {
 
 func (p StaticPodsGone) manifest(name string) string { return path.Join(p.Dir, name+".yaml") }
 
+// Destructive implements resource.Destructive.
+func (StaticPodsGone) Destructive() {}
+
 // Observe finds which have a "manifest NAME", and which have "runs NAME". It is Present whatever it finds.
 func (p StaticPodsGone) Observe(ctx context.Context, env *resource.Env) (resource.Observed, error) {
 	values := map[string]string{}

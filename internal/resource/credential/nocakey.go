@@ -16,6 +16,9 @@ type NoCAKey struct {
 // ID is its name.
 func (n NoCAKey) ID() resource.ID { return resource.ID{Kind: "no-ca-key", Name: n.Name} }
 
+// Destructive implements resource.Destructive.
+func (NoCAKey) Destructive() {}
+
 // Observe looks for the key.
 func (n NoCAKey) Observe(ctx context.Context, env *resource.Env) (resource.Observed, error) {
 	o := resource.Observed{State: resource.Absent}

@@ -35,6 +35,9 @@ func (e Absent) ID() resource.ID {
 // OfCluster says that it is the cluster's.
 func (e Absent) OfCluster() {}
 
+// Destructive implements resource.Destructive.
+func (Absent) Destructive() {}
+
 // Observe finds the member: "id", "name", "peer URLs", "learner", "leader".
 func (e Absent) Observe(ctx context.Context, env *resource.Env) (resource.Observed, error) {
 	config, err := etcdCredentials(env, e.Client)

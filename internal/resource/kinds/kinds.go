@@ -71,6 +71,7 @@ var resourceKinds = kindsOf[resource.Resource](
 	kubeapi.Node{}, kubeapi.NodeRegistered{}, kubeapi.NodeAbsent{}, kubeapi.Cordon{}, kubeapi.Drain{},
 	kubeapi.FlannelSubnet{}, kubeapi.PodAddresses{}, kubeapi.PodRangeFile{},
 	kubeapi.Rewritten{}, kubeapi.AggregationCAs{}, kubeapi.TokenSecrets{}, kubeapi.PodTokens{},
+	etcdmember.Retired{},
 	etcdmember.Member{}, etcdmember.Vote{}, etcdmember.Absent{}, etcdmember.Restored{}, etcdmember.BackupFetched{},
 	etcdmember.BackupBefore{}, etcdmember.Defragmented{}, etcdmember.Disarmed{}, etcdmember.StaleData{},
 )
@@ -79,6 +80,7 @@ var probeKinds = kindsOf[resource.Probe](
 	systemd.UnitActive{}, systemd.Activates{}, systemd.Answers{}, systemd.HTTPAnswers{}, kernel.NftablesTables{},
 	container.RuntimeAnswers{}, container.StaticPodRuns{}, kubeapi.NodeReady{}, kubeapi.Rollout{},
 	kubeapi.CriticalPodsRun{}, kubeapi.RootCAPublished{}, etcdmember.ExternalAnswers{}, kernel.LoopbackAddress{},
+	etcdmember.Healthy{},
 )
 
 var reportKinds = kindsOf[resource.Report](

@@ -39,6 +39,9 @@ const (
 // ID is the name.
 func (n NodeAbsent) ID() resource.ID { return resource.ID{Kind: "node-absent", Name: n.Name} }
 
+// Destructive implements resource.Destructive.
+func (NodeAbsent) Destructive() {}
+
 // Observe finds whether the node is "registered" (yes or no) and, if so, "ready" as its kubelet said last, and how many
 // "pods" and "volumes" are left of it. It is Absent if none of this is there.
 func (n NodeAbsent) Observe(ctx context.Context, env *resource.Env) (resource.Observed, error) {

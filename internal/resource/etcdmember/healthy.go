@@ -1,0 +1,37 @@
+package etcdmember
+
+import (
+	"context"
+	"strings"
+
+	"github.com/kubewright/kubewright/internal/etcd"
+	"github.com/kubewright/kubewright/internal/resource"
+)
+
+// Healthy probes whether a member on another host has a quorum. It runs on a host that has a member itself.
+type Healthy struct {
+	// URLs holds the client URLs of the member; it has none until it has started once.
+	URLs []string `json:"urls,omitempty"`
+	// Client names the client certificate, as in Report.
+	Client string `json:"client,omitempty"`
+}
+
+// ID returns the URLs.
+func (h Healthy) ID() resource.ID {
+	return resource.ID{Kind: "etcd-member-healthy", Name: strings.Join(h.URLs, ",")}
+}
+
+// Check makes a linearizable read.
+func (h Healthy) Check(ctx context.Context, env *resource.Env) (string, error) {
+	config, err := etcdCredentials(env, h.Client)
+	if err != nil {
+		return "", err
+	}
+	why := "the member has never started"
+	for _, url := range h.URLs {
+		if why = etcd.Unhealthy(ctx, config, url); why == "" {
+			break
+		}
+	}
+	return why, nil
+}
