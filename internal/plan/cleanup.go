@@ -1,6 +1,7 @@
 package plan
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/kubewright/kubewright/internal/resource"
@@ -10,7 +11,8 @@ import (
 const CleanUp = "no longer wanted"
 
 // cleanUp adds the step that removes resources after all other steps of their host, and after those that replace them.
-func (p *Plan) cleanUp(host string, steps []Step, ids []resource.ID, replaced map[resource.ID][]StepID) {
+// If a removal stops something that runs, hosts take turns, and each must be healthy afterwards.
+func (p *Plan) cleanUp(host string, steps []Step, ids, running []resource.ID, replaced map[resource.ID][]StepID) {
 	if len(ids) == 0 {
 		return
 	}
@@ -23,7 +25,20 @@ func (p *Plan) cleanUp(host string, steps []Step, ids []resource.ID, replaced ma
 			s.Requires = append(s.Requires, Condition{Name: "nothing needs " + id.String() + " any more", Of: by})
 		}
 	}
-	p.remove(s, ids, steps)
+	if slices.ContainsFunc(ids, func(id resource.ID) bool { return slices.Contains(running, id) }) {
+		s.Group, s.Restores = groupAndProbes(host, steps)
+	}
+	p.remove(s, ids, running, steps)
+}
+
+// groupAndProbes returns the group of a host's first grouped step, and the probes of all its grouped steps.
+func groupAndProbes(host string, steps []Step) (group string, probes []resource.Probe) {
+	for _, s := range steps {
+		if s.Group != "" && s.Member() == host {
+			group, probes = cmp.Or(group, s.Group), append(probes, s.Ensures...)
+		}
+	}
+	return group, probes
 }
 
 // removeDropIns has files go first whose unit is to be started or restarted anyway: they may be why it is down, and
@@ -42,7 +57,7 @@ func (p *Plan) removeDropIns(host string, d Difference) (later []resource.ID) {
 		ids = append(ids, id)
 	}
 	if len(ids) > 0 {
-		p.remove(first, ids, nil)
+		p.remove(first, ids, nil, nil)
 	}
 	return later
 }
@@ -55,11 +70,12 @@ func (s *StepChange) changesReaderOf(id resource.ID) bool {
 }
 
 // remove adds a step that removes resources, which some steps before it may read.
-func (p *Plan) remove(s Step, ids []resource.ID, before []Step) {
+func (p *Plan) remove(s Step, ids, running []resource.ID, before []Step) {
 	c := StepChange{Step: s, ID: s.StepID}
 	for _, id := range ids {
-		c.Changes = append(c.Changes, ResourceChange{Resource: id, Action: Remove, Changes: []resource.Change{
-			{What: "present", Old: "present", New: "as it was before", Why: afterRemoval(before, id)}}})
+		c.Changes = append(c.Changes, ResourceChange{Resource: id, Action: Remove,
+			stops: slices.Contains(running, id), Changes: []resource.Change{
+				{What: "present", Old: "present", New: "as it was before", Why: afterRemoval(before, id)}}})
 	}
 	p.Steps, p.Graph = append(p.Steps, c), append(p.Graph, s)
 }

@@ -21,8 +21,8 @@ type Goal struct {
 
 func (g Goal) String() string { return strings.TrimSpace(g.Host + " " + g.Name) }
 
-// Wire makes conditions of what steps need and provide. A goal that no step provides holds already: the one that would
-// provide it has nothing to do, so those that need it have no case for that.
+// Wire turns the goals that steps need, stop and provide into conditions. A goal that no step provides holds already:
+// its provider has nothing to do. If an unreachable host must keep a goal from holding, a placeholder provides it.
 func Wire(steps []Step) []Step {
 	by, index := map[Goal][]StepID{}, map[StepID]int{}
 	for i, s := range steps {
@@ -33,30 +33,52 @@ func Wire(steps []Step) []Step {
 	}
 	wired := make([]Step, len(steps))
 	for i, s := range steps {
-		s.Requires = s.Requires[:len(s.Requires):len(s.Requires)]
+		s.Requires, s.Outages = slices.Clip(s.Requires), slices.Clip(s.Outages)
 		for _, g := range s.Needs {
 			if of := by[g]; len(of) > 0 {
 				s.Requires = append(s.Requires, Condition{Name: g.String(), Of: of, AtLeast: g.AtLeast,
 					Mostly: g.Mostly})
 			}
 		}
-		for _, g := range s.Restarts {
+		for _, g := range s.Stops {
 			for _, id := range by[g] {
-				provider := steps[index[id]]
-				s.Leads = s.Leads || provider.Leads
-				for _, p := range provider.Ensures {
-					// A provider that is not waited for may have yet to write what such a probe follows.
-					if _, follows := p.(resource.Follower); !follows || slices.Contains(s.Needs, g) {
-						s.Restores = append(s.Restores, p)
-					}
-				}
-				if provider.Group != s.Group && !slices.Contains(s.OtherGroups, provider.Group) {
-					s.OtherGroups = append(s.OtherGroups, provider.Group)
-				}
+				s.stop(steps[index[id]])
 			}
 		}
-		s.Needs, s.Provides, s.Restarts = nil, nil, nil
+		for _, g := range s.Restarts {
+			for _, id := range by[g] {
+				s.restart(steps[index[id]], slices.Contains(s.Needs, g))
+			}
+		}
+		s.Needs, s.Provides, s.Stops, s.Restarts = nil, nil, nil, nil
 		wired[i] = s
 	}
 	return wired
+}
+
+// stop subjects a step to the limits of another step whose service it interrupts.
+func (s *Step) stop(provider Step) {
+	if slices.Contains(s.Affects, provider.StepID) {
+		return
+	}
+	s.Affects = append(s.Affects, provider.StepID)
+	s.Leads = s.Leads || provider.Leads
+	if provider.Group != s.Group && !slices.Contains(s.OtherGroups, provider.Group) {
+		s.OtherGroups = append(s.OtherGroups, provider.Group)
+	}
+	for _, o := range provider.Outages {
+		o.Causes = nil // they are resources of the provider
+		s.Outages = append(s.Outages, o)
+	}
+}
+
+// restart is stop for a step that also waits for the service to return. Awaited reports whether the provider runs first.
+func (s *Step) restart(provider Step, awaited bool) {
+	s.stop(provider)
+	for _, p := range provider.Ensures {
+		// A provider that has not run may have yet to write the resource that such a probe follows.
+		if _, follows := p.(resource.Follower); !follows || awaited {
+			s.Restores = append(s.Restores, p)
+		}
+	}
 }

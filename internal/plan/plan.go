@@ -30,6 +30,8 @@ type Observation struct {
 	Resources map[string]resource.Observed `json:"resources,omitempty"` // by resource.ID.String
 	// Removals are resources that Kubewright put there and that are no longer wanted, in the order in which they go.
 	Removals []resource.ID `json:"removals,omitempty"`
+	// Running lists the removals that stop something: units, Pods and manifests.
+	Running []resource.ID `json:"running,omitempty"`
 	// Unhealthy says why a probe does not hold, by resource.ID.String.
 	Unhealthy map[string]string `json:"unwell,omitempty"`
 }
@@ -39,6 +41,12 @@ type ResourceChange struct {
 	Resource resource.ID       `json:"resource"`
 	Action   Action            `json:"action"`
 	Changes  []resource.Change `json:"changes,omitempty"`
+	// stops marks a removal that stops something. It is not part of the plan's JSON or digest.
+	stops bool
+}
+
+func (r ResourceChange) disturbs() bool {
+	return r.stops || slices.ContainsFunc(r.Changes, func(c resource.Change) bool { return c.Disturbs })
 }
 
 // Remark is what was observed of one resource. It is no Finding: it has no host, severity or remedy, and the list of a
@@ -62,17 +70,8 @@ type StepChange struct {
 	Notes   []Remark `json:"notes,omitempty"`
 }
 
-// Disturbs says whether the step stops something that works.
-func (s *StepChange) Disturbs() bool {
-	for _, r := range s.Changes {
-		for _, c := range r.Changes {
-			if c.Disturbs {
-				return true
-			}
-		}
-	}
-	return false
-}
+// Disturbs reports whether the step stops something that runs.
+func (s *StepChange) Disturbs() bool { return slices.ContainsFunc(s.Changes, ResourceChange.disturbs) }
 
 // ofCluster says whether a resource of the step is the cluster's, and not the host's.
 func (s *StepChange) ofCluster(id resource.ID) bool {
@@ -115,6 +114,7 @@ type Input struct {
 type Difference struct {
 	steps    []StepChange
 	removals []resource.ID
+	running  []resource.ID
 	warnings []Finding
 }
 
@@ -127,7 +127,7 @@ type Comparison struct {
 
 // Compare compares the steps of a host with what was observed there.
 func (all *Comparison) Compare(steps []Step, o Observation) Difference {
-	d := Difference{removals: o.Removals}
+	d := Difference{removals: o.Removals, running: o.Running}
 	for _, s := range steps {
 		c := compare(s, o)
 		all.share(c.Changes)
@@ -206,7 +206,9 @@ func Make(in Input) (*Plan, error) {
 			}
 			continue
 		}
-		p.cleanUp(h, byHost[h], p.removeDropIns(h, d), replaced)
+		if !slices.ContainsFunc(byHost[h], func(s Step) bool { return s.Incomplete }) {
+			p.cleanUp(h, byHost[h], p.removeDropIns(h, d), d.running, replaced)
+		}
 	}
 	return p, nil
 }
@@ -259,7 +261,7 @@ func compare(s Step, all Observation) StepChange {
 	}
 	for _, p := range s.Ensures {
 		if f, ok := p.(resource.Follower); ok && changed[f.Follows()] {
-			continue // or every member of a group would count as unhealthy, and be worked on at once
+			continue // the probe tests the new state, so it says nothing about what runs now
 		}
 		if why, bad := all.Unhealthy[p.ID().String()]; bad {
 			c.Unhealthy = append(c.Unhealthy, Remark{p.ID(), why})

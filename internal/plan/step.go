@@ -30,8 +30,14 @@ type Step struct {
 	// Needs are goals that have to be reached before it starts, and Provides those that it is part of. Wire makes
 	// conditions of them.
 	Needs, Provides []Goal
-	// Restarts are goals of its own host that it interrupts. Wire makes Restores and OtherGroups of their providers.
+	// Stops lists goals of the step's own host that it interrupts. Wire gives the step the groups and outages of their
+	// providers, and lists the providers in Affects.
+	Stops []Goal
+	// Restarts is like Stops, but the step also waits for the goals to hold again: Wire adds their probes to Restores.
 	Restarts []Goal
+	Affects  []StepID
+	// Outages lists the instances of replicated services that the step stops if it is disruptive.
+	Outages []Outage
 	// Restores has to be healthy again before it is done. Unlike Ensures, it says nothing of the step beforehand.
 	Restores []resource.Probe
 	// OtherGroups have to admit it besides Group.
@@ -58,6 +64,9 @@ type Step struct {
 	Leaves string
 	// Reset says that everything goes that Kubewright put on its host. Such a step has no resources.
 	Reset bool
+	// Incomplete marks a placeholder for steps of its host that could not be computed. Resources that no step mentions
+	// are then not known to be orphaned, so the host gets no cleanup.
+	Incomplete bool
 }
 
 // Member is the host that the step disrupts: the one that it is about, or its own.

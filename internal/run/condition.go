@@ -13,20 +13,158 @@ type need struct {
 	of []*node
 }
 
-// healthy has the next steps on a host begin when it is healthy after one, and wait again when it is not any more. Only
-// other hosts have to wait until it stayed so.
+// verdict is the state of a condition. Later values are worse.
+type verdict int
+
+const (
+	satisfied verdict = iota
+	// tainted means that enough steps are done, but only by counting steps that have a failure among their own
+	// prerequisites. Only a harmless step may build on such a condition.
+	tainted
+	pending
+	unsatisfiable
+)
+
+// tally counts the steps of a condition by outcome.
+type tally struct {
+	clean, tainted, unfinished int
+	// failure is the cause of a step that failed or was skipped, and taint that of a tainted step.
+	failure, taint *becauseError
+}
+
+// tally counts the steps for a step on the given host. A step on that host counts as done once it is healthy again;
+// only other hosts wait until it has stayed healthy.
+func (c need) tally(host string) (t tally) {
+	for _, other := range c.of {
+		finished := other.state == done || other.state == running && other.healthy && other.Host == host
+		switch {
+		case finished && other.taint != nil:
+			t.tainted++
+			t.taint = other.taint
+		case finished:
+			t.clean++
+		case other.state == failed, other.state == skipped:
+			t.failure = other.cause()
+		default:
+			t.unfinished++
+		}
+	}
+	return t
+}
+
+// judge returns the verdict on a tally and, for a tainted or unsatisfiable condition, the cause.
+func (c need) judge(t tally) (verdict, *becauseError) {
+	needed := c.Needed()
+	if c.Mostly {
+		if t.unfinished > 0 {
+			return pending, nil
+		}
+		needed -= (len(c.of) + 9) / 10
+	}
+	switch {
+	case t.clean >= needed:
+		return satisfied, nil
+	case t.clean+t.unfinished >= needed:
+		return pending, nil
+	case t.clean+t.tainted >= needed:
+		return tainted, t.taint
+	case t.clean+t.tainted+t.unfinished >= needed:
+		return pending, nil
+	}
+	return unsatisfiable, t.failure
+}
+
+// cause returns the first failure behind a step that failed or was skipped.
+func (n *node) cause() *becauseError {
+	if why, ok := errors.AsType[*becauseError](n.err); ok {
+		return why
+	}
+	return &becauseError{n}
+}
+
+// consider advances a step whose prerequisites may have changed. The step that changed is because, which may be nil.
+func (e *execution) consider(n, because *node) {
+	switch {
+	case n.state == idle:
+		e.considerNoOp(n, because)
+	case n.state != waiting:
+	case e.gone[n.About]:
+		e.fail(n, &goneError{n.About})
+	default:
+		e.considerWork(n, because)
+	}
+}
+
+// considerNoOp completes a step without changes once its prerequisites have finished, which preserves transitive order.
+// The step inherits their failure as a taint.
+func (e *execution) considerNoOp(n, because *node) {
+	var taint *becauseError
+	for _, c := range n.needs {
+		t := c.tally("")
+		v, why := c.judge(t)
+		if v == pending || v == unsatisfiable && t.unfinished > 0 {
+			return
+		}
+		if why != nil {
+			taint = why
+		}
+	}
+	e.completeNoOp(n, taint, because)
+}
+
+func (e *execution) completeNoOp(n *node, taint *becauseError, because *node) {
+	n.state, n.taint = done, taint
+	e.over(n, true)
+	for _, other := range n.blocks {
+		e.consider(other, because)
+	}
+}
+
+// considerWork makes a step ready if its conditions hold, and skips it if they never will.
+func (e *execution) considerWork(n, because *node) {
+	var taint *becauseError
+	for _, c := range n.needs {
+		switch v, why := c.judge(c.tally(n.Host)); {
+		case v == pending:
+			return
+		case v == unsatisfiable, v == tainted && !n.harmless():
+			e.skip(n, why)
+			return
+		case v == tainted:
+			taint = why
+		}
+	}
+	n.state, n.taint = ready, taint
+	if because != nil {
+		n.after = because.StepID.String()
+	}
+	e.ready = append(e.ready, n)
+}
+
+// harmless reports whether a step removes nothing, stops nothing that works, and neither drains nor uncordons a node.
+// Such a step may run although an indirect prerequisite failed, so that one broken host does not block repairs on the
+// others.
+func (n *node) harmless() bool {
+	if n.until != nil || n.uncordons || n.Leaves != "" || n.change.Removes() {
+		return false
+	}
+	return !n.disruptive() || len(n.change.Unhealthy) > 0
+}
+
+// healthy records that the host of a running step became healthy or unhealthy, and advances or holds the next steps on
+// that host.
 func (e *execution) healthy(n *node, now bool) {
 	n.healthy = now && !n.Steady
 	if !n.healthy {
-		e.holdOn(n)
+		e.unready(n)
 	}
 	for _, other := range n.blocks {
 		e.consider(other, n)
 	}
 }
 
-// holdOn has those wait again that could begin since the host was healthy after a step, and did not yet.
-func (e *execution) holdOn(n *node) {
+// unready makes steps wait again that became ready while the host of n was healthy.
+func (e *execution) unready(n *node) {
 	e.ready = slices.DeleteFunc(e.ready, func(other *node) bool {
 		back := other.Host == n.Host && slices.Contains(n.blocks, other)
 		if back {
@@ -34,75 +172,4 @@ func (e *execution) holdOn(n *node) {
 		}
 		return back
 	})
-}
-
-// consider looks whether the conditions of a step that waits hold now, or never will.
-func (e *execution) consider(n *node, because *node) {
-	if n.state == idle && !e.open(n) {
-		e.there(n, because)
-	}
-	if n.state != waiting {
-		return
-	}
-	if e.gone[n.About] {
-		e.fail(n, &goneError{n.About})
-		return
-	}
-	for _, c := range n.needs {
-		came, still, broken := c.standing(n.Host)
-		switch {
-		case c.Mostly && still > 0:
-			return
-		case c.Mostly && 10*(len(c.of)-came) < len(c.of)+10:
-		case came >= c.Needed():
-		case came+still < c.Needed():
-			why, ok := errors.AsType[*becauseError](broken.err)
-			if !ok {
-				why = &becauseError{broken}
-			}
-			e.skip(n, why)
-			return
-		default:
-			return
-		}
-	}
-	n.state = ready
-	if because != nil {
-		n.after = because.StepID.String()
-	}
-	e.ready = append(e.ready, n)
-}
-
-// there notes that a step with nothing to do is done.
-func (e *execution) there(n, because *node) {
-	n.state = done
-	e.over(n, true)
-	for _, other := range n.blocks {
-		e.consider(other, because)
-	}
-}
-
-// open says whether something is in progress that a step with nothing to do waits for. It is done only then: others
-// wait for that by it.
-func (e *execution) open(n *node) bool {
-	return slices.ContainsFunc(n.needs, func(c need) bool {
-		came, still, _ := c.standing("")
-		return came < c.Needed() && still > 0
-	})
-}
-
-// standing is how many steps of a condition are done, how many may still be, and one that will not. For a step on the
-// same host, one is done when that is healthy again.
-func (c need) standing(host string) (came, still int, broken *node) {
-	for _, other := range c.of {
-		switch {
-		case other.state == done, other.state == running && other.healthy && other.Host == host:
-			came++
-		case other.state == failed, other.state == skipped:
-			broken = other
-		default:
-			still++
-		}
-	}
-	return came, still, broken
 }

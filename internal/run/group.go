@@ -121,13 +121,14 @@ func (g *group) broken(host, step string) []string {
 	return slices.Sorted(maps.Keys(all))
 }
 
-// refusal says why a member that is healthy may not be disrupted now by a step; empty if it may.
-func (g *group) refusal(host, step string) string {
+// refusal returns why a host cannot have a disruption slot for a step now, or "" if it can. MinHealthy applies only to
+// a host that is counted.
+func (g *group) refusal(host, step string, counted bool) string {
 	broken, tooFew := g.broken(host, step), g.tooFew(host)
 	switch {
 	case g.StopAfter > 0 && len(broken) >= g.StopAfter:
 		return few(broken) + " failed, so no further one is disrupted"
-	case tooFew != "":
+	case counted && tooFew != "":
 		return tooFew
 	case len(g.disrupted) >= g.AtOnce:
 		return fmt.Sprintf("%d of the %s may be disrupted at once", g.AtOnce, g.Name)
@@ -166,26 +167,26 @@ func few(hosts []string) string {
 	return strings.Join(hosts, ", ")
 }
 
-// begin notes that a step that disrupts something begins, and says whether it disrupts a member that was healthy. What
-// was unhealthy before is not disrupted by it.
-func (g *group) begin(host, step string) bool {
-	disrupts := g.isHealthy(host) || g.disrupted[host] > 0
-	if disrupts {
-		g.disrupted[host]++
-		g.trials.begin(step, g.Name)
-	}
-	g.markUnhealthy(host, step)
-	return disrupts
+// holdsSlot reports whether a step is disrupting a host already.
+func (g *group) holdsSlot(host string) bool { return g.disrupted[host] > 0 }
+
+// take gives a host a disruption slot for a step, or lets the step share the one that the host holds.
+func (g *group) take(host, step string) {
+	g.disrupted[host]++
+	g.trials.begin(step, g.Name)
 }
 
-// end notes how a step ended, and whether it was one that disrupts something.
-func (g *group) end(host, step string, disrupts, success bool) {
-	disrupted := disrupts && g.disrupted[host] > 0
+func (g *group) release(host, step string) {
+	if g.disrupted[host]--; g.disrupted[host] == 0 {
+		delete(g.disrupted, host)
+	}
+	g.trials.end(step, g.Name)
+}
+
+// end records the outcome of a step. Disrupted reports whether the step holds a slot.
+func (g *group) end(host, step string, disrupted, success bool) {
 	if disrupted {
-		if g.disrupted[host]--; g.disrupted[host] == 0 {
-			delete(g.disrupted, host)
-		}
-		g.trials.end(step, g.Name)
+		g.release(host, step)
 	}
 	if success {
 		delete(g.unhealthy[host], step)

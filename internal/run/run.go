@@ -4,6 +4,7 @@
 package run
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -103,8 +104,18 @@ type node struct {
 	plan.Step
 	change *plan.StepChange // nil if there is nothing to do
 	groups []*group
+	slots  []*group // the groups in which it holds a disruption slot
 	state  state
 	err    error
+	// taint is a failure among the indirect prerequisites of a step that is done or may run nevertheless.
+	taint *becauseError
+	// until is the step that Until names. Affects holds it and the steps that Affects names.
+	until   *node
+	affects []*node
+	// uncordons reports whether the step ends the disruption of a drain.
+	uncordons bool
+	// admitted reports whether the gate let the step start.
+	admitted bool
 	// known says that the plan told about the failure, for the host as a whole.
 	known bool
 	// did is what got done, and moved says that something did for the first time since its host was lost last. They are
@@ -135,6 +146,7 @@ type execution struct {
 	order  []*node
 	groups map[string]*group
 	leader leader
+	gate   gate
 	gone   map[string]bool // hosts that were given up
 	ready  []*node
 	result Result
@@ -203,7 +215,7 @@ func Run(ctx context.Context, p *plan.Plan, o Options) (Result, error) {
 
 func newExecution(p *plan.Plan, o Options) *execution {
 	e := &execution{o: o, nodes: map[plan.StepID]*node{}, groups: map[string]*group{}, gone: map[string]bool{},
-		ended: make(chan ending)}
+		gate: gate{services: map[string]*service{}}, ended: make(chan ending)}
 	changes := map[plan.StepID]*plan.StepChange{}
 	for i := range p.Steps {
 		changes[p.Steps[i].StepID] = &p.Steps[i]
@@ -265,9 +277,17 @@ func newExecution(p *plan.Plan, o Options) *execution {
 				n.groups = append(n.groups, g)
 			}
 		}
+		for _, id := range append([]plan.StepID{n.Until}, n.Affects...) {
+			if other := e.nodes[id]; other != nil {
+				n.affects = append(n.affects, other)
+			}
+		}
 		// A node that a run or a user drained before waits for its slot like any other: what follows disrupts it.
-		if until := e.nodes[n.Until]; n.state == idle && until != nil && until.state == waiting {
-			n.state = waiting
+		if n.until = e.nodes[n.Until]; n.until != nil {
+			n.until.uncordons = true
+			if n.state == idle && n.until.state == waiting {
+				n.state = waiting
+			}
 		}
 	}
 	for _, g := range e.groups {
@@ -369,27 +389,47 @@ func (e *execution) run(ctx context.Context) error {
 	return ctx.Err()
 }
 
-// holdBack is for when nothing is in progress, and groups admit none of the steps that are left. Those with nothing to
-// do wait no longer, which may have others start; if it does not, the refused ones are skipped. It says whether any may
-// start now.
+// holdBack resolves a stall: no step is running, and the groups admit none of the ready ones. It drops the preference
+// for the etcd leader or, failing that, skips the refused steps. Repairs behind them may then proceed, and the next
+// round tries the refused steps again. It reports whether anything changed.
 func (e *execution) holdBack() bool {
 	if e.leader.drop() {
 		return true
 	}
 	refused := e.ready
+	e.ready = nil
+	reasons := make([]string, len(refused)) // before a skipped step releases its slot
+	for i, n := range refused {
+		reasons[i] = e.refusal(n)
+	}
+	for i, n := range refused {
+		e.skip(n, errors.New(reasons[i]))
+	}
+	return len(refused) > 0 || e.breakCycle()
+}
+
+// breakCycle skips a step that waits in a cycle, and reports whether there was one. A condition that needs only some of
+// its steps may name a step that waits for it in turn; once the others have failed, that step can never start.
+func (e *execution) breakCycle() bool {
 	for _, n := range e.order {
-		if n.state == idle {
-			e.there(n, nil)
+		if n.state != waiting && n.state != idle {
+			continue
+		}
+		for _, c := range n.needs {
+			t := c.tally(n.Host)
+			why := cmp.Or(t.failure, t.taint)
+			if why == nil || t.unfinished == 0 || t.clean >= c.Needed() {
+				continue
+			}
+			if n.state == idle {
+				e.completeNoOp(n, why, nil)
+			} else {
+				e.skip(n, why)
+			}
+			return true
 		}
 	}
-	if len(e.ready) > len(refused) {
-		return true
-	}
-	e.ready = nil
-	for _, n := range refused {
-		e.skip(n, errors.New(e.refusal(n)))
-	}
-	return len(e.ready) > 0
+	return false
 }
 
 // interrupted has nothing more begin, and what is in progress finish.
@@ -473,10 +513,13 @@ func (e *execution) end(end ending) {
 	if lost != nil {
 		e.lost(n.Host)
 	}
-	if until := e.nodes[n.Until]; until != nil && until.state < done && end.err == nil {
-		until.ends = append(until.ends, n)
-	} else {
-		e.restored(n, end.err == nil)
+	switch {
+	case errors.Is(end.err, ErrUnsafe) && !n.admitted:
+		n.returnSlots()
+	case n.until != nil && n.until.state < done && end.err == nil:
+		n.until.ends = append(n.until.ends, n)
+	default:
+		n.releaseSlots(end.err == nil)
 	}
 	switch {
 	case end.err == nil:
@@ -501,7 +544,7 @@ func (e *execution) end(end ending) {
 }
 
 func (e *execution) fail(n *node, err error) {
-	e.holdOn(n)
+	e.unready(n)
 	n.state, n.err = failed, err
 	e.over(n, false)
 	e.result.Failed = append(e.result.Failed, Failure{n.StepID, err})

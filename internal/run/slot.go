@@ -2,11 +2,12 @@ package run
 
 import "slices"
 
-// next is a step that may start, if there is one. First come drains that a run before left, then steps that disrupt
-// nothing that is healthy.
+// next removes a step that may start from the ready list and gives it its disruption slots. It returns nil if there is
+// none. Drains that an earlier run left come first, then steps that need no slot, then steps on unhealthy hosts.
 func (e *execution) next() *node {
-	for _, first := range []func(*node) bool{(*node).resumed, e.free, func(*node) bool { return true }} {
-		i := slices.IndexFunc(e.ready, func(n *node) bool { return first(n) && e.refusal(n) == "" })
+	classes := []func(*node) bool{(*node).resumed, (*node).free, (*node).onUnhealthyHost, func(*node) bool { return true }}
+	for _, inClass := range classes {
+		i := slices.IndexFunc(e.ready, func(n *node) bool { return inClass(n) && e.refusal(n) == "" })
 		if i < 0 {
 			continue
 		}
@@ -14,53 +15,103 @@ func (e *execution) next() *node {
 		e.ready = slices.Delete(e.ready, i, i+1)
 		if n.disruptive() {
 			e.leader.begin(n)
-			for _, g := range n.groups {
-				n.disrupts = g.begin(n.Member(), n.trial()) || n.disrupts
-			}
+			n.takeSlots()
 		}
 		return n
 	}
 	return nil
 }
 
-// resumed says that a step has nothing to do but to take the disruption slot: its node is drained already.
+// resumed reports whether a step only has to take the disruption slot, because its node is drained already.
 func (n *node) resumed() bool { return n.change == nil }
 
 func (n *node) disruptive() bool { return n.resumed() || n.change.Disturbs() }
 
-// free says whether a step disrupts nothing that is healthy.
-func (e *execution) free(n *node) bool {
-	return !n.disruptive() || !slices.ContainsFunc(n.groups, func(g *group) bool { return g.isHealthy(n.Member()) })
+// down reports whether the plan found the step's own probes failing, and the step has not succeeded since.
+func (n *node) down() bool { return n.change != nil && len(n.change.Unhealthy) > 0 && n.state != done }
+
+func (n *node) onUnhealthyHost() bool { return len(n.groups) > 0 && !n.groups[0].isHealthy(n.Member()) }
+
+// repairs reports whether a step restarts something that is down. Such a step needs no slot. An unrelated failure on
+// the same host does not count: a broken scheduler is no reason to restart a healthy etcd member out of turn.
+func (n *node) repairs() bool {
+	return n.onUnhealthyHost() && (n.down() || slices.ContainsFunc(n.affects, (*node).down))
 }
 
-// refusal says why one of its groups does not let a step begin now; empty if all do.
-func (e *execution) refusal(n *node) (why string) {
+// free reports whether a step needs no new slot in any group.
+func (n *node) free() bool {
+	return !n.disruptive() || n.repairs() ||
+		!slices.ContainsFunc(n.groups, func(g *group) bool { return !g.holdsSlot(n.Member()) })
+}
+
+// refusal returns why a step's groups do not let it start now, or "" if they do.
+func (e *execution) refusal(n *node) string {
+	if !n.disruptive() {
+		return ""
+	}
 	for _, g := range n.groups {
-		switch {
-		case why != "" || !n.disruptive():
-		case g.isHealthy(n.Member()):
-			why = g.refusal(n.Member(), n.trial())
-			if why == "" && g.Name == n.Group && e.leader.waits(n) {
-				why = "the leader of etcd goes last"
-			}
-		case len(n.Restores) > 0 && g.disrupted[n.Member()] > 0: // another member may have been lost during its drain
-			why = g.tooFew(n.Member())
+		if why := e.refusalBy(g, n); why != "" {
+			return why
 		}
+	}
+	return ""
+}
+
+func (e *execution) refusalBy(g *group, n *node) string {
+	host := n.Member()
+	switch {
+	case g.holdsSlot(host) && len(n.Restores) > 0: // another member may have been lost during the drain
+		return g.tooFew(host)
+	case g.holdsSlot(host), n.repairs():
+		return ""
+	}
+	// The group does not count on an unhealthy host, and its repair may depend on this step. A drain repairs nothing.
+	counted := g.isHealthy(host) || n.until != nil
+	why := g.refusal(host, n.trial(), counted)
+	if why == "" && g.Name == n.Group && g.isHealthy(host) && e.leader.waits(n) {
+		return "the leader of etcd goes last"
 	}
 	return why
 }
 
-// restored notes that a member is no longer disrupted by a step, and whether it became healthy again.
-func (e *execution) restored(n *node, healthy bool) {
+// takeSlots records that a disruptive step starts.
+func (n *node) takeSlots() {
+	repairs := n.repairs()
 	for _, g := range n.groups {
-		g.end(n.Member(), n.trial(), n.disruptive(), healthy)
+		if !repairs || g.holdsSlot(n.Member()) {
+			g.take(n.Member(), n.trial())
+			n.slots = append(n.slots, g)
+		}
+		g.markUnhealthy(n.Member(), n.trial())
 	}
+	n.disrupts = len(n.slots) > 0
 }
 
-// over notes for steps that disrupt until this one has ended that it has.
+// releaseSlots records that a step's disruption ended, and whether its host became healthy again.
+func (n *node) releaseSlots(healthy bool) {
+	for _, g := range n.groups {
+		g.end(n.Member(), n.trial(), slices.Contains(n.slots, g), healthy)
+	}
+	n.slots = nil
+}
+
+// returnSlots undoes takeSlots for a step that changed nothing.
+func (n *node) returnSlots() {
+	for _, g := range n.slots {
+		g.release(n.Member(), n.trial())
+	}
+	for _, g := range n.groups {
+		if g.Name != n.Group || !n.down() {
+			delete(g.unhealthy[n.Member()], n.trial())
+		}
+	}
+	n.slots = nil
+}
+
+// over releases the slots of steps whose disruption lasts until n has ended.
 func (e *execution) over(n *node, success bool) {
 	for _, before := range n.ends {
-		e.restored(before, success)
+		before.releaseSlots(success)
 	}
 	n.ends = nil
 }

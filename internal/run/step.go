@@ -20,6 +20,7 @@ const (
 
 // step makes a step true, again if what blocks it may pass.
 func (e *execution) step(ctx context.Context, n *node) error {
+	defer e.gate.leave(n)
 	start := time.Now()
 	pause, lost := shortestRetry, 0
 	var transient time.Time // since when it fails in ways that may pass
@@ -56,18 +57,24 @@ func (e *execution) step(ctx context.Context, n *node) error {
 			return err
 		}
 		e.event(event.Event{Kind: event.StepRetried, Host: n.Host, Step: n.Name, Message: err.Error()})
-		timer := time.NewTimer(pause)
-		pause = min(2*pause, longestRetry)
-		select {
-		case <-timer.C:
-		case <-e.o.Interrupt:
-			timer.Stop()
-			return errInterrupted
-		case <-ctx.Done():
-			timer.Stop()
+		if !e.pause(ctx, pause) {
 			return errInterrupted
 		}
+		pause = min(2*pause, longestRetry)
 	}
+}
+
+// pause waits for a duration. It returns false if the step or the run is interrupted first.
+func (e *execution) pause(ctx context.Context, d time.Duration) bool {
+	timer := time.NewTimer(d)
+	defer timer.Stop()
+	select {
+	case <-timer.C:
+		return true
+	case <-e.o.Interrupt:
+	case <-ctx.Done():
+	}
+	return false
 }
 
 func (e *execution) attempt(ctx context.Context, n *node) error {
@@ -76,6 +83,9 @@ func (e *execution) attempt(ctx context.Context, n *node) error {
 		if e.connecting.Err() != nil {
 			return errInterrupted
 		}
+		return err
+	}
+	if err := e.admit(ctx, n); err != nil {
 		return err
 	}
 	e.mu.Lock()
@@ -99,7 +109,9 @@ func (e *execution) attempt(ctx context.Context, n *node) error {
 	case n.Reset:
 		return h.Reset(ctx, progress)
 	case len(removals) > 0:
-		return h.Remove(ctx, removals, progress)
+		if err := h.Remove(ctx, removals, progress); err != nil {
+			return err
+		}
 	case changes:
 		if err := h.Apply(ctx, n.Step, progress); err != nil {
 			return err

@@ -58,8 +58,7 @@ func (e *execution) waits(inHand int) []Wait {
 // lacks is the first condition of a step that does not hold yet, and those of its steps that may still be done.
 func (e *execution) lacks(n *node) (name string, of []plan.StepID) {
 	for _, c := range n.needs {
-		came, still, _ := c.standing(n.Host)
-		if still == 0 || !c.Mostly && came >= c.Needed() {
+		if v, _ := c.judge(c.tally(n.Host)); v != pending {
 			continue
 		}
 		for _, other := range c.of {

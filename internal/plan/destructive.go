@@ -1,0 +1,82 @@
+package plan
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/kubewright/kubewright/internal/resource"
+)
+
+// Removes reports whether the step removes or destroys anything.
+func (s *StepChange) Removes() bool {
+	return slices.ContainsFunc(s.Changes, func(r ResourceChange) bool {
+		return r.Action == Remove || s.destroys(r.Resource)
+	})
+}
+
+// destroys reports whether a change of one of the step's resources cannot be undone.
+func (s *StepChange) destroys(id resource.ID) bool {
+	return s.Reset || slices.ContainsFunc(s.Resources, func(r resource.Resource) bool {
+		_, destructive := r.(resource.Destructive)
+		return destructive && r.ID() == id
+	})
+}
+
+// target identifies a resource whichever host applies it. The host is empty for a resource of the cluster.
+type target struct {
+	host string
+	id   resource.ID
+}
+
+func (s *StepChange) target(id resource.ID) target {
+	if s.ofCluster(id) {
+		return target{id: id}
+	}
+	return target{s.Host, id}
+}
+
+// Announcement holds the destructive changes that a user saw in a plan. An apply plans again after each round, and
+// later plans are not shown.
+type Announcement struct {
+	targets map[target]bool
+	// warned holds the hosts with a warning, which also announces changes that depend on an earlier round.
+	warned map[string]bool
+}
+
+// Announcement returns what the plan announces.
+func (p *Plan) Announcement() Announcement {
+	a := Announcement{targets: map[target]bool{}, warned: map[string]bool{}}
+	for _, f := range p.Problems {
+		if f.Careful && f.Host != "" {
+			a.warned[f.Host] = true
+		}
+	}
+	for i := range p.Steps {
+		s := &p.Steps[i]
+		for _, r := range s.Changes {
+			if s.destroys(r.Resource) {
+				a.targets[s.target(r.Resource)] = true
+			}
+		}
+	}
+	return a
+}
+
+// Exceeded returns a blocking finding for each destructive change of a later plan that was not announced.
+func (a Announcement) Exceeded(later *Plan) []Finding {
+	var findings []Finding
+	for i := range later.Steps {
+		s := &later.Steps[i]
+		for _, r := range s.Changes {
+			t := s.target(r.Resource)
+			if !s.destroys(r.Resource) || a.targets[t] || a.warned[t.host] || a.warned[s.Leaves] {
+				continue
+			}
+			findings = append(findings, Finding{Blocks: true,
+				Message: fmt.Sprintf("apply stopped before a destructive change that was not in the plan: %s: %s: %s",
+					s.Host, s.Name, r.Resource),
+				Remedy: "Run \"kubewright plan\" to review it, then apply again"})
+		}
+	}
+	return findings
+}

@@ -1,0 +1,245 @@
+package run
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/kubewright/kubewright/internal/event"
+	"github.com/kubewright/kubewright/internal/plan"
+	"github.com/kubewright/kubewright/internal/resource"
+)
+
+const (
+	// outagePatience is how long a step waits for the other instances of a service to become healthy.
+	outagePatience = time.Minute
+	// downAfter is how long an instance that the plan found healthy must fail its probe to count as down. During an
+	// election, all etcd members fail theirs for a few seconds.
+	downAfter = 15 * time.Second
+	// probeTimeout limits one query of an instance, including a new connection to its host.
+	probeTimeout = 15 * time.Second
+	probePause   = 500 * time.Millisecond
+)
+
+// ErrUnsafe is the error of a step that did not start because a service could not spare the instance it would stop.
+var ErrUnsafe = errors.New("nothing was changed")
+
+// gate admits the outages of a run. Groups decide from the plan, which is minutes old by the time a step starts; the
+// gate decides from probes made just before.
+type gate struct {
+	mu       sync.Mutex
+	services map[string]*service
+	// turns counts the admitted outages of healthy instances. Probes made before the last one are out of date.
+	turns int
+}
+
+// service is the state of a replicated service during a run. All instances are identified by name.
+type service struct {
+	// holder is the instance that was healthy and is being disrupted. There is at most one.
+	holder string
+	// steps holds the instance of each admitted step that has not ended.
+	steps map[*node]string
+	// stopped holds the instances that were healthy until this run disrupted them.
+	stopped map[string]bool
+}
+
+// survey is the result of probing a service just before an outage.
+type survey struct {
+	// unhealthy holds the reason for each instance that failed its probe.
+	unhealthy map[string]string
+	// downSince is when the instance to be stopped began to fail its probe; zero if it passes.
+	downSince time.Time
+	// expected reports whether the plan already found that instance unhealthy.
+	expected bool
+}
+
+// admit waits until all services can spare the instances that a step stops.
+func (e *execution) admit(ctx context.Context, n *node) error {
+	outages := n.change.ExpectedOutages()
+	surveys := make([]survey, len(outages))
+	deadline, said := time.Now().Add(outagePatience), ""
+	for len(outages) > 0 {
+		turns, why, busy := e.gate.inspect(outages)
+		outdated := false
+		if why == "" {
+			for i, o := range outages {
+				surveys[i] = e.survey(n, o, surveys[i])
+			}
+			why, outdated = e.gate.enter(n, turns, outages, surveys)
+		}
+		switch {
+		case outdated:
+			continue
+		case why == "":
+			return nil
+		case busy: // the steps in progress end by themselves, and may restore what is missing
+			deadline = time.Now().Add(outagePatience)
+		case time.Now().After(deadline):
+			return fmt.Errorf("%w: %s. Repair the unhealthy hosts (\"kubewright doctor\" shows why they fail), then "+
+				"apply again", ErrUnsafe, why)
+		}
+		if why != said {
+			said = why
+			e.event(event.Event{Kind: event.StepWaiting, Host: n.Host, Step: n.Name, Message: why})
+		}
+		if !e.pause(ctx, probePause) {
+			return errInterrupted
+		}
+	}
+	return nil
+}
+
+// survey probes all instances of a service at once. An instance whose host is unreachable is unhealthy.
+func (e *execution) survey(n *node, o plan.Outage, previous survey) survey {
+	ctx, cancel := context.WithTimeout(e.connecting, probeTimeout)
+	defer cancel()
+	s := survey{unhealthy: map[string]string{}}
+	var mu sync.Mutex
+	var probing sync.WaitGroup
+	for _, instance := range append([]plan.Instance{o.Instance}, o.Others...) {
+		probing.Go(func() {
+			if why := e.probe(ctx, instance); why != "" {
+				mu.Lock()
+				defer mu.Unlock()
+				s.unhealthy[instance.Name] = why
+			}
+		})
+	}
+	probing.Wait()
+	if s.unhealthy[o.Instance.Name] == "" {
+		return s
+	}
+	if s.downSince = previous.downSince; s.downSince.IsZero() {
+		s.downSince = time.Now()
+	}
+	s.expected = slices.ContainsFunc(append([]*node{n}, n.affects...), func(step *node) bool {
+		return step.change != nil && step.change.Fails(o.Instance.Probe)
+	})
+	return s
+}
+
+// probe returns why an instance is unhealthy, or "" if it is healthy.
+func (e *execution) probe(ctx context.Context, instance plan.Instance) string {
+	if instance.Probe == nil {
+		return ""
+	}
+	h, err := e.o.Host(ctx, instance.Host)
+	if err != nil {
+		return err.Error()
+	}
+	unhealthy, err := h.Check(ctx, []resource.Probe{instance.Probe})
+	if err != nil {
+		return err.Error()
+	}
+	return unhealthy[instance.Probe.ID().String()]
+}
+
+// service returns the state of a service. The caller holds the lock.
+func (g *gate) service(name string) *service {
+	if g.services[name] == nil {
+		g.services[name] = &service{steps: map[*node]string{}, stopped: map[string]bool{}}
+	}
+	return g.services[name]
+}
+
+// inspect returns the current turn, and why the outages must wait for another instance's turn to end, if they must.
+// Busy reports whether a step is working on another instance of any of the services.
+func (g *gate) inspect(outages []plan.Outage) (turns int, why string, busy bool) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	for _, o := range outages {
+		s := g.service(o.Service)
+		for _, instance := range s.steps {
+			busy = busy || instance != o.Instance.Name
+		}
+		if s.holder != "" && s.holder != o.Instance.Name {
+			why = fmt.Sprintf("%s is restarting on %s", o.Service, s.holder)
+		}
+	}
+	return g.turns, why, busy
+}
+
+// enter admits all outages of a step, or none. It returns the reason for a refusal, or reports that another turn has
+// begun since the surveys did.
+func (g *gate) enter(n *node, turns int, outages []plan.Outage, surveys []survey) (why string, outdated bool) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if turns != g.turns {
+		return "", true
+	}
+	holds := make([]bool, len(outages))
+	for i, o := range outages {
+		if holds[i], why = g.service(o.Service).decide(o, surveys[i]); why != "" {
+			return why, false
+		}
+	}
+	for i, o := range outages {
+		s := g.service(o.Service)
+		s.steps[n] = o.Instance.Name
+		if holds[i] {
+			s.holder, s.stopped[o.Instance.Name] = o.Instance.Name, true
+			n.disrupts = true
+			g.turns++
+		}
+	}
+	n.admitted = true
+	return "", false
+}
+
+// decide returns whether an outage stops an instance that may be healthy, or why the service cannot spare it.
+func (s *service) decide(o plan.Outage, found survey) (holds bool, why string) {
+	down := !found.downSince.IsZero()
+	if down && (found.expected || s.stopped[o.Instance.Name]) {
+		return false, ""
+	}
+	why = s.shortage(o, found.unhealthy)
+	if why != "" && down && time.Since(found.downSince) >= downAfter {
+		return false, ""
+	}
+	return why == "", why
+}
+
+// shortage returns why the other instances are not enough, or "" if they are.
+func (s *service) shortage(o plan.Outage, unhealthy map[string]string) string {
+	var missing []string
+	for _, other := range o.Others {
+		switch why := unhealthy[other.Name]; {
+		case s.inProgress(other.Name):
+			missing = append(missing, other.Name+": it is restarting")
+		case why != "" && s.stopped[other.Name]:
+			return fmt.Sprintf("%s has not recovered on %s since this run restarted it: %s", o.Service, other.Name, why)
+		case why != "":
+			missing = append(missing, other.Name+": "+why)
+		}
+	}
+	if healthy := len(o.Others) - len(missing); healthy < o.Needed {
+		return fmt.Sprintf("to stop on %s, %s must be healthy on %d other hosts, but is on %d (%s)", o.Instance.Name,
+			o.Service, o.Needed, healthy, strings.Join(missing, "; "))
+	}
+	return ""
+}
+
+func (s *service) inProgress(instance string) bool {
+	for _, name := range s.steps {
+		if name == instance {
+			return true
+		}
+	}
+	return false
+}
+
+// leave records that a step has ended.
+func (g *gate) leave(n *node) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	for _, s := range g.services {
+		delete(s.steps, n)
+		if !s.inProgress(s.holder) {
+			s.holder = ""
+		}
+	}
+}

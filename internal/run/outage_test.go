@@ -1,0 +1,110 @@
+package run_test
+
+import (
+	"errors"
+	"fmt"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/kubewright/kubewright/internal/plan"
+	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/systemd"
+	"github.com/kubewright/kubewright/internal/run"
+)
+
+// replicas adds a step without a group on each of n hosts, so that only the gate orders them.
+func (l *lab) replicas(n int, change plan.StepChange) {
+	probe := systemd.UnitActive{Name: "etcd"}
+	for i := range n {
+		o := plan.Outage{Service: "etcd", Needed: n/2 + 1}
+		for j := range n {
+			instance := plan.Instance{Name: fmt.Sprint("m", j+1), Host: fmt.Sprint("m", j+1), Probe: probe}
+			if i == j {
+				o.Instance = instance
+			} else {
+				o.Others = append(o.Others, instance)
+			}
+		}
+		l.step(plan.Step{StepID: id(o.Instance.Host, "etcd"), Outages: []plan.Outage{o},
+			Ensures: []resource.Probe{probe}}, change)
+	}
+}
+
+func TestOutages(t *testing.T) {
+	const always = time.Hour
+	reportedDown := plan.StepChange{Changes: disrupts.Changes,
+		Unhealthy: []plan.Remark{{Resource: systemd.UnitActive{Name: "etcd"}.ID()}}}
+	for _, c := range []struct {
+		name   string
+		n      int
+		change plan.StepChange
+		// down holds how long each host fails its probe, unless its step has run. A host in broken fails it afterwards.
+		down   map[string]time.Duration
+		broken bool
+		// most is the number of steps in progress at once, and refused the number that end with ErrUnsafe.
+		most, done, refused int
+	}{
+		{name: "healthy members take turns", n: 3, change: disrupts, most: 1, done: 3},
+		{name: "members that recovered since the plan take turns", n: 3, change: reportedDown, most: 1, done: 3},
+		{name: "an election is not an outage", n: 3, change: disrupts, most: 1, done: 3,
+			down: map[string]time.Duration{"m1": 5 * time.Second, "m2": 5 * time.Second, "m3": 5 * time.Second}},
+		{name: "members that are down restart together", n: 3, change: reportedDown, most: 3, done: 3,
+			down: map[string]time.Duration{"m1": always, "m2": always, "m3": always}},
+		{name: "so do members that went down after the plan", n: 3, change: disrupts, most: 3, done: 3,
+			down: map[string]time.Duration{"m1": always, "m2": always, "m3": always}},
+		{name: "a member that crashed after the plan goes first", n: 3, change: disrupts, most: 1, done: 3,
+			down: map[string]time.Duration{"m3": always}},
+		{name: "a change that breaks one of five members stops", n: 5, change: disrupts, broken: true, most: 1, refused: 4},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				var l lab
+				l.replicas(c.n, c.change)
+				l.check = func(s plan.StepID) (map[string]string, error) {
+					l.mu.Lock()
+					defer l.mu.Unlock()
+					ran := l.at("end "+s.String()) >= 0
+					if ran && c.broken || !ran && time.Since(l.start) < c.down[s.Host] {
+						return map[string]string{"unit-active etcd": "connection refused"}, nil
+					}
+					return nil, nil
+				}
+				r, err := l.run(t, t.Context())
+				refused := 0
+				for _, f := range r.Failed {
+					if errors.Is(f.Err, run.ErrUnsafe) {
+						refused++
+					}
+				}
+				if err != nil || l.most != c.most || r.Done != c.done || refused != c.refused {
+					t.Errorf("%d at once, %d refused: %+v, %v: %q", l.most, refused, r, err, l.log)
+				}
+			})
+		})
+	}
+}
+
+// A member that crashed after the plan, and has no step to repair it, still counts against the quorum.
+func TestOutageIsRefused(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var l lab
+		l.replicas(3, disrupts)
+		l.changes = l.changes[:1]
+		l.changes[0].Group, l.steps[0].Group = "members", "members"
+		l.groups = []plan.Group{{Name: "members", Members: []string{"m1", "m2", "m3"}, AtOnce: 1, MinHealthy: 2}}
+		l.check = func(s plan.StepID) (map[string]string, error) {
+			if s.Host == "m3" {
+				return map[string]string{"unit-active etcd": "connection refused"}, nil
+			}
+			return nil, nil
+		}
+		r, err := l.run(t, t.Context())
+		if err != nil || l.at("begin m1 etcd") >= 0 || len(r.Broken) > 0 {
+			t.Errorf("%+v, %v: %q", r, err, l.log)
+		}
+		same(t, "failed", failures(r.Failed), "m1 etcd: nothing was changed: to stop on m1, etcd must be healthy on 2 "+
+			"other hosts, but is on 1 (m3: connection refused). Repair the unhealthy hosts (\"kubewright doctor\" shows "+
+			"why they fail), then apply again")
+	})
+}
