@@ -469,7 +469,14 @@ func (c *Client) Remove(ctx context.Context, ids []resource.ID, progress func(Pr
 	return c.stream(ctx, "Remove", &removeRequest{Resources: ids}, progress)
 }
 
-// Reset takes away all that Kubewright put there, and all that it remembers.
+// ResetWithData is like Reset, but also deletes etcd data that was not released. It serves "kubewright reset", which
+// checks membership itself and must be able to end a cluster.
+func (c *Client) ResetWithData(ctx context.Context, progress func(Progress)) error {
+	return c.stream(ctx, "Remove", &removeRequest{All: true, EtcdData: true}, progress)
+}
+
+// Reset removes everything that Kubewright installed or recorded on the host, except etcd data that
+// etcdmember.Retired has not released.
 func (c *Client) Reset(ctx context.Context, progress func(Progress)) error {
 	return c.stream(ctx, "Remove", &removeRequest{All: true}, progress)
 }

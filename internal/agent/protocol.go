@@ -77,6 +77,8 @@ type removeRequest struct {
 	Resources []resource.ID `json:"resources"`
 	// All removes everything, and what the agent keeps for itself.
 	All bool `json:"all,omitempty"`
+	// EtcdData permits the deletion of etcd data without proof that its member is gone.
+	EtcdData bool `json:"etcdData,omitempty"`
 }
 
 // Progress is how far a step is.

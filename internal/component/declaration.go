@@ -17,6 +17,9 @@ type Component struct {
 	Steps func(Context) ([]plan.Step, []plan.Finding)
 	// PreparesHosts says that its steps need neither the keys of the cluster nor a reachable control plane.
 	PreparesHosts bool
+	// Withholds returns the goals that a host would help to provide, and that must not hold without it while it is
+	// unreachable. Other goals hold once the reachable hosts provide them.
+	Withholds func(Context, v1alpha1.Host) []plan.Goal
 	// Ports are those that it has on a host, for firewall rules and "kubewright check". There may be no bundle.
 	Ports func(Context, v1alpha1.Host) []Port
 	// Packages are those that it needs of a host's distribution, by Debian's names, with a bundle that has no host
@@ -58,6 +61,11 @@ func (c Context) Ports(h v1alpha1.Host) []Port {
 	ports := collect(c, h, func(one Component) func(Context, v1alpha1.Host) []Port { return one.Ports })
 	slices.SortStableFunc(ports, func(a, b Port) int { return a.Number - b.Number })
 	return ports
+}
+
+// Withheld returns the goals that an unreachable host withholds.
+func (c Context) Withheld(h v1alpha1.Host) []plan.Goal {
+	return collect(c, h, func(one Component) func(Context, v1alpha1.Host) []plan.Goal { return one.Withholds })
 }
 
 // Packages are those of all components on a host.

@@ -50,6 +50,8 @@ var (
 	// controlplane, where there was none
 	NewAPIServers = plan.Goal{Name: "new API servers"}
 	Upgraded      = plan.Goal{Name: "API servers of the new version"} // controlplane, in an upgrade
+	// withheld by unreachable control planes; a kubelet of a newer minor version needs it
+	APIVersionsKnown = plan.Goal{Name: "versions of all API servers are known"}
 	// runtime, of hosts that are nodes by now; rollouts leave out as many
 	NodeImages = plan.Goal{Name: "images on the nodes", Mostly: true}
 	// controlplane, where they ask members on other hosts

@@ -68,21 +68,6 @@ func (c Context) Drains(h v1alpha1.Host) bool {
 		slices.ContainsFunc(c.Cluster.Nodes(), takes)
 }
 
-// ControlPlane is the name of the step by which a host is one.
-const ControlPlane = "control plane"
-
-// UnreachableControlPlanes is what a kubelet of a newer minor version waits for as long as a control plane does not
-// answer: that may have an older API server, and come back any time.
-func (c Context) UnreachableControlPlanes() []plan.Condition {
-	var list []plan.Condition
-	for _, h := range c.Cluster.With(v1alpha1.ControlPlane) {
-		if _, answered := c.Hosts[h.Name]; !answered {
-			list = append(list, plan.After(plan.StepID{Host: h.Name, Name: ControlPlane}))
-		}
-	}
-	return list
-}
-
 // ReplacesMember says whether the etcd member beside a healthy API server gets another version, or other CAs.
 func (c Context) ReplacesMember(f facts.Host) bool {
 	image, _ := c.Bundle.Image("etcd")

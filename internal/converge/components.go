@@ -43,8 +43,9 @@ func Hosts(b *bundle.Bundle) Components {
 	return func(w Input) ([]plan.Step, []plan.Finding) {
 		c, onTheWay := w.context(b)
 		c.All = w.contents()
-		steps, problems := componentSteps(c, true)
-		return plan.Wire(steps), append(onTheWay, problems...)
+		omitted := omissions{}
+		steps, problems := componentSteps(c, true, omitted)
+		return plan.Wire(append(steps, omitted.steps(c)...)), append(onTheWay, problems...)
 	}
 }
 
@@ -87,13 +88,15 @@ func executor(c *cluster.Cluster, hosts map[string]facts.Host) string {
 }
 
 // componentSteps are the steps and problems of the components that prepare hosts, or of the others.
-func componentSteps(c component.Context, preparesHosts bool) (steps []plan.Step, problems []plan.Finding) {
+func componentSteps(c component.Context, preparesHosts bool, omitted omissions) (steps []plan.Step,
+	problems []plan.Finding) {
 	if preparesHosts {
 		problems = slices.Concat(portsInUse(c), sharedAddresses(c.Cluster, c.Hosts), smallMTU(c.Cluster, c.Hosts))
 	}
 	for _, one := range c.All {
 		if one.PreparesHosts == preparesHosts {
 			s, p := one.Steps(c)
+			omitted.note(c, s, p)
 			steps, problems = append(steps, s...), append(problems, p...)
 		}
 	}

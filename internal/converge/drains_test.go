@@ -48,7 +48,7 @@ func upgrading(t *testing.T, file, api, kubelet string, silent ...string) []plan
 	if got := blocking(problems); len(got) > 0 {
 		t.Fatalf("in the way stands %q", got)
 	}
-	return onlyThere(steps, w.Hosts)
+	return addPlaceholders(steps, w.Hosts)
 }
 
 // TestDrains holds which nodes are drained for a kubelet of another minor version.
@@ -90,7 +90,7 @@ func TestKubeletsWaitForUnreachableControlPlanes(t *testing.T) {
 	steps := upgrading(t, planesFile+workerFile+"kubernetesVersion: v1.37.1\n", "v1.37.1", "v1.36.8", "cp2")
 	for _, host := range []string{"cp1", "w1"} {
 		kubelet := plan.StepID{Host: host, Name: "kubelet"}
-		if !waitsFor(steps, kubelet, plan.StepID{Host: "cp2", Name: "control plane"}) {
+		if !waitsFor(steps, kubelet, plan.StepID{Host: "cp2", Name: "unreachable"}) {
 			t.Errorf("the kubelet of %s does not wait for cp2", host)
 		}
 	}

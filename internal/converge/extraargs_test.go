@@ -11,6 +11,7 @@ import (
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/component"
+	"github.com/kubewright/kubewright/internal/component/controlplane"
 	"github.com/kubewright/kubewright/internal/component/hostprep"
 	"github.com/kubewright/kubewright/internal/facts"
 	"github.com/kubewright/kubewright/internal/plan"
@@ -103,8 +104,8 @@ func TestFilesOfFlagsAreWrittenOnce(t *testing.T) {
 			}
 		}
 	}
-	want := []string{hostprep.Step + ": crl", "etcd: etcd.yaml", component.ControlPlane + ": tokens",
-		component.ControlPlane + ": kube-apiserver.yaml"}
+	want := []string{hostprep.Step + ": crl", "etcd: etcd.yaml", controlplane.Step + ": tokens",
+		controlplane.Step + ": kube-apiserver.yaml"}
 	if !slices.Equal(got, want) {
 		t.Errorf("it writes %q; want %q", got, want)
 	}

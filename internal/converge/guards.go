@@ -20,6 +20,7 @@ func (w Input) guards(c component.Context) []plan.Finding {
 		}
 	}
 	return slices.Concat(list, etcd.ExternalGuard(c.Cluster, every), w.External.Problems(), etcd.MoveEvents(c),
+		etcd.UnreachableEvents(c),
 		controlplane.Guard(c.Cluster, c.Hosts), kubelet.Guard(c.Cluster, c.Hosts), extraArgs(c.Cluster), apart(c))
 }
 

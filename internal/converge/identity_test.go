@@ -325,13 +325,13 @@ func TestGroupsOfMembers(t *testing.T) {
 func TestConditionsOnHostsThatAreMissing(t *testing.T) {
 	gone := plan.StepID{Host: "gone", Name: "a"}
 	here := plan.Step{StepID: plan.StepID{Host: "c1", Name: "a"}, Requires: []plan.Condition{plan.After(gone)}}
-	steps := onlyThere([]plan.Step{here, {StepID: plan.StepID{Host: "c1", Name: "b"}, Requires: here.Requires}},
+	steps := addPlaceholders([]plan.Step{here, {StepID: plan.StepID{Host: "c1", Name: "b"}, Requires: here.Requires}},
 		map[string]facts.Host{"c1": {}})
 	if len(steps) != 3 || steps[2].StepID != gone || plan.Check(steps, nil) != nil {
 		t.Errorf("%v", steps)
 	}
 	// A condition on what nobody makes stays a mistake.
-	if steps := onlyThere([]plan.Step{here}, map[string]facts.Host{"c1": {}, "gone": {}}); plan.Check(steps,
+	if steps := addPlaceholders([]plan.Step{here}, map[string]facts.Host{"c1": {}, "gone": {}}); plan.Check(steps,
 		nil) == nil {
 		t.Error("a step waits for one that is none, and nobody notices")
 	}

@@ -340,7 +340,9 @@ func TestGoalsAreProvided(t *testing.T) {
 	for _, r := range topologies(t) {
 		w := r.wish(t)
 		steps, _ := w.build(everything(), w.contents())
-		for _, s := range steps {
+		delete(w.Hosts, "cp3") // some goals are provided only by the placeholder of an unreachable host
+		without, _ := w.build(everything(), w.contents())
+		for _, s := range append(steps, without...) {
 			for _, g := range s.Needs {
 				needed[g.Name] = true
 			}
@@ -448,20 +450,6 @@ func TestOrderWhileRuntimesChange(t *testing.T) {
 					}
 				}
 			}
-		}
-	}
-}
-
-// Unhealthy hosts change their runtime at once, but not two of three etcd members.
-func TestRuntimesChangeWithAQuorum(t *testing.T) {
-	w := topologies(t)["running, Docker gives way to containerd"].wish(t)
-	for i, host := range []string{"cp1", "cp2"} {
-		f := w.Hosts[host]
-		f.Kubernetes.Kubelet = false
-		w.Hosts[host] = f
-		_, problems := Standard(everything())(w)
-		if got := fmt.Sprint(blocking(problems)); strings.Contains(got, "cost etcd its quorum") != (i == 1) {
-			t.Errorf("with %d kubelets down, this blocks: %s", i+1, got)
 		}
 	}
 }

@@ -52,7 +52,7 @@ func opened(c *cluster.Cluster, host string, f facts.Host) []string {
 	f.Firewall = "ufw"
 	in := declared(c)
 	in.Hosts, in.Bundle = map[string]facts.Host{host: f}, everything()
-	steps, _ := componentSteps(in, true)
+	steps, _ := componentSteps(in, true, omissions{})
 	rules := planned[kernel.FirewallPorts](steps, host)
 	return slices.Concat(rules.Ports, rules.Protocols)
 }

@@ -244,7 +244,7 @@ func lastKeys(hosts map[string]facts.Host, names []string) error {
 
 // neededOf is needed for members of one cluster of etcd.
 func neededOf(etcd string, c *cluster.Cluster, hosts map[string]facts.Host, names []string) error {
-	var stay, leave []string
+	var stay, leave, unproven []string
 	for _, name := range slices.Sorted(slices.Values(names)) {
 		f, answered := hosts[name]
 		member, known := isMember(etcd, hosts, name)
@@ -254,6 +254,8 @@ func neededOf(etcd string, c *cluster.Cluster, hosts map[string]facts.Host, name
 			stay = append(stay, name)
 		case member:
 			leave = append(leave, name)
+		default:
+			unproven = append(unproven, name)
 		}
 	}
 	const why = "carries a member of %s, which would still count as one without its data; nothing was reset. "
@@ -266,6 +268,10 @@ func neededOf(etcd string, c *cluster.Cluster, hosts map[string]facts.Host, name
 		return fmt.Errorf("%s: "+why+
 			"It left the cluster file: \"kubewright apply\" has it leave in order, and resets it",
 			strings.Join(leave, ", "), etcd)
+	case len(unproven) > 0:
+		return fmt.Errorf("%s: nothing was reset: it has data of %s, and no quorum can confirm that its member was "+
+			"removed. Restore the quorum first; \"kubewright reset --all\" ends the cluster",
+			strings.Join(unproven, ", "), etcd)
 	}
 	return nil
 }
@@ -379,7 +385,7 @@ func (r *resetting) reset(ctx context.Context, m *member) error {
 	}
 	defer r.end(name)
 	// What is in progress is finished: not the context ends it, but Finish.
-	err = c.Reset(context.WithoutCancel(ctx), func(p agent.Progress) {
+	err = c.ResetWithData(context.WithoutCancel(ctx), func(p agent.Progress) {
 		v := event.Event{Kind: event.ResourceStarted, Host: name, Step: resetStep, Resource: p.Resource.String()}
 		if p.Phase == agent.At {
 			v.Kind, v.Message = event.ResourceProgress, p.Message

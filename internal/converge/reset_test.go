@@ -158,8 +158,8 @@ func TestWhoIsNeeded(t *testing.T) {
 			want: "\"kubewright apply\" has it leave in order"},
 		{name: "it left the file, and is none", hosts: map[string]facts.Host{"c1": c1, "old": runningHosts("old", false,
 			"c1", "old")}, named: []string{"old"}},
-		{name: "it left the file, and nobody knows", hosts: map[string]facts.Host{"c1": unreachable(c1),
-			"old": runningHosts("old", false, "c1", "old")}, named: []string{"old"}},
+		{name: "it left the file, and there is no quorum", hosts: map[string]facts.Host{"c1": unreachable(c1),
+			"old": runningHosts("old", false, "c1", "old")}, named: []string{"old"}, want: "no quorum can confirm"},
 	} {
 		err := needed(model(t), c.hosts, c.named)
 		if (err == nil) != (c.want == "") || err != nil && !strings.Contains(err.Error(), c.want) {

@@ -435,7 +435,7 @@ func closure(all []plan.Step, these []plan.StepID) []plan.Step {
 	var list []plan.Step
 	for _, s := range all {
 		if wanted[s.StepID] {
-			s.Group = ""
+			s.Group, s.Outages = "", nil
 			list = append(list, s)
 		}
 	}

@@ -120,7 +120,7 @@ func (k *keyed) round(chance *rand.Rand) (changed bool) {
 	ring.record.plan(keys.Moves, r.wanted)
 	steps, _ := Standard(everything())(Input{Cluster: k.cluster, Hosts: hosts,
 		Keys: func() (Keys, []plan.Finding) { return keys, nil }})
-	steps = onlyThere(steps, hosts)
+	steps = addPlaceholders(steps, hosts)
 	k.must(plan.Check(steps, groups(k.cluster)))
 	ring.take(steps)
 	done := map[plan.StepID]bool{}

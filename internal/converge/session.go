@@ -161,7 +161,7 @@ func (s *Session) Plan(ctx context.Context) (*plan.Plan, error) {
 	if err != nil {
 		return nil, err
 	}
-	in.Problems = s.blockUnannounced(s.override(slices.Concat(refused, in.Problems, problems, ahead)))
+	in.Problems = s.override(slices.Concat(refused, in.Problems, problems, ahead))
 	s.blobs.take(in.Steps)
 	s.keys.take(in.Steps)
 	byHost := map[string][]plan.Step{}
@@ -279,7 +279,7 @@ func (s *Session) steps(ctx context.Context, hosts map[string]facts.Host) (plan.
 			in.Groups[i].StopAfter = g.AtOnce + 1
 		}
 	}
-	in.Steps = onlyThere(in.Steps, hosts)
+	in.Steps = addPlaceholders(in.Steps, hosts)
 	return in, nil
 }
 
@@ -338,26 +338,6 @@ func places(r resource.Resource) []string {
 		return []string{files.IdentityPath}
 	}
 	return nil
-}
-
-// onlyThere takes conditions off steps that nothing is known of: hosts that are missing have no steps, and what they
-// would have done counts as not done.
-func onlyThere(steps []plan.Step, hosts map[string]facts.Host) []plan.Step {
-	known := map[plan.StepID]bool{}
-	for _, s := range steps {
-		known[s.StepID] = true
-	}
-	for i := range steps {
-		for _, c := range steps[i].Requires {
-			for _, id := range c.Of {
-				if _, there := hosts[id.Host]; !known[id] && !there {
-					known[id] = true
-					steps = append(steps, plan.Step{StepID: id})
-				}
-			}
-		}
-	}
-	return steps
 }
 
 // groups rule how many hosts are disrupted at once.
@@ -484,6 +464,7 @@ func (s *Session) apply(ctx context.Context, ask func(*plan.Plan) error) error {
 	}
 	asked, changed := false, map[string]bool{}
 	var last run.Result
+	var announced plan.Announcement
 	for round := 1; round <= maxRounds; round++ {
 		p, err := s.Plan(ctx)
 		if err != nil {
@@ -494,11 +475,14 @@ func (s *Session) apply(ctx context.Context, ask func(*plan.Plan) error) error {
 			if err := ask(p); err != nil {
 				return err
 			}
-			s.agreed = map[string]bool{}
-			s.agreeToStale(p)
+			s.agreed, announced = map[string]bool{}, p.Announcement()
 			for _, q := range p.Overridden() {
 				s.agreed[q.Loss] = true
 			}
+		}
+		if surprises := announced.Exceeded(p); len(surprises) > 0 {
+			p.Problems = append(p.Problems, surprises...)
+			return &IncompleteError{p, last, false}
 		}
 		work := 0
 		for i := range p.Steps {
@@ -556,12 +540,13 @@ func (s *Session) nothingLeft(p *plan.Plan, last run.Result) error {
 	return &IncompleteError{p, last, s.wayBack}
 }
 
-// broken says whether something failed that another round would only try again. What a lost host was to do for the
-// cluster, another does in the next one.
+// broken reports whether a step failed in a way that another round would only repeat. Another host can take over the
+// cluster-wide steps of a lost one, and the repairs of this round may make a refused outage safe.
 func broken(r run.Result) bool {
 	return slices.ContainsFunc(r.Failed, func(f run.Failure) bool {
 		_, lost := errors.AsType[*agent.LostError](f.Err)
-		return !lost && !errors.Is(f.Err, run.ErrHostLost) && !errors.Is(f.Err, run.ErrUnknown)
+		return !lost && !errors.Is(f.Err, run.ErrHostLost) && !errors.Is(f.Err, run.ErrUnknown) &&
+			!errors.Is(f.Err, run.ErrUnsafe)
 	})
 }
 

@@ -52,21 +52,3 @@ func TestStatusSuggestsApplyOnlyForReplaceableMembers(t *testing.T) {
 		}
 	}
 }
-
-func TestStaleDataFoundAfterConfirmation(t *testing.T) {
-	on := func(host string) []plan.Finding {
-		return []plan.Finding{{Kind: plan.KindStaleData, Host: host, Careful: true}}
-	}
-	s := &Session{}
-	if s.blockUnannounced(on("cp2"))[0].Blocks {
-		t.Error("the first plan is blocked")
-	}
-	s.agreed = map[string]bool{}
-	s.agreeToStale(&plan.Plan{Problems: on("cp2")})
-	if s.blockUnannounced(on("cp2"))[0].Blocks {
-		t.Error("the announced replacement is blocked")
-	}
-	if f := s.blockUnannounced(on("cp3"))[0]; !f.Blocks || f.Host != "" {
-		t.Errorf("got %+v; want the whole run to be blocked", f)
-	}
-}

@@ -60,18 +60,23 @@ func (w Input) build(b *bundle.Bundle, contents component.List) ([]plan.Step, []
 	c.All, c.Cluster = contents, c.Cluster.WithDefaultProxyMode(kubeproxy.DefaultMode(c))
 	var searched []plan.Finding
 	c.Hosts, searched = hostprep.KeepSearchDomains(c)
-	steps, problems := componentSteps(c, true)
+	omitted := omissions{}
+	steps, problems := componentSteps(c, true, omitted)
 	keys, unknown := w.Keys()
 	problems = slices.Concat(problems, searched, w.guards(c), onTheWay, w.settingsOnTheWay(c, b), unknown)
-	if c.Executor == "" {
-		return steps, problems // no control plane answered; the problems say so
+	if c.Executor == "" { // no control plane answered; the problems say so
+		for host := range c.Hosts {
+			omitted[host] = true
+		}
+		return append(steps, omitted.steps(c)...), problems
 	}
 	c.Certificates, c.Shared, c.Leaving = keys.Certificates, keys.Shared, etcd.InOrder(c)
 	c.Keys, c.Moves, c.Urgent, c.Cluster = keys.State, keys.Moves, keys.Urgent, c.Cluster.WithEncryption(keys.Encrypts)
-	more, wrong := componentSteps(c, false)
+	more, wrong := componentSteps(c, false, omitted)
 	authority.MarkWorkloads(c, more)
 	timers, failed := renewals.StepsAfter(c, more)
-	return slices.Concat(steps, more, timers), slices.Concat(problems, wrong, failed)
+	omitted.note(c, timers, failed)
+	return slices.Concat(steps, more, timers, omitted.steps(c), unreachableSteps(c)), slices.Concat(problems, wrong, failed)
 }
 
 // leaving has a tenth of the workers leave at once.

@@ -10,7 +10,6 @@ import (
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/bundle"
-	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/component/clusterobjects"
 	"github.com/kubewright/kubewright/internal/component/controlplane"
 	"github.com/kubewright/kubewright/internal/component/etcd"
@@ -78,8 +77,7 @@ func standard(t *testing.T, is map[string]facts.Kubernetes, unreachable ...strin
 	}
 	w.Keys = func() (Keys, []plan.Finding) { return newKeyring(machines{}.fetch).see(c, w.Hosts) }
 	steps, problems := Standard(everything())(w)
-	if err := plan.Check(steps, []plan.Group{{Name: cluster.ControlPlanes, AtOnce: 1},
-		{Name: cluster.Workers, AtOnce: 1}}); err != nil {
+	if err := plan.Check(steps, groups(c)); err != nil {
 		t.Error(err)
 	}
 	return steps, problems

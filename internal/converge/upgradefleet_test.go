@@ -161,7 +161,7 @@ func (f *upgradeFleet) steps() ([]plan.Step, []plan.Group) {
 	if got := blocking(problems); len(got) > 0 {
 		f.t.Fatalf("in the way stands %q", got)
 	}
-	steps = onlyThere(steps, w.Hosts)
+	steps = addPlaceholders(steps, w.Hosts)
 	return steps, groups(w.Cluster)
 }
 

@@ -26,7 +26,7 @@ import (
 )
 
 // Step is the name of the step on each control plane.
-const Step = component.ControlPlane
+const Step = "control plane"
 
 // kubernetesDir is where a machine has what is Kubernetes', as kubeadm has it.
 const kubernetesDir = "/etc/kubernetes"
@@ -193,9 +193,13 @@ func controlPlane(in component.Context, h v1alpha1.Host, f facts.Host, images ma
 		}
 		s.Resources, s.Ensures = append(s.Resources, manifest, container.ManifestCopies{Manifest: manifest.Path}),
 			append(s.Ensures, runs)
+		if pod.Name == apiServer {
+			outage := component.APIServerOutage(c, h.Name)
+			outage.Causes = []resource.ID{manifest.ID(), container.ManifestCopies{Manifest: manifest.Path}.ID()}
+			s.Outages = []plan.Outage{outage}
+		}
 	}
-	s.Ensures = append(s.Ensures, systemd.HTTPAnswers{Name: apiServer, URL: localURL(c, h) + c.Health("/readyz"),
-		CA: credential.PKIDir + "/ca.crt"})
+	s.Ensures = append(s.Ensures, component.APIServerReady(c, h))
 	if in.Restore != nil {
 		return s, nil
 	}

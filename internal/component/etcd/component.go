@@ -10,6 +10,7 @@ import (
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/component"
 	"github.com/kubewright/kubewright/internal/facts"
+	"github.com/kubewright/kubewright/internal/plan"
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
@@ -21,8 +22,18 @@ func Component() component.Component {
 		Images: component.On(func(c *cluster.Cluster, h v1alpha1.Host) bool {
 			return c.HasAnyMember(h) || slices.Contains(h.Roles, v1alpha1.Etcd)
 		}, "etcd"),
-		Reports: reports,
+		Reports:   reports,
+		Withholds: withholds,
 	}
+}
+
+// withholds keeps an unreachable member from lowering the quorum that other steps wait for.
+func withholds(in component.Context, h v1alpha1.Host) []plan.Goal {
+	var goals []plan.Goal
+	for _, e := range clustersOn(in.Cluster, h) {
+		goals = append(goals, component.Quorum(e))
+	}
+	return goals
 }
 
 // ports are those of the members that a host is to have, and of those that it still has: members that lose each other

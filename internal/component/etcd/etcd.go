@@ -142,17 +142,12 @@ const formedText = `Kubewright wrote this when all members of the cluster's etcd
 anew: with enough of them, that would be another, empty cluster.
 `
 
-// group is the one that members disrupt together or not at all. Where control planes carry the main cluster it is
-// theirs, since API servers ask the member beside them. Not while it is full: control planes are unhealthy for that,
-// and their group would let no member restart, or all at once.
+// group returns the group of the members.
 func (in Input) group() string {
-	switch {
-	case in.Etcd.Events():
+	if in.Etcd.Events() {
 		return cluster.EventsMembers
-	case len(in.Cluster.With(v1alpha1.Etcd)) > 0 || in.full():
-		return cluster.MainMembers
 	}
-	return cluster.ControlPlanes
+	return cluster.MainMembers
 }
 
 // member is the step of one.
@@ -166,7 +161,7 @@ func member(in Input, h v1alpha1.Host, f facts.Host, image bundle.Part) (plan.St
 		return plan.Step{}, err
 	}
 	s := plan.Step{
-		StepID: plan.StepID{Host: h.Name, Name: StepOf(in.Etcd)}, Group: in.group(),
+		StepID: plan.StepID{Host: h.Name, Name: StepOf(in.Etcd)}, Group: in.group(), Outages: in.outages(h.Name),
 		Resources: component.OptionsOf(in.Cluster, "etcd").Required(in.Cluster, h, in.Etcd.Name),
 		Ensures:   []resource.Probe{runs, answers(in.Etcd, h)},
 		Needs: []plan.Goal{component.Images(h.Name), component.StaticPods(h.Name), component.KeysPlaced,
@@ -177,6 +172,11 @@ func member(in Input, h v1alpha1.Host, f facts.Host, image bundle.Part) (plan.St
 		s.Provides = append(s.Provides, component.AnyMember(in.Etcd))
 	} else if is := f.Kubernetes.Etcd; is.ID != "" {
 		s.Leads = is.ID == is.Leader
+	}
+	// An API server uses only the member on its own host. A full etcd serves no API server properly, and must restart
+	// on all hosts before that changes.
+	if !in.Etcd.Events() && !in.full() {
+		s.Stops = []plan.Goal{component.APIServer(h.Name)}
 	}
 	if in.restoring() {
 		s.Requires = []plan.Condition{RestoredOn(in.Etcd)}

@@ -3,11 +3,12 @@ package etcd
 import (
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/component"
+	"github.com/kubewright/kubewright/internal/facts"
 	"github.com/kubewright/kubewright/internal/plan"
-	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/container"
 	"github.com/kubewright/kubewright/internal/staticpod"
 )
@@ -38,6 +39,37 @@ func MoveEvents(c component.Context) []plan.Finding {
 	return nil
 }
 
+// UnreachableEvents blocks the members of a new etcd for events while API servers still use one on an unreachable host
+// of the cluster file. Only that host may remember the cluster, and new members would bootstrap a second one.
+func UnreachableEvents(c component.Context) []plan.Finding {
+	e := c.Cluster.EventsEtcd()
+	if slices.ContainsFunc(slices.Collect(maps.Values(c.Every())), func(f facts.Host) bool {
+		return f.Kubernetes.EventsFormed
+	}) {
+		return nil
+	}
+	var findings []plan.Finding
+	for _, former := range c.Cluster.CoreHosts() {
+		if _, answered := c.Hosts[former.Name]; answered || e.Carries(former.Name) || !usedForEvents(c, e.ClientURL(former)) {
+			continue
+		}
+		for _, h := range c.Answered(e.Hosts) {
+			findings = append(findings, plan.Finding{Host: h.Name, Blocks: true,
+				Message: "cannot add its member of the etcd for events: that cluster runs on " + former.Name +
+					", which is unreachable",
+				Remedy: "Bring " + former.Name + " back or, if it is lost, take it out of the cluster file"})
+		}
+	}
+	return findings
+}
+
+// usedForEvents reports whether an API server stores events at a client URL.
+func usedForEvents(c component.Context, url string) bool {
+	return slices.ContainsFunc(c.With(v1alpha1.ControlPlane), func(h v1alpha1.Host) bool {
+		return strings.Contains(c.Hosts[h.Name].Kubernetes.Settings[facts.EtcdOverrides], url)
+	})
+}
+
 // endEvents are the steps by which members of the etcd for events end where there are to be none: when no API server
 // asks them any more, and when others have what they had. What they leave is removed then.
 func endEvents(c component.Context) []plan.Step {
@@ -48,9 +80,10 @@ func endEvents(c component.Context) []plan.Step {
 			continue
 		}
 		list = append(list, plan.Step{
-			StepID:    plan.StepID{Host: name, Name: e.Name + " ends"},
-			Resources: []resource.Resource{container.StaticPodsGone{Names: []string{e.Name}, Dir: staticpod.Dir}},
-			Needs:     []plan.Goal{component.MemberRemoved(e, name), component.RepointedEvents},
+			StepID: plan.StepID{Host: name, Name: e.Name + " ends"},
+			Resources: append(c.Retire(e, name, c.Hosts[name]),
+				container.StaticPodsGone{Names: []string{e.Name}, Dir: staticpod.Dir}),
+			Needs: []plan.Goal{component.MemberRemoved(e, name), component.RepointedEvents},
 		})
 	}
 	return list

@@ -51,7 +51,8 @@ func freeSteps(in Input) ([]plan.Step, []plan.Finding) {
 	last, hosts := []plan.Condition{plan.After(started...)}, in.Every()
 	for _, name := range in.Members.voters {
 		is := hosts[name].Kubernetes.EtcdOf(in.Etcd.Name)
-		s := plan.Step{StepID: plan.StepID{Host: name, Name: in.Etcd.Name + " defragmented"}, Requires: last}
+		s := plan.Step{StepID: plan.StepID{Host: name, Name: in.Etcd.Name + " defragmented"}, Requires: last,
+			Outages: in.outages(name)}
 		member := etcdmember.Defragmented{Report: etcdmember.Report{URL: is.ClientURL, Client: client(in.Etcd)},
 			DataDir: is.DataDir}
 		if in.Etcd.Carries(name) { // others leave, with the settings that they have

@@ -334,8 +334,8 @@ func (m *membership) moves(h v1alpha1.Host) {
 		return
 	}
 	m.moved = h.Name
-	m.step(plan.Step{Requires: requires, Provides: []plan.Goal{component.MemberListed(m.Etcd, h.Name)}}, h.Name,
-		"moves",
+	m.step(plan.Step{Requires: requires, Provides: []plan.Goal{component.MemberListed(m.Etcd, h.Name)},
+		Outages: m.moveOutages(h.Name)}, h.Name, "moves",
 		etcdmember.Member{Client: client(m.Etcd), Servers: m.servers(), Name: h.Name, PeerURL: m.Etcd.PeerURL(h)})
 	m.relist(h)
 }

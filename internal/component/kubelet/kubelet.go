@@ -86,7 +86,7 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 			Ensures: probes(in.Cluster, h),
 		}
 		if in.Outdated(h) {
-			s.Requires = in.UnreachableControlPlanes()
+			s.Needs = append(s.Needs, component.APIVersionsKnown)
 		}
 		if in.RestartsPods(h) {
 			s.Restarts = staticPods(in, h)
@@ -111,7 +111,7 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 func needs(in component.Context, h v1alpha1.Host) []plan.Goal {
 	list := []plan.Goal{
 		component.Binaries(h.Name), component.Images(h.Name), component.CAs(h.Name), component.APIPath(h.Name),
-		component.DNSCacheAddress(h.Name), component.RuntimeChanged(h.Name),
+		component.DNSCacheAddress(h.Name), component.RuntimeChanged(h.Name), component.Drained(h.Name),
 		// a kubelet that was restarted stops no static Pod before it reaches an API server
 		component.APIServerGone(h.Name),
 	}

@@ -24,7 +24,7 @@ const (
 	Stop = "control plane leaves"
 	// Reset resets the host.
 	Reset = "reset"
-	// Ended is that its member of etcd is none any more.
+	// Ended confirms that the host's etcd members were removed, and releases their data for deletion.
 	Ended = "etcd leaves"
 )
 
@@ -54,8 +54,12 @@ func Steps(in Input) ([]plan.Step, []plan.Finding) {
 		if stops {
 			steps = append(steps, stop(in, h.Name, ""))
 		}
-		// What is not wanted any more goes when all steps on a host are done: its member must have left by then.
-		steps = append(steps, plan.Step{StepID: plan.StepID{Host: h.Name, Name: Ended}, Needs: removed(in, h.Name)})
+		// Cleanup runs after all steps of the host, and deletes the data that this step releases.
+		ended := plan.Step{StepID: plan.StepID{Host: h.Name, Name: Ended}, Needs: removed(in, h.Name)}
+		if ends {
+			ended.Resources = in.Retire(in.Cluster.MainEtcd(), h.Name, in.Hosts[h.Name])
+		}
+		steps = append(steps, ended)
 		p := plan.Finding{Host: h.Name, Careful: true,
 			Message: "is no longer a control plane: its API server is stopped and its etcd member removed"}
 		switch {
@@ -127,6 +131,13 @@ func host(in Input, l facts.Leaver, begin []plan.Condition) (steps []plan.Step, 
 		needs = append(needs, component.Balanced) // nobody is led to it any more
 	}
 	if l.Host != nil {
+		retire := slices.Concat(in.Retire(in.Cluster.MainEtcd(), l.Name, *l.Host),
+			in.Retire(in.Cluster.EventsEtcd(), l.Name, *l.Host))
+		if len(retire) > 0 {
+			s := plan.Step{StepID: plan.StepID{Host: l.Name, Name: Ended}, Leaves: l.Name, Requires: done, Needs: needs,
+				Resources: retire}
+			steps, done = append(steps, s), append(slices.Clip(done), plan.After(s.StepID))
+		}
 		reset := plan.Step{StepID: plan.StepID{Host: l.Name, Name: Reset}, Leaves: l.Name, Reset: true, Requires: done,
 			Needs: needs}
 		steps, done, needs = append(steps, reset), []plan.Condition{plan.After(reset.StepID)}, nil
@@ -148,7 +159,8 @@ func removed(in Input, host string) []plan.Goal {
 // stop ends what a control plane serves, when nobody is led there any more.
 func stop(in Input, name, leaves string, after ...plan.Condition) plan.Step {
 	s := plan.Step{StepID: plan.StepID{Host: name, Name: Stop}, Leaves: leaves, Requires: slices.Clone(after),
-		Needs: []plan.Goal{component.Balanced}, Provides: []plan.Goal{component.APIServerGone(name)}}
+		Needs: []plan.Goal{component.Balanced}, Provides: []plan.Goal{component.APIServerGone(name)},
+		Outages: []plan.Outage{component.APIServerOutage(in.Cluster, name)}}
 	if leaves == "" {
 		s.Group = cluster.GroupOf(*in.Cluster.Host(name))
 	}

@@ -105,7 +105,8 @@ careful true: w9: left the cluster file and does not answer (no route to host): 
 			dead(plane("cp9")), worker("w7"), worker("w8"), worker("w9")}, together: 2, want: `
 cp1 drain cp8 [drain cp8] after roles of the cluster
 cp8 control plane leaves [static-pods-gone kube-apiserver,kube-controller-manager,kube-scheduler] after cp1 drain cp8; load balancers know the control planes
-cp8 reset [put back] after cp1 drain cp8; cp8 control plane leaves; cp8 etcd member removed; cp8 etcd-events member removed
+cp8 etcd leaves [etcd-data-retired /var/lib/etcd] after cp1 drain cp8; cp8 control plane leaves; cp8 etcd member removed; cp8 etcd-events member removed
+cp8 reset [put back] after cp1 drain cp8; cp8 control plane leaves; cp8 etcd leaves; cp8 etcd member removed; cp8 etcd-events member removed
 cp1 node cp8 leaves [node-absent cp8] after cp8 reset
 cp1 drain cp9 [drain cp9] after cp1 node cp8 leaves; roles of the cluster
 cp1 node cp9 leaves [node-absent cp9] after cp1 drain cp9; cp9 etcd member removed; cp9 etcd-events member removed
@@ -124,24 +125,25 @@ careful true: w7: left the cluster file: it is drained and reset
 careful true: w8: left the cluster file: it is drained and reset
 careful true: w9: left the cluster file: it is drained and reset
 `},
-		{name: "a etcd etcd member removed; etcd etcd-events member removed on a host of its own",
+		{name: "a dedicated etcd host",
 			leaving: []facts.Leaver{member("e9")}, want: `
 cp1 drain e9 [drain e9] after roles of the cluster
-e9 reset [put back] after cp1 drain e9; e9 etcd member removed; e9 etcd-events member removed
+e9 etcd leaves [etcd-data-retired /var/lib/etcd] after cp1 drain e9; e9 etcd member removed; e9 etcd-events member removed
+e9 reset [put back] after cp1 drain e9; e9 etcd leaves; e9 etcd member removed; e9 etcd-events member removed
 cp1 node e9 leaves [node-absent e9] after e9 reset
 careful true: e9: left the cluster file: its etcd member is removed, and it is reset
 `},
 		{name: "a host that stays, and whose member leaves",
 			hosts: map[string]facts.Host{
 				"w1": {Kubernetes: facts.Kubernetes{Manifests: map[string]string{"etcd.yaml": "x"}}}}, want: `
-w1 etcd leaves [] after w1 etcd member removed; w1 etcd-events member removed
+w1 etcd leaves [etcd-data-retired /var/lib/etcd] after w1 etcd member removed; w1 etcd-events member removed
 careful true: w1: no longer runs an etcd member: the member is removed and its data deleted
 `},
 		{name: "a control plane that becomes a worker, of which the API server has ended",
 			hosts: map[string]facts.Host{"w1": {Kubernetes: facts.Kubernetes{
 				Manifests: map[string]string{"etcd.yaml": "x"}, CAs: map[string]facts.CA{"ca": {Key: true}}}}}, want: `
 w1 control plane leaves [static-pods-gone kube-apiserver,kube-controller-manager,kube-scheduler] after load balancers know the control planes
-w1 etcd leaves [] after w1 etcd member removed; w1 etcd-events member removed
+w1 etcd leaves [etcd-data-retired /var/lib/etcd] after w1 etcd member removed; w1 etcd-events member removed
 careful true: w1: is no longer a control plane: its API server is stopped and its etcd member removed
 `},
 		{name: "a control plane that becomes a worker", hosts: map[string]facts.Host{"w1": stays}, want: `

@@ -21,7 +21,7 @@ func drain(in component.Context, h v1alpha1.Host) plan.Step {
 		Until:     plan.StepID{Host: in.Executor, Name: StepOf(h.Name)},
 	}
 	if in.Outdated(h) {
-		s.Requires = in.UnreachableControlPlanes()
+		s.Needs = append(s.Needs, component.APIVersionsKnown)
 	}
 	if in.DropsCheckpointsLast(h) {
 		s.Needs = append(s.Needs, component.CheckpointsProven)

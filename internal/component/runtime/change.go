@@ -2,7 +2,6 @@ package runtime
 
 import (
 	"fmt"
-	"slices"
 	"strings"
 
 	"golang.org/x/mod/semver"
@@ -42,11 +41,11 @@ func changeStep(in component.Context, h v1alpha1.Host, s plan.Step) plan.Step {
 		changed.Unmount = changed.Pods.Namespaces // it never unmounts the host's own
 	}
 	s.Resources = append(s.Resources, changed)
-	// A host is not unhealthy for lack of the new runtime: all would change at once.
+	// The probes test the new runtime, so they say nothing about the host's health before the change.
 	s.Ensures, s.Restores = nil, s.Ensures
 	s.Provides = []plan.Goal{component.RuntimeChanged(h.Name)}
 	if !in.ChangesRuntimeLast(h) { // the other steps of the host come after it, and make it healthy
-		s.Provides = append(s.Provides, component.Images(h.Name))
+		s.Provides, s.Stops = append(s.Provides, component.Images(h.Name)), stoppedWithPods(in, h)
 		return s
 	}
 	s.Restarts = stoppedWithPods(in, h)
@@ -74,23 +73,6 @@ func proofStep(in component.Context, h v1alpha1.Host) plan.Step {
 	}
 }
 
-// costsQuorum names an etcd that cannot spare the healthy member of a host that changes first. No group holds such
-// hosts back, since they count as unhealthy.
-func costsQuorum(in component.Context, h v1alpha1.Host) string {
-	first := func(m v1alpha1.Host) bool { return in.ChangesRuntime(m) && !in.ChangesRuntimeLast(m) }
-	for _, e := range in.Cluster.EtcdClusters() {
-		healthy := func(m v1alpha1.Host) bool {
-			k := in.Hosts[m.Name].Kubernetes
-			return e.Events() && k.Events.Quorum || !e.Events() && k.Etcd.Quorum
-		}
-		stay := slices.DeleteFunc(slices.Clone(e.Hosts), func(m v1alpha1.Host) bool { return !healthy(m) || first(m) })
-		if n := len(e.Hosts); in.Restore == nil && first(h) && healthy(h) && len(stay) < min(n/2+1, n-1) {
-			return e.Name
-		}
-	}
-	return ""
-}
-
 func copiesImages(from, to v1alpha1.Runtime) bool {
 	return from.Name == v1alpha1.Docker && to.Name == v1alpha1.Containerd
 }
@@ -109,11 +91,6 @@ func changeFinding(in component.Context, h v1alpha1.Host) plan.Finding {
 	if strings.HasPrefix(from.Root+"/", to.Root+"/") || strings.HasPrefix(to.Root, from.Root+"/") {
 		return plan.Finding{Host: h.Name, Blocks: true, Remedy: "Name a directory beside it in runtime.root",
 			Message: fmt.Sprintf("%s, which cannot share %s with it", change, from.Root)}
-	}
-	if etcd := costsQuorum(in, h); etcd != "" {
-		return plan.Finding{Host: h.Name, Blocks: true,
-			Message: change + " on an unhealthy host, which would cost " + etcd + " its quorum",
-			Remedy:  "Repair the hosts with their old runtime first, or change one at a time by hosts[].runtime.name"}
 	}
 	if copiesImages(from, to) && in.Hosts[h.Name].Kubernetes.RuntimeDown {
 		loss := "all images, containers and volumes in " + from.Root + " on " + h.Name + " are lost"

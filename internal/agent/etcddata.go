@@ -1,0 +1,50 @@
+package agent
+
+import (
+	"bytes"
+	"fmt"
+	"path"
+
+	"github.com/kubewright/kubewright/internal/facts"
+	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/etcdmember"
+	"github.com/kubewright/kubewright/internal/resource/files"
+	"github.com/kubewright/kubewright/internal/staticpod"
+)
+
+// protectedData returns the directories among some removals that hold etcd data whose member is not proven to be gone.
+// They must stay. If a manifest still runs such a member, it may vote, and the whole request is refused.
+func protectedData(env *resource.Env, removals []resource.ID) (map[resource.ID]bool, error) {
+	keep := map[resource.ID]bool{}
+	for _, id := range removals {
+		if id != (files.Directory{Path: id.Name}).ID() {
+			continue
+		}
+		protected, err := etcdmember.Protected(env, id.Name)
+		if err != nil {
+			return nil, fmt.Errorf("checking %s for etcd data: %w", id.Name, err)
+		}
+		if !protected {
+			continue
+		}
+		if err := refuseIfInUse(env, id.Name); err != nil {
+			return nil, err
+		}
+		keep[id] = true
+	}
+	return keep, nil
+}
+
+func refuseIfInUse(env *resource.Env, dataDir string) error {
+	for _, name := range []string{facts.MainEtcd, facts.EventsEtcd} {
+		manifest, err := resource.ReadIfThere(env, path.Join(staticpod.Dir, name+".yaml"))
+		if err != nil {
+			return err
+		}
+		if bytes.Contains(manifest, []byte("--data-dir="+dataDir+"\n")) {
+			return resource.BlockedError{Reason: fmt.Sprintf("nothing was removed: %s holds the data of a member of %s, "+
+				"and no quorum has confirmed that the member is gone. Apply again to remove the member first", dataDir, name)}
+		}
+	}
+	return nil
+}

@@ -1,0 +1,159 @@
+package agent
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+
+	"google.golang.org/grpc"
+
+	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/files"
+	"github.com/kubewright/kubewright/internal/resource/kinds"
+)
+
+// remove undoes resources, in the order that is given.
+func (a *agent) remove(r *removeRequest, s grpc.ServerStream) error {
+	done, err := a.begin()
+	if err != nil {
+		return err
+	}
+	defer done()
+	ids := r.Resources
+	if r.All {
+		if ids, err = a.owned.unwanted(nil); err != nil {
+			return explainError(err)
+		}
+	}
+	env := a.env()
+	var keep map[resource.ID]bool
+	if !r.EtcdData {
+		if keep, err = protectedData(env, ids); err != nil {
+			return explainError(err)
+		}
+	}
+	for _, id := range ids {
+		if err := a.over(s); err != nil {
+			return err
+		}
+		ended := announce(env, s, id)
+		if keep[id] {
+			env.Tell("left in place: it holds etcd data, and the removal of its member is not confirmed")
+			err = a.owned.drop(id, nil)
+		} else {
+			err = a.undo(env, id, r.All)
+		}
+		ended()
+		if err != nil {
+			return explainError(fmt.Errorf("taking away %s: %w", id, err))
+		}
+		_ = s.SendMsg(&Progress{Resource: id, Phase: End, Changed: true})
+	}
+	if len(ids) > 0 {
+		// Units went whose files systemd still knows.
+		if err := env.Systemd.DaemonReload(a.work); err != nil {
+			return explainError(err)
+		}
+	}
+	if r.All {
+		if err := env.Files.RemoveAll(Dir); err != nil {
+			return explainError(fmt.Errorf("removing %s: %w", Dir, err))
+		}
+		a.mu.Lock()
+		a.reset = true
+		a.mu.Unlock()
+	}
+	return nil
+}
+
+// undo takes away a resource that Kubewright put there, and forgets it. If all goes, what runs by means of others is
+// remembered to the end: should that be interrupted, and what is left be repaired, it would run again.
+func (a *agent) undo(env *resource.Env, id resource.ID, all bool) error {
+	e, err := a.owned.entry(id)
+	if err != nil || e == nil {
+		return err
+	}
+	r, err := kinds.Decode(e.Resource)
+	if err != nil {
+		return err
+	}
+	if f, ok := r.(resource.Filler); ok && e.Found {
+		if err := f.Empty(a.work, env, e.Previous); err != nil {
+			return err
+		}
+	}
+	// What stays and reads it has to be restarted.
+	readers, err := a.owned.resources()
+	if err != nil {
+		return err
+	}
+	boot, err := bootID(env)
+	if err != nil {
+		return err
+	}
+	if err := a.owned.mark(id, readers, boot); err != nil {
+		return err
+	}
+	var left []string // directories with something in them
+	if !e.Found {
+		if u, ok := r.(resource.Undoer); ok {
+			if err := u.Undo(a.work, env, e.Previous); err != nil {
+				return err
+			}
+		}
+		for _, dir := range e.Directories {
+			empty, err := removeEmpty(env.Files, dir)
+			if err != nil {
+				return err
+			}
+			if !empty {
+				left = append(left, dir)
+			}
+		}
+	}
+	if t, ok := r.(resource.Triggered); ok && len(t.TriggeredBy()) > 0 && t.Ran(e.Previous) {
+		if err := t.Refire(a.work, env); err != nil {
+			return err
+		}
+	}
+	if err := a.owned.unmark(id); err != nil {
+		return err
+	}
+	if _, runs := r.(resource.Runs); runs && all {
+		return nil
+	}
+	return a.owned.drop(id, left)
+}
+
+// removeEmpty removes a directory unless there is something in it.
+func removeEmpty(files resource.Files, dir string) (empty bool, err error) {
+	names, err := files.List(dir)
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
+		return true, nil
+	case err != nil || len(names) > 0:
+		return false, err
+	}
+	return true, files.Remove(dir)
+}
+
+// running returns the removals that stop something: units, Pods, and files such as manifests.
+func (a *agent) running(removals []resource.ID) ([]resource.ID, error) {
+	var ids []resource.ID
+	for _, id := range removals {
+		e, err := a.owned.entry(id)
+		if err != nil {
+			return nil, err
+		}
+		if e == nil || e.Found {
+			continue
+		}
+		r, _ := kinds.Decode(e.Resource) // undo reports an unknown kind
+		_, pods := r.(resource.Runs)
+		_, unit := r.(resource.Triggered)
+		if file, _ := r.(files.File); pods || unit || file.Disturbs {
+			ids = append(ids, id)
+		}
+	}
+	return ids, nil
+}

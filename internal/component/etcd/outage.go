@@ -1,0 +1,67 @@
+package etcd
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/cluster"
+	"github.com/kubewright/kubewright/internal/facts"
+	"github.com/kubewright/kubewright/internal/plan"
+	"github.com/kubewright/kubewright/internal/resource/etcdmember"
+)
+
+// outages describes a restart of the member on a host. Members may be added and removed during the same run, so the
+// quorum is counted over all that vote now or will: those of the cluster file, and the other voters that etcd lists.
+// A learner fails its probe, so only voters count as healthy.
+func (in Input) outages(host string) []plan.Outage {
+	asker, listed := changeHost(MembershipInput{Cluster: in.Cluster, Etcd: in.Etcd, Hosts: in.Hosts})
+	return outageAmong(in.Etcd, instances(in.Etcd, asker, listed), host)
+}
+
+// moveOutages describes a change of a member's peer URL. Membership changes run in sequence, so the voters at that
+// point are known exactly.
+func (m *membership) moveOutages(host string) []plan.Outage {
+	voting := m.Etcd
+	voting.Hosts = slices.DeleteFunc(slices.Clone(voting.Hosts), func(h v1alpha1.Host) bool {
+		member, listed := m.found(h)
+		return !listed || member.Learner
+	})
+	return outageAmong(m.Etcd, instances(voting, m.changeHost, m.listed), host)
+}
+
+func outageAmong(e cluster.EtcdCluster, all []plan.Instance, host string) []plan.Outage {
+	o := plan.Outage{Service: e.Name}
+	for _, i := range all {
+		if i.Name == host {
+			o.Instance = i
+		} else {
+			o.Others = append(o.Others, i)
+		}
+	}
+	// With one or two members, no restart keeps a quorum.
+	o.Needed = min(len(all)/2+1, len(o.Others))
+	return []plan.Outage{o}
+}
+
+// instances returns the members of an etcd cluster's hosts, followed by the other listed voters. The host asker probes
+// the latter.
+func instances(e cluster.EtcdCluster, asker string, listed []facts.EtcdMember) []plan.Instance {
+	var all []plan.Instance
+	for _, h := range e.Hosts {
+		all = append(all, plan.Instance{Name: h.Name, Host: h.Name, Probe: answers(e, h)})
+	}
+	for _, m := range listed {
+		if !m.Learner && !inFile(e, m) {
+			all = append(all, plan.Instance{Name: cmp.Or(m.Name, m.ID), Host: asker,
+				Probe: etcdmember.Healthy{URLs: m.ClientURLs, Client: client(e)}})
+		}
+	}
+	return all
+}
+
+func inFile(e cluster.EtcdCluster, m facts.EtcdMember) bool {
+	return slices.ContainsFunc(e.Hosts, func(h v1alpha1.Host) bool {
+		return m.Name == h.Name || slices.Contains(m.PeerURLs, e.PeerURL(h))
+	})
+}

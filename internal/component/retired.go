@@ -1,0 +1,28 @@
+package component
+
+import (
+	"cmp"
+
+	"github.com/kubewright/kubewright/internal/cluster"
+	"github.com/kubewright/kubewright/internal/facts"
+	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/resource/etcdmember"
+)
+
+// Retire returns the resource that releases the data of a host's former member for deletion. It returns none if the
+// host has no manifest of that etcd cluster, or if the member belongs to an external etcd.
+func (c Context) Retire(e cluster.EtcdCluster, host string, f facts.Host) []resource.Resource {
+	if f.Kubernetes.Manifests[e.Name+".yaml"] == "" || !e.Events() && c.Cluster.Etcd.External.Wanted() {
+		return nil
+	}
+	member := f.Kubernetes.EtcdOf(e.Name)
+	r := etcdmember.Retired{DataDir: cmp.Or(member.DataDir, e.DataDir), Name: host, PeerURL: member.PeerURL,
+		MemberID: member.ID}
+	if e.Events() {
+		r.Client, r.Dissolved = etcdmember.EventsClient, len(e.Hosts) == 0
+	}
+	for _, h := range e.Hosts {
+		r.Servers = append(r.Servers, e.ClientURL(h))
+	}
+	return []resource.Resource{r}
+}

@@ -1,0 +1,73 @@
+package converge
+
+import (
+	"slices"
+
+	"github.com/kubewright/kubewright/internal/component"
+	"github.com/kubewright/kubewright/internal/facts"
+	"github.com/kubewright/kubewright/internal/plan"
+)
+
+// unreachableSteps returns a placeholder for each unreachable host that withholds goals. The engine fails all steps of
+// such a host, so these goals do not hold merely because their provider is missing.
+func unreachableSteps(c component.Context) []plan.Step {
+	var steps []plan.Step
+	for _, h := range c.Cluster.Hosts {
+		if _, answered := c.Hosts[h.Name]; answered {
+			continue
+		}
+		if goals := c.Withheld(h); len(goals) > 0 {
+			steps = append(steps, plan.Step{StepID: plan.StepID{Host: h.Name, Name: "unreachable"}, Provides: goals})
+		}
+	}
+	return steps
+}
+
+// addPlaceholders adds an empty step for each step of an unreachable host that a condition names.
+func addPlaceholders(steps []plan.Step, hosts map[string]facts.Host) []plan.Step {
+	known := map[plan.StepID]bool{}
+	for _, s := range steps {
+		known[s.StepID] = true
+	}
+	for i := range steps {
+		for _, c := range steps[i].Requires {
+			for _, id := range c.Of {
+				if _, answered := hosts[id.Host]; !known[id] && !answered {
+					known[id] = true
+					steps = append(steps, plan.Step{StepID: id})
+				}
+			}
+		}
+	}
+	return steps
+}
+
+// omissions holds the hosts for which a component may have left out steps.
+type omissions map[string]bool
+
+// note records the result of one component. A component that is blocked on one host may have returned early, so it is
+// trusted only on the hosts for which it returned a step. A blocker that --force can override comes with all steps, and
+// one that concerns the whole cluster stops every step anyway.
+func (o omissions) note(c component.Context, steps []plan.Step, findings []plan.Finding) {
+	if !slices.ContainsFunc(findings, func(f plan.Finding) bool { return f.Blocks && f.Host != "" && f.Loss == "" }) {
+		return
+	}
+	covered := map[string]bool{}
+	for _, s := range steps {
+		covered[s.Host] = true
+	}
+	for host := range c.Hosts {
+		o[host] = o[host] || !covered[host]
+	}
+}
+
+// steps returns the placeholders that keep cleanup away from the hosts.
+func (o omissions) steps(c component.Context) []plan.Step {
+	var steps []plan.Step
+	for _, h := range c.Cluster.Hosts {
+		if o[h.Name] {
+			steps = append(steps, plan.Step{StepID: plan.StepID{Host: h.Name, Name: "incomplete"}, Incomplete: true})
+		}
+	}
+	return steps
+}

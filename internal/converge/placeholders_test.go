@@ -1,0 +1,43 @@
+package converge
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/kubewright/kubewright/internal/component"
+	"github.com/kubewright/kubewright/internal/plan"
+)
+
+// A component that gives up on one host must not get its resources removed from the hosts that it did not reach.
+func TestNoCleanupAfterAnError(t *testing.T) {
+	w := topologies(t)["running, nothing changes"].wish(t)
+	steps, _ := w.build(everything(), component.List{{Steps: func(component.Context) ([]plan.Step, []plan.Finding) {
+		return []plan.Step{{StepID: plan.StepID{Host: "cp1", Name: "a"}}, {StepID: plan.StepID{Host: "w2", Name: "a"}}},
+			[]plan.Finding{{Host: "cp2", Blocks: true, Message: "invalid setting"}}
+	}}})
+	if got := hostsOf(steps, "incomplete"); !slices.Equal(got, []string{"cp2", "cp3", "w1"}) {
+		t.Errorf("these hosts get no cleanup: %v", got)
+	}
+}
+
+// Unreachable hosts count against the goals that need them.
+func TestUnreachableHostsWithholdGoals(t *testing.T) {
+	w := topologies(t)["running, etcd for events is added"].wish(t)
+	delete(w.Hosts, "e1")
+	delete(w.Hosts, "e2")
+	steps, _ := Standard(everything())(w)
+	s := steps[slices.IndexFunc(steps, func(s plan.Step) bool { return s.String() == "cp1 control plane" })]
+	if !slices.ContainsFunc(s.Requires, func(c plan.Condition) bool {
+		return c.Name == "quorum of etcd" && c.Needed() == 2
+	}) {
+		t.Errorf("the API server does not wait for two members: %+v", s.Requires)
+	}
+
+	w = topologies(t)["running, etcd moves to dedicated hosts"].wish(t)
+	delete(w.Hosts, "cp3")
+	steps, _ = Standard(everything())(w)
+	if !waitsFor(steps, plan.StepID{Host: "cp1", Name: "etcd member cp2 leaves"},
+		plan.StepID{Host: "cp3", Name: "unreachable"}) {
+		t.Error("a member is removed although an unreachable API server may still use it")
+	}
+}
