@@ -1,0 +1,216 @@
+package converge
+
+import (
+	"flag"
+	"fmt"
+	"hash/fnv"
+	"maps"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/kubewright/kubewright/internal/plan"
+)
+
+var exhaustive = flag.Bool("exhaustive", false, "have TestFailures try every fault at every moment, and more pairs")
+
+// TestFailures explores failures in every recorded scenario. The components, the plan and the engine are the real ones;
+// hosts, etcd and nodes are a model (explore_model_test.go) that checks the safety rules whenever a step acts on it.
+// Each case applies with some faults, removes them, applies again and requires convergence. To see the events of one
+// case, run it alone with -v.
+func TestFailures(t *testing.T) {
+	for name, r := range topologies(t) {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			s := newScenario(t, r)
+			for _, rollout := range []bool{false, true} {
+				if rollout && r.is == nil {
+					continue // a new cluster has nothing to restart
+				}
+				baseline := s.explore(t, trial{rollout: rollout})
+				for _, faults := range faultCases(baseline, rand.New(rand.NewPCG(hash(name), 1))) {
+					if t.Failed() {
+						return // one history is easier to read than a thousand
+					}
+					s.explore(t, trial{rollout: rollout, faults: faults})
+				}
+			}
+		})
+	}
+}
+
+// trial is one case of the exploration.
+type trial struct {
+	// rollout changes the settings of every static Pod, kubelet and runtime, besides the change of the scenario.
+	rollout bool
+	faults  []injection
+}
+
+func (c trial) String() string {
+	parts := []string{"change"}
+	if c.rollout {
+		parts[0] = "rollout"
+	}
+	for _, f := range c.faults {
+		parts = append(parts, f.String())
+	}
+	return strings.Join(parts, ", ")
+}
+
+type faultKind int
+
+const (
+	stepFails    faultKind = iota // before it changes anything
+	changeBreaks                  // the step succeeds, and the services that it restarted stay down
+	hostIsLost
+	serviceIsDown
+)
+
+type injection struct {
+	kind    faultKind
+	host    string
+	subject string        // the name of a step or a service
+	at      time.Duration // when a host or service fails; 0 is before the first plan
+}
+
+func (f injection) String() string {
+	switch f.kind {
+	case stepFails:
+		return fmt.Sprintf("%s %s fails", f.host, f.subject)
+	case changeBreaks:
+		return fmt.Sprintf("%s %s breaks its services", f.host, f.subject)
+	case hostIsLost:
+		return fmt.Sprintf("%s is lost at %s", f.host, f.at)
+	}
+	return fmt.Sprintf("%s of %s is down at %s", f.subject, f.host, f.at)
+}
+
+// explore runs one case, and returns the cluster as the first apply and the second left it.
+func (s *scenario) explore(t *testing.T, c trial) (w *clusterModel) {
+	t.Run(c.String(), func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
+			w = newModel(t, s, c)
+			if err := w.apply(); len(c.faults) > 0 {
+				w.heal()
+				w.converge(w.apply())
+			} else {
+				w.converge(err)
+			}
+		})
+	})
+	return w
+}
+
+// faultCases returns the cases for a scenario: each single fault, and seeded pairs. The baseline is a run without faults;
+// it is nil if -run left it out.
+func faultCases(baseline *clusterModel, random *rand.Rand) [][]injection {
+	if baseline == nil {
+		return nil
+	}
+	var singles []injection
+	for _, id := range baseline.planned {
+		// A step without work gets some, so that it can fail. Once per scenario is enough for the quick form.
+		if *exhaustive || !baseline.rollout || baseline.worked[id] {
+			singles = append(singles, injection{kind: stepFails, host: id.Host, subject: id.Name})
+		}
+		if baseline.restarted[id] {
+			singles = append(singles, injection{kind: changeBreaks, host: id.Host, subject: id.Name})
+		}
+	}
+	for _, host := range slices.Sorted(maps.Keys(baseline.machines)) {
+		for _, at := range baseline.moments(random, 2) {
+			singles = append(singles, injection{kind: hostIsLost, host: host, at: at})
+		}
+		for _, service := range baseline.machines[host].services() {
+			for _, at := range baseline.moments(random, 1) {
+				singles = append(singles, injection{kind: serviceIsDown, host: host, subject: service, at: at})
+			}
+		}
+	}
+	var cases [][]injection
+	for _, f := range singles {
+		cases = append(cases, []injection{f})
+	}
+	pairs := 15
+	if *exhaustive {
+		pairs = 500
+	}
+	for range pairs {
+		cases = append(cases, []injection{singles[random.IntN(len(singles))], singles[random.IntN(len(singles))]})
+	}
+	// Random pairs rarely hit the same service twice, which is when quorum is at stake.
+	for _, service := range []string{scheduler, apiServer, kubeletUnit} {
+		cases = append(cases, []injection{{kind: serviceIsDown, host: "cp1", subject: service},
+			{kind: serviceIsDown, host: "cp2", subject: service}})
+	}
+	return cases
+}
+
+// moments returns the times at which to inject a fault: before the plan, and just before some of the steps, or all.
+func (w *clusterModel) moments(random *rand.Rand, n int) []time.Duration {
+	starts := slices.Compact(slices.Sorted(slices.Values(w.starts)))
+	if !*exhaustive {
+		random.Shuffle(len(starts), func(i, j int) { starts[i], starts[j] = starts[j], starts[i] })
+		starts = starts[:min(n, len(starts))]
+	}
+	moments := []time.Duration{0}
+	for _, at := range starts {
+		moments = append(moments, at-time.Millisecond)
+	}
+	return moments
+}
+
+func hash(s string) uint64 {
+	h := fnv.New64a()
+	_, _ = h.Write([]byte(s)) // a hash accepts every write
+	return h.Sum64()
+}
+
+// A failure on one host must not keep apply from repairing another, although most steps depend on most hosts in some
+// indirect way.
+func TestRepairsGoOnBesideAFailure(t *testing.T) {
+	s := newScenario(t, topologies(t)["running, nothing changes"])
+	var faults []injection
+	for _, id := range s.explore(t, trial{}).planned {
+		if id.Host == "cp3" || id.Host == "w1" {
+			faults = append(faults, injection{kind: stepFails, host: id.Host, subject: id.Name})
+		}
+	}
+	for _, f := range append(faults, injection{kind: hostIsLost, host: "cp3"}, injection{kind: hostIsLost, host: "w1"}) {
+		t.Run(f.String(), func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				w := newModel(t, s, trial{faults: []injection{f}})
+				w.machines["w2"].inactive[kubeletUnit] = true
+				if err := w.apply(); err == nil {
+					t.Error("apply reports success despite the fault")
+				}
+				if !w.running("w2", kubeletUnit) {
+					t.Errorf("the kubelet of w2 was not started:\n%s", w.history())
+				}
+			})
+		})
+	}
+}
+
+// A destructive change that appears only in a later round stops the apply.
+func TestUnannouncedRemovalStopsApply(t *testing.T) {
+	in := newScenario(t, topologies(t)["running, etcd for events moves"])
+	synctest.Test(t, func(t *testing.T) {
+		w := newModel(t, in, trial{faults: []injection{{kind: serviceIsDown, host: "cp1", subject: "etcd-events"}}})
+		announced := w.plan().Announcement() // without a quorum, the plan changes no membership
+		w.heal()
+		later := w.plan()
+		got := announced.Exceeded(later)
+		if !slices.ContainsFunc(got, func(f plan.Finding) bool {
+			return f.Blocks && strings.Contains(f.Message, "etcd-events member cp1 leaves")
+		}) {
+			t.Errorf("the removal of the member is not reported: %v", got)
+		}
+		if got := later.Announcement().Exceeded(later); len(got) > 0 {
+			t.Errorf("a plan exceeds its own announcement: %v", got)
+		}
+	})
+}
