@@ -31,15 +31,16 @@ e2e-test = TestApply TestCluster
 
 # What takes long, in groups of at most 45 minutes each on two cores, but for hours. CONTRIBUTING says which packages each covers;
 # groups_test.go holds that every end-to-end test is in one.
-GROUPS = race simulation fuzz machines ssh distributions hosts bundles kills members memberskilled endpoint topologies calico crio docker runtimechange registry networks upstream etcdmoves backups restore trouble settings renewal rotation rotationkilled rotationrestored keys upgrades released older oldest demo chaos vm vmcrio hours
+GROUPS = race simulation failures safety fuzz machines ssh distributions hosts bundles kills members memberskilled endpoint topologies calico crio docker runtimechange registry networks upstream etcdmoves backups restore trouble settings renewal rotation rotationkilled rotationrestored keys upgrades released older oldest demo chaos vm vmcrio hours
 e2e-machines = TestMachines TestNothingLeaves TestTwoSets TestDiskIsFull TestKilled TestKilledSupervisor TestKilledBuild TestRefusals
 e2e-distributions = TestDistributions TestPackagesBecomeImages
 e2e-ssh = TestSSH TestLikeSSH TestAuthorize TestLaunch TestPackagesReplace TestPackageManagers
 e2e-bundles = TestBundles TestBundleIsReadByOthers TestImagesRunAsUpstreams TestExportedBundle TestBuildFailsWell TestKilledBundle \
 	TestBuildIsReproducible TestProgramsOnAMachine TestPauseOnAMachine TestPackagesOnAMachine TestControlPlaneAnswers TestPulledBundle
 e2e-kills = TestUnlucky TestDisturbed
+e2e-safety = TestOneMemberAtATime TestUnmountedEtcdData TestStaleEtcdMember
 e2e-members = TestMembersComeAndGo
-e2e-memberskilled = TestMembersKilled TestStaleEtcdMember
+e2e-memberskilled = TestMembersKilled
 e2e-endpoint = TestEndpoint
 e2e-topologies = TestSecondReference TestEtcdClusters TestExternal TestFourthReference
 e2e-docker = TestDocker TestExternalDocker TestLeavingOwnDocker
@@ -55,7 +56,7 @@ e2e-backups = TestBackups TestBadBackups
 e2e-restore = TestRestoreKilled TestRestoreOnto
 e2e-renewal = TestRenewal
 e2e-hours = TestFourHours
-e2e-trouble = TestRenamedHost TestNodesChangedByHand TestFullEtcd TestEtcdElection TestEtcdRollback TestEtcdWithUsers TestPodNetwork TestUnmountedEtcdData
+e2e-trouble = TestRenamedHost TestNodesChangedByHand TestFullEtcd TestEtcdElection TestEtcdRollback TestEtcdWithUsers TestPodNetwork
 e2e-hosts = TestPastIsTold TestHostsWithAPast TestRuntime
 e2e-settings = TestSettings TestBadSettings TestFifthReference TestSingleSignOn TestCPUAndMemory
 e2e-upgrades = TestUpgrade TestUpgradeKilled TestBrokenBundle
@@ -112,6 +113,9 @@ group-race:
 
 group-simulation:
 	$(GO) test -count=1 -timeout 60m -run='TestSimulation|TestUpgradeOfFleets' ./internal/converge -fleets=10000 -upgrades=10000
+
+group-failures:
+	$(GO) test -count=1 -timeout 60m -run=TestFailures ./internal/converge -exhaustive
 
 group-fuzz:
 	$(GO) test -run='^$$' -fuzz=FuzzParse -fuzztime=1m ./api/v1alpha1

@@ -1,0 +1,85 @@
+package e2e
+
+import (
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/kubewright/kubewright/internal/event"
+)
+
+// TestOneMemberAtATime changes a setting of etcd while other services of the control planes are down, and while a
+// member fails after the plan was made. etcd must keep its quorum.
+func TestOneMemberAtATime(t *testing.T) {
+	f := newFixture(t, "onemember")
+	f.machines(t, "up", "--count", "5")
+	o := newOperator(t, f, "")
+	file := o.fileOf(t, "m1 m2 m3", "m4 m5") + "addons: {metricsServer: {disabled: true}}\n"
+	set := func(snapshotCount string) {
+		o.write(t, filepath.Join(o.dir, "cluster.yaml"), file+"etcd: {extraArgs: {snapshot-count: \""+snapshotCount+"\"}}\n")
+	}
+	set("10001")
+	o.must(t, "apply", "--yes")
+	writes := o.writes(t, "m4")
+	writes.more(t, 3)
+	// A rule keeps a health check failing, whereas the kubelet would replace a stopped process.
+	block := func(host, port string) {
+		o.on(t, host, "nft 'add table inet test; add chain inet test in { type filter hook input "+
+			"priority -10; }; add rule inet test in tcp dport "+port+" reject with tcp reset'")
+	}
+	unblock := func(host string) { o.on(t, host, "nft delete table inet test") }
+	etcdOf := func(host string) string { return o.on(t, host, "pgrep -x etcd") }
+
+	t.Run("two schedulers are down", func(t *testing.T) {
+		block("m1", "10259")
+		block("m2", "10259")
+		set("10002")
+		writes.begin()
+		s := o.start(t, "apply", "--yes", "--output", "json")
+		restarting, restarted := "", 0
+		s.until(func(v event.Event) bool {
+			switch {
+			case v.Step != "etcd":
+			case v.Kind == event.StepStarted && restarting != "":
+				t.Errorf("etcd restarts on %s and %s at once", restarting, v.Host)
+			case v.Kind == event.StepStarted:
+				restarting = v.Host
+			case v.Kind == event.StepDone:
+				if restarting, restarted = "", restarted+1; restarted == 2 {
+					unblock("m1") // or apply would wait three minutes for each scheduler
+					unblock("m2")
+				}
+			}
+			return false
+		})
+		if code := s.end(); code != 0 || restarted != 3 {
+			t.Fatalf("apply exits with %d after restarting %d members: %s", code, restarted, s.stderr.String())
+		}
+		t.Logf("writes: %s", writes.end())
+		if lost := writes.missing(t); len(lost) > 0 {
+			t.Errorf("acknowledged writes are missing: %v", lost)
+		}
+	})
+
+	t.Run("a member fails after the plan", func(t *testing.T) {
+		before := map[string]string{"m1": etcdOf("m1"), "m2": etcdOf("m2"), "m3": etcdOf("m3")}
+		failing := o.leader(t, "m1", "m2", "m3") // its turn comes last
+		set("10003")
+		s := o.start(t, "apply", "--yes", "--output", "json")
+		s.until(func(v event.Event) bool { return v.Kind == event.StepStarted && v.Step == "etcd" })
+		s.until(func(v event.Event) bool { return v.Kind == event.ResourceDone && v.Step == "etcd" })
+		block(failing, "2381") // its health check
+		refusal, refused := s.until(func(v event.Event) bool {
+			return v.Kind == event.StepFailed || v.Kind == event.StepWaiting && strings.Contains(v.Message, "to stop on")
+		})
+		t.Logf("%s: %s%s", refusal.Host, refusal.Message, refusal.Error)
+		if !refused || !strings.Contains(refusal.Message, failing+": ") || etcdOf(refusal.Host) != before[refusal.Host] {
+			t.Errorf("the member of %s does not wait for that of %s", refusal.Host, failing)
+		}
+		unblock(failing)
+		if code := s.end(); code != 0 {
+			t.Fatalf("apply exits with %d: %s", code, s.stderr.String())
+		}
+		o.planEmpty(t)
+	})
+}
