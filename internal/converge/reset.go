@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/kubewright/kubewright/api/v1alpha1"
 	"github.com/kubewright/kubewright/internal/agent"
 	"github.com/kubewright/kubewright/internal/cluster"
 	"github.com/kubewright/kubewright/internal/event"
@@ -215,21 +216,22 @@ func needed(c *cluster.Cluster, hosts map[string]facts.Host, names []string) err
 			return err
 		}
 	}
-	return lastKeys(hosts, names)
+	return lastKeys(c, hosts, names)
 }
 
 // lastKeys refuses to reset all control planes that answer and have the keys of the cluster's CAs, while etcd goes on
 // elsewhere: without them nobody reads what it holds encrypted, and nothing can be signed any more.
-func lastKeys(hosts map[string]facts.Host, names []string) error {
+func lastKeys(c *cluster.Cluster, hosts map[string]facts.Host, names []string) error {
 	var last []string
 	for name, f := range hosts {
 		if !f.Kubernetes.CAs[pki.Kubernetes].Key {
 			continue
 		}
-		if !slices.Contains(names, name) {
-			return nil
+		if slices.Contains(names, name) {
+			last = append(last, name)
+		} else if h := c.Host(name); h != nil && slices.Contains(h.Roles, v1alpha1.ControlPlane) {
+			return nil // keys are never fetched from other hosts
 		}
-		last = append(last, name)
 	}
 	if len(last) == 0 {
 		return nil

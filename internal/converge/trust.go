@@ -138,8 +138,9 @@ func etcdMembersKnownTo(k facts.Kubernetes) (names, addresses []string) {
 // unknownImage replaces the images of an untrusted host's static Pods, whose versions would select an upgrade stage.
 const unknownImage = "unknown"
 
-// aboutItself keeps what an untrusted host has on its disk, so that leftovers of a former role are removed from it.
-// It also keeps the evidence that a cluster exists (CA certificates, bootstrap markers), which can only block a plan.
+// aboutItself keeps what an untrusted host has on its disk, so that leftovers of a former role, such as CA keys,
+// are removed from it. It also keeps the evidence that a cluster exists (CA certificates, bootstrap markers), which can
+// only block a plan.
 func aboutItself(k facts.Kubernetes) facts.Kubernetes {
 	onDisk := func(e facts.Etcd) facts.Etcd {
 		return facts.Etcd{Data: e.Data, Log: e.Log, DataDir: e.DataDir, Restored: e.Restored}
@@ -147,10 +148,7 @@ func aboutItself(k facts.Kubernetes) facts.Kubernetes {
 	k.Etcd, k.Events = onDisk(k.Etcd), onDisk(k.Events)
 	k.Formed = k.Formed && k.External == "" // without External, it would mean that Kubewright runs etcd
 	k.Shared, k.Keys, k.Settings, k.External, k.Restoring = nil, rotation.State{}, nil, "", nil
-	k.CAs, k.Manifests = maps.Clone(k.CAs), maps.Clone(k.Manifests)
-	for name, ca := range k.CAs {
-		k.CAs[name] = facts.CA{Certificate: ca.Certificate}
-	}
+	k.Manifests = maps.Clone(k.Manifests)
 	for name := range k.Manifests {
 		k.Manifests[name] = unknownImage
 	}

@@ -181,6 +181,21 @@ func TestHostsStayTrustedUntilTheirMemberIsRemoved(t *testing.T) {
 	}
 }
 
+// A former control plane may be believed about its own CA keys, so that they are removed. They do not count as a copy.
+func TestCAKeysOnAWorker(t *testing.T) {
+	w := topologies(t)["running, nothing changes"].wish(t)
+	f := w.Hosts["w1"]
+	f.Kubernetes.CAs = w.Hosts["cp1"].Kubernetes.CAs
+	w.Hosts["w1"] = f
+	w.Hosts = credibleFacts(w.Cluster, w.Hosts)
+	if steps, _ := Standard(everything())(w); !slices.Equal(hostsOf(steps, "no CA keys"), []string{"w1"}) {
+		t.Error("the keys stay on the worker")
+	}
+	if lastKeys(w.Cluster, w.Hosts, []string{"cp1", "cp2", "cp3"}) == nil {
+		t.Error("all control planes may be reset, because a worker claims to have the keys")
+	}
+}
+
 // Each claim changes the decision when it is believed, and must not change it after the facts are filtered.
 func TestClaimsOfAWorkerDecideNothing(t *testing.T) {
 	quorum := facts.Kubernetes{Formed: true,
@@ -196,9 +211,6 @@ func TestClaimsOfAWorkerDecideNothing(t *testing.T) {
 		{"whether an etcd member may be reset", quorum, func(w Input) any {
 			return neededOf(facts.MainEtcd, w.Cluster, w.Hosts, []string{"cp1"}) == nil
 		}},
-		{"whether the last CA key may be reset",
-			facts.Kubernetes{CAs: map[string]facts.CA{pki.Kubernetes: {Key: true}}},
-			func(w Input) any { return lastKeys(w.Hosts, []string{"cp1", "cp2", "cp3"}) == nil }},
 		{"which servers control planes connect to",
 			facts.Kubernetes{Settings: map[string]string{facts.EtcdServers: "https://192.0.2.9:2379"}},
 			func(w Input) any {
