@@ -34,7 +34,15 @@ func (v *seen) backups() *BackupsStatus {
 	}
 	var all []backup.Info
 	for _, found := range said {
-		all = append(all, found.Backups...)
+		trust := backup.Trust{Signing: found.Signing}
+		if found.Signer != "" {
+			trust.Signers = []backup.Signer{found.Signer}
+		}
+		for _, b := range found.Backups { // only those that "restore newest" would use
+			if trust.Selectable(trust.Verify(b)) {
+				all = append(all, b)
+			}
+		}
 	}
 	s := &BackupsStatus{}
 	all = backup.Newest(all)

@@ -25,6 +25,8 @@ func TestBackupsAreWatched(t *testing.T) {
 			{Time: ago(26 * time.Hour), Test: good}}}, "the newest is 1m0s old, the newest tested one 26 hours", false,
 			""},
 		{"a new cluster", etcdmember.BackupsFound{Told: ago(time.Minute)}, "none on control planes yet", false, ""},
+		{"unsigned, although the cluster signs", etcdmember.BackupsFound{Told: ago(time.Minute), Signing: true,
+			Backups: []backup.Info{{Time: ago(time.Hour), Test: good}}}, "none on control planes yet", false, ""},
 		{"none for hours", etcdmember.BackupsFound{Told: ago(5 * time.Hour)}, "none on control planes yet", false,
 			"there is no backup of the cluster"},
 		{"the timer is off", etcdmember.BackupsFound{Backups: []backup.Info{{Time: ago(5 * time.Hour), Test: good}}},
