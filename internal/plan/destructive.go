@@ -39,23 +39,34 @@ func (s *StepChange) target(id resource.ID) target {
 // later plans are not shown.
 type Announcement struct {
 	targets map[target]bool
-	// warned holds the hosts with a warning, which also announces changes that depend on an earlier round.
-	warned map[string]bool
+	// leaving holds the hosts whose removal was announced. Which of its steps have work may depend on an earlier round.
+	leaving map[string]bool
+	// incomplete holds the hosts whose cleanup was not shown.
+	incomplete map[string]bool
 }
 
-// Announcement returns what the plan announces.
+// Announcement returns what the plan announces. A destructive resource that could not be observed counts as announced
+// if its host has a warning.
 func (p *Plan) Announcement() Announcement {
-	a := Announcement{targets: map[target]bool{}, warned: map[string]bool{}}
+	a := Announcement{targets: map[target]bool{}, leaving: map[string]bool{}, incomplete: map[string]bool{}}
+	warned := map[string]bool{}
 	for _, f := range p.Problems {
-		if f.Careful && f.Host != "" {
-			a.warned[f.Host] = true
-		}
+		warned[f.Host] = warned[f.Host] || f.Careful && f.Host != ""
+	}
+	for _, s := range p.Graph {
+		a.leaving[s.Leaves] = warned[s.Leaves]
+		a.incomplete[s.Host] = a.incomplete[s.Host] || s.Incomplete
 	}
 	for i := range p.Steps {
 		s := &p.Steps[i]
 		for _, r := range s.Changes {
 			if s.destroys(r.Resource) {
 				a.targets[s.target(r.Resource)] = true
+			}
+		}
+		for _, r := range s.Unknown {
+			if t := s.target(r.Resource); warned[t.host] {
+				a.targets[t] = true
 			}
 		}
 	}
@@ -68,8 +79,8 @@ func (a Announcement) Exceeded(later *Plan) []Finding {
 	for i := range later.Steps {
 		s := &later.Steps[i]
 		for _, r := range s.Changes {
-			t := s.target(r.Resource)
-			if !s.destroys(r.Resource) || a.targets[t] || a.warned[t.host] || a.warned[s.Leaves] {
+			destructive := s.destroys(r.Resource) || s.Name == CleanUp && a.incomplete[s.Host]
+			if !destructive || a.targets[s.target(r.Resource)] || a.leaving[s.Leaves] {
 				continue
 			}
 			findings = append(findings, Finding{Blocks: true,

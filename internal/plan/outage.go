@@ -41,3 +41,21 @@ func (s *StepChange) ExpectedOutages() []Outage {
 func (s *StepChange) Fails(p resource.Probe) bool {
 	return slices.ContainsFunc(s.Unhealthy, func(r Remark) bool { return r.Resource == p.ID() })
 }
+
+// Repairs reports whether the step's disruption concerns something that is down. A step that replaces several static
+// Pods does so only if its replicated service is down, or else every Pod that it replaces.
+func (s *StepChange) Repairs() bool {
+	if slices.ContainsFunc(s.Outages, func(o Outage) bool { return o.Instance.Probe != nil && s.Fails(o.Instance.Probe) }) {
+		return true
+	}
+	return len(s.Unhealthy) > 0 && !slices.ContainsFunc(s.Ensures, s.replacesHealthy)
+}
+
+// replacesHealthy reports whether a probe follows a resource that the step changes, while all probes of the same name
+// pass.
+func (s *StepChange) replacesHealthy(p resource.Probe) bool {
+	f, follows := p.(resource.Follower)
+	return follows &&
+		slices.ContainsFunc(s.Changes, func(r ResourceChange) bool { return r.Resource == f.Follows() && r.disturbs() }) &&
+		!slices.ContainsFunc(s.Unhealthy, func(r Remark) bool { return r.Resource.Name == p.ID().Name })
+}

@@ -206,8 +206,9 @@ func Make(in Input) (*Plan, error) {
 			}
 			continue
 		}
+		later := p.removeDropIns(h, d)
 		if !slices.ContainsFunc(byHost[h], func(s Step) bool { return s.Incomplete }) {
-			p.cleanUp(h, byHost[h], p.removeDropIns(h, d), d.running, replaced)
+			p.cleanUp(h, byHost[h], later, d.running, replaced)
 		}
 	}
 	return p, nil

@@ -148,7 +148,7 @@ func (n *node) harmless() bool {
 	if n.until != nil || n.uncordons || n.Leaves != "" || n.change.Removes() {
 		return false
 	}
-	return !n.disruptive() || len(n.change.Unhealthy) > 0
+	return !n.disruptive() || n.change.Repairs()
 }
 
 // healthy records that the host of a running step became healthy or unhealthy, and advances or holds the next steps on

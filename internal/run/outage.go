@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/kubewright/kubewright/internal/agent"
 	"github.com/kubewright/kubewright/internal/event"
 	"github.com/kubewright/kubewright/internal/plan"
 	"github.com/kubewright/kubewright/internal/resource"
@@ -93,24 +94,27 @@ func (e *execution) admit(ctx context.Context, n *node) error {
 	return nil
 }
 
-// survey probes all instances of a service at once. An instance whose host is unreachable is unhealthy.
+// survey probes all instances of a service at once. An instance that cannot be probed does not count as healthy, nor
+// as down.
 func (e *execution) survey(n *node, o plan.Outage, previous survey) survey {
 	ctx, cancel := context.WithTimeout(e.connecting, probeTimeout)
 	defer cancel()
 	s := survey{unhealthy: map[string]string{}}
+	down := false
 	var mu sync.Mutex
 	var probing sync.WaitGroup
 	for _, instance := range append([]plan.Instance{o.Instance}, o.Others...) {
 		probing.Go(func() {
-			if why := e.probe(ctx, instance); why != "" {
+			if why, answered := e.probe(ctx, instance); why != "" {
 				mu.Lock()
 				defer mu.Unlock()
 				s.unhealthy[instance.Name] = why
+				down = down || answered && instance.Name == o.Instance.Name
 			}
 		})
 	}
 	probing.Wait()
-	if s.unhealthy[o.Instance.Name] == "" {
+	if !down {
 		return s
 	}
 	if s.downSince = previous.downSince; s.downSince.IsZero() {
@@ -122,20 +126,21 @@ func (e *execution) survey(n *node, o plan.Outage, previous survey) survey {
 	return s
 }
 
-// probe returns why an instance is unhealthy, or "" if it is healthy.
-func (e *execution) probe(ctx context.Context, instance plan.Instance) string {
+// probe returns why an instance is not healthy, or "" if it is, and whether that answer came from its host.
+func (e *execution) probe(ctx context.Context, instance plan.Instance) (why string, answered bool) {
 	if instance.Probe == nil {
-		return ""
+		return "", true
 	}
 	h, err := e.o.Host(ctx, instance.Host)
 	if err != nil {
-		return err.Error()
+		return err.Error(), false
 	}
 	unhealthy, err := h.Check(ctx, []resource.Probe{instance.Probe})
 	if err != nil {
-		return err.Error()
+		_, lost := errors.AsType[*agent.LostError](err)
+		return err.Error(), !lost && ctx.Err() == nil
 	}
-	return unhealthy[instance.Probe.ID().String()]
+	return unhealthy[instance.Probe.ID().String()], true
 }
 
 // service returns the state of a service. The caller holds the lock.

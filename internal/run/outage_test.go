@@ -7,6 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/kubewright/kubewright/internal/agent"
 	"github.com/kubewright/kubewright/internal/plan"
 	"github.com/kubewright/kubewright/internal/resource"
 	"github.com/kubewright/kubewright/internal/resource/systemd"
@@ -106,5 +107,18 @@ func TestOutageIsRefused(t *testing.T) {
 		same(t, "failed", failures(r.Failed), "m1 etcd: nothing was changed: to stop on m1, etcd must be healthy on 2 "+
 			"other hosts, but is on 1 (m3: connection refused). Repair the unhealthy hosts (\"kubewright doctor\" shows "+
 			"why they fail), then apply again")
+	})
+}
+
+// An instance that cannot be probed may be healthy, and may be what keeps the quorum.
+func TestUnknownHealthIsNotDown(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := lab{check: func(s plan.StepID) (map[string]string, error) {
+			return nil, &agent.LostError{Host: s.Host, Err: errors.New("connection reset")}
+		}}
+		l.replicas(3, disrupts)
+		if r, err := l.run(t, t.Context()); err != nil || len(r.Failed) != 3 || l.most > 0 {
+			t.Errorf("%+v, %v: %q", r, err, l.log)
+		}
 	})
 }

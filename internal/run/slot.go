@@ -27,8 +27,8 @@ func (n *node) resumed() bool { return n.change == nil }
 
 func (n *node) disruptive() bool { return n.resumed() || n.change.Disturbs() }
 
-// down reports whether the plan found the step's own probes failing, and the step has not succeeded since.
-func (n *node) down() bool { return n.change != nil && len(n.change.Unhealthy) > 0 && n.state != done }
+// down reports whether the plan found the step's own service down, and the step has not succeeded since.
+func (n *node) down() bool { return n.change != nil && n.change.Repairs() && n.state != done }
 
 func (n *node) onUnhealthyHost() bool { return len(n.groups) > 0 && !n.groups[0].isHealthy(n.Member()) }
 
@@ -101,7 +101,7 @@ func (n *node) returnSlots() {
 		g.release(n.Member(), n.trial())
 	}
 	for _, g := range n.groups {
-		if g.Name != n.Group || !n.down() {
+		if g.Name != n.Group || len(n.change.Unhealthy) == 0 {
 			delete(g.unhealthy[n.Member()], n.trial())
 		}
 	}
