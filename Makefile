@@ -38,7 +38,7 @@ e2e-ssh = TestSSH TestLikeSSH TestAuthorize TestLaunch TestPackagesReplace TestP
 e2e-bundles = TestBundles TestBundleIsReadByOthers TestImagesRunAsUpstreams TestExportedBundle TestBuildFailsWell TestKilledBundle \
 	TestBuildIsReproducible TestProgramsOnAMachine TestPauseOnAMachine TestPackagesOnAMachine TestControlPlaneAnswers TestPulledBundle
 e2e-kills = TestUnlucky TestDisturbed
-e2e-safety = TestOneMemberAtATime TestUnmountedEtcdData TestStaleEtcdMember
+e2e-safety = TestSafety
 e2e-members = TestMembersComeAndGo
 e2e-memberskilled = TestMembersKilled
 e2e-endpoint = TestEndpoint

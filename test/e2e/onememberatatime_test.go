@@ -2,24 +2,19 @@ package e2e
 
 import (
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/kubewright/kubewright/internal/event"
 )
 
-// TestOneMemberAtATime changes a setting of etcd while other services of the control planes are down, and while a
-// member fails after the plan was made. etcd must keep its quorum.
-func TestOneMemberAtATime(t *testing.T) {
-	f := newFixture(t, "onemember")
-	f.machines(t, "up", "--count", "5")
-	o := newOperator(t, f, "")
-	file := o.fileOf(t, "m1 m2 m3", "m4 m5") + "addons: {metricsServer: {disabled: true}}\n"
+// oneMemberAtATime changes a setting of etcd while other services of the control planes are down, and while a member
+// fails after the plan was made. etcd must keep its quorum.
+func (o operator) oneMemberAtATime(t *testing.T, file string) {
 	set := func(snapshotCount string) {
 		o.write(t, filepath.Join(o.dir, "cluster.yaml"), file+"etcd: {extraArgs: {snapshot-count: \""+snapshotCount+"\"}}\n")
 	}
-	set("10001")
-	o.must(t, "apply", "--yes")
 	writes := o.writes(t, "m4")
 	writes.more(t, 3)
 	// A rule keeps a health check failing, whereas the kubelet would replace a stopped process.
@@ -31,8 +26,10 @@ func TestOneMemberAtATime(t *testing.T) {
 	etcdOf := func(host string) string { return o.on(t, host, "pgrep -x etcd") }
 
 	t.Run("two schedulers are down", func(t *testing.T) {
-		block("m1", "10259")
-		block("m2", "10259")
+		leader := o.leader(t, "m1", "m2", "m3") // its turn comes last
+		followers := slices.DeleteFunc([]string{"m1", "m2", "m3"}, func(host string) bool { return host == leader })
+		block(followers[0], "10259")
+		block(followers[1], "10259")
 		set("10002")
 		writes.begin()
 		s := o.start(t, "apply", "--yes", "--output", "json")
@@ -46,8 +43,8 @@ func TestOneMemberAtATime(t *testing.T) {
 				restarting = v.Host
 			case v.Kind == event.StepDone:
 				if restarting, restarted = "", restarted+1; restarted == 2 {
-					unblock("m1") // or apply would wait three minutes for each scheduler
-					unblock("m2")
+					unblock(followers[0]) // or apply would wait three minutes for each scheduler
+					unblock(followers[1])
 				}
 			}
 			return false

@@ -13,14 +13,9 @@ import (
 	"github.com/kubewright/kubewright/internal/event"
 )
 
-// TestStaleEtcdMember rolls a member back to an older copy of its data, and then gives its replacement the data of the
+// staleEtcdMember rolls a member back to an older copy of its data, and then gives its replacement the data of the
 // removed member. Each time, apply keeps the data and replaces the member; the second time it is killed twice.
-func TestStaleEtcdMember(t *testing.T) {
-	f := newFixture(t, "stale")
-	f.machines(t, "up", "--count", "3")
-	o := newOperator(t, f, "")
-	o.write(t, filepath.Join(o.dir, "cluster.yaml"), o.fileOf(t, "m1 m2 m3", ""))
-	o.must(t, "apply", "--yes")
+func (o operator) staleEtcdMember(t *testing.T) {
 	// A new leader would let the member catch up, so the leader stays untouched.
 	host := "m3"
 	if o.leader(t, "m1", "m2", "m3") == host {

@@ -1,29 +1,26 @@
 package e2e
 
 import (
-	"path/filepath"
 	"strings"
 	"testing"
 )
 
-// TestUnmountedEtcdData boots a control plane without the disk of its etcd member, and later unmounts the disk under
-// the running kubelet. A bind mount stands in for the disk, because local machines cannot open loop devices.
-func TestUnmountedEtcdData(t *testing.T) {
-	f := newFixture(t, "unmounted")
-	f.machines(t, "up", "--count", "3")
-	o := newOperator(t, f, "")
-	o.write(t, filepath.Join(o.dir, "cluster.yaml"),
-		o.fileWith(t, map[string]string{"control-plane, worker": "m1 m2 m3"})+
-			"addons: {metricsServer: {disabled: true}}\n")
+// mountEtcdDisk gives m3 a separate disk for etcd. A bind mount stands in for it, because local machines cannot open
+// loop devices.
+func (o operator) mountEtcdDisk(t *testing.T) {
+	t.Helper()
 	o.on(t, "m3", `mkdir -p /srv/disk/etcd /var/lib/etcd
 echo '/srv/disk/etcd /var/lib/etcd none bind,nofail 0 0' >>/etc/fstab; mount /var/lib/etcd`)
-	o.must(t, "apply", "--yes")
+}
+
+// unmountedEtcdData boots m3 without that disk, and later unmounts the disk under the running kubelet.
+func (o operator) unmountedEtcdData(t *testing.T) {
 	_, id := o.member(t, "m3")
 	members := o.etcdctl(t, "m1", "etcd", "member list")
 
 	// systemd creates a missing source of a bind mount, unless a file is in the way.
 	o.on(t, "m3", "mv /srv/disk /srv/detached && touch /srv/disk")
-	f.machines(t, "restart", "m3")
+	o.machines(t, "restart", "m3")
 	if r := o.try(t, "m3", "systemctl start kubelet"); r.ExitCode == 0 {
 		t.Error("the kubelet starts without the mount")
 	}
