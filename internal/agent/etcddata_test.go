@@ -57,7 +57,8 @@ func TestEtcdDataNeedsProof(t *testing.T) {
 			default:
 				err = client.ResetWithData(t.Context(), ignore)
 			}
-			if (err != nil) != c.refused || (h.text(manifest) != "") != c.refused || (h.text(log) != "") != c.dataStays {
+			if (err != nil) != c.refused || (h.text(manifest) != "") != c.refused ||
+				(h.text(log) != "") != c.dataStays {
 				t.Errorf("error %v, manifest %q, log %q", err, h.text(manifest), h.text(log))
 			}
 		})

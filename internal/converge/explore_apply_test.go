@@ -22,6 +22,8 @@ import (
 // round holds what the safety rules need to know about the current run of the engine.
 type round struct {
 	*build
+	// missing holds the hosts that were unreachable when the plan was made.
+	missing map[string]string
 	// failed holds the steps that failed or were skipped, and repairs those whose probes failed in the plan.
 	failed, repairs map[plan.StepID]bool
 	// disrupted holds, for each service, the hosts on which a step stopped it while it was ready.
@@ -56,7 +58,7 @@ func (w *clusterModel) apply() error {
 func (w *clusterModel) plan() *plan.Plan {
 	hosts, leaving, missing := w.observeFacts()
 	b := w.build(w.t, hosts, leaving)
-	w.round = round{build: b, failed: map[plan.StepID]bool{}, repairs: map[plan.StepID]bool{},
+	w.round = round{build: b, missing: missing, failed: map[plan.StepID]bool{}, repairs: map[plan.StepID]bool{},
 		disrupted: map[string][]string{}}
 	in := plan.Input{Steps: b.steps, Groups: groups(w.input.Cluster), Problems: b.findings, Missing: missing,
 		Hosts: slices.Sorted(maps.Keys(b.byHost)), Found: map[string]plan.Difference{}}
@@ -189,6 +191,16 @@ func (w *clusterModel) checkDrain(step plan.StepID, node string) {
 		if other.Name != node && cluster.GroupOf(other) == cluster.GroupOf(*h) && w.machines[other.Name].drained &&
 			w.ready(other.Name, kubeletUnit) && w.drains(other.Name) {
 			w.violation("%s runs while %s is drained", step, other.Name)
+		}
+	}
+}
+
+// checkSkew enforces that an unreachable control plane is not taken for an absent one: it may return with an older API
+// server, so no kubelet moves to another minor version meanwhile.
+func (w *clusterModel) checkSkew(step plan.StepID, from, to string) {
+	for _, h := range w.input.Cluster.With(v1alpha1.ControlPlane) {
+		if from != "" && minor(from) != minor(to) && w.round.missing[h.Name] != "" {
+			w.violation("%s upgrades to %s while %s is unreachable", step, to, h.Name)
 		}
 	}
 }

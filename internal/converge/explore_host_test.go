@@ -226,6 +226,7 @@ func (a *action) write(f files.File) {
 	a.m.files[f.Path] = f.Digest
 	switch f.Path {
 	case facts.KubeletVersionFile:
+		a.checkSkew(a.step, k.KubeletVersion, f.Digest)
 		k.KubeletVersion = f.Digest
 	case facts.FormedFile:
 		k.Formed = true

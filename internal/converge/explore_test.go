@@ -104,8 +104,8 @@ func (s *scenario) explore(t *testing.T, c trial) (w *clusterModel) {
 	return w
 }
 
-// faultCases returns the cases for a scenario: each single fault, and seeded pairs. The baseline is a run without faults;
-// it is nil if -run left it out.
+// faultCases returns the cases for a scenario: each single fault, and seeded pairs. The baseline is a run without
+// faults; it is nil if -run left it out.
 func faultCases(baseline *clusterModel, random *rand.Rand) [][]injection {
 	if baseline == nil {
 		return nil
@@ -179,7 +179,8 @@ func TestRepairsGoOnBesideAFailure(t *testing.T) {
 			faults = append(faults, injection{kind: stepFails, host: id.Host, subject: id.Name})
 		}
 	}
-	for _, f := range append(faults, injection{kind: hostIsLost, host: "cp3"}, injection{kind: hostIsLost, host: "w1"}) {
+	faults = append(faults, injection{kind: hostIsLost, host: "cp3"}, injection{kind: hostIsLost, host: "w1"})
+	for _, f := range faults {
 		t.Run(f.String(), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				w := newModel(t, s, trial{faults: []injection{f}})

@@ -76,7 +76,8 @@ func (w Input) build(b *bundle.Bundle, contents component.List) ([]plan.Step, []
 	authority.MarkWorkloads(c, more)
 	timers, failed := renewals.StepsAfter(c, more)
 	omitted.note(c, timers, failed)
-	return slices.Concat(steps, more, timers, omitted.steps(c), unreachableSteps(c)), slices.Concat(problems, wrong, failed)
+	steps = slices.Concat(steps, more, timers, omitted.steps(c), unreachableSteps(c))
+	return steps, slices.Concat(problems, wrong, failed)
 }
 
 // leaving has a tenth of the workers leave at once.

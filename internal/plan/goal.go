@@ -72,7 +72,8 @@ func (s *Step) stop(provider Step) {
 	}
 }
 
-// restart is stop for a step that also waits for the service to return. Awaited reports whether the provider runs first.
+// restart is stop for a step that also waits for the service to return. Awaited reports whether the provider runs
+// first.
 func (s *Step) restart(provider Step, awaited bool) {
 	s.stop(provider)
 	for _, p := range provider.Ensures {

@@ -45,8 +45,10 @@ func (s *StepChange) Fails(p resource.Probe) bool {
 // Repairs reports whether the step's disruption concerns something that is down. A step that replaces several static
 // Pods does so only if its replicated service is down, or else every Pod that it replaces.
 func (s *StepChange) Repairs() bool {
-	if slices.ContainsFunc(s.Outages, func(o Outage) bool { return o.Instance.Probe != nil && s.Fails(o.Instance.Probe) }) {
-		return true
+	for _, o := range s.Outages {
+		if o.Instance.Probe != nil && s.Fails(o.Instance.Probe) {
+			return true
+		}
 	}
 	return len(s.Unhealthy) > 0 && !slices.ContainsFunc(s.Ensures, s.replacesHealthy)
 }
@@ -55,7 +57,7 @@ func (s *StepChange) Repairs() bool {
 // pass.
 func (s *StepChange) replacesHealthy(p resource.Probe) bool {
 	f, follows := p.(resource.Follower)
-	return follows &&
-		slices.ContainsFunc(s.Changes, func(r ResourceChange) bool { return r.Resource == f.Follows() && r.disturbs() }) &&
+	replaced := func(r ResourceChange) bool { return r.Resource == f.Follows() && r.disturbs() }
+	return follows && slices.ContainsFunc(s.Changes, replaced) &&
 		!slices.ContainsFunc(s.Unhealthy, func(r Remark) bool { return r.Resource.Name == p.ID().Name })
 }

@@ -89,8 +89,8 @@ type OfCluster interface {
 	OfCluster()
 }
 
-// Destructive is a resource whose changes cannot be undone by a later apply. The engine never applies it after a failure
-// among its prerequisites, or if the plan that the user saw did not announce it.
+// Destructive is a resource whose changes cannot be undone by a later apply. The engine never applies it after a
+// failure among its prerequisites, or if the plan that the user saw did not announce it.
 type Destructive interface {
 	// Destructive is a marker.
 	Destructive()

@@ -72,7 +72,8 @@ func TestQuorumCountsCleanSteps(t *testing.T) {
 				l.step(plan.Step{StepID: id(host, "first")}, adds)
 				l.steps = append(l.steps, plan.Step{StepID: id(host, "member"), Requires: after(id(host, "first"))})
 			}
-			l.step(plan.Step{StepID: id("m4", "restart"), Requires: []plan.Condition{{Of: members, AtLeast: 2}}}, disrupts)
+			quorum := []plan.Condition{{Of: members, AtLeast: 2}}
+			l.step(plan.Step{StepID: id("m4", "restart"), Requires: quorum}, disrupts)
 			l.apply = failing(firsts[:failed]...)
 			if r, err := l.run(t, t.Context()); err != nil || len(r.Skipped) != skipped {
 				t.Errorf("%d of 3 fail: %+v, %v", failed, r, err)

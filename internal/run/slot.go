@@ -5,8 +5,8 @@ import "slices"
 // next removes a step that may start from the ready list and gives it its disruption slots. It returns nil if there is
 // none. Drains that an earlier run left come first, then steps that need no slot, then steps on unhealthy hosts.
 func (e *execution) next() *node {
-	classes := []func(*node) bool{(*node).resumed, (*node).free, (*node).onUnhealthyHost, func(*node) bool { return true }}
-	for _, inClass := range classes {
+	anyStep := func(*node) bool { return true }
+	for _, inClass := range []func(*node) bool{(*node).resumed, (*node).free, (*node).onUnhealthyHost, anyStep} {
 		i := slices.IndexFunc(e.ready, func(n *node) bool { return inClass(n) && e.refusal(n) == "" })
 		if i < 0 {
 			continue

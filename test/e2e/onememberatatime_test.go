@@ -13,7 +13,8 @@ import (
 // fails after the plan was made. etcd must keep its quorum.
 func (o operator) oneMemberAtATime(t *testing.T, file string) {
 	set := func(snapshotCount string) {
-		o.write(t, filepath.Join(o.dir, "cluster.yaml"), file+"etcd: {extraArgs: {snapshot-count: \""+snapshotCount+"\"}}\n")
+		o.write(t, filepath.Join(o.dir, "cluster.yaml"),
+			file+"etcd: {extraArgs: {snapshot-count: \""+snapshotCount+"\"}}\n")
 	}
 	writes := o.writes(t, "m4")
 	writes.more(t, 3)
@@ -67,10 +68,12 @@ func (o operator) oneMemberAtATime(t *testing.T, file string) {
 		s.until(func(v event.Event) bool { return v.Kind == event.ResourceDone && v.Step == "etcd" })
 		block(failing, "2381") // its health check
 		refusal, refused := s.until(func(v event.Event) bool {
-			return v.Kind == event.StepFailed || v.Kind == event.StepWaiting && strings.Contains(v.Message, "to stop on")
+			return v.Kind == event.StepFailed ||
+				v.Kind == event.StepWaiting && strings.Contains(v.Message, "to stop on")
 		})
 		t.Logf("%s: %s%s", refusal.Host, refusal.Message, refusal.Error)
-		if !refused || !strings.Contains(refusal.Message, failing+": ") || etcdOf(refusal.Host) != before[refusal.Host] {
+		if !refused || !strings.Contains(refusal.Message, failing+": ") ||
+			etcdOf(refusal.Host) != before[refusal.Host] {
 			t.Errorf("the member of %s does not wait for that of %s", refusal.Host, failing)
 		}
 		unblock(failing)

@@ -50,7 +50,8 @@ func UnreachableEvents(c component.Context) []plan.Finding {
 	}
 	var findings []plan.Finding
 	for _, former := range c.Cluster.CoreHosts() {
-		if _, answered := c.Hosts[former.Name]; answered || e.Carries(former.Name) || !usedForEvents(c, e.ClientURL(former)) {
+		_, answered := c.Hosts[former.Name]
+		if answered || e.Carries(former.Name) || !usedForEvents(c, e.ClientURL(former)) {
 			continue
 		}
 		for _, h := range c.Answered(e.Hosts) {

@@ -127,7 +127,8 @@ func Protected(env *resource.Env, dir string) (bool, error) {
 	}
 	log, logErr := list(env, path.Join(dir, "member/wal"))
 	snapshots, snapErr := list(env, path.Join(dir, "member/snap"))
-	return slices.ContainsFunc(log, segment.MatchString) || slices.Contains(snapshots, "db"), errors.Join(logErr, snapErr)
+	holdsData := slices.ContainsFunc(log, segment.MatchString) || slices.Contains(snapshots, "db")
+	return holdsData, errors.Join(logErr, snapErr)
 }
 
 // list returns the entries of a directory, and none if it does not exist.

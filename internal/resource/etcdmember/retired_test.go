@@ -25,8 +25,10 @@ func TestRetired(t *testing.T) {
 			says: "still lists"},
 		{name: "it is listed and stopped", retired: etcdmember.Retired{Name: "cp3"}, stopped: []string{"cp3"},
 			says: "still lists"},
-		{name: "no quorum", retired: etcdmember.Retired{Name: "cp9"}, stopped: []string{"cp2", "cp3"}, says: "deadline"},
-		{name: "no credentials", retired: etcdmember.Retired{Name: "cp9", Client: "missing"}, says: "cannot be confirmed"},
+		{name: "no quorum", retired: etcdmember.Retired{Name: "cp9"}, stopped: []string{"cp2", "cp3"},
+			says: "deadline"},
+		{name: "no credentials", retired: etcdmember.Retired{Name: "cp9", Client: "missing"},
+			says: "cannot be confirmed"},
 		{name: "the cluster is dissolved", retired: etcdmember.Retired{Name: "cp3", Dissolved: true}},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
