@@ -25,7 +25,8 @@ func (e *execution) next() *node {
 // resumed reports whether a step only has to take the disruption slot, because its node is drained already.
 func (n *node) resumed() bool { return n.change == nil }
 
-func (n *node) disruptive() bool { return n.resumed() || n.change.Disturbs() }
+// disruptive reports whether a step needs a slot. A drain always does, for the steps that follow it.
+func (n *node) disruptive() bool { return n.until != nil || n.change.Disturbs() }
 
 // down reports whether the plan found the step's own service down, and the step has not succeeded since.
 func (n *node) down() bool { return n.change != nil && n.change.Repairs() && n.state != done }
