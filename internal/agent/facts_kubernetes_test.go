@@ -172,7 +172,8 @@ func TestEtcd(t *testing.T) {
 func membersOf(c *fake.Cluster) []facts.EtcdMember {
 	var members []facts.EtcdMember
 	for _, m := range c.Members() {
-		members = append(members, facts.EtcdMember{ID: m.ID, Name: m.Name, PeerURLs: m.PeerURLs})
+		members = append(members, facts.EtcdMember{ID: m.ID, Name: m.Name, PeerURLs: m.PeerURLs,
+			ClientURLs: m.ClientURLs})
 	}
 	return members
 }

@@ -196,10 +196,14 @@ func (w *clusterModel) checkDrain(step plan.StepID, node string) {
 }
 
 // checkSkew enforces that an unreachable control plane is not taken for an absent one: it may return with an older API
-// server, so no kubelet moves to another minor version meanwhile.
+// server, so no node moves to another minor version meanwhile.
 func (w *clusterModel) checkSkew(step plan.StepID, from, to string) {
-	for _, h := range w.input.Cluster.With(v1alpha1.ControlPlane) {
-		if from != "" && minor(from) != minor(to) && w.round.missing[h.Name] != "" {
+	c := w.input.Cluster
+	if from == "" || minor(from) == minor(to) || !c.IsNode(*c.Host(step.Host)) {
+		return
+	}
+	for _, h := range c.With(v1alpha1.ControlPlane) {
+		if w.round.missing[h.Name] != "" {
 			w.violation("%s upgrades to %s while %s is unreachable", step, to, h.Name)
 		}
 	}

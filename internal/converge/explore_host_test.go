@@ -99,7 +99,8 @@ func (h modelHost) act(step plan.StepID, do func(*action) error) error {
 		err = do(a)
 	}
 	w.mu.Unlock()
-	time.Sleep(time.Duration(1+hash(step.String())%9) * time.Second)
+	// Between 1 and 10 seconds. Steps that ended at the same instant would be ordered by the Go scheduler.
+	time.Sleep(time.Second + time.Duration(hash(step.String())%uint64(9*time.Second)))
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for _, service := range a.stopped {
@@ -144,8 +145,10 @@ func (a *action) removePod(pod string) {
 	if pod == facts.MainEtcd || pod == facts.EventsEtcd {
 		a.checkDeletion(a.step.Host, pod)
 	}
-	a.stop(pod)
-	delete(a.m.facts.Kubernetes.Manifests, pod+".yaml")
+	if manifests := a.m.facts.Kubernetes.Manifests; manifests[pod+".yaml"] != "" {
+		a.stop(pod)
+		delete(manifests, pod+".yaml")
+	}
 }
 
 func (a *action) apply(r resource.Resource) error {

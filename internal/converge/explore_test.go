@@ -158,7 +158,7 @@ func (w *clusterModel) moments(random *rand.Rand, n int) []time.Duration {
 	}
 	moments := []time.Duration{0}
 	for _, at := range starts {
-		moments = append(moments, at-time.Millisecond)
+		moments = append(moments, at-time.Nanosecond)
 	}
 	return moments
 }

@@ -56,7 +56,7 @@ func Render(t *testing.T, steps []plan.Step, problems []plan.Finding) string {
 			fmt.Fprintf(&text, "  group %s\n", s.Group)
 		}
 		for _, o := range s.Outages {
-			fmt.Fprintf(&text, "  interrupts %s if %d of %d others are healthy\n", o.Service, o.Needed, len(o.Others))
+			fmt.Fprintf(&text, "  interrupts %s\n", o.Service)
 		}
 		for _, c := range s.Requires {
 			fmt.Fprintf(&text, "  requires %d of %v: %s\n", c.Needed(), c.Of, c.Name)
