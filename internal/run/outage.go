@@ -16,9 +16,9 @@ import (
 )
 
 const (
-	// outagePatience is how long a step waits for the other instances of a service to become healthy.
+	// outagePatience limits the wait for the other instances of a service to become healthy.
 	outagePatience = time.Minute
-	// downAfter is how long an instance that the plan found healthy must fail its probe to count as down. During an
+	// An instance that the plan found healthy counts as down once it has failed its probe for downAfter. During an
 	// election, all etcd members fail theirs for a few seconds.
 	downAfter = 15 * time.Second
 	// probeTimeout limits one query of an instance, including a new connection to its host.
@@ -52,7 +52,7 @@ type service struct {
 type survey struct {
 	// unhealthy holds the reason for each instance that failed its probe.
 	unhealthy map[string]string
-	// downSince is when the instance to be stopped began to fail its probe; zero if it passes.
+	// downSince holds the time of the first failed probe of the instance to be stopped; zero if it passes.
 	downSince time.Time
 	// expected reports whether the plan already found that instance unhealthy.
 	expected bool
