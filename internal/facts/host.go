@@ -100,7 +100,7 @@ type Host struct {
 	ClockError time.Duration `json:"clockError"`
 	// Inventory is what it remembers of the cluster's hosts; control planes do.
 	Inventory *Inventory `json:"inventory,omitempty"`
-	// Signer is what a control plane signs for other hosts.
+	// Signer describes the certificates that a control plane signs for other hosts.
 	Signer Signer `json:"signer,omitzero"`
 	// Kubernetes is what it has of a cluster.
 	Kubernetes Kubernetes `json:"kubernetes"`

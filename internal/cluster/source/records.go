@@ -9,7 +9,7 @@ import (
 	"github.com/kubewright/kubewright/internal/facts"
 )
 
-// Records are what earlier applies wrote to control planes. A record counts only while its host has the same node
+// Records holds the entries that earlier applies stored. A record counts only while its host has the same node
 // address, so a replacement at another address inherits nothing.
 type Records []facts.Signer
 

@@ -36,7 +36,7 @@ func openNewestSegment(env *resource.Env, dataDir string) (string, io.ReadCloser
 	return name, segment, err
 }
 
-// panicLines is how many lines of a container's output are searched for a panic, which a stack trace follows.
+// panicLines limits the lines of a container's output that are searched for a panic. A stack trace follows it.
 const panicLines = 500
 
 // RolledBack reports whether the data in dataDir lacks entries that its member once acknowledged. It needs two pieces
