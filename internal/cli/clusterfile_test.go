@@ -14,7 +14,7 @@ import (
 // clusterFilePage is the reference of the cluster file. What stands below the line that begins with generated is made
 // of the schema.
 const (
-	clusterFilePage = repository + "/docs/cluster-file.md"
+	clusterFilePage = repository + "/docs/reference/cluster-file.md"
 	generated       = "<!-- From here on"
 )
 

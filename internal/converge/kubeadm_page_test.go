@@ -12,7 +12,7 @@ import (
 // differencesPage says to users what differs from kubeadm. What stands below the line that begins with generated is
 // made of the table.
 const (
-	differencesPage = "../../docs/kubeadm-differences.md"
+	differencesPage = "../../docs/reference/kubeadm-differences.md"
 	generated       = "<!-- From here on"
 )
 

@@ -52,7 +52,7 @@ func TestPortsPage(t *testing.T) {
 		}
 	}
 
-	page, err := os.ReadFile("../../docs/ports.md")
+	page, err := os.ReadFile("../../docs/reference/ports.md")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -20,7 +20,7 @@ type cisPage struct {
 
 func readCISPage(t *testing.T) cisPage {
 	t.Helper()
-	b, err := os.ReadFile("../../docs/security.md")
+	b, err := os.ReadFile("../../docs/concepts/security.md")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -32,7 +32,7 @@ func TestSingleSignOn(t *testing.T) {
 	o.must(t, "apply", "--yes")
 
 	recipe := regexp.MustCompile("(?s)```yaml\n(.*?)```").FindAllStringSubmatch(
-		must(t, "cat", "../../docs/access.md"), -1)
+		must(t, "cat", "../../docs/operate/access.md"), -1)
 	if len(recipe) != 2 {
 		t.Fatalf("the page has %d files", len(recipe))
 	}

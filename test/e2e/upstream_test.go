@@ -21,7 +21,7 @@ var (
 )
 
 const (
-	upstreamPage = "docs/upstream-tests.md"
+	upstreamPage = "docs/development/upstream-tests.md"
 
 	// upstreamAtOnce is how many cases run at a time. They mostly wait, for Pods and for probes that must time out.
 	// Each has an SSH session, of which sshd allows ten.
