@@ -13,8 +13,9 @@ import (
 	"github.com/kubewright/kubewright/internal/plan"
 )
 
-// complete is the cluster with the addresses that other hosts reach each by, where the file leaves them to be found
-// out. A host that does not answer has those that control planes remember: the others must not forget it.
+// withInternalAddresses returns a copy of the cluster in which hosts without internalAddresses have detected ones. An
+// unreachable host keeps the addresses recorded on the control planes, so that other hosts do not drop it from their
+// configuration.
 func complete(c *cluster.Cluster, hosts map[string]facts.Host) *cluster.Cluster {
 	spec := *c.Cluster
 	spec.Hosts = slices.Clone(spec.Hosts)
@@ -35,8 +36,8 @@ func complete(c *cluster.Cluster, hosts map[string]facts.Host) *cluster.Cluster 
 	return &whole
 }
 
-// remembered are the addresses that other hosts reached one by that was then reached at the address that it has in the
-// file now.
+// recordedAddresses returns the internal addresses that the inventory records for h. It returns nil unless the recorded
+// name and SSH address both match the cluster file.
 func remembered(hosts map[string]facts.Host, h v1alpha1.Host) []string {
 	for _, name := range slices.Sorted(maps.Keys(hosts)) {
 		if hosts[name].Inventory == nil {
@@ -51,15 +52,16 @@ func remembered(hosts map[string]facts.Host, h v1alpha1.Host) []string {
 	return nil
 }
 
-// addressChooser finds the addresses that other hosts reach a host by: the first of each family that no other host has.
-// Behind NAT, as with Vagrant, all have the same on the default route's interface. A host keeps an address that is
-// remembered of it alone, so that the choice does not depend on which others answer.
+// addressChooser returns a function that picks a host's internal addresses: for each IP family, the first address that
+// no other host has. Behind NAT, as with Vagrant, all hosts have the same address on the interface of the default
+// route. A host keeps an address that is recorded for no other host, so that the choice does not depend on which hosts
+// are reachable.
 func addressChooser(c *cluster.Cluster, hosts map[string]facts.Host) func(v1alpha1.Host) []string {
 	known := remembers(hosts)
 	have, had := map[netip.Addr]int{}, map[string]int{}
 	for _, h := range c.Hosts {
 		own := slices.SortedFunc(slices.Values(hosts[h.Name].Addresses), netip.Addr.Compare)
-		for _, a := range slices.Compact(own) { // one may be on two interfaces
+		for _, a := range slices.Compact(own) { // an address can be on two interfaces
 			have[a]++
 		}
 		for _, a := range known[h.Name].InternalAddresses {
@@ -96,7 +98,7 @@ type addressOwners struct {
 	cluster *cluster.Cluster
 	ranges  []netip.Prefix // Pod and Service CIDRs
 	sans    clusterobjects.SANs
-	// unreachable has the internal addresses of the hosts that did not answer.
+	// unreachable holds the internal addresses of the unreachable hosts.
 	unreachable map[string]bool
 }
 
@@ -130,7 +132,8 @@ func (o addressOwners) allow(h v1alpha1.Host, a netip.Addr) bool {
 	return o.cluster.Carries(h) || !o.unreachable[a.String()] && !o.sans.Reserved(a.String())
 }
 
-// sharedAddresses blocks new hosts that would reach themselves instead of another.
+// sharedAddresses returns a blocking finding for each new host that also has another host's node address, and would
+// therefore connect to itself instead of to that host.
 func sharedAddresses(c *cluster.Cluster, hosts map[string]facts.Host) []plan.Finding {
 	owners := map[string]string{}
 	for _, h := range c.Hosts {
@@ -142,7 +145,7 @@ func sharedAddresses(c *cluster.Cluster, hosts map[string]facts.Host) []plan.Fin
 		for _, a := range f.Addresses {
 			if other := owners[a.String()]; other != "" && other != h.Name && f.Identity.Cluster == "" {
 				list = append(list, plan.Finding{Host: h.Name, Blocks: true,
-					Message: "it has the address " + a.String() + " itself, at which it shall reach " + other,
+					Message: "duplicate IP address: this host also has " + a.String() + ", which is the node address of " + other,
 					Remedy:  "Set internalAddresses of " + other + " to an address that no other host has"})
 			}
 		}

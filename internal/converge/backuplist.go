@@ -16,35 +16,35 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/etcdmember"
 )
 
-// Newest stands for the name of the newest backup.
+// Newest can be passed instead of a backup's name to select the newest backup.
 const Newest = "newest"
 
-// KeptBackup is a backup, and where it is kept.
+// KeptBackup describes a backup and the places that store it.
 type KeptBackup struct {
 	backup.Info
 	// Verdict is the result of verifying its metadata.
 	Verdict backup.Verdict `json:"verification"`
-	// Hosts are control planes that have it in their directory, and Stores those of the cluster file that do, by their
-	// names.
+	// Hosts names the control planes that have a local copy. Stores names the backup stores of the cluster file that
+	// have a copy.
 	Hosts  []string `json:"hosts,omitempty"`
 	Stores []string `json:"stores,omitempty"`
 
-	trust backup.Trust // gave the verdict
+	trust backup.Trust // the trust settings that produced Verdict
 }
 
-// Where names all places that have it.
+// Where returns a comma-separated list of the hosts and stores that have the backup.
 func (k KeptBackup) Where() string { return strings.Join(slices.Concat(k.Hosts, k.Stores), ", ") }
 
-// Check verifies that an opened file is this backup, and comes from the cluster.
+// Check verifies that an opened archive is this backup and that it comes from this cluster.
 func (k KeptBackup) Check(a *backup.Archive) (warning string, err error) {
 	return k.trust.CheckListed(a, k.Info)
 }
 
 func (k KeptBackup) selectable() bool { return k.trust.Selectable(k.Verdict) }
 
-// Backups lists the backups of control planes and stores, and the reasons why some of these could not be queried. The
-// backups that "newest" may choose come first, then all others; each group is sorted from new to old. Stores are
-// queried from the workstation.
+// Backups lists the backups on control planes and in stores, and returns a reason for each place that could not be
+// queried. The backups that "newest" may select come first, then all others; each group is sorted from new to old.
+// Stores are queried from the workstation.
 func (s *Session) Backups(ctx context.Context) (all []KeptBackup, unreachable []string) {
 	return s.listBackups(ctx, backup.KeyFile{})
 }
@@ -125,8 +125,8 @@ func (s *Session) BackupSigner(ctx context.Context) (backup.Signer, error) {
 	return "", errors.New("the cluster does not sign backups yet; enable backups and run \"kubewright apply\"")
 }
 
-// mergeBackups verifies the copies of backups, and returns one entry per name in the order of Session.Backups. Of
-// copies with the same name only those with the best verdict count, so a forged copy cannot hide a real one.
+// mergeBackups verifies the copies of backups and returns one entry per name, in the order of Session.Backups. Among
+// copies with the same name, only those with the best verdict count, so a forged copy cannot hide a real one.
 func mergeBackups(copies []KeptBackup, trust backup.Trust) []KeptBackup {
 	for i := range copies {
 		v := trust.Verify(copies[i].Info)
@@ -167,7 +167,7 @@ func (s *Session) Backup(ctx context.Context, name string) (KeptBackup, error) {
 	return s.BackupWithKeys(ctx, name, backup.KeyFile{})
 }
 
-// BackupWithKeys is Backup, but also trusts the signers of the user's key file.
+// BackupWithKeys is like Backup, but also trusts the signers in the user's key file.
 func (s *Session) BackupWithKeys(ctx context.Context, name string, keys backup.KeyFile) (KeptBackup, error) {
 	all, unreachable := s.listBackups(ctx, keys)
 	if name == Newest && len(all) > 0 {
@@ -181,10 +181,10 @@ func (s *Session) BackupWithKeys(ctx context.Context, name string, keys backup.K
 	case i >= 0:
 		return all[i], nil
 	case len(unreachable) > 0:
-		return KeptBackup{}, fmt.Errorf("there is no backup %s in what could be asked; not asked: %s", name,
+		return KeptBackup{}, fmt.Errorf("backup %s not found; these locations could not be queried: %s", name,
 			strings.Join(unreachable, "; "))
 	}
-	return KeptBackup{}, fmt.Errorf("there is no backup %s; \"kubewright backup list\" shows which there are", name)
+	return KeptBackup{}, fmt.Errorf("backup %s not found; \"kubewright backup list\" shows the available backups", name)
 }
 
 // newestBackup selects the newest backup from a non-empty result of mergeBackups. The warning names a backup that
@@ -192,24 +192,25 @@ func (s *Session) BackupWithKeys(ctx context.Context, name string, keys backup.K
 func newestBackup(all []KeptBackup) (newest KeptBackup, warning string, err error) {
 	newest = all[0]
 	if !newest.selectable() {
-		return KeptBackup{}, "", errors.New("no backup has a valid signature of this cluster, so none counts as the " +
-			"newest; name an unsigned one from \"kubewright backup list\", or run \"kubewright backup now\"")
+		return KeptBackup{}, "", errors.New("cannot select the newest backup: no backup has a valid signature from " +
+			"this cluster; name an unsigned backup from \"kubewright backup list\", or run \"kubewright backup " +
+			"now\"")
 	}
 	for _, k := range all[1:] {
 		if k.Verdict == backup.Unverified && k.Signer != newest.Signer {
-			return KeptBackup{}, "", fmt.Errorf("the newest backup cannot be chosen: %s and %s are signed by "+
+			return KeptBackup{}, "", fmt.Errorf("cannot select the newest backup: %s and %s are signed by "+
 				"different keys, and the cluster's signer is unknown. One may be forged; name the backup to use",
 				newest.Name, k.Name)
 		}
 		if warning == "" && !k.selectable() && backup.Newer(k.Info, newest.Info) < 0 {
-			warning = fmt.Sprintf("skipping backup %s in %s, which has no valid signature of this cluster; using %s",
+			warning = fmt.Sprintf("skipping backup %s in %s, which has no valid signature from this cluster; using %s",
 				k.Name, k.Where(), newest.Name)
 		}
 	}
 	return newest, warning, nil
 }
 
-// warnOfBackup shows a warning, unless it is empty.
+// warnAboutBackup emits the warning unless it is empty.
 func (s *Session) warnOfBackup(warning string) {
 	if warning != "" {
 		s.fleet.event(event.Event{Kind: event.Note, Message: "Warning: " + warning})

@@ -9,8 +9,8 @@ import (
 	"github.com/kubewright/kubewright/internal/agent"
 )
 
-// OpenBackup starts the cluster of a backup on a control plane and forwards a local port to its API server until use
-// returns.
+// OpenBackup starts a temporary cluster from a backup on a control plane, and forwards a local port to its API server
+// until use returns.
 func (s *Session) OpenBackup(ctx context.Context, name string, use func(name string, kubeconfig []byte) error) error {
 	k, err := s.Backup(ctx, name)
 	if err != nil {
@@ -30,12 +30,12 @@ func (s *Session) OpenBackup(ctx context.Context, name string, use func(name str
 		return used
 	}
 	if errors.Is(err, context.Canceled) {
-		return nil // it was closed
+		return nil // the backup was closed normally
 	}
 	return err
 }
 
-// tunnelled forwards a local port to the API server of an opened backup and calls use with a kubeconfig for that port.
+// withTunnel forwards a local port to the API server of an opened backup and calls use with a kubeconfig for that port.
 func tunnelled(ctx context.Context, client *agent.Client, past agent.OpenBackup,
 	use func(kubeconfig []byte) error) error {
 	l, err := net.Listen("tcp", "127.0.0.1:0")

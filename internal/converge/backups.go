@@ -16,7 +16,7 @@ import (
 	"github.com/kubewright/kubewright/internal/event"
 )
 
-// backupOf has control planes do something with backups, one after the other until one has done it.
+// onFirstWorkingHost runs a backup operation on each of the hosts in turn until it succeeds on one.
 func (s *Session) backupOf(ctx context.Context, hosts []string, do func(client *agent.Client,
 	said func(string)) error) error {
 	var failed []error
@@ -33,12 +33,12 @@ func (s *Session) backupOf(ctx context.Context, hosts []string, do func(client *
 		failed = append(failed, fmt.Errorf("%s: %w", name, err))
 	}
 	if len(failed) == 0 {
-		return errors.New("no control plane answers")
+		return errors.New("no control plane is reachable")
 	}
 	return errors.Join(failed...)
 }
 
-// planes are the control planes that answered.
+// reachableControlPlanes returns the names of the control planes that are reachable.
 func (s *Session) planes() []string {
 	hosts, _ := s.here()
 	var names []string
@@ -50,7 +50,8 @@ func (s *Session) planes() []string {
 	return names
 }
 
-// TakeBackup has a control plane take a backup now, as its timer does. uncopied is why a store has no copy of it.
+// TakeBackup takes a backup on a control plane now, as the backup timer does. If copying it to a store failed, uncopied
+// gives the reason.
 func (s *Session) TakeBackup(ctx context.Context) (info backup.Info, uncopied string, err error) {
 	err = s.backupOf(ctx, s.planes(), func(client *agent.Client, said func(string)) (err error) {
 		info, uncopied, err = client.TakeBackup(ctx, said)
@@ -59,8 +60,8 @@ func (s *Session) TakeBackup(ctx context.Context) (info backup.Info, uncopied st
 	return info, uncopied, err
 }
 
-// TestBackup has a control plane restore a backup into a cluster of its own that lives for seconds. Without a name it
-// is the newest one of each place.
+// TestBackup restores a backup into a temporary cluster on a control plane; that cluster runs for a few seconds. If
+// name is empty, it tests the newest backup of each location.
 func (s *Session) TestBackup(ctx context.Context, name string) error {
 	hosts, store := s.planes(), ""
 	if name != "" {
@@ -82,7 +83,8 @@ func (s *Session) TestBackup(ctx context.Context, name string) error {
 	return err
 }
 
-// from are the control planes that can read a backup, and the store that it is in if none has it itself.
+// backupSource returns the control planes that can read a backup. If no control plane has a local copy, it also returns
+// the store to read from.
 func (s *Session) from(k KeptBackup) (hosts []string, store string) {
 	if len(k.Hosts) > 0 {
 		return k.Hosts, ""
@@ -90,8 +92,8 @@ func (s *Session) from(k KeptBackup) (hosts []string, store string) {
 	return s.planes(), k.Stores[0]
 }
 
-// GetBackup writes the file of a backup, encrypted as it is, from the first control plane or store that has it whole.
-// to makes a place to write to for each attempt.
+// GetBackup downloads a backup file, still encrypted, from the first control plane or store that has an intact copy. It
+// calls to before each attempt to obtain a new writer.
 func (s *Session) GetBackup(ctx context.Context, k KeptBackup, to func() (io.Writer, error)) error {
 	var failed []error
 	attempt := func(from string, get func(io.Writer) error) bool {
@@ -100,7 +102,7 @@ func (s *Session) GetBackup(ctx context.Context, k KeptBackup, to func() (io.Wri
 			sum := sha256.New()
 			err = get(io.MultiWriter(w, sum))
 			if got := "sha256:" + hex.EncodeToString(sum.Sum(nil)); err == nil && got != k.Digest {
-				err = fmt.Errorf("%s is damaged there: its digest is %s, and was %s", k.Name, got, k.Digest)
+				err = fmt.Errorf("the copy of %s is corrupt: its digest is %s, expected %s", k.Name, got, k.Digest)
 			}
 		}
 		if err != nil {
@@ -134,14 +136,14 @@ func (s *Session) GetBackup(ctx context.Context, k KeptBackup, to func() (io.Wri
 	return errors.Join(failed...)
 }
 
-// Recover has an object come back that a backup has and the cluster has no more.
+// Recover re-creates a deleted object from a backup.
 func (s *Session) Recover(ctx context.Context, name string, w backup.Wanted) (made []string, err error) {
 	k, err := s.Backup(ctx, name)
 	if err != nil {
 		return nil, err
 	}
 	hosts, store := s.from(k)
-	// another one would be told the same
+	// Try only one host, because the API server would give every host the same answer.
 	err = s.backupOf(ctx, hosts[:min(1, len(hosts))], func(client *agent.Client, said func(string)) (err error) {
 		made, err = client.RecoverObject(ctx, store, k.Name, w, s.o.Holder, said)
 		return err

@@ -12,21 +12,22 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/etcdmember"
 )
 
-// BackupsStatus is how backups are, as control planes know it.
+// BackupsStatus summarizes the backups that the control planes report.
 type BackupsStatus struct {
-	// Newest is when the newest one was taken, and Tested when the newest one was that is known to be good; zero if
-	// there is none.
+	// Newest is the time of the newest backup, and Tested the time of the newest backup that passed a restore test.
+	// Each is zero if there is no such backup.
 	Newest time.Time `json:"newest,omitzero"`
 	Tested time.Time `json:"tested,omitzero"`
 }
 
-// testsEvery is how old the last test may be: one comes every week.
+// maxTestAge is the age at which the last restore test is reported as overdue. Tests run weekly.
 const testsEvery = 8 * 24 * time.Hour
 
-// late is by how much a backup may be late: one is missed when a host restarts.
+// maxBackupAge returns the age at which the newest backup is reported as overdue. It allows for one missed backup,
+// which happens when a host reboots.
 func late(every time.Duration) time.Duration { return 2*every + 15*time.Minute }
 
-// backups are how they are; nil if none are taken, or no control plane says.
+// backups returns the backup status, or nil if backups are disabled or no control plane reported any status.
 func (v *seen) backups() *BackupsStatus {
 	said := v.backupsFound()
 	if len(said) == 0 {
@@ -55,7 +56,7 @@ func (v *seen) backups() *BackupsStatus {
 	return s
 }
 
-// backupsFound is what control planes say, by their names.
+// backupsFound returns the backup reports of the control planes, by host name.
 func (v *seen) backupsFound() map[string]etcdmember.BackupsFound {
 	all := map[string]etcdmember.BackupsFound{}
 	if !backups.Taken(v.cluster) {
@@ -71,7 +72,7 @@ func (v *seen) backupsFound() map[string]etcdmember.BackupsFound {
 	return all
 }
 
-// ofBackups are findings about them.
+// addBackupFindings reports failed, overdue and untested backups.
 func (v *seen) ofBackups(f *found, s *BackupsStatus) {
 	if s == nil {
 		return
@@ -82,35 +83,35 @@ func (v *seen) ofBackups(f *found, s *BackupsStatus) {
 		b := said[host]
 		every, told = b.Every, later(told, b.Told)
 		if b.Taken.Failed != "" {
-			f.warn(host, "its last backup failed: "+b.Taken.Failed, "\"kubewright backup now\" tries again")
+			f.warn(host, "the last backup failed: "+b.Taken.Failed, "Run \"kubewright backup now\" to try again")
 		}
 		if b.Taken.Warning != "" {
-			f.fail(host, b.Taken.Warning, "\"kubewright node replace\" has a host rejoin with an empty data directory")
+			f.fail(host, b.Taken.Warning, "Run \"kubewright node replace\" to make a host rejoin with an empty data directory")
 		}
 		if b.Tested.Failed != "" {
 			f.fail(host, b.Tested.Failed,
-				"\"kubewright backup now\" takes another one, and \"kubewright backup test\" tries it")
+				"Run \"kubewright backup now\" to take a new backup, then \"kubewright backup test\" to test it")
 		}
 		for _, store := range slices.Sorted(maps.Keys(b.Stores)) {
 			if why := b.Stores[store].Failed; why != "" {
-				f.warn(host, "copying its last backup failed: "+why, "\"kubewright backup now\" tries again")
+				f.warn(host, "copying the last backup to a store failed: "+why, "Run \"kubewright backup now\" to try again")
 			}
 		}
 	}
 	switch since := v.now.Sub(later(s.Newest, told)); {
 	case since <= late(every):
 	case s.Newest.IsZero():
-		f.warn("", "there is no backup of the cluster",
-			"\"kubewright backup now\" takes one; \"systemctl status kubewright-backup.timer\" on a control plane says "+
-				"why none is taken")
+		f.warn("", "the cluster has no backup",
+			"Run \"kubewright backup now\" to take one; \"systemctl status kubewright-backup.timer\" on a control "+
+				"plane shows why scheduled backups do not run")
 	default:
-		f.warn("", fmt.Sprintf("the newest backup is %s old, and one is to be taken every %s",
+		f.warn("", fmt.Sprintf("backups are overdue: the newest is %s old, but the interval is %s",
 			roughly(v.now.Sub(s.Newest)), roughly(every)),
-			"\"kubewright backup now\" takes one; \"systemctl status kubewright-backup.timer\" on a control plane says "+
-				"why none is taken")
+			"Run \"kubewright backup now\" to take one; \"systemctl status kubewright-backup.timer\" on a control "+
+				"plane shows why scheduled backups do not run")
 	}
 	if v.now.Sub(later(s.Tested, told)) > testsEvery {
-		f.warn("", "no backup was tested for more than a week", "\"kubewright backup test\" does it")
+		f.warn("", "no backup has been tested for more than a week", "Run \"kubewright backup test\"")
 	}
 }
 
@@ -121,7 +122,7 @@ func later(a, b time.Time) time.Time {
 	return b
 }
 
-// roughly is a time in its largest unit.
+// roughly formats a duration in the largest unit of which it contains at least two.
 func roughly(d time.Duration) string {
 	for _, u := range []struct {
 		is   time.Duration
@@ -134,14 +135,14 @@ func roughly(d time.Duration) string {
 	return d.Round(time.Second).String()
 }
 
-// Text is how backups are, in a sentence.
+// Text returns a one-line summary of the backup status.
 func (s BackupsStatus) Text(now time.Time) string {
 	switch {
 	case s.Newest.IsZero():
 		return "none on control planes yet"
 	case s.Tested.IsZero():
-		return fmt.Sprintf("the newest is %s old; none was tested yet", roughly(now.Sub(s.Newest)))
+		return fmt.Sprintf("the newest is %s old; none has been tested yet", roughly(now.Sub(s.Newest)))
 	}
-	return fmt.Sprintf("the newest is %s old, the newest tested one %s", roughly(now.Sub(s.Newest)),
+	return fmt.Sprintf("the newest is %s old; the newest tested backup is %s old", roughly(now.Sub(s.Newest)),
 		roughly(now.Sub(s.Tested)))
 }

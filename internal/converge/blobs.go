@@ -11,20 +11,21 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/files"
 )
 
-// blobs are the contents that agents may ask for: those of files that steps have, and others.
+// blobs serves the content that agents request by digest: the files in steps, registered workstation files, and
+// whatever the fallback source provides.
 type blobs struct {
 	others agent.Blobs
 
 	mu       sync.RWMutex
 	contents map[string][]byte
-	files    map[string]string // paths here
+	files    map[string]string // paths on the workstation, by digest
 }
 
 func newBlobs(others agent.Blobs) *blobs {
 	return &blobs{others: others, contents: map[string][]byte{}, files: map[string]string{}}
 }
 
-// take remembers the contents of files, once each.
+// addSteps stores the content of the files in steps, keeping one copy per digest.
 func (b *blobs) take(steps []plan.Step) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -35,7 +36,7 @@ func (b *blobs) take(steps []plan.Step) {
 				continue
 			}
 			if content, there := b.contents[f.Digest]; there {
-				f.Content = content // of many hosts the same
+				f.Content = content // share one copy among all hosts
 				s.Resources[i] = f
 				continue
 			}
@@ -44,7 +45,7 @@ func (b *blobs) take(steps []plan.Step) {
 	}
 }
 
-// file has agents be given a file of this workstation.
+// addFile makes a file on the workstation available to agents.
 func (b *blobs) file(digest, path string) {
 	b.mu.Lock()
 	defer b.mu.Unlock()

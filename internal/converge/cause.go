@@ -17,7 +17,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/kernel"
 )
 
-// diagnosis is made of a status and of what was found out besides. It is pure.
+// diagnosis combines a status with the survey results. It has no side effects.
 func (v *surveyed) diagnosis(s Status) Diagnosis {
 	d := Diagnosis{
 		Cluster: s.Cluster, Time: s.Time, Healthy: s.Healthy, Causes: []Cause{}, Unexplained: []plan.Finding{},
@@ -59,139 +59,146 @@ func (v *surveyed) diagnosis(s Status) Diagnosis {
 	return d
 }
 
-// kernelLog is what kernels are asked.
+// kernelLog is the request for recent errors in a host's kernel log.
 var kernelLog = kernel.LogReport{Hours: kernelHours}
 
-// rule finds a cause that clusters are known to suffer from.
+// A rule detects one known cause of cluster failures.
 type rule struct {
-	// name is what programs know it by, and stays; title is for humans, where the name is not what they search for.
+	// name is the stable identifier in JSON output. title is shown to users instead if the name is not the term they
+	// would search for.
 	name, title, remedy string
-	// tells are words of other programs in findings that come from it and from little else; may be nil.
+	// symptoms matches error text from other programs that this cause produces and few others do. It may be nil.
 	tells    *regexp.Regexp
 	evidence func(*Diagnosis) []plan.Finding
 }
 
-// rules are in order: what stands first makes what comes after it.
+// rules returns all rules, root causes first: an earlier cause can lead to later ones.
 func rules() []rule {
 	re := regexp.MustCompile
 	return []rule{
 		{
 			name: "hosts do not answer", title: "hosts are unreachable", evidence: checked(checkReached),
-			remedy: "Check that they run, and that this workstation reaches them by SSH. With two of three " +
-				"control planes down, the whole API is: bring those back first",
+			remedy: "Check that the hosts are running and that this workstation can reach them over SSH. If two of " +
+				"three control planes are down, the API is down too, so bring control planes back first",
 		}, {
 			name: "a disk is not mounted", evidence: finding(plan.KindMount, nil),
-			remedy: "Mount it (\"kubewright status\" shows the command), and run \"kubewright apply\": the " +
+			remedy: "Mount the disk (\"kubewright status\" shows the command), then run \"kubewright apply\". The " +
 				"services that use the disk do not start without it",
 		}, {
 			name: "an etcd member has stale data", tells: re(`etcd|apiserver`),
 			evidence: finding(plan.KindStaleData, nil),
-			remedy: "If the other members are a healthy quorum, \"kubewright apply\" sets the data aside and " +
+			remedy: "If the other members form a healthy quorum, \"kubewright apply\" moves the data aside and " +
 				"replaces the member; otherwise \"kubewright status\" shows what to do first",
 		}, {
 			name: "a disk is full, or takes nothing", title: "a disk is full or read-only",
 			tells: re(`[Nn]o space left on device|DiskPressure|read-only file system`),
 			evidence: anyOf(checked(checkRoom), complained(kernel.DiskErrors),
 				finding("", re(`[Nn]o space left on device`))),
-			remedy: "Free disk space: old logs, unused images (\"crictl rmi --prune\"), leftovers; all else " +
-				"recovers by itself then",
+			remedy: "Free disk space: delete old logs, unused images (\"crictl rmi --prune\") and leftover files. " +
+				"Everything else then recovers automatically",
 		}, {
-			name: "the database of etcd is full", tells: re(`NOSPACE|database space exceeded`),
+			name: "the database of etcd is full", title: "the etcd database is full",
+			tells:    re(`NOSPACE|database space exceeded`),
 			evidence: finding(plan.KindFull, re(`database space exceeded`)),
-			remedy: "\"kubewright apply\" compacts and defragments it, and disarms the alarm; for an external " +
-				"etcd, \"kubewright status\" shows the commands",
+			remedy: "Run \"kubewright apply\" to compact and defragment the database and disarm the alarm. For an " +
+				"external etcd, \"kubewright status\" shows the commands",
 		}, {
-			name: "the kernel ran out of memory, or stalls", title: "out of memory (OOM), or the kernel stalls",
+			name: "the kernel ran out of memory, or stalls", title: "out of memory (OOM), or kernel stalls",
 			tells:    re(`MemoryPressure|OOMKilled|ended with code 137`),
 			evidence: anyOf(complained(kernel.OutOfMemory), complained(kernel.Stalls)),
-			remedy: "See what uses the memory (\"kubectl top\", \"systemd-cgtop\"); set limits for Pods, or " +
-				"give the host more memory. A virtual machine also stalls when its CPUs are overcommitted (steal " +
-				"time)",
+			remedy: "Find out what uses the memory (\"kubectl top\", \"systemd-cgtop\"), then set limits for Pods " +
+				"or give the host more memory. A virtual machine also stalls when its CPUs are overcommitted " +
+				"(steal time)",
 		}, {
 			name: "clocks are off", title: "clock skew", tells: re(`not yet valid|clock`),
-			evidence: onHosts(clocksOff()), // not this workstation's own
-			remedy: "Set the clocks, and have chrony keep them (timeSync in the cluster file): with clock " +
-				"skew, certificates are \"not yet valid\", and leases expire early",
+			evidence: onHosts(clocksOff()), // ignore the workstation's clock
+			remedy: "Set the clocks and keep them synchronized with chrony (timeSync in the cluster file). With " +
+				"clock skew, certificates are \"not yet valid\" and leases expire early",
 		}, {
 			name: "somebody else has a host's address", title: "duplicate IP address", tells: re(`connection reset`),
 			evidence: checked(checkAddress),
-			remedy: "Find the other machine, and give one of them another address: packets reach now the one, " +
-				"now the other",
+			remedy: "Find the other machine and change the address of one of the two. Until then, packets go to " +
+				"either machine unpredictably",
 		}, {
 			name: "long packets get lost between hosts", title: "MTU mismatch between hosts",
 			tells: re(`TLS handshake timeout|deadline exceeded`), evidence: failed(checkPath),
-			remedy: "Correct the MTU of interfaces, switches or tunnels between them, or set a smaller one for " +
-				"hosts and Pods (network.mtu): small packets arrive, and large ones are dropped, which looks " +
-				"like random timeouts",
+			remedy: "Correct the MTU of the interfaces, switches or tunnels between the hosts, or set a smaller " +
+				"MTU for hosts and Pods (network.mtu). Small packets arrive while large ones are dropped, which " +
+				"looks like random timeouts",
 		}, {
 			name: "the kernel has no room for more connections", title: "the conntrack or neighbour table is full",
 			evidence: anyOf(complained(kernel.TooManyFlows), complained(kernel.NeighboursFull)),
-			remedy: "Raise its size (net.netfilter.nf_conntrack_max, net.ipv4.neigh.default.gc_thresh3 in " +
-				"hostPreparation.sysctls), and find what opens so many connections",
+			remedy: "Increase the table size (net.netfilter.nf_conntrack_max or net.ipv4.neigh.default.gc_thresh3 " +
+				"in hostPreparation.sysctls), and find out what opens so many connections",
 		}, {
 			name: "a static Pod has a second manifest", evidence: finding(plan.KindManifest, nil),
-			remedy: "\"kubewright apply\" sets it aside; keep backups of manifests outside the directory: the " +
-				"kubelet takes every file in it for a Pod, whatever its ending",
+			remedy: "Run \"kubewright apply\" to move the duplicate aside. Keep backups of manifests outside the " +
+				"directory: the kubelet reads every file in it as a Pod manifest, regardless of its extension",
 		}, {
-			name: "the disk of etcd is slow", tells: re(`took too long|leader changed|no leader`),
+			name: "the disk of etcd is slow", title: "the etcd disk is slow",
+			tells:    re(`took too long|leader changed|no leader`),
 			evidence: checked(checkDisk),
-			remedy: "Give etcd an SSD of its own, and see what else writes to this disk: members lose their " +
-				"leader, and the API hangs for seconds",
+			remedy: "Give etcd a dedicated SSD, and check what else writes to this disk. A slow disk makes etcd " +
+				"lose its leader, and the API hangs for seconds",
 		}, {
 			name: "certificates ran out", title: "certificates are expired or invalid", tells: re(`x509|certificate`),
 			evidence: finding(plan.KindCertificate, re(`certificate (has expired|is expired)`)),
-			remedy: "\"kubewright apply\" renews those that it made; kubelets renew their own: \"journalctl -u " +
-				"kubelet\" shows why one does not",
+			remedy: "Run \"kubewright apply\" to renew the certificates that Kubewright issued. Kubelets renew " +
+				"their own; if one does not, \"journalctl -u kubelet\" shows why",
 		}, {
 			name: "swap is back", title: "swap is on", tells: re(`swap`),
 			evidence: drifted(func(k plan.Kind) bool { return k == plan.KindSwap }),
-			remedy: "\"kubewright apply\" turns it off for good; see what turned it on: a kubelet does not " +
-				"start with it",
+			remedy: "Run \"kubewright apply\" to turn swap off permanently, and find out what turned it on. The " +
+				"kubelet does not start while swap is on",
 		}, {
 			name: "ports are taken", title: "ports are in use", tells: re(`address already in use|cannot bind`),
 			evidence: anyOf(checked(checkPorts), finding("", re(`address already in use`))),
-			remedy:   "Stop the processes that use them, or have them use other ports",
+			remedy:   "Stop the processes that use the ports, or move them to other ports",
 		}, {
 			name: "the kernel lacks something", title: "the kernel lacks a module or a feature",
 			tells: re(`operation not supported|unknown filesystem`), evidence: impossible(plan.KindKernel),
-			remedy: "Use a kernel that has it; for a container, load the module on its host",
+			remedy: "Use a kernel that has the missing module or feature. If the host is a container, load the " +
+				"module on the machine that runs it",
 		}, {
 			name: "images are missing", tells: re(container.MaybeNoImage),
 			evidence: anyOf(drifted(func(k plan.Kind) bool { return k == plan.KindNoImage }), finding("", re(
 				`ErrImagePull|ImagePullBackOff|ErrImageNeverPull|InvalidImageName|image .* not found|failed to pull`))),
-			remedy: "Check the image's name, and whether the registry answers (\"crictl pull\" on the host); " +
-				"\"kubewright apply\" restores images of the cluster's own components",
+			remedy: "Check the image name and that the registry is reachable (\"crictl pull\" on the host). " +
+				"\"kubewright apply\" restores the images of the cluster's own components",
 		}, {
-			name: "no name server answers", title: "no name server (DNS) answers",
+			name: "no name server answers", title: "no DNS server responds",
 			tells: re(`no such host|server misbehaving|lookup .* timeout`), evidence: deadServers(),
-			remedy: "Repair it, or put others into /etc/resolv.conf of the hosts: without one no outside name is " +
-				"resolved, and each lookup waits for seconds",
+			remedy: "Repair the DNS server, or list working ones in /etc/resolv.conf on the hosts. Until then, " +
+				"external names do not resolve and each lookup takes seconds",
 		}, {
-			name: "there is no route between the Pods of some nodes", evidence: finding(plan.KindPodRoute, nil),
-			remedy: "The network plugin, or routers between the hosts, have to know the Pod CIDR of each node",
+			name: "there is no route between the Pods of some nodes", title: "no route between the Pods of some nodes",
+			evidence: finding(plan.KindPodRoute, nil),
+			remedy:   "Make sure that the network plugin, or the routers between the hosts, have a route to the Pod CIDR of each node",
 		}, {
-			name: "a firewall keeps Pods from other nodes", evidence: finding(plan.KindPodFirewall, nil),
-			remedy: "Let pass what Pods send, on hosts (\"nft list ruleset\") and between them. A node that " +
-				"many do not reach is the one to look at first",
+			name: "a firewall keeps Pods from other nodes", title: "a firewall blocks Pod traffic between nodes",
+			evidence: finding(plan.KindPodFirewall, nil),
+			remedy: "Allow traffic from Pods on the hosts (\"nft list ruleset\") and in the network between them. " +
+				"Start with a node that many others cannot reach",
 		}, {
 			name: "Services do not work on some nodes", evidence: finding(plan.KindServices, nil),
-			remedy: "See whether kube-proxy runs there, and what it says (\"kubewright logs HOST " +
-				"kube-proxy\"): Pods reach each other, and no Service",
+			remedy: "Check that kube-proxy is running on those nodes, and read its log (\"kubewright logs HOST " +
+				"kube-proxy\"). Pods can reach each other but cannot reach any Service",
 		}, {
-			name: "the cluster's DNS does not answer Pods", evidence: finding(plan.KindClusterDNS, nil),
-			remedy: "See whether CoreDNS runs, and what it says (\"kubectl -n kube-system logs -l " +
-				"k8s-app=kube-dns\"): Pods reach the rest of the network",
+			name: "the cluster's DNS does not answer Pods", title: "the cluster DNS does not respond to Pods",
+			evidence: finding(plan.KindClusterDNS, nil),
+			remedy: "Check that CoreDNS is running, and read its log (\"kubectl -n kube-system logs -l " +
+				"k8s-app=kube-dns\"). Pods can reach the rest of the network",
 		}, {
 			name: "something was changed by hand, or is not as it was", title: "configuration drift",
 			evidence: drifted(func(k plan.Kind) bool {
 				return k != plan.KindSwap && k != plan.KindNoImage && k != plan.KindManifest
 			}),
-			remedy: "\"kubewright plan\" shows all of it, \"kubewright apply\" repairs it",
+			remedy: "Run \"kubewright plan\" to see all differences, and \"kubewright apply\" to correct them",
 		},
 	}
 }
 
-// looked is what checks found of which something is so.
+// checksMatching returns an evidence function that selects the findings of the checks for which match returns true.
 func looked(is func(Check) bool) func(*Diagnosis) []plan.Finding {
 	return func(d *Diagnosis) []plan.Finding {
 		var list []plan.Finding
@@ -204,42 +211,43 @@ func looked(is func(Check) bool) func(*Diagnosis) []plan.Finding {
 	}
 }
 
-// checked is what a check found, warnings included.
+// checkWarnedOrFailed selects the warnings and failures of the named check.
 func checked(name string) func(*Diagnosis) []plan.Finding {
 	return looked(func(c Check) bool { return c.Name == name && (c.Outcome == Fail || c.Outcome == Warn) })
 }
 
-// failed is what a check found that fails.
+// checkFailed selects the failures of the named check.
 func failed(name string) func(*Diagnosis) []plan.Finding {
 	return looked(func(c Check) bool { return c.Name == name && c.Outcome == Fail })
 }
 
-// clocksOff are clocks that are; of others it may be said that nothing keeps them.
+// skewedClocks selects clocks that are actually wrong, but not those that merely lack time synchronization.
 func clocksOff() func(*Diagnosis) []plan.Finding {
 	return looked(func(c Check) bool { return c.Name == checkClock && c.Kind == plan.KindClock })
 }
 
-// deadServers are name servers that do not answer; that there are none may be meant.
+// deadNameServers selects DNS servers that do not respond. It ignores hosts without any DNS server, which may be
+// intentional.
 func deadServers() func(*Diagnosis) []plan.Finding {
 	return looked(func(c Check) bool {
 		return c.Name == checkNames && c.Outcome == Warn && c.Kind != plan.KindNoNameServers
 	})
 }
 
-// impossible is what cannot be applied of a kind.
+// cannotApply selects the changes of the given kind that cannot be applied.
 func impossible(kind plan.Kind) func(*Diagnosis) []plan.Finding {
 	return looked(func(c Check) bool { return c.Name == checkPossible && c.Outcome == Fail && c.Kind == kind })
 }
 
-// onHosts is evidence from hosts alone.
+// onHosts restricts evidence to findings about a host.
 func onHosts(of func(*Diagnosis) []plan.Finding) func(*Diagnosis) []plan.Finding {
 	return func(d *Diagnosis) []plan.Finding {
 		return slices.DeleteFunc(of(d), func(f plan.Finding) bool { return f.Host == "" })
 	}
 }
 
-// finding is what a finding says that is of a kind, or has some words of other programs; without words, only the kind
-// counts.
+// statusErrors selects the errors in the status that have the given kind or whose message matches words, a pattern for
+// the output of other programs. If words is nil, only the kind counts.
 func finding(kind plan.Kind, words *regexp.Regexp) func(*Diagnosis) []plan.Finding {
 	return func(d *Diagnosis) []plan.Finding {
 		var list []plan.Finding
@@ -253,14 +261,14 @@ func finding(kind plan.Kind, words *regexp.Regexp) func(*Diagnosis) []plan.Findi
 	}
 }
 
-// complained is what kernels said.
+// kernelErrors selects kernel log entries of the given kind.
 func complained(of kernel.Trouble) func(*Diagnosis) []plan.Finding {
 	return func(d *Diagnosis) []plan.Finding {
 		var list []plan.Finding
 		for _, h := range slices.Sorted(maps.Keys(d.Kernel)) {
 			for _, c := range d.Kernel[h] {
 				if c.Kind == of {
-					said := fmt.Sprintf("its kernel said %d times in %d hours, at last: %s",
+					said := fmt.Sprintf("the kernel logged this %d times in the last %d hours, most recently: %s",
 						c.Times, kernelHours, c.Last)
 					list = append(list, plan.Finding{Host: h, Message: said})
 				}
@@ -270,7 +278,7 @@ func complained(of kernel.Trouble) func(*Diagnosis) []plan.Finding {
 	}
 }
 
-// drifted is what differs of some kinds.
+// drifted selects the configuration drift whose kind matches.
 func drifted(is func(plan.Kind) bool) func(*Diagnosis) []plan.Finding {
 	return func(d *Diagnosis) []plan.Finding {
 		var list []plan.Finding
@@ -294,10 +302,11 @@ func anyOf(all ...func(*Diagnosis) []plan.Finding) func(*Diagnosis) []plan.Findi
 	}
 }
 
-// maxDriftLines of each file that differs.
+// maxDriftLines limits the changed lines that are shown for each file.
 const maxDriftLines = 6
 
-// drift is what differs on hosts that belong to the cluster. On others all does.
+// drift returns the configuration drift on hosts that already belong to the cluster. It skips other hosts, on which
+// everything differs.
 func (v *surveyed) drift() []Drift {
 	list := []Drift{}
 	if v.plan == nil {
@@ -313,7 +322,7 @@ func (v *surveyed) drift() []Drift {
 				d := Drift{Kind: kindOf(r.Resource), Host: s.Host, Step: s.Name, Resource: r.Resource.String(),
 					Change: c.String(), Lines: c.Lines[:min(len(c.Lines), maxDriftLines)]}
 				if r.Action == plan.Create {
-					d.Change, d.Lines = "it is gone", nil
+					d.Change, d.Lines = "missing", nil
 				}
 				images := []resource.ID{containerd.Images{}.ID(), crio.Images{}.ID(), docker.Images{}.ID()}
 				if slices.Contains(images, r.Resource) && containerd.LacksImage(c) {
@@ -329,9 +338,9 @@ func (v *surveyed) drift() []Drift {
 	return list
 }
 
-// explain gives each finding to the cause that it most likely comes from: one whose evidence is about the same program
-// on the same host, or the first on its host; what concerns the whole cluster may come from any host that holds it
-// together.
+// explain assigns each finding to its most likely cause. It prefers a cause with evidence about the same program on the
+// same host, and otherwise takes the first cause on that host. A finding about the whole cluster can be caused by any
+// control-plane or etcd host.
 func (v *surveyed) explain(d *Diagnosis, tells map[string]*regexp.Regexp) {
 	coreHosts := map[string]bool{}
 	for _, h := range slices.Concat(v.cluster.CoreHosts(), v.cluster.With(v1alpha1.ControlPlane)) {
@@ -361,19 +370,20 @@ func (v *surveyed) explain(d *Diagnosis, tells map[string]*regexp.Regexp) {
 	}
 }
 
-// likelihood that a finding comes from a cause.
+// likelihood ranks how likely it is that a cause explains a finding.
 type likelihood int
 
 const (
 	none        likelihood = iota
-	somewhere              // the cause is on a host that holds the cluster together, which the finding is about
-	sameHost               // both are on a host
-	told                   // the finding has words of the cause
-	sameProgram            // both are about a program on a host
-	itself                 // the finding is what the cause was found by
+	somewhere              // the finding is about the cluster, and the cause is on a control-plane or etcd host
+	sameHost               // the finding and the cause are on the same host
+	told                   // the finding matches the symptoms of the cause
+	sameProgram            // the finding and the cause are about the same program on the same host
+	itself                 // the finding is the evidence for the cause
 )
 
-// differs names programs in what differs: "file /etc/kubernetes/manifests/kube-scheduler.yaml", "unit kubelet.service".
+// driftedProgram extracts the program name from a drift entry such as "file
+// /etc/kubernetes/manifests/kube-scheduler.yaml" or "unit kubelet.service".
 var differs = regexp.MustCompile(`manifests/([a-z-]+)\.yaml|unit ([a-z-]+)\.service`)
 
 func (e Evidence) explains(f plan.Finding, coreHosts map[string]bool) likelihood {

@@ -17,31 +17,32 @@ import (
 	"github.com/kubewright/kubewright/internal/rotation"
 )
 
-// CertificateList has the keys of a cluster and the certificates on its hosts. As JSON its fields stay as they are.
+// CertificateList lists the keys of a cluster and the certificates on its hosts. Its JSON fields are stable.
 type CertificateList struct {
 	Cluster string    `json:"cluster"`
 	Time    time.Time `json:"time"`
-	// Healthy says that all hosts answered, and that nothing is expired or unreadable.
+	// Healthy is true if all hosts are reachable and no certificate is expired or unreadable.
 	Healthy bool        `json:"healthy"`
 	Keys    []KeyStatus `json:"keys"`
-	// NoKeys is why none are known.
+	// NoKeys explains why Keys is empty.
 	NoKeys string `json:"noKeys,omitempty"`
-	// Certificates are in the order of their hosts.
+	// Certificates is sorted in the order of the hosts.
 	Certificates []ListedCertificate `json:"certificates"`
-	// Unknown is, by host, why its certificates are.
+	// Unknown maps a host name to the reason why its certificates could not be read.
 	Unknown map[string]string `json:"unknown,omitempty"`
 }
 
-// ListedCertificate is one on a host, with what it is for.
+// ListedCertificate describes a certificate on a host and its purpose.
 type ListedCertificate struct {
 	CertificateStatus
-	// UsedBy is empty for a file that is not known.
+	// UsedBy names the component that uses the certificate. It is empty for an unrecognized file.
 	UsedBy string `json:"usedBy,omitempty"`
-	// RenewedBy is "kubelet", "timer" or "rotation"; empty if it cannot be read.
+	// RenewedBy is "kubelet", "timer", "rotation" or "you". It is empty if the certificate cannot be read.
 	RenewedBy string `json:"renewedBy,omitempty"`
 }
 
-// Certificates lists those of a host, or of all if none is named. It takes no locks, and needs no API.
+// Certificates lists the certificates on a host, or on all hosts if host is empty. It takes no locks and does not need
+// the API server.
 func (s *Session) Certificates(ctx context.Context, host string) (CertificateList, error) {
 	v := seen{cluster: s.o.Cluster, now: time.Now(), found: map[string]resource.Found{}, lost: map[string]string{}}
 	v.hosts, v.missing = s.Facts()
@@ -74,7 +75,8 @@ func (s *Session) Certificates(ctx context.Context, host string) (CertificateLis
 	return list, nil
 }
 
-// KnownKeys are Keys, if a control plane answered that has some. One that the cluster does without has generation 0.
+// KnownKeys is like Keys, but fails unless a reachable control plane has keys. A key that the cluster does not use has
+// generation 0.
 func (s *Session) KnownKeys() ([]KeyStatus, error) {
 	hosts, missing := s.Facts()
 	if err := whyNoKeys(s.o.Cluster, hosts, missing); err != nil {
@@ -89,11 +91,11 @@ func (s *Session) KnownKeys() ([]KeyStatus, error) {
 	return keys, nil
 }
 
-// WithoutKey says why a cluster cannot have a key; nothing if it can.
+// WithoutKey returns the reason why the cluster does not use the named key, or "" if it does.
 func WithoutKey(c *v1alpha1.Cluster, name rotation.Name) string {
 	switch {
 	case name == rotation.Etcd && c.Etcd.External.Wanted():
-		return "etcd is external: rotate its CA there, and change the files of etcd.external"
+		return "etcd is external: rotate its CA where it runs, then update the files in etcd.external"
 	case name == rotation.Encryption && c.Encryption.Provider == "none":
 		return "encryption.provider is none, so there is no key"
 	}
@@ -114,10 +116,10 @@ func whyNoKeys(c *cluster.Cluster, hosts map[string]facts.Host, missing map[stri
 	if len(unreachable) > 0 {
 		return fmt.Errorf("no control plane that has the keys is reachable: %s", strings.Join(unreachable, "; "))
 	}
-	return errors.New(`there is no cluster yet; "kubewright apply" makes it, with new keys`)
+	return errors.New(`the cluster does not exist yet; "kubewright apply" creates it with new keys`)
 }
 
-// certificateList is what hosts said, without the keys. It is pure.
+// certificateList builds the list, without the keys, from the reports of the hosts. It has no side effects.
 func (v *seen) certificateList(host string) CertificateList {
 	list := CertificateList{Cluster: v.cluster.Name, Time: v.now.UTC().Truncate(time.Second), Healthy: true,
 		Certificates: []ListedCertificate{}, Unknown: map[string]string{}}
@@ -154,7 +156,7 @@ func renewerOf(c CertificateStatus) string {
 	return "timer"
 }
 
-// certificateUser is who shows the certificate of a file, or checks others by its CA.
+// certificateUser returns the component that presents the certificate in file or, for a CA, verifies its peers with it.
 func certificateUser(file string) string {
 	switch name := path.Base(file); {
 	case strings.HasSuffix(name, "healthcheck-client.crt"):

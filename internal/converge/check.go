@@ -18,10 +18,10 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/kernel"
 )
 
-// Outcome of a check.
+// Outcome is the result of a check.
 type Outcome string
 
-// The outcomes. What could not be found out is none of the others.
+// The outcomes of a check. NotChecked means that the result could not be determined.
 const (
 	Pass       Outcome = "pass"
 	Warn       Outcome = "warn"
@@ -29,35 +29,35 @@ const (
 	NotChecked Outcome = "unknown"
 )
 
-// Check is something that was looked at before a change. As JSON its fields stay as they are; new ones may come.
+// Check is the result of one preflight check. Its JSON fields are stable; new ones may be added.
 type Check struct {
-	// Name of what was looked at: "disk latency".
+	// Name identifies the check, for example "disk latency".
 	Name string `json:"name"`
-	// Finding has no severity, which the outcome says, and no message if the check passes.
+	// Finding has no severity, because Outcome takes its place. It has no message if the check passed.
 	plan.Finding
 	Outcome Outcome `json:"outcome"`
-	// Value is what was measured, with units: "99 % of syncs take 1.2 ms or less".
+	// Value is the measurement with its unit, for example "99 % of syncs take 1.2 ms or less".
 	Value string `json:"value,omitempty"`
-	// Worse than others of its name is one the higher this is: of many hosts, the value of the worst is shown. 0 is of
-	// what is no figure.
+	// Worse ranks checks of the same name: higher is worse. When hosts are summarized, the value of the worst host is
+	// shown. It is 0 for checks without a numeric measurement.
 	Worse float64 `json:"worse,omitempty"`
 }
 
-// Measured says whether it is about a figure, in which hosts differ.
+// Measured reports whether the check has a numeric measurement that can differ between hosts.
 func (c Check) Measured() bool { return c.Worse != 0 }
 
-// Checks are what was found before a change.
+// Checks holds the results of all preflight checks.
 type Checks struct {
-	// Cluster is its name.
+	// Cluster is the name of the cluster.
 	Cluster string    `json:"cluster"`
 	Time    time.Time `json:"time"`
-	// Ready says that nothing fails and all is known; warnings do not count.
+	// Ready is true if no check failed or is unknown. Warnings do not count.
 	Ready bool `json:"ready"`
-	// Checks by name, in the order in which they are shown, and by host in the order of the cluster file.
+	// Checks is sorted by check in display order, then by host in the order of the cluster file.
 	Checks []Check `json:"checks"`
 }
 
-// Worst is the one of some checks of which the value is furthest from what is needed.
+// Worst returns the check with the worst measurement.
 func Worst(list []Check) Check {
 	return slices.MaxFunc(list, func(a, b Check) int {
 		switch {
@@ -70,39 +70,40 @@ func Worst(list []Check) Check {
 	})
 }
 
-// surveyed is all that was found out. What is not there has the zero value, and why in Failed of found.
+// surveyResult holds the data collected for preflight checks. A measurement that failed has the zero value, and the
+// reason is in the Failed field of the host's entry in found.
 type surveyed struct {
 	all     component.List
 	cluster *cluster.Cluster
 	now     time.Time
 	hosts   map[string]facts.Host
-	missing map[string]string         // why others did not answer
-	found   map[string]resource.Found // by host
-	lost    map[string]string         // why a host that answered said no more
-	plan    *plan.Plan                // nil if there could be none
-	noPlan  string                    // why
-	nodes   int                       // how many the cluster has
-	names   map[netip.Addr]string     // of hosts, by their addresses; made when first asked for
+	missing map[string]string         // why each unreachable host could not be reached
+	found   map[string]resource.Found // reports, by host
+	lost    map[string]string         // errors of hosts that failed after they had connected
+	plan    *plan.Plan                // nil if planning was not possible
+	noPlan  string                    // why plan is nil
+	nodes   int                       // number of nodes in the cluster
+	names   map[netip.Addr]string     // host names by address; built on first use
 }
 
-// What is measured for how long.
+// Parameters of the measurements.
 const (
-	// surveyTime is how long hosts may take for all of it.
+	// surveyTime is the time limit for all measurements on a host.
 	surveyTime     = 60 * time.Second
 	syncTime       = 3 * time.Second
 	livingSyncTime = time.Second
 	nameTime       = 3 * time.Second
 	arpTime        = 2 * time.Second
-	// askedName is one that all name servers can say something about: who looks after it is known to all of them that
-	// reach the outside, and the others can say that they do not.
+	// dnsProbeName is the name used to test DNS servers. A server with internet access can resolve it, and any other
+	// server can still respond with an error.
 	askedName = "kubernetes.io."
-	// maxPaths are how many other hosts each sends packets to: the control planes, and the next ones in the file. All
-	// pairs of thousands would be a flood.
+	// maxPaths limits how many other hosts each host sends test packets to: the control planes, then the next hosts in
+	// the cluster file. Testing all pairs among thousands of hosts would flood the network.
 	maxPaths = 8
 )
 
-// roomDirs are those that the node software fills, on some clusters on file systems of their own. The first that is
-// there has the file system that kubelets look after.
+// diskSpaceDirs returns the directories that node software writes to, which can be separate file systems. The first
+// directory that exists is on the file system that the kubelet monitors.
 func (v *surveyed) roomDirs(h v1alpha1.Host) []string {
 	dirs := []string{"/var/lib/kubelet", "/var/lib", "/var", "/", v.cluster.RuntimeOf(h).Root}
 	for _, e := range v.cluster.EtcdClusters() {
@@ -111,8 +112,8 @@ func (v *surveyed) roomDirs(h v1alpha1.Host) []string {
 	return append(dirs, "/var/log")
 }
 
-// Check looks at everything that can be known before a change, without locks, and changes nothing. noPlan says why
-// there can be no plan; empty if there can.
+// Check runs all preflight checks. It takes no locks and changes nothing. noPlan is the reason why planning is
+// impossible, or empty if it is possible.
 func (s *Session) Check(ctx context.Context, noPlan string) (Checks, error) {
 	v, err := s.survey(ctx, noPlan)
 	if err != nil {
@@ -121,13 +122,13 @@ func (s *Session) Check(ctx context.Context, noPlan string) (Checks, error) {
 	return v.checks(), ctx.Err()
 }
 
-// survey measures everything, looks at some reports besides, and plans.
+// survey runs all measurements, collects the extra reports, and computes a plan.
 func (s *Session) survey(ctx context.Context, noPlan string, besides ...resource.Report) (surveyed, error) {
 	v := surveyed{now: time.Now(), found: map[string]resource.Found{}, lost: map[string]string{}, noPlan: noPlan}
 	v.hosts, v.missing = s.Facts()
 	v.cluster, v.all = complete(s.o.Cluster, v.hosts), Input{}.contents()
 	s.fleet.event(event.Event{Kind: event.Note,
-		Message: "measuring disks, paths and name servers, which takes some seconds"})
+		Message: "measuring disks, network paths and DNS servers; this takes a few seconds"})
 	var mu sync.Mutex
 	err := s.fleet.each(ctx, func(m *member) {
 		h := v.cluster.Host(m.host.Name)
@@ -151,7 +152,7 @@ func (s *Session) survey(ctx context.Context, noPlan string, besides ...resource
 	if err != nil || noPlan != "" {
 		return v, err
 	}
-	// After measuring: both want the disk.
+	// Plan after measuring, because both use the disk.
 	p, err := s.Plan(ctx)
 	if ctx.Err() != nil {
 		return v, ctx.Err()
@@ -163,7 +164,7 @@ func (s *Session) survey(ctx context.Context, noPlan string, besides ...resource
 	return v, nil
 }
 
-// measures are what is to be measured on a host.
+// measurements returns the measurements to run on a host.
 func (v *surveyed) measures(h v1alpha1.Host) []resource.Report {
 	reports := []resource.Report{
 		kernel.RoomReport{Dirs: v.roomDirs(h)}, kernel.ListenersReport{},
@@ -177,7 +178,8 @@ func (v *surveyed) measures(h v1alpha1.Host) []resource.Report {
 	return reports
 }
 
-// syncs are what is measured of the disks of a host's etcd members: less in a running cluster, which needs them itself.
+// syncs returns the disk latency measurements for a host's etcd members. They are shorter in a running cluster, where
+// etcd needs the disk.
 func (v *surveyed) syncs(h v1alpha1.Host) []kernel.SyncReport {
 	limit := syncTime
 	for _, f := range v.hosts {
@@ -204,7 +206,8 @@ func addressesOf(h v1alpha1.Host) []netip.Addr {
 	return list
 }
 
-// free is the virtual IP, if a host is a VRRP host and none holds it: whoever answers there has taken it.
+// unclaimedVIP returns the virtual IP if h is a VRRP host and no host of the cluster holds the VIP. Any machine that
+// responds at that address is then in conflict with it.
 func (v *surveyed) free(h v1alpha1.Host) []netip.Addr {
 	a, err := netip.ParseAddr(v.cluster.Endpoint.Address)
 	held := func(f facts.Host) bool { return slices.Contains(f.Addresses, a.Unmap()) }
@@ -215,7 +218,7 @@ func (v *surveyed) free(h v1alpha1.Host) []netip.Addr {
 	return []netip.Addr{a.Unmap()}
 }
 
-// others are the addresses that a host sends packets to.
+// pathTargets returns the addresses to which a host sends test packets.
 func (v *surveyed) others(h v1alpha1.Host) []netip.Addr {
 	all := v.cluster.Hosts
 	at := slices.IndexFunc(all, func(o v1alpha1.Host) bool { return o.Name == h.Name })
@@ -231,7 +234,7 @@ func (v *surveyed) others(h v1alpha1.Host) []netip.Addr {
 		}
 		seen[o.Name] = true
 		for _, a := range addressesOf(*o) {
-			if families[a.Is4()] { // a host without addresses of a family has no path to others'
+			if families[a.Is4()] { // skip IP families in which this host has no address
 				to = append(to, a)
 			}
 		}

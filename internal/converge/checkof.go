@@ -23,7 +23,7 @@ import (
 	"github.com/kubewright/kubewright/internal/sizing"
 )
 
-// Names of checks, which causes are found by.
+// Names of the checks. Diagnosis rules refer to checks by name.
 const (
 	checkReached   = "reached"
 	checkSystem    = "system"
@@ -42,7 +42,7 @@ const (
 	checkPlan      = "plan"
 )
 
-// checks are made of what was found out. It is pure.
+// checks evaluates the survey results. It has no side effects.
 func (v *surveyed) checks() Checks {
 	v.nodes = len(v.cluster.Nodes())
 	all := Checks{Cluster: v.cluster.Name, Time: v.now.UTC().Truncate(time.Second), Checks: []Check{}}
@@ -92,10 +92,10 @@ func fail(value string, worse float64, message, remedy string) []Check {
 func (v *surveyed) reached() []Check {
 	var list []Check
 	for _, h := range v.cluster.Hosts {
-		c := pass("by SSH, and an agent runs as root", 0)
+		c := pass("SSH works and the agent runs as root", 0)
 		if why, missing := v.missing[h.Name]; missing {
 			c = fail("", 0, strings.TrimPrefix(why, h.Name+": "),
-				"While it is unreachable, nothing is known about it and nothing is changed on it")
+				"Make the host reachable over SSH. Until then it is neither checked nor changed")
 		} else if why := v.lost[h.Name]; why != "" {
 			c = unfound(strings.TrimPrefix(why, h.Name+": "))
 		}
@@ -106,11 +106,12 @@ func (v *surveyed) reached() []Check {
 }
 
 func system(f facts.Host) Check {
-	return Check{Outcome: Pass, Value: fmt.Sprintf("%s, Linux %s, %s, systemd %d, control groups %d",
-		cmp.Or(f.OS.Name, "an unknown distribution"), f.Kernel, f.Arch, f.Systemd, f.Cgroup)}
+	return Check{Outcome: Pass, Value: fmt.Sprintf("%s, Linux %s, %s, systemd %d, cgroup v%d",
+		cmp.Or(f.OS.Name, "unknown distribution"), f.Kernel, f.Arch, f.Systemd, f.Cgroup)}
 }
 
-// wanted is what a host should have for the size of the cluster; without a member of etcd, no disk.
+// recommendedSize returns the recommended resources for a host, given its roles and the size of the cluster. It
+// includes a disk only for hosts with an etcd member.
 func (v *surveyed) wanted(h v1alpha1.Host) (m sizing.EtcdHost, known bool) {
 	s, err := sizing.For(max(v.nodes, 1), 110)
 	if err != nil {
@@ -126,58 +127,58 @@ func (v *surveyed) wanted(h v1alpha1.Host) (m sizing.EtcdHost, known bool) {
 	return s.Etcd, member
 }
 
-const sizingRemedy = "It is enough for tests; \"kubewright size\" shows where the figures come from"
+const sizingRemedy = "This is enough for a test cluster. \"kubewright size\" explains the recommendation"
 
 func (v *surveyed) processors(h v1alpha1.Host, f facts.Host) []Check {
 	value := fmt.Sprintf("%d", f.CPUs)
 	if want, known := v.wanted(h); known && f.CPUs < want.CPUs {
-		message := "CPUs: it has %s, and a host with its roles should have %d in a cluster of %d nodes"
+		message := "the host has %s CPUs, but %d are recommended for its roles in a cluster of %d nodes"
 		return warn(value, 0, fmt.Sprintf(message, value, want.CPUs, v.nodes), sizingRemedy)
 	}
 	return pass(value, -float64(f.CPUs))
 }
 
-// soldShare of the memory and the disk that a machine is sold with is what its kernel gives away at least.
+// usableShare is the minimum share of a machine's nominal memory and disk size that the kernel reports as usable.
 const soldShare = 0.9
 
 func (v *surveyed) memory(h v1alpha1.Host, f facts.Host) []Check {
 	value := units.BytesSize(float64(f.Memory))
 	if want, known := v.wanted(h); known && float64(f.Memory) < soldShare*1e9*float64(want.Memory) {
-		message := "memory: it has %s, and a host with its roles should have %d GB in a cluster of %d nodes"
+		message := "the host has %s of memory, but %d GB are recommended for its roles in a cluster of %d nodes"
 		return warn(value, 0, fmt.Sprintf(message, value, want.Memory, v.nodes), sizingRemedy)
 	}
 	return pass(value, -float64(f.Memory))
 }
 
-// diskSize is that of the file system which members of etcd write to. How many operations a second the tables have is
-// not compared: they count those that a disk takes at once, and etcd waits for each, which is measured as latency.
+// diskSize checks the size of the file system that etcd writes to. It ignores the IOPS in the sizing tables: they count
+// concurrent operations, whereas etcd waits for each write, which the latency check measures.
 func (v *surveyed) diskSize(h v1alpha1.Host, _ facts.Host) []Check {
 	members := v.syncs(h)
 	var s measure.Syncs
 	if len(members) == 0 || v.found[h.Name].Get(members[0].ID(), &s) != "" {
-		return nil // why it is unknown is said of the latency
+		return nil // the latency check reports the error
 	}
 	value := units.BytesSize(float64(s.Size))
 	if want, known := v.wanted(h); known && float64(s.Size) < soldShare*1e9*float64(want.Size) {
-		message := "etcd's disk (%s) has %s, and a host with its roles should have %d GB in a cluster of %d nodes"
+		message := "the etcd disk (%s) has %s, but %d GB are recommended for the host's roles in a cluster of %d nodes"
 		return warn(value, -float64(s.Size), fmt.Sprintf(message, s.Dir, value, want.Size, v.nodes), sizingRemedy)
 	}
 	return pass(value, -float64(s.Size))
 }
 
-// unfound is that something could not be found out.
+// notChecked returns the result of a check that could not be completed.
 func unfound(why string) []Check {
-	return []Check{{Outcome: NotChecked, Finding: plan.Finding{Message: why, Remedy: "Run it again"}}}
+	return []Check{{Outcome: NotChecked, Finding: plan.Finding{Message: why, Remedy: "Run the command again"}}}
 }
 
-// Shares of a file system that are free. Kubelets delete images when less than imageFree is, and evict Pods when less
-// than evictFree is, by default (imageGCHighThresholdPercent 85 and evictionHard nodefs.available 10 %,
-// imagefs.available 15 % in kubelet.config.k8s.io/v1beta1).
+// Thresholds for the free share of a file system. By default the kubelet deletes images below imageFree and evicts Pods
+// below evictFree (imageGCHighThresholdPercent 85, and evictionHard nodefs.available 10 % and imagefs.available 15 % in
+// kubelet.config.k8s.io/v1beta1).
 const (
 	imageFree = 0.15
 	evictFree = 0.10
 	filesFree = 0.05
-	// leastFree is for other file systems, in bytes.
+	// minFreeBytes is the threshold for file systems that the kubelet does not monitor.
 	leastFree = 50 << 20
 )
 
@@ -189,7 +190,7 @@ func (v *surveyed) room(h v1alpha1.Host, _ facts.Host) []Check {
 	var list []Check
 	fullest := Check{Outcome: Pass}
 	for i, r := range rooms {
-		r.Dir = "" // one file system may be seen as several, as overlays are
+		r.Dir = "" // one file system can appear under several directories, as with overlays
 		if slices.ContainsFunc(rooms[:i], func(o measure.Room) bool { o.Dir = ""; return o == r }) || r.Size == 0 {
 			continue
 		}
@@ -197,26 +198,26 @@ func (v *surveyed) room(h v1alpha1.Host, _ facts.Host) []Check {
 		free := float64(r.Free) / float64(r.Size)
 		value := fmt.Sprintf("%s of %s free in %s", units.BytesSize(float64(r.Free)), units.BytesSize(float64(r.Size)),
 			r.Dir)
-		kubelet := i == 0 || r.Dir == v.cluster.RuntimeOf(h).Root // which kubelets look after
-		remedy := "Free disk space: old logs, unused images (\"crictl rmi --prune\"), leftovers"
+		kubelet := i == 0 || r.Dir == v.cluster.RuntimeOf(h).Root // a file system that the kubelet monitors
+		remedy := "Free disk space: delete old logs, unused images (\"crictl rmi --prune\") and leftover files"
 		switch {
-		case r.ReadOnly && (i == 0 || r.Dir != "/"): // systems that never change have such a root
+		case r.ReadOnly && (i == 0 || r.Dir != "/"): // immutable distributions have a read-only root
 			list = append(list, fail(value, 0, "the file system of "+r.Dir+" is read-only",
-				"See in \"dmesg\" whether the disk is broken, and remount it")...)
+				"Check \"dmesg\" for disk errors, then remount the file system")...)
 		case r.Files > 0 && float64(r.FreeFiles) < filesFree*float64(r.Files):
 			list = append(list, fail(value, 0,
-				fmt.Sprintf("the file system of %s runs out of inodes: %d of %d are free", r.Dir, r.FreeFiles, r.Files),
-				"Find the directory with very many files (\"du --inodes\"), and clean it up")...)
+				fmt.Sprintf("the file system of %s is running out of inodes: %d of %d are free", r.Dir, r.FreeFiles, r.Files),
+				"Find the directory with the most files (\"du --inodes\") and clean it up")...)
 		case kubelet && free < evictFree:
 			list = append(list, fail(value, 0,
-				fmt.Sprintf("only %s: kubelets evict Pods (DiskPressure) below %.0f %%", value, evictFree*100),
+				fmt.Sprintf("only %s: the kubelet evicts Pods (DiskPressure) below %.0f %%", value, evictFree*100),
 				remedy)...)
 		case kubelet && free < imageFree:
 			list = append(list, warn(value, 0,
-				fmt.Sprintf("only %s: kubelets delete unused images below %.0f %%", value, imageFree*100),
-				"Free disk space, or give it a larger disk")...)
+				fmt.Sprintf("only %s: the kubelet deletes unused images below %.0f %%", value, imageFree*100),
+				"Free disk space, or give the host a larger disk")...)
 		case r.Free < leastFree && !r.ReadOnly:
-			list = append(list, fail(value, 0, "only "+value+": writes there will soon fail", remedy)...)
+			list = append(list, fail(value, 0, "only "+value+": writes will soon fail", remedy)...)
 		case fullest.Value == "" || -free > fullest.Worse:
 			fullest.Value, fullest.Worse = value, -free
 		}
@@ -227,13 +228,13 @@ func (v *surveyed) room(h v1alpha1.Host, _ facts.Host) []Check {
 	return []Check{fullest}
 }
 
-// What etcd wants of its disk: 99 % of syncs within 10 ms (etcd's FAQ v3.6, "What does the etcd warning 'apply entries
-// took too long' mean?", of wal_fsync_duration_seconds). With a tenth of a heartbeat interval of 100 ms gone for each,
-// twice as much makes leaders change.
+// Disk latency limits. etcd needs 99 % of syncs to finish within 10 ms (see wal_fsync_duration_seconds in etcd's FAQ
+// v3.6, "What does the etcd warning 'apply entries took too long' mean?"). That is a tenth of the 100 ms heartbeat
+// interval; syncs that take a whole interval cause leader elections.
 const (
 	maxSync    = 10 * time.Millisecond
 	brokenSync = 100 * time.Millisecond
-	// leastSyncs are needed to speak of 99 %.
+	// minSyncs is the number of samples needed for a meaningful 99th percentile.
 	leastSyncs = 50
 )
 
@@ -245,21 +246,21 @@ func (v *surveyed) disk(h v1alpha1.Host, _ facts.Host) []Check {
 	return list
 }
 
-// diskOf is the disk of one of a host's members.
+// memberDisk checks the disk latency for one etcd member on a host.
 func (v *surveyed) diskOf(h v1alpha1.Host, r kernel.SyncReport) []Check {
 	var s measure.Syncs
 	if why := v.found[h.Name].Get(r.ID(), &s); why != "" {
 		return unfound(why)
 	}
 	value := fmt.Sprintf("99 %% of syncs in %s take %s or less", s.Dir, milliseconds(s.P99))
-	remedy := "Give etcd an SSD of its own; see what else writes to this disk"
+	remedy := "Give etcd a dedicated SSD, and check what else writes to this disk"
 	switch {
 	case s.Count < leastSyncs:
-		message := "the disk of %s completed only %d syncs (fdatasync) of 2.3 kB in %s: etcd does not work with that"
+		message := "the disk of %s is too slow for etcd: it completed only %d syncs (fdatasync) of 2.3 kB in %s"
 		return fail(value, float64(syncTime), fmt.Sprintf(message, s.Dir, s.Count, r.Limit), remedy)
 	case s.P99 > brokenSync:
 		return fail(value, float64(s.P99),
-			fmt.Sprintf("%s; etcd needs %s, and loses its leader at this", value, milliseconds(maxSync)), remedy)
+			fmt.Sprintf("%s; etcd needs %s, and loses its leader at this latency", value, milliseconds(maxSync)), remedy)
 	case s.P99 > maxSync:
 		return warn(value, float64(s.P99), fmt.Sprintf("%s; etcd needs %s", value, milliseconds(maxSync)), remedy)
 	}
@@ -270,7 +271,8 @@ func milliseconds(d time.Duration) string {
 	return fmt.Sprintf("%.3g ms", float64(d)/float64(time.Millisecond))
 }
 
-// clock only measures: the plan says what is wrong with it, and knows when it is the workstation's clock that is off.
+// clock only reports the measured offset. The plan judges the offset, because it can tell when the workstation's clock
+// is the wrong one.
 func clock(f facts.Host) Check {
 	off := f.ClockOffset.Abs() - f.ClockError/2
 	return Check{Outcome: Pass, Value: fmt.Sprintf("off by %s, give or take %s",
@@ -279,8 +281,8 @@ func clock(f facts.Host) Check {
 
 func (v *surveyed) nameServers(h v1alpha1.Host, f facts.Host) []Check {
 	if len(f.NameServers) == 0 {
-		c := warn("none", 0, "/etc/resolv.conf has no name server (DNS), so Pods resolve only names of the cluster",
-			"Add one there if Pods have to resolve others")
+		c := warn("none", 0, "/etc/resolv.conf lists no DNS server, so Pods can resolve only cluster names",
+			"Add a nameserver line if Pods need to resolve external names")
 		c[0].Kind = plan.KindNoNameServers
 		return c
 	}
@@ -296,15 +298,15 @@ func (v *surveyed) nameServers(h v1alpha1.Host, f facts.Host) []Check {
 		}
 		slowest = max(slowest, n.Took)
 	}
-	remedy := "Repair it, or put another into /etc/resolv.conf: each lookup waits for it first, for seconds. " +
-		"On an air-gapped site, remove those that are unreachable"
+	remedy := "Repair the DNS server or replace it in /etc/resolv.conf: it delays every lookup by seconds. On an " +
+		"air-gapped site, remove the unreachable servers"
 	switch {
 	case len(dead) == len(list):
-		return warn("", 0, "no name server (DNS) answers: "+strings.Join(dead, ", "), remedy)
+		return warn("", 0, "no DNS server responds: "+strings.Join(dead, ", "), remedy)
 	case len(dead) > 0:
-		return warn("", 0, "some name servers (DNS) do not answer: "+strings.Join(dead, ", "), remedy)
+		return warn("", 0, "some DNS servers do not respond: "+strings.Join(dead, ", "), remedy)
 	}
-	return pass(fmt.Sprintf("%d, within %s", len(list), milliseconds(slowest)), float64(slowest))
+	return pass(fmt.Sprintf("%d responded within %s", len(list), milliseconds(slowest)), float64(slowest))
 }
 
 func (v *surveyed) conflicts(h v1alpha1.Host, _ facts.Host) []Check {
@@ -316,26 +318,26 @@ func (v *surveyed) conflicts(h v1alpha1.Host, _ facts.Host) []Check {
 		if c.Hardware != "" {
 			if a, err := netip.ParseAddr(v.cluster.Endpoint.Address); err == nil && a.Unmap() == c.Address {
 				return fail("", 0,
-					fmt.Sprintf("another machine has the virtual IP (VIP) %s, MAC address %s", c.Address, c.Hardware),
-					"Set another endpoint.address in the cluster file, or find that machine "+
-						"(the switch knows the port of its MAC address), and remove the address from it")
+					fmt.Sprintf("the virtual IP (VIP) %s is in use by another machine, MAC address %s", c.Address, c.Hardware),
+					"Set a different endpoint.address in the cluster file, or remove the address from that machine "+
+						"(the switch shows which port has its MAC address)")
 			}
 			return fail("", 0,
-				fmt.Sprintf("duplicate IP address: another machine has %s, too, MAC address %s", c.Address, c.Hardware),
-				"Find that machine (the switch knows the port of its MAC address), and change the address of one")
+				fmt.Sprintf("duplicate IP address: %s is also in use by another machine, MAC address %s", c.Address, c.Hardware),
+				"Find that machine (the switch shows which port has its MAC address), and change the address of one of the two")
 		}
 		if c.Why != "" {
 			return unfound(fmt.Sprintf("%s: %s", c.Address, c.Why))
 		}
 	}
 	if len(list) == 0 {
-		return pass("not asked: it is on no Ethernet by IPv4", 0)
+		return pass("skipped: the host has no IPv4 address on an Ethernet interface", 0)
 	}
-	return pass("nobody else has its addresses", 0)
+	return pass("no duplicate IP addresses", 0)
 }
 
-// shortestLarge is what IPv4 always carries (RFC 791); if not even that is answered, large packets are not answered at
-// all, and what arrives is unknown.
+// minIPv4Packet is the packet size that IPv4 always carries (RFC 791). If a ping of this size gets no reply, the peer
+// ignores large pings and the path MTU is unknown.
 const shortestLarge = 576
 
 func (v *surveyed) paths(h v1alpha1.Host, _ facts.Host) []Check {
@@ -375,26 +377,26 @@ func (v *surveyed) paths(h v1alpha1.Host, _ facts.Host) []Check {
 	}
 	switch {
 	case len(lost) > 0:
-		return fail("", 0, "it has no route to "+strings.Join(lost, ", "),
-			"Add one, or set internalAddresses to the addresses by which hosts reach each other")
+		return fail("", 0, "no route to "+strings.Join(lost, ", "),
+			"Add a route, or set internalAddresses to the addresses at which the hosts can reach each other")
 	case len(short) > 0:
 		return fail("", 0,
-			fmt.Sprintf("its interface has an MTU of %d, and the path carries less: %s. No ICMP message says so "+
-				"(path MTU discovery), so large responses will hang", sends, strings.Join(short, ", ")),
-			fmt.Sprintf("Correct the MTU of interfaces, switches or tunnels, or give the hosts' interfaces an MTU of "+
-				"%d, and set network.mtu: %d in the cluster file", worst.Carries,
+			fmt.Sprintf("the interface has an MTU of %d, but the path MTU is smaller: %s. Path MTU discovery "+
+				"receives no ICMP message about this, so large responses will hang", sends, strings.Join(short, ", ")),
+			fmt.Sprintf("Correct the MTU of the interfaces, switches or tunnels, or set the MTU of the hosts' "+
+				"interfaces to %d and set network.mtu: %d in the cluster file", worst.Carries,
 				worst.Carries-network.Overhead(v.cluster, worst.To)))
 	case len(unknown) > 0:
 		return unfound(strings.Join(unknown, "; "))
 	case len(unanswered) > 0:
-		return warn("", 0, "path MTU unknown: no answer to ping, or large ones, from "+strings.Join(unanswered, ", "),
-			"If a firewall drops ICMP, let it pass: path MTU discovery needs it")
+		return warn("", 0, "path MTU unknown: no reply to ping, or to large pings, from "+strings.Join(unanswered, ", "),
+			"If a firewall drops ICMP, allow it: path MTU discovery needs it")
 	}
-	return pass(fmt.Sprintf("%d bytes to %d others, the furthest %s away", shortest, len(list), milliseconds(slowest)),
+	return pass(fmt.Sprintf("%d bytes to %d other hosts, slowest round trip %s", shortest, len(list), milliseconds(slowest)),
 		float64(slowest))
 }
 
-// name of the host that has an address; empty if none of the cluster's has.
+// hostAt returns the name of the cluster's host that has the address, or "" if there is none.
 func (v *surveyed) name(a netip.Addr) string {
 	if v.names == nil {
 		v.names = map[netip.Addr]string{}
@@ -410,7 +412,7 @@ func (v *surveyed) name(a netip.Addr) string {
 func (v *surveyed) ports(h v1alpha1.Host, _ facts.Host) []Check {
 	if v.plan != nil && slices.ContainsFunc(v.plan.Problems,
 		func(p plan.Finding) bool { return p.Kind == plan.KindPorts && p.Host == h.Name }) {
-		return nil // the plan says it
+		return nil // the plan already reports the conflict
 	}
 	var list []measure.Listener
 	if why := v.found[h.Name].Get(kernel.ListenersReport{}.ID(), &list); why != "" {
@@ -420,16 +422,16 @@ func (v *surveyed) ports(h v1alpha1.Host, _ facts.Host) []Check {
 	if who := taken(needed, list); len(who) > 0 {
 		return fail("", 0, portsMessage+strings.Join(who, "; "), portsRemedy)
 	}
-	return pass(fmt.Sprintf("%d are free, or the cluster's already", len(needed)), 0)
+	return pass(fmt.Sprintf("%d are free or already used by the cluster", len(needed)), 0)
 }
 
-// planned are the problems that components have with hosts, and what cannot be applied. Without a plan, it is still
-// known how right clocks are.
+// planChecks converts the plan's problems and the changes that cannot be applied into checks. Without a plan, it still
+// checks the clocks.
 func (v *surveyed) planned() []Check {
 	if v.plan == nil {
 		clocks := timesync.Problems(timesync.Input{Context: component.Context{Cluster: v.cluster, Hosts: v.hosts}})
 		c := fail("", 0, v.noPlan,
-			"Until there is a plan, these are not checked: swap, kernel features, and host preparation")
+			"Fix this first: swap, kernel features and host preparation cannot be checked without a plan")
 		c[0].Name = checkPlan
 		return append(ofProblems(clocks), c...)
 	}
@@ -439,26 +441,26 @@ func (v *surveyed) planned() []Check {
 			s := &v.plan.Steps[i]
 			for _, r := range of(s) {
 				list = append(list, Check{Name: checkPossible, Outcome: o, Finding: plan.Finding{
-					Kind: kindOf(r.Resource), Host: s.Host, Remedy: "\"kubewright plan\" shows where",
+					Kind: kindOf(r.Resource), Host: s.Host, Remedy: "Run \"kubewright plan\" for details",
 					Message: fmt.Sprintf("%s: %s %s: %s", s.Name, r.Resource, what, r.Text),
 				}})
 			}
 		}
 	}
 	remarks(func(s *plan.StepChange) []plan.Remark { return s.Blocked }, Fail, "cannot be applied")
-	remarks(func(s *plan.StepChange) []plan.Remark { return s.Unknown }, NotChecked, "is unknown")
+	remarks(func(s *plan.StepChange) []plan.Remark { return s.Unknown }, NotChecked, "is in an unknown state")
 	if !slices.ContainsFunc(list, func(c Check) bool { return c.Outcome != Warn }) {
-		list = append(list, Check{Name: checkPossible, Outcome: Pass, Value: "all of the cluster file can be applied"})
+		list = append(list, Check{Name: checkPossible, Outcome: Pass, Value: "everything in the cluster file can be applied"})
 	}
 	return list
 }
 
-// ofProblems are those that need somebody's attention.
+// problemChecks converts the problems that need the user's attention into checks.
 func ofProblems(problems []plan.Finding) []Check {
 	var list []Check
 	for _, p := range problems {
 		p = p.Judged()
-		if p.Severity == "" && p.Kind != plan.KindClock { // a clock that is off is reported, whoever will set it
+		if p.Severity == "" && p.Kind != plan.KindClock { // report clock skew even if apply will correct it
 			continue
 		}
 		c := Check{Name: checkPrepared, Finding: p, Outcome: Warn}
@@ -471,13 +473,13 @@ func ofProblems(problems []plan.Finding) []Check {
 		if p.Kind == plan.KindPorts {
 			c.Name = checkPorts
 		}
-		c.Severity = "" // the outcome says it
+		c.Severity = "" // Outcome replaces the severity
 		list = append(list, c)
 	}
 	return list
 }
 
-// kindOf is the kind of findings about a resource.
+// kindOf returns the kind of a finding about the resource r.
 func kindOf(r resource.ID) plan.Kind {
 	switch r.Kind {
 	case kernel.Swap{}.ID().Kind, kernel.FstabSwap{}.ID().Kind:

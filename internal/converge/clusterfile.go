@@ -11,15 +11,15 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/files"
 )
 
-// Steps by which control planes remember cluster files.
+// Names of the steps that store the cluster file on control planes.
 const (
 	fileStep    = "cluster file"
 	healthyStep = "healthy cluster file"
 )
 
-// fileSteps have control planes remember the cluster file, byte by byte, so that it can be had again when the
-// workstation that holds it is lost, and once more when all is healthy by it, as the way back from one by which it is
-// not. It holds no secrets: passwords stand elsewhere, and it only says where. Without content there are none.
+// fileSteps returns steps that store two exact copies of the cluster file on each control plane. The first allows
+// recovery if the workstation is lost. The second is written only when the cluster is healthy, so that the user can
+// roll back a bad change. The file holds no secrets, only references to them. If content is empty, there are no steps.
 func fileSteps(c *cluster.Cluster, hosts map[string]facts.Host, content []byte) []plan.Step {
 	if len(content) == 0 {
 		return nil
@@ -42,9 +42,9 @@ func fileSteps(c *cluster.Cluster, hosts map[string]facts.Host, content []byte) 
 	return steps
 }
 
-// healthyLast takes out of a plan that the cluster file is remembered as a healthy one, as long as there is anything
-// else to do: it comes when nothing is left. Hosts that do not answer say nothing against it: of thousands there is
-// always one. wayBack says that another file is remembered as healthy.
+// deferHealthyFile removes the steps that store the healthy cluster file from a plan while the plan has any other work,
+// so that they run last. Unreachable hosts do not count, because among thousands of hosts one is always down.
+// canRollBack reports whether a different file is stored as the last healthy one.
 func healthyLast(p *plan.Plan) (wayBack bool) {
 	left := p.Blocked()
 	for i := range p.Steps {
@@ -65,7 +65,7 @@ func healthyLast(p *plan.Plan) (wayBack bool) {
 	return wayBack
 }
 
-// onlyHealthy says that nothing is left to do but to remember the cluster file as a healthy one.
+// onlyHealthyFileLeft reports whether storing the healthy cluster file is the only remaining work.
 func onlyHealthy(p *plan.Plan) bool {
 	work := func(s plan.StepChange) bool { return s.Work() }
 	return slices.ContainsFunc(p.Steps, work) && !slices.ContainsFunc(withoutHealthy(slices.Clone(p.Steps)), work)

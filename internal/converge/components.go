@@ -14,31 +14,31 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
 )
 
-// Input is what shall be and what is, as a session finds it out.
+// Input holds the desired state and the state that a session observed.
 type Input struct {
 	Cluster *cluster.Cluster
-	// Hosts are those that answered, by name.
+	// Hosts holds the facts of the reachable hosts, by name.
 	Hosts map[string]facts.Host
-	// Leaving are the hosts that left the cluster file, in order of their names.
+	// Leaving lists the hosts that were removed from the cluster file, sorted by name.
 	Leaving []facts.Leaver
-	// Restore is a restore from a backup that is in progress; nil if there is none.
+	// Restore is the restore from a backup that is in progress, or nil.
 	Restore *component.Restore
-	// Restored is one whose API servers are back.
+	// Restored is a restore that has reached the point where the API servers run again.
 	Restored *component.Restored
-	// External is what is found of an etcd of the user's.
+	// External is the observed state of the external etcd.
 	External etcd.External
-	// Bundles are all that there are, the newest first: an upgrade takes those of minor versions on its way.
+	// Bundles lists all available bundles, newest first. An upgrade needs those of the intermediate minor versions.
 	Bundles []*bundle.Bundle
-	// Keys finds out what may be known of the keys of the cluster.
+	// Keys loads the non-secret information about the cluster's keys.
 	Keys func() (Keys, []plan.Finding)
-	// After is what the first step on a host has to wait for.
+	// After returns the conditions that the first step on a host must wait for.
 	After func(host string) []plan.Condition
 }
 
-// Components make steps of an Input.
+// Components turns an Input into steps and findings.
 type Components func(w Input) ([]plan.Step, []plan.Finding)
 
-// Hosts are the components that make hosts fit to carry a cluster.
+// Hosts returns the components that prepare hosts to run a cluster.
 func Hosts(b *bundle.Bundle) Components {
 	return func(w Input) ([]plan.Step, []plan.Finding) {
 		c, onTheWay := w.context(b)
@@ -49,13 +49,14 @@ func Hosts(b *bundle.Bundle) Components {
 	}
 }
 
-// running says that some host remembers the cluster to have been bootstrapped.
+// running reports whether any host records that the cluster was bootstrapped.
 func (w Input) running() bool {
 	return slices.ContainsFunc(slices.Collect(maps.Values(w.Hosts)),
 		func(f facts.Host) bool { return f.Kubernetes.Formed })
 }
 
-// context is what components are told of an Input, and what to know of the way to its version of Kubernetes.
+// context returns the context that components receive, and findings about the upgrade path to the desired Kubernetes
+// version.
 func (w Input) context(b *bundle.Bundle) (component.Context, []plan.Finding) {
 	now, problems := w.stage(b)
 	c := component.Context{
@@ -71,8 +72,8 @@ func (w Input) context(b *bundle.Bundle) (component.Context, []plan.Finding) {
 	return c, problems
 }
 
-// executor is the control plane that speaks with the API for the cluster: the first whose own API server is ready, or
-// else the first that answered.
+// executor returns the control plane that makes API requests on behalf of the cluster: the first one whose API server
+// is ready, or else the first reachable one.
 func executor(c *cluster.Cluster, hosts map[string]facts.Host) string {
 	first := ""
 	for _, h := range c.With(v1alpha1.ControlPlane) {
@@ -87,7 +88,8 @@ func executor(c *cluster.Cluster, hosts map[string]facts.Host) string {
 	return first
 }
 
-// componentSteps are the steps and problems of the components that prepare hosts, or of the others.
+// componentSteps returns the steps and problems of the components that prepare hosts or, if preparesHosts is false, of
+// all other components.
 func componentSteps(c component.Context, preparesHosts bool, omitted omissions) (steps []plan.Step,
 	problems []plan.Finding) {
 	if preparesHosts {

@@ -10,13 +10,14 @@ import (
 	"github.com/kubewright/kubewright/internal/ssh"
 )
 
-// SSHTarget is how a host is connected to.
+// SSHTarget returns the SSH connection settings of a host.
 func SSHTarget(h v1alpha1.Host) ssh.Target {
 	return ssh.Target{Name: h.Name, Address: h.Address, Port: h.SSH.Port, User: h.SSH.User, Key: h.SSH.Key,
 		Bastion: h.SSH.Bastion}
 }
 
-// OverSSH connects by SSH and starts the agent there. password is asked what sudo wants; see agent.LaunchOptions.
+// OverSSH returns a Connect that dials a host over SSH and starts the agent there. It calls password if sudo needs one;
+// see agent.LaunchOptions.
 func OverSSH(d *ssh.Dialer, binary *agent.Binary, password func(ctx context.Context, host string) ([]byte,
 	error)) Connect {
 	return func(ctx context.Context, h v1alpha1.Host, progress func(string)) (io.ReadWriteCloser, error) {
@@ -36,7 +37,7 @@ func OverSSH(d *ssh.Dialer, binary *agent.Binary, password func(ctx context.Cont
 	}
 }
 
-// overSSH is a stream to an agent with the connection that it has for itself.
+// overSSH is a stream to an agent, together with its dedicated SSH connection.
 type overSSH struct {
 	*agent.Stream
 	client *ssh.Client

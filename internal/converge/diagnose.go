@@ -8,43 +8,43 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/kernel"
 )
 
-// Diagnosis is what is unhealthy in a cluster, and its likely causes. As JSON its fields stay as they are; new ones may
-// come.
+// Diagnosis lists the problems of a cluster and their likely causes. Its JSON fields are stable; new ones may be added.
 type Diagnosis struct {
-	// Cluster is its name.
+	// Cluster is the name of the cluster.
 	Cluster string    `json:"cluster"`
 	Time    time.Time `json:"time"`
-	// Healthy says that there are no errors; warnings do not count.
+	// Healthy is true if there are no errors. Warnings do not count.
 	Healthy bool `json:"well"`
-	// Causes, the most fundamental first: it may be what the others come from.
+	// Causes is sorted with the most fundamental cause first, because it may lead to the others.
 	Causes []Cause `json:"causes"`
-	// Unexplained are findings that no cause explains.
+	// Unexplained lists the findings that no cause explains.
 	Unexplained []plan.Finding `json:"unexplained"`
-	// Status, Checks are all that was looked at.
+	// Status and Checks hold all the data on which the diagnosis is based.
 	Status Status `json:"status"`
 	Checks Checks `json:"checks"`
-	// Drift is what differs from what the cluster file says, on hosts that are in place.
+	// Drift lists the differences from the cluster file on hosts that already belong to the cluster.
 	Drift []Drift `json:"drift"`
-	// Plan is what would be changed; nil if there could be none.
+	// Plan holds the changes that apply would make. It is nil if planning was not possible.
 	Plan *plan.Plan `json:"-"`
-	// Unknown is what could not be checked.
+	// Unknown lists the checks that could not be completed.
 	Unknown []Check `json:"unknown"`
-	// Kernel is what the kernels of hosts complained of.
+	// Kernel holds the errors in the kernel log of each host.
 	Kernel map[string][]kernel.Complaint `json:"kernel,omitempty"`
 }
 
-// Cause is something that may be why a cluster is unhealthy.
+// Cause is a possible reason why a cluster is unhealthy.
 type Cause struct {
-	// Name of it, which stays: "clocks are off". Title is for humans, where they search for another: "clock skew".
+	// Name is a stable identifier, such as "clocks are off". Title, if set, is the term that users would search for,
+	// such as "clock skew".
 	Name  string `json:"name"`
 	Title string `json:"title,omitempty"`
-	// Hosts that it is on; none if it is about the cluster.
+	// Hosts lists the affected hosts. It is empty if the cause concerns the whole cluster.
 	Hosts []string `json:"hosts,omitempty"`
-	// Evidence for it, each piece with the host that it is from.
+	// Evidence lists the observations that point to this cause, each with its host.
 	Evidence []Evidence `json:"evidence"`
-	// Remedy is what to do.
+	// Remedy tells the user how to fix the cause.
 	Remedy string `json:"remedy"`
-	// Explains are findings that may come from it.
+	// Explains lists the findings that probably result from this cause.
 	Explains []plan.Finding `json:"explains,omitempty"`
 }
 
@@ -54,22 +54,23 @@ type Evidence struct {
 	Text string `json:"text"`
 }
 
-// Drift is something that differs from what the cluster file says.
+// Drift is one difference between a host and the cluster file.
 type Drift struct {
 	Kind     plan.Kind `json:"kind,omitempty"`
 	Host     string    `json:"host"`
 	Step     string    `json:"step"`
 	Resource string    `json:"resource"`
-	// Change in words, with changed lines where there are some.
+	// Change describes the difference. Lines holds the changed lines, if any.
 	Change string   `json:"change"`
 	Lines  []string `json:"lines,omitempty"`
 }
 
-// kernelHours are how far back kernels are asked.
+// kernelHours is how many hours of the kernel log are searched.
 const kernelHours = 6
 
-// Diagnose looks at everything that Status and Check look at, and at what kernels complained of, and says what it most
-// likely comes from. It takes no locks and changes nothing. noPlan says why there can be no plan; empty if there can.
+// Diagnose collects the same data as Status and Check, plus the errors in kernel logs, and determines the likely
+// causes. It takes no locks and changes nothing. noPlan is the reason why planning is impossible, or empty if it is
+// possible.
 func (s *Session) Diagnose(ctx context.Context, noPlan string) (Diagnosis, error) {
 	status, err := s.Status(ctx)
 	if err != nil {

@@ -9,14 +9,14 @@ import (
 	"github.com/kubewright/kubewright/internal/measure"
 )
 
-// DNSCacheTarget is the DNS cache of a Pod's own node.
+// DNSCacheTarget is the DNS cache on the Pod's own node.
 const DNSCacheTarget TargetKind = "dns-cache"
 
-const dnsCacheRemedy = "They fall back to the cluster's DNS: at once if they are refused, or else after a timeout. " +
-	"\"systemctl restart " + nodelocaldns.Unit + "\" on the host restarts the cache; its firewall has to let Pods " +
-	"reach port 53"
+const dnsCacheRemedy = "Pods fall back to the cluster DNS, immediately if the query is refused and otherwise after " +
+	"a timeout. Run \"systemctl restart " + nodelocaldns.Unit + "\" on the host to restart the cache, and make sure that its firewall lets Pods reach port 53"
 
-// dnsCacheTargets put the question for the cluster's DNS to the cache of a node, if its Pods are told of one.
+// dnsCacheTargets returns a target that sends the cluster DNS query to the node's DNS cache, if the node's Pods are
+// configured to use one.
 func (v *seen) dnsCacheTargets(node string, ask measure.Target) []target {
 	a := v.cluster.DNSCacheAddress()
 	if !slices.Contains(v.hosts[node].DNSCache, facts.DNSCacheAddress{Address: a, InUse: true}) {

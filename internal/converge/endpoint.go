@@ -17,14 +17,15 @@ import (
 )
 
 const (
-	// wayTime is how long a host may take to find out whether the API answers at the endpoint.
+	// endpointProbeTime is the time limit for a host to check that the API responds at the endpoint.
 	wayTime = 10 * time.Second
-	// maxAskers are how many hosts find that out for a plan: thousands of them would tell the same. Status asks all.
+	// maxEndpointProbers limits how many hosts probe the endpoint for a plan; thousands would give the same result.
+	// Status probes from all hosts.
 	maxAskers = 5
 )
 
-// endpointProblems are what is wrong with an external endpoint of a running cluster: whether an API server of the
-// cluster answers there. Before it is bootstrapped, none can.
+// endpointProblems checks that one of the cluster's API servers responds at the external endpoint. It applies only to a
+// running cluster, since no API server can respond before bootstrap.
 func (s *Session) endpointProblems(ctx context.Context, c *cluster.Cluster,
 	hosts map[string]facts.Host) ([]plan.Finding, error) {
 	askers := askersOf(c, hosts)
@@ -43,7 +44,7 @@ func (s *Session) endpointProblems(ctx context.Context, c *cluster.Cluster,
 		defer cancel()
 		client, err := s.fleet.connected(limited, name)
 		if err != nil {
-			return // its own steps say so
+			return // the host's own steps report the error
 		}
 		found, err := client.Check(limited, []resource.Probe{probe})
 		why := found[probe.ID().String()]
@@ -62,9 +63,9 @@ func (s *Session) endpointProblems(ctx context.Context, c *cluster.Cluster,
 	return unreachableEndpoint(c, askers, unhealthy), nil
 }
 
-// askersOf are the hosts that ask for an external endpoint, the nodes that are led there if there are any: control
-// planes may be unable to reach themselves through a load balancer that others do reach them through. None before they
-// have what they know the API by.
+// endpointProbers returns the hosts that probe an external endpoint. It prefers nodes that use the endpoint, because
+// control planes may be unable to reach themselves through a load balancer that works for other hosts. It omits hosts
+// that cannot verify the API server yet.
 func askersOf(c *cluster.Cluster, hosts map[string]facts.Host) []string {
 	if c.Endpoint.Kind != v1alpha1.ExternalEndpoint {
 		return nil
@@ -79,7 +80,7 @@ func askersOf(c *cluster.Cluster, hosts map[string]facts.Host) []string {
 		}
 	}
 	switch {
-	case len(planes) == 0: // nobody could answer
+	case len(planes) == 0: // no API server is running
 		return nil
 	case len(led) > 0:
 		return led[:min(len(led), maxAskers)]
@@ -87,7 +88,7 @@ func askersOf(c *cluster.Cluster, hosts map[string]facts.Host) []string {
 	return planes[:1]
 }
 
-// unreachableEndpoint says that some hosts find no API server of the cluster at the endpoint, and why.
+// unreachableEndpoint returns a finding if some hosts cannot reach the cluster's API servers through the endpoint.
 func unreachableEndpoint(c *cluster.Cluster, asked []string, unhealthy map[string]string) []plan.Finding {
 	var from []string
 	why := ""
@@ -100,10 +101,10 @@ func unreachableEndpoint(c *cluster.Cluster, asked []string, unhealthy map[strin
 		return nil
 	}
 	return []plan.Finding{{
-		Message: fmt.Sprintf("no API server of the cluster answers at the endpoint, %s, asked from %s: %s",
+		Message: fmt.Sprintf("none of the cluster's API servers responds at the endpoint %s (probed from %s): %s",
 			c.PublicAddress(), strings.Join(from, ", "), strings.TrimPrefix(why, c.PublicAddress()+": ")),
-		Careful: true, // nodes that are led there reach no API
-		Remedy: "See that your load balancer runs and knows the control planes; \"kubewright endpoint config\" prints " +
-			"a configuration for it",
+		Careful: true, // nodes that use the endpoint cannot reach the API
+		Remedy: "Check that your load balancer is running and has the control planes as backends; \"kubewright " +
+			"endpoint config\" prints a configuration for it",
 	}}
 }

@@ -16,12 +16,11 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
-// externalTime is how long a control plane may take to find out how an etcd of the user's is. It asks all members at
-// once.
+// externalTime is the time limit for a control plane to query the external etcd. All members are queried in parallel.
 const externalTime = 10 * time.Second
 
-// external is what an etcd of the user's says, asked from all control planes that answer: each has its own way to it.
-// Why some could not ask are problems.
+// queryExternalEtcd queries the external etcd from every reachable control plane, because each has its own network path
+// to it. Queries that fail are returned as findings.
 func (s *Session) external(ctx context.Context, w Input) (etcdcomponent.External, []plan.Finding, error) {
 	x := externalOf(w)
 	if !w.Cluster.Etcd.External.Wanted() {
@@ -40,7 +39,7 @@ func (s *Session) external(ctx context.Context, w Input) (etcdcomponent.External
 		defer cancel()
 		client, err := s.fleet.connected(limited, name)
 		if err != nil {
-			return // its own steps say so
+			return // the host's own steps report the error
 		}
 		file, machine := etcdcomponent.ExternalQuestions(w.Cluster, x.Hosts, name)
 		reports := []resource.Report{file}
@@ -54,15 +53,16 @@ func (s *Session) external(ctx context.Context, w Input) (etcdcomponent.External
 				err = errors.New(why)
 			}
 			if machine != nil {
-				_ = said.Get(machine.ID(), &found.Machine) // what it has itself may be damaged, and is re-created
+				// the host's own configuration may be damaged; it is then re-created
+				_ = said.Get(machine.ID(), &found.Machine)
 			}
 		}
 		mu.Lock()
 		defer mu.Unlock()
 		if err != nil {
 			failed = append(failed, plan.Finding{Host: name, Blocks: true,
-				Message: "how your etcd is cannot be found out: " + err.Error(),
-				Remedy:  "Run it again; \"kubewright doctor\" looks further"})
+				Message: "cannot query the external etcd: " + err.Error(),
+				Remedy:  "Run the command again; if it still fails, run \"kubewright doctor\""})
 			return
 		}
 		x.Found[name] = found
@@ -70,7 +70,7 @@ func (s *Session) external(ctx context.Context, w Input) (etcdcomponent.External
 	return x, failed, err
 }
 
-// externalOf is what hosts remember of an etcd of the user's.
+// recordedExternalEtcd returns what the hosts record about the external etcd.
 func externalOf(w Input) etcdcomponent.External {
 	x := etcdcomponent.External{Cluster: w.Cluster, Hosts: component.Context{Hosts: w.Hosts,
 		Leaving: w.Leaving}.Every()}
@@ -87,8 +87,8 @@ func externalOf(w Input) etcdcomponent.External {
 	return x
 }
 
-// besideExternal says whether what a host has of etcd is none of the cluster's: that is the user's own, and a member of
-// it may well run there.
+// etcdBelongsToUser reports whether etcd files on a host belong to the user and not to the cluster. A member of an
+// external etcd may run on one of the cluster's hosts.
 func besideExternal(c *cluster.Cluster, f facts.Host) bool {
 	return c.Etcd.External.Wanted() && f.Kubernetes.Manifests[facts.MainEtcd+".yaml"] == ""
 }

@@ -10,21 +10,21 @@ import (
 	"github.com/kubewright/kubewright/internal/staticpod"
 )
 
-// extraArgs warns of what flags in the cluster file switch off that clusters have for a reason, and refuses paths that
-// lead nowhere in a container.
+// extraArgs warns about flags in the cluster file that disable important defaults, and rejects relative paths, which do
+// not resolve inside a container.
 func extraArgs(c *cluster.Cluster) []plan.Finding {
 	var problems []plan.Finding
 	for _, o := range component.AllOptions(c) {
 		for _, said := range staticpod.SwitchedOff(o.Args) {
 			problems = append(problems, plan.Finding{Message: o.Field + ".extraArgs." + said,
-				Remedy: "Take it out of the cluster file, unless you mean it"})
+				Remedy: "Remove it from the cluster file unless this is intended"})
 		}
 		for _, f := range staticpod.Files(o.Args) {
 			if !path.IsAbs(f.Path) {
 				problems = append(problems, plan.Finding{Blocks: true,
-					Message: fmt.Sprintf("%s.extraArgs.%s is %q; expected an absolute path on hosts", o.Field, f.Flag,
+					Message: fmt.Sprintf("%s.extraArgs.%s is %q; expected an absolute path on the hosts", o.Field, f.Flag,
 						f.Path),
-					Remedy: "Put the file on hosts by \"files\" in the cluster file, and name its path there"})
+					Remedy: "Copy the file to the hosts with \"files\" in the cluster file, and use its path on the hosts"})
 			}
 		}
 	}

@@ -27,7 +27,8 @@ import (
 	"github.com/kubewright/kubewright/internal/staticpod"
 )
 
-// findings are errors, then warnings, each with its remedy, and what causes others before them. It is pure.
+// findings returns the errors and then the warnings, each with its remedy. Causes come before their effects. It has no
+// side effects.
 func (v *seen) findings(s Status) []plan.Finding {
 	f := &found{list: []plan.Finding{}}
 	v.unreached(f)
@@ -37,7 +38,7 @@ func (v *seen) findings(s Status) []plan.Finding {
 		return f.sorted()
 	}
 	if interrupted := interruptedRestore(v.cluster, v.hosts); len(interrupted) > 0 {
-		f.problems(interrupted) // what else is wrong comes of it
+		f.problems(interrupted) // all other problems are consequences of the restore
 		return f.sorted()
 	}
 	if v.known() {
@@ -75,12 +76,12 @@ func (v *seen) findings(s Status) []plan.Finding {
 	return f.sorted()
 }
 
-// found collects findings.
+// findingList collects findings.
 type found struct{ list []plan.Finding }
 
 func (f *found) fail(host, message, remedy string) { f.failOf("", host, message, remedy) }
 
-// failOf is fail of a kind that causes are found by.
+// failWithKind is like fail, but sets the kind that diagnosis rules match on.
 func (f *found) failOf(kind plan.Kind, host, message, remedy string) {
 	one := plan.Finding{Severity: plan.SeverityError, Kind: kind, Host: host, Message: message, Remedy: remedy}
 	f.list = append(f.list, one)
@@ -90,7 +91,7 @@ func (f *found) warn(host, message, remedy string) {
 	f.list = append(f.list, plan.Finding{Severity: plan.SeverityWarning, Host: host, Message: message, Remedy: remedy})
 }
 
-// problems takes those of a plan that somebody has to do something about.
+// problems adds those problems of a plan that need the user's attention.
 func (f *found) problems(list []plan.Finding) {
 	for _, p := range list {
 		if p = p.Judged(); p.Severity != "" {
@@ -99,7 +100,7 @@ func (f *found) problems(list []plan.Finding) {
 	}
 }
 
-// of are those of a severity.
+// withSeverity returns the findings that have severity s.
 func (f *found) of(s plan.Severity) []plan.Finding {
 	return slices.DeleteFunc(slices.Clone(f.list), func(f plan.Finding) bool { return f.Severity != s })
 }
@@ -108,24 +109,24 @@ func (f *found) sorted() []plan.Finding {
 	return append(f.of(plan.SeverityError), f.of(plan.SeverityWarning)...)
 }
 
-// applyRepairs is the remedy of what differs from the cluster file.
-const applyRepairs = "\"kubewright apply\" repairs what differs from the cluster file"
+// applyRepairs is the remedy for differences from the cluster file.
+const applyRepairs = "Run \"kubewright apply\" to correct any differences from the cluster file"
 
-// seeLog is where to look when that does not help.
+// seeLog returns applyRepairs followed by the command that shows the program's log.
 func seeLog(host, program string) string {
-	return fmt.Sprintf("%s; \"kubewright logs %s %s\" shows its log", applyRepairs, host, program)
+	return fmt.Sprintf("%s; \"kubewright logs %s %s\" shows the log", applyRepairs, host, program)
 }
 
-// unreached are hosts that do not say how they are.
+// addUnreachableFindings reports the hosts whose state could not be read.
 func (v *seen) unreached(f *found) {
 	for _, h := range v.cluster.Hosts {
 		if why := v.unreachable(h.Name); why != "" {
-			f.fail(h.Name, why, "Check that it runs and can be reached by SSH. What runs on it may still be healthy")
+			f.fail(h.Name, why, "Check that the host is running and reachable over SSH. Its services may still be healthy")
 		}
 	}
 }
 
-// there says whether any reachable host carries a cluster.
+// hasCluster reports whether any reachable host belongs to a cluster.
 func (v *seen) there() bool {
 	for _, f := range v.hosts {
 		if f.Identity.Cluster != "" || len(f.Kubernetes.Manifests) > 0 {
@@ -135,8 +136,8 @@ func (v *seen) there() bool {
 	return false
 }
 
-// known says whether a reachable host remembers that the cluster was bootstrapped: what is odd about hosts is odd then.
-// Before, runs say what blocks them.
+// bootstrapped reports whether a reachable host records that the cluster was bootstrapped. Only then does status report
+// inconsistencies between hosts; before that, plan and apply report what blocks them.
 func (v *seen) known() bool {
 	for _, f := range v.hosts {
 		if f.Kubernetes.Formed {
@@ -148,46 +149,46 @@ func (v *seen) known() bool {
 
 func (v *seen) unmade(f *found) {
 	if len(v.missing) > 0 || len(v.hosts) == 0 {
-		f.fail("", "no reachable host carries a cluster; whether unreachable ones do is unknown",
-			"Bring the unreachable hosts back, and run it again")
+		f.fail("", "no reachable host belongs to a cluster, and the state of the unreachable hosts is unknown",
+			"Bring the unreachable hosts back, then run the command again")
 		return
 	}
-	f.fail("", "there is no cluster on these hosts yet", "\"kubewright apply\" creates it")
+	f.fail("", "there is no cluster on these hosts yet", "Run \"kubewright apply\" to create it")
 }
 
-// noQuorum is what it means for the API that its etcd has none.
-const noQuorum = ". Without a quorum the API server rejects writes, and may not respond"
+// noQuorum explains how a lost etcd quorum affects the API server.
+const noQuorum = ". Without a quorum the API server rejects writes and may not respond"
 
-// quota is what databases of etcd must not reach.
-const quota = "the quota, at which etcd rejects writes"
+// quota names the etcd database size limit in messages.
+const quota = "its quota; etcd rejects writes once the quota is reached"
 
 func (v *seen) ofEtcd(f *found, e EtcdStatus) {
 	switch e.Quorum {
 	case Unhealthy:
 		f.fail("", "etcd: "+e.Text()+noQuorum,
-			"Bring the unhealthy members back: their hosts first, then what is reported for each of them here. "+
-				"Do not delete their data: it is the only copy. If most members are lost for good: "+
+			"Bring the unhealthy members back: start their hosts, then fix the problems reported for each member. "+
+				"Do not delete their data: it is the only copy. If most members are permanently lost, run "+
 				"\"kubewright etcd recover --from HOST\"")
 	case Unknown:
 		remedy := "Bring the unreachable hosts back"
 		if slices.ContainsFunc(e.Members, func(m MemberStatus) bool { return m.State == Unhealthy && m.ID != "" }) {
-			remedy += ". If they are lost for good, and no API server responds: \"kubewright etcd recover --from HOST\""
+			remedy += ". If they are permanently lost and no API server responds, run \"kubewright etcd recover --from HOST\""
 		}
 		f.fail("", "etcd: "+e.Text(), remedy)
 	}
 	main := v.cluster.MainEtcd()
-	commands := " " + freeSpace(main, e) // once: they are for all members
+	commands := " " + freeSpace(main, e) // shown only once, since they cover all members
 	for _, m := range e.Members {
 		switch {
-		case v.unreachable(m.Host) != "": // that was said
+		case v.unreachable(m.Host) != "": // already reported
 		case m.State == Unknown:
-			f.fail(m.Host, "the state of its etcd member is unknown: "+m.Why, applyRepairs)
-		case m.State == Unhealthy && m.ID != "" && e.Quorum == Unhealthy: // it waits for others
+			f.fail(m.Host, "the state of the etcd member is unknown: "+m.Why, applyRepairs)
+		case m.State == Unhealthy && m.ID != "" && e.Quorum == Unhealthy: // the member is waiting for a quorum
 		case m.State == Unhealthy:
-			f.fail(m.Host, "its etcd member is unhealthy: "+m.Why, seeLog(m.Host, main.Name))
+			f.fail(m.Host, "the etcd member is unhealthy: "+m.Why, seeLog(m.Host, main.Name))
 		case m.Quota > 0 && m.Size > m.Quota/10*8:
-			f.warn(m.Host, fmt.Sprintf("its etcd database has reached %d%% of %s", m.Size*100/m.Quota, quota),
-				"See what fills it (events, CRDs, Secrets of Helm); etcd.quota in the cluster file sets it."+commands)
+			f.warn(m.Host, fmt.Sprintf("the etcd database has reached %d%% of %s", m.Size*100/m.Quota, quota),
+				"Find out what fills the database (events, CRDs, Helm release Secrets), or raise etcd.quota in the cluster file."+commands)
 			commands = ""
 		}
 	}
@@ -200,16 +201,17 @@ func (v *seen) ofEtcd(f *found, e EtcdStatus) {
 	}
 }
 
-// alarmRemedy is what to do about the alarms of an etcd cluster of Kubewright's.
+// alarmRemedy returns the remedy for the alarms of an etcd cluster that Kubewright manages.
 func alarmRemedy(of cluster.EtcdCluster, e EtcdStatus) string {
 	if slices.Contains(e.Alarms, "CORRUPT") {
 		return etcd.CorruptRemedy
 	}
-	return "\"kubewright apply\" compacts and defragments it, and disarms the alarm; raise etcd.quota first if live " +
-		"data fill it. Or do it by hand. " + freeSpace(of, e)
+	return "Run \"kubewright apply\" to compact and defragment the database and disarm the alarm; if live data " +
+		"fills it, raise etcd.quota first. You can also do this manually. " + freeSpace(of, e)
 }
 
-// freeSpace says how to free what old revisions take, by a healthy member if there is one.
+// freeSpace returns the commands that reclaim the space used by old revisions. They use a healthy member if there is
+// one.
 func freeSpace(of cluster.EtcdCluster, e EtcdStatus) string {
 	on := of.Hosts[0]
 	for _, m := range e.Members {
@@ -219,20 +221,20 @@ func freeSpace(of cluster.EtcdCluster, e EtcdStatus) string {
 			break
 		}
 	}
-	return "To compact and defragment it, as root on " + on.Name + ":\n" + etcd.FreeSpace(of, on)
+	return "To compact and defragment the database, run as root on " + on.Name + ":\n" + etcd.FreeSpace(of, on)
 }
 
-// ofExternalEtcd is about an external etcd, which Kubewright repairs nothing of.
+// addExternalEtcdFindings reports problems of an external etcd, which Kubewright never repairs.
 func (v *seen) ofExternalEtcd(f *found, e EtcdStatus) {
 	commands := etcd.ExternalRemedy(v.cluster.Etcd.External, e.Alarms)
-	nearlyFull := "See what fills it. " + commands // once: they are for all members
+	nearlyFull := "Find out what fills the database. " + commands // shown only once, since they cover all members
 	if len(e.Alarms) > 0 {
-		nearlyFull = "See what fills it"
+		nearlyFull = "Find out what fills the database"
 	}
 	switch e.Quorum {
 	case Unhealthy:
-		f.fail("", "etcd: "+e.Text()+noQuorum, "Repair it where it runs, or the path of control planes to it; "+
-			"etcd.external in the cluster file says where it is")
+		f.fail("", "etcd: "+e.Text()+noQuorum, "Repair the external etcd, or the network path to it from the "+
+			"control planes; etcd.external in the cluster file lists its endpoints")
 	case Unknown:
 		f.fail("", "etcd: "+e.Text(), "Bring the unreachable control planes back")
 	}
@@ -241,15 +243,15 @@ func (v *seen) ofExternalEtcd(f *found, e EtcdStatus) {
 		switch {
 		case m.State == Unhealthy && e.Quorum == Healthy:
 			f.fail("", unhealthy,
-				"Repair it where it runs, or the path to it; API servers use the other endpoints meanwhile")
+				"Repair this member or the network path to it; meanwhile the API servers use the other endpoints")
 		case m.State == Unhealthy:
-			f.fail("", unhealthy, "See its log where it runs")
+			f.fail("", unhealthy, "Check the log of this member on the machine that runs it")
 		case m.Quota > 0 && m.Size > m.Quota/10*8:
 			f.warn("",
-				fmt.Sprintf("the database of external etcd at %s has reached %d%% of %s",
+				fmt.Sprintf("the database of the external etcd at %s has reached %d%% of %s",
 					m.Host, m.Size*100/m.Quota, quota),
 				nearlyFull)
-			nearlyFull = "See what fills it"
+			nearlyFull = "Find out what fills the database"
 		}
 	}
 	for _, a := range e.Alarms {
@@ -257,22 +259,22 @@ func (v *seen) ofExternalEtcd(f *found, e EtcdStatus) {
 	}
 }
 
-// ofEvents is about the etcd for events, without which the API goes on.
+// addEventsEtcdFindings reports problems of the etcd for events. The API keeps working without it.
 func (v *seen) ofEvents(f *found, e EtcdStatus) {
 	of := v.cluster.EventsEtcd()
 	switch e.Quorum {
 	case Unhealthy:
-		f.fail("", "etcd for events: "+e.Text()+". Without a quorum no events are stored. All else goes on, "+
-			"but API servers that are restarted come up only when a member of it answers",
-			"Bring the unhealthy members back: their hosts first, then what is reported for each of them here. "+
-				"If most members are lost for good: \"kubewright etcd recover --events --from HOST\", "+
-				"or remove etcd.events from the cluster file and apply; only events are lost")
+		f.fail("", "etcd for events: "+e.Text()+". Without a quorum no events are stored. Everything else keeps "+
+			"working, but a restarted API server starts only if a member of this etcd responds",
+			"Bring the unhealthy members back: start their hosts, then fix the problems reported for each member. "+
+				"If most members are permanently lost, run \"kubewright etcd recover --events --from HOST\", or "+
+				"remove etcd.events from the cluster file and apply; only events are lost")
 	case Unknown:
 		f.fail("", "etcd for events: "+e.Text(), "Bring the unreachable hosts back")
 	}
 	for _, m := range e.Members {
 		if v.unreachable(m.Host) == "" && m.State == Unhealthy && (m.ID == "" || e.Quorum != Unhealthy) {
-			f.fail(m.Host, "its member of etcd for events is unhealthy: "+m.Why, seeLog(m.Host, of.Name))
+			f.fail(m.Host, "the member of the etcd for events is unhealthy: "+m.Why, seeLog(m.Host, of.Name))
 		}
 	}
 	for _, a := range e.Alarms {
@@ -280,8 +282,8 @@ func (v *seen) ofEvents(f *found, e EtcdStatus) {
 	}
 }
 
-// quorumFirst is the remedy of an API that is down because of its etcd.
-const quorumFirst = "Restore the quorum of etcd first: no API server is ready without it"
+// quorumFirst is the remedy for an API outage that etcd causes.
+const quorumFirst = "Restore the etcd quorum first: no API server becomes ready without it"
 
 func (v *seen) ofAPI(f *found, s Status) {
 	if v.asked == "" {
@@ -295,20 +297,20 @@ func (v *seen) ofAPI(f *found, s Status) {
 		unreachable := count(planes, func(h v1alpha1.Host) bool { return v.unreachable(h.Name) != "" })
 		switch {
 		case through != "":
-			f.fail("", "an API server answers "+through+", but no control plane is reachable to list nodes",
+			f.fail("", "an API server responds to "+through+", but nodes cannot be listed because no control plane is reachable",
 				"Bring the unreachable control planes back")
 		case unreachable == len(planes):
-			f.fail("", "whether an API server is ready is unknown: no control plane is reachable",
+			f.fail("", "the state of the API servers is unknown: no control plane is reachable",
 				"Bring the control planes back")
 		case s.Etcd.Quorum == Unhealthy:
 			f.fail("", v.noAPI, quorumFirst)
 		default:
-			f.fail("", v.noAPI, "Fix what is reported for control planes here")
+			f.fail("", v.noAPI, "Fix the problems reported for the control planes")
 		}
 	}
 	for _, c := range s.ControlPlanes {
 		if v.unreachable(c.Host) != "" {
-			continue // that was said
+			continue // already reported
 		}
 		for _, p := range []struct {
 			name string
@@ -325,39 +327,39 @@ func (v *seen) ofAPI(f *found, s Status) {
 			case p.State == Unknown:
 				unit := facts.RuntimeNamed(v.hosts[c.Host].Kubernetes.Runtime).Unit
 				f.fail(c.Host, "the state of "+p.name+" is unknown: "+p.Why,
-					"\"journalctl -u "+unit+"\" on the host shows the log of its container runtime")
+					"Run \"journalctl -u "+unit+"\" on the host to see the log of the container runtime")
 			}
 		}
 	}
 }
 
-// ofManifests are files among the manifests of static Pods that do not belong there.
+// addManifestFindings reports stray files in the static Pod manifest directory.
 func (v *seen) ofManifests(f *found) {
 	for _, h := range v.cluster.CoreHosts() {
 		var pods []container.StaticPodFound
-		_ = v.found[h.Name].Get(container.StaticPodsReport{}.ID(), &pods) // why it is unknown, others say
+		_ = v.found[h.Name].Get(container.StaticPodsReport{}.ID(), &pods) // other findings report the error
 		for _, p := range pods {
 			file := path.Join(staticpod.Dir, p.File)
 			switch {
 			case p.Copy:
-				message := fmt.Sprintf("%s is a second manifest of %s beside %s/%s.yaml: "+
-					"the kubelet reads every file there, whatever its ending, and runs now the one, now the other",
+				message := fmt.Sprintf("%s is a second manifest of %s, besides %s/%s.yaml: the kubelet reads every "+
+					"file in that directory, regardless of its extension, and alternates between the two",
 					file, p.Name, staticpod.Dir, p.Name)
 				if p.Ours {
 					f.failOf(plan.KindManifest, h.Name, message,
-						"\"kubewright apply\" sets it aside outside that directory")
+						"Run \"kubewright apply\" to move it out of that directory")
 				} else {
 					f.warn(h.Name, message, "Move it out of that directory")
 				}
 			case p.None:
-				f.warn(h.Name, file+" holds no Pod: the kubelet reads every file there, and cannot read this one",
-					"Move it out of that directory if nobody needs it there")
+				f.warn(h.Name, file+" is not a valid Pod manifest: the kubelet reads every file in that directory and cannot parse this one",
+					"Move it out of that directory unless it is needed there")
 			}
 		}
 	}
 }
 
-// ofProbes is the first probe that fails of each component on each host: the later ones follow from it.
+// addProbeFindings reports the first failing probe of each component on each host. Later probes fail as a consequence.
 func (v *seen) ofProbes(f *found) {
 	for _, h := range v.cluster.Hosts {
 		failed := maps.Clone(v.unhealthy[h.Name])
@@ -366,7 +368,7 @@ func (v *seen) ofProbes(f *found) {
 		}
 		_, elsewhere := component.List{loadbalancer.Component(), network.Component(),
 			controlplane.Component()}.Health(v.cluster, h)
-		for _, p := range elsewhere { // the findings of the endpoint, of nodes and of control planes say more
+		for _, p := range elsewhere { // the endpoint, node and control plane findings give more detail
 			delete(failed, p.ID().String())
 		}
 		for _, one := range v.all {
@@ -376,11 +378,11 @@ func (v *seen) ofProbes(f *found) {
 			remedy := applyRepairs
 			for _, p := range one.Probes(v.cluster, h) {
 				if unit, ok := p.(systemd.UnitActive); ok {
-					remedy = applyRepairs + "; \"journalctl -u " + unit.Name + "\" on the host shows its log"
+					remedy = applyRepairs + "; \"journalctl -u " + unit.Name + "\" on the host shows the log"
 				}
 				why := failed[p.ID().String()]
 				if _, later := p.(systemd.Activates); later && why != "" {
-					f.warn(h.Name, why, "\"kubewright apply\" turns it on and does what is due; a failed run is retried")
+					f.warn(h.Name, why, "Run \"kubewright apply\" to enable it and do any overdue work; a failed run is retried")
 				} else if why != "" {
 					f.fail(h.Name, why, remedy)
 					break
@@ -391,7 +393,7 @@ func (v *seen) ofProbes(f *found) {
 }
 
 func (v *seen) ofNodes(f *found, s Status) {
-	called := map[string]string{} // what the cluster file calls machines that it had under other names
+	called := map[string]string{} // new names of renamed hosts, by old name
 	for name, was := range renamed(v.cluster, v.hosts, nil) {
 		called[was.Name] = name
 	}
@@ -399,27 +401,27 @@ func (v *seen) ofNodes(f *found, s Status) {
 		_, kubelet := v.unhealthy[n.Name][systemd.UnitActive{Name: kubeletUnit}.ID().String()]
 		switch {
 		case n.State == Unhealthy && n.Why == uninitialized:
-			f.fail(n.Name, "its node takes no Pods: "+n.Why,
-				"The log of your cloud controller manager shows why; most find a machine by the name of its node")
+			f.fail(n.Name, "no Pods are scheduled on the node: "+n.Why,
+				"Check the log of your cloud controller manager; most of them look up the machine by its node name")
 		case v.asked != "" && n.State == Unhealthy && !kubelet:
-			f.fail(n.Name, "its node is unhealthy: "+n.Why,
-				"\"journalctl -u kubelet\" on the host shows more; "+applyRepairs)
+			f.fail(n.Name, "the node is unhealthy: "+n.Why,
+				"Check \"journalctl -u kubelet\" on the host. "+applyRepairs)
 		case n.Cordoned:
-			f.warn(n.Name, "its node is cordoned: no Pods are scheduled on it",
-				"If its maintenance is over: \"kubewright node uncordon "+n.Name+"\"")
+			f.warn(n.Name, "the node is cordoned: no new Pods are scheduled on it",
+				"When maintenance is finished, run \"kubewright node uncordon "+n.Name+"\"")
 		}
 		if to := called[n.Name]; to != "" {
-			f.warn(n.Name, "the cluster file calls it "+to,
-				"\"kubewright apply\" removes it from the cluster under this name, and joins it again as "+to)
+			f.warn(n.Name, "the cluster file renames this host to "+to,
+				"Run \"kubewright apply\" to remove the node and join it again as "+to)
 		} else if n.Address == "" {
-			f.warn(n.Name, "the cluster has this node, and the cluster file has no host of that name",
-				"If it is gone for good: \"kubectl delete node "+n.Name+"\"")
+			f.warn(n.Name, "this node is in the cluster but not in the cluster file",
+				"If the machine is permanently gone, run \"kubectl delete node "+n.Name+"\"")
 		}
 	}
 	if v.asked != "" {
 		if why := v.api.Get(kubeapi.NodesReport{}.ID(), &[]kubeapi.NodeFound{}); why != "" {
-			f.fail("", "nodes cannot be listed: "+why,
-				"Run it again; if that does not help, \"kubectl get nodes\" on a control plane shows more")
+			f.fail("", "cannot list nodes: "+why,
+				"Run the command again; if it still fails, run \"kubectl get nodes\" on a control plane for details")
 		}
 	}
 }
@@ -430,11 +432,11 @@ func (v *seen) ofEndpoint(f *found, s Status) {
 		if b.State != Unhealthy {
 			continue
 		}
-		message := "the API endpoint " + s.Endpoint.Address + " is unreachable through its load balancer: "
+		message := "the API endpoint " + s.Endpoint.Address + " is unreachable through this host's load balancer: "
 		if v.cluster.HoldsVIP(*v.cluster.Host(b.Host)) {
-			message = "it cannot hold the virtual IP (VIP) of the API, " + s.Endpoint.Public + ": "
+			message = "this host cannot hold the virtual IP (VIP) of the API, " + s.Endpoint.Public + ": "
 		}
-		remedy := applyRepairs + "; \"journalctl -u kubewright-endpoint\" on the host shows which API servers it finds"
+		remedy := applyRepairs + "; \"journalctl -u kubewright-endpoint\" on the host shows which API servers the load balancer reaches"
 		if noQuorum {
 			remedy = quorumFirst
 		}
@@ -447,32 +449,33 @@ func (v *seen) ofEndpoint(f *found, s Status) {
 		if p.State != Unhealthy {
 			continue
 		}
-		remedy := "Fix what is reported for the VRRP hosts here; \"journalctl -u " + loadbalancer.AddressUnit +
-			"\" on them shows which one holds the VIP"
+		remedy := "Fix the problems reported for the VRRP hosts; \"journalctl -u " + loadbalancer.AddressUnit +
+			"\" on those hosts shows which one holds the VIP"
 		if s.Endpoint.Kind == v1alpha1.ExternalEndpoint {
-			remedy = "Check that your external load balancer runs and has the control planes as backends; " +
+			remedy = "Check that your external load balancer is running and has the control planes as backends; " +
 				"\"kubewright endpoint config\" prints a configuration for it"
 		}
 		if noQuorum {
 			remedy = quorumFirst
 		}
-		f.fail(p.Host, "the API endpoint "+s.Endpoint.Public+" is unreachable from here: "+
+		f.fail(p.Host, "the API endpoint "+s.Endpoint.Public+" is unreachable from this host: "+
 			strings.TrimPrefix(p.Why, s.Endpoint.Public+": "), remedy)
 	}
 }
 
-// ofVIP is about the holder of the virtual IP. Hosts are asked one after the other, so it may have moved meanwhile.
+// addVIPFindings reports a virtual IP that has no holder or several. Hosts are not queried at the same instant, so the
+// VIP may simply have moved in between.
 func (v *seen) ofVIP(f *found, e EndpointStatus) {
 	unreachable := func(h v1alpha1.Host) bool { return v.unreachable(h.Name) != "" }
 	switch {
 	case len(e.Holders) > 1:
 		f.fail("", strings.Join(e.Holders, ", ")+" hold the virtual IP (VIP) of the API, "+
 			e.Public+", at the same time",
-			"If it stays so, they do not receive each other's VRRP advertisements: allow IP protocol 112 between them")
+			"If this persists, the hosts are not receiving each other's VRRP advertisements: allow IP protocol 112 between them")
 	case len(e.Holders) == 0 && !slices.ContainsFunc(v.cluster.VRRPHosts(), unreachable):
 		f.fail("", "no host holds the virtual IP (VIP) of the API, "+e.Public,
-			"A host takes it when an API server answers through its load balancer; \"journalctl -u "+
-				loadbalancer.AddressUnit+"\" on the VRRP hosts shows what they wait for")
+			"A host takes the VIP once an API server responds through its load balancer; \"journalctl -u "+
+				loadbalancer.AddressUnit+"\" on the VRRP hosts shows what they are waiting for")
 	}
 }
 
@@ -480,25 +483,25 @@ func (v *seen) ofCluster(f *found, s Status) {
 	for _, a := range s.Addons {
 		if a.State == Unhealthy {
 			f.fail("", fmt.Sprintf("%s %s/%s: %s", a.Kind, a.Namespace, a.Name, a.Why),
-				fmt.Sprintf("\"kubectl -n %s describe %s %s\" shows more; %s",
+				fmt.Sprintf("Check \"kubectl -n %s describe %s %s\". %s",
 					a.Namespace, strings.ToLower(a.Kind), a.Name, applyRepairs))
 		}
 	}
 	v.ofRequests(f, s.Requests)
 }
 
-// ofUpgrade says that an upgrade to another minor version has not passed its first stage on all control planes.
+// addUpgradeFindings reports control planes that are still in the first stage of a minor version upgrade.
 func (v *seen) ofUpgrade(f *found) {
 	for _, s := range (Input{Cluster: v.cluster, Hosts: v.hosts}).servers() {
 		if s.behaves < minor(s.version) {
 			f.warn(s.host,
-				fmt.Sprintf("an upgrade is in progress: its API server %s emulates 1.%d", s.version, s.behaves),
-				"\"kubewright plan\" shows what it waits for, and whether it can go back")
+				fmt.Sprintf("an upgrade is in progress: API server %s emulates 1.%d", s.version, s.behaves),
+				"Run \"kubewright plan\" to see what the upgrade is waiting for and whether it can be rolled back")
 		}
 	}
 }
 
-// maxOlder is how many minors a kubelet may be older than an API server
+// maxKubeletSkew is the number of minor versions that a kubelet may be older than an API server
 // (https://kubernetes.io/releases/version-skew-policy/).
 const maxOlder = 3
 
@@ -510,8 +513,8 @@ func ofVersions(f *found, s Status) {
 	for _, v := range s.Versions {
 		all = append(all, v.Version)
 	}
-	f.warn("", "versions of Kubernetes differ: "+strings.Join(all, ", "),
-		"\"kubewright plan\" shows what is left to do")
+	f.warn("", "Kubernetes versions differ: "+strings.Join(all, ", "),
+		"Run \"kubewright plan\" to see the remaining changes")
 	oldest, newest := "", ""
 	for _, c := range s.ControlPlanes {
 		if version := c.APIServer.Version; semver.IsValid(version) {
@@ -523,8 +526,8 @@ func ofVersions(f *found, s Status) {
 			}
 		}
 	}
-	const newer = "unsupported version skew: its kubelet has %s, an API server %s; kubelets must not be newer"
-	const older = "unsupported version skew: its kubelet has %s, an API server %s; kubelets may be %d minors older"
+	const newer = "unsupported version skew: the kubelet is at %s and an API server at %s; a kubelet must not be newer"
+	const older = "unsupported version skew: the kubelet is at %s and an API server at %s; a kubelet may be at most %d minor versions older"
 	for _, n := range s.Nodes {
 		switch {
 		case oldest == "" || !semver.IsValid(n.Version):
@@ -542,12 +545,12 @@ func minor(version string) int {
 	return n
 }
 
-// ofCertificates are a finding for each host and kind of certificate, not one for each of them.
+// addCertificateFindings adds one finding per host and kind of certificate, not one per certificate.
 func (v *seen) ofCertificates(f *found, s Status) {
 	for _, h := range v.cluster.Hosts {
 		why := v.found[h.Name].Get(credential.CertificatesReport{}.ID(), &[]credential.CertificateFound{})
 		if why != "" && v.unreachable(h.Name) == "" {
-			f.fail(h.Name, "its certificates cannot be read: "+why,
+			f.fail(h.Name, "cannot read the certificates: "+why,
 				"Check /etc/kubernetes and /var/lib/kubelet/pki on the host")
 		}
 		for _, kind := range []struct {
@@ -555,16 +558,16 @@ func (v *seen) ofCertificates(f *found, s Status) {
 			remedy string
 		}{
 			{func(c CertificateStatus) bool { return c.CA },
-				"\"kubewright certificates rotate --ca NAME\" replaces a CA"},
+				"Run \"kubewright certificates rotate --ca NAME\" to replace a CA"},
 			{func(c CertificateStatus) bool { return !c.CA && strings.HasPrefix(c.Path, ofKubelet) },
-				"Kubelets renew theirs by themselves: \"journalctl -u kubelet\" on the host shows why this one " +
-					"does not, \"kubectl get csr\" whether its request is pending"},
+				"Kubelets renew their own certificates. \"journalctl -u kubelet\" on the host shows why this one " +
+					"does not, and \"kubectl get csr\" shows whether its request is pending"},
 			{func(c CertificateStatus) bool { return c.Path == credential.ExternalEtcdClient },
-				"Put a new one in place of etcd.external.certificate, and apply"},
+				"Replace the file in etcd.external.certificate with a new certificate, then apply"},
 			{func(c CertificateStatus) bool {
 				return !c.CA && !strings.HasPrefix(c.Path, ofKubelet) && c.Path != credential.ExternalEtcdClient
 			},
-				"\"kubewright apply\" renews them"},
+				"Run \"kubewright apply\" to renew them"},
 		} {
 			var over, soon []string
 			for _, c := range s.Certificates {

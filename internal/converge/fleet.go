@@ -18,13 +18,13 @@ import (
 	"github.com/kubewright/kubewright/internal/run"
 )
 
-// Connect starts the agent of a host and returns the stream to it. What it does is told to progress.
+// Connect starts the agent on a host and returns the stream to it. It reports each stage to progress.
 type Connect func(ctx context.Context, h v1alpha1.Host, progress func(string)) (io.ReadWriteCloser, error)
 
-// handshakes is how many hosts are connected to at once: more of them only wait for the same processor.
+// maxHandshakes limits concurrent connection attempts. More would only compete for the workstation's CPU.
 const handshakes = 64
 
-// fleet are the hosts of a run, each with the one agent that it has at a time.
+// fleet manages the hosts of a run. Each host has at most one agent at a time.
 type fleet struct {
 	connect Connect
 	blobs   agent.Blobs
@@ -32,32 +32,32 @@ type fleet struct {
 	events  event.Sink
 
 	members map[string]*member
-	// relocking holds one thing while somebody takes locks again that were lost.
+	// relocking is a semaphore that is held while lost locks are reacquired.
 	relocking chan struct{}
 
 	mu        sync.Mutex
-	holder    *agent.Holder // whose locks are taken; nil before
-	coreHosts []string      // hosts of whose locks the run needs most, in the order in which they are taken
+	holder    *agent.Holder // owner of the run's locks; nil until they are taken
+	coreHosts []string      // hosts on which the run needs a majority of locks, in locking order
 	locked    map[string]*agent.Client
 }
 
 type member struct {
 	host v1alpha1.Host
 
-	held   chan struct{} // holds one thing while somebody uses what follows, connects to the host or asks for its lock
+	held   chan struct{} // semaphore that guards the fields below; also held while connecting and locking
 	client *agent.Client
 	facts  facts.Host
-	err    error // why there is no client
-	met    bool  // it answered once
-	dead   bool  // it did not when it was connected to, and never had: that is not tried again in this run
-	failed bool  // its failure was told
-	trying bool  // somebody who does not hold it connects to it
+	err    error // why client is nil
+	met    bool  // a connection has succeeded at least once
+	dead   bool  // the first connection failed; it is not retried in this run
+	failed bool  // the failure has been reported
+	trying bool  // a connection attempt is running without holding the semaphore
 }
 
 func newMember(h v1alpha1.Host) *member { return &member{host: h, held: make(chan struct{}, 1)} }
 
-// hold waits until nobody else holds the member; that may take as long as connecting to it. It fails only with the
-// context.
+// acquire waits for exclusive access to the member, which can take as long as a connection attempt. It fails only if
+// ctx is done.
 func (m *member) hold(ctx context.Context) error {
 	select {
 	case m.held <- struct{}{}:
@@ -83,7 +83,7 @@ func (f *fleet) event(v event.Event) {
 	f.events(v)
 }
 
-// each does something for every host, several at once. It fails only with the context.
+// each calls do for every host concurrently. It fails only if ctx is done.
 func (f *fleet) each(ctx context.Context, do func(m *member)) error {
 	var g errgroup.Group
 	g.SetLimit(handshakes)
@@ -99,7 +99,7 @@ func (f *fleet) each(ctx context.Context, do func(m *member)) error {
 	return ctx.Err()
 }
 
-// begin connects to the hosts, for a run that asks what they are when it has their locks.
+// connectAll connects to the hosts without gathering facts, for a run that gathers them after it has taken the locks.
 func (f *fleet) begin(ctx context.Context) error {
 	return f.each(ctx, func(m *member) {
 		if m.hold(ctx) != nil {
@@ -108,17 +108,17 @@ func (f *fleet) begin(ctx context.Context) error {
 		defer m.letGo()
 		start := time.Now()
 		client, err := f.connectTo(ctx, m.host)
-		_ = f.reached(ctx, m, time.Since(start), client, facts.Host{}, err) // it stays with the member
+		_ = f.reached(ctx, m, time.Since(start), client, facts.Host{}, err) // the error is stored in the member
 	})
 }
 
-// look connects to the hosts that are not, and asks all of them what they are. Why one cannot be worked with stays with
-// it; the others go on.
+// gatherFacts connects to the hosts where necessary and gathers their facts. A host's error is stored in its member and
+// does not affect the other hosts.
 func (f *fleet) look(ctx context.Context) error {
 	return f.each(ctx, func(m *member) { f.lookAt(ctx, m) })
 }
 
-// lookAt is look for one host.
+// gatherHostFacts is gatherFacts for one host.
 func (f *fleet) lookAt(ctx context.Context, m *member) {
 	if m.hold(ctx) != nil {
 		return
@@ -131,8 +131,8 @@ func (f *fleet) lookAt(ctx context.Context, m *member) {
 	m.facts, m.err = m.client.Hello(ctx)
 }
 
-// ensure connects to a host unless that is so. The member is held. A host that never answered is not tried again: a
-// dead one would cost each look of each round the time that dialling takes.
+// ensure connects to a host unless it is already connected. The caller must have acquired m. A host that was never
+// reachable is not retried, because a dead host would add a dial timeout to every observation of every round.
 func (f *fleet) ensure(ctx context.Context, m *member) error {
 	if m.dead {
 		return m.err
@@ -145,7 +145,8 @@ func (f *fleet) ensure(ctx context.Context, m *member) error {
 	return f.reached(ctx, m, time.Since(start), client, of, err)
 }
 
-// alive says whether a member, which is held, is connected to. That a connection ended is told, once.
+// alive reports whether the member is connected, and emits one event when its connection is lost. The caller must have
+// acquired m.
 func (f *fleet) alive(m *member) bool {
 	if m.client == nil {
 		return false
@@ -170,7 +171,7 @@ func (f *fleet) connectTo(ctx context.Context, h v1alpha1.Host) (*agent.Client, 
 	return agent.Connect(ctx, h.Name, stream, f.blobs, f.keys)
 }
 
-// reach connects to a host and asks it what it is.
+// reach connects to a host and gathers its facts.
 func (f *fleet) reach(ctx context.Context, h v1alpha1.Host) (*agent.Client, facts.Host, error) {
 	c, err := f.connectTo(ctx, h)
 	if err != nil {
@@ -179,12 +180,12 @@ func (f *fleet) reach(ctx context.Context, h v1alpha1.Host) (*agent.Client, fact
 	of, err := c.Hello(ctx)
 	if err != nil {
 		c.Close()
-		return nil, facts.Host{}, fmt.Errorf("%s: asking what it is: %w", h.Name, err)
+		return nil, facts.Host{}, fmt.Errorf("%s: gathering facts: %w", h.Name, err)
 	}
 	return c, of, nil
 }
 
-// reached notes on a member, which is held, what came of connecting to it.
+// recordAttempt stores the result of a connection attempt in m, which the caller must have acquired.
 func (f *fleet) reached(ctx context.Context, m *member, took time.Duration, client *agent.Client, of facts.Host,
 	err error) error {
 	m.err = err
@@ -204,7 +205,7 @@ func (f *fleet) reached(ctx context.Context, m *member, took time.Duration, clie
 	return nil
 }
 
-// work is a host with its lock, for runs.
+// lockedHost returns a connected and locked host for use by package run.
 func (f *fleet) work(ctx context.Context, name string) (run.Host, error) {
 	c, err := f.client(ctx, name)
 	if err != nil {
@@ -213,13 +214,13 @@ func (f *fleet) work(ctx context.Context, name string) (run.Host, error) {
 	return c, nil
 }
 
-// client is the agent of a host, with its lock, connected to again if it has to be.
+// client returns the agent of a host with the host's lock taken, reconnecting if necessary.
 func (f *fleet) client(ctx context.Context, name string) (*agent.Client, error) {
 	f.mu.Lock()
 	holder := f.holder
 	f.mu.Unlock()
 	if holder == nil {
-		return nil, errors.New("internal error, please report it: the run has no locks")
+		return nil, errors.New("internal error, please report it: the run holds no locks")
 	}
 	if err := f.keep(ctx, *holder); err != nil {
 		return nil, err
@@ -238,7 +239,7 @@ func (f *fleet) client(ctx context.Context, name string) (*agent.Client, error) 
 	return m.client, nil
 }
 
-// again connects to a host, which is held, if its connection ended.
+// reconnect connects to a host again if its connection was lost. The caller must have acquired m.
 func (f *fleet) again(ctx context.Context, m *member) error {
 	err := f.ensure(ctx, m)
 	switch {
@@ -247,12 +248,13 @@ func (f *fleet) again(ctx context.Context, m *member) error {
 	case ctx.Err() != nil:
 		return ctx.Err()
 	case !m.met:
-		return err // waiting for it would be for something that nobody has seen
+		return err // the host was never reachable, so there is no point in waiting for it
 	}
-	return &agent.LostError{Host: m.host.Name, Err: fmt.Errorf("connecting to it again: %w", err)}
+	return &agent.LostError{Host: m.host.Name, Err: fmt.Errorf("reconnecting: %w", err)}
 }
 
-// followed is the agent of a host for who looks for long, while the host may go and come again.
+// reconnected returns the agent of a host, reconnecting if necessary. It is for long-running read-only commands, during
+// which a host may go down and come back.
 func (f *fleet) followed(ctx context.Context, name string) (*agent.Client, error) {
 	m := f.members[name]
 	if err := m.hold(ctx); err != nil {
@@ -265,7 +267,7 @@ func (f *fleet) followed(ctx context.Context, name string) (*agent.Client, error
 	return m.client, nil
 }
 
-// connected is the agent of a host as it was connected to, for who only looks.
+// connected returns the existing agent of a host, without reconnecting or locking. It is for read-only use.
 func (f *fleet) connected(ctx context.Context, name string) (*agent.Client, error) {
 	m := f.members[name]
 	if err := m.hold(ctx); err != nil {
@@ -276,13 +278,13 @@ func (f *fleet) connected(ctx context.Context, name string) (*agent.Client, erro
 	case m.client != nil:
 		return m.client, nil
 	case !m.met && m.err != nil:
-		return nil, m.err // which says why there never was one, and what to do
+		return nil, m.err // the original error explains the failure and its fix
 	}
 	return nil, &agent.LostError{Host: name, Err: m.err}
 }
 
-// rename gives a member another name, with its lock, and reconnects to it: its agent asks for keys and certificates by
-// the name that it was started with.
+// rename changes the name of a member, including its lock, and reconnects to it, because an agent requests keys and
+// certificates under the name that it was started with.
 func (f *fleet) rename(ctx context.Context, m *member, name string) error {
 	if err := m.hold(ctx); err != nil {
 		return err
@@ -293,7 +295,7 @@ func (f *fleet) rename(ctx context.Context, m *member, name string) error {
 	delete(f.members, was)
 	delete(f.locked, was)
 	if other := f.members[name]; other != nil && other.client != nil {
-		other.client.Close() // as which it was thought to have left
+		other.client.Close() // the host was also connected under this name, as a departing host
 	}
 	m.host.Name, f.members[name] = name, m
 	f.coreHosts = slices.Clone(f.coreHosts)
@@ -305,11 +307,11 @@ func (f *fleet) rename(ctx context.Context, m *member, name string) error {
 		m.client.Close()
 		m.client = nil
 	}
-	_ = f.ensure(ctx, m) // it stays with the member
+	_ = f.ensure(ctx, m) // the error is stored in the member
 	return ctx.Err()
 }
 
-// shared reads what a control plane shares with others.
+// shared reads the files that a control plane shares with the other control planes.
 func (f *fleet) shared(ctx context.Context, name string) (map[string][]byte, error) {
 	c, err := f.client(ctx, name)
 	if err != nil {
@@ -318,8 +320,8 @@ func (f *fleet) shared(ctx context.Context, name string) (map[string][]byte, err
 	return c.Shared(ctx)
 }
 
-// take has the run work with the locks that were taken, and takes those of all other hosts that answer, so that what
-// another run left in progress is finished before anybody looks.
+// lockRemaining adopts the locks that are already taken and then locks all other reachable hosts. This ensures that
+// work left in progress by another run has finished before any host is observed.
 func (f *fleet) take(ctx context.Context, h agent.Holder, coreHosts []string) error {
 	f.mu.Lock()
 	f.holder, f.coreHosts = &h, coreHosts
@@ -330,19 +332,19 @@ func (f *fleet) take(ctx context.Context, h agent.Holder, coreHosts []string) er
 		}
 		defer m.letGo()
 		if m.client != nil {
-			_ = f.lock(ctx, m, h) // who works on it tries again, and says why it cannot be had
+			_ = f.lock(ctx, m, h) // the next use of the host retries and reports the error
 		}
 	})
 }
 
-// holds says whether the lock of a host is held by the agent that a client speaks to.
+// holds reports whether the agent behind c holds the lock of the host.
 func (f *fleet) holds(host string, c *agent.Client) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return c != nil && f.locked[host] == c
 }
 
-// holdsMost says whether the run has the locks of most core hosts.
+// holdsMajority reports whether the run holds the locks of a majority of the core hosts.
 func (f *fleet) holdsMost() bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -355,8 +357,8 @@ func (f *fleet) holdsMost() bool {
 	return 2*n > len(f.coreHosts)
 }
 
-// keep takes locks again that were lost with the connections to core hosts, until the run has most of them. If another
-// run took them meanwhile, this one is over.
+// restoreMajority reacquires locks that were lost with the connections to core hosts, until the run holds a majority
+// again. If another run has taken them in the meantime, this run fails.
 func (f *fleet) keep(ctx context.Context, h agent.Holder) error {
 	if f.holdsMost() {
 		return nil
@@ -387,15 +389,15 @@ func (f *fleet) keep(ctx context.Context, h agent.Holder) error {
 		return nil
 	}
 	return &agent.LostError{Host: "the run",
-		Err: fmt.Errorf("the locks of most control-plane and etcd hosts were lost: %w", errors.Join(unreachable...))}
+		Err: fmt.Errorf("lost the locks on a majority of the control-plane and etcd hosts: %w", errors.Join(unreachable...))}
 }
 
-// finishing is how long an agent may go on after its run has ended.
+// agentExitTime is how long an agent can keep working after its run has ended.
 const finishing = agent.BeatTimeout + agent.Grace + 10*time.Second
 
-// lock takes the lock of a host that is connected to and held. An agent whose connection was cut may still be finishing
-// what it had in progress, also one of another run: this one has the locks of most core hosts, so the other is over. It
-// is waited for.
+// lock takes the lock of a connected host. The caller must have acquired m. An agent whose connection was lost may
+// still be finishing its work, and lock waits for it. This includes agents of another run: that run must have ended,
+// because this run holds the locks of a majority of the core hosts.
 func (f *fleet) lock(ctx context.Context, m *member, h agent.Holder) error {
 	if f.holds(m.host.Name, m.client) {
 		return nil
@@ -429,7 +431,7 @@ func (f *fleet) lock(ctx context.Context, m *member, h agent.Holder) error {
 	}
 }
 
-// lockHost is for the locks of core hosts.
+// lockHost locks and unlocks a core host.
 type lockHost struct {
 	f *fleet
 	m *member
@@ -469,12 +471,12 @@ func (l lockHost) Unlock(ctx context.Context) error {
 	return l.m.client.Unlock(ctx)
 }
 
-// close ends all sessions, and with them the locks.
+// close ends all agent sessions, which releases the locks.
 func (f *fleet) close() {
 	var all sync.WaitGroup
 	for _, m := range f.members {
 		all.Go(func() {
-			_ = m.hold(context.Background()) // whoever holds it lets go at the end of their context
+			_ = m.hold(context.Background()) // the current user releases the member when its context ends
 			defer m.letGo()
 			if m.client != nil {
 				m.client.Close()

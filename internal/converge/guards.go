@@ -10,7 +10,7 @@ import (
 	"github.com/kubewright/kubewright/internal/plan"
 )
 
-// guards say what must not be done with a cluster at all.
+// guards returns findings about changes that are unsafe or unsupported for the cluster.
 func (w Input) guards(c component.Context) []plan.Finding {
 	every := c.Every()
 	var list []plan.Finding
@@ -24,13 +24,12 @@ func (w Input) guards(c component.Context) []plan.Finding {
 		controlplane.Guard(c.Cluster, c.Hosts), kubelet.Guard(c.Cluster, c.Hosts), extraArgs(c.Cluster), apart(c))
 }
 
-// apart is what to know of a new cluster whose control planes have no Node objects.
+// standaloneWarning warns about the limits of a new cluster whose control planes have no Node objects.
 func apart(c component.Context) []plan.Finding {
 	if !c.Cluster.ControlPlane.Standalone || c.Running {
 		return nil
 	}
 	return []plan.Finding{{Careful: true,
-		Message: "control planes have no Nodes (controlPlane.standalone), so API servers reach no Pods and Services: " +
-			"your admission webhooks and aggregated APIs have to be Pods with " +
-			"hostNetwork: true"}}
+		Message: "control planes have no Node objects (controlPlane.standalone), so API servers cannot reach Pods " +
+			"or Services: admission webhooks and aggregated APIs must run in Pods with hostNetwork: true"}}
 }

@@ -17,19 +17,20 @@ import (
 )
 
 const (
-	// holdersTime is how long a host may take to say who has old keys. It reads up to a gigabyte of audit logs.
+	// holdersTime is the time limit for a host to report the users of old keys. It reads up to a gigabyte of audit
+	// logs.
 	holdersTime = 2 * time.Minute
-	// lately is for how long a client counts after its last request, and podsLately for how long a Pod does: one that
-	// reads its token again has a new one by then.
+	// clientWindow is how long a client counts as active after its last request. podWindow is the same for a Pod; a Pod
+	// that rereads its token has a new one within that time.
 	lately     = 7 * 24 * time.Hour
 	podsLately = time.Hour
 )
 
-// concern is whom a move would shut out.
+// lockoutRisk describes which clients a rotation move would lock out.
 type concern struct {
-	certificates bool // who has a certificate of the old Kubernetes CA
-	tokens       bool // who has a token of the old key
-	copies       bool // who knows only an old CA
+	certificates bool // clients with a certificate from the old Kubernetes CA
+	tokens       bool // clients with a token signed by the old key
+	copies       bool // clients that trust only an old CA
 }
 
 func (r rotations) concern(m rotation.Move) concern {
@@ -47,7 +48,7 @@ func (r rotations) concern(m rotation.Move) concern {
 	}
 }
 
-// reports are what hosts are asked before the next moves; as a rule nothing.
+// reports returns the reports to request from each host before the next rotation moves. It is usually empty.
 func (r rotations) reports() map[string][]resource.Report {
 	by := map[string][]resource.Report{}
 	ask := func(hosts []v1alpha1.Host, report resource.Report) {
@@ -73,7 +74,7 @@ func (r rotations) reports() map[string][]resource.Report {
 		}
 		back := lately
 		if c.tokens {
-			back = 24 * time.Hour // each Pod has thirty tokens a day
+			back = 24 * time.Hour // each Pod uses about thirty tokens a day
 			holders.KeyID = pki.KeyID([]byte(k.New))
 			ask(r.cluster.Nodes(), kubeapi.PodTokensReport{KeyID: holders.KeyID})
 		}
@@ -86,13 +87,13 @@ func (r rotations) reports() map[string][]resource.Report {
 	return by
 }
 
-// waiting collects for whom a move waits.
+// rotationBlockers collects the reasons why a rotation move has to wait.
 type waiting struct {
 	move rotation.Move
 	all  []plan.Finding
 }
 
-// on adds that it waits for some, if there are any.
+// add records that the move waits for names, unless names is empty.
 func (w *waiting) on(whom string, names []string, remedy string) {
 	const most = 10
 	if len(names) == 0 {
@@ -104,35 +105,36 @@ func (w *waiting) on(whom string, names []string, remedy string) {
 		list += fmt.Sprintf(" and %d more", len(names)-most)
 	}
 	w.all = append(w.all, plan.Finding{Kind: plan.KindRotation, Remedy: remedy,
-		Message: fmt.Sprintf("the rotation of %s waits for %s: %s", w.move.Name.Title(), whom, list)})
+		Message: fmt.Sprintf("the rotation of %s is waiting for %s: %s", w.move.Name.Title(), whom, list)})
 }
 
-// waits say for whom a move waits. What cannot be found out is waited for, too.
+// blockers returns the reasons why a move has to wait. The move also waits if a query about users of the old key
+// failed.
 func (r rotations) waits(m rotation.Move) []plan.Finding {
-	const back = "Bring them back, or take them out of the cluster file, and apply again"
+	const back = "Bring the hosts back or remove them from the cluster file, then apply again"
 	w := &waiting{move: m}
 	needed := r.cluster.With(v1alpha1.ControlPlane)
-	// A member that misses the rewriting may be the one from which etcd is recovered.
+	// etcd might later be recovered from a member that missed the rewrite of the objects.
 	if m.Name == rotation.Etcd || m.Name == rotation.Encryption && m.To == rotation.Retiring {
 		needed = slices.Concat(needed, r.cluster.MainEtcd().Hosts, r.cluster.EventsEtcd().Hosts)
 	}
-	w.on("hosts that do not answer", r.unreachable(needed), back)
-	var leaving []string // they get no new keys, and serve until they have left
+	w.on("unreachable hosts", r.unreachable(needed), back)
+	var leaving []string // departing hosts get no new keys, but keep serving until they are removed
 	for _, l := range r.leaving {
 		if l.Host != nil && len(l.Host.Kubernetes.Manifests) > 0 {
 			leaving = append(leaving, l.Name)
 		}
 	}
-	w.on("hosts to leave", leaving, "It goes on when they have")
-	w.on("another one", r.before(m), "It goes on when that is done")
+	w.on("hosts to be removed", leaving, "The rotation continues when they have been removed")
+	w.on("another rotation", r.before(m), "The rotation continues when the other one has finished")
 	c := r.concern(m)
 	if w.all != nil || c == (concern{}) {
 		return w.all
 	}
-	w.on("hosts that do not answer", r.unreachable(r.cluster.Hosts), back)
+	w.on("unreachable hosts", r.unreachable(r.cluster.Hosts), back)
 	r.holders(w, c)
 	if n := len(w.all); n > 0 && !m.Forgets() {
-		w.all[n-1].Remedy += ". \"kubewright certificates distrust " + m.Name.Flag() + "\" goes on without them"
+		w.all[n-1].Remedy += ". To continue without waiting, run \"kubewright certificates distrust " + m.Name.Flag() + "\""
 	}
 	return w.all
 }
@@ -146,8 +148,9 @@ func (r rotations) unreachable(hosts []v1alpha1.Host) (names []string) {
 	return names
 }
 
-// before is the rotation that has to end first. The first kubelet CA takes over from the Kubernetes CA. Objects
-// are not rewritten while a stolen key is valid: one that a webhook refuses would keep it so.
+// precedingRotation returns the rotation that must finish before move m, if any. The first kubelet CA takes over from
+// the Kubernetes CA, so those two never rotate together. Objects are not rewritten while a stolen key is still valid,
+// because a webhook that rejects one object would keep that key valid.
 func (r rotations) before(m rotation.Move) []string {
 	kubelet := r.keys.State.Key(rotation.Kubelet)
 	other, moves := r.next(rotation.Kubernetes)
@@ -163,7 +166,7 @@ func (r rotations) before(m rotation.Move) []string {
 	return nil
 }
 
-// holders adds who still has something of the old key.
+// addOldKeyUsers adds the clients and objects that still depend on the old key.
 func (r rotations) holders(w *waiting, c concern) {
 	var unknown []string
 	get := func(host string, report resource.Report, into any) {
@@ -179,12 +182,11 @@ func (r rotations) holders(w *waiting, c concern) {
 	if !w.move.Forgets() {
 		w.on("nodes that are not in the cluster file", slices.DeleteFunc(has.Nodes, func(node string) bool {
 			return r.cluster.Host(node) != nil
-		}), "What they have is not known: delete them, and have them join again afterwards")
+		}), "Their credentials cannot be checked: delete these nodes, and join them again after the rotation")
 	}
 	if c.copies {
-		w.on("Pods that are older than the new CA", has.Pods, "Restart them, and apply again")
-		w.on("copies of the old CA", has.Bundles, "Put "+rotation.Kubernetes.Path()+" into their caBundle, give their "+
-			"servers new certificates, and apply again")
+		w.on("Pods that started before the new CA was trusted", has.Pods, "Restart these Pods, then apply again")
+		w.on("objects with a copy of the old CA", has.Bundles, "Put "+rotation.Kubernetes.Path()+" into their caBundle, issue new certificates for their servers, then apply again")
 	} else {
 		var uses []kubeapi.CredentialUse
 		for _, h := range r.cluster.With(v1alpha1.ControlPlane) {
@@ -195,14 +197,14 @@ func (r rotations) holders(w *waiting, c concern) {
 			uses = append(uses, here...)
 		}
 		if r.cluster.Audit.Disabled {
-			w.on("you", []string{"without an audit log nobody knows who uses the old one"}, "Tell your users")
+			w.on("you", []string{"the audit log is disabled, so users of the old key cannot be identified"}, "Notify your users")
 		}
-		whom, remedy := "users with old kubeconfigs", "Unless those have expired, have them use new ones "+
-			"(\"kubewright kubeconfig\") with the same programs"
+		whom, remedy := "users with old kubeconfigs", "Unless their kubeconfigs have expired, ask these users to "+
+			"run the same programs with new ones (\"kubewright kubeconfig\")"
 		if c.tokens {
-			whom, remedy = "clients that use old tokens", "Restart those that read theirs only once"
+			whom, remedy = "clients that use old tokens", "Restart the clients that read their token only once"
 		}
-		w.on(whom, r.behind(uses, r.keys.State.Key(w.move.Name)), remedy+", and apply again")
+		w.on(whom, r.behind(uses, r.keys.State.Key(w.move.Name)), remedy+", then apply again")
 	}
 	if c.tokens {
 		var pods []string
@@ -211,15 +213,15 @@ func (r rotations) holders(w *waiting, c concern) {
 			get(h.Name, kubeapi.PodTokensReport{}, &here)
 			pods = append(pods, here...)
 		}
-		w.on("Secrets with old tokens", has.Secrets, "Remove data.token from each, hand out the token that comes in "+
-			"its place, and apply again")
-		w.on("Pods with old tokens", pods, "Kubelets renew them, as a rule within an hour: apply again then")
+		w.on("Secrets with old tokens", has.Secrets, "Remove data.token from each Secret, distribute the new token that replaces it, then apply again")
+		w.on("Pods with old tokens", pods, "Kubelets usually renew the tokens within an hour; apply again after that")
 	}
-	w.on("word of who uses the old one from", unknown, "Apply again")
+	w.on("hosts that could not report users of the old key", unknown, "Apply again")
 }
 
-// behind are the clients that used an old credential, and began to use no new one since. The audit log does not say
-// who signed one: it is old if it was seen before all control planes signed by the new key.
+// staleClients returns the clients that used an old credential and have not started using a new one since. The audit
+// log does not record who signed a credential, so a credential counts as old if it first appeared before all control
+// planes signed with the new key.
 func (r rotations) behind(uses []kubeapi.CredentialUse, k rotation.Key) []string {
 	first := map[string]time.Time{}
 	for _, u := range uses {
@@ -248,11 +250,12 @@ func (r rotations) behind(uses []kubeapi.CredentialUse, k rotation.Key) []string
 	return names
 }
 
-// ownKubeconfig says that a request came by admin.conf on a control plane, which the rotation renews.
+// isControlPlaneAdmin reports whether a request used admin.conf on a control plane. The rotation renews that file
+// itself.
 func (r rotations) ownKubeconfig(u kubeapi.CredentialUse) bool {
 	return (u.User == "kubernetes-admin" || u.User == "kubernetes-super-admin") &&
 		slices.ContainsFunc(r.cluster.With(v1alpha1.ControlPlane), func(h v1alpha1.Host) bool {
-			// Where it is a load balancer, requests from anywhere come from it.
+			// If the host is also a load balancer, requests from anywhere have its address as their source.
 			return slices.Contains(h.InternalAddresses, u.From) && !r.cluster.HoldsVIP(h)
 		})
 }

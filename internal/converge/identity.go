@@ -17,14 +17,14 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/files"
 )
 
-// Names of the steps of this package.
+// Names of the steps that this package adds.
 const (
 	identityStep  = "identity"
 	inventoryStep = "inventory"
 )
 
-// identify finds out which cluster the hosts belong to, by those that hold it together. fresh is the ID that a new one
-// gets.
+// identify determines the cluster ID from the control-plane and etcd hosts, and reports hosts that conflict with it.
+// fresh is the ID to use for a new cluster.
 func identify(c *cluster.Cluster, hosts map[string]facts.Host, fresh string) (id string, problems []plan.Finding) {
 	byID := map[string][]string{}
 	coreHosts, answered := c.CoreHosts(), 0
@@ -42,20 +42,19 @@ func identify(c *cluster.Cluster, hosts map[string]facts.Host, fresh string) (id
 	case len(byID) > 1:
 		var all []string
 		for _, i := range slices.Sorted(maps.Keys(byID)) {
-			all = append(all, fmt.Sprintf("%s is of %s", strings.Join(byID[i], ", "), i))
+			all = append(all, fmt.Sprintf("%s: cluster %s", strings.Join(byID[i], ", "), i))
 		}
 		return "", []plan.Finding{{Message: "the control-plane and etcd hosts belong to different clusters: " +
 			strings.Join(all, "; "),
-			Remedy: "Leave those in the file that belong together; \"kubewright reset\" makes a host free for another " +
-				"cluster", Blocks: true}}
+			Remedy: "Keep only the hosts of one cluster in the cluster file; \"kubewright reset\" frees a host for use in another cluster", Blocks: true}}
 	case len(byID) == 0 && answered < len(coreHosts):
-		// The ID may be on one of the others: a run that made it up may have got no further.
+		// An unreachable host may have the ID: an earlier run may have stopped right after writing it there.
 		return "", []plan.Finding{
 			{
 				Message: fmt.Sprintf(
-					"only %d of %d control-plane and etcd hosts answered, and none belongs to a cluster: whether "+
-						"there is one already cannot be known", answered, len(coreHosts)),
-				Remedy: "Bring all of them back, or take those out of the file that shall not be in it, and run again",
+					"cannot tell whether a cluster already exists: only %d of %d control-plane and etcd hosts are "+
+						"reachable, and none of them belongs to a cluster", answered, len(coreHosts)),
+				Remedy: "Bring the unreachable hosts back or remove them from the cluster file, then run the command again",
 				Blocks: true}}
 	case len(byID) == 0:
 		id = fresh
@@ -71,18 +70,18 @@ func identify(c *cluster.Cluster, hosts map[string]facts.Host, fresh string) (id
 		}
 		if i := f.Identity.Cluster; i != "" && i != id {
 			problems = append(problems,
-				plan.Finding{Host: h.Name, Message: fmt.Sprintf("it belongs to another cluster, %s (%s)",
+				plan.Finding{Host: h.Name, Message: fmt.Sprintf("the host belongs to another cluster, %s (%s)",
 					f.Identity.ClusterName, i),
-					Remedy: "If nobody needs what is on it, \"kubewright reset\" with that cluster's file makes it free",
+					Remedy: "If its data is no longer needed, run \"kubewright reset\" with that cluster's file to free the host",
 					Blocks: true})
 		}
 		if m := f.Identity.Machine; m != "" && machines[m] != "" {
 			problems = append(problems,
 				plan.Finding{Host: h.Name,
 					Message: fmt.Sprintf(
-						"it and %s have the same /etc/machine-id: they are one machine under two names, or clones",
+						"this host and %s have the same /etc/machine-id: they are either one machine under two names, or clones",
 						machines[m]),
-					Remedy: "Give a clone its own: " + facts.NewMachineID + ", and restart it",
+					Remedy: "Give the clone a new machine ID: " + facts.NewMachineID + ", then reboot it",
 					Blocks: true})
 		} else {
 			machines[m] = h.Name
@@ -91,9 +90,10 @@ func identify(c *cluster.Cluster, hosts map[string]facts.Host, fresh string) (id
 	return id, problems
 }
 
-// identitySteps write the ID of the cluster on hosts: first on most of those that later runs learn it from.
+// identitySteps returns steps that write the cluster ID to the hosts. A majority of the control-plane and etcd hosts
+// gets it first, because later runs read it from there.
 func identitySteps(c *cluster.Cluster, hosts map[string]facts.Host, id string) []plan.Step {
-	known := plan.Condition{Name: "most control-plane and etcd hosts know their cluster"}
+	known := plan.Condition{Name: "a majority of the control-plane and etcd hosts has the cluster ID"}
 	keeps := map[string]bool{}
 	for _, h := range c.CoreHosts() {
 		keeps[h.Name] = true
@@ -117,8 +117,8 @@ func identitySteps(c *cluster.Cluster, hosts map[string]facts.Host, id string) [
 	return steps
 }
 
-// inventory is what is remembered of all hosts: those of the file, and those that left it and are still there. Steps
-// are all others: those that have hosts leave among them.
+// inventory returns the record of all hosts: those in the cluster file, and those that were removed from it but not
+// reset. steps holds all other steps of the plan, including those that remove hosts.
 func inventory(c *cluster.Cluster, hosts map[string]facts.Host, forget []string, leavers []facts.Leaver,
 	steps []plan.Step) (facts.Inventory, []plan.Finding) {
 	machines := newMachineIDs(c, hosts)
@@ -144,16 +144,15 @@ func inventory(c *cluster.Cluster, hosts map[string]facts.Host, forget []string,
 		case h.Left:
 			problems = append(problems,
 				plan.Finding{Message: fmt.Sprintf(
-					"%s left the cluster without having been reset: if it is there again, \"kubewright reset %s\" does "+
-						"that; "+
-						"\"kubewright reset --forget %s\" forgets it", name, name, name)})
+					"%s was removed from the cluster but not reset: run \"kubewright reset %s\" when it is "+
+						"reachable again, or \"kubewright reset --forget %s\" to stop tracking it", name, name, name)})
 		case at >= 0 && leaves:
 			h.Left = true
 		default:
 			problems = append(problems,
-				plan.Finding{Message: fmt.Sprintf("%s is not in the cluster file any more, and is left as it is", name),
+				plan.Finding{Message: fmt.Sprintf("%s is no longer in the cluster file and is left unchanged", name),
 					Remedy: fmt.Sprintf(
-						"\"kubewright reset %s\" resets it; if it is gone for good, \"kubewright reset --forget %s\"",
+						"Run \"kubewright reset %s\" to reset it or, if it is permanently gone, \"kubewright reset --forget %s\"",
 						name, name)})
 		}
 		all.Hosts = append(all.Hosts, h)
@@ -162,7 +161,8 @@ func inventory(c *cluster.Cluster, hosts map[string]facts.Host, forget []string,
 	return all, problems
 }
 
-// inventorySteps write it on control planes, when those have left that leave: until then they have to be found again.
+// inventorySteps returns steps that write the inventory to the control planes. They run after departing hosts have been
+// removed, because until then a later run needs the old inventory to find those hosts.
 func inventorySteps(c *cluster.Cluster, hosts map[string]facts.Host, leavers []facts.Leaver, all facts.Inventory,
 	others []plan.Step) ([]plan.Step, error) {
 	content, err := json.MarshalIndent(all, "", "  ")

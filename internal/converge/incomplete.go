@@ -8,11 +8,11 @@ import (
 	"github.com/kubewright/kubewright/internal/run"
 )
 
-// IncompleteError is what is left when a run ends without everything being as it shall be.
+// IncompleteError reports that a run ended before the cluster reached the desired state.
 type IncompleteError struct {
 	Plan   *plan.Plan
 	Result run.Result
-	// WayBack says that control planes remember another cluster file, by which all was healthy.
+	// WayBack is true if the control planes store an earlier cluster file with which the cluster was healthy.
 	WayBack bool
 }
 
@@ -36,16 +36,16 @@ func (e *IncompleteError) Error() string {
 	}
 	lines = append(lines, notBegun(e.Result.Skipped)...)
 	if len(lines) == 0 {
-		lines = append(lines, "something is left to do, but nothing more came of trying; \"kubewright plan\" shows it")
+		lines = append(lines, "changes remain, but retrying made no progress; run \"kubewright plan\" to see them")
 	}
 	const most = 20
 	if more := len(lines) - most; more > 0 {
 		lines = append(lines[:most], fmt.Sprintf("and %d more", more))
 	}
-	return "not everything is as it shall be:\n  " + strings.Join(lines, "\n  ")
+	return "the run did not complete:\n  " + strings.Join(lines, "\n  ")
 }
 
-// notBegun says what was not begun, once for each reason.
+// describeSkipped returns one line for each reason why steps were skipped.
 func notBegun(all []run.Failure) []string {
 	var reasons []string
 	steps := map[string][]string{}
@@ -62,7 +62,7 @@ func notBegun(all []run.Failure) []string {
 		if more := len(names) - most; more > 0 {
 			names = append(names[:most], fmt.Sprintf("and %d more", more))
 		}
-		reasons[i] = fmt.Sprintf("not begun, because %s: %s", why, strings.Join(names, ", "))
+		reasons[i] = fmt.Sprintf("not started because %s: %s", why, strings.Join(names, ", "))
 	}
 	return reasons
 }

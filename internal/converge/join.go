@@ -14,25 +14,25 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
 )
 
-// Joining is what a machine needs to become a worker by kubeadm.
+// JoinInfo holds what a machine needs to join the cluster as a worker with kubeadm.
 type Joining struct {
-	// Command is a line of a shell. The token in it lets in whoever has it.
+	// Command is a shell command line. It contains a token that lets anyone who has it join the cluster.
 	Command string `json:"command"`
-	// Hosts is the line that the machine needs in /etc/hosts before: no name server knows the endpoint. Empty if one
-	// does.
+	// Hosts is a line to add to /etc/hosts first, because the endpoint name is not in DNS. It is empty if the name is
+	// in DNS.
 	Hosts string `json:"hosts"`
-	// Until is when the token ends.
+	// Until is the time at which the token expires.
 	Until time.Time `json:"until"`
 }
 
-// Join has the API know a new token, and says how to join by it. It takes no locks.
+// Join creates a bootstrap token and returns the instructions for joining with it. It takes no locks.
 func (s *Session) Join(ctx context.Context, ttl time.Duration) (Joining, error) {
 	var j Joining
 	err := s.asking(ctx, func(client *agent.Client, from v1alpha1.Host, api kubeapi.API) error {
 		hosts, _ := s.Facts()
 		pins, err := pki.Pins(s.authority(from.Name))
 		if err != nil {
-			return fmt.Errorf("the certificate of the CA: %w", err)
+			return fmt.Errorf("reading the CA certificate: %w", err)
 		}
 		made, err := client.Join(ctx, kubeapi.JoinToken{API: api, TTL: ttl})
 		if err == nil {
@@ -55,8 +55,9 @@ func checkJoinToken(host, token string) error {
 	return nil
 }
 
-// joinBy is how to join by a token: as kubeadm says it (token create --print-join-command), with the endpoint's own
-// address for its name if nodes are led to that, and that of a control plane otherwise.
+// joinInstructions returns the join command in the format of "kubeadm token create --print-join-command". The
+// /etc/hosts line maps the endpoint name to the endpoint's own address if nodes use the endpoint, and to a control
+// plane otherwise.
 func joinBy(c *cluster.Cluster, from string, pins []string, made kubeapi.MadeToken) Joining {
 	command := "kubeadm join " + c.EndpointAddress() + " --token " + made.Token
 	for _, pin := range pins {

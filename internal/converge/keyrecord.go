@@ -16,21 +16,23 @@ import (
 	"github.com/kubewright/kubewright/internal/rotation"
 )
 
-// recordKeeper has the record of keys in memory: fetched from a control plane, or made here for all of them.
+// recordKeeper holds the key record in memory. The record is either fetched from a control plane or created here for
+// all control planes.
 type recordKeeper struct {
 	fetch func(ctx context.Context, host string) (map[string][]byte, error)
 
 	mu    sync.Mutex
-	state rotation.State  // what this round goes by
-	at    []string        // control planes that have it
-	whole rotation.Record // with its secrets, if it has the same serial
-	// moves lead to next, which is made once: all control planes have to get the same keys.
+	state rotation.State  // the state that this round is based on
+	at    []string        // control planes that have that state
+	whole rotation.Record // the record including secrets; valid if its serial matches state
+	// Applying moves produces next. It is generated only once, because all control planes must get the same keys.
 	moves  []rotation.Move
 	wanted rotation.Wanted
 	next   rotation.Record
 }
 
-// keyState is the newest that a control plane has, and those that have it. Other hosts have no say.
+// keyState returns the newest key state on any control plane, and the control planes that have it. Other hosts are
+// ignored.
 func keyState(c *cluster.Cluster, hosts map[string]facts.Host) (state rotation.State, at []string) {
 	for _, h := range c.With(v1alpha1.ControlPlane) {
 		f, answered := hosts[h.Name]
@@ -44,7 +46,7 @@ func keyState(c *cluster.Cluster, hosts map[string]facts.Host) (state rotation.S
 	return state, at
 }
 
-// see finds the state that a round goes by.
+// observe determines the key state that the current round is based on.
 func (r *recordKeeper) see(c *cluster.Cluster, hosts map[string]facts.Host) rotation.State {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -54,14 +56,14 @@ func (r *recordKeeper) see(c *cluster.Cluster, hosts map[string]facts.Host) rota
 	return r.state
 }
 
-// bring has control planes get a record that was made here: that of a new cluster, or of a restore.
+// setRecord sets a locally created record, for a new or restored cluster, that the control planes will receive.
 func (r *recordKeeper) bring(record rotation.Record) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.whole, r.state = record, record.State
 }
 
-// plan says what this round does to keys.
+// plan sets the rotation moves for this round.
 func (r *recordKeeper) plan(moves []rotation.Move, wanted rotation.Wanted) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -71,7 +73,7 @@ func (r *recordKeeper) plan(moves []rotation.Move, wanted rotation.Wanted) {
 	r.moves, r.wanted = moves, wanted
 }
 
-// current is the record that this round goes by.
+// current returns the full record that this round is based on, fetching it if necessary.
 func (r *recordKeeper) current(ctx context.Context) (rotation.Record, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -93,7 +95,7 @@ func (r *recordKeeper) current(ctx context.Context) (rotation.Record, error) {
 	return r.whole, nil
 }
 
-// content is the file as control planes shall have it after this round.
+// content returns the record file that the control planes must have after this round.
 func (r *recordKeeper) content(ctx context.Context, live func(path string) ([]byte, error)) ([]byte, error) {
 	record, err := r.current(ctx)
 	if err != nil {
@@ -111,13 +113,13 @@ func (r *recordKeeper) content(ctx context.Context, live func(path string) ([]by
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.next.Serial != next.Serial { // the first counts
+	if r.next.Serial != next.Serial { // keep the record that was generated first
 		r.next = next
 	}
 	return r.next.Encode()
 }
 
-// restore has the record fit the files of a backup: it is the backup's where control planes have none.
+// restore reconciles the record with the files in a backup. If the control planes have no record, it uses the backup's.
 func (r *recordKeeper) restore(ctx context.Context, c *cluster.Cluster, hosts map[string]facts.Host,
 	backup map[string][]byte) error {
 	r.see(c, hosts)

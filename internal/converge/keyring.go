@@ -23,38 +23,38 @@ import (
 	"github.com/kubewright/kubewright/internal/rotation"
 )
 
-// keyring holds what control planes share, in memory alone: what lies on them, fetched when it is needed, or what a new
-// cluster gets. Hosts ask it for certificates and secrets, and get those that the resources they shall have are
-// entitled to, and no others.
+// keyring holds the keys that control planes share, in memory only. It fetches existing keys on demand and generates
+// those of a new cluster. Hosts request certificates and secrets from it, and receive only those that their planned
+// resources entitle them to.
 type keyring struct {
-	// fetch reads what a control plane shares, by path.
+	// fetch reads the shared files of a control plane, by path.
 	fetch func(ctx context.Context, host string) (map[string][]byte, error)
 
 	record *recordKeeper
 
 	mu      sync.Mutex
 	state   rotation.State
-	fresh   map[string][]byte // of a new cluster, by path; made once
-	token   string            // that kubelets join with; made once
-	saved   map[string][]byte // of a backup that is restored, by path
-	opens   []byte            // the file key of that backup
-	files   map[string][]byte // contents that are known, by path
+	fresh   map[string][]byte // files of a new cluster, by path; generated once
+	token   string            // bootstrap token for kubelets; generated once
+	saved   map[string][]byte // files of the backup being restored, by path
+	opens   []byte            // file key that decrypts that backup
+	files   map[string][]byte // cached file contents, by path
 	at      map[string][]string
-	digests map[string]string // of shared files, by path
-	known   map[string]string // certificates of CAs, by name
-	planes  map[string]bool   // hosts that are control planes
+	digests map[string]string // digests of shared files, by path
+	known   map[string]string // CA certificates, by name
+	planes  map[string]bool   // the set of control planes
 	wanted  map[string]map[resource.ID]resource.Resource
 }
 
-// Keys are what components may know of the keys of a cluster.
+// Keys holds the non-secret information about a cluster's keys that components may use.
 type Keys struct {
-	// Certificates of CAs by name, in PEM form.
+	// Certificates holds the CA certificates in PEM format, by name.
 	Certificates map[string]string
-	// Shared are digests of files that control planes share, by path.
+	// Shared holds the digests of the files that control planes share, by path.
 	Shared map[string]string
-	// Encrypts says that API servers have a configuration of encryption at this stage.
+	// Encrypts is true if the API servers have an encryption configuration at this stage.
 	Encrypts bool
-	// State, Moves and Urgent are those of component.Context.
+	// State, Moves and Urgent have the same meaning as in component.Context.
 	State  rotation.State
 	Moves  []rotation.Move
 	Urgent bool
@@ -68,8 +68,8 @@ func certificatePath(authority string) string { return credential.PKIDir + "/" +
 
 func keyPath(authority string) string { return credential.PKIDir + "/" + authority + ".key" }
 
-// see finds out which keys the hosts have. Those of a new cluster are made, in memory: who asks for a plan alone leaves
-// no trace of them.
+// observe determines which keys the hosts have. For a new cluster it generates keys in memory, so a plan that is not
+// applied leaves no keys behind.
 func (k *keyring) see(c *cluster.Cluster, hosts map[string]facts.Host) (Keys, []plan.Finding) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -77,7 +77,7 @@ func (k *keyring) see(c *cluster.Cluster, hosts map[string]facts.Host) (Keys, []
 	keys := Keys{Certificates: map[string]string{}, Shared: map[string]string{}}
 	defer func() { k.known = maps.Clone(keys.Certificates) }()
 	var problems []plan.Finding
-	lived, unreachable := false, 0 // there was a cluster; control planes that did not answer
+	lived, unreachable := false, 0 // whether a cluster exists; number of unreachable control planes
 	for _, h := range c.With(v1alpha1.ControlPlane) {
 		k.planes[h.Name] = true
 		if _, answered := hosts[h.Name]; !answered {
@@ -107,10 +107,10 @@ func (k *keyring) see(c *cluster.Cluster, hosts map[string]facts.Host) (Keys, []
 			}
 			problems = append(problems,
 				plan.Finding{Blocks: true,
-					Message: fmt.Sprintf("hosts have different files at %s: %s differ from each other", path,
+					Message: fmt.Sprintf("%s differs between hosts: %s each have a different version", path,
 						strings.Join(sides, " and ")),
-					Remedy: "Find out which is the cluster's, and move the other away together with all that was " +
-						"signed by it, or reset that host"})
+					Remedy: "Find out which version belongs to the cluster. Move the other one away, together with " +
+						"everything that it signed, or reset the hosts that have it"})
 			return "", false
 		}
 		for content := range all {
@@ -141,9 +141,9 @@ func (k *keyring) see(c *cluster.Cluster, hosts map[string]facts.Host) (Keys, []
 		}
 		if len(k.at[keyPath(name)]) == 0 && k.fresh[keyPath(name)] == nil && k.saved[keyPath(name)] == nil {
 			problems = append(problems, plan.Finding{Blocks: unreachable == 0 || !trusted,
-				Message: fmt.Sprintf("the key of the CA %s is on none of the control planes that answered", name),
-				Remedy: "Bring those back that did not answer, or put " + keyPath(name) +
-					" back from where you keep it"})
+				Message: fmt.Sprintf("the private key of the CA %s is missing on all reachable control planes", name),
+				Remedy: "Bring the unreachable control planes back, or restore " + keyPath(name) +
+					" from your own copy"})
 		}
 	}
 	late := false
@@ -156,7 +156,7 @@ func (k *keyring) see(c *cluster.Cluster, hosts map[string]facts.Host) (Keys, []
 			continue
 		}
 		if digest == "" && path == credential.BackupKey && k.saved[path] == nil && (lived || unreachable > 0) {
-			late = true // the cluster may be older than backups are
+			late = true // the cluster may predate the backup feature
 			continue
 		}
 		if digest == "" {
@@ -172,10 +172,10 @@ func (k *keyring) see(c *cluster.Cluster, hosts map[string]facts.Host) (Keys, []
 	}
 	lacking = k.takeSaved(lacking, keys)
 	switch {
-	case len(lacking) == 0 && late && unreachable == 0: // or one that does not answer may have it
+	case len(lacking) == 0 && late && unreachable == 0: // otherwise an unreachable control plane may have the key
 		digest, err := k.makeBackupKey()
 		if err != nil {
-			return keys, append(problems, plan.Finding{Blocks: true, Message: "the key for backups cannot be made: " +
+			return keys, append(problems, plan.Finding{Blocks: true, Message: "cannot generate the backup key: " +
 				err.Error()})
 		}
 		keys.Shared[credential.BackupKey], k.digests[credential.BackupKey] = digest, digest
@@ -188,7 +188,7 @@ func (k *keyring) see(c *cluster.Cluster, hosts map[string]facts.Host) (Keys, []
 		return keys, problems
 	}
 	if err := k.makeFresh(c); err != nil {
-		return keys, append(problems, plan.Finding{Blocks: true, Message: "the keys of the cluster cannot be made: " +
+		return keys, append(problems, plan.Finding{Blocks: true, Message: "cannot generate the cluster's keys: " +
 			err.Error()})
 	}
 	for _, path := range lacking {
@@ -204,9 +204,11 @@ func (k *keyring) see(c *cluster.Cluster, hosts map[string]facts.Host) (Keys, []
 	return keys, problems
 }
 
-// takeSaved has what no host has come from the backup that is restored. It returns what that lacks, too.
+// fillFromBackup takes the files that no host has from the backup being restored. It returns the paths that the backup
+// lacks too.
 func (k *keyring) takeSaved(lacking []string, keys Keys) (left []string) {
-	for name := range keys.Certificates { // etcd hosts may know a CA whose key went with the control planes
+	// etcd hosts may have a CA certificate whose key was lost with the control planes
+	for name := range keys.Certificates {
 		if path := keyPath(name); len(k.at[path]) == 0 && k.saved[path] != nil {
 			k.files[path] = k.saved[path]
 		}
@@ -231,22 +233,22 @@ func (k *keyring) takeSaved(lacking []string, keys Keys) (left []string) {
 
 func missingMessage(lacking []string, lived bool, unreachable int) string {
 	if lived {
-		return fmt.Sprintf("the control planes that answered have no %s, although the cluster has lived",
+		return fmt.Sprintf("the cluster already exists, but key material is missing on all reachable control planes: %s",
 			strings.Join(lacking, ", "))
 	}
 	return fmt.Sprintf(
-		"the control planes that answered have no %s, and %d did not answer: whether the cluster has them cannot be "+
-			"known", strings.Join(lacking, ", "), unreachable)
+		"cannot tell whether the cluster already has keys: no reachable control plane has %s (unreachable control planes: %d)", strings.Join(lacking, ", "), unreachable)
 }
 
 func missingRemedy(unreachable int) string {
 	if unreachable > 0 {
-		return "Bring all control planes back, or take those out of the file that shall not be in it, and run again"
+		return "Bring the unreachable control planes back or remove them from the cluster file, then run the command again"
 	}
-	return "Put them back from where you keep them; new ones would make another cluster of it"
+	return "Restore the files from your own copy. Kubewright does not generate new ones, because they would not " +
+		"work with the existing cluster"
 }
 
-// makeFresh makes the keys of a new cluster, unless that was done.
+// makeFresh generates the keys of a new cluster, once.
 func (k *keyring) makeFresh(c *cluster.Cluster) error {
 	if k.fresh != nil {
 		return nil
@@ -260,13 +262,13 @@ func (k *keyring) makeFresh(c *cluster.Cluster) error {
 	for _, name := range []rotation.Name{rotation.Kubernetes, rotation.Etcd, rotation.FrontProxy} {
 		pair, err := pki.NewCA(name.CommonName(), algorithm, validity, time.Now())
 		if err != nil {
-			return fmt.Errorf("making the CA %s: %w", name, err)
+			return fmt.Errorf("generating the CA %s: %w", name, err)
 		}
 		fresh[name.Path()], fresh[name.KeyPath()] = pair.Certificate, pair.Key
 	}
 	fresh[credential.ServiceAccountKey], fresh[credential.ServiceAccountPublic], err = pki.NewServiceAccount(algorithm)
 	if err != nil {
-		return fmt.Errorf("making the keys of service accounts: %w", err)
+		return fmt.Errorf("generating the service account keys: %w", err)
 	}
 	if c.Encryption.Provider != "none" {
 		if fresh[credential.EncryptionConfig], err = pki.NewEncryption(c.Encryption.Provider, "key1",
@@ -275,13 +277,13 @@ func (k *keyring) makeFresh(c *cluster.Cluster) error {
 		}
 	}
 	if fresh[credential.BackupKey], err = pki.NewBackupKey(); err != nil {
-		return fmt.Errorf("making the key for backups: %w", err)
+		return fmt.Errorf("generating the backup key: %w", err)
 	}
 	k.fresh = fresh
 	return nil
 }
 
-// makeBackupKey makes that key for a cluster that is older than backups are, unless that was done, and returns its
+// makeBackupKey generates the backup key, once, for a cluster that predates the backup feature. It returns the key's
 // digest.
 func (k *keyring) makeBackupKey() (string, error) {
 	if k.files[credential.BackupKey] == nil {
@@ -294,7 +296,8 @@ func (k *keyring) makeBackupKey() (string, error) {
 	return resource.DigestOf(k.files[credential.BackupKey]), nil
 }
 
-// take remembers what hosts shall have: what they may ask for.
+// authorize records the planned resources of each host. They determine which certificates and secrets the host may
+// request.
 func (k *keyring) take(steps []plan.Step) {
 	wanted := map[string]map[resource.ID]resource.Resource{}
 	for _, s := range steps {
@@ -321,12 +324,12 @@ func (k *keyring) resource(host string, id resource.ID) resource.Resource {
 	return k.wanted[host][id]
 }
 
-// Sign makes the certificate of a resource that a host shall have. What it says is what the resource says; of the
-// request only the key counts.
+// Sign issues the certificate for one of a host's planned resources. The certificate's content comes from the resource;
+// only the public key is taken from the request.
 func (k *keyring) Sign(ctx context.Context, host string, of resource.ID, request []byte) ([]byte, error) {
 	r, ok := k.resource(host, of).(resource.Certified)
 	if !ok {
-		return nil, fmt.Errorf("%s shall have no certificate for %s", host, of)
+		return nil, fmt.Errorf("%s is not authorized to request a certificate for %s", host, of)
 	}
 	wanted := r.Requested()
 	pair, err := k.authority(ctx, wanted.CA)
@@ -341,7 +344,7 @@ func (k *keyring) authority(ctx context.Context, name string) (pki.KeyPair, erro
 	certificate, chain := k.known[name], k.state.OfCA(name).LeafChain()
 	k.mu.Unlock()
 	if certificate == "" {
-		return pki.KeyPair{}, fmt.Errorf("there is no CA %s", name)
+		return pki.KeyPair{}, fmt.Errorf("unknown CA %s", name)
 	}
 	key, err := k.content(ctx, keyPath(name))
 	if err != nil {
@@ -350,12 +353,12 @@ func (k *keyring) authority(ctx context.Context, name string) (pki.KeyPair, erro
 	return pki.KeyPair{Certificate: []byte(certificate), Key: key, Chain: []byte(chain)}, nil
 }
 
-// Secret is one that a resource uses that a host shall have: the token for all kubelets, everything else for control
-// planes alone.
+// Secret returns a secret that one of the host's planned resources uses. Any kubelet can get the bootstrap token; the
+// cluster's keys go to control planes only.
 func (k *keyring) Secret(ctx context.Context, host string, of resource.ID, name string) ([]byte, error) {
 	r, ok := k.resource(host, of).(resource.SecretUser)
 	if !ok || !slices.Contains(r.Secrets(), name) {
-		return nil, fmt.Errorf("%s has no use for it at %s", host, of)
+		return nil, fmt.Errorf("%s is not authorized to request this secret for %s", host, of)
 	}
 	switch name {
 	case credential.BootstrapTokenSecret:
@@ -367,7 +370,7 @@ func (k *keyring) Secret(ctx context.Context, host string, of resource.ID, name 
 	plane := k.planes[host]
 	k.mu.Unlock()
 	if !plane {
-		return nil, fmt.Errorf("%s is no control plane, and others get no keys", host)
+		return nil, fmt.Errorf("%s is not a control plane; only control planes receive keys", host)
 	}
 	if name == rotation.RecordPath {
 		return k.record.content(ctx, func(path string) ([]byte, error) { return k.live(ctx, path) })
@@ -378,7 +381,7 @@ func (k *keyring) Secret(ctx context.Context, host string, of resource.ID, name 
 	return k.content(ctx, name)
 }
 
-// joinToken is the one that kubelets join with in this run.
+// joinToken returns the bootstrap token that kubelets use in this run.
 func (k *keyring) joinToken() ([]byte, error) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -392,7 +395,8 @@ func (k *keyring) joinToken() ([]byte, error) {
 	return []byte(k.token), nil
 }
 
-// content of a file that control planes share: what is known, or what the first of those that have it says.
+// content returns the content of a file that control planes share, from the cache or from the first control plane that
+// provides it.
 func (k *keyring) content(ctx context.Context, path string) ([]byte, error) {
 	k.mu.Lock()
 	content, at, digest := k.files[path], slices.Clone(k.at[path]), k.digests[path]
@@ -408,10 +412,10 @@ func (k *keyring) content(ctx context.Context, path string) ([]byte, error) {
 	for _, host := range at {
 		files, err := k.fetch(ctx, host)
 		if err == nil && files[path] == nil {
-			err = fmt.Errorf("%s has no %s any more", host, path)
+			err = fmt.Errorf("%s no longer has %s", host, path)
 		}
 		if err == nil && digest != "" && resource.DigestOf(files[path]) != digest {
-			err = fmt.Errorf("%s changed on %s meanwhile", path, host)
+			err = fmt.Errorf("%s changed on %s during the run", path, host)
 		}
 		if err != nil {
 			failed = append(failed, err)

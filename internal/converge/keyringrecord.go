@@ -14,9 +14,10 @@ import (
 	"github.com/kubewright/kubewright/internal/rotation"
 )
 
-// This is what the keyring takes from the record of keys, where that has them.
+// This file holds the parts of the keyring that read keys from the key record.
 
-// firstRecord makes that of a new cluster, if the cluster file asks for more than first generations of Kubewright's.
+// firstRecord creates the key record of a new cluster. A record is needed only if the cluster file asks for something
+// other than first-generation keys that Kubewright generates.
 func (k *keyring) firstRecord(c *cluster.Cluster) (problems []plan.Finding) {
 	for _, name := range rotation.Names() {
 		problems = append(problems, unusableCA(c, name, time.Now())...)
@@ -26,15 +27,15 @@ func (k *keyring) firstRecord(c *cluster.Cluster) (problems []plan.Finding) {
 	}
 	first, err := rotation.First(c.WantedKeys(), time.Now())
 	if err != nil {
-		return []plan.Finding{{Blocks: true, Message: "the keys of the cluster cannot be made: " + err.Error()}}
+		return []plan.Finding{{Blocks: true, Message: "cannot generate the cluster's keys: " + err.Error()}}
 	}
 	k.record.bring(first)
 	k.state = first.State
 	return nil
 }
 
-// takeRecorded fills in the keys that the record decides on. Only the configuration of encryption may be changed by
-// hand, and only between rotations: it is what the hosts say then.
+// fillFromRecord fills in the keys that the record controls. Only the encryption configuration may be edited manually,
+// and only between rotations; the version on the hosts then takes precedence.
 func (k *keyring) takeRecorded(hosts map[string]facts.Host, keys Keys) (problems []plan.Finding) {
 	maps.Copy(k.digests, k.state.Files)
 	maps.Copy(keys.Shared, k.state.Files)
@@ -54,15 +55,16 @@ func (k *keyring) takeRecorded(hosts map[string]facts.Host, keys Keys) (problems
 			delete(k.digests, path)
 		default:
 			problems = append(problems, plan.Finding{Blocks: true,
-				Message: path + " was changed by hand on " + host + " while its key is being rotated",
-				Remedy:  "Undo that change. If it brought a key, have all objects rewritten without that first"})
+				Message: path + " was edited manually on " + host + " during a rotation of the encryption key",
+				Remedy:  "Undo the edit. If it added a key, first rewrite all objects so that none of them uses that key"})
 		}
 	}
 	return problems
 }
 
-// encrypts says whether API servers have a configuration of encryption now. The cluster file decides only where there
-// is no sign of either: to leave it out wrongly would delete the key. saved are the files of a backup that is restored.
+// encrypts reports whether the API servers currently have an encryption configuration. The cluster file decides only if
+// the hosts give no evidence either way, because wrongly omitting the configuration would delete the key. saved holds
+// the files of a backup that is being restored.
 func encrypts(c *cluster.Cluster, hosts map[string]facts.Host, keys rotation.State, saved map[string][]byte) bool {
 	const path = rotation.EncryptionConfig
 	recorded, without := keys.Key(rotation.Encryption).Recorded(), saved != nil
@@ -80,7 +82,7 @@ func encrypts(c *cluster.Cluster, hosts map[string]facts.Host, keys rotation.Sta
 	return saved[path] != nil || !without && c.Encrypts()
 }
 
-// recorded is the content of a file that the record decides on.
+// recorded returns the content of a file that the record controls.
 func (k *keyring) recorded(ctx context.Context, path string) ([]byte, error) {
 	record, err := k.record.current(ctx)
 	if err != nil {
@@ -90,7 +92,8 @@ func (k *keyring) recorded(ctx context.Context, path string) ([]byte, error) {
 	return contents[path], err
 }
 
-// live is the content of any file of a key, with which its rotation begins; nil of encryption that there is not.
+// live returns the current content of a key file, from which its rotation starts. It returns nil for the encryption
+// configuration of a cluster without encryption.
 func (k *keyring) live(ctx context.Context, path string) ([]byte, error) {
 	k.mu.Lock()
 	known, digest := k.known, k.digests[path]

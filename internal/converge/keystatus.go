@@ -6,17 +6,17 @@ import (
 	"github.com/kubewright/kubewright/internal/rotation"
 )
 
-// KeyStatus is how far a key of the cluster has come.
+// KeyStatus describes the rotation state of one of the cluster's keys.
 type KeyStatus struct {
 	Name rotation.Name `json:"name"`
-	// Generation is the newest that the cluster has; 0 of a kubelet CA that does not exist.
+	// Generation is the newest generation in the cluster. It is 0 for a kubelet CA that does not exist.
 	Generation int            `json:"generation"`
 	Stage      rotation.Stage `json:"stage"`
-	// Bridged says that clients still recognize API servers by an earlier generation.
+	// Bridged is true if clients can still verify API servers with an earlier generation of the CA.
 	Bridged bool `json:"bridged,omitempty"`
 }
 
-// Keys are those of the cluster, as the control planes say that answered.
+// Keys returns the state of the cluster's keys, as reported by the reachable control planes.
 func (s *Session) Keys() []KeyStatus {
 	hosts, _ := s.Facts()
 	state, _ := keyState(s.o.Cluster, hosts)
@@ -28,7 +28,7 @@ func (s *Session) Keys() []KeyStatus {
 	return list
 }
 
-// ofKeys says which rotations are not done, and which CAs end.
+// addKeyFindings reports unfinished rotations and expiring CAs.
 func (v *seen) ofKeys(f *found) {
 	state, at := keyState(v.cluster, v.hosts)
 	if len(at) == 0 {
@@ -45,10 +45,10 @@ func (v *seen) ofKeys(f *found) {
 		case !moves || m.Forgets():
 			f.problems(r.atRest(name))
 		case m.Begins():
-			f.warn("", name.Title()+" is not yet what the cluster file says", "\"kubewright apply\" rotates it")
+			f.warn("", name.Title()+" does not match the cluster file yet", "Run \"kubewright apply\" to rotate it")
 		default:
-			f.warn("", fmt.Sprintf("the rotation of %s is at the stage %q", name.Title(), m.From),
-				"\"kubewright apply\" goes on, or says for whom it waits")
+			f.warn("", fmt.Sprintf("the rotation of %s is at stage %q", name.Title(), m.From),
+				"Run \"kubewright apply\" to continue the rotation, or to see what it is waiting for")
 		}
 	}
 }

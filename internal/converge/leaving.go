@@ -12,16 +12,16 @@ import (
 	"github.com/kubewright/kubewright/internal/plan"
 )
 
-// toLeave are the hosts that are to leave the cluster, by name: those that the cluster file has no more. One that left
-// without having been reset has left already.
+// hostsToRemove returns the hosts that must be removed from the cluster because they are no longer in the cluster file,
+// by name. It omits hosts that were already removed but not reset.
 func toLeave(c *cluster.Cluster, hosts map[string]facts.Host, forget []string) map[string]facts.InventoryHost {
 	left := notInFile(c, hosts, forget)
 	maps.DeleteFunc(left, func(_ string, h facts.InventoryHost) bool { return h.Left })
 	return left
 }
 
-// notInFile are the hosts that control planes remember and that the cluster file does not have, but for those to
-// forget, by name. A machine that is in the file under another name has not left it.
+// notInFile returns the hosts that are in the inventory but not in the cluster file, by name. It omits the hosts in
+// forget, and machines that are in the file under another name.
 func notInFile(c *cluster.Cluster, hosts map[string]facts.Host, forget []string) map[string]facts.InventoryHost {
 	known, staying := remembers(hosts), machinesInFile(c, hosts)
 	for _, h := range c.Hosts {
@@ -33,7 +33,8 @@ func notInFile(c *cluster.Cluster, hosts map[string]facts.Host, forget []string)
 	return known
 }
 
-// remembers merges the inventories of hosts, by host name. Session.Facts has removed those that are not trusted.
+// mergedInventory merges the inventories of the hosts, by host name. Session.Facts has already removed the untrusted
+// inventories.
 func remembers(hosts map[string]facts.Host) map[string]facts.InventoryHost {
 	known := map[string]facts.InventoryHost{}
 	for _, name := range slices.Sorted(maps.Keys(hosts)) {
@@ -49,18 +50,19 @@ func remembers(hosts map[string]facts.Host) map[string]facts.InventoryHost {
 	return known
 }
 
-// hostOf is how a host is reached that is remembered.
+// hostFromInventory returns the connection settings of a host in the inventory.
 func hostOf(h facts.InventoryHost) v1alpha1.Host {
 	return v1alpha1.Host{Name: h.Name, Address: h.Address, SSH: v1alpha1.SSH{Port: h.Port, User: h.User,
 		Bastion: h.Bastion, Key: h.Key}}
 }
 
-// meet connects to the hosts that left the cluster file, and lets go of those that have left the cluster.
+// connectDeparting connects to the hosts that were removed from the cluster file, and disconnects from those that have
+// since been removed from the cluster.
 func (s *Session) meet(ctx context.Context) error {
 	hosts, _ := s.here()
 	left := toLeave(s.o.Cluster, hosts, s.o.Forget)
 	for _, was := range s.renamed {
-		// It has one name at a time, also where control planes remember several.
+		// A machine has only one name at a time, even if the inventories record several.
 		maps.DeleteFunc(left, func(_ string, h facts.InventoryHost) bool { return h.Machine == was.Machine })
 		left[was.Name] = was
 	}
@@ -88,11 +90,12 @@ func (s *Session) meet(ctx context.Context) error {
 			return
 		}
 		defer m.letGo()
-		_ = s.fleet.ensure(ctx, m) // it stays with the member
+		_ = s.fleet.ensure(ctx, m) // the error is stored in the member
 	})
 }
 
-// here are the facts of the hosts of the cluster file that answered, and why the others did not.
+// fileHosts returns the facts of the reachable hosts in the cluster file, and the reason why each of the others is
+// unreachable.
 func (s *Session) here() (hosts map[string]facts.Host, missing map[string]string) {
 	hosts, missing = s.Facts()
 	of := func(name string) bool { return s.o.Cluster.Host(name) == nil }
@@ -101,7 +104,8 @@ func (s *Session) here() (hosts map[string]facts.Host, missing map[string]string
 	return hosts, missing
 }
 
-// leavers are the hosts that left the cluster file, as far as they are still what they were.
+// leavers returns the hosts that were removed from the cluster file. A host counts as unreachable if its address now
+// leads to a different machine or cluster.
 func (s *Session) leavers(id string) []facts.Leaver {
 	hosts, missing := s.Facts()
 	var list []facts.Leaver
@@ -120,11 +124,11 @@ func (s *Session) leavers(id string) []facts.Leaver {
 		case !answered:
 			l.Unreachable = missing[name]
 		case l.Machine != "" && f.Identity.Machine != l.Machine:
-			l.Unreachable = "another machine answers at " + l.Address
+			l.Unreachable = "a different machine responds at " + l.Address
 		case staying[f.Identity.Machine] != "":
 			l.Unreachable = fmt.Sprintf("the machine at %s is now %s", l.Address, staying[f.Identity.Machine])
 		case f.Identity.Cluster != "" && f.Identity.Cluster != id:
-			l.Unreachable = fmt.Sprintf("it belongs to another cluster by now, %s", f.Identity.ClusterName)
+			l.Unreachable = fmt.Sprintf("the host now belongs to another cluster, %s", f.Identity.ClusterName)
 		default:
 			l.Host = &f
 		}
@@ -133,8 +137,8 @@ func (s *Session) leavers(id string) []facts.Leaver {
 	return list
 }
 
-// departure is what has to have come true before a host is remembered as one that left: every step of its leaving.
-// known is false for hosts that nobody has leave.
+// removalConditions returns a condition for every step that removes the host. All must hold before the host is recorded
+// as removed. known is false if no step removes the host.
 func departure(steps []plan.Step, host string) (done []plan.Condition, known bool) {
 	for _, s := range steps {
 		if s.Leaves == host {

@@ -18,22 +18,21 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/container"
 )
 
-// LogOf is what is to be read of a component on a host.
+// LogRequest selects the log of a component on a host.
 type LogOf struct {
 	Host string
 	// Component is "kubelet", "containerd", "endpoint" (the load balancer in front of the API), "time", "kernel", a
-	// unit of systemd with its suffix ("sshd.service"), or the name of a container: "etcd", "kube-apiserver",
-	// "coredns".
+	// systemd unit with its suffix ("sshd.service"), or a container name such as "etcd", "kube-apiserver" or "coredns".
 	Component string
-	// Lines are how many at most, the last ones.
+	// Lines is the maximum number of lines, counted from the end.
 	Lines int
-	// Previous is the container that ended last.
+	// Previous selects the container instance that exited last.
 	Previous bool
-	// After is where it was read up to before.
+	// After is the position at which an earlier read ended.
 	After string
 }
 
-// unitsOf are components that are units of systemd.
+// componentUnits maps the components that run as systemd units to their unit names.
 func unitsOf(c *cluster.Cluster) map[string]string {
 	units := map[string]string{"kubelet": kubeletUnit, "endpoint": loadbalancer.Unit, "time": timesync.Unit}
 	for _, h := range c.Hosts {
@@ -53,10 +52,10 @@ func unitsOf(c *cluster.Cluster) map[string]string {
 	return units
 }
 
-// packagedChrony keeps the time on hosts that have no chrony of ours.
+// packagedChrony is the distribution's chrony unit, for hosts that do not run Kubewright's chrony.
 const packagedChrony = "chrony.service"
 
-// Log reads what a component said. It needs nothing of a host but its agent: neither an API server nor a kubelet.
+// Log reads the log of a component. It needs only the host's agent, not an API server or a kubelet.
 func (s *Session) Log(ctx context.Context, of LogOf) (container.LogFound, error) {
 	name := of.Component
 	if unit, ok := unitsOf(s.o.Cluster)[name]; ok {
@@ -83,10 +82,10 @@ func (s *Session) Log(ctx context.Context, of LogOf) (container.LogFound, error)
 	return l, nil
 }
 
-// logLines of each component are gathered.
+// logLines is the number of lines that Logs collects per component.
 const logLines = 3000
 
-// Logs gathers what all components of a host said.
+// Logs collects the logs of all components on a host.
 func (s *Session) Logs(ctx context.Context, host string) ([]container.NamedLog, error) {
 	client, err := s.fleet.connected(ctx, host)
 	if err != nil {

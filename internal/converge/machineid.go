@@ -10,9 +10,9 @@ import (
 	"github.com/kubewright/kubewright/internal/plan"
 )
 
-// machineIDs compares the machine IDs that hosts report with the inventory. A host that reports the ID of another is
-// taken to be that host under a new name, and the original is no longer removed or reset. Machine IDs are not secret:
-// each Node object shows one.
+// machineIDs compares the machine IDs that hosts report with the inventory. This matters because a host that reports
+// another host's ID is treated as that host under a new name, so the original is no longer removed or reset. Machine
+// IDs are not secret: every Node object shows one.
 type machineIDs struct {
 	cluster *cluster.Cluster
 	hosts   map[string]facts.Host
@@ -33,8 +33,8 @@ func newMachineIDs(c *cluster.Cluster, hosts map[string]facts.Host) machineIDs {
 	return m
 }
 
-// of returns the machine ID of a host in the cluster file: the reported one, or the one in the inventory if the host
-// is unreachable, reports none, or its claim is disputed.
+// effectiveID returns the machine ID of a host in the cluster file. It is the reported ID, or the one in the inventory
+// if the host is unreachable, reports none, or reports a disputed ID.
 func (m machineIDs) of(h v1alpha1.Host) string {
 	reported := m.hosts[h.Name].Identity.Machine
 	if _, disputed := m.disputed(h); reported == "" || disputed {
@@ -62,8 +62,8 @@ func (m machineIDs) disputed(h v1alpha1.Host) (owner facts.InventoryHost, disput
 		stays != nil && stays.Address == owner.Address
 }
 
-// conflicts blocks the plan if a disputed machine ID is that of a host that left the cluster file. If the machine did
-// move, removing the old host and adding the new one at the same time would break its node.
+// conflicts blocks the plan if a disputed machine ID belongs to a host that was removed from the cluster file. If the
+// machine really moved, removing the old host and adding the new one at the same time would break its node.
 func (m machineIDs) conflicts(forget []string) []plan.Finding {
 	var list []plan.Finding
 	for _, h := range m.cluster.Hosts {
@@ -72,7 +72,7 @@ func (m machineIDs) conflicts(forget []string) []plan.Finding {
 			continue
 		}
 		list = append(list, plan.Finding{Blocks: true,
-			Message: fmt.Sprintf("%s at %s reports the machine ID of %s, which was at %s and left the cluster file",
+			Message: fmt.Sprintf("%s at %s reports the machine ID of %s, which was at %s and is no longer in the cluster file",
 				h.Name, h.Address, owner.Name, owner.Address),
 			Remedy: fmt.Sprintf("If %s is a clone, give it its own ID: %s. If it is the same machine, first apply a "+
 				"cluster file that has %s at the new address, then rename it", h.Name, facts.NewMachineID, owner.Name)})

@@ -11,7 +11,7 @@ import (
 	"github.com/kubewright/kubewright/internal/plan"
 )
 
-// share is how many leave of how many.
+// removalCount counts the hosts being removed, and the total.
 type share struct{ leave, of int }
 
 func (s *share) count(leaves bool) {
@@ -21,19 +21,18 @@ func (s *share) count(leaves bool) {
 	}
 }
 
-// manyLeave refuses a cluster file by which so many hosts leave at once that it most likely is not the right one, or
-// was truncated: half of all or more, if they are three at least; all workers, or most control planes, if they are two
-// at least. So one host always may leave, also the only worker, or the only control plane when another takes its place;
-// and two of five control planes, but not two of three. That others come makes no difference: another cluster's file
-// has hosts, too.
+// guardMassRemoval rejects a cluster file that removes so many hosts at once that it is probably the wrong file or
+// truncated. It triggers for half of all hosts or more (at least three), and for all workers or a majority of the
+// control planes (at least two). A single host can therefore always be removed, even the only worker, or the only
+// control plane if another replaces it. Two of five control planes can be removed, but not two of three. Added hosts
+// make no difference, because another cluster's file has hosts too.
 //
-// Hosts that do not answer are not counted, neither as leaving nor as having been there: what they had is lost already,
-// and taking them out is how a cluster goes on without them, after "etcd recover" most of all. Roles are those that
-// hosts are remembered with; who only changes them does not leave. Steps are all others: those that have hosts leave
-// among them.
+// Unreachable hosts count neither as removed nor toward the total: their data is already lost, and removing them is how
+// a cluster continues without them, especially after "etcd recover". Roles come from the inventory; a host that only
+// changes roles is not being removed. steps holds all other steps of the plan, including those that remove hosts.
 //
-// It can be overridden, for what is then done comes to its end: hosts leave one after the other, each in the order that
-// always holds, and what would cost etcd its quorum on the way is refused by guards that cannot be overridden.
+// The guard can be overridden because the removal itself is safe to complete: hosts are removed one at a time in the
+// usual order, and other guards, which cannot be overridden, reject anything that would cost etcd its quorum.
 func manyLeave(c *cluster.Cluster, hosts map[string]facts.Host, forget []string, leavers []facts.Leaver,
 	steps []plan.Step) []plan.Finding {
 	known := remembers(hosts)
@@ -69,20 +68,20 @@ func manyLeave(c *cluster.Cluster, hosts map[string]facts.Host, forget []string,
 	}
 	p := plan.Finding{Blocks: true,
 		Message: fmt.Sprintf(
-			"by this cluster file, %d of %d hosts leave the cluster (%d of %d control planes, %d of %d workers",
+			"this cluster file removes %d of %d hosts from the cluster (%d of %d control planes, %d of %d workers",
 			all.leave, all.of, planes.leave, planes.of, workers.leave, workers.of),
-		Remedy: "Put those back into it that shall stay, or have fewer leave at a time; \"kubewright recover-config " +
-			"--from HOST\" gives the file that was applied last",
+		Remedy: "Add the hosts that should stay back to the file, or remove fewer hosts at a time; \"kubewright " +
+			"recover-config --from HOST\" retrieves the last applied file",
 		Loss: fmt.Sprintf(
-			"what the cluster stored on these hosts is gone, and their Pods have to find room on the %d that stay",
+			"the cluster's data on these hosts is deleted, and their Pods must fit on the remaining %d",
 			all.of-all.leave)}
 	if unreachable > 0 {
-		p.Message += fmt.Sprintf("; not counted: %d that do not answer", unreachable)
+		p.Message += fmt.Sprintf("; not counting %d unreachable", unreachable)
 	}
-	p.Message += "): most likely it is not the right file, or not all of it"
+	p.Message += "): it is probably the wrong file, or incomplete"
 	if mostPlanes && !c.Etcd.External.Wanted() {
 		n := len(c.EtcdHosts())
-		p.Loss += fmt.Sprintf("; %d of %d members of etcd may fail then without the API stopping", (n-1)/2, n)
+		p.Loss += fmt.Sprintf("; afterwards the API tolerates the failure of %d of %d etcd members", (n-1)/2, n)
 	}
 	return []plan.Finding{p}
 }

@@ -11,8 +11,9 @@ import (
 	"github.com/kubewright/kubewright/internal/plan"
 )
 
-// smallMTU names the node with the smallest MTU, if Pods send longer packets. Their MTU is not lowered unasked: one
-// faulty node would reconfigure all others, and again whenever it is unreachable.
+// smallMTU warns about the node with the smallest MTU if Pods can send larger packets than it carries. The Pod MTU is
+// not lowered automatically: one misconfigured node would reconfigure all others, and do so again whenever it is
+// unreachable.
 func smallMTU(c *cluster.Cluster, hosts map[string]facts.Host) []plan.Finding {
 	var smallest plan.Finding
 	least, most := 0, 0
@@ -26,8 +27,8 @@ func smallMTU(c *cluster.Cluster, hosts map[string]facts.Host) []plan.Finding {
 			fits := i.MTU - network.Overhead(c, a)
 			if most = max(most, fits); least == 0 || fits < least {
 				least, smallest = fits, plan.Finding{Host: h.Name,
-					Message: fmt.Sprintf("%s has an MTU of %d, too small for the longest packets of Pods", name, i.MTU),
-					Remedy:  fmt.Sprintf("Raise it, or set network.mtu: %d in the cluster file", fits)}
+					Message: fmt.Sprintf("%s has an MTU of %d, which is too small for the largest Pod packets", name, i.MTU),
+					Remedy:  fmt.Sprintf("Increase the interface's MTU, or set network.mtu: %d in the cluster file", fits)}
 			}
 		}
 	}

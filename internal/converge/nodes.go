@@ -17,17 +17,17 @@ import (
 	"github.com/kubewright/kubewright/internal/run"
 )
 
-// UnknownNodeError is that the cluster has no node of a name.
+// UnknownNodeError reports that the cluster has no node with the given name.
 type UnknownNodeError struct {
 	Name string
-	// Known are the names of those that it has.
+	// Known lists the names of the cluster's nodes.
 	Known []string
 }
 
 func (e *UnknownNodeError) Error() string { return "the cluster has no node " + e.Name }
 
-// asking does something with the Kubernetes API from the first control plane whose API server is ready; if that dies,
-// from the next.
+// withAPI calls do on the first control plane whose API server is ready. If the connection to that host is lost, it
+// tries the next one.
 func (s *Session) asking(ctx context.Context, do func(client *agent.Client, from v1alpha1.Host,
 	api kubeapi.API) error) error {
 	hosts, missing := s.Facts()
@@ -43,7 +43,7 @@ func (s *Session) asking(ctx context.Context, do func(client *agent.Client, from
 		}
 		failed = append(failed, fmt.Errorf("%s: %w", h.Name, err))
 		if _, lost := errors.AsType[*agent.LostError](err); !lost {
-			break // another would be told the same
+			break // another host would get the same answer
 		}
 	}
 	if len(failed) > 0 {
@@ -52,7 +52,7 @@ func (s *Session) asking(ctx context.Context, do func(client *agent.Client, from
 	return &kube.UnreachableError{Reasons: unready(c, hosts, missing)}
 }
 
-// Nodes are those that the API knows, in order of their names. It takes no locks.
+// Nodes returns the Node objects, sorted by name. It takes no locks.
 func (s *Session) Nodes(ctx context.Context) ([]kubeapi.NodeFound, error) {
 	var nodes []kubeapi.NodeFound
 	err := s.asking(ctx, func(client *agent.Client, _ v1alpha1.Host, api kubeapi.API) error {
@@ -69,18 +69,18 @@ func (s *Session) Nodes(ctx context.Context) ([]kubeapi.NodeFound, error) {
 	return nodes, err
 }
 
-// Drain cordons a node for whoever asks for it, and has its Pods move to others, for so long at most. It takes the
-// locks. ask sees what becomes of them before.
+// Drain cordons a node on the user's behalf and evicts its Pods, waiting at most timeout. It takes the locks. ask is
+// called first with a plan that shows what will happen to the Pods.
 func (s *Session) Drain(ctx context.Context, node string, timeout time.Duration, ask func(*plan.Plan) error) error {
 	return s.ended(ctx, s.onNode(ctx, node, "drain "+node, func(api kubeapi.API) []resource.Resource {
-		// Cordoned first, by whom it was not: the cordon is a person's, and stays when a plan is applied.
+		// Cordon first, so that the cordon is recorded as the user's and a later apply keeps it.
 		return []resource.Resource{kubeapi.Cordon{API: api, Node: node, Cordoned: true},
 			kubeapi.Drain{API: api, Node: node, Timeout: timeout}}
 	}, ask))
 }
 
-// Cordon has no Pods be put on a node, or has them be again. It takes the locks. ask sees whether that changes
-// anything.
+// Cordon marks a node unschedulable or schedulable. It takes the locks. ask is called first with the plan, which may be
+// empty.
 func (s *Session) Cordon(ctx context.Context, node string, cordoned bool, ask func(*plan.Plan) error) error {
 	name := "cordon "
 	if !cordoned {
@@ -91,7 +91,7 @@ func (s *Session) Cordon(ctx context.Context, node string, cordoned bool, ask fu
 	}, ask))
 }
 
-// onNode makes resources about a node true by a step of one control plane whose API server is ready.
+// onNode applies resources that concern a node, as one step on a control plane whose API server is ready.
 func (s *Session) onNode(ctx context.Context, node, name string, resources func(kubeapi.API) []resource.Resource,
 	ask func(*plan.Plan) error) error {
 	known, err := s.Nodes(ctx)
@@ -122,7 +122,7 @@ func (s *Session) onNode(ctx context.Context, node, name string, resources func(
 	return s.runOnce(ctx, p, ctx.Done())
 }
 
-// runOnce runs a plan, and fails with the first of its steps that does.
+// runOnce runs a plan and returns the error of the first step that failed.
 func (s *Session) runOnce(ctx context.Context, p *plan.Plan, interrupt <-chan struct{}) error {
 	s.fleet.event(event.Event{Kind: event.RoundStarted, Total: len(p.Steps)})
 	o := s.o.Run
@@ -136,14 +136,13 @@ func (s *Session) runOnce(ctx context.Context, p *plan.Plan, interrupt <-chan st
 	case len(result.Failed) > 0:
 		return fmt.Errorf("%s: %w", result.Failed[0].Step.Host, result.Failed[0].Err)
 	case len(result.Skipped) > 0:
-		return fmt.Errorf("%s: %s: not begun: %w", result.Skipped[0].Step.Host, result.Skipped[0].Step.Name,
+		return fmt.Errorf("%s: %s: not started: %w", result.Skipped[0].Step.Host, result.Skipped[0].Step.Name,
 			result.Skipped[0].Err)
 	}
 	return nil
 }
 
-// planSteps is the plan of some steps, which are not all that their hosts shall have: what else is there is none of its
-// business.
+// planSteps plans a subset of the steps of their hosts. It does not remove anything else that it finds on those hosts.
 func (s *Session) planSteps(ctx context.Context, steps []plan.Step) (*plan.Plan, error) {
 	s.blobs.take(steps)
 	in := plan.Input{Steps: steps, Found: map[string]plan.Difference{}}

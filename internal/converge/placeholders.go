@@ -23,7 +23,7 @@ func unreachableSteps(c component.Context) []plan.Step {
 	return steps
 }
 
-// addPlaceholders adds an empty step for each step of an unreachable host that a condition names.
+// addPlaceholders adds an empty step for each step of an unreachable host that a condition refers to.
 func addPlaceholders(steps []plan.Step, hosts map[string]facts.Host) []plan.Step {
 	known := map[plan.StepID]bool{}
 	for _, s := range steps {
@@ -61,7 +61,7 @@ func (o omissions) note(c component.Context, steps []plan.Step, findings []plan.
 	}
 }
 
-// steps returns the placeholders that keep cleanup away from the hosts.
+// steps returns the placeholders that prevent cleanup on those hosts.
 func (o omissions) steps(c component.Context) []plan.Step {
 	var steps []plan.Step
 	for _, h := range c.Cluster.Hosts {

@@ -19,17 +19,17 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
 )
 
-// tried is what is known of the Pod network.
+// podProbes holds the raw results of probing the Pod network.
 type tried struct {
 	targets kubeapi.PodTargets
-	// nodes are those whose agents were asked, and found is what each said.
+	// nodes lists the nodes that were probed, and found holds the result from each.
 	nodes []string
 	found map[string]resource.Found
-	// why nobody was asked.
+	// why is the reason why no node was probed.
 	why string
 }
 
-// askPodTargets asks the API for Pods to try the network with, and for NetworkPolicies.
+// queryPodTargets queries the API for Pods to use as probe targets, and for NetworkPolicies.
 func (s *Session) askPodTargets(ctx context.Context) (targets kubeapi.PodTargets, err error) {
 	err = s.asking(ctx, func(client *agent.Client, _ v1alpha1.Host, api kubeapi.API) error {
 		report := kubeapi.PodTargetsReport{API: api}
@@ -45,16 +45,17 @@ func (s *Session) askPodTargets(ctx context.Context) (targets kubeapi.PodTargets
 	return targets, err
 }
 
-// tryPodNetwork has agents try from Pods on their nodes what Pods have to reach. Of many nodes it is a sample, in which
-// those come first that are named.
+// probePodNetwork tests, from a Pod on each node, the targets that Pods must be able to reach. In a large cluster it
+// probes a sample of the nodes, preferring those in first.
 func (s *Session) tryPodNetwork(ctx context.Context, v *seen, first map[string]bool) error {
 	limited, cancel := context.WithTimeout(ctx, lookTime)
 	defer cancel()
 	v.tried = tried{found: map[string]resource.Found{}}
 	var err error
 	if v.tried.targets, err = s.askPodTargets(limited); err != nil {
-		v.tried.why = fmt.Sprintf("the API does not say which Pods there are: %v", err)
-		if _, unreachable := errors.AsType[*kube.UnreachableError](err); unreachable { // findings say why
+		v.tried.why = fmt.Sprintf("cannot list Pods: %v", err)
+		// other findings give the cause
+		if _, unreachable := errors.AsType[*kube.UnreachableError](err); unreachable {
 			v.tried.why = "no API server is ready"
 		}
 		return ctx.Err()
@@ -95,29 +96,29 @@ func (s *Session) tryPodNetwork(ctx context.Context, v *seen, first map[string]b
 }
 
 const (
-	// settleTime is how long after everything is in place Pods may take to reach each other: kube-proxy and network
-	// plugins hear of new nodes within seconds.
+	// settleTime is how long Pods may take to reach each other after all changes are applied. kube-proxy and network
+	// plugins learn of new nodes within seconds.
 	settleTime = time.Minute
-	// settleRetry is how long after a failed attempt it is tried again; the attempt itself takes seconds.
+	// settleRetry is the delay after a failed probe. The probe itself takes seconds.
 	settleRetry = 300 * time.Millisecond
 )
 
-// PodNetworkError is that all is in place, and Pods do not reach what they have to, or nobody can say whether they do.
+// PodNetworkError reports that all changes were applied, but the Pod network does not work or could not be tested.
 type PodNetworkError struct {
 	Findings []plan.Finding
-	// Why nobody can; empty if there are findings.
+	// Why is the reason why the network could not be tested. It is empty if there are findings.
 	Why string
-	// WayBack says that control planes remember another cluster file, by which all was healthy.
+	// WayBack is true if the control planes store an earlier cluster file with which the cluster was healthy.
 	WayBack bool
 }
 
 func (e *PodNetworkError) Error() string {
 	if len(e.Findings) == 0 {
 		return fmt.Sprintf(
-			"everything is in place, but whether the Pod network works is still not known after %s: %s\n"+
-				"  \"kubewright status\" shows how API servers are; run it again when they answer", settleTime, e.Why)
+			"all changes were applied, but the Pod network could not be tested within %s: %s\n  Check the API "+
+				"servers with \"kubewright status\", and run the command again when they respond", settleTime, e.Why)
 	}
-	head := fmt.Sprintf("everything is in place, but the Pod network does not work after %s:", settleTime)
+	head := fmt.Sprintf("all changes were applied, but the Pod network still does not work after %s:", settleTime)
 	lines := []string{head}
 	const most = 10
 	for i, f := range e.Findings {
@@ -130,7 +131,7 @@ func (e *PodNetworkError) Error() string {
 	return strings.Join(lines, "\n  ")
 }
 
-// awaitPodNetwork waits until Pods reach what they have to, as far as there are Pods to try it from.
+// awaitPodNetwork waits until Pods can reach their targets, on all nodes that have a Pod to probe from.
 func (s *Session) awaitPodNetwork(ctx context.Context, changed map[string]bool) error {
 	v := seen{lost: map[string]string{}}
 	v.hosts, v.missing = s.here()
@@ -141,14 +142,14 @@ func (s *Session) awaitPodNetwork(ctx context.Context, changed map[string]bool) 
 			serving[h.Name] = true
 		}
 	}
-	if len(serving) == 0 { // hosts without a cluster, or none in reach that could tell of Pods
+	if len(serving) == 0 { // there is no cluster, or no reachable API server that could list Pods
 		return nil
 	}
 	err := v.awaitPods(ctx, changed, func(first map[string]bool) error {
 		if err := s.tryPodNetwork(ctx, &v, first); err != nil || v.tried.why == "" {
 			return err
 		}
-		// Which API servers are ready is known from before.
+		// Refresh the facts: the list of ready API servers may be out of date.
 		return s.fleet.each(ctx, func(m *member) {
 			if serving[m.host.Name] {
 				s.fleet.lookAt(ctx, m)
@@ -163,8 +164,8 @@ func (s *Session) awaitPodNetwork(ctx context.Context, changed map[string]bool) 
 	return err
 }
 
-// awaitPods tries until all is healthy that was ever found wrong, or settleTime is over. What it waits for is told
-// once.
+// awaitPods probes until every node that ever failed passes, or until settleTime has elapsed. It reports once what it
+// is waiting for.
 func (v *seen) awaitPods(ctx context.Context, first map[string]bool, try func(first map[string]bool) error,
 	tell func(host, message string),
 ) error {
@@ -180,7 +181,7 @@ func (v *seen) awaitPods(ctx context.Context, first map[string]bool, try func(fi
 		for _, h := range v.cluster.Nodes() {
 			wrong = append(wrong, missed[h.Name]...)
 		}
-		if len(wrong) > 0 { // of many nodes, the next attempt would take others
+		if len(wrong) > 0 { // in a large cluster, the next probe would otherwise sample different nodes
 			first = map[string]bool{}
 			for name := range missed {
 				first[name] = true
@@ -208,8 +209,8 @@ func (v *seen) awaitPods(ctx context.Context, first map[string]bool, try func(fi
 	}
 }
 
-// stillMissed brings up to date what Pods miss, by their nodes. A node that could not be asked this time misses what it
-// did before.
+// updateFailures updates the probe failures, by node. A node that could not be probed this time keeps its earlier
+// failures.
 func (v *seen) stillMissed(missed map[string][]plan.Finding) {
 	s := v.podNetwork()
 	for _, n := range s.From {

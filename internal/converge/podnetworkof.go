@@ -13,59 +13,58 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/container"
 )
 
-// PodNetworkStatus is what Pods reach, tried from the network of a Pod on each node.
+// PodNetworkStatus describes what Pods can reach, probed from the network namespace of a Pod on each node.
 type PodNetworkStatus struct {
-	// Nodes is how many there are, Asked on how many of them there was a Pod to try from. Of many nodes, only a sample
-	// is looked at.
+	// Nodes is the number of nodes, and Asked the number that had a Pod to probe from. In a large cluster only a sample
+	// is probed.
 	Nodes int `json:"nodes"`
 	Asked int `json:"asked"`
-	// Why none was asked.
+	// Why is the reason why no node was probed.
 	Why string `json:"why,omitempty"`
-	// Pods on other nodes, API (its Service) and DNS (the cluster's) are from how many nodes each was tried and
-	// reached.
+	// Pods, API and DNS count the probes of Pods on other nodes, the API's Service and the cluster DNS.
 	Pods ReachStatus `json:"pods"`
 	API  ReachStatus `json:"api"`
 	DNS  ReachStatus `json:"dns"`
-	// From are the nodes that were looked at.
+	// From holds the result for each node in the sample.
 	From []NodeReachStatus `json:"from"`
 }
 
-// ReachStatus is from how many nodes Pods tried to reach something, and did.
+// ReachStatus counts the nodes from which a kind of target was probed, and those from which it was reached.
 type ReachStatus struct {
 	Tried   int `json:"tried"`
 	Reached int `json:"reached"`
 }
 
-// NodeReachStatus is what the Pods of a node reach: healthy if that is everything, unknown if there is none to try
-// from.
+// NodeReachStatus describes what the Pods of one node can reach. State is healthy if they reach every target, and
+// unknown if there is no Pod to probe from.
 type NodeReachStatus struct {
 	Node  string `json:"node"`
 	State Health `json:"state"`
-	// Why it is not known.
+	// Why is the reason for an unknown state.
 	Why string `json:"why,omitempty"`
-	// Pod whose network it was tried from, with its namespace.
+	// Pod is the namespace and name of the Pod that was probed from.
 	Pod string `json:"pod,omitempty"`
-	// Missed are the targets that were not reached.
+	// Missed lists the targets that were not reached.
 	Missed []MissedTarget `json:"missed,omitempty"`
 
-	system bool // the Pod is the cluster's own
-	empty  bool // there is no Pod to try it from
+	system bool // the Pod is in kube-system
+	empty  bool // there is no Pod to probe from
 }
 
-// MissedTarget is something that Pods of a node do not reach.
+// MissedTarget is a target that the Pods of a node cannot reach.
 type MissedTarget struct {
 	// Kind is pod, api or dns.
 	Kind TargetKind `json:"kind"`
-	// Name of the Pod, the Service, or what DNS was asked for; Node that the Pod is on.
+	// Name is the Pod, the Service, or the DNS name that was queried. Node is the node of a target Pod.
 	Name    string         `json:"name"`
 	Node    string         `json:"node,omitempty"`
 	Address netip.AddrPort `json:"address"`
-	// Obstacle is no-answer, rejected, no-route, or no-name; Why says more.
+	// Obstacle is no-answer, rejected, no-route or no-name. Why gives the details.
 	Obstacle measure.Obstacle `json:"obstacle"`
 	Why      string           `json:"why"`
 }
 
-// TargetKind is what kind of thing Pods try to reach.
+// TargetKind is the kind of a probe target.
 type TargetKind string
 
 // The kinds of targets.
@@ -75,7 +74,7 @@ const (
 	DNSTarget TargetKind = "dns"
 )
 
-// target is something that Pods of a node try to reach.
+// target is an address that the Pods of a node try to reach.
 type target struct {
 	measure.Target
 	kind       TargetKind
@@ -83,18 +82,18 @@ type target struct {
 }
 
 const (
-	// maxTried are how many nodes are asked: in a large cluster, whatever is wrong everywhere shows on a few, and the
-	// next look takes others.
+	// maxProbedNodes limits the number of probed nodes. A cluster-wide fault also shows in a sample, and the next probe
+	// picks different nodes.
 	maxTried = 64
-	// maxPodTargets are on how many other nodes the Pods of each try to reach one.
+	// maxPodTargets is the number of other nodes on which each node tries to reach a Pod.
 	maxPodTargets = 2
-	// apiServicePort is that of the Service default/kubernetes, which API servers make.
+	// apiServicePort is the port of the Service default/kubernetes, which the API servers create.
 	apiServicePort = 443
 	dnsPort        = 53
 )
 
-// sampled are the nodes to ask: all, or some of many: those that come first, then others evenly from all over the list.
-// Where these begin, a turn says.
+// sampleNodes returns the nodes to probe: all of them or, in a large cluster, those in first followed by others spread
+// evenly over the list. turn sets the offset of that spread.
 func sampled(nodes []string, first map[string]bool, turn int) []string {
 	if len(nodes) <= maxTried {
 		return nodes
@@ -114,8 +113,8 @@ func sampled(nodes []string, first map[string]bool, turn int) []string {
 	return list
 }
 
-// podTargets are what Pods of a node have to reach. Pods of different nodes begin with different others, so that no
-// node is left out where there are few.
+// podTargets returns the targets that the Pods of a node must reach. Each node starts at a different target Pod, so
+// that a small cluster is covered completely.
 func (v *seen) podTargets(node string) []target {
 	var list []target
 	all := v.tried.targets.Pods
@@ -123,7 +122,7 @@ func (v *seen) podTargets(node string) []target {
 	on := map[string]bool{node: true}
 	for i := range all {
 		p := all[(begin+i)%len(all)]
-		// What an unreachable host carries may be down with it.
+		// Pods on an unreachable host may be down too.
 		if on[p.Node] || len(on) > maxPodTargets || v.cluster.Host(p.Node) != nil && v.unreachable(p.Node) != "" {
 			continue
 		}
@@ -136,10 +135,10 @@ func (v *seen) podTargets(node string) []target {
 	if len(service) == 0 {
 		return list
 	}
-	api := service[0] // default/kubernetes has an address of the first family alone
+	api := service[0] // default/kubernetes has an address only in the first IP family
 	at := netip.AddrPortFrom(api, apiServicePort)
 	list = append(list, target{measure.Target{At: at}, APITarget, "default/kubernetes", ""})
-	// Without CoreDNS of Kubewright's, there is DNS only if the cluster file says where.
+	// If Kubewright's CoreDNS is disabled, there is a cluster DNS only if the cluster file gives its address.
 	servers := v.cluster.ClusterDNS()
 	if len(servers) > 0 && (!v.cluster.Addons.CoreDNS.Disabled || len(v.cluster.Kubelet.ClusterDNS) > 0) {
 		if a, err := netip.ParseAddr(servers[0]); err == nil {
@@ -152,7 +151,7 @@ func (v *seen) podTargets(node string) []target {
 	return list
 }
 
-// podNetwork is what was found out of the Pod network.
+// podNetwork summarizes the probe results.
 func (v *seen) podNetwork() PodNetworkStatus {
 	s := PodNetworkStatus{Nodes: len(v.cluster.Nodes()), Why: v.tried.why, From: []NodeReachStatus{}}
 	for _, name := range v.tried.nodes {
@@ -161,7 +160,7 @@ func (v *seen) podNetwork() PodNetworkStatus {
 		n.Why = v.tried.found[name].Get(container.PodReachReport{}.ID(), &found)
 		if n.Why == "" && found.Pod == "" {
 			n.empty = true
-			n.Why = "no Pod on it has a network of its own and is free of NetworkPolicies on what it sends"
+			n.Why = "the node has no Pod that uses the Pod network and has no egress NetworkPolicy"
 		}
 		if n.Why == "" {
 			s.Asked++
@@ -171,12 +170,12 @@ func (v *seen) podNetwork() PodNetworkStatus {
 		s.From = append(s.From, n)
 	}
 	if s.Asked == 0 && s.Why == "" {
-		s.Why = "no node has a Pod with a network of its own"
+		s.Why = "no node has a Pod that uses the Pod network"
 	}
 	return s
 }
 
-// reached counts what the Pods of a node reach, and notes what they do not.
+// countReached counts the targets that the Pods of a node reached, and records those that they missed.
 func (v *seen) reached(s *PodNetworkStatus, n *NodeReachStatus, found []measure.Reached) {
 	counts := map[TargetKind]*ReachStatus{PodTarget: &s.Pods, APITarget: &s.API, DNSTarget: &s.DNS,
 		DNSCacheTarget: {}}
@@ -196,10 +195,10 @@ func (v *seen) reached(s *PodNetworkStatus, n *NodeReachStatus, found []measure.
 	}
 }
 
-// Text is what Pods reach, in a sentence: "asked on 3 of 5 nodes: 3 reach other nodes, 3 the API, 2 DNS".
+// Text returns a one-line summary, such as "tested on 3 of 5 nodes: 3 reach other nodes, 3 the API, 2 DNS".
 func (s PodNetworkStatus) Text() string {
 	if s.Asked == 0 {
-		return "not asked: " + s.Why
+		return "not tested: " + s.Why
 	}
 	var parts []string
 	for _, p := range []struct {
@@ -217,10 +216,10 @@ func (s PodNetworkStatus) Text() string {
 			parts = append(parts, n+" "+p.what)
 		}
 	}
-	return fmt.Sprintf("asked on %d of %d nodes: %s", s.Asked, s.Nodes, strings.Join(parts, ", "))
+	return fmt.Sprintf("tested on %d of %d nodes: %s", s.Asked, s.Nodes, strings.Join(parts, ", "))
 }
 
-// ofPodNetwork is about what Pods do not reach.
+// addPodNetworkFindings reports the targets that Pods cannot reach.
 func (v *seen) ofPodNetwork(f *found, s PodNetworkStatus) {
 	for _, n := range s.From {
 		missed := map[TargetKind]bool{}
@@ -232,10 +231,10 @@ func (v *seen) ofPodNetwork(f *found, s PodNetworkStatus) {
 			one := plan.Finding{
 				Severity: plan.SeverityError, Kind: kind, Host: n.Node, Message: m.text(), Remedy: remedy,
 			}
-			// Calico and other plugins have policies of their own, which the API does not show.
+			// Calico and other plugins have their own policy types, which do not appear as NetworkPolicies.
 			if !v.cluster.Network.IgnoresPolicies() && !n.system {
 				one.Severity = plan.SeverityWarning
-				one.Message += "; a policy of the network plugin may forbid it to " + n.Pod
+				one.Message += "; a policy of the network plugin may block this traffic from " + n.Pod
 			}
 			f.list = append(f.list, one)
 		}
@@ -245,39 +244,37 @@ func (v *seen) ofPodNetwork(f *found, s PodNetworkStatus) {
 func (m MissedTarget) text() string {
 	switch m.Kind {
 	case PodTarget:
-		return fmt.Sprintf("its Pods do not reach Pods on %s (%s, %s): %s", m.Node, m.Name, m.Address, m.Why)
+		return fmt.Sprintf("Pods on this node cannot reach Pods on %s (%s, %s): %s", m.Node, m.Name, m.Address, m.Why)
 	case DNSCacheTarget:
-		return fmt.Sprintf("its Pods get no answer from the DNS cache (%s): %s", m.Address, m.Why)
+		return fmt.Sprintf("Pods on this node get no response from the DNS cache (%s): %s", m.Address, m.Why)
 	case APITarget:
-		return fmt.Sprintf("its Pods do not reach the API (Service %s, %s): %s", m.Name, m.Address, m.Why)
+		return fmt.Sprintf("Pods on this node cannot reach the API (Service %s, %s): %s", m.Name, m.Address, m.Why)
 	}
-	return fmt.Sprintf("its Pods cannot resolve %s (DNS Service, %s): %s", m.Name, m.Address, m.Why)
+	return fmt.Sprintf("Pods on this node cannot resolve %s (DNS Service, %s): %s", m.Name, m.Address, m.Why)
 }
 
-// podNetworkCause is what a target is most likely missed for, by what else is, and what to do about it.
+// podNetworkCause returns the likely cause of a missed target and its remedy, judging by which other targets were
+// missed.
 func (v *seen) podNetworkCause(node string, m MissedTarget, missed map[TargetKind]bool) (plan.Kind, string) {
 	switch {
 	case m.Kind == DNSCacheTarget && !missed[DNSTarget]:
 		return "", dnsCacheRemedy
 	case m.Kind == PodTarget && m.Obstacle == measure.NoRoute:
-		return plan.KindPodRoute, "\"ip route\" on the host should name the Pod CIDR of each node; " +
+		return plan.KindPodRoute, "Check that \"ip route\" on the host lists the Pod CIDR of each node; " +
 			network.Hint(v.cluster)
 	case m.Kind == PodTarget:
-		return plan.KindPodFirewall, "Look for a firewall that drops what Pods send, on either host " +
-			"(\"nft list ruleset\") or between them; " + network.Hint(v.cluster)
+		return plan.KindPodFirewall, "Look for a firewall that drops Pod traffic, on either host (\"nft list ruleset\") or between them; " + network.Hint(v.cluster)
 	case missed[PodTarget]:
-		return "", "Most likely it is for the same reason as with Pods on other nodes: begin there"
+		return "", "Fix the traffic to Pods on other nodes first; it probably has the same cause"
 	case missed[APITarget] && missed[DNSTarget] && v.cluster.KubeProxy.Disabled:
-		return plan.KindServices, "Services do not work there: check what replaces kube-proxy on this node"
+		return plan.KindServices, "Services do not work on this node: check the component that replaces kube-proxy"
 	case missed[APITarget] && missed[DNSTarget]:
-		return plan.KindServices, fmt.Sprintf("Services do not work there: kube-proxy has to run on the node "+
-			"and write its rules. \"kubewright logs %s kube-proxy\" shows what it says; \"kubectl -n kube-system delete "+
-			"pod "+
-			"-l k8s-app=kube-proxy --field-selector spec.nodeName=%s\" restarts it", node, node)
+		return plan.KindServices, fmt.Sprintf("Services do not work on this node: kube-proxy must be running and "+
+			"have written its rules. \"kubewright logs %s kube-proxy\" shows its log; \"kubectl -n kube-system "+
+			"delete pod -l k8s-app=kube-proxy --field-selector spec.nodeName=%s\" restarts it", node, node)
 	case m.Kind == APITarget:
-		return plan.KindPodFirewall, fmt.Sprintf("Other Services work: look for a firewall that keeps Pods "+
-			"from port %d of control planes", v.cluster.Cluster.APIServer.Port)
+		return plan.KindPodFirewall, fmt.Sprintf("Other Services work, so look for a firewall that blocks Pods from port %d of the control planes", v.cluster.Cluster.APIServer.Port)
 	}
-	return plan.KindClusterDNS, "\"kubectl -n kube-system get pods -l k8s-app=kube-dns\" shows whether CoreDNS runs, " +
-		"\"kubectl -n kube-system logs -l k8s-app=kube-dns\" what it says"
+	return plan.KindClusterDNS, "Check that CoreDNS is running (\"kubectl -n kube-system get pods -l " +
+		"k8s-app=kube-dns\"), and read its log (\"kubectl -n kube-system logs -l k8s-app=kube-dns\")"
 }

@@ -11,7 +11,8 @@ import (
 	"github.com/kubewright/kubewright/internal/plan"
 )
 
-// portsOf are the single ports that processes of the cluster listen on at a host, once each.
+// listenPorts returns the ports on which the cluster's processes listen on a host, with ranges expanded and without
+// duplicates.
 func portsOf(c component.Context, h v1alpha1.Host) []component.Port {
 	var list []component.Port
 	for _, p := range c.Ports(h) {
@@ -22,7 +23,7 @@ func portsOf(c component.Context, h v1alpha1.Host) []component.Port {
 	return slices.Compact(list)
 }
 
-// taken says which ports that a host needs somebody else has.
+// portConflicts describes each needed port that an unrelated process is using.
 func taken(needed []component.Port, listeners []measure.Listener) []string {
 	var list []string
 	for _, p := range needed {
@@ -42,8 +43,9 @@ func taken(needed []component.Port, listeners []measure.Listener) []string {
 	return list
 }
 
-// portsInUse blocks new hosts on which a process has a port that they need. None is the cluster's yet, whatever its
-// name. One that listens on a single address may be in nobody's way, so it can be overridden.
+// portsInUse blocks new hosts on which a process already uses a needed port. On a new host no process belongs to the
+// cluster, whatever its name. The finding can be overridden, because a process that listens on a single address may not
+// conflict.
 func portsInUse(c component.Context) []plan.Finding {
 	var list []plan.Finding
 	for _, h := range c.Cluster.Hosts {
@@ -60,13 +62,13 @@ func portsInUse(c component.Context) []plan.Finding {
 		if len(who) > 0 {
 			list = append(list, plan.Finding{Host: h.Name, Kind: plan.KindPorts, Blocks: true,
 				Message: portsMessage + strings.Join(who, "; "), Remedy: portsRemedy,
-				Loss: "what needs these ports on " + h.Name + " may not start"})
+				Loss: "components that need these ports on " + h.Name + " may fail to start"})
 		}
 	}
 	return list
 }
 
 const (
-	portsMessage = "ports that it needs are in use: "
-	portsRemedy  = "Stop these processes, or have them use other ports"
+	portsMessage = "required ports are in use: "
+	portsRemedy  = "Stop these processes, or move them to other ports"
 )

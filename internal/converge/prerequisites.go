@@ -16,10 +16,11 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
 )
 
-// ToInstall is what the user had yet to install when the last plan was made.
+// ToInstall returns the components that the user still had to install when the last plan was made.
 func (s *Session) ToInstall() []plan.Finding { return s.toInstall }
 
-// lookForPrerequisites asks the API only if the cluster file leaves something to the user.
+// checkPrerequisites returns the components that the user still has to install. It queries the API only if the cluster
+// file leaves a component to the user.
 func (s *Session) lookForPrerequisites(ctx context.Context, hosts map[string]facts.Host) []plan.Finding {
 	left := component.Prerequisites(s.o.Cluster)
 	if !left.Any() {
@@ -27,39 +28,40 @@ func (s *Session) lookForPrerequisites(ctx context.Context, hosts map[string]fac
 	}
 	limited, cancel := context.WithTimeout(ctx, resource.AnswerTime)
 	defer cancel()
-	nodes, _ := s.Nodes(limited) // that the API does not answer, the steps say
+	nodes, _ := s.Nodes(limited) // the steps report an unreachable API
 	return toInstall(complete(s.o.Cluster, hosts), hosts, left.Missing(nodes))
 }
 
-// toInstall asks for what is missing, with the values that installers want.
+// toInstall returns a finding for each missing component, with the values that its installer needs.
 func toInstall(c *cluster.Cluster, hosts map[string]facts.Host, missing kubeapi.Prerequisites) []plan.Finding {
-	const install = "Install it now, then run \"kubewright status\". Values for it: "
+	const install = "Install it now, then run \"kubewright status\". Use these values: "
 	pods, api := "Pod CIDR "+strings.Join(c.Network.PodRanges, ","), ""
-	if c.KubeProxy.Disabled { // so the API's Service leads nowhere yet
+	if c.KubeProxy.Disabled { // the API's Service does not work yet
 		host, port, _ := net.SplitHostPort(c.EndpointAddress())
-		api = fmt.Sprintf("; no kube-proxy, so API host %s and port %s (from the host network)", host, port)
+		api = fmt.Sprintf("; kube-proxy is disabled, so use API host %s and port %s (from the host network)", host, port)
 	}
 	var list []plan.Finding
 	if missing.Plugin {
 		list = append(list, plan.Finding{
-			Message: "no node has a network plugin yet (network.plugin: none), so nodes are NotReady and Pods pending",
+			Message: "no node has a network plugin yet (network.plugin: none), so nodes are NotReady and Pods stay Pending",
 			Remedy: install + pods + "; Service CIDR " + strings.Join(c.Network.ServiceRanges, ",") +
 				mtuForPlugin(c, hosts) + api,
 		})
 	}
 	if missing.CloudController {
 		list = append(list, plan.Finding{
-			Message: "no cloud controller manager has initialized a node yet (cloudProvider: external), so Pods are pending",
+			Message: "no cloud controller manager has initialized a node yet (cloudProvider: external), so Pods stay Pending",
 			Remedy:  install + "cluster name " + c.Name + "; " + pods + api,
 		})
 	}
 	return list
 }
 
-// mtuForPlugin is that of the cluster file, or the smallest of the nodes: only the plugin knows its overhead.
+// mtuForPlugin describes the MTU from the cluster file or else the smallest node MTU, since only the plugin knows its
+// own overhead.
 func mtuForPlugin(c *cluster.Cluster, hosts map[string]facts.Host) string {
 	if c.Network.MTU > 0 {
-		return fmt.Sprintf("; MTU of Pods %d", c.Network.MTU)
+		return fmt.Sprintf("; Pod MTU %d", c.Network.MTU)
 	}
 	var all []int
 	for _, h := range c.Nodes() {
@@ -74,20 +76,20 @@ func mtuForPlugin(c *cluster.Cluster, hosts map[string]facts.Host) string {
 	if len(all) == 0 {
 		return ""
 	}
-	return fmt.Sprintf("; MTU of nodes %d (before encapsulation)", slices.Min(all))
+	return fmt.Sprintf("; node MTU %d (before encapsulation)", slices.Min(all))
 }
 
-// ofPrerequisites reports what the user has yet to install. It returns the status without the faults that follow from
-// that, which would bury it.
+// addPrerequisiteFindings reports the components that the user still has to install. It returns the status without the
+// resulting faults, which would bury that finding.
 func (v *seen) ofPrerequisites(f *found, s Status) Status {
 	var nodes []kubeapi.NodeFound
-	_ = v.api.Get(kubeapi.NodesReport{}.ID(), &nodes) // why it is unknown, ofNodes says
+	_ = v.api.Get(kubeapi.NodesReport{}.ID(), &nodes) // addNodeFindings reports the error
 	missing := component.Prerequisites(v.cluster).Missing(nodes)
 	if !missing.Any() {
 		return s
 	}
 	for _, one := range toInstall(v.cluster, v.hosts, missing) {
-		f.fail("", one.Message, one.Remedy+"\nIf it is installed: \"kubectl get pods -A\" shows whether it runs")
+		f.fail("", one.Message, one.Remedy+"\nIf it is already installed, check that it is running with \"kubectl get pods -A\"")
 	}
 	s.Nodes, s.Addons = slices.Clone(s.Nodes), slices.Clone(s.Addons)
 	for i, n := range s.Nodes {
@@ -96,7 +98,7 @@ func (v *seen) ofPrerequisites(f *found, s Status) Status {
 			s.Nodes[i].State = Unknown
 		}
 	}
-	for i, r := range v.all.Rollouts(v.cluster, kubeapi.API{}) { // in the order of the add-ons
+	for i, r := range v.all.Rollouts(v.cluster, kubeapi.API{}) { // same order as s.Addons
 		if r.After.Any() {
 			s.Addons[i].State = Unknown
 		}
@@ -104,5 +106,5 @@ func (v *seen) ofPrerequisites(f *found, s Status) Status {
 	return s
 }
 
-// uninitialized is why a node that is ready takes no Pods.
+// uninitialized is the reason why no Pods are scheduled on a node that is ready.
 const uninitialized = "the cloud controller manager has not initialized it"

@@ -16,18 +16,18 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
 )
 
-// previewTime is how long a host may take to say what an upgrade will meet. Audit logs have 100 MB as a rule.
+// previewTime is the time limit for a host's pre-upgrade reports. Audit logs are typically 100 MB.
 const previewTime = 20 * time.Second
 
-// preview is what hosts say before an upgrade.
+// preview holds the reports of the hosts before an upgrade.
 type preview struct {
 	Input
-	to    string                    // "v1.37.3"
-	found map[string]resource.Found // by host
-	lost  map[string]string         // why a host said nothing
+	to    string                    // target version, such as "v1.37.3"
+	found map[string]resource.Found // reports, by host
+	lost  map[string]string         // errors of hosts that did not report
 }
 
-// upgradeProblems are what an upgrade will meet. Where there is none, nobody is asked.
+// upgradeProblems returns the problems that an upgrade will run into. If no upgrade is pending, it queries no host.
 func (s *Session) upgradeProblems(ctx context.Context, c *cluster.Cluster, hosts map[string]facts.Host) ([]plan.Finding,
 	error) {
 	v := preview{Input: Input{Cluster: c, Hosts: hosts, Bundles: s.o.Bundles}, to: s.o.Kubernetes}
@@ -39,7 +39,7 @@ func (s *Session) upgradeProblems(ctx context.Context, c *cluster.Cluster, hosts
 	return v.findings(), ctx.Err()
 }
 
-// askFor asks hosts for reports: what each found, and why some said nothing.
+// collectReports requests reports from hosts. It returns the results and the errors, both by host.
 func (s *Session) askFor(ctx context.Context, reports map[string][]resource.Report, limit time.Duration) (
 	all map[string]resource.Found, lost map[string]string,
 ) {
@@ -66,8 +66,8 @@ func (s *Session) askFor(ctx context.Context, reports map[string][]resource.Repo
 	return all, lost
 }
 
-// reports are what each host is asked: for its disk space before any other version, and for what the API knows before
-// another minor version.
+// reports returns the reports to request from each host: disk space before any version change, and information from the
+// API before a minor upgrade.
 func (v preview) reports() map[string][]resource.Report {
 	c, all := v.Cluster, map[string][]resource.Report{}
 	for _, h := range c.Hosts {
@@ -86,7 +86,7 @@ func (v preview) reports() map[string][]resource.Report {
 		if !c.Audit.Disabled {
 			apis.AuditLog = controlplane.AuditLog
 		}
-		all[h.Name] = append(all[h.Name], apis) // each counts its own requests
+		all[h.Name] = append(all[h.Name], apis) // each API server counts only its own requests
 		if h.Name == executor(c, v.Hosts) {
 			all[h.Name] = append(all[h.Name], kubeapi.DrainsReport{API: apis.API}, kubeapi.NodesReport{API: apis.API})
 		}

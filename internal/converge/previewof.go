@@ -17,7 +17,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
 )
 
-// findings are the warnings that follow from what hosts said, in the order of the cluster file.
+// findings returns the warnings derived from the reports, in the order of the cluster file.
 func (v preview) findings() []plan.Finding {
 	var list []plan.Finding
 	ending, reports := map[string]kubeapi.EndingAPI{}, v.reports()
@@ -53,23 +53,23 @@ func (v preview) findings() []plan.Finding {
 	return append(endingProblems(ending, minor(v.to)), list...)
 }
 
-// diskSpace warns of a host whose disk the new images would fill so far that its kubelet acts on it. It does not say
-// how much is free: that changes all the time, and would make a saved plan stale.
+// diskSpace warns if the new images would fill a host's disk beyond the kubelet's threshold. The message omits the free
+// space, which changes constantly and would make a saved plan stale.
 func (v preview) diskSpace(host string, rooms []measure.Room) []plan.Finding {
 	var list []plan.Finding
 	for _, r := range rooms {
 		needs := float64(v.imageSize(v.Hosts[host].Kubernetes.KubeletVersion))
 		if float64(r.Free)-needs < imageFree*float64(r.Size) {
 			list = append(list, plan.Finding{Host: host, Careful: true,
-				Message: fmt.Sprintf("the images of %s take about %s in %s, which leaves less than %.0f %% of that disk "+
-					"free: by default kubelets evict Pods then", v.to, units.BytesSize(needs), r.Dir, imageFree*100),
-				Remedy: "Free disk space first: old logs, unused images (\"crictl rmi --prune\")"})
+				Message: fmt.Sprintf("the images of %s need about %s in %s, which leaves less than %.0f %% of that "+
+					"disk free; by default the kubelet then evicts Pods", v.to, units.BytesSize(needs), r.Dir, imageFree*100),
+				Remedy: "Free disk space first: delete old logs and unused images (\"crictl rmi --prune\")"})
 		}
 	}
 	return list
 }
 
-// imageSize is the disk space of the target's layers that the bundle of another version does not have.
+// imageSize returns the disk space needed for the image layers that the target version has and version from does not.
 func (v preview) imageSize(from string) (size int64) {
 	has := map[string]bool{}
 	for _, version := range []string{from, v.to} {
@@ -90,7 +90,7 @@ func (v preview) imageSize(from string) (size int64) {
 	return size
 }
 
-// skew warns of nodes that the upgrade leaves behind, further than Kubernetes supports.
+// skew warns about nodes that will not be upgraded and would exceed the supported version skew.
 func (v preview) skew(nodes []kubeapi.NodeFound) []plan.Finding {
 	var list []plan.Finding
 	for _, n := range nodes {
@@ -98,23 +98,22 @@ func (v preview) skew(nodes []kubeapi.NodeFound) []plan.Finding {
 			minor(v.to)-minor(n.Kubelet) <= maxOlder {
 			continue
 		}
-		why, remedy := "is not in the cluster file", "Upgrade it first, or delete its node"
+		why, remedy := "is not in the cluster file", "Upgrade the node first, or delete it"
 		if v.Cluster.Host(n.Name) != nil {
-			why, remedy = "is unreachable", "Bring it back first, or take it out of the cluster file"
+			why, remedy = "is unreachable", "Bring the host back first, or remove it from the cluster file"
 		}
 		list = append(list, plan.Finding{Careful: true, Remedy: remedy,
-			Message: fmt.Sprintf("unsupported version skew: the node %s %s, so its kubelet stays at %s, more than %d "+
-				"minor versions behind %s", n.Name, why, n.Kubelet, maxOlder, v.to)})
+			Message: fmt.Sprintf("unsupported version skew: node %s %s, so its kubelet stays at %s, more than %d minor versions behind %s", n.Name, why, n.Kubelet, maxOlder, v.to)})
 	}
 	return list
 }
 
-// unforeseen says that a host could not tell what an upgrade will meet.
+// previewFailed returns the warning for a host whose pre-upgrade reports failed.
 func unforeseen(host, why string) plan.Finding {
-	return plan.Finding{Host: host, Careful: true, Message: "what the upgrade will meet could not be found out: " + why}
+	return plan.Finding{Host: host, Careful: true, Message: "the pre-upgrade checks could not run: " + why}
 }
 
-// endingProblems says who uses APIs that a minor version does not serve any more.
+// removedAPIProblems reports the users of APIs that minor version to no longer serves.
 func endingProblems(ending map[string]kubeapi.EndingAPI, to int) []plan.Finding {
 	var problems []plan.Finding
 	for _, name := range slices.Sorted(maps.Keys(ending)) {
@@ -122,13 +121,13 @@ func endingProblems(ending map[string]kubeapi.EndingAPI, to int) []plan.Finding 
 		if minor("v"+a.Removed) > to {
 			continue
 		}
-		by := "the audit log does not say by whom"
+		by := "the audit log does not identify the clients"
 		if len(a.By) > 0 {
-			by = "by " + strings.Join(a.By, ", ")
+			by = "used by " + strings.Join(a.By, ", ")
 		}
 		problems = append(problems,
 			plan.Finding{Careful: true,
-				Message: fmt.Sprintf("%s is in use, which Kubernetes %s does not serve any more: %s", a.Name, a.Removed,
+				Message: fmt.Sprintf("%s is still in use, but Kubernetes %s no longer serves it: %s", a.Name, a.Removed,
 					by)})
 	}
 	return problems

@@ -7,7 +7,8 @@ import (
 	"github.com/kubewright/kubewright/internal/component/etcd"
 )
 
-// programs are what kubeadm has to be told of the binaries of the control plane, so that an upgrade by it keeps that.
+// programs returns the flags and volumes of the control plane components for kubeadm's configuration, so that an
+// upgrade with kubeadm preserves them.
 func programs(c *cluster.Cluster) (map[string]clusterobjects.Program, error) {
 	flags, err := etcd.OwnFlags(c)
 	if err != nil {

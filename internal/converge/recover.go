@@ -16,27 +16,27 @@ import (
 	"github.com/kubewright/kubewright/internal/plan"
 )
 
-// EtcdRecovery is what it comes to that the data of one member becomes the cluster's.
+// EtcdRecovery describes the effects of recovering etcd from a single member.
 type EtcdRecovery struct {
-	// Host has the member.
+	// Host is the host of the surviving member.
 	Host string
-	// Ends are hosts that answer, whose members end and whose data is set aside.
+	// Ends lists the reachable hosts whose members are stopped and whose data is moved aside.
 	Ends []string
-	// Unreachable are hosts that carry members, or did, and do not answer: what they have is not known, and must not
-	// come back as it is.
+	// Unreachable lists the unreachable hosts that have or had members. Their state is unknown, and they must not come
+	// back with their old data.
 	Unreachable []string
-	// Restarts are hosts whose control plane, kubelet and kube-proxy restart.
+	// Restarts lists the hosts whose control plane, kubelet and kube-proxy are restarted.
 	Restarts []string
-	// Again says that the member is a cluster of itself already, by a recovery that did not come to its end.
+	// Again is true if an unfinished recovery has already turned the member into a single-member cluster.
 	Again bool
-	// Plan is what is done first.
+	// Plan is the first plan that the recovery runs.
 	Plan *plan.Plan
 }
 
-// RecoverEtcd makes the data of the member of a host the cluster's, of the cluster of etcd with a name
-// (facts.MainEtcd), when most members are lost for good: it becomes a cluster of itself. It takes the locks of those
-// hosts that answer; that others do not is what it is for. ask sees before what it comes to. Once the member has begun
-// to be alone, an interrupt is heard only when it runs as always again.
+// RecoverEtcd rebuilds the named etcd cluster (such as facts.MainEtcd) as a single-member cluster from the data on
+// host. It is for when most members are permanently lost, so it locks only the reachable hosts. ask is called with the
+// effects before anything changes. Once the member has been forced into a new cluster, an interrupt takes effect only
+// after the member runs with its normal configuration again.
 func (s *Session) RecoverEtcd(ctx context.Context, b *bundle.Bundle, name, host string,
 	ask func(EtcdRecovery) error) error {
 	return s.ended(ctx, s.recoverEtcd(ctx, b, name, host, ask))
@@ -53,7 +53,7 @@ func (s *Session) recoverEtcd(ctx context.Context, b *bundle.Bundle, name, host 
 	}
 	if len(there) == 0 {
 		return errors.New(
-			"none of the control-plane and etcd hosts answers; one has to, which has the data of a member")
+			"no control-plane or etcd host is reachable; recovery needs one that has the data of an etcd member")
 	}
 	if err := s.lockOf(ctx, there); err != nil {
 		return err
@@ -61,7 +61,7 @@ func (s *Session) recoverEtcd(ctx context.Context, b *bundle.Bundle, name, host 
 	if err := s.fleet.look(ctx); err != nil {
 		return err
 	}
-	if err := s.meet(ctx); err != nil { // those that left the cluster file may have members
+	if err := s.meet(ctx); err != nil { // hosts that were removed from the cluster file may still have members
 		return err
 	}
 	in, r, err := s.recovery(b, name, host)
@@ -85,9 +85,10 @@ func (s *Session) recoverEtcd(ctx context.Context, b *bundle.Bundle, name, host 
 		return err
 	} else if err != nil {
 		return fmt.Errorf(
-			"%w\nWhen that is repaired, run the command again, before anything else: it goes on where it stopped", err)
+			"%w\nFix this, then run the same command again before anything else; it resumes where it stopped", err)
 	}
-	// From here to its end: a member that keeps forgetting the others must not be left.
+	// Ignore interrupts from here on: the member must not be left in a mode that drops all other members at every
+	// start.
 	ctx = context.WithoutCancel(ctx)
 	settling, err := in.Settling()
 	if err != nil {
@@ -100,7 +101,8 @@ func (s *Session) recoverEtcd(ctx context.Context, b *bundle.Bundle, name, host 
 	return s.settled(ctx, p, in)
 }
 
-// settleEtcd ends a recovery that was interrupted: the member is alone, and may still be told to forget others.
+// resumeRecovery finishes an interrupted recovery. The member is already the only one, but may still be configured to
+// force a new cluster.
 func (s *Session) settleEtcd(ctx context.Context, in etcd.RecoveryInput, r EtcdRecovery,
 	ask func(EtcdRecovery) error) error {
 	settling, err := in.Settling()
@@ -113,8 +115,8 @@ func (s *Session) settleEtcd(ctx context.Context, in etcd.RecoveryInput, r EtcdR
 	}
 	if r.Plan.Empty() {
 		return fmt.Errorf(
-			"the member of etcd on %s has a quorum, and is the only one: there is nothing to recover. \"kubewright "+
-				"apply\" has others come that the cluster file names", r.Host)
+			"nothing to recover: the etcd member on %s is the only member and has a quorum. Run \"kubewright "+
+				"apply\" to add the other members in the cluster file", r.Host)
 	}
 	if err := ask(r); err != nil {
 		return err
@@ -122,19 +124,18 @@ func (s *Session) settleEtcd(ctx context.Context, in etcd.RecoveryInput, r EtcdR
 	return s.settled(ctx, r.Plan, in)
 }
 
-// settled ends a recovery by its last plan. The control planes restart before: until that plan has run, the next
-// attempt can tell that the recovery is unfinished.
+// finishRecovery restarts the control planes and then runs the last plan of a recovery. The order matters: until that
+// plan has run, another attempt can tell that the recovery is unfinished.
 func (s *Session) settled(ctx context.Context, p *plan.Plan, in etcd.RecoveryInput) error {
 	return errors.Join(s.relist(ctx, in), s.settle(ctx, p, in))
 }
 
-// settle runs that plan, and looks whether the member has a quorum.
+// runFinalPlan runs the last plan of a recovery and checks that the member has a quorum.
 func (s *Session) settle(ctx context.Context, p *plan.Plan, in etcd.RecoveryInput) error {
 	of, host := in.Etcd, in.Host.Name
 	if err := s.runOnce(ctx, p, nil); err != nil {
 		return fmt.Errorf(
-			"%w\nThe member may still forget others each time that it is started: run the command again, before "+
-				"anything else", err)
+			"%w\nThe member may still drop all other members each time it starts: run the same command again before anything else", err)
 	}
 	if err := s.fleet.look(ctx); err != nil {
 		return err
@@ -143,28 +144,28 @@ func (s *Session) settle(ctx context.Context, p *plan.Plan, in etcd.RecoveryInpu
 	f, answered := hosts[host]
 	switch e := f.Kubernetes.EtcdOf(of.Name); {
 	case !answered:
-		return fmt.Errorf("whether etcd has a quorum now is not known: %s", missing[host])
+		return fmt.Errorf("cannot tell whether etcd has a quorum now: %s", missing[host])
 	case !e.Quorum:
-		return fmt.Errorf("%s: its member runs, and has no quorum: %s. \"kubewright logs %s %s\" says what it said",
+		return fmt.Errorf("%s: the etcd member is running but has no quorum: %s. \"kubewright logs %s %s\" shows its log",
 			host, e.Unhealthy, host, of.Name)
 	}
 	return nil
 }
 
-// relist restarts the control planes, whose watches may be ahead of the member that is left.
+// relist restarts the control planes, because their watches may be ahead of the surviving member's revision.
 func (s *Session) relist(ctx context.Context, in etcd.RecoveryInput) error {
 	p, err := s.planSteps(ctx, in.Relisting(time.Now()))
 	if err == nil && !p.Empty() {
 		err = s.runOnce(ctx, p, nil)
 	}
 	if err != nil {
-		return fmt.Errorf("%w\nThat control plane may miss changes until it restarts: when etcd is recovered, reboot "+
-			"it, and run \"kubewright apply\"", err)
+		return fmt.Errorf("%w\nThat control plane may miss changes until it restarts: after etcd is recovered, "+
+			"reboot it and run \"kubewright apply\"", err)
 	}
 	return nil
 }
 
-// recovery finds out what can be done, and refuses what must not be.
+// prepareRecovery determines what the recovery will do, and rejects a recovery that is impossible or unsafe.
 func (s *Session) recovery(b *bundle.Bundle, name, host string) (etcd.RecoveryInput, EtcdRecovery, error) {
 	hosts, missing := s.here()
 	c := complete(s.o.Cluster, hosts)
@@ -176,7 +177,7 @@ func (s *Session) recovery(b *bundle.Bundle, name, host string) (etcd.RecoveryIn
 	}
 	if id == "" {
 		return etcd.RecoveryInput{}, EtcdRecovery{},
-			errors.New("no host that answers belongs to a cluster of Kubewright, so there is nothing to recover")
+			errors.New("nothing to recover: no reachable host belongs to a Kubewright cluster")
 	}
 	if why := missing[host]; why != "" {
 		return etcd.RecoveryInput{}, EtcdRecovery{}, errors.New(why)
@@ -187,14 +188,13 @@ func (s *Session) recovery(b *bundle.Bundle, name, host string) (etcd.RecoveryIn
 	if c.Etcd.External.Wanted() {
 		return etcd.RecoveryInput{}, EtcdRecovery{},
 			errors.New(
-				"the etcd is your own (etcd.external): it is recovered where it runs, and API servers go on when it " +
-					"answers; " +
-					"https://etcd.io/docs/v3.6/op-guide/recovery/ says how")
+				"cannot recover an external etcd (etcd.external): recover it where it runs, see " +
+					"https://etcd.io/docs/v3.6/op-guide/recovery/; the API servers resume when it responds")
 	}
 	if name == facts.EventsEtcd {
 		if of = c.EventsEtcd(); len(of.Hosts) == 0 {
 			return etcd.RecoveryInput{}, EtcdRecovery{},
-				errors.New("the cluster file has no etcd for events (etcd.events), so there is none to recover")
+				errors.New("nothing to recover: the cluster file has no etcd for events (etcd.events)")
 		}
 	}
 	if err := checkMountsForRecovery(of, every); err != nil {
@@ -217,8 +217,9 @@ func (s *Session) recovery(b *bundle.Bundle, name, host string) (etcd.RecoveryIn
 	return in, r, nil
 }
 
-// others are the hosts besides one whose members end, and those that may have one and do not answer: both in order of
-// their names. Which members there were, the one that is left knows as well as the cluster file.
+// otherMemberHosts returns the reachable hosts, other than host, whose members will be stopped, and the unreachable
+// hosts that may have a member. Both are sorted by name. Candidates come from the surviving member's member list as
+// well as from the cluster file.
 func others(c cluster.EtcdCluster, every map[string]facts.Host, host string, leavers []facts.Leaver) (ends,
 	unreachable []string) {
 	may := map[string]bool{}

@@ -19,18 +19,18 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/files"
 )
 
-// Remembered is what a control plane remembers of what users said of its cluster.
+// StoredConfig is the cluster configuration that a control plane stores.
 type Remembered struct {
-	// File is the cluster file that was applied last, or by which all was healthy last, byte by byte.
+	// File is an exact copy of the last applied cluster file, or of the last one with which the cluster was healthy.
 	File []byte
-	// Written is when it was remembered, by the host's clock.
+	// Written is the time at which the file was stored, according to the host's clock.
 	Written time.Time
-	// Inventory are the hosts of the cluster.
+	// Inventory lists the hosts of the cluster.
 	Inventory facts.Inventory
 }
 
-// LastHealthy is the cluster file of the last run after which all was healthy, as the hosts of the session remember
-// it: the newest, since a control plane that did not answer then has an older one.
+// LastHealthy returns the cluster file of the last run that left the cluster healthy. It takes the newest copy on the
+// session's hosts, because a control plane that was unreachable during that run has an older one.
 func (s *Session) LastHealthy(ctx context.Context) (Remembered, error) {
 	var newest Remembered
 	var why []error
@@ -48,8 +48,8 @@ func (s *Session) LastHealthy(ctx context.Context) (Remembered, error) {
 	return newest, nil
 }
 
-// Remembered asks a host what it remembers: the cluster file that was applied last, or the one by which all was healthy
-// last. It takes no locks and changes nothing.
+// StoredConfig reads the last applied cluster file from a host or, if healthy is true, the last one with which the
+// cluster was healthy. It takes no locks and changes nothing.
 func (s *Session) Remembered(ctx context.Context, host string, healthy bool) (Remembered, error) {
 	hosts, missing := s.Facts()
 	f, answered := hosts[host]
@@ -67,7 +67,7 @@ func (s *Session) Remembered(ctx context.Context, host string, healthy bool) (Re
 	}
 	var is files.ClusterFileFound
 	if why := found.Get(report.ID(), &is); why != "" {
-		return Remembered{}, fmt.Errorf("%s: reading the cluster file that it remembers: %s", host, why)
+		return Remembered{}, fmt.Errorf("%s: reading the stored cluster file: %s", host, why)
 	}
 	if err := remembersFile(host, f, is.Content, healthy); err != nil {
 		return Remembered{}, err
@@ -79,31 +79,31 @@ func (s *Session) Remembered(ctx context.Context, host string, healthy bool) (Re
 	return r, nil
 }
 
-// remembersFile says why a host has no cluster file to give.
+// checkStoredFile returns an error that explains why a host has no stored cluster file, or nil if it has one.
 func remembersFile(host string, f facts.Host, content []byte, healthy bool) error {
 	switch {
 	case len(content) > 0:
 		return nil
 	case f.Identity.Cluster == "":
-		return fmt.Errorf("%s belongs to no cluster of Kubewright; name a control plane of one", host)
+		return fmt.Errorf("%s does not belong to a Kubewright cluster; name one of the cluster's control planes", host)
 	case f.Inventory == nil:
 		return fmt.Errorf(
-			"%s is of the cluster %s and no control plane of it: only these remember the cluster file; name one of them", host, f.Identity.ClusterName)
+			"%s belongs to cluster %s but is not a control plane; name a control plane, since only they store the cluster file", host, f.Identity.ClusterName)
 	case healthy:
-		return fmt.Errorf("%s remembers no run after which all was healthy", host)
+		return fmt.Errorf("%s has no record of a run that left the cluster healthy", host)
 	}
 	var known []string
 	for _, h := range f.Inventory.Hosts {
 		known = append(known, fmt.Sprintf("%s at %s (%s)", h.Name, h.Address, strings.Join(h.Roles, ", ")))
 	}
 	return fmt.Errorf(
-		"%s remembers no cluster file: nobody applied one since Kubewright leaves it there. Name another control "+
-			"plane, or write the file again; its hosts are %s",
+		"%s has no stored cluster file: none has been applied by a Kubewright version that stores it. Name another "+
+			"control plane, or write the file again with these hosts: %s",
 		host, strings.Join(known, "; "))
 }
 
-// Differences say how the hosts of a cluster file that is remembered differ from those that were reached: a run may not
-// have come to its end. None if all is as the file says.
+// Differences describes how the hosts in a stored cluster file differ from the inventory, which can happen if a run did
+// not finish. It returns nil if they match.
 func Differences(spec *v1alpha1.Cluster, i facts.Inventory) []string {
 	known := map[string]facts.InventoryHost{}
 	for _, h := range i.Hosts {
@@ -119,22 +119,22 @@ func Differences(spec *v1alpha1.Cluster, i facts.Inventory) []string {
 		}
 		switch {
 		case !ok:
-			list = append(list, fmt.Sprintf("%s is in the file, and was not reached before", h.Name))
+			list = append(list, fmt.Sprintf("%s is in the file but has never been reached", h.Name))
 		case is.Address != h.Address || is.Port != h.SSH.Port:
-			list = append(list, fmt.Sprintf("%s is at %s in the file, and was reached at %s before", h.Name,
+			list = append(list, fmt.Sprintf("%s is at %s in the file but was last reached at %s", h.Name,
 				at(h.Address, h.SSH.Port), at(is.Address, is.Port)))
 		case !slices.Equal(is.Roles, roles):
-			list = append(list, fmt.Sprintf("%s has the roles %s in the file, and had %s before", h.Name,
+			list = append(list, fmt.Sprintf("%s has the roles %s in the file but previously had %s", h.Name,
 				strings.Join(roles, ", "), strings.Join(is.Roles, ", ")))
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(known)) {
 		if h := known[name]; h.Left {
-			list = append(list, fmt.Sprintf("%s, which was at %s, left the cluster without having been reset", name,
+			list = append(list, fmt.Sprintf("%s, last at %s, was removed from the cluster but not reset", name,
 				h.Address))
 		} else {
 			list = append(list,
-				fmt.Sprintf("%s is not in the file, and was reached at %s before: it has not left the cluster yet",
+				fmt.Sprintf("%s is not in the file but has not been removed from the cluster yet; it was last reached at %s",
 					name, at(h.Address, h.Port)))
 		}
 	}
@@ -148,30 +148,30 @@ func at(address string, port int) string {
 	return fmt.Sprintf("%s, port %d", address, port)
 }
 
-// NamedFile is a file that a cluster file names, and that is not remembered with it.
+// NamedFile is a file that the cluster file refers to but that is not stored with it.
 type NamedFile struct {
-	// Field of the cluster file: "files[0].source".
+	// Field is the field of the cluster file, such as "files[0].source".
 	Field string
-	// Path as it stands there.
+	// Path is the value of that field.
 	Path string
-	// Lost is what it was, or where its content still lies.
+	// Lost describes the file's content, or says where a copy still exists.
 	Lost string
 }
 
-// NamedFiles are those that a cluster file names, in the order of their fields.
+// NamedFiles returns the files that a cluster file refers to, in field order.
 func NamedFiles(spec *v1alpha1.Cluster) []NamedFile {
 	var list []NamedFile
 	seen := map[string]bool{}
 	for _, h := range spec.Hosts {
 		if key := h.SSH.Key; key != "" && !seen[key] {
 			seen[key] = true
-			list = append(list, NamedFile{"ssh.key", key, "the private key that " + h.Name +
-				" is logged in to with: put yours there. A changed path is shown by plan, and remembered by apply"})
+			list = append(list, NamedFile{"ssh.key", key, "the private key for logging in to " + h.Name +
+				": put your key there. If you change the path, plan shows the change and apply stores it"})
 		}
 	}
 	if c := spec.Monitoring.Credentials; c.PasswordFile != "" {
 		list = append(list, NamedFile{"monitoring.credentials.passwordFile", c.PasswordFile,
-			"the password with which " + c.Username + " reads metrics"})
+			"the password that " + c.Username + " uses to read metrics"})
 	}
 	if p := spec.Runtime.Proxy; p.Credentials.PasswordFile != "" {
 		list = append(list, NamedFile{"runtime.proxy.credentials.passwordFile", p.Credentials.PasswordFile,
@@ -186,7 +186,8 @@ func NamedFiles(spec *v1alpha1.Cluster) []NamedFile {
 	for i, r := range spec.Registries {
 		if r.CA != "" {
 			copied := runtime.CAsOnHosts(spec.Runtime.Name, r)
-			list = append(list, NamedFile{fmt.Sprintf("registries[%d].ca", i), r.CA, "all hosts have it as " + copied})
+			list = append(list, NamedFile{fmt.Sprintf("registries[%d].ca", i), r.CA,
+				"all hosts have a copy at " + copied})
 		}
 		if r.Credentials != nil && r.Credentials.PasswordFile != "" {
 			list = append(list, NamedFile{fmt.Sprintf("registries[%d].credentials.passwordFile", i),
@@ -195,7 +196,7 @@ func NamedFiles(spec *v1alpha1.Cluster) []NamedFile {
 	}
 	for i, s := range spec.Backup.S3 {
 		if s.CA != "" {
-			list = append(list, NamedFile{fmt.Sprintf("backup.s3[%d].ca", i), s.CA, "control planes have it in " +
+			list = append(list, NamedFile{fmt.Sprintf("backup.s3[%d].ca", i), s.CA, "control planes have a copy in " +
 				backup.SettingsPath})
 		}
 		if s.Credentials.PasswordFile != "" {
@@ -204,15 +205,15 @@ func NamedFiles(spec *v1alpha1.Cluster) []NamedFile {
 		}
 	}
 	for i, f := range spec.Files {
-		list = append(list, NamedFile{fmt.Sprintf("files[%d].source", i), f.Source, havers(f) + " have it as " +
+		list = append(list, NamedFile{fmt.Sprintf("files[%d].source", i), f.Source, havers(f) + " have a copy at " +
 			f.Path})
 	}
 	if e := spec.Etcd.External; e.Wanted() {
 		const dir = etcdmember.ExternalDir
 		for _, f := range []struct{ field, path, copied string }{{"ca", e.CA, "ca.crt"}, {"certificate", e.Certificate,
 			"client.crt"}, {"key", e.Key, "client.key"}} {
-			list = append(list, NamedFile{"etcd.external." + f.field, f.path, "control planes have it as " + dir + "/" +
-				f.copied})
+			list = append(list, NamedFile{"etcd.external." + f.field, f.path,
+				"control planes have a copy at " + dir + "/" + f.copied})
 		}
 	}
 	for _, name := range []string{"apt", "dnf", "zypper"} {
@@ -222,19 +223,19 @@ func NamedFiles(spec *v1alpha1.Cluster) []NamedFile {
 		}
 	}
 	if spec.Audit.Policy != "" {
-		list = append(list, NamedFile{"audit.policy", spec.Audit.Policy, "control planes have it as " +
+		list = append(list, NamedFile{"audit.policy", spec.Audit.Policy, "control planes have a copy at " +
 			controlplane.AuditPolicyFile})
 	}
 	if corefile := spec.Addons.CoreDNS.Corefile; corefile != "" {
-		list = append(list, NamedFile{"addons.coreDNS.corefile", corefile, "the ConfigMap kube-system/coredns has it"})
+		list = append(list, NamedFile{"addons.coreDNS.corefile", corefile, "the ConfigMap kube-system/coredns has a copy"})
 	}
 	if manifest := spec.Network.Calico.Manifest; manifest != "" {
-		list = append(list, NamedFile{"network.calico.manifest", manifest, "it is of the release of Calico that runs"})
+		list = append(list, NamedFile{"network.calico.manifest", manifest, "the manifest of the Calico release that the cluster runs"})
 	}
 	return list
 }
 
-// havers are who has a file of the user's.
+// fileTargets describes the hosts that receive a user-supplied file.
 func havers(f v1alpha1.File) string {
 	if len(f.Roles) == 0 {
 		return "all hosts"

@@ -12,10 +12,10 @@ import (
 	"github.com/kubewright/kubewright/internal/plan"
 )
 
-// renamed are machines of the cluster that the cluster file calls otherwise than control planes remember them, by
-// their names in the file. A node cannot be renamed: its name is in its certificates, its Pods and its volumes, and in
-// the list of etcd's members. So the machine leaves the cluster under its old name, as any host does that leaves the
-// file, and joins it as a new one.
+// renamedHosts returns the machines whose name in the cluster file differs from their name in the inventory, keyed by
+// the new name. A node cannot be renamed in place, because its name is in its certificates, Pods and volumes, and in
+// etcd's member list. The machine is therefore removed under its old name, like any host that is dropped from the file,
+// and joins again as a new host.
 func renamed(c *cluster.Cluster, hosts map[string]facts.Host, forget []string) map[string]facts.InventoryHost {
 	machines := newMachineIDs(c, hosts)
 	known := machines.known
@@ -28,13 +28,13 @@ func renamed(c *cluster.Cluster, hosts map[string]facts.Host, forget []string) m
 		}
 		for _, name := range slices.Sorted(maps.Keys(known)) {
 			was := known[name]
-			// A clone has the same ID elsewhere, and belongs to no cluster yet.
+			// A clone has the same machine ID, but a different address and no cluster yet.
 			same := was.Machine == machine && (was.Address == h.Address || f.Identity.Cluster != "")
 			stays := c.Host(name)
 			if !same || slices.Contains(forget, name) || stays != nil && stays.Address == was.Address {
 				continue
 			}
-			was.Left = false // it is there again
+			was.Left = false // the machine is back
 			all[h.Name] = was
 			break
 		}
@@ -42,8 +42,8 @@ func renamed(c *cluster.Cluster, hosts map[string]facts.Host, forget []string) m
 	return all
 }
 
-// withoutRenamed is the cluster without machines that leave it under another name first, and what blocks
-// that: then nothing is done at all.
+// withoutRenamed returns the cluster without the machines that must first be removed under their old names. It also
+// returns findings that prevent a rename; any such finding blocks the whole plan.
 func withoutRenamed(c *cluster.Cluster, renamed map[string]facts.InventoryHost) (*cluster.Cluster, []plan.Finding) {
 	spec := *c.Cluster
 	spec.Hosts = slices.DeleteFunc(slices.Clone(spec.Hosts), func(h v1alpha1.Host) bool {
@@ -54,35 +54,34 @@ func withoutRenamed(c *cluster.Cluster, renamed map[string]facts.InventoryHost) 
 	rest.Cluster = &spec
 	var problems []plan.Finding
 	refuse := func(name, why, remedy string) {
-		message := fmt.Sprintf("%s cannot be called %s from now on: %s", renamed[name].Name, name, why)
+		message := fmt.Sprintf("cannot rename %s to %s: %s", renamed[name].Name, name, why)
 		problems = append(problems, plan.Finding{Blocks: true, Message: message, Remedy: remedy})
 	}
 	for _, name := range slices.Sorted(maps.Keys(renamed)) {
 		was := renamed[name].Name
 		if c.Host(was) != nil {
-			refuse(name, "another host of the cluster file has its old name",
-				"Give one of them a name that none had, and apply; then the name that it shall have, and apply again")
+			refuse(name, "another host in the cluster file uses the old name",
+				"Give one of the two hosts a name that was never used and apply; then give it its final name and apply again")
 			continue
 		}
 		for _, role := range c.Host(name).Roles {
 			if role != v1alpha1.Worker && len(rest.With(role)) == 0 {
-				refuse(name, fmt.Sprintf("it leaves the cluster and joins it again for that, and no other host has "+
-					"the role %s meanwhile", role),
-					fmt.Sprintf("Call it %s again; or add another host with that role, apply, and then rename this one",
+				refuse(name, fmt.Sprintf("a renamed host leaves the cluster and rejoins, and no other host would have the role %s in the meantime", role),
+					fmt.Sprintf("Change the name back to %s; or add another host with that role, apply, and then rename this one",
 						was))
 				break
 			}
 		}
 		if len(c.EventsEtcd().Hosts) > 0 && len(rest.EventsEtcd().Hosts) == 0 {
-			refuse(name, "it has the only member of etcd for events", fmt.Sprintf("Call it %s again; or have "+
-				"another host carry a member (etcd.events.hosts), apply, and then rename this one", was))
+			refuse(name, "it runs the only member of the etcd for events", fmt.Sprintf("Change the name back to %s; or add a member on "+
+				"another host (etcd.events.hosts), apply, and then rename this one", was))
 		}
 	}
 	return &rest, problems
 }
 
-// rename has machines go by the names under which they leave the cluster, and by those of the cluster file when they
-// have left.
+// rename switches renamed machines to their old names while they are being removed, and to their names in the cluster
+// file afterwards.
 func (s *Session) rename(ctx context.Context) ([]plan.Finding, error) {
 	all, _ := s.Facts()
 	hosts := map[string]facts.Host{}
@@ -113,7 +112,7 @@ func (s *Session) rename(ctx context.Context) ([]plan.Finding, error) {
 	return problems, nil
 }
 
-// nameOf is what a host of the cluster file goes by at the moment.
+// currentName returns the name that the session currently uses for a host in the cluster file.
 func (s *Session) nameOf(name string) string {
 	if was, leaves := s.renamed[name]; leaves {
 		return was.Name

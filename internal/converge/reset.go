@@ -20,10 +20,11 @@ import (
 	"github.com/kubewright/kubewright/internal/run"
 )
 
-// resetStep is the name of what a reset does, for events.
+// resetStep is the step name in the events of a reset.
 const resetStep = "reset"
 
-// Known are the names of hosts that can be reset: those of the cluster file, and those that left it and are remembered.
+// ResettableHosts returns the names of the hosts that can be reset: those in the cluster file, and those that were
+// removed from it but are still in the inventory.
 func (s *Session) Known() []string {
 	var names []string
 	for _, h := range s.o.Cluster.Hosts {
@@ -32,19 +33,20 @@ func (s *Session) Known() []string {
 	return append(names, slices.Sorted(maps.Keys(s.remembered()))...)
 }
 
-// remembered are the hosts that left the cluster file, by their names.
+// formerHosts returns the inventory entries of the hosts that are no longer in the cluster file, by name.
 func (s *Session) remembered() map[string]facts.InventoryHost {
 	hosts, _ := s.here()
 	return notInFile(s.o.Cluster, hosts, nil)
 }
 
-// Reset resets hosts, several at once: those first whose locks the run does not need. It takes the locks. Hosts that
-// left the cluster file are forgotten after it. When the context ends, what is in progress on hosts is finished.
+// Reset resets hosts in parallel, starting with those whose locks the run does not need. It takes the locks. Hosts that
+// are no longer in the cluster file are then removed from the inventory. If ctx is canceled, the operations in progress
+// on the hosts are completed.
 func (s *Session) Reset(ctx context.Context, names []string) error {
 	return s.ended(ctx, s.resetAll(ctx, names))
 }
 
-// Forget takes hosts that left the cluster file out of what control planes remember, without reaching them. It takes
+// Forget removes hosts that are no longer in the cluster file from the inventory, without connecting to them. It takes
 // the locks.
 func (s *Session) Forget(ctx context.Context, names []string) error {
 	return s.ended(ctx, func() error {
@@ -55,21 +57,20 @@ func (s *Session) Forget(ctx context.Context, names []string) error {
 		for _, name := range names {
 			if _, ok := left[name]; !ok {
 				return fmt.Errorf(
-					"%s is not among the hosts that left the cluster file, so there is nothing to forget; take it "+
-						"out of the file first", name)
+					"cannot forget %s: it is not a host that was removed from the cluster file; remove it from the file first", name)
 			}
 		}
 		return s.forget(ctx, names, nil)
 	}())
 }
 
-// lockAndLook takes the locks and looks again: another run may have been at work between the first look and the lock.
+// lockAndGather takes the locks and gathers facts again, because another run may have changed the hosts before the
+// locks were taken.
 func (s *Session) lockAndLook(ctx context.Context) error {
 	err := s.Lock(ctx)
 	if few, ok := errors.AsType[*run.FewLocksError](err); ok {
 		return fmt.Errorf(
-			"%w\nBring hosts of those back, or take the ones that are gone for good out of the cluster file, and run "+
-				"it again", few)
+			"%w\nBring these hosts back, or remove the permanently lost ones from the cluster file, then run the command again", few)
 	}
 	if err != nil {
 		return err
@@ -100,14 +101,14 @@ func (s *Session) resetAll(ctx context.Context, names []string) error {
 		}
 		h, ok := left[name]
 		if !ok {
-			return fmt.Errorf("there is no host %s, neither in the cluster file nor among those that left it", name)
+			return fmt.Errorf("unknown host %s: it is neither in the cluster file nor among the hosts that were removed from it", name)
 		}
 		gone = append(gone, name)
 		if s.fleet.members[name] == nil {
 			s.fleet.members[name] = newMember(hostOf(h))
 		}
 	}
-	// Those that left are connected to as well: whose hosts are is decided by what all of them say.
+	// Connect to the former hosts too, because the facts of all hosts determine which cluster may be reset.
 	if err := s.fleet.look(ctx); err != nil {
 		return err
 	}
@@ -129,7 +130,8 @@ func (s *Session) resetAll(ctx context.Context, names []string) error {
 	if s.o.Run.Waits != nil {
 		s.o.Run.Waits(resetWaits(names, coreHosts))
 	}
-	// With what is on a core host its lock may go, and another run could have most of them while this one still works.
+	// Reset core hosts last. A reset may remove a host's lock, and another run could then take a majority while this
+	// one is still working.
 	err := r.each(ctx, func(name string) bool { return !coreHosts[name] })
 	if err == nil {
 		err = r.each(ctx, func(name string) bool { return coreHosts[name] })
@@ -145,12 +147,12 @@ func (s *Session) resetAll(ctx context.Context, names []string) error {
 	return errors.Join(r.failed...)
 }
 
-// resetWaits are what hosts wait for that are to be reset.
+// resetWaits returns what each host waits for before it is reset.
 func resetWaits(names []string, coreHosts map[string]bool) []run.Wait {
 	var list []run.Wait
 	for _, name := range names {
 		w := run.Wait{Step: plan.StepID{Host: name, Name: resetStep}, For: run.Slot,
-			Why: fmt.Sprintf("%d hosts are reset at once", handshakes)}
+			Why: fmt.Sprintf("at most %d hosts are reset at a time", handshakes)}
 		if coreHosts[name] {
 			w.Why = "hosts whose locks the run needs are reset last"
 		}
@@ -159,8 +161,8 @@ func resetWaits(names []string, coreHosts map[string]bool) []run.Wait {
 	return list
 }
 
-// whose says of which cluster hosts may be reset. If that is not clear by those that hold it together, and not by what
-// the named ones say either, it is none, and unclear says why.
+// clusterToReset returns the ID of the cluster whose hosts may be reset. If neither the control-plane and etcd hosts
+// nor the named hosts identify it, id is empty and unclear gives the reason.
 func whose(c *cluster.Cluster, hosts map[string]facts.Host, names []string) (id, unclear string) {
 	id, problems := identify(c, hosts, "")
 	if id != "" {
@@ -173,10 +175,10 @@ func whose(c *cluster.Cluster, hosts map[string]facts.Host, names []string) (id,
 		if called == c.Name || 2*of > len(coreHosts) {
 			return id, ""
 		}
-		return "", fmt.Sprintf("only %d of %d control-plane and etcd hosts belong to it, and it is not called %s", of,
+		return "", fmt.Sprintf("only %d of %d control-plane and etcd hosts belong to it, and its name is not %s", of,
 			len(coreHosts), c.Name)
 	}
-	unclear = "no control-plane or etcd host of the cluster file belongs to one"
+	unclear = "no control-plane or etcd host in the cluster file belongs to a cluster"
 	for _, p := range problems {
 		if p.Host == "" {
 			unclear = p.Message
@@ -189,7 +191,7 @@ func whose(c *cluster.Cluster, hosts map[string]facts.Host, names []string) (id,
 		}
 	}
 	if len(byID) > 1 {
-		return "", unclear + ", and the hosts named belong to different clusters"
+		return "", unclear + ", and the named hosts belong to different clusters"
 	}
 	for i, of := range byID {
 		if f := hosts[of[0]]; f.Identity.ClusterName == c.Name {
@@ -199,9 +201,9 @@ func whose(c *cluster.Cluster, hosts map[string]facts.Host, names []string) (id,
 	return id, unclear
 }
 
-// needed says which of the hosts that are to be reset must not be, each by itself: they carry members of an etcd that
-// is to go on, whose data gone would still count as one; or they are the last that have the keys of the cluster. All
-// hosts of the file together may be: that is the end of the cluster.
+// checkSafeToReset refuses to reset hosts that the remaining cluster needs. These are hosts with an etcd member, which
+// would still count toward the quorum without its data, and the last hosts that have the cluster's keys. Resetting all
+// hosts in the file together is allowed, since that deletes the cluster.
 func needed(c *cluster.Cluster, hosts map[string]facts.Host, names []string) error {
 	all, formed := true, false
 	for _, h := range c.Hosts {
@@ -219,8 +221,8 @@ func needed(c *cluster.Cluster, hosts map[string]facts.Host, names []string) err
 	return lastKeys(c, hosts, names)
 }
 
-// lastKeys refuses to reset all control planes that answer and have the keys of the cluster's CAs, while etcd goes on
-// elsewhere: without them nobody reads what it holds encrypted, and nothing can be signed any more.
+// checkKeysSurvive refuses to reset all reachable control planes that have the CA keys while etcd keeps running
+// elsewhere. Without the keys, encrypted data in etcd cannot be read and no certificate can be signed.
 func lastKeys(c *cluster.Cluster, hosts map[string]facts.Host, names []string) error {
 	var last []string
 	for name, f := range hosts {
@@ -238,13 +240,12 @@ func lastKeys(c *cluster.Cluster, hosts map[string]facts.Host, names []string) e
 	}
 	slices.Sort(last)
 	return fmt.Errorf(
-		"%s: no other host that answers has the keys of the cluster, without which nobody can read what etcd holds "+
-			"encrypted; nothing was reset. "+
-			"Take it out of the cluster file and apply when another control plane is there; \"kubewright reset --all\" "+
-			"ends the cluster", strings.Join(last, ", "))
+		"%s: nothing was reset: no other reachable host has the cluster's keys, and without them the encrypted "+
+			"data in etcd cannot be read. Once there is another control plane, remove the host from the cluster "+
+			"file and apply; \"kubewright reset --all\" deletes the whole cluster", strings.Join(last, ", "))
 }
 
-// neededOf is needed for members of one cluster of etcd.
+// checkNoMembers refuses to reset hosts that have a member of the named etcd cluster.
 func neededOf(etcd string, c *cluster.Cluster, hosts map[string]facts.Host, names []string) error {
 	var stay, leave, unproven []string
 	for _, name := range slices.Sorted(slices.Values(names)) {
@@ -260,26 +261,27 @@ func neededOf(etcd string, c *cluster.Cluster, hosts map[string]facts.Host, name
 			unproven = append(unproven, name)
 		}
 	}
-	const why = "carries a member of %s, which would still count as one without its data; nothing was reset. "
+	const why = "nothing was reset: the host runs a member of %s, which would still count toward the quorum without its data. "
 	switch {
 	case len(stay) > 0:
 		return fmt.Errorf("%s: "+why+
-			"To have it leave in order, take it out of the cluster file and apply; \"kubewright reset --all\" ends the "+
-			"cluster", strings.Join(stay, ", "), etcd)
+			"To remove it gracefully, remove the host from the cluster file and apply; \"kubewright reset --all\" deletes the whole cluster", strings.Join(stay, ", "), etcd)
 	case len(leave) > 0:
 		return fmt.Errorf("%s: "+why+
-			"It left the cluster file: \"kubewright apply\" has it leave in order, and resets it",
+			"The host is no longer in the cluster file: \"kubewright apply\" removes it gracefully and resets it",
 			strings.Join(leave, ", "), etcd)
 	case len(unproven) > 0:
-		return fmt.Errorf("%s: nothing was reset: it has data of %s, and no quorum can confirm that its member was "+
-			"removed. Restore the quorum first; \"kubewright reset --all\" ends the cluster",
+		return fmt.Errorf("%s: nothing was reset: the host has data of %s, and there is no quorum to confirm that "+
+			"its member was removed. Restore the quorum first; \"kubewright reset --all\" deletes the whole "+
+			"cluster",
 			strings.Join(unproven, ", "), etcd)
 	}
 	return nil
 }
 
-// isMember says whether the member of a host is one of those that another knows who has a quorum. It is not known if
-// there is no such other. A member that does not answer is found by its name, which one has that was begun.
+// isMember reports whether a host's etcd member is in the member list of another member that has a quorum. known is
+// false if there is no such other member. A member that does not respond is matched by name, which every member has
+// once it has started.
 func isMember(etcd string, hosts map[string]facts.Host, name string) (member, known bool) {
 	id := hosts[name].Kubernetes.EtcdOf(etcd).ID
 	for other, f := range hosts {
@@ -295,23 +297,24 @@ func isMember(etcd string, hosts map[string]facts.Host, name string) (member, kn
 	return member, known
 }
 
-// resetting is a reset in progress.
+// resetRun holds the state of a reset in progress.
 type resetting struct {
 	*Session
 	named   []string
 	left    map[string]facts.InventoryHost
 	hosts   map[string]facts.Host
-	cluster string // whose hosts are reset; empty is none
+	cluster string // ID of the cluster whose hosts may be reset; empty if none
 	unclear string
 
 	mu     sync.Mutex
-	said   bool // that it is interrupted
+	said   bool // the interrupt has been reported
 	failed []error
 	done   map[string]bool
 	inHand map[string]*agent.Client
 }
 
-// each resets the hosts that are named and chosen. It fails only when it is interrupted; what else fails is in failed.
+// each resets the named hosts for which chosen returns true. It fails only if it is interrupted; other errors are
+// collected in r.failed.
 func (r *resetting) each(ctx context.Context, chosen func(name string) bool) error {
 	var owned sync.WaitGroup
 	defer owned.Wait()
@@ -352,7 +355,7 @@ func (r *resetting) each(ctx context.Context, chosen func(name string) bool) err
 	return nil
 }
 
-// interrupted has all hosts being worked on finish the resource that they are at.
+// interrupted tells all hosts in progress to stop after their current resource.
 func (r *resetting) interrupted(start func(func())) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -362,7 +365,7 @@ func (r *resetting) interrupted(start func(func())) {
 	r.said = true
 	r.fleet.event(event.Event{Kind: event.RunInterrupted, Message: run.InterruptedMessage})
 	for _, c := range r.inHand {
-		start(c.Finish) // one that does not answer takes its time
+		start(c.Finish) // asynchronously, because an unresponsive host takes a long time
 	}
 }
 
@@ -386,7 +389,7 @@ func (r *resetting) reset(ctx context.Context, m *member) error {
 		return ErrInterrupted
 	}
 	defer r.end(name)
-	// What is in progress is finished: not the context ends it, but Finish.
+	// Work in progress is completed: Finish stops the reset, not the context.
 	err = c.ResetWithData(context.WithoutCancel(ctx), func(p agent.Progress) {
 		v := event.Event{Kind: event.ResourceStarted, Host: name, Step: resetStep, Resource: p.Resource.String()}
 		if p.Phase == agent.At {
@@ -403,7 +406,7 @@ func (r *resetting) reset(ctx context.Context, m *member) error {
 	return nil
 }
 
-// begin notes that a host is being worked on, unless the reset is interrupted already.
+// begin records that a host's reset is in progress. It returns false if the reset was already interrupted.
 func (r *resetting) begin(ctx context.Context, name string, c *agent.Client) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -423,18 +426,17 @@ func (r *resetting) end(name string) {
 	delete(r.inHand, name)
 }
 
-// mayReset says why a host is left as it is: it is not one of this cluster, or not the one that is remembered.
+// mayReset returns an error if the host belongs to another cluster or is not the machine that the inventory records.
 func (r *resetting) mayReset(name string, i facts.Identity) error {
 	switch of := fmt.Sprintf("%s (%s)", i.ClusterName, i.Cluster); {
 	case i.Cluster == "" || r.cluster != "" && i.Cluster == r.cluster:
 	case r.unclear == "":
-		return fmt.Errorf("%s belongs to another cluster, %s, and is left as it is", name, of)
+		return fmt.Errorf("%s was not reset: it belongs to another cluster, %s", name, of)
 	default:
 		return fmt.Errorf(
-			"%s belongs to the cluster %s, and whether that is the one of the cluster file is not clear: %s; it is "+
-				"left as it is. "+
-				"Bring back the hosts that know, or name only hosts of one cluster and use a file with that "+
-				"cluster's name",
+			"%s was not reset: it belongs to cluster %s, which may not be the cluster in the cluster file: %s. "+
+				"Bring the control-plane and etcd hosts back, or name only hosts of one cluster and use a file "+
+				"with that cluster's name",
 			name, of, r.unclear)
 	}
 	h, left := r.left[name]
@@ -443,31 +445,30 @@ func (r *resetting) mayReset(name string, i facts.Identity) error {
 	}
 	if h.Machine != "" && h.Machine != i.Machine {
 		return fmt.Errorf(
-			"the machine that answers at %s is not the %s that left the cluster file, and is left as it is; if %s is "+
-				"gone for good: kubewright reset --forget %s",
+			"the machine at %s was not reset: it is not the %s that was removed from the cluster file; if %s is "+
+				"permanently gone, run: kubewright reset --forget %s",
 			h.Address, name, name, name)
 	}
 	for _, of := range r.o.Cluster.Hosts {
 		if f, ok := r.hosts[of.Name]; ok && i.Machine != "" && f.Identity.Machine == i.Machine &&
 			!slices.Contains(r.named, of.Name) {
 			return fmt.Errorf(
-				"the machine that answers at %s is %s by now, and is left as it is; to remember %s no longer: "+
-					"kubewright reset --forget %s", h.Address, of.Name, name, name)
+				"the machine at %s was not reset: it is now %s; to stop tracking %s, run: kubewright reset --forget %s", h.Address, of.Name, name, name)
 		}
 	}
 	return nil
 }
 
-// forget takes hosts out of what control planes remember: of those that were not reset themselves, on which nothing
-// shall be.
+// forget removes hosts from the inventory on the control planes. It skips the control planes in reset, which must stay
+// empty.
 func (s *Session) forget(ctx context.Context, names, reset []string) error {
 	if err := s.fleet.look(ctx); err != nil {
 		return err
 	}
 	hosts, _ := s.Facts()
 	s.o.Forget = append(s.o.Forget, names...)
-	// other hosts that are to leave do not leave by this: they stay remembered, and no finding about their leaving
-	// blocks this
+	// Plan without components. Other departing hosts then stay in the inventory, and findings about their removal
+	// cannot block this operation.
 	s.o.Components = nil
 	remembers := func(host string) bool {
 		f, ok := hosts[host]
@@ -490,7 +491,7 @@ func (s *Session) forget(ctx context.Context, names, reset []string) error {
 	case result.Interrupted:
 		return ErrInterrupted
 	case result.Done < len(p.Steps):
-		return fmt.Errorf("%s: not forgotten everywhere: %w", strings.Join(names, ", "),
+		return fmt.Errorf("%s: not removed from the inventory of every control plane: %w", strings.Join(names, ", "),
 			&IncompleteError{Plan: p, Result: result})
 	}
 	return nil

@@ -32,30 +32,30 @@ import (
 	"github.com/kubewright/kubewright/internal/staticpod"
 )
 
-// Restoration is what it comes to that a cluster goes back to a backup.
+// RestorePreview describes the effects of a restore.
 type Restoration struct {
 	Backup backup.Info
-	// Ends are hosts whose control plane and etcd end, and whose data of etcd is set aside.
+	// Ends lists the hosts whose control plane and etcd are stopped, and whose etcd data is moved aside.
 	Ends []string
-	// Old are hosts that the cluster had by then, and that the cluster file does not have: what is left of it there
-	// must not run any more.
+	// Old lists the hosts that the cluster had at the time of the backup and that are not in the cluster file. Any
+	// remains of the cluster on them must be stopped.
 	Old []facts.InventoryHost
-	// Difference is what becomes of the objects of the cluster; nil if nobody could say, for a reason that is Unknown,
-	// or empty if there is no cluster to lose.
+	// Difference describes how the cluster's objects will change. It is nil if the comparison failed, in which case
+	// Unknown gives the reason, or if there is no existing cluster to compare with.
 	Difference *backup.Difference
 	Unknown    string
-	// Again says that a restore of this backup began before, and goes on. Instead is the name of another backup, whose
-	// restore is given up.
+	// Again is true if an earlier restore of this backup is being resumed. Instead names another backup whose
+	// unfinished restore will be abandoned.
 	Again   bool
 	Instead string
-	// Careful is what besides comes of the cluster file and is destructive: hosts that leave, above all.
+	// Careful lists other destructive effects of the cluster file, mainly the removal of hosts.
 	Careful []plan.Finding
 }
 
-// Restore has the cluster go back to a backup in a file: the state that etcd had then, and the keys where hosts have
-// none. Hosts may be others than then, or the same. keys open the backup; without any, the cluster's own key
-// does, as a control plane has it. ask sees what it comes to, before anything ends. Interrupted anywhere, it goes on
-// when it is run again.
+// Restore restores the cluster from a backup file: the etcd data, and any keys that the hosts lack. The hosts may
+// differ from those at the time of the backup. keys decrypts the backup; if it is empty, the cluster's own backup key
+// from a control plane is used. ask is called with the effects before anything is stopped. An interrupted restore
+// resumes when it is run again.
 func (s *Session) Restore(ctx context.Context, b *bundle.Bundle, file string, keys backup.KeyFile,
 	ask func(Restoration) error) error {
 	return s.ended(ctx, s.restore(ctx, b, file, keys, ask))
@@ -65,14 +65,14 @@ func (s *Session) restore(ctx context.Context, b *bundle.Bundle, file string, ke
 	ask func(Restoration) error) error {
 	if s.o.Cluster.Etcd.External.Wanted() {
 		return errors.New(
-			"the etcd is your own (etcd.external): it is restored where it runs, while API servers are stopped")
+			"cannot restore an external etcd (etcd.external): restore it where it runs, while the API servers are stopped")
 	}
 	_, missing := s.here()
 	for _, h := range s.o.Cluster.CoreHosts() {
 		if why := missing[h.Name]; why != "" {
 			return fmt.Errorf(
-				"all control-plane and etcd hosts of the cluster file have to answer: %s. Bring it back, or restore "+
-					"without it: take it out of the file, and add it again afterwards", why)
+				"a restore needs all control-plane and etcd hosts to be reachable: %s. Bring the host back, or "+
+					"remove it from the cluster file and add it again after the restore", why)
 		}
 	}
 	if err := s.Lock(ctx); err != nil {
@@ -81,7 +81,7 @@ func (s *Session) restore(ctx context.Context, b *bundle.Bundle, file string, ke
 	if err := s.fleet.look(ctx); err != nil {
 		return err
 	}
-	if err := s.meet(ctx); err != nil { // those that left the cluster file may have members
+	if err := s.meet(ctx); err != nil { // hosts that were removed from the cluster file may still have members
 		return err
 	}
 	a, err := s.openBackup(ctx, file, keys)
@@ -101,40 +101,42 @@ func (s *Session) restore(ctx context.Context, b *bundle.Bundle, file string, ke
 	err = s.goBack(ctx, b, r)
 	if err != nil && !errors.Is(err, ErrInterrupted) {
 		return fmt.Errorf(
-			"%w\nWhen that is repaired, run the command again, before anything else: it goes on where it stopped", err)
+			"%w\nFix this, then run the same command again before anything else; it resumes where it stopped", err)
 	}
 	return err
 }
 
-// fits says why a backup cannot become the cluster of the file.
+// checkBackupMatches returns an error if the backup cannot be restored into the cluster that the cluster file
+// describes.
 func (s *Session) fits(a *backup.Archive, b *bundle.Bundle) error {
 	c := s.o.Cluster
 	hosts, _ := s.here()
 	switch older := semver.Compare(semver.MajorMinor(b.Kubernetes), semver.MajorMinor(a.Kubernetes)); {
 	case a.Cluster != c.Name:
-		return fmt.Errorf("the backup is of the cluster %s, and the cluster file of %s", a.Cluster, c.Name)
+		return fmt.Errorf("the backup is from cluster %s, but the cluster file describes %s", a.Cluster, c.Name)
 	case older != 0:
 		return fmt.Errorf(
-			"the backup is of Kubernetes %s, and the bundle of %s: a restore is no upgrade. Say kubernetesVersion: %s",
+			"the backup is from Kubernetes %s, but the bundle has %s, and a restore cannot change the minor "+
+				"version. Set kubernetesVersion: %s",
 			a.Kubernetes, b.Kubernetes, a.Kubernetes)
 	case a.Services != "" && a.Services != strings.Join(c.Network.ServiceRanges, ","):
 		return fmt.Errorf(
-			"when the backup was taken, Services had addresses of %s, and the cluster file says %s: they cannot change",
+			"the backup has the Service CIDR %s, but the cluster file has %s; the Service CIDR cannot be changed",
 			a.Services, strings.Join(c.Network.ServiceRanges, ","))
 	}
 	keys := s.keys.record.see(c, hosts)
 	for name, f := range hosts {
 		if id := f.Identity.Cluster; id != "" && id != a.ClusterID {
 			return fmt.Errorf(
-				"%s belongs to another cluster than the backup (%s, not %s): \"kubewright reset\" with that cluster's "+
-					"file makes it free", name, id, a.ClusterID)
+				"%s belongs to a different cluster than the backup (%s, not %s): run \"kubewright reset\" with "+
+					"that cluster's file to free the host", name, id, a.ClusterID)
 		}
 		for path, digest := range f.Kubernetes.Shared {
 			if saved, there := a.Files[path]; there && path != credential.BackupKey &&
 				resource.DigestOf(saved.Content) != digest && !keys.Knows(path, digest) {
 				return fmt.Errorf(
-					"%s has another %s than the backup: what was encrypted or signed by the one cannot be read by "+
-						"the other. Reset the control planes, and restore onto them as new ones", name, path)
+					"%s has a different %s than the backup, so it cannot read or verify what the backup's key "+
+						"encrypted or signed. Reset the control planes, then restore onto them", name, path)
 			}
 		}
 	}
@@ -142,7 +144,8 @@ func (s *Session) fits(a *backup.Archive, b *bundle.Bundle) error {
 	return nil
 }
 
-// prepareRestore has all members' hosts fetch the backup, and finds out what it comes to. Nothing that runs is touched.
+// prepareRestore copies the backup to all control-plane and etcd hosts and determines the effects of the restore. It
+// does not touch anything that is running.
 func (s *Session) prepareRestore(ctx context.Context, a *backup.Archive, file string) (Restoration, error) {
 	r := Restoration{Backup: a.Info}
 	i, err := os.Stat(file)
@@ -174,20 +177,20 @@ func (s *Session) prepareRestore(ctx context.Context, a *backup.Archive, file st
 		}
 		s.restoring.Bump = bump(a.Revision, time.Now())
 	}
-	in, err := s.unblocked(ctx) // or it would be found out when all has stopped
+	in, err := s.unblocked(ctx) // find blockers now, not after everything has been stopped
 	if err != nil {
 		return r, err
 	}
 	r.Careful = slices.DeleteFunc(in.Problems, func(p plan.Finding) bool { return !p.Careful })
 	var fetch []plan.Step
-	for _, h := range s.o.Cluster.CoreHosts() { // control planes compare it with what there is
+	for _, h := range s.o.Cluster.CoreHosts() { // control planes need it to compare it with the current state
 		if hosts[h.Name].Kubernetes.Etcd.Restored != s.restoring.ID {
 			fetch = append(fetch, plan.Step{StepID: plan.StepID{Host: h.Name, Name: "backup"},
 				Resources: []resource.Resource{s.restoring.Backup}})
 		}
 	}
 	if err := s.runSteps(ctx, fetch); err != nil {
-		return r, fmt.Errorf("the backup cannot be restored, and nothing was changed: %w", err)
+		return r, fmt.Errorf("cannot restore the backup; nothing was changed: %w", err)
 	}
 	for _, step := range s.endingSteps() {
 		if !slices.Contains(r.Ends, step.Host) {
@@ -208,15 +211,15 @@ func (s *Session) prepareRestore(ctx context.Context, a *backup.Archive, file st
 	return r, ctx.Err()
 }
 
-// leastBump is what etcd's page on recovery reckons for a week of many writes.
+// minRevisionBump is the value that etcd's recovery guide suggests for a week of heavy writes.
 const leastBump = 1_000_000_000
 
-// bump is by how much etcd's revision is raised: to the milliseconds since 1970. Nobody writes a thousand times a
-// second for long, so that is more than any revision that the cluster ever had, also after restores before this one.
-// Watchers find that their caches are stale, and relist.
+// revisionBump returns the amount by which to raise etcd's revision so that it reaches the current Unix time in
+// milliseconds. No cluster sustains a thousand writes per second, so the result exceeds every earlier revision, even
+// after previous restores. Watchers then notice that their caches are stale, and relist.
 func bump(revision int64, now time.Time) int64 { return max(leastBump, now.UnixMilli()-revision) }
 
-// compare has the first control plane that can say what would become of the cluster.
+// compare compares the backup with the cluster's current objects, on the first control plane that is able to.
 func (s *Session) compare(ctx context.Context) (d backup.Difference, err error) {
 	err = s.backupOf(ctx, s.planes(), func(client *agent.Client, _ func(string)) (err error) {
 		d, err = client.CompareBackup(ctx, s.restoring.Backup.Path(), s.keys.opens)
@@ -225,14 +228,14 @@ func (s *Session) compare(ctx context.Context) (d backup.Difference, err error) 
 	return d, err
 }
 
-// inventoryOf a backup is of the hosts that the cluster had; empty if it has none.
+// backupInventory returns the inventory stored in a backup, or an empty one if there is none.
 func inventoryOf(a *backup.Archive) (i facts.Inventory) {
 	_ = json.Unmarshal(a.Files[agent.InventoryFile].Content, &i)
 	return i
 }
 
-// oldHosts are control-plane and etcd hosts that the cluster had when it was backed up, and that the cluster file does
-// not have.
+// oldHosts returns the control-plane and etcd hosts that the cluster had at the time of the backup and that are not in
+// the cluster file.
 func oldHosts(c *v1alpha1.Cluster, i facts.Inventory) []facts.InventoryHost {
 	return slices.DeleteFunc(i.Hosts, func(old facts.InventoryHost) bool {
 		return !slices.Contains(old.Roles, string(v1alpha1.ControlPlane)) &&
@@ -241,11 +244,12 @@ func oldHosts(c *v1alpha1.Cluster, i facts.Inventory) []facts.InventoryHost {
 	})
 }
 
-// restoreBegins is the step by which a host remembers that a restore is in progress: until that has come to its end,
-// nobody else may change the cluster.
+// restoreBegins names the step that records on a host that a restore is in progress. All other changes to the cluster
+// are blocked until the restore has finished.
 const restoreBegins = "restore begins"
 
-// endingSteps end control planes and members whose data is not that of the restore: first what asks etcd, then etcd.
+// stopSteps returns steps that stop the control planes and then the etcd members that do not have the restored data
+// yet.
 func (s *Session) endingSteps() []plan.Step {
 	hosts, _ := s.here()
 	c := complete(s.o.Cluster, hosts)
@@ -254,7 +258,7 @@ func (s *Session) endingSteps() []plan.Step {
 	if !slices.ContainsFunc(c.EtcdHosts(), func(h v1alpha1.Host) bool {
 		return hosts[h.Name].Kubernetes.Etcd.Restored != s.restoring.ID
 	}) {
-		return nil // it went further already
+		return nil // the restore is already past this stage
 	}
 	var planes, members []plan.Step
 	for _, name := range slices.Sorted(maps.Keys(every)) {
@@ -284,7 +288,7 @@ func (s *Session) endingSteps() []plan.Step {
 	return append(planes, members...)
 }
 
-// goBack does it, stage by stage. Each is a function of what hosts are like by then.
+// runRestore performs the restore in stages. Each stage is planned from the state of the hosts at that point.
 func (s *Session) goBack(ctx context.Context, b *bundle.Bundle, r Restoration) error {
 	if err := s.runSteps(ctx, append(s.beginningSteps(r), s.endingSteps()...)); err != nil {
 		return err
@@ -292,7 +296,7 @@ func (s *Session) goBack(ctx context.Context, b *bundle.Bundle, r Restoration) e
 	if err := s.fleet.look(ctx); err != nil {
 		return err
 	}
-	// Etcd and API servers alone: what acts on its own account would act on a state that is not true any more.
+	// Start only etcd and the API servers. Controllers would act on obsolete state.
 	in, err := s.unblocked(ctx)
 	if err != nil {
 		return err
@@ -314,7 +318,7 @@ func (s *Session) goBack(ctx context.Context, b *bundle.Bundle, r Restoration) e
 	return s.apply(ctx, func(*plan.Plan) error { return nil })
 }
 
-// unblocked are all steps of the restored cluster, if nothing blocks any.
+// unblockedSteps returns all steps of the restored cluster, or an error if any finding blocks them.
 func (s *Session) unblocked(ctx context.Context) (plan.Input, error) {
 	hosts, _ := s.here()
 	in, err := s.steps(ctx, hosts)
@@ -330,9 +334,9 @@ func (s *Session) unblocked(ctx context.Context) (plan.Input, error) {
 	return in, nil
 }
 
-// beginningSteps have hosts remember that a restore is in progress.
+// markRestoreSteps returns steps that record on the hosts that a restore is in progress.
 func (s *Session) beginningSteps(r Restoration) []plan.Step {
-	// it is text
+	// Marshaling these plain values cannot fail.
 	content, _ := json.Marshal(facts.Restoring{ID: s.restoring.ID, Backup: r.Backup.Name, Digest: r.Backup.Digest,
 		Bump: s.restoring.Bump})
 	var steps []plan.Step
@@ -343,7 +347,7 @@ func (s *Session) beginningSteps(r Restoration) []plan.Step {
 	return steps
 }
 
-// Interrupted is the name of the backup from which a restore began that is not at its end; empty if there is none.
+// Interrupted returns the name of the backup whose restore has started but not finished, or "" if there is none.
 func (s *Session) Interrupted() string {
 	hosts, _ := s.here()
 	for _, h := range s.o.Cluster.CoreHosts() {
@@ -354,9 +358,9 @@ func (s *Session) Interrupted() string {
 	return ""
 }
 
-// putRight has the API forget what is of the past: nodes of hosts that left the cluster file, which controllers would
-// wait for, and how Kubewright's own workloads were. Nodes that somebody else had join stay: their kubelets run, and
-// would not register again before they are restarted.
+// pruneStaleState deletes obsolete Nodes, which controllers would otherwise wait for, and resets the status of
+// Kubewright's own workloads. It keeps Nodes that were joined by other means: their kubelets are running and would not
+// register again until restarted.
 func (s *Session) putRight(ctx context.Context) error {
 	nodes, err := s.Nodes(ctx)
 	if err != nil {
@@ -380,24 +384,24 @@ func (s *Session) putRight(ctx context.Context) error {
 	return s.runSteps(ctx, append(steps, past))
 }
 
-// interruptedRestore blocks all else: etcd may be on some hosts what it was, and on others what it is to
-// become.
+// interruptedRestore returns a blocking finding if a restore is unfinished, because some hosts may have the old etcd
+// data and others the restored data.
 func interruptedRestore(c *cluster.Cluster, hosts map[string]facts.Host) []plan.Finding {
 	for _, h := range c.CoreHosts() {
 		if r := hosts[h.Name].Kubernetes.Restoring; r != nil {
 			return []plan.Finding{{Blocks: true,
-				Message: fmt.Sprintf("a restore of the cluster from the backup %s was interrupted", r.Backup),
-				Remedy:  "Run \"kubewright restore\" with it again: it goes on where it stopped"}}
+				Message: fmt.Sprintf("the restore from backup %s was interrupted", r.Backup),
+				Remedy:  "Run \"kubewright restore\" with that backup again; it resumes where it stopped"}}
 		}
 	}
 	return nil
 }
 
-// stageTries is how often a stage is begun of which something fails: what passes by itself must not leave the cluster
-// without an API.
+// stageTries is the number of attempts for each stage, so that a transient failure does not leave the cluster without
+// an API.
 const stageTries = 3
 
-// runSteps plans and runs some steps, which are not all that hosts shall have.
+// runSteps plans and runs a subset of the steps of their hosts.
 func (s *Session) runSteps(ctx context.Context, steps []plan.Step) error {
 	if len(steps) == 0 {
 		return nil
@@ -414,7 +418,8 @@ func (s *Session) runSteps(ctx context.Context, steps []plan.Step) error {
 	}
 }
 
-// closure are some steps, and all that they wait for. They belong to no group: there is nothing left to disrupt.
+// withPrerequisites returns the given steps and all steps that they depend on. It clears their groups, because nothing
+// is running that could be disrupted.
 func closure(all []plan.Step, these []plan.StepID) []plan.Step {
 	wanted := map[plan.StepID]bool{}
 	byID := map[plan.StepID]plan.Step{}

@@ -19,7 +19,7 @@ func (s *Session) openBackup(ctx context.Context, file string, keys backup.KeyFi
 	}
 	if len(keys.Identities) == 0 {
 		return nil,
-			errors.New("no control plane that answers has the cluster's own key for backups: say yours (--identity)")
+			errors.New("cannot decrypt the backup: no reachable control plane has the cluster's backup key; pass your key with --identity")
 	}
 	f, err := os.Open(file)
 	if err != nil {
@@ -46,8 +46,8 @@ func (s *Session) openBackup(ctx context.Context, file string, keys backup.KeyFi
 	return a, s.keys.record.restore(ctx, s.o.Cluster, hosts, s.keys.saved)
 }
 
-// withClusterKey adds the signer of the first control plane that has the cluster's own key. That key also decrypts the
-// backup if the user gave none.
+// withClusterKey adds the signer from the first control plane that has the cluster's backup key. That key also decrypts
+// the backup if the user gave none.
 func (s *Session) withClusterKey(ctx context.Context, keys backup.KeyFile) (backup.KeyFile, error) {
 	hosts, _ := s.here()
 	for _, name := range s.planes() {

@@ -16,7 +16,7 @@ import (
 	"github.com/kubewright/kubewright/internal/rotation"
 )
 
-// rotations is what decides how keys go on. All its methods are pure.
+// rotations decides the next steps of key rotations. Its methods have no side effects.
 type rotations struct {
 	cluster *cluster.Cluster
 	hosts   map[string]facts.Host
@@ -24,16 +24,16 @@ type rotations struct {
 	keys    Keys
 	wanted  rotation.Wanted
 	now     time.Time
-	// found is what hosts said of who has old keys.
+	// found holds the hosts' reports about users of old keys.
 	found map[string]resource.Found
 }
 
-// seeKeys finds out which keys the cluster has, and what this round does to them.
+// observeKeys determines the cluster's keys and the rotation moves of this round.
 func (s *Session) seeKeys(ctx context.Context, w Input) (Keys, []plan.Finding) {
 	keys, problems := s.keys.see(w.Cluster, w.Hosts)
 	r := rotations{w.Cluster, w.Hosts, w.Leaving, keys, w.Cluster.WantedKeys(), time.Now(), nil}
 	if w.running() && w.Restore == nil {
-		r.found, _ = s.askFor(ctx, r.reports(), holdersTime) // who said nothing is waited for
+		r.found, _ = s.askFor(ctx, r.reports(), holdersTime) // a host that fails to report blocks the move
 		var said []plan.Finding
 		keys.Moves, said = r.moves()
 		keys.Urgent, problems = r.urgent(), append(problems, said...)
@@ -46,7 +46,8 @@ func (s *Session) seeKeys(ctx context.Context, w Input) (Keys, []plan.Finding) {
 	return keys, problems
 }
 
-// pressesOn says that a run goes on although steps failed: a key must go, and has come a stage further.
+// urgentRotationAdvanced reports whether the rotation of a distrusted key has advanced a stage. The run then continues
+// even though steps failed.
 func (s *Session) pressesOn(ctx context.Context) bool {
 	serial := func() int {
 		hosts, _ := s.here()
@@ -57,7 +58,7 @@ func (s *Session) pressesOn(ctx context.Context) bool {
 	return s.urgent && s.fleet.look(ctx) == nil && serial() > before
 }
 
-// urgent says that a key is being replaced that is distrusted.
+// urgent reports whether a distrusted key is being replaced.
 func (r rotations) urgent() bool {
 	return slices.ContainsFunc(rotation.Names(), func(name rotation.Name) bool {
 		k := r.keys.State.Key(name)
@@ -65,7 +66,7 @@ func (r rotations) urgent() bool {
 	})
 }
 
-// moves are those that may be made once this round's steps are done, and what to know of keys.
+// moves returns the rotation moves to make once this round's steps are done, and findings about the keys.
 func (r rotations) moves() (moves []rotation.Move, said []plan.Finding) {
 	for _, name := range rotation.Names() {
 		m, wanted := r.next(name)
@@ -81,21 +82,22 @@ func (r rotations) moves() (moves []rotation.Move, said []plan.Finding) {
 			moves, said = append(moves, m), append(said, r.announce(m)...)
 		}
 	}
-	// Control planes that lack the record get it first.
+	// Make no move until all control planes have the current record.
 	if state, at := keyState(r.cluster, r.hosts); state.Serial != r.keys.State.Serial ||
 		len(at) < len(r.cluster.With(v1alpha1.ControlPlane)) {
 		return nil, said
 	}
-	if slices.ContainsFunc(moves, func(m rotation.Move) bool { return m.Expired }) { // others need a healthy cluster
+	// the other moves need a healthy cluster
+	if slices.ContainsFunc(moves, func(m rotation.Move) bool { return m.Expired }) {
 		moves = slices.DeleteFunc(moves, func(m rotation.Move) bool { return !m.Expired })
 	}
 	return moves, said
 }
 
-// next is the move that a key wants to make.
+// next returns the next move for a key, and whether there is one.
 func (r rotations) next(name rotation.Name) (rotation.Move, bool) {
 	changed := false
-	// A file that is behind the cluster is an old copy: it turns nothing back.
+	// A cluster file with an older generation than the cluster is a stale copy, and must not revert anything.
 	if name == rotation.Encryption && r.wanted.Keys[name].Generation >= r.keys.State.Key(name).Generation {
 		provider, resources := r.encryption()
 		changed = !controlplane.EncryptionByHand(provider) && (provider != r.wanted.Provider ||
@@ -109,12 +111,13 @@ func (r rotations) next(name rotation.Name) (rotation.Move, bool) {
 	return m, wanted
 }
 
-// validity is that of the CA that signs; zero of other keys.
+// validity returns the validity period of the signing CA, or zero times for a key that is not a CA.
 func (r rotations) validity(name rotation.Name) (from, until time.Time) {
 	return pki.Validity([]byte(r.keys.Certificates[name.CA()]))
 }
 
-// encryption is what the cluster encrypts, and how. Where no host says, it is what the file wants.
+// encryption returns the cluster's encryption provider and encrypted resources. If no host reports them, it returns the
+// values in the cluster file.
 func (r rotations) encryption() (provider string, resources []string) {
 	digest := r.keys.Shared[rotation.EncryptionConfig]
 	if !r.keys.Encrypts {

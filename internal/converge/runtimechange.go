@@ -12,7 +12,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
 )
 
-// runtimeUsers warns of Pods that depend on a container runtime that their nodes give up.
+// runtimeUsers warns about Pods that depend on a container runtime that their nodes are about to replace.
 func (s *Session) runtimeUsers(ctx context.Context, hosts map[string]facts.Host) []plan.Finding {
 	in := component.Context{Cluster: complete(s.o.Cluster, hosts), Hosts: hosts}
 	report, asked := kubeapi.RuntimeUsersReport{Leaves: map[string]string{}}, executor(in.Cluster, hosts)
@@ -29,18 +29,18 @@ func (s *Session) runtimeUsers(ctx context.Context, hosts map[string]facts.Host)
 	var users []string
 	if why := cmp.Or(lost[asked], found[asked].Get(report.ID(), &users)); why != "" {
 		return []plan.Finding{{Careful: true,
-			Message: "which Pods use the old container runtime could not be found out: " + why}}
+			Message: "cannot determine which Pods depend on the old container runtime: " + why}}
 	}
 	var list []plan.Finding
 	for _, message := range users {
 		list = append(list, plan.Finding{Careful: true, Message: message,
-			Remedy: "Change them first, or keep the old runtime for their hosts by hosts[].runtime.name"})
+			Remedy: "Update these Pods first, or keep the old runtime on their hosts with hosts[].runtime.name"})
 	}
 	return list
 }
 
-// withRuntimesInUse is the complete cluster with the runtimes that hosts have: one is not unhealthy because its turn
-// has not come.
+// withRuntimesInUse returns the cluster with internal addresses filled in and each host's runtime set to the one that
+// it currently uses. A host that has not been migrated yet is then not reported as unhealthy.
 func withRuntimesInUse(c *cluster.Cluster, hosts map[string]facts.Host) *cluster.Cluster {
 	c = complete(c, hosts)
 	for i, h := range c.Hosts {

@@ -1,6 +1,7 @@
-// Package converge is the program's table of contents: load, connect, look, ask the components for steps, observe,
-// plan, run, and again until nothing remains. What hosts are like and what is done on them is the business of the
-// packages below; how it is shown, of those above.
+// Package converge drives a cluster to the state in its cluster file. A session connects to the hosts, gathers facts,
+// collects steps from the components, observes the hosts, plans and runs, and repeats this until no changes remain. The
+// package also implements the commands built on a session, such as status, check, reset and restore. Lower layers
+// inspect and change hosts; higher layers present the results.
 package converge
 
 import (
@@ -31,66 +32,69 @@ import (
 	"github.com/kubewright/kubewright/internal/run"
 )
 
-// Options of a session.
+// Options configures a session.
 type Options struct {
 	Cluster *cluster.Cluster
-	// File is the cluster file as it was read, which control planes remember; nil if they are to remember none.
+	// File is the raw content of the cluster file, to be stored on the control planes. If it is nil, no file is stored.
 	File []byte
-	// Components make the steps.
+	// Components produces the steps.
 	Components Components
-	// Kubernetes is the version that the cluster is to be of; empty if nobody asks for one.
+	// Kubernetes is the desired Kubernetes version, or empty if none was requested.
 	Kubernetes string
-	// Bundles are all that there are, the newest first.
+	// Bundles lists all available bundles, newest first.
 	Bundles []*bundle.Bundle
-	// Connect starts agents.
+	// Connect starts the agent on a host.
 	Connect Connect
-	// Blobs are what hosts may need besides the contents of files.
+	// Blobs provides the content that hosts need in addition to the files in steps.
 	Blobs agent.Blobs
-	// Events are told what happens.
+	// Events receives progress events.
 	Events event.Sink
-	// Holder says who runs this. Its Run names the run.
+	// Holder identifies the owner of the locks. Its Run field is the ID of this run.
 	Holder agent.Holder
-	// LockTimeout is how long to wait for another run that has the locks; 0 is as long as the context lasts.
+	// LockTimeout limits the wait for another run that holds the locks. If it is 0, the session waits until the context
+	// is done.
 	LockTimeout time.Duration
-	// LockFirst says that the first thing to come is Apply: what hosts are is asked when it has the locks, since
-	// nothing counts that was seen before.
+	// LockFirst indicates that Apply will be called first. Open then skips gathering facts, because only facts gathered
+	// under the locks count.
 	LockFirst bool
-	// Forget are hosts that left the cluster file and are not remembered any more.
+	// Forget lists hosts that were removed from the cluster file and are to be dropped from the inventory.
 	Forget []string
-	// Force overrides findings that block and say what is lost. Apply overrides only what the plan that was
-	// asked about has.
+	// Force overrides blocking findings that state a loss. Apply overrides only those in the plan that the user
+	// confirmed.
 	Force bool
-	// Run has what can be set about runs besides; zero is fine.
+	// Run holds further options for running plans. The zero value is valid.
 	Run run.Options
 }
 
-// Session is a run on some hosts: connections to them, what they are, and the locks if it has them.
+// Session holds the connections to a set of hosts, their facts and, once taken, their locks.
 type Session struct {
 	o     Options
-	file  *cluster.Cluster // as it was read; Options.Cluster is without machines that leave under another name
+	file  *cluster.Cluster // as read; o.Cluster omits the machines that are being renamed
 	fleet *fleet
 	blobs *blobs
 	keys  *keyring
-	fresh string                         // the ID of a new cluster
-	left  map[string]facts.InventoryHost // hosts that left the cluster file and are to leave the cluster, by name
-	// renamed are the machines that leave under another name, by their names in the cluster file.
+	fresh string // the ID to use for a new cluster
+	// hosts to remove because they are no longer in the cluster file, by name
+	left map[string]facts.InventoryHost
+	// renamed holds the machines that are being removed under their old names, keyed by their new names.
 	renamed map[string]facts.InventoryHost
-	// agreed are the losses that were asked about; nil as long as nobody was.
+	// agreed holds the losses that the user confirmed. It is nil until the user has been asked.
 	agreed map[string]bool
-	// wayBack says that control planes remember another cluster file, by which all was healthy.
+	// canRollBack is true if the control planes store an earlier cluster file with which the cluster was healthy.
 	wayBack bool
-	// urgent says that a key is being replaced that was stolen; expired that the next move replaces an expired CA.
+	// urgent is true while a compromised key is being replaced. expired is true if the next move replaces an expired
+	// CA.
 	urgent, expired bool
-	// restoring is a restore that is in progress; restored takes its place once the rest is what any run does.
+	// restoring is the restore in progress. restored replaces it once only the work of an ordinary apply remains.
 	restoring *component.Restore
 	restored  *component.Restored
-	// then are the names of the hosts that the cluster had by the backup.
+	// backupHosts names the hosts that the cluster had at the time of the backup.
 	then []string
-	// toInstall is what the user had yet to install at the last plan.
+	// toInstall lists the components that the user still had to install at the time of the last plan.
 	toInstall []plan.Finding
 }
 
-// Open connects to all hosts and asks what they are. Hosts that cannot be worked with are no error; plans say so.
+// Open connects to all hosts and gathers their facts. An unusable host is not an error; plans report it.
 func Open(ctx context.Context, o Options) (*Session, error) {
 	id, err := newID()
 	if err != nil {
@@ -112,34 +116,34 @@ func Open(ctx context.Context, o Options) (*Session, error) {
 	return s, nil
 }
 
-// newID is a random name.
+// newID returns a random identifier.
 func newID() (string, error) {
 	id := make([]byte, 16)
 	_, err := rand.Read(id)
 	return hex.EncodeToString(id), err
 }
 
-// Close ends the session on all hosts, and with it the locks.
+// Close ends the session on all hosts, which releases the locks.
 func (s *Session) Close() { s.fleet.close() }
 
-// Facts are what the hosts are that answered, and why others did not.
+// Facts returns the facts of the reachable hosts, and the reason why each of the others is unreachable.
 func (s *Session) Facts() (hosts map[string]facts.Host, missing map[string]string) {
 	hosts, missing = map[string]facts.Host{}, map[string]string{}
 	for name, m := range s.fleet.members {
-		_ = m.hold(context.Background()) // whoever connects to it ends with their context
+		_ = m.hold(context.Background()) // a pending connection attempt ends with its own context
 		if m.client != nil && m.err == nil {
 			hosts[name] = m.facts
 		} else if m.err != nil {
 			missing[name] = m.err.Error()
 		} else {
-			missing[name] = "it was not connected to"
+			missing[name] = "no connection was attempted"
 		}
 		m.letGo()
 	}
 	return s.credible(hosts), missing
 }
 
-// Plan asks the components for steps and the hosts for how they differ from them.
+// Plan collects the steps from the components and compares them with the observed state of the hosts.
 func (s *Session) Plan(ctx context.Context) (*plan.Plan, error) {
 	refused, err := s.rename(ctx)
 	if err != nil {
@@ -204,15 +208,15 @@ func (s *Session) Plan(ctx context.Context) (*plan.Plan, error) {
 	p, err := plan.Make(in)
 	if err == nil {
 		s.wayBack = healthyLast(p) && !changesMinor(s.o.Cluster, hosts)
-		if s.expired { // all else would fail until there is a new CA, and take minutes to
+		if s.expired { // without a new CA all other steps would fail, and take minutes to do so
 			p.Steps = slices.DeleteFunc(p.Steps, func(c plan.StepChange) bool { return c.Name != authority.RecordStep })
 		}
 	}
 	return p, err
 }
 
-// override lets findings that the user has overridden block no more. What comes up after the question still blocks:
-// nobody agreed to lose that.
+// override unblocks the findings that the user overrode. A finding that first appears after the confirmation still
+// blocks, because the user did not agree to that loss.
 func (s *Session) override(problems []plan.Finding) []plan.Finding {
 	if !s.o.Force {
 		return problems
@@ -226,7 +230,7 @@ func (s *Session) override(problems []plan.Finding) []plan.Finding {
 	return problems
 }
 
-// steps are all that shall be, as the components say; those of hosts that did not answer are not among them.
+// steps returns the plan input with all desired steps. Unreachable hosts get only placeholders.
 func (s *Session) steps(ctx context.Context, hosts map[string]facts.Host) (plan.Input, error) {
 	c := complete(s.o.Cluster, hosts)
 	var in plan.Input
@@ -257,7 +261,7 @@ func (s *Session) steps(ctx context.Context, hosts map[string]facts.Host) (plan.
 		more, problems := s.o.Components(w)
 		in.Steps, in.Problems = append(in.Steps, more...), slices.Concat(in.Problems, unasked, problems)
 	}
-	// first, where nobody overlooks it
+	// Put this finding first, so that it is not overlooked.
 	in.Problems = append(manyLeave(c, hosts, s.o.Forget, leavers, in.Steps), in.Problems...)
 	all, problems := inventory(c, hosts, s.o.Forget, leavers, in.Steps)
 	in.Problems = append(in.Problems, problems...)
@@ -275,7 +279,7 @@ func (s *Session) steps(ctx context.Context, hosts map[string]facts.Host) (plan.
 	in.Problems = append(in.Problems, problems...)
 	in.Groups = groups(c)
 	for i, g := range in.Groups {
-		if s.urgent && g.Name == cluster.Workers { // as many may fail as component.KeysOnWorkers allows
+		if s.urgent && g.Name == cluster.Workers { // tolerate as many failures as component.KeysOnWorkers allows
 			in.Groups[i].StopAfter = g.AtOnce + 1
 		}
 	}
@@ -283,14 +287,15 @@ func (s *Session) steps(ctx context.Context, hosts map[string]facts.Host) (plan.
 	return in, nil
 }
 
-// own takes files of the user's out that Kubewright writes itself, and says so. Those that host preparation writes it
-// has found already.
+// dropConflictingFiles removes user-supplied files at paths that Kubewright writes itself, and returns a blocking
+// finding for each. Host preparation has already checked its own paths.
 func own(c *cluster.Cluster, steps []plan.Step) ([]plan.Step, []plan.Finding) {
 	users := map[string]bool{}
 	for _, f := range c.Files {
 		users[f.Path] = true
 	}
-	// Some are written in the step of what reads them. Unlike Kubewright's own, they always name their owner.
+	// Some user files are written in the step of the component that reads them. Unlike Kubewright's own files, they
+	// always have an owner.
 	ofUser := func(s plan.Step, r resource.Resource) bool {
 		f, ok := r.(files.File)
 		return ok && users[f.Path] && (s.Name == hostprep.Step || f.Owner != "")
@@ -316,16 +321,16 @@ func own(c *cluster.Cluster, steps []plan.Step) ([]plan.Step, []plan.Finding) {
 			}
 			problems = append(problems,
 				plan.Finding{Host: s.Host,
-					Message: fmt.Sprintf("the cluster file places a file at %s, which Kubewright writes itself",
+					Message: fmt.Sprintf("the cluster file puts a file at %s, a path that Kubewright manages",
 						r.ID().Name),
-					Remedy: "Take it out of \"files\"", Blocks: true})
+					Remedy: "Remove it from \"files\"", Blocks: true})
 			return true
 		})
 	}
 	return steps, problems
 }
 
-// places are the paths that a resource writes.
+// writtenPaths returns the paths that a resource writes.
 func places(r resource.Resource) []string {
 	switch r := r.(type) {
 	case resource.Keeper:
@@ -340,7 +345,7 @@ func places(r resource.Resource) []string {
 	return nil
 }
 
-// groups rule how many hosts are disrupted at once.
+// groups returns the host groups that limit how many hosts are disrupted at once.
 func groups(c *cluster.Cluster) []plan.Group {
 	members := map[string][]string{}
 	for _, h := range c.Hosts {
@@ -362,8 +367,8 @@ func groups(c *cluster.Cluster) []plan.Group {
 		g := plan.Group{Name: name, Members: members[name], AtOnce: 1, StopAfter: 1}
 		switch name {
 		case cluster.Workers:
-			// A tenth, as kOps and managed services do by default; the first one alone shows whether it goes well at
-			// all.
+			// Change a tenth at a time, the default in kOps and managed services. The first host goes alone, as a
+			// canary.
 			g.AtOnce, g.Canary, g.StopAfter = max(1, n/10), true, max(1, n/20)
 		default:
 			g.MinHealthy = min(n/2+1, n-1)
@@ -373,11 +378,11 @@ func groups(c *cluster.Cluster) []plan.Group {
 	return all
 }
 
-// Lock takes the locks of most of the hosts that hold the cluster together. It waits for another run, and says so, no
-// longer than Options.LockTimeout.
+// Lock takes the locks of a majority of the control-plane and etcd hosts. If another run holds them, Lock reports this
+// and waits for at most Options.LockTimeout.
 func (s *Session) Lock(ctx context.Context) error { return s.lockOf(ctx, s.o.Cluster.CoreHosts()) }
 
-// lockOf takes the locks of most of some hosts.
+// lockMajority takes the locks of a majority of the given hosts.
 func (s *Session) lockOf(ctx context.Context, hosts []v1alpha1.Host) error {
 	var coreHosts []run.CoreHost
 	var names []string
@@ -389,7 +394,7 @@ func (s *Session) lockOf(ctx context.Context, hosts []v1alpha1.Host) error {
 		}
 		coreHosts, names = append(coreHosts, k), append(names, h.Name)
 	}
-	// The limit is on waiting for another run only, not on what is done before and after it.
+	// The timeout covers only the wait for another run, not the work before and after it.
 	waiting, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
 	var limit *time.Timer
@@ -413,7 +418,7 @@ func (s *Session) lockOf(ctx context.Context, hosts []v1alpha1.Host) error {
 	return nil
 }
 
-// compareAddresses puts IP addresses in their order and before names.
+// compareAddresses sorts IP addresses numerically, and before host names.
 func compareAddresses(a, b string) int {
 	x, errX := netip.ParseAddr(a)
 	y, errY := netip.ParseAddr(b)
@@ -428,23 +433,23 @@ func compareAddresses(a, b string) int {
 	return cmp.Compare(a, b)
 }
 
-// ErrDeclined is that a person did not want what a plan shows.
+// ErrDeclined is returned when the user declines a plan.
 var ErrDeclined = errors.New("nothing was changed")
 
-// ErrInterrupted is that a run was interrupted, and all that it had begun is finished.
+// ErrInterrupted is returned when a run was interrupted, after the work in progress has finished.
 var ErrInterrupted = errors.New(
-	"interrupted: what was in progress is finished, the rest is left; run it again to go on")
+	"interrupted: the running steps finished and the rest were not started; run the command again to continue")
 
-// maxRounds bounds how often it is planned and run again; what takes more rounds by nature goes further in each.
+// maxRounds limits the number of plan-and-run rounds. Operations that need many rounds make progress in each one.
 const maxRounds = 70
 
-// Apply takes the locks, plans, asks, runs, and again until nothing remains. ask sees the first plan. When the context
-// ends, what is in progress on hosts is finished.
+// Apply takes the locks, then plans and runs repeatedly until no changes remain. ask is called with the first plan, for
+// confirmation. If ctx is canceled, the operations in progress on the hosts are completed.
 func (s *Session) Apply(ctx context.Context, ask func(*plan.Plan) error) error {
 	return s.ended(ctx, s.apply(ctx, ask))
 }
 
-// ended is what a run ends with: what fails because it was interrupted is told as that.
+// finalError returns the error that a run ends with. It replaces an error caused by an interrupt with ErrInterrupted.
 func (s *Session) ended(ctx context.Context, err error) error {
 	_, incomplete := errors.AsType[*IncompleteError](err)
 	if err == nil || ctx.Err() == nil || incomplete || errors.Is(err, ErrInterrupted) || errors.Is(err, ErrDeclined) {
@@ -458,7 +463,7 @@ func (s *Session) apply(ctx context.Context, ask func(*plan.Plan) error) error {
 	if err := s.Lock(ctx); err != nil {
 		return err
 	}
-	// Another run may have been at work before.
+	// Another run may have changed the hosts before the locks were taken.
 	if err := s.fleet.look(ctx); err != nil {
 		return err
 	}
@@ -492,7 +497,7 @@ func (s *Session) apply(ctx context.Context, ask func(*plan.Plan) error) error {
 			}
 		}
 		settled := p.Empty() || onlyHealthy(p)
-		if settled { // before control planes remember this file as one by which all was healthy
+		if settled { // check before the control planes store this cluster file as healthy
 			if err := s.awaitPodNetwork(ctx, changed); err != nil {
 				return err
 			}
@@ -513,21 +518,20 @@ func (s *Session) apply(ctx context.Context, ask func(*plan.Plan) error) error {
 		if last.Done == 0 || broken(last) && !s.pressesOn(ctx) {
 			return &IncompleteError{p, last, s.wayBack}
 		}
-		if settled { // what was left changes nothing else: nobody has to look again
+		if settled { // storing the file changes nothing else, so no further round is needed
 			p.Steps = withoutHealthy(p.Steps)
 			return s.nothingLeft(p, last)
 		}
-		// What hosts are may have changed: what they belong to, who keeps the clock.
+		// The round may have changed the facts, such as a host's cluster or its time service.
 		if err := s.fleet.look(ctx); err != nil {
 			return err
 		}
 	}
 	return fmt.Errorf(
-		"internal error, please report it: after %d rounds there is still something to do; \"kubewright plan\" shows "+
-			"what", maxRounds)
+		"internal error, please report it: changes remain after %d rounds; \"kubewright plan\" shows them", maxRounds)
 }
 
-// nothingLeft is how a run ends whose last plan has nothing to do.
+// nothingLeft returns the result of a run whose last plan has no work.
 func (s *Session) nothingLeft(p *plan.Plan, last run.Result) error {
 	for _, q := range p.Problems {
 		if q.Kind == plan.KindRotation {
@@ -550,7 +554,7 @@ func broken(r run.Result) bool {
 	})
 }
 
-// NewRunID names a run, so that names sort by time.
+// NewRunID returns an identifier for a run. Identifiers sort by time.
 func NewRunID(now time.Time) (string, error) {
 	b := make([]byte, 3)
 	if _, err := rand.Read(b); err != nil {

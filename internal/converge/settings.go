@@ -15,17 +15,19 @@ import (
 	"github.com/kubewright/kubewright/internal/plan"
 )
 
-// settingsOnTheWay checks the cluster file against each version that will run by it, the wanted one first.
+// checkSettingsOnUpgradePath checks the cluster file against every version that will run with it, starting with the
+// desired one.
 func (w Input) settingsOnTheWay(c component.Context, wanted *bundle.Bundle) []plan.Finding {
 	list := settings(c, wanted)
-	others, _ := w.via(wanted) // the stage says which is missing
+	others, _ := w.via(wanted) // stage reports missing bundles
 	for _, b := range append([]*bundle.Bundle{wanted}, others...) {
-		if b != c.Bundle { // of that one, components say so themselves
+		if b != c.Bundle { // the components check the current bundle themselves
 			list = slices.Concat(list, network.Lacking(c.Cluster, b), runtime.Lacking(c.Cluster, b),
 				registry.Lacking(c.Cluster, b))
 		}
 	}
-	if c.Ahead != nil { // all but control planes is of the older version for a while, and these behave as it
+	// for a while, everything except the control planes runs the older version, and they emulate it
+	if c.Ahead != nil {
 		others = append(others, c.Bundle)
 	}
 	for _, b := range others {
@@ -34,8 +36,8 @@ func (w Input) settingsOnTheWay(c component.Context, wanted *bundle.Bundle) []pl
 	return list
 }
 
-// settings says which flags, feature gates and fields of the cluster file the binaries of the bundle do not take: they
-// do not start by them, or ignore them. Nothing is said of programs that nobody asked when the bundle was built.
+// settings reports the flags, feature gates and fields in the cluster file that the bundle's binaries reject or ignore.
+// It skips programs whose settings were not recorded when the bundle was built.
 func settings(c component.Context, wanted *bundle.Bundle) []plan.Finding {
 	s := settingsCheck{bundle: wanted, unchanged: c.Running && !c.Upgrades(),
 		emulated: c.Ahead != nil && wanted == c.Bundle}
@@ -56,12 +58,12 @@ func settings(c component.Context, wanted *bundle.Bundle) []plan.Finding {
 
 type settingsCheck struct {
 	bundle    *bundle.Bundle
-	unchanged bool // the cluster runs, and stays with the version that it has
-	emulated  bool // newer control planes are to behave as this version
+	unchanged bool // the cluster is running and keeps its version
+	emulated  bool // newer control planes will emulate this version
 	problems  []plan.Finding
 }
 
-// refuse says of a setting that a program does not start by it, or not as the cluster file wants it.
+// refuse adds a blocking finding for a setting that a program would reject or ignore.
 func (s *settingsCheck) refuse(at, remedy, format string, a ...any) {
 	s.warn(at, format, a...)
 	p := &s.problems[len(s.problems)-1]
@@ -72,7 +74,7 @@ func (s *settingsCheck) warn(at, format string, a ...any) {
 	s.problems = append(s.problems, plan.Finding{Message: at + " in the cluster file: " + fmt.Sprintf(format, a...)})
 }
 
-// flags checks those of a program.
+// flags checks the flags of a program.
 func (s *settingsCheck) flags(of, program, field string, args map[string]string) {
 	known, version := s.bundle.Settings(of)
 	if known == nil || known.Flags[program] == nil {
@@ -85,12 +87,12 @@ func (s *settingsCheck) flags(of, program, field string, args map[string]string)
 		switch {
 		case s.emulated && of == "kubernetes": // the newer binary reads the flags
 		case !found && known.Partial:
-			s.warn(at, "the help of %s lists no flag --%s: unless that is a hidden one, it will not start", who, name)
+			s.warn(at, "the help of %s does not list --%s: unless it is a hidden flag, the program will not start", who, name)
 		case !found:
-			s.refuse(at, fmt.Sprintf("Take it out, or name one that it has: \"%s --help\" lists them", program),
+			s.refuse(at, fmt.Sprintf("Remove or correct the flag; \"%s --help\" lists the valid ones", program),
 				"%s has no flag --%s and would not start", who, name)
 		case flag.Deprecated != "":
-			s.warn(at, "--%s of %s is deprecated, and a later version may not have it: %s", name, who, flag.Deprecated)
+			s.warn(at, "--%s of %s is deprecated and may be removed in a later version: %s", name, who, flag.Deprecated)
 		}
 		if name != "feature-gates" {
 			continue
@@ -99,13 +101,13 @@ func (s *settingsCheck) flags(of, program, field string, args map[string]string)
 			gate, value, _ := strings.Cut(strings.TrimSpace(gate), "=")
 			on, err := strconv.ParseBool(strings.TrimSpace(value))
 			if err != nil {
-				continue // the program says what is wrong with it
+				continue // the program itself reports the invalid value
 			}
 			gate = strings.TrimPrefix(gate, "kube:")
 			s.gate(known, who, at, gate, on)
 			if s.emulated && of == "kubernetes" && on && known.Gates[gate].Stage == "ALPHA" {
-				s.warn(at, "Kubernetes does not support the alpha feature %s while it emulates %s: what that stores "+
-					"during the upgrade may not survive the way back", gate, version)
+				s.warn(at, "Kubernetes does not support the alpha feature %s while emulating %s: data that the "+
+					"feature stores during the upgrade may not survive a rollback", gate, version)
 			}
 		}
 	}
@@ -116,16 +118,16 @@ func (s *settingsCheck) gate(known *bundle.Settings, who, at, name string, on bo
 	gate, found := known.Gates[name]
 	switch {
 	case !found && known.Partial:
-		s.warn(at, "the help of %s lists no feature gate %s: unless that is stable or deprecated, it will not start",
+		s.warn(at, "the help of %s does not list the feature gate %s: unless the gate is stable or deprecated, the program will not start",
 			who, name)
 	case !found:
-		s.refuse(at, "Take it out: feature gates are removed after their feature became stable or was given up",
+		s.refuse(at, "Remove it: feature gates are deleted once their feature is stable or abandoned",
 			"%s has no feature gate %s and would not start", who, name)
 	case gate.Locked && on != gate.Default:
-		s.refuse(at, "Take it out",
+		s.refuse(at, "Remove it",
 			"%s has the feature gate %s locked to %t and would not start", who, name, gate.Default)
 	case gate.Stage == "DEPRECATED":
-		s.warn(at, "the feature gate %s of %s is deprecated, and a later version may not have it", name, who)
+		s.warn(at, "the feature gate %s of %s is deprecated and may be removed in a later version", name, who)
 	}
 }
 
@@ -145,7 +147,7 @@ func (s *settingsCheck) config(program, field, kind string, config map[string]an
 	}
 }
 
-// fields checks those of a configuration, and those in them.
+// fields checks the fields of a configuration recursively.
 func (s *settingsCheck) fields(who, field string, value any, known bundle.Fields) {
 	switch value := value.(type) {
 	case []any:
@@ -165,7 +167,7 @@ func (s *settingsCheck) fields(who, field string, value any, known bundle.Fields
 			case s.unchanged:
 				s.warn(at, "unknown field: %s ignores it", who)
 			default:
-				s.refuse(at, "Take it out, or correct its name", "unknown field: %s would ignore it", who)
+				s.refuse(at, "Remove the field, or correct its name", "unknown field: %s would ignore it", who)
 			}
 		}
 	}

@@ -17,26 +17,27 @@ import (
 	"github.com/kubewright/kubewright/internal/plan"
 )
 
-// stage is what an upgrade takes next. To another minor version it goes in two: first the binaries of control planes
-// are those of the newer one and behave as the older, so that all can go back; when all of them do, the cluster is of
-// the newer one. Which stage it is follows from the API servers and etcd members that there are.
+// stage describes the next step of an upgrade. A minor upgrade has two stages. In the first, the control planes run the
+// newer binaries but emulate the older version, so the upgrade can still be rolled back. Once all of them do, the
+// second stage switches the cluster to the newer version. The current stage is derived from the running API servers and
+// etcd members.
 type stage struct {
-	// bundle is what the cluster is to be of now.
+	// bundle is the version that the cluster runs in this stage.
 	bundle *bundle.Bundle
-	// ahead is where the binaries of control planes come from in the first of the two stages; nil otherwise.
+	// ahead provides the control plane binaries during the first stage. It is nil otherwise.
 	ahead *bundle.Bundle
-	// leaves is what the cluster is of until the second stage begins; nil otherwise.
+	// previous is the version that the cluster runs until the second stage begins. It is nil otherwise.
 	leaves *bundle.Bundle
 }
 
-// server is the API server of a control plane, as it is to be by now.
+// server describes the API server that is currently configured on a control plane.
 type server struct {
-	host, version string // "v1.37.3"
-	behaves       int    // as which minor version
+	host, version string // version of the binary, such as "v1.37.3"
+	behaves       int    // the minor version that it emulates, or its own
 	unchanged     time.Duration
 }
 
-// servers are those of a running cluster, in the order of the cluster file.
+// servers returns the API servers of a running cluster, in the order of the cluster file.
 func (w Input) servers() []server {
 	var list []server
 	for _, h := range w.Cluster.With(v1alpha1.ControlPlane) {
@@ -55,7 +56,7 @@ func (w Input) servers() []server {
 	return list
 }
 
-// stage of a cluster that is to be of a bundle in the end, and what to know of it.
+// stage returns the next stage on the way to the wanted bundle, and findings about the upgrade.
 func (w Input) stage(wanted *bundle.Bundle) (stage, []plan.Finding) {
 	last, servers, to := stage{bundle: wanted}, w.servers(), minor(wanted.Kubernetes)
 	other := slices.IndexFunc(servers, func(s server) bool { return s.version != wanted.Kubernetes || s.behaves != to })
@@ -63,14 +64,14 @@ func (w Input) stage(wanted *bundle.Bundle) (stage, []plan.Finding) {
 		return last, nil
 	}
 	if is := servers[other]; w.Cluster.KubernetesVersion == "" {
-		return last, []plan.Finding{{Blocks: true, Remedy: "Say kubernetesVersion: " + is.version +
-			" in the cluster file to stay with it, or " + wanted.Kubernetes + " to upgrade",
+		return last, []plan.Finding{{Blocks: true, Remedy: "Set kubernetesVersion: " + is.version +
+			" in the cluster file to keep this version, or " + wanted.Kubernetes + " to upgrade",
 			Message: fmt.Sprintf(
-				"the cluster runs Kubernetes %s on %s, and the newest bundle is of %s: nobody asked for an upgrade",
+				"no upgrade was requested, but the cluster runs Kubernetes %s on %s and the newest bundle is %s",
 				is.version, is.host, wanted.Kubernetes)}}
 	}
 	if w.Restore != nil {
-		return last, nil // what they have stored goes
+		return last, nil // the restore discards the stored data
 	}
 	servers, problems := w.canGoBack(wanted, servers)
 	if len(problems) > 0 || len(servers) == 0 {
@@ -86,13 +87,13 @@ func (w Input) stage(wanted *bundle.Bundle) (stage, []plan.Finding) {
 		}
 	}
 	if reached.behaves == to {
-		// Some may have the new version already, from a run that did not come to its end.
+		// Some may already run the new version, after an unfinished run.
 		older := slices.IndexFunc(servers, func(s server) bool { return s.version != wanted.Kubernetes })
 		from := servers[max(older, 0)]
 		return last, []plan.Finding{{Careful: true,
 			Message: fmt.Sprintf(
-				"Kubernetes %s becomes %s: control planes one by one, then kubelets; Pods go on. With %s in the "+
-					"cluster file again, apply goes back",
+				"Kubernetes %s will be changed to %s: control planes one by one, then kubelets; Pods keep running. "+
+					"To roll back, set kubernetesVersion: %s and apply",
 				from.version, wanted.Kubernetes, from.version)}}
 	}
 	now, problems := w.minorStage(wanted, servers, reached.behaves, minor(programs.version) > reached.behaves)
@@ -106,13 +107,13 @@ func (w Input) stage(wanted *bundle.Bundle) (stage, []plan.Finding) {
 			way += " → " + b.Kubernetes
 		}
 		problems = slices.Insert(problems, 0, plan.Finding{Careful: true,
-			Message: "no minor version can be skipped, so apply goes " + way + ", with all stages and drains for each"})
+			Message: "minor versions cannot be skipped, so apply upgrades " + way + ", with both stages and a drain of every node for each"})
 	}
 	return now, problems
 }
 
-// via are the bundles of the minor versions between what API servers behave as and the wanted one, or which of them is
-// missing. That is known before the first of them is begun.
+// intermediateBundles returns the bundles of the minor versions between the API servers' effective version and the
+// wanted one, or a finding about a missing bundle. A missing bundle is thus reported before the first upgrade starts.
 func (w Input) via(wanted *bundle.Bundle) (list []*bundle.Bundle, lacks []plan.Finding) {
 	servers, to := w.servers(), minor(wanted.Kubernetes)
 	reached := to
@@ -129,8 +130,8 @@ func (w Input) via(wanted *bundle.Bundle) (list []*bundle.Bundle, lacks []plan.F
 	return list, nil
 }
 
-// minorStage is that of an upgrade to another minor version: the next one after what API servers behave as. ahead says
-// that all of them have its binaries.
+// minorStage returns the stage of the upgrade from minor version reached to the next one. ahead is true if all API
+// servers already run the newer binaries.
 func (w Input) minorStage(wanted *bundle.Bundle, servers []server, reached int, ahead bool) (stage, []plan.Finding) {
 	next, lacks := w.bundleOf(reached+1, wanted, servers)
 	if lacks != nil {
@@ -145,8 +146,8 @@ func (w Input) minorStage(wanted *bundle.Bundle, servers []server, reached int, 
 	if on := w.olderKubelet(reached); on != "" && !began &&
 		!slices.ContainsFunc(servers, func(s server) bool { return minor(s.version) > reached }) {
 		return stage{bundle: before}, []plan.Finding{{Careful: true, Message: fmt.Sprintf(
-			"the upgrade to %s is finished first: the kubelet of %s is older. Then it becomes %s in two stages, after "+
-				"which only a backup leads back", before.Kubernetes, on, next.Kubernetes)}}
+			"the upgrade to %s will be finished first, because the kubelet on %s is older. The cluster is then "+
+				"upgraded to %s in two stages, after which a rollback requires restoring a backup", before.Kubernetes, on, next.Kubernetes)}}
 	}
 	waits := w.waits(servers)
 	if began || ahead && waits == nil {
@@ -155,26 +156,26 @@ func (w Input) minorStage(wanted *bundle.Bundle, servers []server, reached int, 
 			now.leaves = before
 		}
 		return now, []plan.Finding{{Careful: true, Message: fmt.Sprintf(
-			"API servers behave as Kubernetes 1.%d from now on: only a backup leads back to 1.%d. Then each node is "+
-				"drained for its new kubelet", reached+1, reached)}}
+			"API servers will now run as Kubernetes 1.%d: a rollback to 1.%d then requires restoring a backup. "+
+				"After that, each node is drained and its kubelet upgraded", reached+1, reached)}}
 	}
 	now := stage{bundle: before, ahead: next}
 	if ahead {
 		return now, waits
 	}
-	// there is one, or all were ahead
+	// Such a server exists, because otherwise ahead would be true.
 	older := slices.IndexFunc(servers, func(s server) bool { return minor(s.version) == reached })
 	return now, []plan.Finding{{Careful: true,
 		Message: fmt.Sprintf(
-			"Kubernetes %s becomes %s in two stages. Control planes get the new programs one by one, which behave as "+
-				"1.%d: until all have them, "+
-				"%s in the cluster file leads back. Then they behave as 1.%d, only a backup leads back, and each "+
-				"node is drained for its new kubelet",
+			"Kubernetes %s will be upgraded to %s in two stages. First the control planes get the new binaries one "+
+				"by one and emulate 1.%d; until all have them, you can roll back by setting kubernetesVersion: "+
+				"%s. Then they run as 1.%d, a rollback requires restoring a backup, and each node is drained and "+
+				"its kubelet upgraded",
 			servers[older].version, next.Kubernetes, reached, before.Kubernetes, reached+1)}}
 }
 
-// canGoBack are the API servers to judge by, and why a cluster cannot be of an older minor version than they or its
-// etcd are.
+// checkDowngrade returns the API servers from which to derive the stage, and blocking findings if the wanted minor
+// version is older than that of an API server or of etcd.
 func (w Input) canGoBack(wanted *bundle.Bundle, servers []server) ([]server, []plan.Finding) {
 	to := minor(wanted.Kubernetes)
 	var others []server
@@ -184,38 +185,38 @@ func (w Input) canGoBack(wanted *bundle.Bundle, servers []server) ([]server, []p
 		switch {
 		case s.behaves <= to:
 			others = append(others, s)
-		case back: // programs come before what they do, so this one missed that the others went back
+		case back: // all binaries are upgraded before any stops emulating, so this host missed a rollback
 			newer = append(newer, plan.Finding{Host: s.host, Blocks: true,
 				Message: fmt.Sprintf(
-					"its API server is of %s, and others are of %s: it was off when the cluster went back", s.version,
+					"this API server is at %s, but the others are at %s: the host was down when the cluster was rolled back", s.version,
 					wanted.Kubernetes),
-				Remedy: "Take it out of the cluster file and apply, which resets it; then put it back"})
+				Remedy: "Remove the host from the cluster file and apply, which resets it; then add it again"})
 		default:
-			return nil, []plan.Finding{{Blocks: true, Remedy: "Say kubernetesVersion: " + s.version +
-				" in the cluster file; \"kubewright restore\" leads back to a backup of before the upgrade",
-				Message: fmt.Sprintf("the API server of %s is of %s: what it has stored, %s may not be able to read",
+			return nil, []plan.Finding{{Blocks: true, Remedy: "Set kubernetesVersion: " + s.version +
+				" in the cluster file. To roll back, run \"kubewright restore\" with a backup from before the upgrade",
+				Message: fmt.Sprintf("cannot downgrade: the API server on %s is at %s, and %s may be unable to read the data that it stored",
 					s.host, s.version, wanted.Kubernetes)}}
 		}
 	}
 	if on := w.newerEtcd(wanted); on != "" && len(newer) == 0 {
 		return nil, []plan.Finding{{Blocks: true,
-			Remedy: "Say the newer version in the cluster file, and apply goes on; \"kubewright restore\" leads back " +
-				"to a backup of before the upgrade",
+			Remedy: "Set the newer version in the cluster file and apply to continue the upgrade. To roll back, " +
+				"run \"kubewright restore\" with a backup from before the upgrade",
 			Message: fmt.Sprintf(
-				"etcd on %s is of a newer minor version than that of Kubernetes %s, which cannot read its data", on,
+				"cannot downgrade: etcd on %s has a newer minor version than the etcd of Kubernetes %s, which cannot read its data", on,
 				wanted.Kubernetes)}}
 	}
 	return others, newer
 }
 
-// changesMinor says that an upgrade to another minor version has begun and is not over. Whether the cluster file of
-// before still leads back depends on its stage, and the plan says so.
+// changesMinor reports whether a minor upgrade has started and is not finished. Whether the previous cluster file can
+// still roll it back depends on the stage, which the plan explains.
 func changesMinor(c *cluster.Cluster, hosts map[string]facts.Host) bool {
 	w := Input{Cluster: c, Hosts: hosts}
 	return slices.ContainsFunc(w.servers(), func(s server) bool { return w.olderKubelet(minor(s.version)) != "" })
 }
 
-// olderKubelet is a reachable host whose kubelet is older than a minor version; empty if there is none.
+// olderKubelet returns a reachable host whose kubelet is older than the given minor version, or "" if there is none.
 func (w Input) olderKubelet(than int) string {
 	for _, h := range w.Cluster.Hosts {
 		if is := w.Hosts[h.Name].Kubernetes.KubeletVersion; is != "" && minor(is) < than && w.Cluster.HasKubelet(h) {
@@ -225,7 +226,7 @@ func (w Input) olderKubelet(than int) string {
 	return ""
 }
 
-// newerEtcd is a host with a member of etcd of a newer minor version than that of a bundle; empty if there is none.
+// newerEtcd returns a host whose etcd member has a newer minor version than the bundle's etcd, or "" if there is none.
 func (w Input) newerEtcd(b *bundle.Bundle) string {
 	image, _ := b.Image("etcd")
 	is := etcdVersion(image.Name)
@@ -240,21 +241,21 @@ func (w Input) newerEtcd(b *bundle.Bundle) string {
 	return ""
 }
 
-// etcdVersion is the minor version of an image of etcd: "v3.7" of registry.k8s.io/etcd:3.7.4-0.
+// etcdVersion returns the minor version of an etcd image, such as "v3.7" for registry.k8s.io/etcd:3.7.4-0.
 func etcdVersion(image string) string { return semver.MajorMinor("v" + tag(image)) }
 
-// waits says what the second stage waits for; nothing if it may begin.
+// secondStageBlockers returns what the second stage is waiting for, or nil if it can begin.
 func (w Input) waits(servers []server) []plan.Finding {
 	for _, h := range w.Cluster.With(v1alpha1.ControlPlane) {
 		if _, answered := w.Hosts[h.Name]; !answered {
-			return []plan.Finding{{Message: "the upgrade waits: of " + h.Name +
-				" it is not known which version its API server is of",
-				Remedy: "Bring it back, or take it out of the cluster file"}}
+			return []plan.Finding{{Message: "the upgrade is waiting: the version of the API server on unreachable host " + h.Name +
+				" is unknown",
+				Remedy: "Bring the host back, or remove it from the cluster file"}}
 		}
 	}
 	soak, err := time.ParseDuration(w.Cluster.Upgrade.Soak)
 	if err != nil {
-		return nil // the cluster file was checked
+		return nil // validation has already checked the duration
 	}
 	left := time.Duration(0)
 	for _, s := range servers {
@@ -264,18 +265,18 @@ func (w Input) waits(servers []server) []plan.Finding {
 		return nil
 	}
 	return []plan.Finding{{Message: fmt.Sprintf(
-		"the upgrade waits for another %s (upgrade.soak): API servers of %s behave as 1.%d meanwhile",
+		"the upgrade is waiting for another %s (upgrade.soak); until then the %s API servers emulate 1.%d",
 		left.Round(time.Minute), servers[0].version, servers[0].behaves),
-		Remedy: "Apply again then. Until then the older version in the cluster file leads back"}}
+		Remedy: "Apply again after that time. Until then, you can roll back by restoring the old kubernetesVersion and applying"}}
 }
 
-// bundleOf is the bundle of a minor version on the way: the wanted one, that of the patch which hosts are of, or a
-// newer one.
+// bundleForMinor returns the bundle for a minor version on the upgrade path: the wanted bundle, the one for the patch
+// version that the hosts run, or one for a newer patch.
 func (w Input) bundleOf(version int, wanted *bundle.Bundle, servers []server) (*bundle.Bundle, []plan.Finding) {
 	if version == minor(wanted.Kubernetes) {
 		return wanted, nil
 	}
-	runs := "" // the newest patch
+	runs := "" // the newest patch version in use
 	patch := func(v string) {
 		if minor(v) == version && (runs == "" || semver.Compare(v, runs) > 0) {
 			runs = v
@@ -284,11 +285,11 @@ func (w Input) bundleOf(version int, wanted *bundle.Bundle, servers []server) (*
 	for _, s := range servers {
 		patch(s.version)
 	}
-	for _, h := range w.Cluster.CoreHosts() { // a worker must not select the version of other hosts
+	for _, h := range w.Cluster.CoreHosts() { // a worker must not determine the version of other hosts
 		patch(w.Hosts[h.Name].Kubernetes.KubeletVersion)
 	}
 	var found *bundle.Bundle
-	for _, b := range w.Bundles { // the newest first
+	for _, b := range w.Bundles { // sorted newest first
 		if minor(b.Kubernetes) != version || b.Platform != wanted.Platform || runs != "" &&
 			semver.Compare(b.Kubernetes, runs) < 0 {
 			continue
@@ -303,8 +304,8 @@ func (w Input) bundleOf(version int, wanted *bundle.Bundle, servers []server) (*
 	like := cmp.Or(strings.TrimPrefix(runs, "v"), fmt.Sprintf("1.%d", version))
 	return nil, []plan.Finding{{Blocks: true,
 		Message: fmt.Sprintf(
-			"there is no bundle of Kubernetes %s, which the cluster is of on its way to %s, and goes back by", like,
+			"missing bundle for Kubernetes %s, needed for the upgrade to %s and for rollback", like,
 			wanted.Kubernetes),
-		Remedy: "\"kubewright bundle build --kubernetes v" + like +
-			"\" makes it, \"kubewright bundle pull\" with that flag downloads it, \"kubewright bundle import FILE\" brings one"}}
+		Remedy: "Build it with \"kubewright bundle build --kubernetes v" + like +
+			"\", download it with \"kubewright bundle pull\" and the same flag, or import it with \"kubewright bundle import FILE\""}}
 }

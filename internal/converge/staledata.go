@@ -7,8 +7,9 @@ import (
 	"github.com/kubewright/kubewright/internal/component/etcd"
 )
 
-// ofStaleData reports etcd members with stale data. On hosts where apply does not replace the member, it withdraws the
-// suggestion to run apply from the findings about etcd and the API server, so it has to run after those are collected.
+// addStaleDataFindings reports etcd members with stale data. For hosts on which apply does not replace the member, it
+// removes the suggestion to run apply from the findings about etcd and the API server, so it must run after those are
+// collected.
 func (v *seen) ofStaleData(f *found) {
 	var causes found
 	for _, e := range v.cluster.EtcdClusters() {

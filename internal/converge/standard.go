@@ -31,7 +31,7 @@ import (
 	"github.com/kubewright/kubewright/internal/plan"
 )
 
-// Standard are all components of a cluster. What their steps wait for, they say themselves.
+// Standard returns all components of a cluster. Each component declares the prerequisites of its own steps.
 func Standard(b *bundle.Bundle) Components {
 	return func(w Input) ([]plan.Step, []plan.Finding) {
 		steps, problems := w.build(b, w.contents())
@@ -39,8 +39,8 @@ func Standard(b *bundle.Bundle) Components {
 	}
 }
 
-// contents is the table of contents: what a cluster is made of, in the order in which a person would build it. Only
-// steps depend on the Input.
+// contents lists the components of a cluster, in the order in which one would build it manually. Only their steps
+// depend on the Input.
 func (w Input) contents() component.List {
 	return component.List{
 		hostprep.Component(), timesync.Component(hostprep.Provides), mounts.Component(),
@@ -54,7 +54,7 @@ func (w Input) contents() component.List {
 	}
 }
 
-// build makes steps of components, and looks for what blocks them.
+// build returns the steps of the components, and the findings that block them or warn about them.
 func (w Input) build(b *bundle.Bundle, contents component.List) ([]plan.Step, []plan.Finding) {
 	c, onTheWay := w.context(b)
 	c.All, c.Cluster = contents, c.Cluster.WithDefaultProxyMode(kubeproxy.DefaultMode(c))
@@ -64,7 +64,7 @@ func (w Input) build(b *bundle.Bundle, contents component.List) ([]plan.Step, []
 	steps, problems := componentSteps(c, true, omitted)
 	keys, unknown := w.Keys()
 	problems = slices.Concat(problems, searched, w.guards(c), onTheWay, w.settingsOnTheWay(c, b), unknown)
-	if c.Executor == "" { // no control plane answered; the problems say so
+	if c.Executor == "" { // no control plane is reachable; the findings report that
 		for host := range c.Hosts {
 			omitted[host] = true
 		}
@@ -80,17 +80,18 @@ func (w Input) build(b *bundle.Bundle, contents component.List) ([]plan.Step, []
 	return steps, slices.Concat(problems, wrong, failed)
 }
 
-// leaving has a tenth of the workers leave at once.
+// removalSteps returns the steps that remove departing hosts. Workers are removed in batches of a tenth of the
+// cluster's hosts.
 func leaving(c component.Context) ([]plan.Step, []plan.Finding) {
 	return leave.Steps(leave.Input{Context: c, Together: max(1, len(c.Cluster.Hosts)/10)})
 }
 
-// clusterObjects are those of the API that hold what kubeadm is told of other components.
+// clusterObjects returns the steps for the API objects from which kubeadm reads the configuration of other components.
 func clusterObjects(c component.Context) ([]plan.Step, []plan.Finding) {
 	blocks := func(err error) []plan.Finding { return []plan.Finding{{Blocks: true, Message: err.Error()}} }
 	configuration, err := kubelet.Configuration(c.Cluster)
 	if err != nil {
-		return nil, blocks(fmt.Errorf("the configuration of kubelets cannot be written: %w", err))
+		return nil, blocks(fmt.Errorf("cannot generate the kubelet configuration: %w", err))
 	}
 	own, err := programs(c.Cluster)
 	if err != nil {
@@ -100,7 +101,7 @@ func clusterObjects(c component.Context) ([]plan.Step, []plan.Finding) {
 		Left: notReset(c)})
 }
 
-// notReset are the names of hosts that left without having been reset, or do so now, sorted.
+// notReset returns the sorted names of the hosts that were, or are being, removed without a reset.
 func notReset(c component.Context) []string {
 	var list []string
 	for name, h := range remembers(c.Hosts) {

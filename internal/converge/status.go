@@ -16,66 +16,66 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
 )
 
-// Health is what is known of something.
+// Health is the observed state of a part of the cluster.
 type Health string
 
-// The healths.
+// The values of Health.
 const (
 	Healthy   Health = "well"
 	Unhealthy Health = "wrong"
-	// Unknown is of what nobody could be asked for, which may be healthy.
+	// Unknown means that the state could not be queried. The part may be healthy.
 	Unknown Health = "unknown"
 )
 
-// Status is how a cluster is. As JSON its fields stay as they are; new ones may come.
+// Status describes the state of a cluster. Its JSON fields are stable; new ones may be added.
 type Status struct {
-	// Cluster is its name.
+	// Cluster is the name of the cluster.
 	Cluster string    `json:"cluster"`
 	Time    time.Time `json:"time"`
-	// Healthy says that there are no errors, as far as is known, and that what matters is known; warnings do not count.
+	// Healthy is true if no errors were found and the state of all essential parts is known. Warnings do not count.
 	Healthy bool `json:"well"`
-	// Findings are errors, then warnings, each with its remedy.
+	// Findings lists the errors and then the warnings, each with its remedy.
 	Findings []plan.Finding `json:"findings"`
-	// Nodes are the hosts of the file that are nodes, in its order, and nodes of no host in it after them.
+	// Nodes lists the nodes in the order of the cluster file, followed by nodes that are not in the file.
 	Nodes []NodeStatus `json:"nodes"`
-	// ControlPlanes are the hosts with that role.
+	// ControlPlanes lists the hosts with the control-plane role.
 	ControlPlanes []ControlPlaneStatus `json:"controlPlanes"`
 	Etcd          EtcdStatus           `json:"etcd"`
-	// EtcdEvents is the etcd for events; nil if there is to be none.
+	// EtcdEvents is the status of the etcd for events, or nil if none is configured.
 	EtcdEvents *EtcdStatus    `json:"etcdEvents,omitempty"`
 	Endpoint   EndpointStatus `json:"endpoint"`
-	// Certificates are all that lie on hosts, by host and path.
+	// Certificates lists all certificates on the hosts, sorted by host and path.
 	Certificates []CertificateStatus `json:"certificates"`
-	// Versions are those of Kubernetes that run, lowest first.
+	// Versions lists the Kubernetes versions in use, lowest first.
 	Versions []VersionStatus `json:"versions"`
 	Addons   []AddonStatus   `json:"addons"`
-	// Backups are how those are; nil if none are taken.
+	// Backups is the backup status, or nil if backups are disabled.
 	Backups *BackupsStatus `json:"backups,omitempty"`
-	// PodNetwork is what Pods reach.
+	// PodNetwork holds the results of probing the Pod network.
 	PodNetwork PodNetworkStatus `json:"podNetwork"`
-	// Requests for certificates wait to be approved or denied.
+	// Requests lists the pending certificate signing requests.
 	Requests []kubeapi.RequestFound `json:"requests"`
-	// Capacity is whether it wants a worker more or less; nil if no API server could be asked.
+	// Capacity indicates whether the cluster needs more or fewer workers. It is nil if no API server could be queried.
 	Capacity *CapacityStatus `json:"capacity,omitempty"`
 }
 
-// NodeStatus is how a node is.
+// NodeStatus describes the state of a node.
 type NodeStatus struct {
-	// Name of the node, which is that of the host.
+	// Name is the name of the node, which equals the host name.
 	Name  string `json:"name"`
 	State Health `json:"state"`
-	// Why it is unhealthy, or unknown.
+	// Why is the reason for an unhealthy or unknown state.
 	Why string `json:"why,omitempty"`
-	// Address by which the host is reached; empty if it is not in the cluster file.
+	// Address is the host's SSH address. It is empty if the node is not in the cluster file.
 	Address string   `json:"address,omitempty"`
 	Roles   []string `json:"roles,omitempty"`
-	// Version of its kubelet, Runtime and Cordoned are as the API says.
+	// Version (of the kubelet), Runtime and Cordoned come from the Node object.
 	Version  string `json:"version,omitempty"`
 	Runtime  string `json:"runtime,omitempty"`
 	Cordoned bool   `json:"cordoned,omitempty"`
 }
 
-// ControlPlaneStatus is how the binaries of a control plane are.
+// ControlPlaneStatus describes the state of the components on a control plane.
 type ControlPlaneStatus struct {
 	Host              string        `json:"host"`
 	APIServer         ProgramStatus `json:"apiServer"`
@@ -83,83 +83,83 @@ type ControlPlaneStatus struct {
 	Scheduler         ProgramStatus `json:"scheduler"`
 }
 
-// ProgramStatus is how one program is.
+// ProgramStatus describes the state of one control plane component.
 type ProgramStatus struct {
 	State   Health `json:"state"`
 	Why     string `json:"why,omitempty"`
-	Version string `json:"version,omitempty"` // of its image
+	Version string `json:"version,omitempty"` // the image tag
 }
 
-// EtcdStatus is how etcd is.
+// EtcdStatus describes the state of an etcd cluster.
 type EtcdStatus struct {
-	// External says that it is an external etcd: members are its endpoints, and have no host of the cluster.
+	// External is true for an external etcd. Its members are then its endpoints, not hosts of the cluster.
 	External bool           `json:"external,omitempty"`
 	Members  []MemberStatus `json:"members"`
-	// Quorum is healthy if etcd takes writes, and unhealthy if it cannot.
+	// Quorum is healthy if etcd accepts writes, and unhealthy if it cannot.
 	Quorum Health `json:"quorum"`
-	// Voters are members that have a vote, Healthy those of them that are known to be, MayFail how many of these may
-	// fail before the quorum is lost.
+	// Voters is the number of voting members, and Healthy the number of those known to be healthy. MayFail is how many
+	// more can fail without losing the quorum.
 	Voters  int `json:"voters"`
 	Healthy int `json:"healthy"`
 	MayFail int `json:"mayFail"`
-	// Alarms that are raised: "NOSPACE", "CORRUPT".
+	// Alarms lists the active alarms, such as "NOSPACE" and "CORRUPT".
 	Alarms []string `json:"alarms,omitempty"`
 }
 
-// MemberStatus is how the member of a host is, or the one at an endpoint of an external etcd.
+// MemberStatus describes the state of an etcd member on a host, or at an endpoint of an external etcd.
 type MemberStatus struct {
-	Host    string `json:"host"` // or the endpoint
+	Host    string `json:"host"` // the endpoint, for an external etcd
 	State   Health `json:"state"`
 	Why     string `json:"why,omitempty"`
 	ID      string `json:"id,omitempty"`
 	Version string `json:"version,omitempty"`
 	Leader  bool   `json:"leader,omitempty"`
 	Learner bool   `json:"learner,omitempty"`
-	// Size of the database, and what it may become, in bytes.
+	// Size and Quota are the current and maximum size of the database, in bytes.
 	Size  int64 `json:"size,omitempty"`
 	Quota int64 `json:"quota,omitempty"`
 }
 
-// EndpointStatus is how the API is found.
+// EndpointStatus describes the state of the API endpoint.
 type EndpointStatus struct {
 	Kind v1alpha1.EndpointKind `json:"kind"`
-	// Address is name and port.
+	// Address is the endpoint's name and port.
 	Address string `json:"address"`
-	// Balancers are those on hosts.
+	// Balancers lists the load balancers that run on the hosts.
 	Balancers []BalancerStatus `json:"balancers"`
-	// Public is the address and port that users are given; empty if it has none of its own.
+	// Public is the address and port that users connect to. It is empty if the endpoint has no address of its own.
 	Public string `json:"public,omitempty"`
-	// Holders are the hosts that hold the virtual IP: one, if all are healthy.
+	// Holders lists the hosts that hold the virtual IP. A healthy cluster has exactly one.
 	Holders []string `json:"holders,omitempty"`
-	// Paths to that address are healthy if an API server answers there, as seen from each host that uses it, or from
-	// control planes if none does.
+	// Paths shows whether an API server responds at Public, as seen from each host that uses that address or, if none
+	// does, from the control planes.
 	Paths []BalancerStatus `json:"ways,omitempty"`
 }
 
-// BalancerStatus is how the load balancer of a host is: healthy if an API server answers through it.
+// BalancerStatus describes the load balancer on a host. It is healthy if an API server responds through it.
 type BalancerStatus struct {
 	Host  string `json:"host"`
 	State Health `json:"state"`
 	Why   string `json:"why,omitempty"`
 }
 
-// CertificateStatus is a certificate on a host: unhealthy if it is expired or cannot be read.
+// CertificateStatus describes a certificate on a host. It is unhealthy if it is expired or cannot be read.
 type CertificateStatus struct {
 	Host  string `json:"host"`
 	State Health `json:"state"`
-	// Near says that it expires soon.
+	// Near is true if the certificate expires soon.
 	Near bool `json:"near,omitempty"`
 	credential.CertificateFound
 }
 
-// VersionStatus is who runs a version of Kubernetes.
+// VersionStatus lists the components that run one Kubernetes version.
 type VersionStatus struct {
 	Version string `json:"version"`
-	// Of is who: "kubelet on w1".
+	// Of names the components, for example "kubelet on w1".
 	Of []string `json:"of"`
 }
 
-// AddonStatus is how something is that Kubewright has run in the cluster.
+// AddonStatus describes the state of a workload that Kubewright runs in the cluster.
 type AddonStatus struct {
 	Kind      string `json:"kind"`
 	Namespace string `json:"namespace"`
@@ -168,29 +168,30 @@ type AddonStatus struct {
 	Why       string `json:"why,omitempty"`
 }
 
-// seen is all that was found out.
+// statusData holds the raw data from which a Status is computed.
 type seen struct {
 	all       component.List
 	cluster   *cluster.Cluster
 	now       time.Time
 	hosts     map[string]facts.Host
-	missing   map[string]string         // why others did not answer
-	found     map[string]resource.Found // by host
+	missing   map[string]string         // why each unreachable host could not be reached
+	found     map[string]resource.Found // reports, by host
 	unhealthy map[string]map[string]string
-	lost      map[string]string // why a host that answered said no more
-	// asked is the host that asked the API; empty if none could.
+	lost      map[string]string // errors of hosts that failed after they had connected
+	// apiHost is the host that queried the API, or empty if none could.
 	asked  string
 	api    resource.Found
 	addons map[string]string
-	// noAPI is why nobody could ask the API.
+	// noAPI is the reason why the API could not be queried.
 	noAPI string
 	tried tried
 }
 
-// lookTime is how long hosts may take to say how they are.
+// queryTime is the time limit for a host to report its status.
 const lookTime = 40 * time.Second
 
-// Status looks at everything, without locks. What is unreachable is reported as that, and everything else all the same.
+// Status collects the state of the whole cluster without taking locks. It reports unreachable parts as such and still
+// reports everything else.
 func (s *Session) Status(ctx context.Context) (Status, error) {
 	v := seen{now: time.Now(), found: map[string]resource.Found{}, unhealthy: map[string]map[string]string{},
 		lost: map[string]string{}, all: Input{}.contents()}
@@ -221,7 +222,7 @@ func (s *Session) Status(ctx context.Context) (Status, error) {
 	return v.status(), ctx.Err()
 }
 
-// lookAt asks a host how what it carries is.
+// queryHost collects the health reports and probe results of the components on a host.
 func (s *Session) lookAt(ctx context.Context, v *seen, h v1alpha1.Host) (found resource.Found,
 	unhealthy map[string]string, err error) {
 	limited, cancel := context.WithTimeout(ctx, lookTime)
@@ -236,15 +237,15 @@ func (s *Session) lookAt(ctx context.Context, v *seen, h v1alpha1.Host) (found r
 	}
 	unhealthy, err = client.Check(limited, probes)
 	if unhealthy != nil {
-		err = nil // what will not pass by waiting is among them
+		err = nil // permanent failures are included in unhealthy
 	}
 	return found, unhealthy, err
 }
 
-// kubeletUnit is the unit of the kubelet, as everywhere.
+// kubeletUnit is the kubelet's standard systemd unit name.
 const kubeletUnit = "kubelet.service"
 
-// lookAtCluster asks the API, by the first control plane that can.
+// queryAPI queries the API from the first control plane that is able to.
 func (s *Session) lookAtCluster(ctx context.Context, v *seen) {
 	limited, cancel := context.WithTimeout(ctx, lookTime)
 	defer cancel()
@@ -259,7 +260,8 @@ func (s *Session) lookAtCluster(ctx context.Context, v *seen) {
 			api := kubeapi.API{Servers: v.cluster.APIServers(h.Name)}
 			var probes []resource.Probe
 			for _, r := range v.all.Rollouts(v.cluster, api) {
-				r.After = kubeapi.Prerequisites{} // what waits for the user is not healthy
+				// a workload that waits for the user to install something is not healthy
+				r.After = kubeapi.Prerequisites{}
 				probes = append(probes, r)
 			}
 			v.api, err = client.Look(limited, []resource.Report{kubeapi.NodesReport{API: api},
@@ -283,7 +285,7 @@ func (s *Session) lookAtCluster(ctx context.Context, v *seen) {
 	v.noAPI = "no API server is available: " + strings.Join(failed, "; ")
 }
 
-// unreachable says why a host does not say how it is; nothing if it does.
+// unreachable returns the reason why a host's state could not be read, or "" if it could.
 func (v *seen) unreachable(host string) string {
 	if _, answered := v.hosts[host]; !answered {
 		return "the host is unreachable: " + strings.TrimPrefix(v.missing[host], host+": ")

@@ -12,12 +12,12 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
 )
 
-// CapacityStatus is whether the cluster wants a worker more or less. It has no part in whether that is healthy.
+// CapacityStatus indicates whether the cluster needs more or fewer workers. It does not affect the cluster's health.
 type CapacityStatus struct {
-	// Why it is unknown; empty if it is known.
+	// Why is the reason why the capacity is unknown, or empty if it is known.
 	Why string `json:"why,omitempty"`
 	kubeapi.Capacity
-	// Hints say it in words, each with what to do.
+	// Hints lists the scaling suggestions, each with its remedy.
 	Hints []plan.Finding `json:"hints,omitempty"`
 }
 
@@ -31,7 +31,7 @@ func capacityReport(c *cluster.Cluster, api kubeapi.API) kubeapi.CapacityReport 
 	return r
 }
 
-// capacity is nil if nobody could ask the API.
+// capacity returns the capacity status, or nil if the API could not be queried.
 func (v *seen) capacity() *CapacityStatus {
 	if v.asked == "" {
 		return nil
@@ -42,17 +42,17 @@ func (v *seen) capacity() *CapacityStatus {
 	return &s
 }
 
-// Text is it in a sentence.
+// Text returns a one-line summary.
 func (s CapacityStatus) Text() string {
 	if s.Why != "" {
 		return "unknown: " + s.Why
 	}
-	text := fmt.Sprintf("%s pending for want of CPU or memory", numberOf(s.Pending.Count(), "Pod"))
+	text := fmt.Sprintf("%s pending because of insufficient CPU or memory", numberOf(s.Pending.Count(), "Pod"))
 	if s.Pending.Like == "" {
 		text += "; " + numberOf(len(s.Idle), "idle worker")
 	}
 	if s.Pending.Like == "" && s.Examined < s.Workers {
-		text += fmt.Sprintf(" among %d of %d that were examined", s.Examined, s.Workers)
+		text += fmt.Sprintf(" among the %d of %d that were examined", s.Examined, s.Workers)
 	}
 	return text
 }
@@ -71,12 +71,12 @@ func pendingHints(c *cluster.Cluster, p capacity.Pending, workers int) []plan.Fi
 	const add = "\"kubewright node add NAME ADDRESS --apply\""
 	addLike := add + " adds one"
 	if h := c.Host(p.Like); h != nil && len(h.Labels)+len(h.Taints) > 0 {
-		addLike = "Add one by \"kubewright node add NAME ADDRESS\", give it the labels and taints of " + p.Like +
+		addLike = "Add one with \"kubewright node add NAME ADDRESS\", give it the labels and taints of " + p.Like +
 			" in the cluster file, and apply"
 	}
 	noWorker, free := "no new worker like the existing ones would help %s",
 		"Free CPU or memory on the nodes that node affinity and tolerations allow, or lower the requests"
-	if workers == 0 { // there is none to compare with
+	if workers == 0 { // there is no worker to compare with
 		noWorker, free = "no worker is ready and schedulable for %s", "Uncordon or repair workers, or add one: "+add
 	}
 	var hints []plan.Finding
@@ -84,8 +84,8 @@ func pendingHints(c *cluster.Cluster, p capacity.Pending, workers int) []plan.Fi
 		pods            capacity.Pods
 		message, remedy string
 	}{
-		{p.OneWorker, "one more worker like " + p.Like + " would take %s", addLike},
-		{p.MoreWorkers, "further workers would take %s", ""},
+		{p.OneWorker, "one more worker like " + p.Like + " would fit %s", addLike},
+		{p.MoreWorkers, "additional workers would fit %s", ""},
 		{p.LargerWorker, "no worker is large enough, even when empty, for %s",
 			"Lower the requests, or add a larger worker: " + add},
 		{p.NoWorker, noWorker, free},
@@ -107,9 +107,9 @@ func pendingHints(c *cluster.Cluster, p capacity.Pending, workers int) []plan.Fi
 func idleHints(idle []capacity.Idle) []plan.Finding {
 	var hints []plan.Finding
 	for _, w := range idle {
-		message := "it is idle: it has only Pods of DaemonSets"
+		message := "the worker is idle: it runs only DaemonSet Pods"
 		if w.Pods > 0 {
-			message = fmt.Sprintf("it is idle: %d%% of it is requested, and the other workers have space for its %s",
+			message = fmt.Sprintf("the worker is idle: %d%% of its capacity is requested, and the other workers have space for its %s",
 				w.Percent, numberOf(w.Pods, "Pod"))
 		}
 		hints = append(hints, plan.Finding{Host: w.Name, Message: message,

@@ -24,7 +24,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/systemd"
 )
 
-// status makes of what was found out how the cluster is. It is pure.
+// status computes the Status from the collected data. It has no side effects.
 func (v *seen) status() Status {
 	s := Status{
 		Cluster: v.cluster.Name, Time: v.now.UTC().Truncate(time.Second), Certificates: []CertificateStatus{},
@@ -50,14 +50,14 @@ func (v *seen) status() Status {
 	s.PodNetwork = v.podNetwork()
 	s.Capacity = v.capacity()
 	if v.asked != "" {
-		_ = v.api.Get(kubeapi.RequestsReport{}.ID(), &s.Requests) // why it is unknown, findings say
+		_ = v.api.Get(kubeapi.RequestsReport{}.ID(), &s.Requests) // the findings report the error
 	}
 	s.Findings = v.findings(s)
 	s.Healthy = !slices.ContainsFunc(s.Findings, func(f plan.Finding) bool { return f.Severity == plan.SeverityError })
 	return s
 }
 
-// program is how a program of a control plane is, by its static Pod.
+// program returns the status of a control plane component, based on its static Pod.
 func (v *seen) program(host, name string) ProgramStatus {
 	if why := v.unreachable(host); why != "" {
 		return ProgramStatus{State: Unknown, Why: why}
@@ -79,9 +79,9 @@ func (v *seen) program(host, name string) ProgramStatus {
 	return ProgramStatus{State: Unhealthy, Why: noManifest}
 }
 
-const noManifest = "it has no manifest in /etc/kubernetes/manifests"
+const noManifest = "its manifest is missing from /etc/kubernetes/manifests"
 
-// tag of an image; empty if it has none.
+// tag returns the tag of an image, or "" if it has none.
 func tag(image string) string {
 	image, _, _ = strings.Cut(image, "@")
 	if i := strings.LastIndex(image, ":"); i > strings.LastIndex(image, "/") {
@@ -100,16 +100,17 @@ func (v *seen) controlPlanes() []ControlPlaneStatus {
 		ready := v.hosts[h.Name].Kubernetes.API
 		switch {
 		case s.APIServer.State == Healthy && !ready:
-			s.APIServer.State, s.APIServer.Why = Unhealthy, "it runs, but is not ready (/readyz)"
+			s.APIServer.State, s.APIServer.Why = Unhealthy, "running but not ready (/readyz)"
 		case s.APIServer.State == Unknown && ready && v.unreachable(h.Name) == "":
-			s.APIServer.State, s.APIServer.Why = Healthy, "" // whatever the container runtime does not say
+			// it is ready, even if the container runtime did not report on it
+			s.APIServer.State, s.APIServer.Why = Healthy, ""
 		}
 		list = append(list, s)
 	}
 	return list
 }
 
-// nodes are those of hosts, and others that the API knows.
+// nodes returns the status of the nodes in the cluster file, and of any other nodes in the API.
 func (v *seen) nodes() []NodeStatus {
 	var known []kubeapi.NodeFound
 	why := v.noAPI
@@ -124,11 +125,11 @@ func (v *seen) nodes() []NodeStatus {
 		if i := slices.IndexFunc(known, func(n kubeapi.NodeFound) bool { return n.Name == h.Name }); i >= 0 {
 			s.read(known[i])
 		} else if why == "" {
-			s.State, s.Why = Unhealthy, "its kubelet has not registered it"
+			s.State, s.Why = Unhealthy, "the kubelet has not registered the node"
 		}
 		kubelet := v.unhealthy[h.Name][systemd.UnitActive{Name: kubeletUnit}.ID().String()]
 		if kubelet != "" && s.State != Healthy {
-			s.State, s.Why = Unhealthy, kubelet // why the API does not hear of it
+			s.State, s.Why = Unhealthy, kubelet // this explains why the node does not report to the API
 		} else if why != "" && v.unreachable(h.Name) != "" {
 			s.Why = v.unreachable(h.Name)
 		}
@@ -147,7 +148,7 @@ func (v *seen) nodes() []NodeStatus {
 	return list
 }
 
-// read takes what the API says.
+// read fills in s from a Node object.
 func (s *NodeStatus) read(n kubeapi.NodeFound) {
 	s.State, s.Why = Healthy, ""
 	if !n.Ready {
@@ -168,7 +169,7 @@ func roleNames(h v1alpha1.Host) []string {
 	return names
 }
 
-// etcd is how the members of a cluster of it are, each as its own host says.
+// etcd returns the status of an etcd cluster. Each member is reported by its own host.
 func (v *seen) etcd(e cluster.EtcdCluster) EtcdStatus {
 	s := EtcdStatus{Members: []MemberStatus{}, Quorum: Unknown, Voters: len(e.Hosts)}
 	unhealthy := 0
@@ -181,7 +182,7 @@ func (v *seen) etcd(e cluster.EtcdCluster) EtcdStatus {
 		if m.Why == "" && said.ID == "" {
 			m.State, m.Why = Unhealthy, said.Unhealthy
 			if p := v.program(h.Name, e.Name); p.State == Unhealthy {
-				m.Why = p.Why // it says more than that nobody answers
+				m.Why = p.Why // more informative than a connection error
 			}
 		}
 		if said.ID != "" {
@@ -191,11 +192,11 @@ func (v *seen) etcd(e cluster.EtcdCluster) EtcdStatus {
 			s.Alarms = slices.Compact(slices.Sorted(slices.Values(append(s.Alarms, said.Alarms...))))
 			switch {
 			case said.Leader == "":
-				m.State, m.Why = Unhealthy, "it has no leader, so it is not part of a quorum"
+				m.State, m.Why = Unhealthy, "the member has no leader, so it is not part of a quorum"
 			case said.Unhealthy != "":
 				m.State, m.Why = Unhealthy, said.Unhealthy
 			}
-			// Who is part of the quorum knows best how many there are; a learner does not say.
+			// A member of the quorum has the most reliable member list. A learner does not return one.
 			if s.Quorum != Healthy && !said.Learner {
 				s.Voters = len(said.Members) - count(said.Members, func(m etcd.Member) bool { return m.Learner })
 			}
@@ -210,15 +211,15 @@ func (v *seen) etcd(e cluster.EtcdCluster) EtcdStatus {
 		s.Members = append(s.Members, m)
 	}
 	needed := s.Voters/2 + 1
-	if s.Quorum != Healthy && s.Voters-unhealthy < needed { // even if all unknown ones were healthy
+	if s.Quorum != Healthy && s.Voters-unhealthy < needed { // too few even if all unknown members were healthy
 		s.Quorum = Unhealthy
 	}
 	s.MayFail = max(0, s.Healthy-needed)
 	return s
 }
 
-// externalEtcd is how an external etcd is, as control planes find it: an endpoint that some of them do not reach is
-// unhealthy, whatever it says to others.
+// externalEtcd returns the status of an external etcd as seen from the control planes. An endpoint is unhealthy if any
+// control plane cannot reach it, even if others can.
 func (v *seen) externalEtcd() EtcdStatus {
 	endpoints := v.cluster.Etcd.External.Endpoints
 	s := EtcdStatus{External: true, Members: []MemberStatus{}, Quorum: Unknown, Voters: len(endpoints)}
@@ -254,7 +255,7 @@ func (v *seen) externalEtcd() EtcdStatus {
 		case !is:
 			m.State, m.Why = Unknown, nobody
 		case len(unhealthy[url]) > 0:
-			m.State, m.Why = Unhealthy, "asked from "+strings.Join(unhealthy[url], "; from ")
+			m.State, m.Why = Unhealthy, "queried from "+strings.Join(unhealthy[url], "; from ")
 		default:
 			s.Healthy++
 		}
@@ -276,9 +277,9 @@ func count[T any](list []T, is func(T) bool) int {
 	return n
 }
 
-// Text is how etcd is, in a sentence: "3 of 3 members are healthy; 1 may fail".
+// Text returns a one-line summary, such as "3 of 3 members are healthy; 1 may fail".
 func (e EtcdStatus) Text() string {
-	if e.External { // how many members there are besides, and how many may fail, is the user's to know
+	if e.External { // only the user knows how many other members exist and how many may fail
 		known := fmt.Sprintf("external; %d of %d endpoints are healthy from all reachable control planes",
 			e.Healthy, e.Voters)
 		switch e.Quorum {
@@ -296,9 +297,9 @@ func (e EtcdStatus) Text() string {
 	}
 	switch {
 	case e.Quorum == Unhealthy:
-		return fmt.Sprintf("no quorum: %s; %d healthy ones are needed", known, e.Voters/2+1)
+		return fmt.Sprintf("no quorum: %s; a quorum needs %d", known, e.Voters/2+1)
 	case e.Quorum == Unknown:
-		return fmt.Sprintf("quorum unknown: %s; %d healthy ones are needed", known, e.Voters/2+1)
+		return fmt.Sprintf("quorum unknown: %s; a quorum needs %d", known, e.Voters/2+1)
 	case e.MayFail == 0:
 		return known + "; none of them may fail"
 	}
@@ -322,7 +323,7 @@ func (v *seen) endpoint() EndpointStatus {
 	return s
 }
 
-// holdsVIP says whether a host holds the virtual IP.
+// holdsVIP reports whether a host holds the virtual IP.
 func (v *seen) holdsVIP(h v1alpha1.Host) bool {
 	if v.cluster.Endpoint.Kind != v1alpha1.KeepalivedEndpoint {
 		return false
@@ -331,7 +332,7 @@ func (v *seen) holdsVIP(h v1alpha1.Host) bool {
 	return err == nil && slices.Contains(v.hosts[h.Name].Addresses, a.Unmap())
 }
 
-// probed is what a host said of something: healthy if all of some probes are.
+// probed combines probe results from a host. The result is healthy if all the given probes passed.
 func (v *seen) probed(host string, probes ...resource.Probe) BalancerStatus {
 	b := BalancerStatus{Host: host, State: Healthy}
 	if why := v.unreachable(host); why != "" {
@@ -347,15 +348,15 @@ func (v *seen) probed(host string, probes ...resource.Probe) BalancerStatus {
 	return b
 }
 
-// near is how long before they expire certificates are reported: by then Kubewright would have renewed them long ago
-// (pki.Problem), had anybody run it.
+// expiryWarningTime is how long before expiry a certificate is reported. Any apply would have renewed it well before
+// then (see pki.Problem).
 const near = 30 * 24 * time.Hour
 
-// ofKubelet is where kubelets have certificates that they renew by themselves, between 70 and 90 % of their time
-// (client-go/util/certificate of v0.37).
+// kubeletDir holds the certificates that kubelets renew themselves, at 70 to 90 % of their lifetime
+// (client-go/util/certificate, v0.37).
 const ofKubelet = "/var/lib/kubelet/"
 
-// certificates are those of a host, each with how long it lasts.
+// certificates returns the certificates on a host, with their expiry status.
 func (v *seen) certificates(host string) []CertificateStatus {
 	var found []credential.CertificateFound
 	if v.unreachable(host) != "" || v.found[host].Get(credential.CertificatesReport{}.ID(), &found) != "" {
@@ -380,7 +381,7 @@ func (v *seen) certificates(host string) []CertificateStatus {
 	return list
 }
 
-// versions are those of Kubernetes that are known to run.
+// versions returns the Kubernetes versions that are known to be running.
 func versions(s Status) []VersionStatus {
 	list := []VersionStatus{}
 	add := func(version, of string) {

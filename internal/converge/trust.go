@@ -14,14 +14,14 @@ import (
 	"github.com/kubewright/kubewright/internal/rotation"
 )
 
-// A host speaks only for itself, unless it runs a control plane or an etcd member: root on those hosts controls the
-// cluster anyway. Session.Facts removes claims about the cluster from the facts of all other hosts, so no planning code
-// sees them.
+// A host is trusted only for facts about itself, unless it runs a control plane or an etcd member: root on those hosts
+// controls the cluster anyway. Session.Facts removes claims about the cluster from the facts of all other hosts, so no
+// planning code sees them.
 
 // credible returns the facts of the session's hosts without the claims that a host has no authority to make.
 func (s *Session) credible(hosts map[string]facts.Host) map[string]facts.Host {
 	file := s.file
-	if len(s.renamed) > 0 { // these hosts use their old names until they have left
+	if len(s.renamed) > 0 { // these hosts use their old names until they have been removed
 		spec := *file.Cluster
 		spec.Hosts = slices.Clone(spec.Hosts)
 		for i, h := range spec.Hosts {
@@ -101,7 +101,8 @@ func trustedHosts(c *cluster.Cluster, hosts map[string]facts.Host) map[string]bo
 	if c.Etcd.External.Wanted() {
 		return trusted
 	}
-	// The inventory has a host's new roles before its member is removed, and does not say which hosts store events.
+	// The inventory shows a host's new roles before its member is removed, and does not record which hosts store
+	// events, so also follow the etcd member lists.
 	for ; len(pending) > 0; pending = pending[1:] {
 		names, addresses := etcdMembersKnownTo(hosts[pending[0]].Kubernetes)
 		for _, name := range names {
@@ -138,9 +139,9 @@ func etcdMembersKnownTo(k facts.Kubernetes) (names, addresses []string) {
 // unknownImage replaces the images of an untrusted host's static Pods, whose versions would select an upgrade stage.
 const unknownImage = "unknown"
 
-// aboutItself keeps what an untrusted host has on its disk, so that leftovers of a former role, such as CA keys,
-// are removed from it. It also keeps the evidence that a cluster exists (CA certificates, bootstrap markers), which can
-// only block a plan.
+// aboutItself filters the facts of an untrusted host. It keeps what the host has on its disk, so that leftovers of a
+// former role, such as CA keys, are removed from it. It also keeps the evidence that a cluster exists (CA certificates,
+// bootstrap markers), which can only block a plan.
 func aboutItself(k facts.Kubernetes) facts.Kubernetes {
 	onDisk := func(e facts.Etcd) facts.Etcd {
 		return facts.Etcd{Data: e.Data, Log: e.Log, DataDir: e.DataDir, Restored: e.Restored}

@@ -14,18 +14,18 @@ import (
 	"github.com/kubewright/kubewright/internal/rotation"
 )
 
-// Issued is a certificate of a user.
+// Issued holds a newly issued user certificate.
 type Issued struct {
-	// Certificate, and CA of the API's own certificates; PEM.
+	// Certificate is the user's certificate, and CA the CA of the API server's certificates, both in PEM format.
 	Certificate, CA []byte
-	// Host is the control plane that had it signed.
+	// Host is the control plane that requested the signature.
 	Host v1alpha1.Host
-	// Former are the digests (resource.DigestOf of the DER form) of the CAs that the cluster had before.
+	// Former lists the digests (resource.DigestOf of the DER form) of the cluster's earlier CAs.
 	Former []string
 }
 
-// Issue has the API sign a user's certificate: the first control plane asks whose API server is ready; if it dies, the
-// next. It takes no locks.
+// Issue requests a user certificate from the API, through the first control plane whose API server is ready. If the
+// connection to that host is lost, it tries the next one. It takes no locks.
 func (s *Session) Issue(ctx context.Context, request []byte, ttl time.Duration) (Issued, error) {
 	var issued Issued
 	err := s.asking(ctx, func(client *agent.Client, from v1alpha1.Host, api kubeapi.API) error {
@@ -40,13 +40,13 @@ func (s *Session) Issue(ctx context.Context, request []byte, ttl time.Duration) 
 	return issued, err
 }
 
-// authority is the certificate of the CA of the API's own certificates, as a control plane has it.
+// clusterCA returns a control plane's copy of the CA certificate that signs the API server's certificates.
 func (s *Session) authority(host string) []byte {
 	hosts, _ := s.Facts()
 	return []byte(hosts[host].Kubernetes.CAs[pki.Kubernetes].Certificate)
 }
 
-// answering are the control planes whose API servers are ready.
+// readyControlPlanes returns the control planes whose API servers are ready.
 func answering(c *cluster.Cluster, hosts map[string]facts.Host) []v1alpha1.Host {
 	var list []v1alpha1.Host
 	for _, h := range c.With(v1alpha1.ControlPlane) {
@@ -57,15 +57,15 @@ func answering(c *cluster.Cluster, hosts map[string]facts.Host) []v1alpha1.Host 
 	return list
 }
 
-// unready is why the API servers of control planes are not, as far as is known.
+// notReadyReasons returns, for each control plane, the reason why its API server is not ready, as far as it is known.
 func unready(c *cluster.Cluster, hosts map[string]facts.Host, missing map[string]string) []string {
 	var reasons []string
 	for _, h := range c.With(v1alpha1.ControlPlane) {
-		why := "its API server is not ready (/readyz)"
+		why := "the API server is not ready (/readyz)"
 		if _, answered := hosts[h.Name]; !answered {
 			why = "the host is unreachable: " + strings.TrimPrefix(missing[h.Name], h.Name+": ")
 		} else if hosts[h.Name].Kubernetes.Manifests["kube-apiserver.yaml"] == "" {
-			why = "it has no API server"
+			why = "no API server is installed"
 		}
 		reasons = append(reasons, h.Name+": "+why)
 	}

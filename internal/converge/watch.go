@@ -8,17 +8,16 @@ import (
 	"golang.org/x/sync/errgroup"
 )
 
-// Watch looks at everything again and again, as Status does, over the same connections: begin is told that a look
-// begins, show what came of it, and the next one begins a time after that. Hosts that do not answer are connected to
-// again meanwhile, also those that never answered; no look waits for them. It ends with the context, or with an error
-// of show.
+// Watch collects the status repeatedly over the same connections. It calls begin before each refresh and show with the
+// result, then waits for the interval every. Unreachable hosts, including those that were never reachable, are
+// reconnected in the background without delaying a refresh. Watch returns when ctx is done or show fails.
 func (s *Session) Watch(ctx context.Context, every time.Duration, begin func(), show func(Status) error) error {
 	trying, stop := context.WithCancel(ctx)
 	var tries errgroup.Group
 	tries.SetLimit(handshakes)
 	defer func() {
 		stop()
-		_ = tries.Wait() // why one does not answer stays with it
+		_ = tries.Wait() // errors are stored in the members
 	}()
 	for {
 		begin()
@@ -45,7 +44,7 @@ func (s *Session) Watch(ctx context.Context, every time.Duration, begin func(), 
 	}
 }
 
-// ask asks the hosts that are connected to what they are, without connecting to others.
+// refreshFacts gathers the facts of the connected hosts, without connecting to any others.
 func (f *fleet) ask(ctx context.Context) error {
 	return f.each(ctx, func(m *member) {
 		if m.hold(ctx) != nil {
@@ -58,22 +57,22 @@ func (f *fleet) ask(ctx context.Context) error {
 	})
 }
 
-// retry begins to connect to all hosts that are not connected to, for those of which that is not being done already. It
-// does not wait for them.
+// retry starts a connection attempt for every disconnected host that has none in progress. It does not wait for the
+// attempts.
 func (f *fleet) retry(ctx context.Context, tries *errgroup.Group) error {
 	for _, m := range f.members {
 		if err := m.hold(ctx); err != nil {
 			return err
 		}
 		if !f.connectedTo(m) && !m.trying {
-			// If there is no room, it is tried the next time.
+			// If the concurrency limit is reached, the next call tries again.
 			m.trying = tries.TryGo(func() error {
 				start := time.Now()
 				client, of, err := f.reach(ctx, m.host)
-				_ = m.hold(context.Background()) // whoever asks it ends with their context
+				_ = m.hold(context.Background()) // the current user releases the member when its context ends
 				defer m.letGo()
 				m.trying = false
-				_ = f.reached(ctx, m, time.Since(start), client, of, err) // it stays with the member
+				_ = f.reached(ctx, m, time.Since(start), client, of, err) // the error is stored in the member
 				return nil
 			})
 		}
@@ -82,14 +81,15 @@ func (f *fleet) retry(ctx context.Context, tries *errgroup.Group) error {
 	return nil
 }
 
-// connectedTo says whether a member, which is held, is connected to. That a connection ended is told.
+// connectedTo reports whether the member is connected, and records and reports a lost connection. The caller must have
+// acquired m.
 func (f *fleet) connectedTo(m *member) bool {
 	before := m.client != nil
 	if f.alive(m) {
 		return true
 	}
 	if before {
-		m.err = fmt.Errorf("%s: the connection was lost; it is being tried again", m.host.Name)
+		m.err = fmt.Errorf("%s: the connection was lost; reconnecting", m.host.Name)
 	}
 	return false
 }
