@@ -17,12 +17,12 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// needNothing are the commands that need no machines: what pages say of them is really run. A command belongs to the
-// longest beginning of it that stands here or below.
+// needNothing lists the commands that work without machines, whose examples in the manual are executed. A command line
+// belongs to the longest matching prefix in this list or in needMachines.
 var needNothing = []string{"backup key", "bundle list", "completion", "endpoint config", "explain", "help", "import",
 	"init", "node add", "node remove", "node replace", "runs", "schema", "size", "validate", "version"}
 
-// needMachines are all others, with the test in test/e2e that runs them.
+// needMachines lists all other commands, each with the test in test/e2e that runs it.
 var needMachines = []struct{ command, test string }{
 	{"apply", "TestCluster"},
 	{"authorize", "TestAuthorize"},
@@ -78,15 +78,15 @@ var needMachines = []struct{ command, test string }{
 	{"support-bundle", "TestCluster"},
 }
 
-// programs are others that pages have readers run.
+// programs lists the other programs that examples in the manual may call.
 var programs = []string{"apt-get", "cd", "cp", "crictl", "export", "git", "journalctl", "jq", "kubeadm", "kubectl",
 	"make", "mv", "rm", "scp", "sha256sum", "ssh", "ssh-keygen", "systemctl", "systemd-machine-id-setup"}
 
-// isKubewright says whether a word is the program.
+// isKubewright reports whether a shell word invokes kubewright.
 func isKubewright(word string) bool { return word == "kubewright" || word == "bin/kubewright" }
 
-// scripts are what a page has readers run, each to be run in a directory of its own: code that is called sh, and
-// indented lines that call the program.
+// scripts returns a page's "sh" code blocks and its indented lines that call kubewright. Each script runs in its own
+// directory.
 func (p page) scripts() []fencedCode {
 	var list []fencedCode
 	for _, c := range p.fenced {
@@ -102,7 +102,8 @@ func (p page) scripts() []fencedCode {
 	return list
 }
 
-// accepts says what is wrong with a command line. Its arguments count if it is to be run as it stands.
+// accepts returns an error if a command line has an unknown command or flag. If arguments is true, it also validates
+// positional arguments and required flags.
 func accepts(words []string, arguments bool) error {
 	root := newRoot(nil)
 	root.InitDefaultHelpCmd()
@@ -122,12 +123,13 @@ func accepts(words []string, arguments bool) error {
 		return err
 	}
 	if c == root && len(c.Flags().Args()) > 0 {
-		return fmt.Errorf("there is no command %s", c.Flags().Arg(0))
+		return fmt.Errorf("unknown command %s", c.Flags().Arg(0))
 	}
 	return errors.Join(c.ValidateRequiredFlags(), c.ValidateFlagGroups())
 }
 
-// group says whether a command needs nothing, and if it needs machines, which test runs it.
+// group classifies a command line. It reports whether the command runs without machines, which end-to-end test runs it
+// otherwise, and whether it is listed at all.
 func group(words []string) (runs bool, test string, known bool) {
 	longest := 0
 	consider := func(command, t string) {
@@ -148,8 +150,8 @@ func group(words []string) (runs bool, test string, known bool) {
 	return runs, test, known
 }
 
-// Every command that pages show is one that there is. Those that need nothing are run; of the others there is a test
-// that runs them.
+// Every command in the manual is valid. Commands that need no machines are executed, and each of the others has an
+// end-to-end test.
 func TestDocumentedCommands(t *testing.T) {
 	example := exampleFile(t)
 	sources, err := filepath.Abs("../importer/testdata")
@@ -173,12 +175,10 @@ func TestDocumentedCommands(t *testing.T) {
 				for _, c := range commands {
 					if !isKubewright(c.words[0]) {
 						if assignment.MatchString(c.words[0]) || strings.HasPrefix(c.words[0], "$") {
-							continue // a variable, and a command that one holds
+							continue // an assignment, or a command stored in a variable
 						}
 						if !slices.Contains(programs, c.words[0]) {
-							t.Errorf(
-								"line %d: readers are to run %s, which is not among the programs that they are known "+
-									"to have", c.line, c.words[0])
+							t.Errorf("line %d: %s is not in the list of allowed programs", c.line, c.words[0])
 						}
 						continue
 					}
@@ -187,15 +187,14 @@ func TestDocumentedCommands(t *testing.T) {
 						t.Errorf("line %d: kubewright %s: %v", c.line, strings.Join(words, " "), err)
 						continue
 					}
-					if len(words) > 1 && words[0] == "import" { // it reads the importer's sample of that name
+					if len(words) > 1 && words[0] == "import" { // use the importer's sample file of that name
 						if found, _ := filepath.Glob(filepath.Join(sources, "*", words[1])); found != nil {
 							words[1] = found[0]
 						}
 					}
 					switch runs, _, known := group(words); {
 					case !known:
-						t.Errorf(
-							"line %d: kubewright %s is neither run here, nor is it said which end-to-end test runs it",
+						t.Errorf("line %d: kubewright %s is in neither needNothing nor needMachines",
 							c.line, strings.Join(words, " "))
 					case runs:
 						ran++
@@ -217,7 +216,8 @@ func TestDocumentedCommands(t *testing.T) {
 	}
 }
 
-// execute runs a command that needs nothing but, perhaps, the cluster file that it looks at.
+// execute runs a command that needs no machines. If the command reads a cluster file that does not exist yet, execute
+// first writes example to that file.
 func execute(t *testing.T, c shellCommand, words []string, example string) {
 	t.Helper()
 	if slices.Contains([]string{"endpoint", "node", "validate"}, words[0]) {
@@ -250,7 +250,7 @@ func TestAccepts(t *testing.T) {
 		"completion bash":                       false,
 		"plan prod.yaml --full":                 false,
 		"machines ssh m1 -- uname -a":           false,
-		"kubeconfig --merge -o x":               true, // one or the other
+		"kubeconfig --merge -o x":               true, // mutually exclusive flags
 		"plan a b":                              true,
 		"plan --fulll":                          true,
 		"bogus":                                 true,
@@ -284,14 +284,14 @@ func TestGroup(t *testing.T) {
 	}
 }
 
-// The tests that are said to run commands are there and do: the command is named by a text in them, or in what they
-// call.
+// Each test in needMachines exists and mentions its command in a string literal, either directly or in a function that
+// it calls.
 func TestEndToEndTestsRunDocumentedCommands(t *testing.T) {
 	files, err := filepath.Glob(repository + "/test/e2e/*_test.go")
 	if err != nil || len(files) == 0 {
 		t.Fatalf("there are no end-to-end tests: %v", err)
 	}
-	// of functions: what is named in them, and words of their texts
+	// For each function: the identifiers that it uses, and the words in its string literals.
 	names, texts := map[string][]string{}, map[string][]string{}
 	for _, file := range files {
 		f, err := parser.ParseFile(token.NewFileSet(), file, nil, 0)
@@ -318,31 +318,31 @@ func TestEndToEndTestsRunDocumentedCommands(t *testing.T) {
 	}
 	for _, c := range needMachines {
 		if texts[c.test] == nil {
-			t.Errorf("%s is said to run kubewright %s, and is not there", c.test, c.command)
+			t.Errorf("%s is listed for kubewright %s but does not exist", c.test, c.command)
 			continue
 		}
 		words := strings.Fields(c.command)
 		word := words[len(words)-1]
 		seen := map[string]bool{}
-		var says func(function string) bool
-		says = func(function string) bool {
+		var mentions func(function string) bool
+		mentions = func(function string) bool {
 			if seen[function] {
 				return false
 			}
 			seen[function] = true
 			return slices.Contains(texts[function], word) ||
-				slices.ContainsFunc(names[function], func(n string) bool { return texts[n] != nil && says(n) })
+				slices.ContainsFunc(names[function], func(n string) bool { return texts[n] != nil && mentions(n) })
 		}
-		if !says(c.test) {
-			t.Errorf("%s is said to run kubewright %s, and does not name it", c.test, c.command)
+		if !mentions(c.test) {
+			t.Errorf("%s is listed for kubewright %s but does not mention it", c.test, c.command)
 		}
 		if err := accepts(words, false); err != nil {
-			t.Errorf("%s is said to run kubewright %s: %v", c.test, c.command, err)
+			t.Errorf("%s is listed for kubewright %s: %v", c.test, c.command, err)
 		}
 	}
 }
 
-// All commands that users are shown are in one of the groups, so that pages may speak of them.
+// Every visible command is in needNothing or needMachines, so that the manual can use it in examples.
 func TestEveryCommandIsInAGroup(t *testing.T) {
 	var visit func(c *cobra.Command, words []string)
 	visit = func(c *cobra.Command, words []string) {
@@ -352,9 +352,7 @@ func TestEveryCommandIsInAGroup(t *testing.T) {
 			}
 		}
 		if _, _, known := group(words); !known && !c.HasSubCommands() {
-			t.Errorf(
-				"kubewright %s is neither among the commands that need nothing, nor is it said which end-to-end test "+
-					"runs it", strings.Join(words, " "))
+			t.Errorf("kubewright %s is in neither needNothing nor needMachines", strings.Join(words, " "))
 		}
 	}
 	visit(newRoot(nil), nil)

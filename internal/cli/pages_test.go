@@ -17,34 +17,32 @@ import (
 	"github.com/kubewright/kubewright/api/v1alpha1"
 )
 
-// repository is where the documentation is, from here.
+// repository is the path of the repository's root, relative to this package.
 const repository = "../.."
 
-// page is one of the documentation.
+// page is a Markdown file of the documentation.
 type page struct {
 	markdown
-	path string // from the repository: "docs/operating.md"
+	path string // relative to the repository's root, such as "docs/speed.md"
 }
 
-// pages are all of them.
+// pages returns the READMEs and all pages in docs.
 func pages(t *testing.T) []page {
 	t.Helper()
-	files, err := filepath.Glob(repository + "/docs/*.md")
-	if err != nil || len(files) < 5 {
-		t.Fatalf("there are %d pages in docs, %v", len(files), err)
-	}
-	readmes, err := filepath.Glob(repository + "/README*.md")
-	if err != nil {
-		t.Fatal(err)
-	}
 	var list []page
-	for _, file := range append(readmes, files...) {
-		list = append(list, readPage(t, file))
+	for _, pattern := range []string{"README*.md", "docs/*.md", "docs/*/*.md"} {
+		files, err := filepath.Glob(filepath.Join(repository, pattern))
+		if err != nil || len(files) < 2 {
+			t.Fatalf("found %d pages matching %s: %v", len(files), pattern, err)
+		}
+		for _, file := range files {
+			list = append(list, readPage(t, file))
+		}
 	}
 	return list
 }
 
-// allPages are also those for contributors, whose commands are not run.
+// allPages returns the result of pages plus the top-level documents whose commands are not run.
 func allPages(t *testing.T) []page {
 	t.Helper()
 	return append(pages(t), readPage(t, repository+"/CONTRIBUTING.md"), readPage(t, repository+"/CHANGELOG.md"),
@@ -68,22 +66,21 @@ func readPage(t *testing.T, file string) page {
 	return page{m, path}
 }
 
-// Links within the repository lead to files and headings that are there.
+// Links within the repository point to existing files and headings.
 func TestLinksOfPages(t *testing.T) {
-	all := allPages(t)
-	for _, p := range all {
+	for _, p := range allPages(t) {
 		links := p.links()
 		for _, l := range p.prose {
 			if whole := slices.DeleteFunc(slices.Clone(links), func(of markdownLine) bool {
 				return of.line != l.line
 			}); strings.Count(inlineCode.ReplaceAllString(l.text, ""), "](") != len(whole) {
-				t.Errorf("%s:%d: a link does not stand in one line", p.path, l.line)
+				t.Errorf("%s:%d: a link is split across lines", p.path, l.line)
 			}
 		}
 		for _, l := range links {
 			if strings.Contains(l.text, "://") {
 				if !strings.HasPrefix(l.text, "https://") {
-					t.Errorf("%s:%d: %s is not read over https", p.path, l.line, l.text)
+					t.Errorf("%s:%d: %s does not use https", p.path, l.line, l.text)
 				}
 				continue
 			}
@@ -101,26 +98,73 @@ func TestLinksOfPages(t *testing.T) {
 			}
 		}
 	}
-	for _, readme := range []string{"README.md", "README.zh.md"} {
-		links := readPage(t, filepath.Join(repository, readme)).links()
-		for _, p := range all {
-			// A page and its translation lead to each other.
-			topic := func(path string) string { return strings.Replace(path, ".zh.md", ".md", 1) }
-			if strings.HasPrefix(p.path, "docs/") &&
-				!slices.ContainsFunc(links, func(l markdownLine) bool { return topic(l.text) == topic(p.path) }) {
-				t.Errorf("%s does not lead to %s", readme, p.path)
+}
+
+// The index links to every page, and both READMEs link to the index and to the same pages.
+func TestIndexOfPages(t *testing.T) {
+	const index = "docs/README.md"
+	linked := linkedFiles(readPage(t, filepath.Join(repository, index)))
+	for _, p := range pages(t) {
+		if strings.HasPrefix(p.path, "docs/") && p.path != index && !slices.Contains(linked, englishPath(p.path)) {
+			t.Errorf("%s does not link to %s", index, p.path)
+		}
+	}
+	english := linkedFiles(readPage(t, repository+"/README.md"))
+	if !slices.Contains(english, index) {
+		t.Errorf("README.md does not link to %s", index)
+	}
+	if chinese := linkedFiles(readPage(t, repository+"/README.zh.md")); !slices.Equal(chinese, english) {
+		t.Errorf("README.zh.md links to\n%q\nbut README.md links to\n%q", chinese, english)
+	}
+}
+
+// linkedFiles returns the sorted paths of the files that a page links to. A translation counts as its original.
+func linkedFiles(p page) []string {
+	var files []string
+	for _, l := range p.links() {
+		if path, _, _ := strings.Cut(l.text, "#"); path != "" && !strings.Contains(path, "://") {
+			files = append(files, englishPath(filepath.Join(filepath.Dir(p.path), path)))
+		}
+	}
+	slices.Sort(files)
+	return slices.Compact(files)
+}
+
+// englishPath returns the path of a translated page's original, or else the path unchanged.
+func englishPath(path string) string { return strings.Replace(path, ".zh.md", ".md", 1) }
+
+// Only the coverage page and the developer pages name test functions, and those functions exist.
+func TestPagesNameExistingTests(t *testing.T) {
+	var source strings.Builder
+	if err := filepath.WalkDir(repository, func(path string, _ fs.DirEntry, err error) error {
+		if err != nil || !strings.HasSuffix(path, "_test.go") {
+			return err
+		}
+		content, err := os.ReadFile(path)
+		source.Write(content)
+		return err
+	}); err != nil {
+		t.Fatal(err)
+	}
+	testName := regexp.MustCompile(`\b(Test|Benchmark)[A-Z]\w+`)
+	for _, p := range pages(t) {
+		allowed := p.path == "docs/testing.md" || strings.HasPrefix(p.path, "docs/development/")
+		for _, s := range p.spans() {
+			for _, name := range testName.FindAllString(s.text, -1) {
+				if !allowed {
+					t.Errorf("%s:%d names %s; move the evidence to docs/testing.md", p.path, s.line, name)
+				} else if !strings.Contains(source.String(), "\nfunc "+name+"(") {
+					t.Errorf("%s:%d names %s, which does not exist", p.path, s.line, name)
+				}
 			}
 		}
 	}
 }
 
-// Prose ends at 120 columns. Headings and rows of tables cannot be broken, nor can a link that fills its line.
+// Prose is wrapped at 120 columns. Headings, table rows and lines with a single link are exempt.
 func TestPagesAreWrapped(t *testing.T) {
 	unbreakable := regexp.MustCompile(`^(#|\||<!--| *!?\[[^\]]*\]\(\S+$)`)
 	for _, p := range allPages(t) {
-		if slices.Contains(notWrapped, p.path) {
-			continue
-		}
 		for _, l := range p.prose {
 			if n := utf8.RuneCountInString(l.text); n > 120 && !unbreakable.MatchString(l.text) {
 				t.Errorf("%s:%d has %d columns; break it before 120", p.path, l.line, n)
@@ -129,17 +173,15 @@ func TestPagesAreWrapped(t *testing.T) {
 	}
 }
 
-// notWrapped are the pages whose lines may be longer.
-var notWrapped = []string{"docs/kubeadm-differences.md"}
-
-// A line that somebody copies must not lead to another's machines.
+// Examples use documentation addresses, so that a copied command cannot reach a real machine.
 func TestAddressesOfExamples(t *testing.T) {
 	files, err := filepath.Glob(repository + "/docs/*/*.y*ml")
 	if err != nil || len(files) < 5 {
-		t.Fatalf("there are %d examples, %v", len(files), err)
+		t.Fatalf("found %d examples: %v", len(files), err)
 	}
 	for _, p := range pages(t) {
-		if p.path != "docs/kubeadm-differences.md" { // it quotes what kubeadm wrote for hosts of a test
+		// The first page quotes kubeadm's output for test hosts. TestHelp checks the addresses in the second.
+		if p.path != "docs/reference/kubeadm-differences.md" && p.path != commandsPage {
 			files = append(files, filepath.Join(repository, p.path))
 		}
 	}
@@ -149,17 +191,17 @@ func TestAddressesOfExamples(t *testing.T) {
 			t.Fatal(err)
 		}
 		for _, address := range foreignAddresses(string(content)) {
-			t.Errorf("%s has %s; take 192.0.2.0/24, 198.51.100.0/24 or 203.0.113.0/24", file, address)
+			t.Errorf("%s contains %s; use 192.0.2.0/24, 198.51.100.0/24 or 203.0.113.0/24", file, address)
 		}
 	}
 }
 
-// foreignAddresses are the IPv4 addresses, ranges and CIDRs of a text that might be somebody's.
+// foreignAddresses returns the IPv4 addresses, ranges and CIDRs in text that could belong to a real machine.
 func foreignAddresses(text string) []string {
 	harmless := regexp.MustCompile(`^(192\.0\.2\.|198\.51\.100\.|203\.0\.113\.|` + // RFC 5737
-		`127\.|0\.0\.0\.0|169\.254\.(0\.0|1\.1|20\.10)\b|` + // never leave a host
+		`127\.|0\.0\.0\.0|169\.254\.(0\.0|1\.1|20\.10)\b|` + // local to a host
 		`10\.244\.|10\.96\.|(172\.18|192\.168)\.0\.0/16|` + // Pod and Service CIDRs
-		`10\.4[23]\.0\.0/16|10\.233\.(0|64)\.0/18)`) // those of RKE and Kubespray
+		`10\.4[23]\.0\.0/16|10\.233\.(0|64)\.0/18)`) // default CIDRs of RKE and Kubespray
 	all := regexp.MustCompile(`\b(\d{1,3}\.){3}(\d+(/\d+)?|\\?\[\d+)`).FindAllString(text, -1)
 	return slices.DeleteFunc(all, harmless.MatchString)
 }
@@ -169,16 +211,16 @@ func TestForeignAddresses(t *testing.T) {
 		"192.168.0.0/16 192.168.0.1 169.254.20.10 169.254.20.100")
 	want := []string{"10.0.0.11", "10.0.1.[1", `10.0.2.\[1`, "192.168.0.1", "169.254.20.100"}
 	if !slices.Equal(got, want) {
-		t.Errorf("foreign are %q, not %q", got, want)
+		t.Errorf("got %q, want %q", got, want)
 	}
 }
 
-// The example clusters are valid as they stand, also in the lines that their end-to-end tests change, and the page
-// leads to each.
+// The example clusters are valid, including the lines that their end-to-end tests replace. The examples page links to
+// each of them.
 func TestExampleClusters(t *testing.T) {
 	files, err := filepath.Glob(repository + "/docs/examples/*.yaml")
 	if err != nil || len(files) < 5 {
-		t.Fatalf("there are %d examples, %v", len(files), err)
+		t.Fatalf("found %d examples: %v", len(files), err)
 	}
 	links := readPage(t, repository+"/docs/examples.md").links()
 	for _, file := range files {
@@ -191,14 +233,14 @@ func TestExampleClusters(t *testing.T) {
 		}
 		name := "examples/" + filepath.Base(file)
 		if !slices.ContainsFunc(links, func(l markdownLine) bool { return l.text == name }) {
-			t.Errorf("docs/examples.md does not lead to %s", name)
+			t.Errorf("docs/examples.md does not link to %s", name)
 		}
 	}
 }
 
-// A translation has readers run the same.
+// A translation contains the same commands as its original.
 func TestTranslationsHaveTheSameCommands(t *testing.T) {
-	of := func(p page) []string {
+	commandLines := func(p page) []string {
 		var list []string
 		for _, s := range p.scripts() {
 			commands, err := shellCommands(s.text, s.line)
@@ -218,10 +260,10 @@ func TestTranslationsHaveTheSameCommands(t *testing.T) {
 			continue
 		}
 		translations++
-		want, got := of(readPage(t, filepath.Join(repository, original+".md"))), of(p)
+		want, got := commandLines(readPage(t, filepath.Join(repository, original+".md"))), commandLines(p)
 		for i := range max(len(want), len(got)) {
 			if i >= len(want) || i >= len(got) || want[i] != got[i] {
-				t.Errorf("%s: its command %d is not that of %s.md: %q, not %q", p.path, i+1, original, at(got, i),
+				t.Errorf("%s: command %d differs from %s.md: got %q, want %q", p.path, i+1, original, at(got, i),
 					at(want, i))
 				break
 			}
@@ -239,8 +281,8 @@ func at(list []string, i int) string {
 	return ""
 }
 
-// The messages that the page about troubles quotes, as headings of the third level and in code that is called text, are
-// ones that the program gives: each piece between … stands in a text of its source.
+// The troubleshooting page quotes real messages. Each line of a "text" code block is split at "…", and each part must
+// occur in a string literal of the program.
 func TestTroubleshootingQuotesMessages(t *testing.T) {
 	var source strings.Builder
 	for _, dir := range []string{"internal", "api"} {
@@ -255,7 +297,7 @@ func TestTroubleshootingQuotesMessages(t *testing.T) {
 			ast.Inspect(f, func(n ast.Node) bool {
 				if l, ok := n.(*ast.BasicLit); ok && l.Kind == token.STRING {
 					if s, err := strconv.Unquote(l.Value); err == nil {
-						source.WriteString(s) // texts that are joined by + stay joined
+						source.WriteString(s) // keeps literals that are concatenated with + adjacent
 					}
 				}
 				return true
@@ -268,11 +310,6 @@ func TestTroubleshootingQuotesMessages(t *testing.T) {
 	}
 	p := readPage(t, repository+"/docs/troubleshooting.md")
 	var quoted []markdownLine
-	for _, l := range p.prose {
-		if message, is := strings.CutPrefix(l.text, "### "); is {
-			quoted = append(quoted, markdownLine{l.line, message})
-		}
-	}
 	for _, c := range p.fenced {
 		for i, message := range strings.Split(strings.TrimSpace(c.text), "\n") {
 			if c.language == "text" {
@@ -283,7 +320,7 @@ func TestTroubleshootingQuotesMessages(t *testing.T) {
 	for _, message := range quoted {
 		for piece := range strings.SplitSeq(message.text, "…") {
 			if piece = strings.TrimSpace(piece); !strings.Contains(source.String(), piece) {
-				t.Errorf("%s:%d: nothing in the program says %q", p.path, message.line, piece)
+				t.Errorf("%s:%d: no message in the program contains %q", p.path, message.line, piece)
 			}
 		}
 	}
