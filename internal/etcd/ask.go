@@ -16,18 +16,18 @@ import (
 )
 
 const (
-	// answerTime is how long a member may take for each question. A healthy one answers in milliseconds; without a
-	// quorum it says so after 7 s, or never.
+	// answerTime is the timeout of each request. A healthy member responds in milliseconds. A member without quorum
+	// returns an error after 7 s, or never responds.
 	answerTime = 3 * time.Second
-	// electionTime is how long members may be without a leader before that counts. They notice within 1 to 2 s that
-	// theirs is gone, and need as long again if no candidate wins.
+	// electionTime is how long a missing leader is tolerated. Members notice the loss of their leader within 1 to 2 s,
+	// and need that long again if no candidate wins.
 	electionTime = 5 * time.Second
-	// electionPause is between asking a member that has no leader and asking it again.
+	// electionPause is the time between retries while a member has no leader.
 	electionPause = 100 * time.Millisecond
 )
 
-// connected does something with a connection to the member at a URL, which is for that alone. No proxy is on the way,
-// as API servers ask none.
+// withConnection calls do with a new connection to the member at a URL, and then closes it. Like API servers, it uses
+// no proxy.
 func connected(config *tls.Config, member string, do func(c *grpc.ClientConn) error) error {
 	u, err := url.Parse(member)
 	if err != nil {
@@ -42,13 +42,13 @@ func connected(config *tls.Config, member string, do func(c *grpc.ClientConn) er
 	return do(c)
 }
 
-// ask has a member answer in time. What etcd refuses is an error of refusal.
+// call makes a request with the default timeout. It translates etcd's errors with translateError.
 func ask[Asked, Answer any](ctx context.Context, by func(context.Context, Asked, ...grpc.CallOption) (Answer, error),
 	asked Asked) (Answer, error) {
 	return askWithin(ctx, answerTime, by, asked)
 }
 
-// askWithin is ask for what takes another time.
+// callWithin is like call, with a different timeout.
 func askWithin[Asked, Answer any](ctx context.Context, limit time.Duration,
 	by func(context.Context, Asked, ...grpc.CallOption) (Answer, error), asked Asked) (Answer, error) {
 	limited, cancel := context.WithTimeout(ctx, limit)
@@ -60,13 +60,13 @@ func askWithin[Asked, Answer any](ctx context.Context, limit time.Duration,
 	case ctx.Err() != nil:
 		return answer, ctx.Err()
 	case errors.Is(limited.Err(), context.DeadlineExceeded):
-		return answer, fmt.Errorf("it does not answer within %v", limit)
+		return answer, fmt.Errorf("no response within %v", limit)
 	}
 	return answer, refusal(err)
 }
 
-// read is ask for questions that need a leader and change nothing. During an election a member refuses them, at once or
-// as soon as another one leads, although it is healthy: it is asked again.
+// read is like call, for read-only requests that need a leader. During an election, even a healthy member rejects them,
+// either immediately or when the leader changes, so read retries.
 func read[Asked, Answer any](
 	ctx context.Context, by func(context.Context, Asked, ...grpc.CallOption) (Answer, error), asked Asked,
 ) (Answer, error) {
@@ -89,7 +89,7 @@ func read[Asked, Answer any](
 	}
 }
 
-// plainly is what an error of gRPC means, for error messages.
+// errorText returns the message of a gRPC error without transport details.
 func plainly(err error) string {
 	said := status.Convert(err)
 	if said.Code() != codes.Unavailable {

@@ -1,6 +1,6 @@
-// Package etcd asks members of etcd how they are, and changes which there are. It speaks gRPC with them, as API servers
-// do, by etcd's own messages; etcd's own client would make this program larger by several megabytes for a few
-// questions. It knows nothing of machines or what a cluster is made of, and reads no files.
+// Package etcd queries the status of etcd members and changes the membership. It uses etcd's gRPC messages directly,
+// because etcd's client library would add several megabytes to the binary for a few requests. It knows nothing about
+// hosts or cluster components, and reads no files.
 package etcd
 
 import (
@@ -16,44 +16,48 @@ import (
 	"google.golang.org/grpc/metadata"
 )
 
-// Status is what a member says of itself and the others.
+// Status is a member's view of itself and its cluster.
 type Status struct {
-	// ID is its random number in hexadecimal form, as etcdctl shows it.
+	// ID is the member ID in hexadecimal, as etcdctl shows it.
 	ID string `json:"id"`
-	// Version of etcd that it runs: "3.7.3".
+	// Version is the member's etcd version: "3.7.3".
 	Version string `json:"version"`
-	// Leader is the ID of the member that leads, as it knows; empty if none does, as it is without a quorum.
+	// Leader is the ID of the leader as this member sees it. It is empty if there is no leader, as when quorum is lost.
 	Leader string `json:"leader,omitempty"`
-	// Learner says that it does not vote yet.
+	// Learner is set if the member does not vote yet.
 	Learner bool `json:"learner,omitempty"`
-	// Size of its database, and how large that may become, in bytes; Quota is 0 before etcd 3.6, which does not say.
+	// Size is the database size and Quota is its limit, in bytes. Quota is 0 before etcd 3.6, which does not report it.
 	Size  int64 `json:"size"`
 	Quota int64 `json:"quota,omitempty"`
-	// InUse is how much of Size a defragmentation would keep.
+	// InUse is the part of Size that would remain after defragmentation.
 	InUse int64 `json:"inUse,omitempty"`
-	// Alarms are those that are raised, of any member: "NOSPACE", "CORRUPT".
+	// Alarms lists the active alarms of all members: "NOSPACE", "CORRUPT".
 	Alarms []string `json:"alarms,omitempty"`
-	// Members are all, as it knows them, itself among them; none of a learner, which refuses to say.
+	// Members lists all members that this member knows, including itself. It is empty for a learner, which rejects the
+	// request.
 	Members []Member `json:"members"`
-	// Unhealthy is why it does not answer what only a member can that has a quorum with it; empty if it does.
+	// Unhealthy is the reason why a linearizable read, which needs quorum, failed. It is empty if the read succeeded.
 	Unhealthy string `json:"unwell,omitempty"`
 }
 
-// Member is one as another knows it.
+// Member is an entry in the member list.
 type Member struct {
 	ID string `json:"id"`
-	// Name is empty until it was started once.
+	// Name is empty until the member has started once.
 	Name    string `json:"name,omitempty"`
 	Learner bool   `json:"learner,omitempty"`
-	// PeerURLs are where others reach it; ClientURLs are where clients do, none until it was started once.
+	// PeerURLs are the member's URLs for other members. ClientURLs are its URLs for clients, and are empty until it has
+	// started once.
 	PeerURLs   []string `json:"peerURLs,omitempty"`
 	ClientURLs []string `json:"clientURLs,omitempty"`
 }
 
-// Ask asks the member at a URL ("https://127.0.0.1:2379"). It fails if that does not even say who it is.
+// GetStatus queries the member at a URL ("https://127.0.0.1:2379"). It fails if the member does not even report its
+// identity.
 func Ask(ctx context.Context, config *tls.Config, member string) (s Status, err error) {
 	err = connected(config, member, func(c *grpc.ClientConn) error {
-		// first, since it lasts until an election is over: before, the last leader is named, or none
+		// Check health first, because that waits for an election to finish. Until then, the status names the old leader
+		// or none.
 		why := unhealthy(ctx, c)
 		said, err := ask(ctx, pb.NewMaintenanceClient(c).Status, &pb.StatusRequest{})
 		if err != nil {
@@ -67,10 +71,10 @@ func Ask(ctx context.Context, config *tls.Config, member string) (s Status, err 
 			s.Leader = hex(said.Leader)
 		}
 		if s.Learner {
-			return nil // it may not answer the other questions (ErrGRPCNotSupportedForLearner), and has not to
+			return nil // a learner rejects the other requests (ErrGRPCNotSupportedForLearner)
 		}
 		s.Unhealthy = why
-		// Not linearizable: it also answers without a quorum.
+		// This read is not linearizable, so it also works without quorum.
 		if s.Members, err = list(ctx, c, false); err != nil {
 			s = Status{}
 		}
@@ -81,7 +85,7 @@ func Ask(ctx context.Context, config *tls.Config, member string) (s Status, err 
 
 func hex(id uint64) string { return strconv.FormatUint(id, 16) }
 
-// alarms finds them among the errors of a status: "memberID:12345 alarm:NOSPACE " (AlarmMember.String).
+// alarms extracts the alarm names from the errors in a status: "memberID:12345 alarm:NOSPACE " (AlarmMember.String).
 func alarms(errors []string) []string {
 	var list []string
 	for _, e := range errors {
@@ -94,7 +98,8 @@ func alarms(errors []string) []string {
 	return list
 }
 
-// Unhealthy is why a member does not answer what it can only with a quorum; nothing if it does. Alarms are told apart.
+// Unhealthy returns the reason why a member fails a read that needs quorum, or "" if the read succeeds. It does not
+// check alarms.
 func Unhealthy(ctx context.Context, config *tls.Config, member string) string {
 	var why string
 	if err := connected(config, member, func(c *grpc.ClientConn) error {
@@ -106,8 +111,8 @@ func Unhealthy(ctx context.Context, config *tls.Config, member string) string {
 	return why
 }
 
-// unhealthy has a member read what most agree on, as etcd's own /health does (checkAPI in
-// server/etcdserver/api/etcdhttp/health.go of etcd v3.7). One that knows no leader says so at once.
+// unhealthy makes a linearizable read, like etcd's /health (checkAPI in server/etcdserver/api/etcdhttp/health.go, etcd
+// v3.7). A member without a leader fails immediately.
 func unhealthy(ctx context.Context, c *grpc.ClientConn) string {
 	led := metadata.AppendToOutgoingContext(ctx, rpctypes.MetadataRequireLeaderKey, rpctypes.MetadataHasLeader)
 	if _, err := read(led, pb.NewKVClient(c).Range, &pb.RangeRequest{Key: []byte("health"),

@@ -10,19 +10,20 @@ import (
 	"google.golang.org/grpc"
 )
 
-// Hash is that of all that a member had at some revision. Only those of members that had forgotten the same old
-// revisions by then can be compared.
+// Hash is the hash of a member's data at a revision. Hashes are comparable only between members that had compacted the
+// same revision.
 type Hash struct {
 	Of        uint32
 	Compacted int64
 }
 
-// ErrNoHash is that a member does not remember its hash: it was started since.
-var ErrNoHash = errors.New("it does not remember the hash")
+// ErrNoHash means that a member has no stored hash for a revision, for example because it restarted since.
+var ErrNoHash = errors.New("the member has no stored hash for the revision")
 
-// Hashed is a revision of which members remember their hashes, 0 if there is none yet. They make one whenever API
-// servers have them forget old revisions, every 5 minutes, and keep ten (hashStorage in etcd's mvcc). API servers write
-// into compactKey which revision that is. It is the last but one: see HashAt.
+// HashedRevision returns a revision for which members have stored hashes, or 0 if there is none yet. Members compute a
+// hash at each compaction, which API servers trigger every 5 minutes, and keep the last ten (hashStorage in etcd's
+// mvcc). API servers write the compacted revision to compactKey. The result is the second most recent one; HashAt
+// explains why.
 func Hashed(ctx context.Context, config *tls.Config, member string) (revision int64, err error) {
 	err = connected(config, member, func(c *grpc.ClientConn) error {
 		ask := func(at int64) (*pb.RangeResponse, error) {
@@ -42,15 +43,15 @@ func Hashed(ctx context.Context, config *tls.Config, member string) (revision in
 	return revision, err
 }
 
-// HashAt asks a member for the hash that it remembers of a revision. A member that had to make it would read all that
-// it has, and answer nobody meanwhile: 42 s with 2 GB. So it is only asked of what the member has forgotten by now, and
-// could not make any more.
+// HashAt returns a member's stored hash for a revision. To compute a missing hash, a member would read its whole
+// database and serve no requests meanwhile (42 s for 2 GB). HashAt therefore requests only revisions that are already
+// compacted, whose hash can no longer be computed.
 func HashAt(ctx context.Context, config *tls.Config, member string, revision int64) (h Hash, err error) {
 	err = connected(config, member, func(c *grpc.ClientConn) error {
 		_, err := ask(ctx, pb.NewKVClient(c).Range, &pb.RangeRequest{Key: []byte(compactKey), Revision: revision,
 			Serializable: true})
 		if err == nil {
-			return ErrNoHash // it has not forgotten yet
+			return ErrNoHash // the revision is not compacted yet
 		}
 		if !errors.Is(err, errCompacted) {
 			return err

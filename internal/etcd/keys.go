@@ -9,17 +9,17 @@ import (
 	"google.golang.org/grpc"
 )
 
-// Key is the name of something that is stored, and the revision at which it was written last.
+// Key is the name of a key and the revision of its last modification.
 type Key struct {
 	Name     string
 	Revision int64
 }
 
-// keysAtOnce is how many keys a member is asked for.
+// keysAtOnce is the number of keys per request.
 const keysAtOnce = 5000
 
-// Keys are those of a member that begin with a prefix, in order, at one moment. It need not have a quorum. An error is
-// the last that comes.
+// Keys iterates in order over a member's keys with a prefix, at a single revision. It works without quorum. An error
+// ends the iteration.
 func Keys(ctx context.Context, config *tls.Config, member, prefix string) iter.Seq2[Key, error] {
 	return func(yield func(Key, error) bool) {
 		end := []byte(prefix)

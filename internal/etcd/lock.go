@@ -12,12 +12,13 @@ import (
 	"google.golang.org/grpc"
 )
 
-// lockTime is how long a lock outlives who holds it, and thus how long etcd may be away without the lock being lost.
+// lockTime is how long a lock outlives its holder, and thus how long etcd may be unavailable without the lock being
+// lost.
 const lockTime = 2 * time.Minute
 
-// Locked does something while nobody else does who asks for the lock of that key, and waits for its turn. holder is
-// written there, for users. If the lock is lost, the context of do ends. An etcd that takes no writes has no locks:
-// then it is done without.
+// Locked waits for the lock at key, and calls do while holding it. It stores holder as the key's value, for users to
+// see. If the lock is lost, the context of do is canceled. If etcd rejects writes, no lock is possible, and do runs
+// without one.
 func Locked(ctx context.Context, config *tls.Config, member, key, holder string,
 	do func(ctx context.Context) error) error {
 	return connected(config, member, func(c *grpc.ClientConn) error {
@@ -38,7 +39,7 @@ func Locked(ctx context.Context, config *tls.Config, member, key, holder string,
 		defer func() {
 			stop(nil)
 			<-kept
-			// The lock goes with it. If nobody hears that, it goes by itself.
+			// Revoking the lease releases the lock. If the request fails, the lease expires.
 			_, _ = ask(context.WithoutCancel(ctx), leases.LeaseRevoke, &pb.LeaseRevokeRequest{ID: lease.ID})
 		}()
 		if err := lock(ctx, c, []byte(key), []byte(holder), lease.ID); err != nil {
@@ -48,7 +49,7 @@ func Locked(ctx context.Context, config *tls.Config, member, key, holder string,
 	})
 }
 
-// cause is why something failed: if the lock was lost, that.
+// cause returns the context's cause, such as a lost lock, if that explains err. Otherwise it returns err.
 func cause(ctx context.Context, err error) error {
 	if err != nil && ctx.Err() != nil {
 		return context.Cause(ctx)
@@ -56,7 +57,7 @@ func cause(ctx context.Context, err error) error {
 	return err
 }
 
-// lock waits until the key can be made.
+// lock waits until it can create the key.
 func lock(ctx context.Context, c *grpc.ClientConn, key, holder []byte, lease int64) error {
 	for {
 		said, err := ask(ctx, pb.NewKVClient(c).Txn, &pb.TxnRequest{
@@ -74,7 +75,7 @@ func lock(ctx context.Context, c *grpc.ClientConn, key, holder []byte, lease int
 	}
 }
 
-// awaitGone waits until a key is deleted at some revision or later.
+// awaitGone waits until a key is deleted at the given revision or later.
 func awaitGone(ctx context.Context, c *grpc.ClientConn, key []byte, from int64) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -94,14 +95,14 @@ func awaitGone(ctx context.Context, c *grpc.ClientConn, key []byte, from int64) 
 		case err != nil:
 			return refusal(err)
 		case said.Canceled:
-			return nil // the revision was compacted: whoever waits looks again
+			return nil // the revision was compacted, so the caller checks again
 		case len(said.Events) > 0:
 			return nil
 		}
 	}
 }
 
-// keep keeps a lease until the context ends, or says why it was lost.
+// keepAlive renews a lease until ctx is done. It returns an error if the lease is lost.
 func keep(ctx context.Context, leases pb.LeaseClient, id int64) error {
 	stream, err := leases.LeaseKeepAlive(ctx)
 	if err != nil {
@@ -125,7 +126,7 @@ func keep(ctx context.Context, leases pb.LeaseClient, id int64) error {
 		case err != nil:
 			return lost(refusal(err))
 		case said.TTL <= 0:
-			return lost(errors.New("it expired"))
+			return lost(errors.New("its lease expired"))
 		}
 	}
 }

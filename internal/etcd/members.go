@@ -10,8 +10,8 @@ import (
 	"google.golang.org/grpc"
 )
 
-// Members are all that the cluster has by now, as most of them agree: a member that has no quorum with it does not say,
-// nor does a learner.
+// Members returns the current member list with a linearizable read. It fails on a learner and on a member without
+// quorum.
 func Members(ctx context.Context, config *tls.Config, member string) (members []Member, err error) {
 	err = connected(config, member, func(c *grpc.ClientConn) error {
 		members, err = list(ctx, c, true)
@@ -20,7 +20,7 @@ func Members(ctx context.Context, config *tls.Config, member string) (members []
 	return members, err
 }
 
-// list is what a member knows, or what most agree on.
+// list returns the member list: confirmed by a quorum if linearizable is set, and otherwise the member's local view.
 func list(ctx context.Context, c *grpc.ClientConn, linearizable bool) ([]Member, error) {
 	l, err := read(ctx, pb.NewClusterClient(c).MemberList, &pb.MemberListRequest{Linearizable: linearizable})
 	if err != nil {
@@ -37,9 +37,9 @@ func memberOf(m *pb.Member) Member {
 	return Member{ID: hex(m.ID), Name: m.Name, Learner: m.IsLearner, PeerURLs: m.PeerURLs, ClientURLs: m.ClientURLs}
 }
 
-// AddLearner has the cluster have one more member, which does not vote. It has to be started then, with the others and
-// itself as its initial cluster, which is existing. The member that is asked may be any that votes, here and below. It
-// fails with ErrTooManyLearners, ErrExists or ErrUnhealthy, among others.
+// AddLearner adds a non-voting member. The new member must then be started with all members as its initial cluster, and
+// with the initial cluster state "existing". This and the following requests may be sent to any voting member. Its
+// errors include ErrTooManyLearners, ErrExists and ErrUnhealthy.
 func AddLearner(ctx context.Context, config *tls.Config, member string, peerURLs []string) (added Member, err error) {
 	err = connected(config, member, func(c *grpc.ClientConn) error {
 		said, err := ask(ctx, pb.NewClusterClient(c).MemberAdd, &pb.MemberAddRequest{PeerURLs: peerURLs,
@@ -52,7 +52,8 @@ func AddLearner(ctx context.Context, config *tls.Config, member string, peerURLs
 	return added, err
 }
 
-// Promote has a learner vote. It fails with ErrNotInSync, ErrNotLearner, ErrNotFound or ErrUnhealthy, among others.
+// Promote makes a learner a voting member. Its errors include ErrNotInSync, ErrNotLearner, ErrNotFound and
+// ErrUnhealthy.
 func Promote(ctx context.Context, config *tls.Config, member, id string) error {
 	return change(config, member, id, func(c *grpc.ClientConn, number uint64) error {
 		_, err := ask(ctx, pb.NewClusterClient(c).MemberPromote, &pb.MemberPromoteRequest{ID: number})
@@ -60,8 +61,8 @@ func Promote(ctx context.Context, config *tls.Config, member, id string) error {
 	})
 }
 
-// Remove has the cluster do without a member. That stops by itself, and can never come back under this ID. It fails
-// with ErrNotFound or ErrUnhealthy, among others. One that answers too late may do it all the same.
+// Remove removes a member, which then stops and can never rejoin with the same ID. Its errors include ErrNotFound and
+// ErrUnhealthy. A request that times out may still take effect.
 func Remove(ctx context.Context, config *tls.Config, member, id string) error {
 	return change(config, member, id, func(c *grpc.ClientConn, number uint64) error {
 		_, err := ask(ctx, pb.NewClusterClient(c).MemberRemove, &pb.MemberRemoveRequest{ID: number})
@@ -69,7 +70,7 @@ func Remove(ctx context.Context, config *tls.Config, member, id string) error {
 	})
 }
 
-// UpdatePeers has others look for a member elsewhere. It fails with ErrNotFound or ErrExists, among others.
+// UpdatePeers changes a member's peer URLs. Its errors include ErrNotFound and ErrExists.
 func UpdatePeers(ctx context.Context, config *tls.Config, member, id string, peerURLs []string) error {
 	return change(config, member, id, func(c *grpc.ClientConn, number uint64) error {
 		_, err := ask(ctx, pb.NewClusterClient(c).MemberUpdate, &pb.MemberUpdateRequest{ID: number, PeerURLs: peerURLs})
@@ -77,8 +78,8 @@ func UpdatePeers(ctx context.Context, config *tls.Config, member, id string, pee
 	})
 }
 
-// MoveLeader has the member that leads hand that over to another one that votes, and returns when it did. It is the
-// leader itself that has to be asked; others fail with ErrNotLeader.
+// MoveLeader transfers leadership to another voting member and waits until the transfer is complete. The request must
+// be sent to the leader; other members return ErrNotLeader.
 func MoveLeader(ctx context.Context, config *tls.Config, leader, to string) error {
 	return change(config, leader, to, func(c *grpc.ClientConn, number uint64) error {
 		_, err := ask(ctx, pb.NewMaintenanceClient(c).MoveLeader, &pb.MoveLeaderRequest{TargetID: number})
@@ -86,11 +87,11 @@ func MoveLeader(ctx context.Context, config *tls.Config, leader, to string) erro
 	})
 }
 
-// change is of a member that there is, whose ID is a hexadecimal number.
+// change parses the hexadecimal ID of an existing member, and calls do with it and a connection.
 func change(config *tls.Config, member, id string, do func(c *grpc.ClientConn, number uint64) error) error {
 	number, err := strconv.ParseUint(id, 16, 64)
 	if err != nil {
-		return fmt.Errorf("%q is no ID of a member of etcd, which is a hexadecimal number", id)
+		return fmt.Errorf("invalid etcd member ID %q: expected a hexadecimal number", id)
 	}
 	return connected(config, member, func(c *grpc.ClientConn) error { return do(c, number) })
 }

@@ -7,36 +7,36 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 )
 
-// What etcd refuses, as far as it matters why.
+// The etcd errors that callers need to distinguish.
 var (
-	// ErrNotInSync is that a learner lacks too much of what the leader has; it may not have been started yet.
+	// ErrNotInSync means that a learner is too far behind the leader. It may not have started yet.
 	ErrNotInSync = errors.New("the learner is not in sync with the leader")
-	// ErrNotLearner is that what shall vote does.
-	ErrNotLearner = errors.New("the member is no learner")
-	// ErrNotFound is that there is no member of that ID, or no longer.
-	ErrNotFound = errors.New("there is no such member")
-	// ErrTooManyLearners is that there are as many learners as may be: one (--max-learners).
-	ErrTooManyLearners = errors.New("there are as many learners as may be")
-	// ErrExists is that there is a member with that peer URL.
-	ErrExists = errors.New("there is a member with that peer URL")
-	// ErrUnhealthy is that too few members were started, or were connected with the one that was asked for the last 5
-	// seconds (HealthInterval), for a change of which there are.
+	// ErrNotLearner means that the member to promote is already a voter.
+	ErrNotLearner = errors.New("the member is not a learner")
+	// ErrNotFound means that no member has the ID.
+	ErrNotFound = errors.New("member not found")
+	// ErrTooManyLearners means that the limit of one learner (--max-learners) is reached.
+	ErrTooManyLearners = errors.New("too many learners")
+	// ErrExists means that a member already has the peer URL.
+	ErrExists = errors.New("a member with that peer URL already exists")
+	// ErrUnhealthy means that too few members for a membership change have started, or have been connected to the
+	// queried member for the last 5 seconds (HealthInterval).
 	ErrUnhealthy = errors.New("too few members are healthy")
-	// ErrNotLeader is that another member leads.
-	ErrNotLeader = errors.New("the member does not lead")
-	// errNoLeader and errLeaderChanged are that members elect a leader, or just did; the first one also that they have
-	// no quorum.
+	// ErrNotLeader means that another member is the leader.
+	ErrNotLeader = errors.New("the member is not the leader")
+	// errNoLeader and errLeaderChanged mean that an election is in progress or has just finished. errNoLeader also
+	// occurs without quorum.
 	errNoLeader      = errors.New("no leader")
 	errLeaderChanged = errors.New("leader changed")
-	// errDenied is that etcd has users, and the one that asks lacks a right.
+	// errDenied means that authentication is enabled and the user lacks a permission.
 	errDenied = errors.New("permission denied")
-	// errCompacted is that what was asked for was forgotten since.
+	// errCompacted means that the requested revision was compacted.
 	errCompacted = errors.New("the revision has been compacted")
-	// errNoWrites is that it takes no writes: it is full, or members have different data.
-	errNoWrites = errors.New("it takes no writes")
+	// errNoWrites means that etcd rejects writes because it is full or corrupt.
+	errNoWrites = errors.New("etcd rejects writes")
 )
 
-// refusal is what an error of gRPC stands for. Codes do not tell them apart.
+// translateError converts a gRPC error to one of the errors above. The gRPC status codes alone do not distinguish them.
 func refusal(err error) error {
 	switch rpctypes.Error(err) {
 	case rpctypes.ErrMemberLearnerNotReady:
@@ -47,7 +47,8 @@ func refusal(err error) error {
 		return ErrNotFound
 	case rpctypes.ErrTooManyLearners:
 		return ErrTooManyLearners
-	case rpctypes.ErrPeerURLExist, rpctypes.ErrMemberExist: // the ID is made of peer URLs and the second
+	// the ID is derived from the peer URLs and the current second
+	case rpctypes.ErrPeerURLExist, rpctypes.ErrMemberExist:
 		return ErrExists
 	case rpctypes.ErrMemberNotEnoughStarted, rpctypes.ErrUnhealthy:
 		return fmt.Errorf("%w: %s", ErrUnhealthy, plainly(err))

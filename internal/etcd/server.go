@@ -11,29 +11,29 @@ import (
 	"google.golang.org/grpc"
 )
 
-// Server is what a member says at one of the addresses of an etcd that somebody else looks after.
+// Server is the status of one endpoint of an external etcd.
 type Server struct {
-	// URL that it was asked at: "https://etcd1.example.com:2379".
+	// URL is the queried endpoint: "https://etcd1.example.com:2379".
 	URL string `json:"url"`
-	// Unhealthy is why it does not answer what only a member can that has a quorum with it; empty if it does.
+	// Unhealthy is the reason why a read that needs quorum failed. It is empty if the read succeeded.
 	Unhealthy string `json:"unwell,omitempty"`
-	// Cluster, ID and Leader are random numbers in hexadecimal form, of the cluster of etcd, the member, and the one
-	// that leads; empty if that is not known.
+	// Cluster, ID and Leader are the hexadecimal IDs of the etcd cluster, the member and the leader. Each is empty if
+	// it is unknown.
 	Cluster string `json:"cluster,omitempty"`
 	ID      string `json:"id,omitempty"`
 	Leader  string `json:"leader,omitempty"`
-	// Version of etcd that it runs: "3.7.3".
+	// Version is the member's etcd version: "3.7.3".
 	Version string `json:"version,omitempty"`
-	// Size of its database, and how large that may become, in bytes; Quota is 0 before etcd 3.6, which does not say.
+	// Size is the database size and Quota is its limit, in bytes. Quota is 0 before etcd 3.6, which does not report it.
 	Size  int64 `json:"size,omitempty"`
 	Quota int64 `json:"quota,omitempty"`
-	// Alarms are those that are raised, of any member: "NOSPACE", "CORRUPT".
+	// Alarms lists the active alarms of all members: "NOSPACE", "CORRUPT".
 	Alarms []string `json:"alarms,omitempty"`
-	// Holds is how much is stored whose name begins as was asked; only said of one that is healthy.
+	// Holds is the number of keys below the queried prefix. It is valid only for a healthy member.
 	Holds int64 `json:"holds,omitempty"`
 }
 
-// AskServer asks a member for how it is, and how much is stored below a prefix ("/registry").
+// QueryServer returns a member's status and the number of keys below a prefix ("/registry").
 func AskServer(ctx context.Context, config *tls.Config, at, prefix string) Server {
 	s := Server{URL: at}
 	if err := connected(config, at, func(c *grpc.ClientConn) error { return s.ask(ctx, c, prefix) }); err != nil {
@@ -45,7 +45,7 @@ func AskServer(ctx context.Context, config *tls.Config, at, prefix string) Serve
 func (s *Server) ask(ctx context.Context, c *grpc.ClientConn, prefix string) error {
 	said, err := ask(ctx, pb.NewMaintenanceClient(c).Status, &pb.StatusRequest{})
 	switch {
-	case errors.Is(err, errDenied): // some versions want the role root for it, which API servers do without
+	case errors.Is(err, errDenied): // some versions require the root role for this, which API servers do not need
 	case err != nil:
 		return err
 	default:
@@ -55,7 +55,7 @@ func (s *Server) ask(ctx context.Context, c *grpc.ClientConn, prefix string) err
 			s.Leader = hex(said.Leader)
 		}
 	}
-	// It is linearizable: only a member answers it that has a quorum with it.
+	// This read is linearizable, so it succeeds only with quorum.
 	stored, err := read(ctx, pb.NewKVClient(c).Range, &pb.RangeRequest{Key: []byte(prefix + "/"),
 		RangeEnd: []byte(prefix + "0"), CountOnly: true})
 	if err != nil {
@@ -63,8 +63,8 @@ func (s *Server) ask(ctx context.Context, c *grpc.ClientConn, prefix string) err
 	}
 	s.is(stored.Header)
 	s.Holds = stored.Count
-	// API servers keep how far they have compacted beside all prefixes. Who may not read it, most likely may not write
-	// it, and the database would grow until it is full.
+	// API servers store their compaction progress outside every prefix. A user who cannot read that key most likely
+	// cannot write it either, and the database would then grow until it is full.
 	if _, err := read(ctx, pb.NewKVClient(c).Range, &pb.RangeRequest{Key: []byte(compactKey),
 		CountOnly: true}); err != nil {
 		return fmt.Errorf("%s: %w", compactKey, err)
@@ -72,17 +72,17 @@ func (s *Server) ask(ctx context.Context, c *grpc.ClientConn, prefix string) err
 	return nil
 }
 
-// is notes who answers.
+// setIdentity records the cluster and member IDs from a response.
 func (s *Server) is(by *pb.ResponseHeader) {
 	s.Cluster, s.ID = hex(by.GetClusterId()), hex(by.GetMemberId())
 }
 
-// compactKey is where API servers say how far they have compacted (compactRevKey in pkg/storage/etcd3/compact.go of
-// k8s.io/apiserver v0.37).
+// compactKey is the key in which API servers store their compaction progress (compactRevKey in
+// pkg/storage/etcd3/compact.go, k8s.io/apiserver v0.37).
 const compactKey = "compact_rev_key"
 
-// Apart says of which clusters of etcd some servers are, if those that say so are not all of one: their URLs, cluster
-// by cluster.
+// DistinctClusters groups the servers' URLs by etcd cluster ID. It returns nil unless they belong to more than one
+// cluster. Servers with an unknown cluster ID are ignored.
 func Apart(servers []Server) [][]string {
 	var clusters []string
 	var all [][]string

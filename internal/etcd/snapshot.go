@@ -15,12 +15,12 @@ import (
 	"google.golang.org/grpc"
 )
 
-// snapshotSilence is how long a member may send nothing of its snapshot. It writes what it has in memory first, which
-// took over 30 s where 2 GB had just been stored on a slow disk.
+// snapshotIdleTimeout is how long a member may send no snapshot data. It first flushes its memory to disk, which took
+// over 30 s after 2 GB had been written on a slow disk.
 const snapshotSilence = 5 * time.Minute
 
-// Snapshot reads the whole state of a member at one moment: its database file and a checksum, which is what "etcdutl
-// snapshot restore" takes. take gets the size of it in bytes.
+// Snapshot streams a consistent snapshot of a member: its database file followed by a checksum, as "etcdutl snapshot
+// restore" expects. The function take receives the stream and its size in bytes.
 func Snapshot(ctx context.Context, config *tls.Config, member string,
 	take func(size int64, state io.Reader) error) error {
 	return connected(config, member, func(c *grpc.ClientConn) error {
@@ -32,7 +32,7 @@ func Snapshot(ctx context.Context, config *tls.Config, member string,
 		}
 		s := &snapshot{receive: func() (*pb.SnapshotResponse, error) {
 			watchdog := time.AfterFunc(snapshotSilence,
-				func() { stop(fmt.Errorf("it sent nothing of its snapshot for %v", snapshotSilence)) })
+				func() { stop(fmt.Errorf("the member sent no snapshot data for %v", snapshotSilence)) })
 			defer watchdog.Stop()
 			m, err := stream.Recv()
 			switch {
@@ -45,7 +45,7 @@ func Snapshot(ctx context.Context, config *tls.Config, member string,
 		}}
 		first, err := s.receive()
 		if errors.Is(err, io.EOF) {
-			err = errors.New("its snapshot is empty")
+			err = errors.New("the member sent an empty snapshot")
 		}
 		if err != nil {
 			return err
@@ -55,7 +55,7 @@ func Snapshot(ctx context.Context, config *tls.Config, member string,
 	})
 }
 
-// snapshot is one on its way.
+// snapshot reads a snapshot stream.
 type snapshot struct {
 	receive func() (*pb.SnapshotResponse, error)
 	left    []byte
@@ -74,7 +74,7 @@ func (s *snapshot) Read(b []byte) (int, error) {
 	return n, nil
 }
 
-// SnapshotCheck holds what is written to it against the checksum at the end of a snapshot.
+// SnapshotCheck verifies the data written to it against the checksum at the end of a snapshot.
 type SnapshotCheck struct {
 	hash hash.Hash
 	end  []byte // the last bytes so far, which may be the checksum
@@ -99,16 +99,17 @@ func (c *SnapshotCheck) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
-// Err says what is wrong with the snapshot, once all of it was written.
+// Err reports a truncated or damaged snapshot. Call it after all data was written.
 func (c *SnapshotCheck) Err() error {
 	switch {
 	case c.size <= sha256.Size || c.size%databasePage != sha256.Size:
 		return fmt.Errorf("the etcd snapshot is truncated: it has %d bytes", c.size)
 	case !bytes.Equal(c.hash.Sum(nil), c.end):
-		return errors.New("the snapshot of etcd is damaged: its checksum is another one")
+		return errors.New("the etcd snapshot is damaged: checksum mismatch")
 	}
 	return nil
 }
 
-// databasePage divides the size of a database file in bytes (hasChecksum in etcdutl/snapshot/v3_snapshot.go of v3.7).
+// The size of a database file is a multiple of databasePage bytes (hasChecksum in etcdutl/snapshot/v3_snapshot.go,
+// v3.7).
 const databasePage = 512

@@ -11,18 +11,18 @@ import (
 	"google.golang.org/grpc"
 )
 
-// The alarms. Both stand until somebody disarms them, also across restarts.
+// The alarms of etcd. Both stay active, even across restarts, until they are disarmed.
 const (
-	// NoSpace is that the database of a member reached its quota. The cluster serves only reads and deletions.
+	// NoSpace means that a member's database reached its quota. The cluster serves only reads and deletions.
 	NoSpace = "NOSPACE"
-	// Corrupt is that members hold different data.
+	// Corrupt means that members have different data.
 	Corrupt = "CORRUPT"
 )
 
-// rewriteTime is how long a member may take to go through its whole database, of 16 GiB at most.
+// rewriteTime is how long a member may take to process its whole database, which is at most 16 GiB.
 const rewriteTime = 30 * time.Minute
 
-// Compact has the cluster drop all revisions but the current one. It returns when the member that is asked has done so.
+// Compact drops all revisions except the current one. It returns when the queried member has finished.
 func Compact(ctx context.Context, config *tls.Config, member string) error {
 	return connected(config, member, func(c *grpc.ClientConn) error {
 		kv := pb.NewKVClient(c)
@@ -32,14 +32,14 @@ func Compact(ctx context.Context, config *tls.Config, member string) error {
 		}
 		_, err = askWithin(ctx, rewriteTime, kv.Compact, &pb.CompactionRequest{Revision: now.Header.Revision,
 			Physical: true})
-		if errors.Is(err, errCompacted) { // etcd says so when the earlier compaction is through
+		if errors.Is(err, errCompacted) { // etcd returns this once the earlier compaction has finished
 			return nil
 		}
 		return err
 	})
 }
 
-// Defragment has a member copy what is in use of its database to a new file. It serves nobody meanwhile.
+// Defragment makes a member copy the used part of its database to a new file. The member serves no requests meanwhile.
 func Defragment(ctx context.Context, config *tls.Config, member string) error {
 	return connected(config, member, func(c *grpc.ClientConn) error {
 		_, err := askWithin(ctx, rewriteTime, pb.NewMaintenanceClient(c).Defragment, &pb.DefragmentRequest{})
@@ -47,7 +47,8 @@ func Defragment(ctx context.Context, config *tls.Config, member string) error {
 	})
 }
 
-// DisarmNoSpace disarms that alarm for each member that raised it. Unlike "etcdctl alarm disarm" it leaves all others.
+// DisarmNoSpace disarms NOSPACE for each member that raised it. Unlike "etcdctl alarm disarm", it leaves other alarms
+// active.
 func DisarmNoSpace(ctx context.Context, config *tls.Config, member string) error {
 	return connected(config, member, func(c *grpc.ClientConn) error {
 		alarm := pb.NewMaintenanceClient(c).Alarm
@@ -58,7 +59,7 @@ func DisarmNoSpace(ctx context.Context, config *tls.Config, member string) error
 		for _, a := range raised.Alarms {
 			if _, err := ask(ctx, alarm, &pb.AlarmRequest{Action: pb.AlarmRequest_DEACTIVATE, MemberID: a.MemberID,
 				Alarm: pb.AlarmType_NOSPACE}); err != nil {
-				return fmt.Errorf("for the member %s: %w", hex(a.MemberID), err)
+				return fmt.Errorf("member %s: %w", hex(a.MemberID), err)
 			}
 		}
 		return nil

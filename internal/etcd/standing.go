@@ -8,22 +8,22 @@ import (
 	"google.golang.org/grpc"
 )
 
-// Standing is how far a member is.
+// Progress describes how up to date a member's data is.
 type Standing struct {
 	URL string
-	// ID and Leader are of members, in hexadecimal form; Leader is empty if none leads.
+	// ID and Leader are hexadecimal member IDs. Leader is empty if there is no leader.
 	ID, Leader string
 	Learner    bool
-	// Version of etcd that it runs: "3.7.3".
+	// Version is the member's etcd version: "3.7.3".
 	Version string
-	// Revision of what it has, and Applied, the index of the last entry of the log that it has in its database.
+	// Revision is the member's current revision. Applied is the index of the last log entry applied to its database.
 	Revision int64
 	Applied  uint64
-	// Size of its database in bytes.
+	// Size is the database size in bytes.
 	Size int64
 }
 
-// Stand asks a member how far it is.
+// GetProgress queries how up to date a member's data is.
 func Stand(ctx context.Context, config *tls.Config, member string) (s Standing, err error) {
 	err = connected(config, member, func(c *grpc.ClientConn) error {
 		said, err := ask(ctx, pb.NewMaintenanceClient(c).Status, &pb.StatusRequest{})

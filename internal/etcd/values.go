@@ -9,11 +9,11 @@ import (
 	"google.golang.org/grpc"
 )
 
-// valuesAtOnce is how many values a member is asked for. Each may have 1.5 MiB.
+// valuesAtOnce is the number of values per request. Each may be up to 1.5 MiB.
 const valuesAtOnce = 64
 
-// Values reads all keys that begin with a prefix and their values, in order, until each returns false. Reads are
-// linearizable, but not of one revision: every value is at least as new as the call.
+// Values passes the keys with a prefix and their values to each, in order, until it returns false. The reads are
+// linearizable but may span several revisions: every value is at least as recent as the call.
 func Values(ctx context.Context, config *tls.Config, member, prefix string,
 	each func(key string, value []byte) bool) error {
 	return connected(config, member, func(c *grpc.ClientConn) error {
@@ -34,8 +34,8 @@ func Values(ctx context.Context, config *tls.Config, member, prefix string,
 			from = end
 			return true, nil
 		}
-		// For a page with a limit, etcd counts all keys that follow it. So the names cut the range into small ones.
-		// These leave no gaps, even if the names are out of date.
+		// For a request with a limit, etcd counts all the keys that follow, so split the range at known keys instead.
+		// The subranges leave no gaps even if the key list is out of date.
 		n := 0
 		for key, err := range Keys(ctx, config, member, prefix) {
 			if err != nil {

@@ -10,22 +10,22 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// UnreachableError says that no API server is ready: what is there cannot be known.
+// UnreachableError reports that no API server is ready, so the state of the cluster is unknown.
 type UnreachableError struct {
-	// Reasons are why not, one for each server that was asked, as "10.0.0.11:6443: connect: connection refused".
+	// Reasons has one entry per server that was tried: "10.0.0.11:6443: connect: connection refused".
 	Reasons []string
-	// Before says that one of them was ready before, while the same Pool was in use.
+	// Before is set if one of the servers was ready earlier in the lifetime of the same Pool.
 	Before bool
 }
 
 func (e *UnreachableError) Error() string {
 	if len(e.Reasons) == 0 {
-		return "there is no API server to ask"
+		return "no API server address is known"
 	}
 	return "no API server is ready: " + strings.Join(e.Reasons, "; ")
 }
 
-// status is the code of what an API server answered; 0 if it answered nothing.
+// status returns the HTTP status code of an API error, or 0 if there was no response.
 func status(err error) int {
 	if s, ok := errors.AsType[*apierrors.StatusError](err); ok {
 		return int(s.ErrStatus.Code)
@@ -33,33 +33,34 @@ func status(err error) int {
 	return 0
 }
 
-// IsNotFound says that there is no such object, or no namespace or kind for it.
+// IsNotFound reports whether the object, its namespace or its kind does not exist.
 func IsNotFound(err error) bool { return apierrors.IsNotFound(err) }
 
-// IsConflict says that the object changed meanwhile.
+// IsConflict reports whether the object was modified concurrently.
 func IsConflict(err error) bool { return apierrors.IsConflict(err) }
 
-// IsInvalid says that the API does not take what it was given, ever.
+// IsInvalid reports whether the API rejected the request permanently as invalid.
 func IsInvalid(err error) bool { return apierrors.IsInvalid(err) || apierrors.IsBadRequest(err) }
 
-// namespaceTerminating is the cause of refusing objects in a namespace that goes (NamespaceTerminatingCause of
+// namespaceTerminating is the cause for rejecting objects in a terminating namespace (NamespaceTerminatingCause in
 // k8s.io/api/core/v1).
 const namespaceTerminating metav1.CauseType = "NamespaceTerminating"
 
-// disruptionBudget is the cause of refusing to evict a Pod that a PodDisruptionBudget needs (DisruptionBudgetCause of
+// disruptionBudget is the cause for rejecting an eviction because of a PodDisruptionBudget (DisruptionBudgetCause in
 // k8s.io/api/policy/v1).
 const disruptionBudget metav1.CauseType = "DisruptionBudget"
 
-// BudgetCause is what the API says of the PodDisruptionBudget that keeps a Pod from being evicted now; empty if that is
-// not why something failed.
+// BudgetCause returns the API's message about the PodDisruptionBudget that blocked an eviction, or "" if err has
+// another cause.
 func BudgetCause(err error) string {
 	cause, _ := apierrors.StatusCause(err, disruptionBudget)
 	return cause.Message
 }
 
-// MayPass says that waiting may help: nobody answers, or who does cannot now, or what has to be there first is not.
+// IsTransient reports whether retrying may help: no server responds, the server is temporarily unable to serve the
+// request, or a prerequisite does not exist yet.
 func MayPass(err error) bool {
-	// A full etcd stays so until its alarm is disarmed.
+	// A full etcd stays full until its alarm is disarmed.
 	if errors.Is(err, context.Canceled) || err != nil && strings.Contains(err.Error(), "database space exceeded") {
 		return false
 	}
@@ -71,8 +72,8 @@ func MayPass(err error) bool {
 		code >= http.StatusInternalServerError || apierrors.HasStatusCause(err, namespaceTerminating)
 }
 
-// QuotesObject says that what the API says may quote the object that it was given: it could not read it, or does not
-// take it.
+// QuotesObject reports whether the API's message may quote the submitted object, because the server could not parse it
+// or rejected it.
 func QuotesObject(err error) bool {
 	switch status(err) {
 	case http.StatusBadRequest, http.StatusUnprocessableEntity, http.StatusInternalServerError:

@@ -8,14 +8,13 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 )
 
-// Kind is a kind of objects.
+// Kind describes a kind of API object.
 type Kind struct {
 	APIVersion string // "apps/v1"
 	Kind       string // "DaemonSet"
-	Plural     string // "daemonsets", as it is in paths
+	Plural     string // "daemonsets", as in request paths
 	Namespaced bool
-	// Made says that objects of this kind are made by others (kubelets, controllers, users), and so are no part of what
-	// Kubewright applied, or are never pruned.
+	// Made is set if objects of this kind are never pruned, usually because kubelets, controllers or users create them.
 	Made bool
 }
 
@@ -23,7 +22,7 @@ func (k Kind) resource() schema.GroupVersionResource {
 	return schema.FromAPIVersionAndKind(k.APIVersion, k.Kind).GroupVersion().WithResource(k.Plural)
 }
 
-// kinds are those that Kubewright uses. What stands here need not be asked for.
+// kinds lists the kinds that Kubewright uses, so that it needs no API discovery.
 var kinds = []Kind{
 	{APIVersion: "v1", Kind: "Namespace", Plural: "namespaces"},
 	{APIVersion: "v1", Kind: "Node", Plural: "nodes", Made: true},
@@ -62,32 +61,32 @@ var kinds = []Kind{
 	{APIVersion: "metrics.k8s.io/v1beta1", Kind: "NodeMetrics", Plural: "nodes", Made: true},
 }
 
-// Kinds are all that are known.
+// Kinds returns all known kinds.
 func Kinds() []Kind { return slices.Clone(kinds) }
 
-// KindOf finds one.
+// KindOf looks up a known kind.
 func KindOf(apiVersion, kind string) (Kind, error) {
 	for _, k := range kinds {
 		if k.APIVersion == apiVersion && k.Kind == kind {
 			return k, nil
 		}
 	}
-	return Kind{}, fmt.Errorf("there is no kind %s of %s among those that are known here", kind, apiVersion)
+	return Kind{}, fmt.Errorf("unknown kind %s in %s", kind, apiVersion)
 }
 
-// Ref names an object.
+// Ref identifies an object.
 type Ref struct {
 	APIVersion, Kind string
-	Namespace        string // empty for what is in none
-	Name             string // empty for all of a kind
+	Namespace        string // empty for cluster-scoped objects
+	Name             string // empty for all objects of the kind
 }
 
-// RefOf names an object that is there.
+// RefOf returns the reference to an object.
 func RefOf(u *unstructured.Unstructured) Ref {
 	return Ref{u.GetAPIVersion(), u.GetKind(), u.GetNamespace(), u.GetName()}
 }
 
-// String is kind, namespace and name: "ConfigMap kube-system/coredns".
+// String returns the kind, namespace and name: "ConfigMap kube-system/coredns".
 func (r Ref) String() string {
 	if r.Namespace != "" {
 		return r.Kind + " " + r.Namespace + "/" + r.Name

@@ -1,5 +1,5 @@
-// Package kube reaches the Kubernetes API with the credentials that lie on a machine: apply, get, list, patch, delete,
-// evict, and whether it is ready. It knows nothing of resources, hosts or what a cluster is made of, and reads no
+// Package kube is a Kubernetes API client that uses credentials from a host. It applies, gets, lists, patches, deletes
+// and evicts objects, and checks readiness. It knows nothing about resources, hosts or cluster components, and reads no
 // files.
 package kube
 
@@ -25,27 +25,26 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 )
 
-// FieldManager is the name by which the API remembers what Kubewright applied.
+// FieldManager is Kubewright's field manager name for server-side apply.
 const FieldManager = "kubewright"
 
-// requestTime is how long a request may take. An API server gives up after a minute (kube-apiserver --request-timeout);
-// what is asked here takes milliseconds.
+// requestTime is the timeout of a request. An API server's own timeout is one minute (kube-apiserver
+// --request-timeout), but these requests take milliseconds.
 const requestTime = 15 * time.Second
 
-// Client is a client of one API server, one that was ready. It is safe for use by several goroutines.
+// Client talks to one API server, which was ready when the client was opened. It is safe for concurrent use.
 type Client struct {
-	// Server is who is asked: "10.0.0.11:6443".
+	// Server is the API server's address: "10.0.0.11:6443".
 	Server string
 
 	http    *http.Client
 	dynamic *dynamic.DynamicClient
-	// lost says that the server failed to serve, so another one should be asked.
+	// lost is set after a server failure, so that the Pool switches to another server.
 	lost atomic.Bool
 }
 
-// Open makes a client of the content of a kubeconfig, whose credentials have to be in it, and of the first of some
-// servers ("10.0.0.11:6443") that is ready; the kubeconfig's own server is not asked. If none is, the error is an
-// *UnreachableError.
+// Open returns a client for the first ready server in servers ("10.0.0.11:6443"). The kubeconfig must embed its
+// credentials; its server address is ignored. If no server is ready, the error is an *UnreachableError.
 func Open(ctx context.Context, kubeconfig []byte, servers []string) (*Client, error) {
 	cfg, err := config(kubeconfig)
 	if err != nil {
@@ -53,7 +52,7 @@ func Open(ctx context.Context, kubeconfig []byte, servers []string) (*Client, er
 	}
 	h, err := rest.HTTPClientFor(cfg)
 	if err != nil {
-		return nil, fmt.Errorf("the credentials of the kubeconfig cannot be used: %w", err)
+		return nil, fmt.Errorf("invalid credentials in the kubeconfig: %w", err)
 	}
 	server, err := pick(ctx, h, servers)
 	if err != nil {
@@ -63,12 +62,12 @@ func Open(ctx context.Context, kubeconfig []byte, servers []string) (*Client, er
 	cfg.Host = "https://" + server
 	d, err := dynamic.NewForConfigAndClient(cfg, h)
 	if err != nil {
-		return nil, fmt.Errorf("making a client of %s: %w", server, err)
+		return nil, fmt.Errorf("creating a client for %s: %w", server, err)
 	}
 	return &Client{Server: server, http: h, dynamic: d}, nil
 }
 
-// config reads a kubeconfig.
+// config parses a kubeconfig.
 func config(kubeconfig []byte) (*rest.Config, error) {
 	cfg, err := clientcmd.RESTConfigFromKubeConfig(kubeconfig)
 	if err != nil {
@@ -77,21 +76,21 @@ func config(kubeconfig []byte) (*rest.Config, error) {
 	t := cfg.TLSClientConfig
 	if t.Insecure || t.CAFile != "" || t.CertFile != "" || t.KeyFile != "" || cfg.BearerTokenFile != "" ||
 		cfg.ExecProvider != nil || cfg.AuthProvider != nil {
-		return nil, fmt.Errorf("the kubeconfig names files or programs, or has no CA; its credentials have to be in it")
+		return nil, fmt.Errorf("the kubeconfig refers to files or programs, or has no CA; its credentials must be embedded")
 	}
-	cfg.QPS = -1 // one machine asks for a few dozen objects
+	cfg.QPS = -1 // no rate limit: a host requests only a few dozen objects
 	cfg.Timeout = requestTime
 	cfg.UserAgent = FieldManager
 	cfg.WarningHandler = rest.NoWarnings{}
-	// The servers are next door, whatever proxy the machine has for the internet. It also keeps client-go from sharing
-	// connections behind our back.
+	// API servers are on the local network, so ignore the host's proxy. Setting Proxy also stops client-go from
+	// silently sharing connections.
 	cfg.Proxy = func(*http.Request) (*url.URL, error) { return nil, nil }
 	cfg.Wrap(func(next http.RoundTripper) http.RoundTripper { return impatient{next} })
 	return cfg, nil
 }
 
-// impatient has who evicts hear at once that a Pod cannot go now. The API may say after how many seconds to ask again,
-// and client-go would do so by itself, for minutes, without telling why.
+// noEvictionRetry removes Retry-After from eviction responses, so that the caller learns immediately that an eviction
+// was refused. Otherwise client-go would retry silently for minutes.
 type impatient struct{ http.RoundTripper }
 
 func (t impatient) RoundTrip(r *http.Request) (*http.Response, error) {
@@ -102,10 +101,10 @@ func (t impatient) RoundTrip(r *http.Request) (*http.Response, error) {
 	return answer, err
 }
 
-// eviction is the part of a Pod by which it is evicted.
+// eviction is the Pod subresource for evictions.
 const eviction = "eviction"
 
-// Close lets go of connections.
+// Close closes idle connections.
 func (c *Client) Close() { c.http.CloseIdleConnections() }
 
 // Get reads an object.
@@ -117,8 +116,8 @@ func (c *Client) Get(ctx context.Context, r Ref) (*unstructured.Unstructured, er
 	return c.answer(api.Get(ctx, r.Name, metav1.GetOptions{}))
 }
 
-// GetCached reads an object as the server remembers it, which may be how it was a moment ago. It costs the server
-// little, and etcd nothing: who waits for a change asks so.
+// GetCached reads an object from the API server's cache, which may be slightly stale. It is cheap for the server and
+// does not touch etcd, so use it for polling.
 func (c *Client) GetCached(ctx context.Context, r Ref) (*unstructured.Unstructured, error) {
 	api, err := c.resource(r)
 	if err != nil {
@@ -127,11 +126,10 @@ func (c *Client) GetCached(ctx context.Context, r Ref) (*unstructured.Unstructur
 	return c.answer(api.Get(ctx, r.Name, metav1.GetOptions{ResourceVersion: cached}))
 }
 
-// cached is the version of an object that is content with any (Kubernetes' API concepts, "Resource versions").
+// cached is the resource version that accepts any version (Kubernetes API concepts, "Resource versions").
 const cached = "0"
 
-// Apply has the server apply an object (server-side apply, by force) and returns what becomes of it. A trial changes
-// nothing.
+// Apply applies an object with forced server-side apply and returns the result. A dry run changes nothing.
 func (c *Client) Apply(ctx context.Context, object *unstructured.Unstructured, trial bool) (*unstructured.Unstructured,
 	error) {
 	r := RefOf(object)
@@ -146,7 +144,7 @@ func (c *Client) Apply(ctx context.Context, object *unstructured.Unstructured, t
 	return c.answer(api.Apply(ctx, r.Name, object, o))
 }
 
-// Patch changes an object, or a part of it that has a path of its own ("approval", "status").
+// Patch patches an object or one of its subresources ("approval", "status").
 func (c *Client) Patch(ctx context.Context, r Ref, kind types.PatchType, patch []byte,
 	subresources ...string) (*unstructured.Unstructured, error) {
 	api, err := c.resource(r)
@@ -157,24 +155,24 @@ func (c *Client) Patch(ctx context.Context, r Ref, kind types.PatchType, patch [
 		subresources...))
 }
 
-// List reads all objects of the kind of a reference that have some labels ("a=b,c=d"), in its namespace or, if that is
-// empty, in all.
+// List returns the objects of a kind that match a label selector ("a=b,c=d"). An empty namespace selects all
+// namespaces.
 func (c *Client) List(ctx context.Context, of Ref, labels string) ([]unstructured.Unstructured, error) {
 	return c.list(ctx, of, metav1.ListOptions{LabelSelector: labels})
 }
 
-// ListCached is to List what GetCached is to Get.
+// ListCached is like List, but reads from the API server's cache.
 func (c *Client) ListCached(ctx context.Context, of Ref, labels string) ([]unstructured.Unstructured, error) {
 	return c.list(ctx, of, metav1.ListOptions{LabelSelector: labels, ResourceVersion: cached})
 }
 
-// ListOn reads all Pods that are bound to a node, of all namespaces. The API looks for them: a cluster may have a
-// hundred thousand others.
+// ListOn returns the Pods of all namespaces that are bound to a node. The server filters them, because a cluster may
+// have a hundred thousand others.
 func (c *Client) ListOn(ctx context.Context, node string) ([]unstructured.Unstructured, error) {
 	return c.list(ctx, Ref{APIVersion: "v1", Kind: "Pod"}, metav1.ListOptions{FieldSelector: "spec.nodeName=" + node})
 }
 
-// Each reads all objects of a kind, a few hundred at a time: of some there are very many.
+// Each calls do for every object of a kind. It lists them in pages, because there may be very many.
 func (c *Client) Each(ctx context.Context, of Ref, do func(*unstructured.Unstructured)) error {
 	return c.EachWith(ctx, of, "", do)
 }
@@ -199,7 +197,7 @@ func (c *Client) EachWith(ctx context.Context, of Ref, fields string, do func(*u
 	}
 }
 
-// pageSize is how many objects are read at once where there may be very many, as kubectl has it.
+// pageSize is the number of objects per page, as in kubectl.
 const pageSize = 500
 
 func (c *Client) list(ctx context.Context, of Ref, o metav1.ListOptions) ([]unstructured.Unstructured, error) {
@@ -214,7 +212,7 @@ func (c *Client) list(ctx context.Context, of Ref, o metav1.ListOptions) ([]unst
 	return l.Items, nil
 }
 
-// Log is the end of what a container of a Pod said, or said before it was restarted last: so many lines of it.
+// Log returns the last lines of a container's log, or of the log from before its last restart if previous is set.
 func (c *Client) Log(ctx context.Context, namespace, pod, container string, previous bool, lines int) ([]string,
 	error) {
 	which := url.Values{
@@ -230,7 +228,7 @@ func (c *Client) Log(ctx context.Context, namespace, pod, container string, prev
 	}
 	answer, err := c.http.Do(r)
 	if err != nil {
-		return nil, err // its kubelet may be to blame, and not the server
+		return nil, err // the kubelet may be at fault, so do not mark the server as lost
 	}
 	defer func() { _ = answer.Body.Close() }()
 	if answer.StatusCode != http.StatusOK {
@@ -240,7 +238,7 @@ func (c *Client) Log(ctx context.Context, namespace, pod, container string, prev
 	return strings.Split(strings.TrimSpace(string(text)), "\n"), err
 }
 
-// Metrics reads those of the server, line by line.
+// Metrics passes each line of the server's metrics to a function.
 func (c *Client) Metrics(ctx context.Context, line func(string)) error {
 	r, err := http.NewRequestWithContext(ctx, http.MethodGet, "https://"+c.Server+"/metrics", nil)
 	if err != nil {
@@ -261,10 +259,10 @@ func (c *Client) Metrics(ctx context.Context, line func(string)) error {
 	return lines.Err()
 }
 
-// maxLog is how much of a log is read, in bytes.
+// maxLog is the number of log bytes that are read.
 const maxLog = 64 << 10
 
-// Delete deletes an object, and in the background what it owns. One that is not there is no error.
+// Delete deletes an object, and its dependents in the background. A missing object is not an error.
 func (c *Client) Delete(ctx context.Context, r Ref) error {
 	api, err := c.resource(r)
 	if err != nil {
@@ -277,13 +275,13 @@ func (c *Client) Delete(ctx context.Context, r Ref) error {
 	return c.note(err)
 }
 
-// DeleteNow deletes an object as it was read, without the time that it may take to end (grace period 0): for what
-// nothing runs any more. If it is not there, or another one has its name by now, that is no error.
+// DeleteNow deletes the given instance of an object with grace period 0. Use it for objects that no longer run
+// anywhere. It is not an error if the object is gone or was replaced by another with the same name.
 func (c *Client) DeleteNow(ctx context.Context, object *unstructured.Unstructured) error {
 	return c.deleteRead(ctx, object, new(int64(0)))
 }
 
-// DeleteRead is to DeleteNow what gives the object the time that it may take to end.
+// DeleteGracefully is like DeleteNow, but honors the object's grace period.
 func (c *Client) DeleteRead(ctx context.Context, object *unstructured.Unstructured) error {
 	return c.deleteRead(ctx, object, nil)
 }
@@ -304,8 +302,8 @@ func (c *Client) deleteRead(ctx context.Context, object *unstructured.Unstructur
 	return c.note(err)
 }
 
-// Evict asks for a Pod to be deleted as it was read, in the time that it may take to end, unless a PodDisruptionBudget
-// needs it: then the error has a BudgetCause. If it is not there, or another one has its name by now, that is no error.
+// Evict requests the graceful eviction of the given instance of a Pod. If a PodDisruptionBudget blocks it, the error
+// has a BudgetCause. It is not an error if the Pod is gone or was replaced by another with the same name.
 func (c *Client) Evict(ctx context.Context, pod *unstructured.Unstructured) error {
 	r := RefOf(pod)
 	api, err := c.resource(r)
@@ -317,8 +315,8 @@ func (c *Client) Evict(ctx context.Context, pod *unstructured.Unstructured) erro
 			"name": r.Name},
 		"deleteOptions": map[string]any{"preconditions": map[string]any{"uid": string(pod.GetUID())}},
 	}}, metav1.CreateOptions{}, eviction)
-	// Of a Pod with two budgets it is said by a code that stands for success that it failed (Create of
-	// pkg/registry/core/pod/storage/eviction.go of Kubernetes v1.37).
+	// For a Pod with several budgets, the API reports the failure with a successful HTTP status (Create in
+	// pkg/registry/core/pod/storage/eviction.go, Kubernetes v1.37).
 	if err == nil && answer.GetKind() == "Status" {
 		if said, _, _ := unstructured.NestedString(answer.Object, "status"); said == metav1.StatusFailure {
 			return apierrors.FromObject(answer)
@@ -330,16 +328,16 @@ func (c *Client) Evict(ctx context.Context, pod *unstructured.Unstructured) erro
 	return c.note(err)
 }
 
-// resource is where objects of a kind are. A namespace that is empty is all of them, for lists.
+// resource returns the dynamic client for a kind. For lists, an empty namespace selects all namespaces.
 func (c *Client) resource(r Ref) (dynamic.ResourceInterface, error) {
 	k, err := KindOf(r.APIVersion, r.Kind)
 	switch {
 	case err != nil:
 		return nil, err
 	case k.Namespaced && r.Namespace == "" && r.Name != "":
-		return nil, fmt.Errorf("the %s %q needs a namespace", r.Kind, r.Name)
+		return nil, fmt.Errorf("%s %q needs a namespace", r.Kind, r.Name)
 	case !k.Namespaced && r.Namespace != "":
-		return nil, fmt.Errorf("the %s %q cannot be in a namespace (%s)", r.Kind, r.Name, r.Namespace)
+		return nil, fmt.Errorf("%s %q is cluster-scoped and cannot be in a namespace (%s)", r.Kind, r.Name, r.Namespace)
 	}
 	return c.dynamic.Resource(k.resource()).Namespace(r.Namespace), nil
 }
@@ -351,7 +349,8 @@ func (c *Client) answer(u *unstructured.Unstructured, err error) (*unstructured.
 	return u, nil
 }
 
-// note remembers that the server does not serve, and says so.
+// noteFailure marks the client as lost after a server failure. If the server did not respond, it returns an
+// *UnreachableError, and otherwise err.
 func (c *Client) note(err error) error {
 	code := status(err)
 	if err == nil || errors.Is(err, context.Canceled) || code != 0 && code < http.StatusInternalServerError {
@@ -359,7 +358,7 @@ func (c *Client) note(err error) error {
 	}
 	c.lost.Store(true)
 	if code == 0 {
-		return &UnreachableError{Reasons: []string{c.Server + ": it was ready, but then: " + plain(err).Error()},
+		return &UnreachableError{Reasons: []string{c.Server + ": it was ready, but then failed: " + plain(err).Error()},
 			Before: true}
 	}
 	return err

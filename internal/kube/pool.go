@@ -9,24 +9,25 @@ import (
 	"time"
 )
 
-// silence is for how long an API of which no server was ready is taken to be so still: many objects are asked for, one
-// after the other.
+// failureCacheTime is how long the Pool remembers that no server was ready, because many objects are requested in quick
+// succession.
 const silence = time.Second
 
-// Pool keeps clients, so that many objects are asked for over one connection. A client whose server stops serving is
-// replaced. It is safe for use by several goroutines; nil keeps nothing.
+// Pool caches clients, so that many requests share one connection. It replaces a client whose server has failed. It is
+// safe for concurrent use. A nil Pool caches nothing.
 type Pool struct {
 	mu   sync.Mutex
 	apis map[[sha256.Size]byte]*pooled
 }
 
-// pooled is an API that was asked for. Who asks waits for who is asking already.
+// pooled is the cache entry for one kubeconfig and server list. Concurrent callers wait for a connection attempt in
+// progress.
 type pooled struct {
 	mu     sync.Mutex
 	client *Client
-	before bool // there was a client
+	before bool // a connection succeeded earlier
 	failed *UnreachableError
-	at     time.Time // of failed
+	at     time.Time // time of the failure
 }
 
 // Open is like the function Open.
@@ -76,7 +77,7 @@ func (p *Pool) api(kubeconfig []byte, servers []string) *pooled {
 	return p.apis[key]
 }
 
-// Close lets go of all connections.
+// Close closes the connections of all clients.
 func (p *Pool) Close() {
 	p.mu.Lock()
 	defer p.mu.Unlock()

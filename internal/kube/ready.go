@@ -16,14 +16,13 @@ import (
 )
 
 const (
-	// readyTime is how long a server may take to say whether it is ready.
+	// readyTime is the timeout of a readiness check.
 	readyTime = 2 * time.Second
-	// headStart is what one server is given before the next is asked, too. One that is healthy answers within a few
-	// milliseconds.
+	// headStart is the delay before the next server is also tried. A healthy server responds within a few milliseconds.
 	headStart = 250 * time.Millisecond
 )
 
-// pick finds the first server that is ready. One that is unreachable does not hold up the others.
+// pick returns the first server that is ready. An unreachable server does not delay the others.
 func pick(ctx context.Context, h *http.Client, servers []string) (string, error) {
 	type answer struct {
 		server int
@@ -65,7 +64,7 @@ func pick(ctx context.Context, h *http.Client, servers []string) (string, error)
 	return "", failed
 }
 
-// ready asks a server whether it is ready, and says why not.
+// ready checks a server's /readyz, and returns the reason if it is not ready.
 func ready(ctx context.Context, h *http.Client, server string) error {
 	limited, cancel := context.WithTimeout(ctx, readyTime)
 	defer cancel()
@@ -76,7 +75,7 @@ func ready(ctx context.Context, h *http.Client, server string) error {
 	}
 	answer, err := h.Do(r)
 	if limited.Err() != nil && ctx.Err() == nil {
-		return fmt.Errorf("it does not answer within %s", readyTime)
+		return fmt.Errorf("no response within %s", readyTime)
 	}
 	if err != nil {
 		return plain(err)
@@ -85,15 +84,17 @@ func ready(ctx context.Context, h *http.Client, server string) error {
 	if answer.StatusCode == http.StatusOK {
 		return nil
 	}
-	body, _ := io.ReadAll(io.LimitReader(answer.Body, maxHealth)) // the status has to do without
+	// if reading fails, the status alone is reported
+	body, _ := io.ReadAll(io.LimitReader(answer.Body, maxHealth))
 	return errors.New("it is not ready: " + Unhealthy(answer.Status, body))
 }
 
-// maxHealth is more than servers have to say about their health, in bytes; an API server has about 3 KB.
+// maxHealth is the size limit of a health response in bytes. An API server sends about 3 KB.
 const maxHealth = 64 << 10
 
-// Unhealthy is why a server is unhealthy: the checks that fail ("[-]etcd failed: reason withheld", as API servers,
-// kubelets and etcd write them), or else the first line that it says, or the status ("500 Internal Server Error").
+// Unhealthy summarizes a failed health response. It returns the failing checks ("[-]etcd failed: reason withheld", as
+// written by API servers, kubelets and etcd), or else the status ("500 Internal Server Error") and the first line of
+// the body.
 func Unhealthy(status string, body []byte) string {
 	var failed []string
 	for line := range strings.Lines(string(body)) {
@@ -105,17 +106,17 @@ func Unhealthy(status string, body []byte) string {
 	switch {
 	case len(failed) > 0:
 		return strings.Join(failed, ", ")
-	case first == "" || strings.HasPrefix(first, "{"): // an object of the API
+	case first == "" || strings.HasPrefix(first, "{"): // a JSON object from the API
 		return status
 	}
 	return status + ": " + first
 }
 
-// plain is why a request failed, without what was asked for.
+// rootCause strips the request's method and URL from an error.
 func plain(err error) error {
 	if u, ok := errors.AsType[*url.Error](err); ok {
 		if u.Timeout() {
-			return errors.New("it does not answer")
+			return errors.New("the request timed out")
 		}
 		err = u.Err
 	}

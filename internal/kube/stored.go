@@ -14,15 +14,15 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 )
 
-// BuiltIn discovers the resources that the API server itself serves and that can be changed, by their plural names.
-// Custom resources and aggregated APIs, which may have the same names, are left out.
+// BuiltIn discovers the patchable resources that the API server itself serves, by plural name. It omits custom
+// resources and aggregated APIs, which may have the same names.
 func (c *Client) BuiltIn(ctx context.Context) (map[string]schema.GroupVersionResource, error) {
 	services, err := c.List(ctx, Ref{APIVersion: "apiregistration.k8s.io/v1", Kind: "APIService"},
 		"kube-aggregator.kubernetes.io/automanaged=onstart")
 	if err != nil {
 		return nil, err
 	}
-	// The core group is first, since events are stored as its own. The aggregator has no APIService.
+	// The core group is first, because events are stored under it. The aggregator has no APIService.
 	versions := []schema.GroupVersion{{Version: "v1"}, {Group: "apiregistration.k8s.io", Version: "v1"}}
 	for _, s := range services {
 		if version, group, _ := strings.Cut(s.GetName(), "."); group != "" {
@@ -44,7 +44,7 @@ func (c *Client) BuiltIn(ctx context.Context) (map[string]schema.GroupVersionRes
 	return found, nil
 }
 
-// discover lists the resources of an API version; none if it is not served.
+// discover lists the resources of an API version, or none if it is not served.
 func (c *Client) discover(ctx context.Context, v schema.GroupVersion) ([]metav1.APIResource, error) {
 	root := "/apis/"
 	if v.Group == "" {
@@ -70,9 +70,9 @@ func (c *Client) discover(ctx context.Context, v schema.GroupVersion) ([]metav1.
 	return nil, errors.New(answer.Status)
 }
 
-// Rewrite updates an object of any resource without changing it. The API server stores it again if it was not read
-// with the key that it writes with (GuaranteedUpdate in k8s.io/apiserver/pkg/storage/etcd3). Immutable objects allow
-// that, too.
+// Rewrite sends a no-op update for an object of any resource. The API server stores the object again if it was not
+// encrypted with the current write key (GuaranteedUpdate in k8s.io/apiserver/pkg/storage/etcd3). This also works for
+// immutable objects.
 func (c *Client) Rewrite(ctx context.Context, of schema.GroupVersionResource, namespace, name string) error {
 	_, err := c.dynamic.Resource(of).Namespace(namespace).Patch(ctx, name, types.MergePatchType, []byte("{}"),
 		metav1.PatchOptions{FieldManager: FieldManager})

@@ -7,56 +7,56 @@ import (
 	imagespec "github.com/opencontainers/image-spec/specs-go/v1"
 )
 
-// Containerd is what is asked of containerd's own API (github.com/containerd/containerd/api), in the namespace of
-// kubelets. A socket is a path. One at which nobody listens is an error that is fs.ErrNotExist.
+// Containerd is the part of containerd's native API (github.com/containerd/containerd/api) that resources use, in the
+// kubelet's namespace. Sockets are given as paths. If nothing listens on the socket, the error matches fs.ErrNotExist.
 type Containerd interface {
-	// Images are all that it knows.
+	// Images returns all images.
 	Images(ctx context.Context, socket string) ([]ContainerdImage, error)
-	// Blob is a small one (maxManifest); nil if it is not there.
+	// Blob returns the content of a small blob (up to maxManifest), or nil if it does not exist.
 	Blob(ctx context.Context, socket, digest string) ([]byte, error)
-	// Unpacked says which chains of layers (OCI image specification, "Layer ChainID") a snapshotter has; the one that
-	// containerd chooses if its name is empty.
+	// Unpacked reports which layer chains (OCI image specification, "Layer ChainID") a snapshotter has. An empty name
+	// selects containerd's default snapshotter.
 	Unpacked(ctx context.Context, socket, snapshotter string, chains []string) (map[string]bool, error)
-	// Load has it hold images, unpacked. Layers that it lacks come from a source. Files that are not there may be
-	// others' than its socket, so that it does not run is errNoContainerd here.
+	// Load imports and unpacks images, reading missing layers from layer. Because files other than the socket may be
+	// missing, Load reports a stopped containerd as errNoContainerd instead of fs.ErrNotExist.
 	Load(ctx context.Context, socket, snapshotter string, all []ImageManifest, layer LayerSource) error
-	// Label gives an image a label, or takes it away if its value is empty.
+	// Label sets a label on an image. An empty value removes the label.
 	Label(ctx context.Context, socket, image, label, value string) error
-	// Remove takes away images, and what nothing needs then. Those that are not there are no error.
+	// Remove deletes images and the content that is no longer referenced. Missing images are ignored.
 	Remove(ctx context.Context, socket string, images []string) error
 }
 
-// BlobSource gives content by digest ("sha256:…"), as Env.Blob does.
+// BlobSource returns content by digest ("sha256:…"), like Env.Blob.
 type BlobSource func(ctx context.Context, digest string) (io.ReadCloser, error)
 
-// LayerSource gives a layer as an archive (tar) that is not compressed.
+// LayerSource returns a layer as an uncompressed tar archive.
 type LayerSource func(ctx context.Context, l ImageLayer) (io.ReadCloser, error)
 
-// ImageManifest is an image by what names all that it consists of.
+// ImageManifest describes an image: its manifest, configuration and layers.
 type ImageManifest struct {
-	Name      string // in full
-	Digest    string // of the manifest
+	Name      string // fully qualified
+	Digest    string // digest of the manifest
 	MediaType string
 	Content   []byte
-	Labels    map[string]string // that the name is to have
+	Labels    map[string]string // labels to set on the image
 
 	Config        imagespec.Descriptor
-	Configuration []byte // that Config describes
+	Configuration []byte // content that Config describes
 	Layers        []ImageLayer
 }
 
-// ImageLayer is a layer on top of others.
+// ImageLayer describes one layer of an image.
 type ImageLayer struct {
-	Digest    string // of what travels
-	MediaType string // of it
-	Size      int64  // bytes of it
-	Parent    string // the chain below (OCI image specification, "Layer ChainID"); empty if there is none
-	Chain     string // with it
+	Digest    string // digest of the transferred blob
+	MediaType string // media type of the blob
+	Size      int64  // size of the blob in bytes
+	Parent    string // chain ID of the layers below (OCI image specification); empty for the first layer
+	Chain     string // chain ID including this layer
 }
 
-// ContainerdImage is a name that leads to an image.
+// ContainerdImage is a named image in containerd.
 type ContainerdImage struct {
 	Name   string
-	Digest string // of the manifest
+	Digest string // digest of the manifest
 	Labels map[string]string
 }

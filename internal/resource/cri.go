@@ -7,24 +7,24 @@ import (
 	cri "k8s.io/cri-api/pkg/apis/runtime/v1"
 )
 
-// RuntimeInUse stands for the endpoint that the machine's kubelet uses at the moment.
+// RuntimeInUse selects the endpoint that the host's kubelet currently uses.
 const RuntimeInUse = ""
 
-// CRI is the container runtime that the machine's kubelet uses at the moment: the part of the CRI
-// (k8s.io/cri-api/pkg/apis/runtime/v1) that resources use. What it says is not to be changed. One that does not answer
-// is an error that says why.
+// CRI is the part of the Container Runtime Interface (k8s.io/cri-api/pkg/apis/runtime/v1) that resources use. It talks
+// to the runtime that the host's kubelet currently uses. Callers must not modify returned values. If the runtime does
+// not respond, the error explains why.
 type CRI interface {
-	// Version is the name and version of the runtime at any endpoint ("unix://…"): "containerd v2.4.2".
+	// Version returns the name and version of the runtime at any endpoint ("unix://…"), such as "containerd v2.4.2".
 	Version(ctx context.Context, endpoint string) (string, error)
-	// Pods are those that bear all of some labels, whether they run or not.
+	// Pods returns the sandboxes, running or not, that have all the given labels.
 	Pods(ctx context.Context, labels map[string]string) ([]*cri.PodSandbox, error)
-	// Network is the path of the network namespace that a Pod has of its own; empty if it has the machine's, or none
-	// any more.
+	// Network returns the path of a Pod's network namespace. It is empty if the Pod uses the host network or its
+	// namespace no longer exists.
 	Network(ctx context.Context, pod string) (string, error)
-	// Containers are those of a Pod, whether they run or not.
+	// Containers returns a Pod's containers, running or not.
 	Containers(ctx context.Context, pod string) ([]*cri.Container, error)
-	// Container is how one is, or how it ended.
+	// Container returns the status of a running or exited container.
 	Container(ctx context.Context, container string) (*cri.ContainerStatus, error)
-	// StopContainer ends a container, by force if it takes longer than a time.
+	// StopContainer stops a container, and kills it if it has not exited within the given time.
 	StopContainer(ctx context.Context, container string, within time.Duration) error
 }

@@ -8,19 +8,20 @@ import (
 	"github.com/klauspost/compress/zstd"
 )
 
-// Decompressors are kept for what is decompressed next: each has 16 MB of memory, and to get these from the kernel
-// again takes a sixth of the time of decompressing. Nil keeps none. They may be used by several goroutines.
+// Decompressors is a pool of zstd decoders. Each decoder uses 16 MB of memory, and allocating that again from the
+// kernel takes a sixth of the decompression time. A nil pool creates a decoder for each use. It is safe for concurrent
+// use.
 type Decompressors struct{ idle sync.Pool }
 
-// decompressor reads what was compressed by zstd.
+// decompressor reads a zstd stream.
 type decompressor struct {
-	zstd *zstd.Decoder // nil when it was given back
+	zstd *zstd.Decoder // nil after Close
 	of   *Decompressors
 }
 
-// Open begins to decompress. By several goroutines it would cost more than it gains: the host has others to load, and
-// to run. To save 8 MB of memory would take half as long again. What is read is compared with its digest, so it needs
-// no checksum besides.
+// Open returns a reader that decompresses r. It uses one goroutine, because the host has other blobs to load and
+// workloads to run. Low-memory mode is off: it would save 8 MB but take 50% longer. The zstd checksum is skipped
+// because the content is verified against its digest.
 func (d *Decompressors) Open(r io.Reader) (io.ReadCloser, error) {
 	if d != nil {
 		if z, ok := d.idle.Get().(*zstd.Decoder); ok {
@@ -39,7 +40,7 @@ func (d *decompressor) Read(b []byte) (int, error) {
 	return d.zstd.Read(b)
 }
 
-// Close gives the memory back.
+// Close returns the decoder to the pool, or frees it.
 func (d *decompressor) Close() error {
 	z := d.zstd
 	d.zstd = nil

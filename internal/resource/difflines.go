@@ -7,17 +7,16 @@ import (
 	"github.com/aymanbagabas/go-udiff"
 )
 
-// contextLines are shown around lines that change.
+// contextLines is the number of unchanged lines shown around a change.
 const contextLines = 2
 
-// DiffLines are the changed lines of a text, in unified form without file names: " same", "-old", "+new", and "@@ … @@"
-// before each place.
+// DiffLines returns a unified diff without file names: " same", "-old", "+new", and "@@ … @@" before each hunk.
 func DiffLines(old, updated string) []string {
 	if old == updated {
 		return nil
 	}
 	var lines []string
-	if old == "" { // most files are new, on thousands of hosts at once
+	if old == "" { // fast path: most files are new, on thousands of hosts at once
 		for line := range strings.Lines(updated) {
 			lines = append(lines, "+"+strings.TrimSuffix(line, "\n"))
 		}
@@ -25,8 +24,8 @@ func DiffLines(old, updated string) []string {
 	}
 	u, err := udiff.ToUnifiedDiff("", "", old, udiff.Strings(old, updated), contextLines)
 	if err != nil {
-		// never: the edits are of this text
-		return []string{fmt.Sprintf("@@ %d bytes become %d @@", len(old), len(updated))}
+		// unreachable: the edits were computed from this text
+		return []string{fmt.Sprintf("@@ size changes from %d to %d bytes @@", len(old), len(updated))}
 	}
 	for _, h := range u.Hunks {
 		lines = append(lines, fmt.Sprintf("@@ line %d @@", h.ToLine))

@@ -5,19 +5,19 @@ import (
 	"fmt"
 )
 
-// Encoded is a resource, a probe or a report on its way to an agent.
+// Encoded is a resource, probe or report serialized for an agent.
 type Encoded struct {
 	Kind string          `json:"kind"`
 	Spec json.RawMessage `json:"spec"`
 }
 
-// Encode makes a resource ready to travel.
+// Encode serializes a resource.
 func Encode(r Resource) (Encoded, error) { return encode(r.ID().Kind, r) }
 
-// EncodeProbe makes a probe ready to travel.
+// EncodeProbe serializes a probe.
 func EncodeProbe(p Probe) (Encoded, error) { return encode(p.ID().Kind, p) }
 
-// EncodeReport makes a report ready to travel.
+// EncodeReport serializes a report.
 func EncodeReport(r Report) (Encoded, error) { return encode(r.ID().Kind, r) }
 
 func encode(kind string, v any) (Encoded, error) {

@@ -14,10 +14,10 @@ import (
 	"github.com/kubewright/kubewright/internal/pki"
 )
 
-// Dir is where a machine has what Kubewright has to remember there.
+// Dir is Kubewright's state directory on a host.
 const Dir = "/var/lib/kubewright"
 
-// Env is the machine that resources act on, and the few things that come to them late.
+// Env gives resources access to their host, and to the inputs that are fetched on demand, such as blobs and secrets.
 type Env struct {
 	Files      Files
 	Systemd    Systemd
@@ -26,106 +26,103 @@ type Env struct {
 	CRI        CRI
 	Containerd Containerd
 	Measure    Measure
-	// Program is that of the agent itself.
+	// Program opens the agent's own binary.
 	Program func() (io.ReadCloser, error)
-	// Kube keeps connections to the Kubernetes API; nil makes one each time.
+	// Kube caches connections to the Kubernetes API. If it is nil, each use opens a new connection.
 	Kube *kube.Pool
-	// Decompressors are for what blobs hold; nil makes one each time.
+	// Decompressors is the decoder pool for blobs. If it is nil, each use creates a new decoder.
 	Decompressors *Decompressors
-	// Blob is content by digest ("sha256:…"). What it returns is verified by then: a reader that ends without an error
-	// had the right content.
+	// Blob opens content by digest ("sha256:…"). The content is verified: a reader that reaches its end without an
+	// error delivered the right content.
 	Blob func(ctx context.Context, digest string) (io.ReadCloser, error)
-	// Kept is the content of a file that a Keeper replaced, by digest.
+	// Kept opens, by digest, the saved content of a file that a Keeper replaced.
 	Kept func(digest string) (io.ReadCloser, error)
-	// Sign has the certificate of a resource made: the CA and what the certificate says are those of the resource, as
-	// whoever asked for it knows it; the request (PEM, PKCS #10) brings the public key alone. It returns PEM. Keys
-	// never leave the machine.
+	// Sign issues the certificate of a resource and returns it as PEM. The CA and the certificate's fields come from
+	// the client's own copy of the resource; the request (PEM, PKCS #10) contributes only the public key. Private keys
+	// never leave the host.
 	Sign func(ctx context.Context, of ID, request []byte) ([]byte, error)
-	// Secret is a value that control planes share, by name, for a resource that says that it uses it (SecretUser). It
-	// is never written anywhere but by that resource.
+	// Secret returns, by name, a value that control plane nodes share. The resource must declare the name (see
+	// SecretUser). Only that resource ever writes the value anywhere.
 	Secret func(ctx context.Context, of ID, name string) ([]byte, error)
-	// Interrupted is closed when nothing further shall begin. What waits for others for minutes ends then, with
-	// context.Canceled; nil is never.
+	// Interrupted is closed when no new work may start. Long waits then return context.Canceled. A nil channel never
+	// interrupts.
 	Interrupted <-chan struct{}
-	// Progress is told how far something is that takes longer than a second; may be nil.
+	// Progress receives progress messages from operations that take longer than a second. It may be nil.
 	Progress func(message string)
 }
 
-// Attributes are what a file has beside its content.
+// Attributes are the permissions and ownership of a file.
 type Attributes struct {
 	Mode  fs.FileMode // permissions
-	Owner string      // a user's name or number; root if empty
-	Group string      // a group's name or number; root if empty
+	Owner string      // user name or ID; root if empty
+	Group string      // group name or ID; root if empty
 }
 
-// Info is what a path leads to. Type is that of the path itself; links are not followed.
+// Info describes a path. Symbolic links are not followed.
 type Info struct {
 	Type  fs.FileMode // fs.FileMode.Type: 0 is a regular file
 	Mode  fs.FileMode // permissions
-	Owner string      // name if it has one, or number
+	Owner string      // user name, or the ID if it has no name
 	Group string
 	Size  int64
-	Link  string // where a symbolic link points
-	// ModTime and Changed are when content, and content or attributes were last written (st_mtime, st_ctime); Inode is
-	// the file's number on its file system. A file of which all three and the size are as they were has the content it
-	// had.
+	Link  string // target of a symbolic link
+	// ModTime is st_mtime, Changed is st_ctime, and Inode is the inode number. If all three and the size are unchanged,
+	// the file's content is unchanged.
 	ModTime, Changed time.Time
 	Inode            uint64
 }
 
-// Files are the machine's. Paths are absolute. What is not there is an error that is fs.ErrNotExist, but for removals,
-// which it satisfies.
+// Files is the host's file system. Paths are absolute. A missing path gives an error that matches fs.ErrNotExist,
+// except in removals, which succeed.
 type Files interface {
 	Stat(path string) (Info, error)
 	Open(path string) (io.ReadCloser, error)
-	// Write replaces a file as a whole, or leaves it as it was; it is on the disk when Write returns. Missing
-	// directories above it are made.
+	// Write replaces a file atomically and syncs it to disk. It creates missing parent directories.
 	Write(path string, a Attributes, content io.Reader) error
 	SetAttributes(path string, a Attributes) error
-	// Mkdir makes a directory and those above it that are missing.
+	// Mkdir creates a directory and any missing parents.
 	Mkdir(path string, a Attributes) error
-	// Link makes a symbolic link, or replaces one or a file.
+	// Link creates a symbolic link, replacing an existing link or file.
 	Link(target, path string) error
 	// Remove removes a file, a link or an empty directory.
 	Remove(path string) error
 	RemoveAll(path string) error
-	// Move gives what is at a path another one on the same file system, where nothing may be; it is on the disk when
-	// Move returns.
+	// Move renames a path within one file system and syncs the change to disk. The destination must not exist.
 	Move(from, to string) error
-	// Clear removes all that a directory holds but "lost+found", and not the directory; a link to one is followed. It
-	// refuses if something is mounted below.
+	// Clear removes the contents of a directory, except "lost+found". It follows a symbolic link to a directory, and
+	// fails if anything is mounted below the path.
 	Clear(path string) error
-	// List names what a directory holds, sorted.
+	// List returns the sorted names of a directory's entries.
 	List(path string) ([]string, error)
-	// Free is the disk space in bytes for others than root below a path that need not be there yet.
+	// Free returns the disk space available to unprivileged users at a path, in bytes. The path need not exist yet.
 	Free(path string) (uint64, error)
 }
 
-// UnitState is what systemd says of a unit.
+// UnitState is the state of a unit as systemd reports it.
 type UnitState struct {
-	Name   string // its own, where the one that was asked for is an alias
+	Name   string // primary name, even if an alias was queried
 	Load   string // "loaded", "not-found", "masked"
 	Active string // "active", "inactive", "failed", "activating"
 	Sub    string // "running", "dead", "exited"
 	File   string // "enabled", "disabled", "static", "masked", empty
-	Result string // of the last run: "success", "exit-code"
-	Reload bool   // its file changed since systemd read it
-	// Since is when it became active, by the machine's clock; zero if it never did.
+	Result string // result of the last run: "success", "exit-code"
+	Reload bool   // the unit file changed after systemd read it
+	// Since is the time at which the unit became active, by the host's clock, or zero if it never did.
 	Since time.Time
 }
 
-// Runs says whether processes of the unit run, or are about to.
+// Runs reports whether the unit has running processes or is starting.
 func (u UnitState) Runs() bool {
 	return u.Active == "active" || u.Active == "activating" || u.Active == "reloading" || u.Active == "refreshing" ||
 		u.Active == "deactivating"
 }
 
-// Masked says whether nothing may start the unit.
+// Masked reports whether the unit is masked.
 func (u UnitState) Masked() bool {
 	return u.Load == "masked" || strings.HasPrefix(u.File, "masked")
 }
 
-// MayStart says whether something may start the unit at boot: it is enabled, or others that are want it.
+// MayStart reports whether the unit can start at boot, because it is enabled or an enabled unit may pull it in.
 func (u UnitState) MayStart() bool {
 	switch u.File {
 	case "", "disabled", "bad", "transient":
@@ -134,50 +131,50 @@ func (u UnitState) MayStart() bool {
 	return !u.Masked() && u.Load != "not-found"
 }
 
-// ServiceState is what systemd says of a service's processes.
+// ServiceState is the state of a service's processes as systemd reports it.
 type ServiceState struct {
-	// Restarts is how often systemd restarted it by itself since somebody started it.
+	// Restarts is the number of automatic restarts since the service was last started explicitly.
 	Restarts int
-	// Code is what its main process ended with; 0 while there is one.
+	// Code is the exit code of the main process, or 0 while the process runs.
 	Code int
 }
 
-// SystemdInfo is what systemd says of itself.
+// SystemdInfo describes the running systemd.
 type SystemdInfo struct {
 	Version        string // "252.38-1~deb12u1"
 	Virtualization string // as systemd-detect-virt(1) names it; empty on bare metal
 }
 
-// Systemd is the machine's. Names are full: "containerd.service".
+// Systemd controls the host's systemd. Unit names include their suffix: "containerd.service".
 type Systemd interface {
-	// Unit that is not there has Load "not-found", and is no error.
+	// Unit returns the state of a unit. A missing unit has Load "not-found" and is not an error.
 	Unit(ctx context.Context, name string) (UnitState, error)
-	// Service is of a unit that is a service.
+	// Service returns the process state of a service unit.
 	Service(ctx context.Context, name string) (ServiceState, error)
-	// Loaded names the units in systemd's memory that match one of some patterns ("*.swap"), sorted.
+	// Loaded returns the sorted names of the loaded units that match any of the patterns ("*.swap").
 	Loaded(ctx context.Context, patterns ...string) ([]string, error)
-	// Units are Name, Load and Active of some units, in their order: one question, whose answer has a few words a unit.
-	// Unit's has a hundred.
+	// Units returns only Name, Load and Active for the named units, in the same order. It makes one small query,
+	// whereas Unit fetches about a hundred properties per unit.
 	Units(ctx context.Context, names ...string) ([]UnitState, error)
-	// About says what systemd is, and where it runs.
+	// About returns systemd's version and the detected virtualization.
 	About(ctx context.Context) (SystemdInfo, error)
-	// DaemonReload makes systemd read its units again.
+	// DaemonReload makes systemd reload its unit files.
 	DaemonReload(ctx context.Context) error
-	// Start, Stop, Restart and Reload return when it is so; their errors carry the last lines that the unit logged.
+	// Start, Stop, Restart and Reload wait until the job has finished. Their errors include the unit's last log lines.
 	Start(ctx context.Context, name string) error
 	Stop(ctx context.Context, name string) error
 	Restart(ctx context.Context, name string) error
-	// Reload has a unit that runs read its configuration again.
+	// Reload makes a running unit reload its configuration.
 	Reload(ctx context.Context, name string) error
 	Enable(ctx context.Context, name string) error
 	Disable(ctx context.Context, name string) error
 	Mask(ctx context.Context, name string) error
 	Unmask(ctx context.Context, name string) error
-	// Log is the last lines that a unit logged.
+	// Log returns a unit's last log lines.
 	Log(ctx context.Context, name string, lines int) ([]string, error)
 }
 
-// ModuleState is what the kernel knows of a module.
+// ModuleState is the state of a kernel module.
 type ModuleState string
 
 // States of a module.
@@ -187,63 +184,65 @@ const (
 	ModuleMissing   ModuleState = "missing"
 )
 
-// SwapArea is a file or a device that the kernel swaps to.
+// SwapArea is an active swap file or device.
 type SwapArea struct {
 	Path string // file or device
 	Size uint64 // bytes
-	// Priority by which the kernel prefers one to others: 0 to 32767 as somebody chose, or negative as the kernel did,
-	// lower for each.
+	// Priority is 0 to 32767 if it was set explicitly. Otherwise the kernel assigns a negative value, lower for each
+	// new area.
 	Priority int
 }
 
-// Kernel is the machine's, or the part of a shared one that the machine may touch.
+// Kernel is the host's kernel. In a container, it is the part of the shared kernel that the host may change.
 type Kernel interface {
-	// Sysctl reads a value by its name with dots; fs.ErrNotExist if this kernel has none of that name.
+	// Sysctl reads a parameter by its dotted name. It returns fs.ErrNotExist if the kernel has no such parameter.
 	Sysctl(name string) (string, error)
-	// SysctlSettable tells whether the machine may set a value, as far as that can be told without trying, and why not.
+	// SysctlSettable reports whether the host may set a parameter, as far as that is known without trying, and if not,
+	// why.
 	SysctlSettable(name string) (settable bool, why string)
-	// SetSysctl fails with fs.ErrPermission where the machine may not.
+	// SetSysctl sets a parameter. It returns fs.ErrPermission if the host may not set it.
 	SetSysctl(name, value string) error
-	// Module takes one that is there but may not be loaded here for missing.
+	// Module returns the state of a module. A module that exists but cannot be loaded on this host counts as missing.
 	Module(name string) (ModuleState, error)
 	LoadModule(ctx context.Context, name string) error
-	// UnloadModule leaves one that is in use or built in, without an error.
+	// UnloadModule unloads a module. A module that is in use or built in is left alone without an error.
 	UnloadModule(ctx context.Context, name string) error
-	// Shared says that the kernel serves others, too: the machine is a container, and sees their swap areas.
+	// Shared reports whether the host is a container that shares its kernel, and therefore sees swap areas that are not
+	// its own.
 	Shared() bool
 	Swaps() ([]SwapArea, error)
 	SwapOff(path string) error
-	// SwapOn turns an area on with its priority, or one that the kernel chooses if that is negative.
+	// SwapOn enables a swap area. If its priority is negative, the kernel chooses one.
 	SwapOn(a SwapArea) error
 	Hostname() (string, error)
 	SetHostname(name string) error
-	// Mounts are the paths at which something is mounted, in the order in which that was done.
+	// Mounts returns the mount points in the order in which they were mounted.
 	Mounts() ([]string, error)
-	// Unmount takes what is mounted last at a path out of sight, and lets go of it when nobody uses it any more.
+	// Unmount lazily detaches the topmost mount at a path. The kernel releases it when it is no longer in use.
 	Unmount(path string) error
-	// Links names the network interfaces.
+	// Links returns the names of the network interfaces.
 	Links() ([]string, error)
-	// RemoveLink removes a network interface that is none of hardware, or does nothing if there is none of that name.
+	// RemoveLink deletes a virtual network interface. It does nothing if the interface does not exist.
 	RemoveLink(name string) error
-	// Addresses are those of a network interface but for link-local ones, each with its range; none if there is no
-	// interface of that name.
+	// Addresses returns an interface's addresses with their prefix lengths, except link-local addresses. It returns
+	// none if the interface does not exist.
 	Addresses(link string) ([]netip.Prefix, error)
-	// RemoveAddress takes an address from a network interface.
+	// RemoveAddress removes an address from a network interface.
 	RemoveAddress(link string, address netip.Prefix) error
-	// RemoveRoutes removes routes to addresses of a range and to parts of it.
+	// RemoveRoutes deletes the routes to a CIDR and to its subnets.
 	RemoveRoutes(to netip.Prefix) error
-	// RemoveIPSets removes the IP sets whose names begin in some way.
+	// RemoveIPSets deletes the IP sets whose names start with prefix.
 	RemoveIPSets(prefix string) error
-	// Thaw thaws a control group and those below it, and says whether any was frozen.
+	// Thaw thaws a cgroup and its descendants, and reports whether any was frozen.
 	Thaw(name string) (bool, error)
-	// RemoveCgroup removes a control group below the root and those in it, in all hierarchies. It fails if there are
-	// processes in any.
+	// RemoveCgroup removes a top-level cgroup and its descendants from all hierarchies. It fails if any of them
+	// contains processes.
 	RemoveCgroup(name string) error
-	// Now is the machine's clock.
+	// Now returns the time on the host's clock.
 	Now() time.Time
 }
 
-// Command is a program to run. What is secret goes to its standard input, never into arguments or environment.
+// Command is a program to run. Pass secrets on standard input, never in arguments or the environment.
 type Command struct {
 	Name  string   // looked up in the usual directories
 	Args  []string //
@@ -251,49 +250,48 @@ type Command struct {
 	Stdin io.Reader
 }
 
-// Output is what a program said and how it ended.
+// Output holds a program's output and exit code.
 type Output struct {
 	Stdout, Stderr string
 	Code           int
 }
 
-// Exec runs programs on the machine. A program that fails is no error, its code tells; one that is not there is
-// fs.ErrNotExist.
+// Exec runs programs on the host. A non-zero exit code is not an error. A missing program gives fs.ErrNotExist.
 type Exec interface {
 	Run(ctx context.Context, c Command) (Output, error)
 }
 
-// Output is what a program printed that has to succeed.
+// Output runs a program and returns its standard output. A non-zero exit code is an error.
 func (e *Env) Output(ctx context.Context, name string, args ...string) (string, error) {
 	o, err := e.Exec.Run(ctx, Command{Name: name, Args: args})
 	if err != nil {
 		return "", fmt.Errorf("running %s: %w", name, err)
 	}
 	if o.Code != 0 {
-		return "", fmt.Errorf("%s %s failed with code %d: %s", name, strings.Join(args, " "), o.Code, o.Last())
+		return "", fmt.Errorf("%s %s failed with exit code %d: %s", name, strings.Join(args, " "), o.Code, o.Last())
 	}
 	return o.Stdout, nil
 }
 
-// Last is the last line that a program said, errors first.
+// Last returns the last line of standard error, or of standard output if standard error is empty.
 func (o Output) Last() string {
-	said := cmp.Or(strings.TrimSpace(o.Stderr), strings.TrimSpace(o.Stdout), "it said nothing")
+	said := cmp.Or(strings.TrimSpace(o.Stderr), strings.TrimSpace(o.Stdout), "no output")
 	return strings.TrimSpace(said[strings.LastIndex(said, "\n")+1:])
 }
 
-// Certified is a resource that has a certificate made by Env.Sign.
+// Certified is a resource that obtains a certificate from Env.Sign.
 type Certified interface {
-	// Requested is what it says, and by which CA.
+	// Requested returns the certificate's fields and its issuing CA.
 	Requested() pki.Request
 }
 
 // SecretUser is a resource that uses Env.Secret.
 type SecretUser interface {
-	// Secrets are the names that it may ask for.
+	// Secrets returns the names of the secrets that the resource may request.
 	Secrets() []string
 }
 
-// Tell says how far something is, if anybody wants to know.
+// ReportProgress passes a message to Progress, if that is set.
 func (e *Env) Tell(message string) {
 	if e.Progress != nil {
 		e.Progress(message)

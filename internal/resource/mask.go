@@ -7,19 +7,19 @@ import (
 	"sync"
 )
 
-// Mask is a text without what looks like a secret: that becomes "(not shown)". It is for files that hold no secrets as
-// Kubewright writes them, while flags of the user's, and what somebody wrote into them on a host, may be anything. So
-// what is in doubt is not shown:
+// Mask replaces anything that looks like a secret with "(not shown)". It is meant for files that contain no secrets as
+// Kubewright writes them, but to which user-supplied flags or edits on the host may have added some. When in doubt, it
+// hides the text:
 //
-//   - what follows a name like that of a secret (--oidc-client-secret=, DB_PASSWORD:), in comments, too: the rest of
-//     its line, the lines that belong to it, and the one after it if nothing follows in its own; unless it is a path, a
-//     truth value or a time
-//   - values of variables, whatever they are called (value:)
-//   - private keys, bootstrap tokens, tokens of service accounts, credentials in headers and addresses
-//   - words that look random: of 20 characters and more with letters of both cases and digits, or 32 digits of base 16,
-//     but for digests and public keys of SSH
+//   - the value after a name that suggests a secret (--oidc-client-secret=, DB_PASSWORD:), even in comments: the rest
+//     of the line, its continuation lines, and the next line if the value starts there; paths, booleans and durations
+//     stay
+//   - the values of environment variables (value:), regardless of their names
+//   - private keys, bootstrap tokens, service account tokens, and credentials in headers and URLs
+//   - random-looking words: at least 20 characters with mixed case and digits, or at least 32 hex digits; digests and
+//     SSH public keys stay
 //
-// What looks like any other word, under a name that does not tell, cannot be known to be a secret.
+// Mask cannot detect a secret that looks like an ordinary word and has an innocuous name.
 func Mask(text string) string {
 	m := masking{of: -1}
 	var b strings.Builder
@@ -32,38 +32,38 @@ func Mask(text string) string {
 	}
 	shown := b.String()
 	if strings.Contains(shown, Hidden) {
-		shown = WithoutDigest(shown) // or else users could try what is hidden
+		shown = WithoutDigest(shown) // the digest would let a reader verify guesses of the hidden text
 	}
 	return shown
 }
 
-// WithoutDigest is a manifest without the digest of its Pod.
+// WithoutDigest removes the Pod's digest from the annotation in a static Pod manifest.
 func WithoutDigest(text string) string { return look().manifest.ReplaceAllString(text, "${1}…") }
 
-// masking is what lines say of those after them.
+// masking is the state that Mask carries from one line to the next.
 type masking struct {
-	pem   bool // a private key has begun
-	quote byte // what is not shown goes on to this; 0 if it is not quoted
-	of    int  // how far in the name is that the lines further in belong to; -1 if there is none
-	next  bool // its value is not in its own line
-	items bool // the value may be a list, whose items are as far in as the name
+	pem   bool // inside a private key
+	quote byte // quote character that ends the hidden text; 0 if it is not quoted
+	of    int  // indentation of the secret's name, whose value continues in deeper lines; -1 if none
+	next  bool // the value starts on the next line
+	items bool // the value may be a list whose items are indented like the name
 }
 
-// looks is how secrets look, and what is around them.
+// maskPatterns holds the patterns that match secrets and their context.
 type looks struct {
 	pemBegins, pemEnds *regexp.Regexp
 	name               *regexp.Regexp
-	separator          *regexp.Regexp   // between a name and what follows
-	nothing            *regexp.Regexp   // after a name whose value is in the next line
-	harmless           *regexp.Regexp   // a value that is none of a secret, whatever its name
-	telling            []*regexp.Regexp // a secret that no name says of, as a group
-	word               *regexp.Regexp   // one that is long enough to be looked at
-	digest, sshType    *regexp.Regexp   // before a word that looks random and is none
+	separator          *regexp.Regexp   // between a name and its value
+	nothing            *regexp.Regexp   // rest of a line whose value starts on the next line
+	harmless           *regexp.Regexp   // values that are not secret under any name
+	telling            []*regexp.Regexp // secrets recognizable without a name, in a capture group
+	word               *regexp.Regexp   // words long enough to be checked for randomness
+	digest, sshType    *regexp.Regexp   // prefixes of random-looking words that are not secret
 	hex                *regexp.Regexp
-	manifest           *regexp.Regexp // the annotation of a manifest with its digest
+	manifest           *regexp.Regexp // the digest annotation of a manifest
 }
 
-// look has them compiled when they are first used: most agents never do.
+// secretPatterns compiles the patterns on first use, because most agents never need them.
 var look = sync.OnceValue(func() looks {
 	return looks{
 		pemBegins: regexp.MustCompile(`-----BEGIN [A-Z0-9 ]*PRIVATE KEY`),
@@ -75,7 +75,7 @@ var look = sync.OnceValue(func() looks {
 			`(?:~|/(?:etc|var|run|root|usr|opt|srv|home))/[\w./-]*(?:,/[\w./-]+)*)?$`),
 		telling: []*regexp.Regexp{
 			regexp.MustCompile(`\b([a-z0-9]{6}\.[a-z0-9]{16})\b`),     // a bootstrap token
-			regexp.MustCompile(`\b(eyJ[\w-]{8,}\.[\w-]{8,}\.[\w-]*)`), // a token of a service account
+			regexp.MustCompile(`\b(eyJ[\w-]{8,}\.[\w-]{8,}\.[\w-]*)`), // a service account token
 			regexp.MustCompile(`(?i)\b(?:bearer|basic)[ \t]+([^ \t"']+)`),
 			regexp.MustCompile(`://[^/\s:@"']*:([^/\s@"']+)@`),
 		},
@@ -87,7 +87,7 @@ var look = sync.OnceValue(func() looks {
 	}
 })
 
-// line is what is shown of a line.
+// line returns the masked form of a line.
 func (m *masking) line(line string) string {
 	in := len(line) - len(strings.TrimLeft(line, " \t"))
 	nothing := line[:in] + Hidden
@@ -124,7 +124,7 @@ func (m *masking) line(line string) string {
 	return maskWords(line[:at]) + Hidden
 }
 
-// opens notes that a line ends within quotes. Comments have none.
+// trackQuote records that a line ends inside a quoted string. Quotes in comments are ignored.
 func (m *masking) opens(line string) {
 	for _, quote := range []byte{'"', '\''} {
 		if odd(line, quote) && !strings.HasPrefix(strings.TrimSpace(line), "#") {
@@ -134,13 +134,13 @@ func (m *masking) opens(line string) {
 	}
 }
 
-// odd says whether a line opens quotes that it does not close, or the other way round.
+// unbalanced reports whether a line contains an odd number of unescaped quote characters.
 func odd(line string, quote byte) bool {
 	return strings.Count(strings.ReplaceAll(strings.ReplaceAll(line, `\\`, ""), `\"`, ""), string(quote))%2 == 1
 }
 
-// secretIn is the first name like that of a secret in a line: where its value begins, and whether there is some in this
-// line.
+// secretIn finds the first name in a line that suggests a secret. It returns the offset of the value, and whether the
+// value starts on this line.
 func secretIn(line string) (at int, follows, found bool) {
 	for _, n := range look().name.FindAllStringIndex(line, -1) {
 		name, rest := line[n[0]:n[1]], line[n[1]:]
@@ -150,13 +150,13 @@ func secretIn(line string) (at int, follows, found bool) {
 			continue
 		}
 		if n[0] > 0 && line[n[0]-1] == '/' && !strings.ContainsAny(named, ":= \t") {
-			continue // a part of a path
+			continue // a path element
 		}
 		if look().nothing.MatchString(rest) {
 			if strings.Trim(line[:n[0]], " \t-\"'[{") == "" || strings.TrimRight(rest, "\"' \t") != "" {
 				return 0, false, true
 			}
-			continue // it is the value of something itself
+			continue // the word is a value, not a name
 		}
 		if !look().harmless.MatchString(strings.Trim(rest[len(named):], "\"' \t,]}")) {
 			return n[1] + len(named), true, true
@@ -165,7 +165,7 @@ func secretIn(line string) (at int, follows, found bool) {
 	return 0, false, false
 }
 
-// namesSecret says whether something is called as secrets are, with or without what separates words.
+// namesSecret reports whether a name suggests a secret. Case and word separators are ignored.
 func namesSecret(name string) bool {
 	name = strings.NewReplacer("_", "", "-", "", ".", "").Replace(strings.ToLower(name))
 	within := []string{"password", "passwd", "passphrase", "secret", "token", "credential", "bearer", "apikey",
@@ -173,12 +173,12 @@ func namesSecret(name string) bool {
 	if slices.ContainsFunc(within, func(like string) bool { return strings.Contains(name, like) }) {
 		return true
 	}
-	// A key by itself is that of a label.
+	// A plain "key" is a label key.
 	return name != "key" && slices.ContainsFunc([]string{"auth", "authorization", "key", "pass", "pwd", "cookie"},
 		func(like string) bool { return strings.HasSuffix(name, like) })
 }
 
-// withoutTokens is a line without tokens, and credentials in headers and addresses.
+// withoutTokens hides tokens, and credentials in headers and URLs.
 func withoutTokens(line string) string {
 	for _, t := range look().telling {
 		line = replaced(line, t.FindAllStringSubmatchIndex(line, -1), func(int, int) bool { return true })
@@ -186,7 +186,7 @@ func withoutTokens(line string) string {
 	return line
 }
 
-// maskWords is a line without what looks like a secret wherever it is.
+// maskWords hides the words in a line that look like secrets regardless of their context.
 func maskWords(line string) string {
 	line = withoutTokens(line)
 	return replaced(line, look().word.FindAllStringIndex(line, -1), func(from, to int) bool {
@@ -196,7 +196,7 @@ func maskWords(line string) string {
 	})
 }
 
-// replaced hides the last pairs of places, those that it is asked of.
+// hideMatches hides the last submatch of each match for which hide returns true.
 func replaced(line string, places [][]int, hide func(from, to int) bool) string {
 	var b strings.Builder
 	end := 0
@@ -210,7 +210,7 @@ func replaced(line string, places [][]int, hide func(from, to int) bool) string 
 	return b.String() + line[end:]
 }
 
-// random says whether a word looks as if nobody had thought of it.
+// looksRandom reports whether a word looks randomly generated.
 func random(word string) bool {
 	if len(word) < 20 {
 		return false
@@ -219,5 +219,5 @@ func random(word string) bool {
 		strings.ContainsAny(word, "0123456789") && strings.ToLower(word) != word && strings.ToUpper(word) != word
 }
 
-// Hidden stands for what is not shown.
+// Hidden is the placeholder for masked text.
 const Hidden = "(not shown)"

@@ -8,7 +8,7 @@ import (
 	"github.com/kubewright/kubewright/internal/measure"
 )
 
-// Measure is what can be found out of the machine by trying.
+// Measure runs active tests of the host's disks and network.
 type Measure interface {
 	Sync(ctx context.Context, dir string, limit time.Duration) (measure.Syncs, error)
 	Rooms(dirs ...string) ([]measure.Room, error)

@@ -7,9 +7,9 @@ import (
 	"time"
 )
 
-// Patiently tries something every so often until it is done, fails, or the time is up. What try returns as why says why
-// it is not done yet; users are told, and it is what is returned if it was not done in time. Who interrupts the run
-// does not want to wait for others: it ends with context.Canceled then.
+// Poll calls try at the given interval until it succeeds, fails, or the limit expires. While try is not done, it
+// returns the reason as why. Poll reports that reason as progress, and returns it on timeout. If the run is
+// interrupted, Poll stops waiting and returns context.Canceled.
 func Patiently(ctx context.Context, env *Env, every, limit time.Duration, try func(context.Context) (why string,
 	err error)) (why string, err error) {
 	limited, cancel := context.WithTimeout(ctx, limit)
@@ -23,7 +23,8 @@ func Patiently(ctx context.Context, env *Env, every, limit time.Duration, try fu
 			return "", nil
 		case ctx.Err() != nil:
 			return "", ctx.Err()
-		case limited.Err() != nil: // what was interrupted says nothing, whether as an error or as a reason
+		// an attempt cut short by the timeout is uninformative, so prefer the previous reason
+		case limited.Err() != nil:
 			if err != nil {
 				why = err.Error()
 			}
@@ -42,12 +43,13 @@ func Patiently(ctx context.Context, env *Env, every, limit time.Duration, try fu
 			return said, ctx.Err()
 		}
 		select {
-		case <-env.Interrupted: // also where each try takes longer than the pause, so that a tick is always there
-			return "", fmt.Errorf("not waited for any longer: %s: %w", said, context.Canceled)
+		// checked again because a tick is always ready if an attempt takes longer than the interval
+		case <-env.Interrupted:
+			return "", fmt.Errorf("stopped waiting: %s: %w", said, context.Canceled)
 		default:
 		}
 	}
 }
 
-// AnswerTime is how long a program that asks may take; those that answer do in a fraction of it.
+// AnswerTime is the timeout for a single query. A healthy service responds in a fraction of it.
 const AnswerTime = 5 * time.Second

@@ -10,14 +10,14 @@ import (
 	"github.com/docker/go-units"
 )
 
-// maxSmall is how many bytes a file may have that is read as a whole, such as a kubeconfig, a key or what is known of a
-// backup: those have a few KB.
+// maxSmall is the size limit in bytes for files that are read into memory, such as kubeconfigs, keys and backup
+// metadata. These are normally a few KB.
 const maxSmall = 1 << 20
 
 // ReadFile reads a small file.
 func ReadFile(env *Env, path string) ([]byte, error) { return ReadUpTo(env, path, maxSmall) }
 
-// ReadUpTo reads a file of so many bytes at most.
+// ReadUpTo reads a file, and fails if it is larger than limit bytes.
 func ReadUpTo(env *Env, path string, limit int64) ([]byte, error) {
 	f, err := env.Files.Open(path)
 	if err != nil {
@@ -28,12 +28,12 @@ func ReadUpTo(env *Env, path string, limit int64) ([]byte, error) {
 		return nil, fmt.Errorf("reading %s: %w", path, err)
 	}
 	if int64(len(b)) > limit {
-		return nil, fmt.Errorf("%s has more than %d bytes, which is too much for a file of its kind", path, limit)
+		return nil, fmt.Errorf("%s is too large: the limit for this kind of file is %d bytes", path, limit)
 	}
 	return b, nil
 }
 
-// ReadIfThere is the content of a file of a few KB; none if it is not there.
+// ReadIfExists reads a file of a few KB. It returns nil if the file does not exist.
 func ReadIfThere(env *Env, path string) ([]byte, error) {
 	r, err := env.Files.Open(path)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -49,7 +49,7 @@ func ReadIfThere(env *Env, path string) ([]byte, error) {
 	return content, nil
 }
 
-// Interruptible stops reading when a context ends.
+// Interruptible returns a reader that fails once ctx is done.
 func Interruptible(ctx context.Context, r io.Reader) io.Reader { return contextReader{ctx, r} }
 
 type contextReader struct {
@@ -64,12 +64,12 @@ func (c contextReader) Read(b []byte) (int, error) {
 	return c.r.Read(b)
 }
 
-// Counted says how far reading is, every twentieth of the whole.
+// Counted is a reader that reports its progress in steps of 5%.
 type Counted struct {
 	From        io.Reader
 	What        string
 	Total, done int64 // bytes
-	said        int64 // twentieths
+	said        int64 // progress last reported, in steps of 5%
 	Env         *Env
 }
 
@@ -86,14 +86,14 @@ func (c *Counted) Read(b []byte) (int, error) {
 	return n, err
 }
 
-// NeedRoom fails where there is less disk space than needed (bytes).
+// RequireDiskSpace returns an error if dir has fewer than needed bytes free.
 func NeedRoom(env *Env, dir string, needed int64, what string) error {
 	free, err := env.Files.Free(dir)
 	if err != nil {
-		return fmt.Errorf("asking how much disk space is free in %s: %w", dir, err)
+		return fmt.Errorf("checking free disk space in %s: %w", dir, err)
 	}
 	if needed > 0 && free < uint64(needed) {
-		return fmt.Errorf("%s needs %s in %s, where only %s are free; free up disk space there",
+		return fmt.Errorf("not enough disk space: %s needs %s in %s, but only %s are free; free up disk space there",
 			what, units.BytesSize(float64(needed)), dir, units.BytesSize(float64(free)))
 	}
 	return nil

@@ -8,15 +8,15 @@ import (
 	"io/fs"
 )
 
-// maxRecord is in bytes. The record of a firewall grows with the number of hosts.
+// maxRecord is the size limit of a record in bytes. The firewall record grows with the number of hosts.
 const maxRecord = 64 << 20
 
-// Record is a JSON file below Dir in which a resource remembers what it did, where Undo needs more than what was
-// observed before the first Apply. Later releases read it: its path and the JSON of T never change.
+// Record is a JSON file below Dir in which a resource stores what it did, if Undo needs more than the state observed
+// before the first Apply. Later releases read the file, so its path and the JSON form of T must never change.
 type Record[T any] struct {
 	Path string
-	// IfRemoved tells users what follows from removing a damaged record: "the ports stay open". If it is empty, the
-	// record is only a cache, and a damaged one counts as absent.
+	// IfRemoved tells users the consequence of removing a damaged record: "the ports stay open". If it is empty, the
+	// record is only a cache, and a damaged record counts as absent.
 	IfRemoved string
 }
 
@@ -34,12 +34,12 @@ func (r Record[T]) Read(env *Env) (T, error) {
 	case err == nil:
 		return value, nil
 	case r.IfRemoved != "":
-		return none, fmt.Errorf("reading %s: %w; remove it, and %s", r.Path, err, r.IfRemoved)
+		return none, fmt.Errorf("reading %s: %w; you can remove the file, but then %s", r.Path, err, r.IfRemoved)
 	}
 	return none, nil
 }
 
-// Write replaces the record atomically. Every user of the machine can read it.
+// Write replaces the record atomically. The file is world-readable.
 func (r Record[T]) Write(env *Env, value T) error {
 	b, err := json.Marshal(value)
 	if err != nil {

@@ -6,22 +6,22 @@ import (
 	"fmt"
 )
 
-// Report is something to look at that users want to know of: what is there, not whether it is as it shall be. Like a
-// resource it travels to the agent as JSON, and so does what it finds.
+// Report collects information for users, without comparing it to a desired state. Like a resource, it is sent to the
+// agent as JSON, and its result comes back as JSON.
 type Report interface {
-	// ID names what is looked at: {"certificates", "machine"}.
+	// ID identifies the subject of the report: {"certificates", "machine"}.
 	ID() ID
-	// Look finds it out. An error means that it could not be found out, which does not say that it is not there.
+	// Look collects the information. An error means that the result is unknown, not that the subject is absent.
 	Look(ctx context.Context, env *Env) (any, error)
 }
 
-// Found is what reports found, by ID.String, and why some could not find it.
+// Found holds the results and errors of reports, keyed by ID.String.
 type Found struct {
 	Values map[string]json.RawMessage `json:"values,omitempty"`
 	Failed map[string]string          `json:"failed,omitempty"`
 }
 
-// Add puts in what a report found.
+// Add records the result or error of a report.
 func (f *Found) Add(id ID, value any, err error) {
 	if err == nil {
 		var b []byte
@@ -39,17 +39,17 @@ func (f *Found) Add(id ID, value any, err error) {
 	f.Failed[id.String()] = err.Error()
 }
 
-// Get reads what a report found; why says why it is not known.
+// Get decodes the result of a report. If there is no usable result, it returns the reason.
 func (f Found) Get(id ID, into any) (why string) {
 	b, there := f.Values[id.String()]
 	switch why, failed := f.Failed[id.String()]; {
 	case failed:
 		return why
 	case !there:
-		return "nobody looked"
+		return "not checked"
 	}
 	if err := json.Unmarshal(b, into); err != nil {
-		return fmt.Sprintf("%s says what cannot be read: %v", id, err)
+		return fmt.Sprintf("cannot decode the result of %s: %v", id, err)
 	}
 	return ""
 }

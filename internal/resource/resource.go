@@ -1,7 +1,7 @@
-// Package resource says what a resource is: one thing that can be true of a machine, or of a cluster's API. It says
-// what shall be, looks at what is, names the difference in words that users understand, and makes it so; what it made
-// can be undone. The kinds are in packages within this one, by what they are true of. Resources act through an Env and
-// know nothing of clusters, hosts' names, order or connections: they run on the machine, in the agent.
+// Package resource defines resources: units of desired state on a host or in a cluster's API. A resource observes the
+// actual state, describes the difference in terms that users understand, applies the change, and can undo it. The
+// subpackages contain the kinds of resources, grouped by subject. Resources run in the agent on a host and act through
+// an Env. They know nothing about clusters, host names, ordering or connections.
 package resource
 
 import (
@@ -13,7 +13,7 @@ import (
 	"time"
 )
 
-// ID names a resource; it is unique on a machine.
+// ID identifies a resource. It is unique on a host.
 type ID struct {
 	Kind string `json:"kind"` // "file"
 	Name string `json:"name"` // "/etc/hosts"
@@ -21,21 +21,21 @@ type ID struct {
 
 func (id ID) String() string { return id.Kind + " " + id.Name }
 
-// Resource is one thing about a machine. Its exported fields are what shall be true; as JSON they travel to the agent,
-// but for content, which goes by digest.
+// Resource is one piece of a host's desired state, described by its exported fields. The fields are sent to the agent
+// as JSON, except for content, which is referenced by digest.
 type Resource interface {
 	ID() ID
-	// Observe looks and never writes. An error means that it could not be found out, which is not the same as absence.
+	// Observe reads the actual state and never writes. An error means that the state is unknown, not that it is absent.
 	Observe(ctx context.Context, env *Env) (Observed, error)
-	// Diff says what Apply would change: nothing, if what was observed is as it shall be. It is pure. Secrets do not
-	// appear in it.
+	// Diff returns the changes that Apply would make, or none if o matches the desired state. It has no side effects,
+	// and its result contains no secrets.
 	Diff(o Observed) []Change
-	// Apply makes it so. Before is what was observed just now: it differs, and nothing blocks it. It may have been
-	// begun before, and is safe to be interrupted anywhere.
+	// Apply establishes the desired state. The argument before is a fresh observation that differs from the desired
+	// state and is not blocked. Apply must be safe to interrupt at any point and to run again afterwards.
 	Apply(ctx context.Context, env *Env, before Observed) error
 }
 
-// Ensure applies a resource if it is not as it shall be.
+// Ensure applies a resource if it differs from its desired state.
 func Ensure(ctx context.Context, env *Env, r Resource) error {
 	before, err := r.Observe(ctx, env)
 	switch {
@@ -49,131 +49,134 @@ func Ensure(ctx context.Context, env *Env, r Resource) error {
 	return r.Apply(ctx, env, before)
 }
 
-// Undoer is a resource that leaves something to restore. What only ended or was started is none, and neither is what
-// belongs to the cluster.
+// Undoer is a resource whose changes can be reverted. Resources that only stop or start something, and resources that
+// belong to the cluster, do not implement it.
 type Undoer interface {
-	// Undo makes it as it was when it was observed before the first Apply. It is a no-op where that holds already.
+	// Undo restores the state that was observed before the first Apply. It does nothing if that state already holds.
 	Undo(ctx context.Context, env *Env, previous Observed) error
 }
 
-// Keeper is a resource that replaces files whose content must be kept for Undo, which finds it with Env.Kept.
+// Keeper is a resource that replaces files whose original content must be saved. Undo reads it with Env.Kept.
 type Keeper interface {
-	// Keeps are the paths of files.
+	// Keeps returns the paths of the files to save.
 	Keeps() []string
 }
 
-// Filler is a resource that what runs fills: a directory. It may have been found as it shall be, and still has to be
-// emptied.
+// Filler is a resource, such as a directory, that running programs fill with data. It must be emptied even if it
+// already existed and was never changed.
 type Filler interface {
-	// Empty takes away what it was filled with since it was observed before the first Apply.
+	// Empty removes what was added since the observation before the first Apply.
 	Empty(ctx context.Context, env *Env, previous Observed) error
 }
 
-// Runs is a resource that is what runs by means of others: Pods. What other resources put there must not be taken from
-// under it, so it is undone before all of them, whenever it came.
+// Runs is a resource that represents running workloads (Pods), which depend on other resources. It is undone before all
+// other resources, regardless of the order in which they were applied.
 type Runs interface {
-	// Runs says so.
+	// Runs is a marker method.
 	Runs()
 }
 
-// UndoneLast is a resource that others need while they are undone, whenever it came.
+// UndoneLast is a resource that other resources need while they are undone. It is undone last, regardless of the order
+// in which they were applied.
 type UndoneLast interface {
-	// UndoneLast says so.
+	// UndoneLast is a marker method.
 	UndoneLast()
 }
 
-// OfCluster is a resource that is not the machine's but the cluster's, whichever machine applies it: an object of the
-// API. It stays when the machine leaves.
+// OfCluster is a resource, such as an API object, that belongs to the cluster and not to the host that applies it. It
+// remains when that host is removed.
 type OfCluster interface {
-	// OfCluster says so.
+	// OfCluster is a marker method.
 	OfCluster()
 }
 
 // Destructive is a resource whose changes cannot be undone by a later apply. The engine never applies it after a
 // failure among its prerequisites, or if the plan that the user saw did not announce it.
 type Destructive interface {
-	// Destructive is a marker.
+	// Destructive is a marker method.
 	Destructive()
 }
 
-// Remembered says whether a machine remembers a resource: so as to undo it, or to apply it again when what it reads
-// goes.
+// Remembered reports whether a host records a resource, either to undo it or to apply it again when one of its inputs
+// is removed.
 func Remembered(r Resource) bool {
 	_, undone := r.(Undoer)
 	_, triggered := r.(Triggered)
 	return undone || triggered
 }
 
-// Triggered is a resource that takes effect of others only when it is applied after them: a unit that reads a file when
-// it starts.
+// Triggered is a resource that must be applied again for changes to other resources to take effect, such as a unit that
+// reads a file at startup.
 type Triggered interface {
-	// TriggeredBy are resources of the same step. When one of them changes, this one has to be applied.
+	// TriggeredBy returns the resources of the same step whose changes trigger this resource.
 	TriggeredBy() []ID
-	// Trigger is the change that this means, such as a restart. It is pure.
+	// Trigger returns the change that a trigger causes, such as a restart. It has no side effects.
 	Trigger(o Observed, by []ID) Change
-	// Fire is Apply such that what changed, some of these resources, takes effect.
+	// Fire is like Apply, and also makes the changes to the resources in by take effect.
 	Fire(ctx context.Context, env *Env, by []ID) error
-	// Ran says whether it ran when it was observed before the first Apply; the zero Observed is that it was as it shall
-	// be.
+	// Ran reports whether the resource was running when it was observed before the first Apply. A zero Observed means
+	// that it was already in the desired state.
 	Ran(previous Observed) bool
-	// Refire has what is there take effect, if it runs: what it reads was undone after it.
+	// Refire makes a running resource pick up its current inputs. It is called when an input was undone after the
+	// resource.
 	Refire(ctx context.Context, env *Env) error
 }
 
-// State of what was observed.
+// State tells whether an observed resource exists.
 type State string
 
-// What can be observed.
+// States of an observed resource.
 const (
 	Present State = "present"
 	Absent  State = "absent"
-	Unknown State = "unknown" // it could not be found out: Reason says why
+	Unknown State = "unknown" // the observation failed; see Reason
 )
 
-// Observed is what a resource found.
+// Observed is the actual state of a resource.
 type Observed struct {
 	State State `json:"state"`
-	// Reason of Unknown.
+	// Reason explains the state Unknown.
 	Reason string `json:"reason,omitempty"`
-	// Values are what it is like, by names that the kind of resource gives them. They hold no secrets.
+	// Values are the observed properties, under names that each kind of resource defines. They contain no secrets.
 	Values map[string]string `json:"values,omitempty"`
-	// Text is the content, where users may see it and it is text of at most MaxText bytes.
+	// Text is the content, if users may see it and it is text of at most MaxText bytes.
 	Text string `json:"text,omitempty"`
-	// Note is what users should know although nothing can be done about it: what this kernel cannot set, and why that
-	// is harmless.
+	// Note is information that needs no action, such as a parameter that this kernel cannot set and why that is
+	// harmless.
 	Note string `json:"note,omitempty"`
-	// Warning is what is not harmless, and only users can put right: Remedy says how.
+	// Warning describes a problem that only the user can fix. Remedy describes the fix.
 	Warning string `json:"warning,omitempty"`
 	Remedy  string `json:"remedy,omitempty"`
-	// Blocked says why it cannot be made so on this machine, and what to do; Apply is not tried.
+	// Blocked explains why the resource cannot be applied on this host, and what to do. Apply is not called.
 	Blocked string `json:"blocked,omitempty"`
-	// Pending are resources that changed without this one having been applied after them.
+	// Pending lists the triggering resources that changed after this resource was last applied.
 	Pending []ID `json:"pending,omitempty"`
 }
 
-// MaxText is how many bytes of a text are shown to users.
+// MaxText is the size limit in bytes for text that is shown to users.
 const MaxText = 64 << 10
 
-// Value of a name; empty if it was not observed.
+// Value returns an observed property, or "" if it was not observed.
 func (o Observed) Value(name string) string { return o.Values[name] }
 
-// Change is a difference in words.
+// Change describes one difference between the actual and the desired state.
 type Change struct {
-	// What changes: "content", "mode", "state". A whole thing that comes or goes is "present".
+	// What is the property that changes: "content", "mode", "state". It is "present" if the whole resource is created
+	// or removed.
 	What string `json:"what"`
 	Old  string `json:"old,omitempty"`
 	New  string `json:"new,omitempty"`
-	// Lines are changed lines of a text in unified form: " same", "-old", "+new", "@@ … @@".
+	// Lines is a unified diff of a text: " same", "-old", "+new", "@@ … @@".
 	Lines []string `json:"lines,omitempty"`
-	// Why it has to be, where that is not plain: "because /etc/containerd/config.toml changes".
+	// Why gives the reason if it is not obvious: "because /etc/containerd/config.toml changes".
 	Why string `json:"why,omitempty"`
-	// Disturbs says that something that runs will not for a moment.
+	// Disturbs is set if the change briefly disrupts something that is running.
 	Disturbs bool `json:"disturbs,omitempty"`
-	// Inert says that what reads the resource need not be restarted for it.
+	// Inert is set if the change does not require restarting the resource's consumers.
 	Inert bool `json:"-"`
 }
 
-// Triggers says whether what reads a resource has to be restarted after some changes of it.
+// Triggers reports whether the changes require restarting the resource's consumers.
 func Triggers(changes []Change) bool {
 	return slices.ContainsFunc(changes, func(c Change) bool { return !c.Inert })
 }
@@ -190,52 +193,53 @@ func (c Change) String() string {
 	return s.String()
 }
 
-// BlockedError is why a resource cannot be made true on this machine at all; trying again does not help.
+// BlockedError reports that a resource cannot be applied on this host. Retrying does not help.
 type BlockedError struct{ Reason string }
 
 func (e BlockedError) Error() string { return e.Reason }
 
-// TransientError is a failure that may pass by itself: another program holds a lock.
+// TransientError is a failure that may resolve by itself, such as a lock held by another program.
 type TransientError struct{ Err error }
 
 func (e TransientError) Error() string { return e.Err.Error() }
 
 func (e TransientError) Unwrap() error { return e.Err }
 
-// Probe asks whether something that runs is healthy. Like a resource it travels to the agent as JSON.
+// Probe is a health check. Like a resource, it is sent to the agent as JSON.
 type Probe interface {
-	// ID names what is asked: {"answers", "containerd"}.
+	// ID identifies the check: {"answers", "containerd"}.
 	ID() ID
-	// Check returns why it is not healthy yet, or nothing. An error means that it never will be by waiting.
+	// Check returns the reason why the subject is not healthy yet, or "" if it is healthy. An error means that waiting
+	// will not help.
 	Check(ctx context.Context, env *Env) (why string, err error)
 }
 
-// Follower is a probe that cannot hold before a resource is as it shall be. While that is still to be changed, it says
-// nothing of whether what runs until then is healthy.
+// Follower is a probe that cannot succeed until a certain resource is in its desired state. While that resource has
+// pending changes, the probe does not show whether the running version is healthy.
 type Follower interface {
-	// Follows names the resource.
+	// Follows returns the ID of that resource.
 	Follows() ID
 }
 
-// Slow is a probe of what may take longer to come true than others.
+// Slow is a probe that may need more than the default timeout to succeed.
 type Slow interface {
-	// Takes is how long, if that is more than others are given.
+	// Takes returns the probe's timeout. It applies only if it exceeds the default.
 	Takes() time.Duration
 }
 
-// Remediable is a probe that knows what helps if waiting does not.
+// Remediable is a probe that offers a fix for when waiting does not help.
 type Remediable interface {
-	// Remediation is applied once when it has not come true for a while.
+	// Remediation returns a resource that is applied once after the probe has failed for a while.
 	Remediation() Resource
 }
 
-// Explained is a resource that can say why it is not as it was applied.
+// Explained is a resource that can explain why it still differs after it was applied.
 type Explained interface {
-	// WhyNot is what is known of that; empty if nothing is.
+	// WhyNot returns the explanation, or "" if none is known.
 	WhyNot(ctx context.Context, env *Env) string
 }
 
-// YesNo is how what is so or not is observed, and shown.
+// YesNo formats a boolean for observed values and for display.
 func YesNo(b bool) string {
 	if b {
 		return "yes"

@@ -9,26 +9,26 @@ import (
 	"sync"
 )
 
-// saidLines are how many telling lines are shown of a program that ended.
+// maxRelevantLines is the number of log lines shown for a program that exited.
 const saidLines = 3
 
-// maxTelling is how much of a telling line is shown, in bytes: programs of Kubernetes write lines of thousands.
+// maxLineLength is the number of bytes shown per log line. Kubernetes components write lines of several thousand bytes.
 const maxTelling = 300
 
-// weight is how much a line says about why its program ended.
+// weight ranks how well a log line explains why a program exited.
 type weight int
 
 const (
-	tellsNothing weight = iota // help texts, stacks, what goes well, what systemd says of a unit
-	tellsLittle                // no log, or one that nobody here knows
-	tellsWarning               // a warning that names an error
+	tellsNothing weight = iota // help text, stack traces, informational messages, systemd's own messages
+	tellsLittle                // plain output, or an unknown log format
+	tellsWarning               // a warning that includes an error
 	tellsError                 // an error that the program may have survived
-	tellsEnd                   // what it ended with
+	tellsEnd                   // a fatal error
 )
 
-// Telling are the lines of a program's last output that say why it ended, a few, in their order, each once,
-// without times and places in code. Where none does, they are the last ones. It knows how programs of Kubernetes, etcd,
-// CoreDNS, container runtimes and load balancers write.
+// RelevantLines returns the few lines of a program's last output that explain why it exited. The lines keep their
+// order, and duplicates, timestamps and source locations are removed. If no line explains the exit, it returns the last
+// lines. It understands the log formats of Kubernetes components, etcd, CoreDNS, container runtimes and load balancers.
 func Telling(lines []string) []string {
 	var best weight
 	var said []string
@@ -40,10 +40,10 @@ func Telling(lines []string) []string {
 		if w > best {
 			best, said = w, nil
 		}
-		// A program that crashes again and again says the same each time.
+		// A crash-looping program logs the same line each time.
 		said = append(slices.DeleteFunc(said, func(s string) bool { return s == text }), text)
 	}
-	if best == tellsNothing { // it is better than nothing
+	if best == tellsNothing { // fall back to the last lines
 		said = nil
 		for _, line := range lines {
 			if line = strings.TrimSpace(line); line != "" {
@@ -58,7 +58,7 @@ func Telling(lines []string) []string {
 	return said
 }
 
-// cutText is a text of at most so many bytes, and a sign that there was more.
+// cutText truncates text to a number of bytes, and appends an ellipsis if it was longer.
 func cutText(text string, most int) string {
 	if len(text) <= most {
 		return text
@@ -66,8 +66,7 @@ func cutText(text string, most int) string {
 	return strings.ToValidUTF8(text[:most], "") + "…"
 }
 
-// unfolded puts together what klog writes in several lines: an error of more than one stands between "err=<" and ">",
-// each line of it further in.
+// joinMultiline joins klog's multi-line values, which are indented between "err=<" and ">".
 func unfolded(lines []string) []string {
 	var all []string
 	open := false
@@ -88,10 +87,11 @@ func unfolded(lines []string) []string {
 	return all
 }
 
-// logs are how lines of logs look.
+// logFormats holds the patterns that match log lines.
 type logs struct {
 	klog, quotedMessage, logfmt, field, bracket *regexp.Regexp
-	final, quiet                                *regexp.Regexp // what lines say that are no log
+	// fatal and irrelevant lines in unstructured output
+	final, quiet *regexp.Regexp
 }
 
 var logLooks = sync.OnceValue(func() logs {
@@ -110,7 +110,7 @@ var logLooks = sync.OnceValue(func() logs {
 	}
 })
 
-// weigh is what a line says, and how much that tells.
+// weigh returns the message of a log line and its weight.
 func weigh(line string) (text string, w weight) {
 	look := logLooks()
 	if m := look.klog.FindStringSubmatch(line); m != nil {
@@ -138,7 +138,8 @@ func weigh(line string) (text string, w weight) {
 	return line, tellsLittle
 }
 
-// klogText is a line of klog without what comes before its text: a message, or one in quotes with fields after it.
+// klogText returns the message and weight of a klog line without its header. The text is either a plain message, or a
+// quoted message followed by fields.
 func klogText(severity, text string) (string, weight) {
 	w := map[string]weight{"E": tellsError, "F": tellsEnd}[severity]
 	m := logLooks().quotedMessage.FindStringSubmatch(text)
@@ -147,11 +148,11 @@ func klogText(severity, text string) (string, weight) {
 	}
 	message := unquoted(m[1])
 	err := fieldsOf(m[2])["err"]
-	if _, rest, several := strings.Cut(m[2], "err= "); several { // it was of several lines
+	if _, rest, several := strings.Cut(m[2], "err= "); several { // a multi-line error
 		err = rest
 	}
 	switch {
-	case message == "command failed": // k8s.io/component-base/cli ends with it
+	case message == "command failed": // the last message of k8s.io/component-base/cli
 		return err, tellsEnd
 	case severity == "W" && err != "":
 		w = tellsWarning
@@ -159,11 +160,11 @@ func klogText(severity, text string) (string, weight) {
 	return WithReason(message, err), w
 }
 
-// levels of logs by their names.
+// levels maps log level names to weights.
 var levels = map[string]weight{"fatal": tellsEnd, "panic": tellsEnd, "dpanic": tellsEnd, "alert": tellsEnd,
 	"emerg": tellsEnd, "error": tellsError, "err": tellsError}
 
-// leveled is a line of a log that has fields.
+// structuredText returns the message and weight of a structured log line.
 func leveled(field func(string) string) (string, weight) {
 	message, err := field("msg"), field("error")
 	if err == "" {
@@ -171,7 +172,7 @@ func leveled(field func(string) string) (string, weight) {
 	}
 	w := levels[strings.ToLower(field("level"))]
 	switch {
-	case message == "failed to verify flags": // etcd calls that a warning, and ends
+	case message == "failed to verify flags": // etcd logs this as a warning and then exits
 		w = tellsEnd
 	case w == tellsNothing && err != "":
 		w = tellsWarning
@@ -179,7 +180,7 @@ func leveled(field func(string) string) (string, weight) {
 	return WithReason(message, err), w
 }
 
-// fieldsOf are name=value and name="value" in a line.
+// parseFields returns the name=value and name="value" pairs in a line.
 func fieldsOf(line string) map[string]string {
 	fields := map[string]string{}
 	for _, m := range logLooks().field.FindAllStringSubmatch(line, -1) {
@@ -195,7 +196,7 @@ func unquoted(s string) string {
 	return s
 }
 
-// WithReason is a reason and what is said about it, where there is both.
+// WithReason joins a reason and a message with a colon. Either may be empty.
 func WithReason(reason, message string) string {
 	switch {
 	case message == "":
@@ -206,5 +207,5 @@ func WithReason(reason, message string) string {
 	return reason + ": " + message
 }
 
-// LastLines are how many of the last lines of a log are read to explain how a program ended.
+// LastLines is the number of log lines that are read to explain why a program exited.
 const LastLines = 50

@@ -8,7 +8,7 @@ import (
 	"io"
 )
 
-// Verified reads content that fails at its end if it is not that of a digest ("sha256:…").
+// Verified returns a reader that fails at EOF if the content does not match the digest ("sha256:…").
 func Verified(r io.ReadCloser, digest string) io.ReadCloser {
 	return &verified{r, sha256.New(), digest}
 }
@@ -24,7 +24,7 @@ func (v *verified) Read(p []byte) (int, error) {
 	v.hash.Write(p[:n])
 	if errors.Is(err, io.EOF) {
 		if got := HashDigest(v.hash); got != v.digest {
-			return n, fmt.Errorf("the content of %s is that of %s", v.digest, got)
+			return n, fmt.Errorf("digest mismatch: expected %s, got %s", v.digest, got)
 		}
 	}
 	return n, err

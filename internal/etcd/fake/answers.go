@@ -11,7 +11,7 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// answers are what a member says.
+// handler implements the gRPC services of one member.
 type answers struct {
 	pb.UnimplementedClusterServer
 	pb.UnimplementedKVServer
@@ -20,17 +20,17 @@ type answers struct {
 	m *member
 }
 
-// question is one of the kinds that SetFailure tells apart.
+// request describes a request, with the kind that SetFailure receives.
 type question struct {
 	kind string
-	// alone says that a member answers without a quorum, and a learner by itself.
+	// alone is set if a member serves the request without quorum, and learner if a learner serves it.
 	alone, learner bool
-	// of is the ID of the member that a change is of, peerURLs are where it shall be; neither of what changes nothing.
+	// of is the ID of the member to change, and peerURLs are its new URLs. Both are empty for read-only requests.
 	of       uint64
 	peerURLs []string
 }
 
-// answer has a member answer, one question after the other.
+// serve handles a request. Requests are serialized across the cluster.
 func answer[A any](a answers, q question, say func() (*A, error)) (*A, error) {
 	a.c.mu.Lock()
 	defer a.c.mu.Unlock()
@@ -52,7 +52,7 @@ func answer[A any](a answers, q question, say func() (*A, error)) (*A, error) {
 	return say()
 }
 
-// note remembers a change that is asked for.
+// note records a requested change.
 func (c *Cluster) note(m *member, q question) {
 	var what string
 	switch of := c.byID(q.of); {
@@ -74,7 +74,7 @@ func (a answers) header() *pb.ResponseHeader {
 	return &pb.ResponseHeader{ClusterId: 0xcdf818194e3a8c32, MemberId: a.m.id, RaftTerm: 2}
 }
 
-// members are all, as they are said.
+// members returns the member list in etcd's wire format.
 func (a answers) members() []*pb.Member {
 	var all []*pb.Member
 	for _, m := range a.c.members {
@@ -103,8 +103,8 @@ func (a answers) Status(context.Context, *pb.StatusRequest) (*pb.StatusResponse,
 	})
 }
 
-// Range finds nothing. Who wants a leader for it is told at once that there is none (newUnaryInterceptor in
-// server/etcdserver/api/v3rpc/interceptor.go of etcd v3.7).
+// Range returns no keys. A request that requires a leader fails immediately if there is none (newUnaryInterceptor in
+// server/etcdserver/api/v3rpc/interceptor.go, etcd v3.7).
 func (a answers) Range(ctx context.Context, r *pb.RangeRequest) (*pb.RangeResponse, error) {
 	asked, _ := metadata.FromIncomingContext(ctx)
 	wants := slices.Contains(asked.Get(rpctypes.MetadataRequireLeaderKey), rpctypes.MetadataHasLeader)
@@ -123,8 +123,8 @@ func (a answers) MemberList(_ context.Context, r *pb.MemberListRequest) (*pb.Mem
 	})
 }
 
-// MemberAdd takes learners alone (AddMember in server/etcdserver/server.go and ValidateConfigurationChange in its
-// api/membership/cluster.go, here and below).
+// MemberAdd accepts only learners. This and the following methods follow AddMember in server/etcdserver/server.go and
+// ValidateConfigurationChange in its api/membership/cluster.go.
 func (a answers) MemberAdd(_ context.Context, r *pb.MemberAddRequest) (*pb.MemberAddResponse, error) {
 	return answer(a, question{kind: "add", peerURLs: r.PeerURLs}, func() (*pb.MemberAddResponse, error) {
 		voters, up := a.c.voters()
@@ -144,7 +144,7 @@ func (a answers) MemberAdd(_ context.Context, r *pb.MemberAddRequest) (*pb.Membe
 	})
 }
 
-// exists says whether a member, not that one, has one of some peer URLs.
+// exists reports whether a member other than but has any of the peer URLs.
 func (c *Cluster) exists(but *member, peerURLs []string) bool {
 	return slices.ContainsFunc(c.members, func(m *member) bool {
 		return m != but && slices.ContainsFunc(m.peerURLs, func(u string) bool { return slices.Contains(peerURLs, u) })
@@ -211,7 +211,7 @@ func (c *Cluster) remove(m *member) error {
 			return rpctypes.ErrGRPCUnhealthy
 		}
 	}
-	m.down = true // it ends once it has answered
+	m.down = true // a removed member stops after it has responded
 	c.members = slices.DeleteFunc(c.members, func(other *member) bool { return other == m })
 	c.gone = append(c.gone, m)
 	return nil

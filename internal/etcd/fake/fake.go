@@ -1,6 +1,6 @@
-// Package fake is a cluster of etcd in memory, for tests: its members answer by gRPC as those of etcd v3.7 do, and
-// refuse what these refuse. It knows who is a member, who votes, who leads, and who lags behind; it stores nothing, and
-// members that were connected once count as such for ever.
+// Package fake provides an in-memory etcd cluster for tests. Its members serve gRPC and reject requests like those of
+// etcd v3.7. It tracks membership, voting, leadership and lagging learners. It stores no data, and a member that has
+// connected once counts as connected forever.
 package fake
 
 import (
@@ -23,42 +23,42 @@ import (
 	"github.com/kubewright/kubewright/internal/pki"
 )
 
-// maxLearners is what etcd allows at once (--max-learners).
+// maxLearners is the number of learners that etcd allows at once (--max-learners).
 const maxLearners = 1
 
-// Cluster is one. It is safe for use by several goroutines.
+// Cluster is a fake etcd cluster. It is safe for concurrent use.
 type Cluster struct {
-	// CA is the certificate of its CA; Certificate and Key are a client's of it. All are PEM.
+	// CA is the CA certificate. Certificate and Key are client credentials. All are PEM.
 	CA, Certificate, Key []byte
 
 	server   *tls.Config
 	mu       sync.Mutex
 	members  []*member
-	gone     []*member // removed; their servers are left to close
-	leader   *member   // who leads, or did last
+	gone     []*member // removed members, whose servers must still be closed
+	leader   *member   // the current or last leader
 	fail     func(member, question string) string
 	requests []string
 	added    int
-	// live and inUse are bytes of each database: without old revisions, and with those that are not compacted.
+	// live and inUse are the bytes in each database without and with uncompacted old revisions.
 	live, inUse int64
 	alarms      []*pb.AlarmMember
 }
 
-// member is one of the cluster.
+// member is one member of the cluster.
 type member struct {
 	id       uint64
-	name     string // empty until it was started
+	name     string // empty until the member has started
 	peerURLs []string
 	learner  bool
 	behind   bool
 	down     bool
-	server   *grpc.Server // nil until it was started
+	server   *grpc.Server // nil until the member has started
 	url      string
-	size     int64 // of its database
+	size     int64 // database size in bytes
 }
 
-// New is a cluster of healthy voting members, the first of which leads. Their peer URLs are
-// https://10.0.0.11:2380 and on. Close it when it is done with.
+// New returns a cluster of healthy voting members, with the first as leader. Their peer URLs start at
+// https://10.0.0.11:2380. The caller must close it.
 func New(names ...string) *Cluster {
 	c := &Cluster{}
 	c.credentials()
@@ -74,7 +74,7 @@ func New(names ...string) *Cluster {
 func (c *Cluster) credentials() {
 	ca, err := pki.NewCA("etcd-ca", pki.ECDSAP256, time.Hour, time.Now())
 	if err != nil {
-		panic(err) // never, here and below: it is made of what is known
+		panic(err) // unreachable, here and below: the inputs are constants
 	}
 	sign := func(r pki.Request) (certificate, key []byte) {
 		r.Algorithm, r.Validity = pki.ECDSAP256, time.Hour
@@ -107,7 +107,7 @@ func (c *Cluster) pool() *x509.CertPool {
 	return pool
 }
 
-// Client has the credentials to ask members.
+// Client returns a TLS configuration with client credentials.
 func (c *Cluster) Client() *tls.Config {
 	pair, err := tls.X509KeyPair(c.Certificate, c.Key)
 	if err != nil {
@@ -116,7 +116,7 @@ func (c *Cluster) Client() *tls.Config {
 	return &tls.Config{RootCAs: c.pool(), Certificates: []tls.Certificate{pair}, MinVersion: tls.VersionTLS12}
 }
 
-// Close ends it: nobody answers any more.
+// Close stops all members.
 func (c *Cluster) Close() {
 	c.mu.Lock()
 	all := slices.Concat(c.members, c.gone)
@@ -128,8 +128,8 @@ func (c *Cluster) Close() {
 	}
 }
 
-// Start has somebody start a member with a name and a peer URL, or start it again. It has caught up at once, unless
-// SetBehind says otherwise. It fails if none is listed.
+// Start starts or restarts the member with a peer URL, under the given name. The member catches up immediately unless
+// SetBehind was called. Start fails if no such member is listed.
 func (c *Cluster) Start(name, peerURL string) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -156,40 +156,40 @@ func (c *Cluster) start(m *member, name string) {
 	pb.RegisterClusterServer(m.server, a)
 	pb.RegisterKVServer(m.server, a)
 	pb.RegisterMaintenanceServer(m.server, a)
-	go func() { _ = m.server.Serve(listener) }() // until Close
+	go func() { _ = m.server.Serve(listener) }() // runs until Close
 }
 
-// Stop has a member not answer any more.
+// Stop makes a member stop responding.
 func (c *Cluster) Stop(name string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.named(name).down = true
 }
 
-// SetBehind has a learner lag behind the leader, or not any more.
+// SetBehind sets whether a learner lags behind the leader.
 func (c *Cluster) SetBehind(name string, behind bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.named(name).behind = behind
 }
 
-// SetFailure has requests fail for which a function returns a message of etcd's ("etcdserver: unhealthy cluster"); it
-// gets the name of who is asked, and for what: "status", "range", "list", "add", "promote", "update", "remove" or "move
-// leader". Nil ends that.
+// SetFailure makes the requests fail for which fail returns an etcd error message ("etcdserver: unhealthy cluster").
+// The function receives the name of the queried member and the kind of request: "status", "range", "list", "add",
+// "promote", "update", "remove" or "move leader". A nil function disables this.
 func (c *Cluster) SetFailure(fail func(member, question string) string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.fail = fail
 }
 
-// URL is where a member answers clients.
+// URL returns a member's client URL.
 func (c *Cluster) URL(name string) string {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.named(name).url
 }
 
-// Members are all, in the order in which they came.
+// Members returns all members in the order in which they were added.
 func (c *Cluster) Members() []etcd.Member {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -201,14 +201,14 @@ func (c *Cluster) Members() []etcd.Member {
 	return list
 }
 
-// ID of a member.
+// ID returns a member's ID.
 func (c *Cluster) ID(name string) string {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return strconv.FormatUint(c.named(name).id, 16)
 }
 
-// Leader is the name of who leads; empty without a quorum.
+// Leader returns the name of the leader, or "" without quorum.
 func (c *Cluster) Leader() string {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -218,8 +218,8 @@ func (c *Cluster) Leader() string {
 	return ""
 }
 
-// Changes are those that were asked for since it was asked last, refused ones among them: "cp1 promote cp4", with the
-// peer URL of what has no name. Who is asked comes first.
+// Changes returns the changes requested since its last call, including rejected ones. Each names the queried member,
+// the operation and the target: "cp1 promote cp4". An unnamed target is shown by its peer URL.
 func (c *Cluster) Changes() []string {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -228,14 +228,14 @@ func (c *Cluster) Changes() []string {
 	return r
 }
 
-// named is a member of that name, also one that was removed.
+// named returns the member with a name, even if it was removed.
 func (c *Cluster) named(name string) *member {
 	for _, m := range slices.Concat(c.members, c.gone) {
 		if m.name == name {
 			return m
 		}
 	}
-	panic("a test asks for a member that does not exist: " + name)
+	panic("the test refers to a member that does not exist: " + name)
 }
 
 func (c *Cluster) byID(id uint64) *member {
@@ -265,7 +265,7 @@ func (m *member) clientURLs() []string {
 
 func (m *member) up() bool { return m.server != nil && !m.down }
 
-// voters are those that vote, and how many of them run.
+// voters returns the voting members, and how many of them are running.
 func (c *Cluster) voters() (voters []*member, up int) {
 	for _, m := range c.members {
 		if m.learner {
@@ -281,7 +281,7 @@ func (c *Cluster) voters() (voters []*member, up int) {
 
 func quorum(n int) int { return n/2 + 1 }
 
-// lead is who leads: another one, once it no longer can; nobody without a quorum.
+// lead returns the leader, and elects another member if the leader is gone. It returns nil without quorum.
 func (c *Cluster) lead() *member {
 	voters, up := c.voters()
 	if up < quorum(len(voters)) {

@@ -8,10 +8,11 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 )
 
-// Quota is that of all members, in bytes.
+// Quota is the database quota of every member, in bytes.
 const Quota = 8 << 30
 
-// Fill has all members reach the quota and raise NOSPACE. So many bytes are live data, the rest old revisions.
+// Fill makes all members reach the quota and raise NOSPACE. The given number of bytes is live data, and the rest is old
+// revisions.
 func (c *Cluster) Fill(live int64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -21,7 +22,7 @@ func (c *Cluster) Fill(live int64) {
 	}
 }
 
-// Corrupt has a member raise CORRUPT.
+// Corrupt makes a member raise the CORRUPT alarm.
 func (c *Cluster) Corrupt(name string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -1,6 +1,6 @@
-// Package capacity says whether a cluster wants a worker more or less: which Pods are pending for want of CPU or
-// memory, and which workers are idle. It goes by requests, as the scheduler does. It is pure, and an estimate: it knows
-// resources, taints and node affinity, and of the scheduler's other rules only enough to promise nothing.
+// Package capacity estimates whether a cluster needs another worker or could do without one: which Pods are pending for
+// lack of CPU or memory, and which workers are idle. Like the scheduler, it uses resource requests. It has no side
+// effects. It models resources, taints and node affinity, and treats the scheduler's other rules conservatively.
 package capacity
 
 import (
@@ -16,34 +16,35 @@ import (
 	"k8s.io/klog/v2"
 )
 
-// Worker is a node that takes Pods, with those that it has.
+// Worker is a schedulable node and its Pods.
 type Worker struct {
 	Node *corev1.Node
 	Pods []Pod
-	// Removable says that its host has no other role.
+	// Removable is set if the host has no other role.
 	Removable bool
 }
 
-// Pod is what matters here of one. It is small: there may be very many.
+// Pod holds the fields of a Pod that matter for placement. It is kept small because there may be very many.
 type Pod struct {
 	name     string // "shop/web-0"
 	owner    string // UID of its controller; empty if it has none
 	requests amounts
-	// load is requests, with the scheduler's defaults for containers that have none: those use something, too.
+	// load equals requests, plus the scheduler's defaults for containers without requests, which also use resources.
 	load        amounts
 	tolerations []corev1.Toleration
 	affinity    nodeaffinity.RequiredNodeAffinity
 
 	daemon, static bool
-	// pinned says that it may have data on its node, or devices.
+	// pinned is set if the Pod may have data or devices on its node.
 	pinned bool
-	// apart says that it may share no node with others of its controller.
+	// apart is set if the Pod must not share a node with other Pods of its controller.
 	apart bool
-	// within are node labels that its rules about other Pods count by. A move that keeps their values breaks none.
+	// within lists the topology keys of the Pod's rules about other Pods. A move that keeps the values of these node
+	// labels violates none of the rules.
 	within []string
 }
 
-// NewPod reads one.
+// NewPod extracts the placement fields of a Pod.
 func NewPod(pod *corev1.Pod) Pod {
 	unrequested := corev1.ResourceList{corev1.ResourceCPU: quantity.MustParse("100m"),
 		corev1.ResourceMemory: quantity.MustParse("200Mi")}
@@ -66,7 +67,7 @@ func NewPod(pod *corev1.Pod) Pod {
 	return p
 }
 
-// readRules reads what a Pod requires of the Pods beside it.
+// readRules reads the Pod's constraints on neighboring Pods.
 func (p *Pod) readRules(spec corev1.PodSpec) {
 	spreads := func(key string) {
 		if key == corev1.LabelHostname {
@@ -97,15 +98,15 @@ func (p *Pod) readRules(spec corev1.PodSpec) {
 	}
 }
 
-// mayRunOn says whether taints and node affinity let it.
+// mayRunOn reports whether taints and node affinity allow the Pod on a node.
 func (p Pod) mayRunOn(node *corev1.Node) bool {
 	_, repelled := scheduling.FindMatchingUntoleratedTaint(klog.Logger{}, node.Spec.Taints, p.tolerations,
 		func(t *corev1.Taint) bool { return t.Effect != corev1.TaintEffectPreferNoSchedule }, true)
-	matches, _ := p.affinity.Match(node) // the API has validated it
+	matches, _ := p.affinity.Match(node) // the API has validated the affinity
 	return matches && !repelled
 }
 
-// amounts are of resources: CPU in thousandths, all others whole.
+// amounts holds resource quantities: CPU in millicores, all others in whole units.
 type amounts map[corev1.ResourceName]int64
 
 func amountsOf(list corev1.ResourceList) amounts {
@@ -118,7 +119,7 @@ func amountsOf(list corev1.ResourceList) amounts {
 	return a
 }
 
-// bin is a node that Pods are tried on.
+// bin is a node on which the placement of Pods is simulated.
 type bin struct {
 	node   *corev1.Node
 	free   amounts

@@ -7,28 +7,29 @@ import (
 	corev1 "k8s.io/api/core/v1"
 )
 
-// Idle is a worker that can go, together with the other idle ones: its Pods fit on those that stay.
+// Idle is a worker that can be removed together with the other idle workers, because its Pods fit on the remaining
+// ones.
 type Idle struct {
 	Name string `json:"name"`
-	// Pods is how many would move; those of DaemonSets do not.
+	// Pods is the number of Pods that would move. DaemonSet Pods do not move.
 	Pods int `json:"pods"`
-	// Percent is how much of its allocatable CPU or memory they request, whichever is more.
+	// Percent is the share of allocatable CPU or memory that those Pods request, whichever is higher.
 	Percent int `json:"percent"`
 }
 
 const (
-	// idlePercent is below what share a worker is idle.
+	// idlePercent is the usage below which a worker is idle.
 	idlePercent = 20
-	// fewest is how many workers stay in any case, so that one may fail.
+	// minWorkers is the number of workers that always remain, so that one can fail.
 	fewest = 2
 )
 
-// FindIdle finds those among some workers, the least used first.
+// FindIdle returns the idle workers, least used first.
 func FindIdle(workers []Worker) []Idle {
 	workers = slices.Clone(workers)
-	slices.Reverse(workers) // of equal ones the newest goes
+	slices.Reverse(workers) // among equally used workers, remove the newest
 	slices.SortStableFunc(workers, func(a, b Worker) int { return cmp.Compare(a.percent(), b.percent()) })
-	var staying []bin // the fullest first, which keeps idle ones empty
+	var staying []bin // fullest first, which keeps idle workers empty
 	for _, w := range slices.Backward(workers) {
 		staying = append(staying, newBin(w.Node, w.Pods))
 	}
@@ -70,7 +71,8 @@ func (w Worker) percent() int {
 	return int(most)
 }
 
-// move puts its Pods on others, and names the node of each. Not all fit if a drain would lose one, or its data.
+// move places the worker's Pods on other nodes and returns the node of each. It also fails if a drain would lose a Pod
+// or its data.
 func (w Worker) move(others []bin) (to []string, fit bool) {
 	for _, p := range w.Pods {
 		if p.daemon {

@@ -8,26 +8,28 @@ import (
 	corev1 "k8s.io/api/core/v1"
 )
 
-// Pending are the Pods that are pending for want of CPU or memory, by what would help them.
+// Pending groups the Pods that are pending for lack of CPU or memory by what would help them.
 type Pending struct {
-	// Like is the worker of whose size, labels and taints one more would take the most of them; empty if none would.
+	// Like names the worker whose copy (same size, labels and taints) would take the most Pods. It is empty if no copy
+	// would take any.
 	Like string `json:"like,omitempty"`
-	// OneWorker are those that it would take, beside its DaemonSets. MoreWorkers fit on an empty worker, too.
+	// OneWorker are the Pods that the copy would take in addition to its DaemonSet Pods. MoreWorkers are the other Pods
+	// that fit on an empty worker.
 	OneWorker   Pods `json:"oneWorker,omitzero"`
 	MoreWorkers Pods `json:"moreWorkers,omitzero"`
-	// LargerWorker fit on no worker, even if it were empty.
+	// LargerWorker are the Pods that do not fit even on an empty worker.
 	LargerWorker Pods `json:"largerWorker,omitzero"`
-	// NoWorker may run only on certain nodes, as the Pods of DaemonSets do.
+	// NoWorker are the Pods that can run only on specific nodes, such as DaemonSet Pods.
 	NoWorker Pods `json:"noWorker,omitzero"`
 }
 
-// Pods are a number of them, and the names of the first: "shop/web-0".
+// Pods holds a count of Pods and the names of the first few: "shop/web-0".
 type Pods struct {
 	Count int      `json:"count"`
 	Names []string `json:"names"`
 }
 
-// named is how many are.
+// maxNames is the number of names that Pods keeps.
 const named = 20
 
 func (l *Pods) add(p Pod) {
@@ -36,14 +38,14 @@ func (l *Pods) add(p Pod) {
 	}
 }
 
-// Count is how many there are in all.
+// Count returns the total number of pending Pods.
 func (p Pending) Count() int {
 	return p.OneWorker.Count + p.MoreWorkers.Count + p.LargerWorker.Count + p.NoWorker.Count
 }
 
-// Starved says whether a Pod is pending for want of CPU or memory. The scheduler names for each node the first filter
-// that fails, and those of taints and node affinity come before resources. Volumes and Pod affinity come after them: if
-// they are named, a node has space and the Pod cannot use it.
+// Starved reports whether a Pod is pending for lack of CPU or memory. For each node, the scheduler reports the first
+// filter that fails. Taints and node affinity are checked before resources, and volumes and Pod affinity after them. If
+// the message mentions one of the latter, some node has room but the Pod cannot use it.
 func Starved(pod *corev1.Pod) bool {
 	for _, c := range pod.Status.Conditions {
 		if c.Type == corev1.PodScheduled && c.Reason == corev1.PodReasonUnschedulable {
@@ -56,9 +58,9 @@ func Starved(pod *corev1.Pod) bool {
 	return false
 }
 
-// Place tries starved Pods on one more worker like each of some.
+// Place simulates scheduling the starved Pods on an additional copy of each worker.
 func Place(starved []Pod, workers []Worker) Pending {
-	// The largest first, or small ones would leave no space for them.
+	// Place the largest Pods first, or small ones would leave no room for them.
 	starved = slices.SortedFunc(slices.Values(starved), func(a, b Pod) int {
 		return cmp.Or(cmp.Compare(b.requests[corev1.ResourceCPU], a.requests[corev1.ResourceCPU]),
 			cmp.Compare(b.requests[corev1.ResourceMemory], a.requests[corev1.ResourceMemory]),
@@ -95,7 +97,7 @@ func Place(starved []Pod, workers []Worker) Pending {
 	return result
 }
 
-// another is a new worker like this one: with another name, and only the Pods of DaemonSets.
+// emptyCopy returns a new worker like this one, with a different name and only the DaemonSet Pods.
 func (w Worker) another() bin {
 	node := w.Node.DeepCopy()
 	node.Name = "(new)"

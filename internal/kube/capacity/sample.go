@@ -9,19 +9,20 @@ import (
 	corev1 "k8s.io/api/core/v1"
 )
 
-// Most is how many workers are looked at for each of the two questions. Their Pods have to be read, and a cluster may
-// have a hundred times as many.
+// MaxSample is the number of workers examined for each of the two questions (pending Pods and idle workers). Their Pods
+// must be read, and a cluster may have a hundred times as many workers.
 const Most = 50
 
-// Takes says whether the scheduler puts Pods on a node.
+// Schedulable reports whether a node is Ready and not cordoned.
 func Takes(node *corev1.Node) bool {
 	return !node.Spec.Unschedulable && slices.ContainsFunc(node.Status.Conditions, func(c corev1.NodeCondition) bool {
 		return c.Type == corev1.NodeReady && c.Status == corev1.ConditionTrue
 	})
 }
 
-// Sample chooses the workers whose Pods are read, in their order: those that use least CPU, or without such figures
-// the last ones; and with kinds, one of each size, labels and taints, the largest first.
+// Sample chooses the workers whose Pods are read, and keeps their order. It chooses the workers that use the least CPU,
+// or the last ones if there are no metrics. If kinds is set, it adds one worker of each combination of size, labels and
+// taints, largest first.
 func Sample(nodes []*corev1.Node, used map[string]int64, kinds bool) []*corev1.Node {
 	chosen := map[string]bool{}
 	by := slices.Clone(nodes)
@@ -45,7 +46,7 @@ func Sample(nodes []*corev1.Node, used map[string]int64, kinds bool) []*corev1.N
 	return slices.DeleteFunc(slices.Clone(nodes), func(n *corev1.Node) bool { return !chosen[n.Name] })
 }
 
-// gibibytes is rounded: equal machines differ by a few pages.
+// gibibytes returns allocatable memory rounded down to GiB, because identical machines differ by a few pages.
 func gibibytes(n *corev1.Node) int64 { return n.Status.Allocatable.Memory().Value() >> 30 }
 
 func kindOf(n *corev1.Node) string {

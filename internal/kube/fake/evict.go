@@ -15,8 +15,8 @@ import (
 	"github.com/kubewright/kubewright/internal/kube"
 )
 
-// evict deletes a Pod if its PodDisruptionBudget lets it go, which then has one to give less; nobody gives it back but
-// the test. (Create of pkg/registry/core/pod/storage/eviction.go of Kubernetes v1.37)
+// evict deletes a Pod if its PodDisruptionBudget allows it, and decrements the budget's allowed disruptions. Only the
+// test can raise them again. It follows Create in pkg/registry/core/pod/storage/eviction.go, Kubernetes v1.37.
 func (a *API) evict(r *http.Request, ref kube.Ref, pod map[string]any) (map[string]any, *Failure) {
 	var e policyv1.Eviction
 	if err := json.NewDecoder(r.Body).Decode(&e); err != nil {
@@ -33,7 +33,7 @@ func (a *API) evict(r *http.Request, ref kube.Ref, pod map[string]any) (map[stri
 	}
 	budgets := a.budgets(u)
 	switch {
-	case len(budgets) > 1: // by a code that stands for success
+	case len(budgets) > 1: // the real API reports this failure with a successful HTTP status
 		return map[string]any{
 			"apiVersion": "v1", "kind": "Status", "metadata": map[string]any{}, "status": "Failure",
 			"code": http.StatusInternalServerError,
@@ -66,7 +66,7 @@ func (a *API) evict(r *http.Request, ref kube.Ref, pod map[string]any) (map[stri
 		"code": http.StatusCreated}, nil
 }
 
-// budgets are the PodDisruptionBudgets of a Pod.
+// budgets returns the PodDisruptionBudgets that select a Pod.
 func (a *API) budgets(pod unstructured.Unstructured) []policyv1.PodDisruptionBudget {
 	var list []policyv1.PodDisruptionBudget
 	for r, o := range a.objects {
@@ -75,7 +75,7 @@ func (a *API) budgets(pod unstructured.Unstructured) []policyv1.PodDisruptionBud
 		}
 		var b policyv1.PodDisruptionBudget
 		if err := runtime.DefaultUnstructuredConverter.FromUnstructured(o, &b); err != nil {
-			panic(fmt.Sprintf("an object of a test: %v", err))
+			panic(fmt.Sprintf("invalid test object: %v", err))
 		}
 		if s, err := metav1.LabelSelectorAsSelector(b.Spec.Selector); err == nil &&
 			s.Matches(labels.Set(pod.GetLabels())) {
@@ -85,8 +85,8 @@ func (a *API) budgets(pod unstructured.Unstructured) []policyv1.PodDisruptionBud
 	return list
 }
 
-// remove deletes an object. One with finalizers, and a Pod that says how long it may take to end, stays and is said to
-// be deleted, until a test takes it away; a Pod is not given that time if its deletion asks for none.
+// remove deletes an object. An object with finalizers, or a Pod with a grace period, stays terminating until the test
+// removes it. A deletion with grace period 0 overrides the Pod's grace period.
 func (a *API) remove(ref kube.Ref, there map[string]any, options metav1.DeleteOptions) (map[string]any, *Failure) {
 	u := (&unstructured.Unstructured{Object: there}).DeepCopy()
 	if p := options.Preconditions; p != nil && p.UID != nil && *p.UID != u.GetUID() {

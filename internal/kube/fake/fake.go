@@ -1,7 +1,7 @@
-// Package fake is a Kubernetes API in memory, over TLS as a real one, for tests: it keeps objects, applies and patches
-// them, evicts Pods, and fails as it is told. It gives no defaults and checks nothing: what is applied is merged into
-// what is there, lists as a whole. It remembers what each manager applied, and takes away what one does not apply any
-// more.
+// Package fake provides an in-memory Kubernetes API server for tests, served over TLS. It stores, applies and patches
+// objects, evicts Pods, and injects failures. It does no defaulting or validation: an applied object is merged into the
+// stored one, and lists are replaced as a whole. It tracks the fields that each manager applied, and removes those that
+// the manager no longer applies.
 package fake
 
 import (
@@ -28,11 +28,11 @@ import (
 	"github.com/kubewright/kubewright/internal/kube"
 )
 
-// API is one API server. It is safe for use by several goroutines.
+// API is one API server. It is safe for concurrent use.
 type API struct {
-	// Address of it: "127.0.0.1:43210".
+	// Address is the server's address: "127.0.0.1:43210".
 	Address string
-	// Kubeconfig with which it is asked.
+	// Kubeconfig holds the credentials for the server.
 	Kubeconfig []byte
 
 	server *httptest.Server
@@ -43,10 +43,10 @@ type API struct {
 	unready  string
 	fail     func(r *http.Request) *Failure
 	requests []string
-	logs     map[string]string // by the path at which they are asked for
+	logs     map[string]string // by request path
 }
 
-// Failure is an answer that is none of what was asked for.
+// Failure is an error response.
 type Failure struct {
 	Code    int
 	Reason  metav1.StatusReason
@@ -54,10 +54,10 @@ type Failure struct {
 	Details *metav1.StatusDetails
 }
 
-// token that requests have to bear.
+// token is the bearer token that requests must carry.
 const token = "of-the-test"
 
-// New is one that is ready and has no objects. Close it when it is done with.
+// New returns a ready server without objects. The caller must close it.
 func New() *API {
 	a := &API{objects: map[kube.Ref]map[string]any{}, logs: map[string]string{}}
 	a.server = httptest.NewTLSServer(http.HandlerFunc(a.serve))
@@ -71,30 +71,30 @@ func New() *API {
 		"contexts": []any{map[string]any{"name": "c", "context": map[string]any{"cluster": "c", "user": "u"}}},
 	})
 	if err != nil {
-		panic(err) // never: it is a map of texts
+		panic(err) // unreachable: the map holds only plain values
 	}
 	a.Kubeconfig = config
 	return a
 }
 
-// Close ends it: nobody answers any more.
+// Close stops the server.
 func (a *API) Close() { a.server.Close() }
 
-// SetReady has it be ready, or not for a reason ("[-]etcd failed").
+// SetReady makes the server ready if why is empty, and otherwise unready for that reason ("[-]etcd failed").
 func (a *API) SetReady(why string) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.unready = why
 }
 
-// SetFailure has requests fail of which a function returns a failure; nil ends that.
+// SetFailure makes the requests fail for which fail returns a Failure. A nil function disables this.
 func (a *API) SetFailure(fail func(r *http.Request) *Failure) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.fail = fail
 }
 
-// Put has an object be there as it is, in JSON or YAML.
+// Put stores an object, given as JSON or YAML, without changes.
 func (a *API) Put(object string) {
 	var o map[string]any
 	b, err := yaml.YAMLToJSON([]byte(object))
@@ -104,35 +104,35 @@ func (a *API) Put(object string) {
 		o = u.Object
 	}
 	if err != nil {
-		panic(fmt.Sprintf("an object of a test: %v", err))
+		panic(fmt.Sprintf("invalid test object: %v", err))
 	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.keep(kube.RefOf(&unstructured.Unstructured{Object: o}), o)
 }
 
-// SetLog is what the containers of a Pod said.
+// SetLog sets the log of a Pod's containers.
 func (a *API) SetLog(namespace, pod, text string) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.logs["/api/v1/namespaces/"+namespace+"/pods/"+pod+"/log"] = text
 }
 
-// SetMetrics is what the server counts.
+// SetMetrics sets the response of /metrics.
 func (a *API) SetMetrics(text string) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.logs["/metrics"] = text
 }
 
-// Remove has an object not be there.
+// Remove deletes an object immediately.
 func (a *API) Remove(r kube.Ref) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	delete(a.objects, r)
 }
 
-// Object is one that is there, or nil.
+// Object returns a stored object, or nil.
 func (a *API) Object(r kube.Ref) *unstructured.Unstructured {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -142,7 +142,7 @@ func (a *API) Object(r kube.Ref) *unstructured.Unstructured {
 	return nil
 }
 
-// Requests are those since it was asked last: "PATCH /api/v1/namespaces/a/configmaps/b?dryRun=All&…".
+// Requests returns the requests received since its last call: "PATCH /api/v1/namespaces/a/configmaps/b?dryRun=All&…".
 func (a *API) Requests() []string {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -247,7 +247,7 @@ func (a *API) list(of kube.Ref, query url.Values) (map[string]any, *Failure) {
 	return map[string]any{"apiVersion": of.APIVersion, "kind": of.Kind + "List", "items": items}, nil
 }
 
-// values are the fields of an object by their paths: "spec.nodeName".
+// values gives access to an object's fields by path: "spec.nodeName".
 type values unstructured.Unstructured
 
 func (v values) Get(path string) string {
@@ -290,14 +290,14 @@ func (a *API) patch(r *http.Request, ref kube.Ref, there map[string]any) (map[st
 	return o, nil
 }
 
-// applyPatch is the type of patches that are applied (server-side apply).
+// applyPatch is the content type of server-side apply.
 const applyPatch = "application/apply-patch+yaml"
 
-// own makes fields of an object those of who applies them, and takes away those that he owned and does not apply any
-// more, as if nobody else owned them, too.
+// setOwner records the manager as the owner of the applied fields. It removes the fields that the manager owned but no
+// longer applies, even if another manager also owns them.
 func own(o, applied map[string]any, manager string) {
 	named := (&unstructured.Unstructured{Object: applied}).DeepCopy().Object
-	// these have no owner
+	// These fields have no owner.
 	for _, path := range [][]string{{"apiVersion"}, {"kind"}, {"metadata", "name"}, {"metadata", "namespace"}} {
 		unstructured.RemoveNestedField(named, path...)
 	}
@@ -325,7 +325,7 @@ func own(o, applied map[string]any, manager string) {
 	merge(o, map[string]any{"metadata": map[string]any{"managedFields": kept}})
 }
 
-// fieldsOf are the names of fields as managedFields have them. A list is one field.
+// fieldsOf returns an object's fields in the format of managedFields. A list counts as one field.
 func fieldsOf(o map[string]any) map[string]any {
 	fields := map[string]any{}
 	for name, value := range o {
@@ -335,7 +335,7 @@ func fieldsOf(o map[string]any) map[string]any {
 	return fields
 }
 
-// takeAway takes fields from an object that were owned and are not any more.
+// removeUnowned removes the fields that were owned before and are no longer owned.
 func takeAway(o, were, are map[string]any) {
 	for key, v := range were {
 		name := strings.TrimPrefix(key, "f:")
@@ -351,7 +351,7 @@ func takeAway(o, were, are map[string]any) {
 	}
 }
 
-// merge is JSON merge patch (RFC 7386).
+// merge applies a JSON merge patch (RFC 7386).
 func merge(into, from map[string]any) {
 	for key, v := range from {
 		m, ok := v.(map[string]any)
@@ -371,7 +371,7 @@ func merge(into, from map[string]any) {
 	}
 }
 
-// refOf is what a path leads to: /api/v1/… or /apis/GROUP/VERSION/…, then [namespaces/NAMESPACE/]PLURAL[/NAME].
+// parsePath parses a request path: /api/v1/… or /apis/GROUP/VERSION/…, then [namespaces/NAMESPACE/]PLURAL[/NAME].
 func refOf(path string) (kube.Ref, bool) {
 	p := strings.Split(strings.Trim(path, "/"), "/")
 	var version string

@@ -14,7 +14,7 @@ import (
 	"github.com/kubewright/kubewright/internal/facts"
 )
 
-// The policies under which managers keep assignments.
+// The policies under which the CPU and memory managers store assignments.
 const (
 	StaticCPUs   = "static"
 	staticMemory = "Static"
@@ -33,8 +33,9 @@ type configuration struct {
 	}
 }
 
-// ManagersOf reads the settings from the fields of a KubeletConfiguration, later layers over earlier ones. An invalid
-// value counts as not set: the kubelet refuses it before it reads a checkpoint, and says why.
+// ManagersOf reads the manager settings from layers of KubeletConfiguration fields, where later layers override earlier
+// ones. An invalid value counts as unset, because the kubelet rejects it with an explanation before it reads a
+// checkpoint.
 func ManagersOf(layers ...map[string]any) facts.Managers {
 	var c configuration
 	for _, fields := range layers {
@@ -50,7 +51,7 @@ func ManagersOf(layers ...map[string]any) facts.Managers {
 	} else {
 		sum := c.KubeReserved["cpu"]
 		sum.Add(c.SystemReserved["cpu"])
-		m.ReservedCount = sum.Value() // rounded up, as by the kubelet
+		m.ReservedCount = sum.Value() // rounded up, as the kubelet does
 	}
 	var limits []string
 	for _, r := range c.ReservedMemory {

@@ -23,14 +23,14 @@ import (
 const Config = "/var/lib/kubelet/config.yaml"
 
 const (
-	// settleTime is how long a kubelet that systemd restarted has to run until it counts as up. One that refuses a
-	// checkpoint exits within a few seconds, and answers /healthz until then.
+	// settleTime is how long a kubelet that systemd restarted must run to count as up. A kubelet that rejects a
+	// checkpoint exits within a few seconds, and responds to /healthz until then.
 	settleTime = 15 * time.Second
-	// logLines reach back over a start of the kubelet to the exit before it.
+	// logLines is enough to cover one start of the kubelet and the exit before it.
 	logLines = 300
 )
 
-// Read finds the checkpoints of a machine, and how its kubelet fares with them.
+// Read returns a host's checkpoints, and whether its kubelet starts with them.
 func Read(ctx context.Context, env *resource.Env) (is facts.Checkpoints, err error) {
 	if is.CPU, err = readOne(env, CPU); err != nil {
 		return is, err
@@ -43,11 +43,11 @@ func Read(ctx context.Context, env *resource.Env) (is facts.Checkpoints, err err
 		return is, err
 	}
 	var fields map[string]any
-	_ = yaml.Unmarshal(content, &fields) // a damaged file is a difference of its own
+	_ = yaml.Unmarshal(content, &fields) // a damaged file is reported separately
 	is.Configured = ManagersOf(fields)
 	unit, err := env.Systemd.Unit(ctx, systemd.KubeletUnit)
 	if err != nil {
-		return is, fmt.Errorf("asking systemd for %s: %w", systemd.KubeletUnit, err)
+		return is, fmt.Errorf("querying systemd for %s: %w", systemd.KubeletUnit, err)
 	}
 	is.Started, is.Down = unit.Since, unit.Active != "active"
 	if !is.Down && env.Kernel.Now().Sub(unit.Since) < settleTime {
@@ -64,7 +64,7 @@ func Read(ctx context.Context, env *resource.Env) (is facts.Checkpoints, err err
 	return is, nil
 }
 
-// readOne reads the fields that all formats of checkpoints have at their top, for the sake of rollbacks.
+// readOne reads the top-level fields, which all checkpoint formats keep to support rollbacks.
 func readOne(env *resource.Env, path string) (facts.Checkpoint, error) {
 	content, err := resource.ReadFile(env, path)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -75,7 +75,7 @@ func readOne(env *resource.Env, path string) (facts.Checkpoint, error) {
 	}
 	var stored struct {
 		PolicyName string
-		Entries    map[string]map[string]any // by Pod and container: a CPU set, or blocks of memory
+		Entries    map[string]map[string]any // by Pod and container: a CPU set, or memory blocks
 	}
 	if json.Unmarshal(content, &stored) != nil || stored.PolicyName == "" {
 		return facts.Checkpoint{Policy: "unreadable"}, nil
@@ -91,9 +91,9 @@ func readOne(env *resource.Env, path string) (facts.Checkpoint, error) {
 	return facts.Checkpoint{Policy: stored.PolicyName, Exclusive: exclusive.String()}, nil
 }
 
-// refusal is the last error of a manager's start in the kubelet's log (Start in
-// pkg/kubelet/cm/container_manager_linux.go), without upstream's advice. It is history if a kubelet has got past its
-// managers since (initializeRuntimeDependentModules in pkg/kubelet/kubelet.go).
+// refusal returns the last error from starting a manager in the kubelet's log (Start in
+// pkg/kubelet/cm/container_manager_linux.go), without upstream's advice. It ignores the error if a later kubelet has
+// started its managers (initializeRuntimeDependentModules in pkg/kubelet/kubelet.go).
 func refusal(log []string) string {
 	failed := regexp.MustCompile(`start (?:cpu|memory) manager error: (.*?)(?:, please drain.*|")?$`)
 	quotes := regexp.MustCompile(`\\?"`)

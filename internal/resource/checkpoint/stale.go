@@ -1,6 +1,6 @@
-// Package checkpoint is about the files in which the CPU manager and the memory manager of a kubelet keep their state.
-// A kubelet does not start with a checkpoint that contradicts its settings. The package finds such checkpoints and
-// removes them. It knows nothing of nodes or drains.
+// Package checkpoint handles the state files of the kubelet's CPU manager and memory manager. A kubelet does not start
+// if a checkpoint contradicts its settings. The package finds and removes such checkpoints. It knows nothing about
+// nodes or drains.
 package checkpoint
 
 import (
@@ -12,17 +12,17 @@ import (
 	"github.com/kubewright/kubewright/internal/facts"
 )
 
-// The checkpoints, by their paths.
+// Paths of the checkpoints.
 const (
 	CPU    = "/var/lib/kubelet/cpu_manager_state"
 	Memory = "/var/lib/kubelet/memory_manager_state"
 )
 
-// Stale are the checkpoints that a kubelet with some settings would not start with: why, by path. The rules are those
-// of restoreState and validateState in pkg/kubelet/cm/cpumanager and memorymanager of Kubernetes v1.37.
+// Stale returns the checkpoints that a kubelet with the wanted settings would reject, as a map from path to reason. The
+// rules are those of restoreState and validateState in pkg/kubelet/cm/cpumanager and memorymanager, Kubernetes v1.37.
 //
-// A kubelet that runs proves its checkpoints right for the configuration that it has, whatever they say: flags of the
-// user's may override it.
+// A running kubelet proves that its checkpoints match its current configuration, regardless of their content, because
+// user-supplied flags may override the configuration file.
 func Stale(is facts.Checkpoints, wanted facts.Managers) map[string]string {
 	stale := map[string]string{}
 	if why := cmp.Or(staleCPU(is, wanted), refused(is)); why != "" && is.CPU.Policy != "" {
@@ -34,8 +34,8 @@ func Stale(is facts.Checkpoints, wanted facts.Managers) map[string]string {
 	return stale
 }
 
-// refused covers what no setting explains: a damaged file, a machine with other CPUs or memory than before. It counts
-// for both checkpoints, since a kubelet names only the first that it refuses.
+// refused returns the reason for a rejection that no setting explains, such as a damaged file or changed CPUs or
+// memory. It applies to both checkpoints, because a kubelet names only the first one that it rejects.
 func refused(is facts.Checkpoints) string {
 	if is.Refused == "" {
 		return ""
@@ -59,8 +59,8 @@ func staleCPU(is facts.Checkpoints, wanted facts.Managers) string {
 	if wanted.Strict {
 		return change + " under strict-cpu-reservation"
 	}
-	// Reserved CPUs stay in the shared pool, so only an exclusive one conflicts. Which CPUs a kubelet chooses by itself
-	// is not known here: it may be any.
+	// Reserved CPUs stay in the shared pool, so only exclusively assigned CPUs conflict. If the kubelet chooses the
+	// reserved CPUs itself, any CPU may conflict.
 	taken, _ := cpuset.Parse(is.CPU.Exclusive)
 	if set, err := cpuset.Parse(wanted.ReservedCPUs); err == nil && !set.IsEmpty() {
 		taken = taken.Intersection(set)
@@ -68,7 +68,7 @@ func staleCPU(is facts.Checkpoints, wanted facts.Managers) string {
 	if taken.IsEmpty() {
 		return ""
 	}
-	return change + ", and containers have CPU " + taken.String() + " for themselves"
+	return change + ", and containers use CPU " + taken.String() + " exclusively"
 }
 
 func reserved(m facts.Managers) string {

@@ -15,29 +15,30 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/systemd"
 )
 
-// Valid is that the kubelet has no checkpoint that it would refuse under a new configuration. It stands before that
-// file in its step, and writes it itself: a kubelet that starts in between would write the old checkpoints again.
+// Valid removes the checkpoints that the kubelet would reject under a new configuration. It precedes the configuration
+// file in its step, and also writes that file itself: a kubelet that started in between would write the old checkpoints
+// again.
 type Valid struct {
-	// Config is the new configuration, and Wanted what it says.
+	// Config is the new configuration file, and Wanted holds its manager settings.
 	Config files.File     `json:"config"`
 	Wanted facts.Managers `json:"wanted"`
-	// EndFirst is that of the kubelet's systemd.Unit.
+	// EndFirst is the same as in the kubelet's systemd.Unit.
 	EndFirst []resource.StaticPod `json:"endFirst,omitempty"`
 }
 
-// ID is the same everywhere.
+// ID is the same on every host.
 func (Valid) ID() resource.ID { return resource.ID{Kind: "checkpoints", Name: "kubelet"} }
 
 // Destructive implements resource.Destructive.
 func (Valid) Destructive() {}
 
-// Observe finds why checkpoints are stale, by their paths.
+// Observe records the reason for each stale checkpoint, by path.
 func (v Valid) Observe(ctx context.Context, env *resource.Env) (resource.Observed, error) {
 	is, err := Read(ctx, env)
 	return resource.Observed{State: resource.Present, Values: Stale(is, v.Wanted)}, err
 }
 
-// Diff names each with its reason.
+// Diff lists each stale checkpoint with its reason.
 func (Valid) Diff(o resource.Observed) []resource.Change {
 	var changes []resource.Change
 	for _, file := range slices.Sorted(maps.Keys(o.Values)) {
@@ -47,19 +48,20 @@ func (Valid) Diff(o resource.Observed) []resource.Change {
 	return changes
 }
 
-// Apply removes them while the kubelet is stopped. It never leaves a kubelet stopped that ran.
+// Apply removes the stale checkpoints while the kubelet is stopped. If the kubelet was running, Apply always starts it
+// again.
 func (v Valid) Apply(ctx context.Context, env *resource.Env, before resource.Observed) (err error) {
 	unit, err := env.Systemd.Unit(ctx, systemd.KubeletUnit)
 	if err != nil {
-		return fmt.Errorf("asking systemd for %s: %w", systemd.KubeletUnit, err)
+		return fmt.Errorf("querying systemd for %s: %w", systemd.KubeletUnit, err)
 	}
 	if !unit.Runs() {
 		return remove(env, before)
 	}
-	// Fetched first, so that a lost connection cannot come between the stop and the start.
+	// Fetch the content first, so that a lost connection cannot interfere between the stop and the start.
 	config := v.Config
 	if config.Content, err = fetch(ctx, env, config); err != nil {
-		return fmt.Errorf("getting the content of %s: %w", config.Path, err)
+		return fmt.Errorf("fetching the content of %s: %w", config.Path, err)
 	}
 	defer func() { err = errors.Join(err, env.Systemd.Start(context.WithoutCancel(ctx), systemd.KubeletUnit)) }()
 	if err := env.Systemd.Stop(ctx, systemd.KubeletUnit); err != nil {

@@ -10,26 +10,26 @@ import (
 	"github.com/kubewright/kubewright/internal/rotation"
 )
 
-// PKIDir is where a machine has keys and certificates, as kubeadm has them.
+// PKIDir is the directory of a host's keys and certificates, as in kubeadm.
 const PKIDir = rotation.PKIDir
 
-// CA is the certificate of a CA, with its key on those that sign by it: PKIDir/NAME.crt and NAME.key. One that is there
-// already is replaced only in a rotation.
+// CA installs a CA certificate as PKIDir/NAME.crt and, on hosts that sign with it, its key as NAME.key. An existing CA
+// is replaced only during a CA rotation.
 type CA struct {
-	// Name is that of pki: "ca", "etcd/ca".
+	// Name is the CA's name in package pki: "ca", "etcd/ca".
 	Name string `json:"name"`
-	// Certificate in PEM form.
+	// Certificate is the CA certificate as PEM.
 	Certificate string `json:"certificate"`
-	// Key says that its key belongs here, too. It is the secret "NAME.key".
+	// Key is set if the host also gets the private key, which is the secret "NAME.key".
 	Key bool `json:"key,omitempty"`
-	// Replaces are the digests of what its files held at earlier stages of rotations.
+	// Replaces lists the digests of the files' contents at earlier stages of CA rotations.
 	Replaces []string `json:"replaces,omitempty"`
 }
 
-// ID is its name.
+// ID is named after the CA.
 func (a CA) ID() resource.ID { return resource.ID{Kind: "authority", Name: a.Name} }
 
-// Secrets is the key.
+// Secrets returns the name of the CA key, if the host needs it.
 func (a CA) Secrets() []string {
 	if !a.Key {
 		return nil
@@ -41,7 +41,7 @@ func (a CA) crt() part { return part{"certificate", authorityPath(a.Name), 0o644
 
 func (a CA) key() part { return part{"key", PKIDir + "/" + a.Name + ".key", 0o600} }
 
-// Keeps are the files whose permissions it may change; their directories go with them.
+// Keeps returns the files whose permissions Apply may change. Their directories are included implicitly.
 func (a CA) Keeps() []string {
 	if !a.Key {
 		return []string{a.crt().path}
@@ -49,7 +49,8 @@ func (a CA) Keeps() []string {
 	return []string{a.crt().path, a.key().path}
 }
 
-// Observe reads it. Another CA, or the key of another, is for users to take away.
+// Observe reads the certificate and key. If either belongs to another CA, the resource is blocked until the user
+// removes the file.
 func (a CA) Observe(ctx context.Context, env *resource.Env) (resource.Observed, error) {
 	o := resource.Observed{State: resource.Absent}
 	if a.Key {
@@ -60,8 +61,8 @@ func (a CA) Observe(ctx context.Context, env *resource.Env) (resource.Observed, 
 		if a.key().was(o).State == resource.Present && o.Blocked == "" {
 			if _, err := pki.ParseCA([]byte(a.Certificate), key); err != nil && !a.outdated(&o, a.key(), key) {
 				o.Blocked = fmt.Sprintf(
-					"%s is not the key of the cluster's CA (%v). If the machine belongs to another cluster, reset it "+
-						"there first; otherwise move the file away",
+					"%s is not the key of the cluster's CA (%v). If the host belongs to another cluster, reset it "+
+						"from that cluster first; otherwise move the file away",
 					a.key().path, err)
 			}
 		}
@@ -73,14 +74,14 @@ func (a CA) Observe(ctx context.Context, env *resource.Env) (resource.Observed, 
 	if a.crt().was(o).State == resource.Present && o.Blocked == "" && !pki.Same(certificate, []byte(a.Certificate)) &&
 		!a.outdated(&o, a.crt(), certificate) {
 		o.Blocked = fmt.Sprintf(
-			"%s is another CA (%s) than the cluster's (%s). If the machine belongs to another cluster, reset it "+
-				"there first; otherwise move the file and its key away",
+			"%s is a different CA (%s) from the cluster's (%s). If the host belongs to another cluster, reset it "+
+				"from that cluster first; otherwise move the file and its key away",
 			a.crt().path, pki.Fingerprint(certificate), pki.Fingerprint([]byte(a.Certificate)))
 	}
 	return o, nil
 }
 
-// outdated notes that a part is of an earlier stage, if it is.
+// outdated reports whether a file is from an earlier stage of a CA rotation, and if so records that in o.
 func (a CA) outdated(o *resource.Observed, p part, content []byte) bool {
 	if !slices.Contains(a.Replaces, resource.DigestOf(content)) {
 		return false
@@ -89,7 +90,7 @@ func (a CA) outdated(o *resource.Observed, p part, content []byte) bool {
 	return true
 }
 
-// Diff says what is missing, or outdated.
+// Diff lists the missing and outdated files.
 func (a CA) Diff(o resource.Observed) []resource.Change {
 	if a.crt().was(o).State == resource.Absent {
 		return []resource.Change{{What: "present", Old: "absent", New: "present"}}
@@ -109,7 +110,8 @@ func (a CA) Diff(o resource.Observed) []resource.Change {
 	return append(changes, a.key().changes(o)...)
 }
 
-// Apply writes what is missing, the key first: who finds the certificate finds the key, too.
+// Apply writes the missing and outdated files. It writes the key first, so that the key exists whenever the certificate
+// does.
 func (a CA) Apply(ctx context.Context, env *resource.Env, o resource.Observed) error {
 	if a.Key {
 		key, err := resource.ReadIfThere(env, a.key().path)
@@ -133,19 +135,19 @@ func (a CA) Apply(ctx context.Context, env *resource.Env, o resource.Observed) e
 	return a.crt().write(ctx, env, o, certificate)
 }
 
-// askKey is the key as the other control planes have it.
+// fetchKey fetches the CA key that the control plane nodes share.
 func (a CA) askKey(ctx context.Context, env *resource.Env) ([]byte, error) {
 	key, err := env.Secret(ctx, a.ID(), a.Name+".key")
 	if err != nil {
-		return nil, fmt.Errorf("getting the key of the CA %s: %w", a.Name, err)
+		return nil, fmt.Errorf("fetching the key of CA %s: %w", a.Name, err)
 	}
 	if _, err := pki.ParseCA([]byte(a.Certificate), key); err != nil {
-		return nil, fmt.Errorf("the key of the CA %s that came is not its: %w", a.Name, err)
+		return nil, fmt.Errorf("the key received for CA %s does not match its certificate: %w", a.Name, err)
 	}
 	return key, nil
 }
 
-// Undo takes away what it wrote, and gives the rest its permissions back.
+// Undo removes the files that Apply created, and restores the permissions of the others.
 func (a CA) Undo(_ context.Context, env *resource.Env, previous resource.Observed) error {
 	if err := a.crt().undo(env, previous); err != nil || !a.Key {
 		return err

@@ -1,5 +1,5 @@
-// Package credential is what can be true of the keys of a machine, and of what is signed for them: CAs, certificates,
-// kubeconfigs, and how its kubelet joins.
+// Package credential contains the resources that manage a host's keys and certificates: CAs, certificates, kubeconfigs,
+// and the credentials with which its kubelet joins the cluster.
 package credential
 
 import (
@@ -9,31 +9,31 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
-// Certificate is a certificate with its key, which is made on the machine: Path.crt and Path.key. It is renewed when it
-// does not say what it shall, when another CA lies below PKIDir than the one that signed it, and when less than a third
-// of its time is left.
+// Certificate is a certificate and its key, Path.crt and Path.key. The key is generated on the host. The certificate is
+// renewed if it does not match Request, if it was not signed by the CA in PKIDir, or if less than a third of its
+// lifetime remains.
 type Certificate struct {
-	// Path without its ending: "/etc/kubernetes/pki/apiserver".
+	// Path is the file name without extension: "/etc/kubernetes/pki/apiserver".
 	Path string `json:"path"`
-	// Request is what it says.
+	// Request specifies the certificate's fields.
 	Request pki.Request `json:"request"`
 }
 
-// ID is the path.
+// ID is named after the path.
 func (c Certificate) ID() resource.ID { return resource.ID{Kind: "certificate", Name: c.Path} }
 
-// Requested is what it says.
+// Requested implements resource.Certified.
 func (c Certificate) Requested() pki.Request { return c.Request }
 
 func (c Certificate) key() part { return part{"key", c.Path + ".key", 0o600} }
 
 func (c Certificate) crt() part { return part{"certificate", c.Path + ".crt", 0o644} }
 
-// Keeps are what certificate and key held before.
+// Keeps returns the paths of the certificate and the key, so that their original contents are saved.
 func (c Certificate) Keeps() []string { return []string{c.crt().path, c.key().path} }
 
-// Observe reads both. On a machine that has neither, the CA may be missing, too: that is there by the time it is
-// needed.
+// Observe reads the certificate and the key. If neither exists, the CA may be missing too; it is installed before Apply
+// needs it.
 func (c Certificate) Observe(ctx context.Context, env *resource.Env) (resource.Observed, error) {
 	o := resource.Observed{State: resource.Absent}
 	key, err := c.key().observe(ctx, env, &o)
@@ -46,12 +46,12 @@ func (c Certificate) Observe(ctx context.Context, env *resource.Env) (resource.O
 	}
 	o.Values["problem"], err = certificateProblem(env, certificate, key, c.Request)
 	if o.Value("problem") == "" && c.Request.Trust != "" && !pki.HasChain(certificate, []byte(c.Request.Chain)) {
-		o.Values["problem"] = "it comes with another chain now"
+		o.Values["problem"] = "its certificate chain has changed"
 	}
 	return o, err
 }
 
-// Diff says why it is re-created.
+// Diff reports the creation or renewal of the certificate, with the reason.
 func (c Certificate) Diff(o resource.Observed) []resource.Change {
 	switch {
 	case o.State == resource.Absent:
@@ -62,8 +62,8 @@ func (c Certificate) Diff(o resource.Observed) []resource.Change {
 	return append(c.crt().changes(o), c.key().changes(o)...)
 }
 
-// Apply re-creates both if they are not as they shall be. The certificate is written last: interrupted before, it does
-// not fit its key, and both are made again.
+// Apply creates a new key and certificate if needed. It writes the certificate last. After an interruption in between,
+// the certificate does not match the key, so both are created again.
 func (c Certificate) Apply(ctx context.Context, env *resource.Env, o resource.Observed) error {
 	var certificate, key []byte
 	var err error
@@ -81,7 +81,7 @@ func (c Certificate) Apply(ctx context.Context, env *resource.Env, o resource.Ob
 	return c.crt().write(ctx, env, o, certificate)
 }
 
-// Undo restores what was there.
+// Undo restores the original files.
 func (c Certificate) Undo(_ context.Context, env *resource.Env, previous resource.Observed) error {
 	if err := c.crt().undo(env, previous); err != nil {
 		return err

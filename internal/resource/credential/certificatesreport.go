@@ -17,40 +17,40 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
-// ExternalEtcdClient is the certificate for an external etcd, which only the user can renew.
+// ExternalEtcdClient is the client certificate for an external etcd, which only the user can renew.
 const ExternalEtcdClient = PKIDir + "/etcd-external/client.crt"
 
-// CertificatesReport looks at the certificates that lie on the machine, those of CAs among them. It finds a list of
-// CertificateFound.
+// CertificatesReport lists the certificates on the host, including CAs. Its result is a list of CertificateFound.
 type CertificatesReport struct{}
 
-// CertificateFound is one that lies on a machine.
+// CertificateFound describes a certificate on a host.
 type CertificateFound struct {
-	// Path of the file that it is in.
+	// Path is the file that contains the certificate.
 	Path string `json:"path"`
-	// Name is its common name.
+	// Name is the subject's common name.
 	Name string `json:"name,omitempty"`
-	// Issuer is the common name of who signed it.
+	// Issuer is the issuer's common name.
 	Issuer string `json:"issuer,omitempty"`
-	// KeyID and IssuerKeyID are the identifiers of both keys in hex, if it has them. They tell CAs of one name apart.
+	// KeyID and IssuerKeyID are the subject and authority key identifiers in hex, if present. They distinguish CAs with
+	// the same name.
 	KeyID       string `json:"keyID,omitempty"`
 	IssuerKeyID string `json:"issuerKeyID,omitempty"`
-	// CA says that it is that of one.
+	// CA is set for a CA certificate.
 	CA bool `json:"authority,omitempty"`
-	// From and Until it is valid.
+	// From and Until are the validity period.
 	From  time.Time `json:"from"`
 	Until time.Time `json:"until"`
-	// Problem is why it cannot be read; then nothing else is known.
+	// Problem is the reason why the certificate cannot be read. If it is set, only Path is valid.
 	Problem string `json:"problem,omitempty"`
 }
 
-// ID is the same everywhere.
+// ID is the same on every host.
 func (r CertificatesReport) ID() resource.ID {
 	return resource.ID{Kind: "certificates", Name: "machine"}
 }
 
-// Look reads them: /etc/kubernetes/pki and what is below, the kubeconfigs beside, and what the kubelet has. Of a
-// kubelet it is the pair in use that counts, not those before.
+// Look reads the certificates in and below /etc/kubernetes/pki, in the kubeconfigs in /etc/kubernetes, and those of the
+// kubelet. For the kubelet it reads only the current certificates, not earlier ones.
 func (r CertificatesReport) Look(ctx context.Context, env *resource.Env) (any, error) {
 	found := []CertificateFound{}
 	add := func(file string, certificates func(text []byte) ([]byte, error)) error {
@@ -73,7 +73,7 @@ func (r CertificatesReport) Look(ctx context.Context, env *resource.Env) (any, e
 	inside := func(text []byte) ([]byte, error) {
 		k, err := readKubeconfig(text)
 		if err != nil || len(k.user.ClientCertificateData) == 0 {
-			return nil, err // it leads to a file, or has a token
+			return nil, err // the kubeconfig refers to a file or uses a token
 		}
 		return k.user.ClientCertificateData, nil
 	}
@@ -102,7 +102,8 @@ func (r CertificatesReport) Look(ctx context.Context, env *resource.Env) (any, e
 	return found, nil
 }
 
-// readCertificates reads all CAs of a text, or its leaf without the chain behind it. It may hold a key, too.
+// readCertificates returns all CAs in PEM data, or its leaf certificate without the chain. The data may also contain a
+// key.
 func readCertificates(file string, text []byte) []CertificateFound {
 	var found []CertificateFound
 	for block, rest := pem.Decode(bytes.TrimSpace(text)); block != nil; block, rest = pem.Decode(rest) {
@@ -111,11 +112,11 @@ func readCertificates(file string, text []byte) []CertificateFound {
 		}
 		c, err := x509.ParseCertificate(block.Bytes)
 		if err != nil {
-			return append(found, CertificateFound{Path: file, Problem: "its certificate cannot be read: " +
+			return append(found, CertificateFound{Path: file, Problem: "the certificate cannot be parsed: " +
 				strings.TrimPrefix(err.Error(), "x509: ")})
 		}
 		signer := c.AuthorityKeyId
-		if len(signer) == 0 && c.IsCA && c.CheckSignatureFrom(c) == nil { // a root need not name itself
+		if len(signer) == 0 && c.IsCA && c.CheckSignatureFrom(c) == nil { // a root may omit the authority key ID
 			signer = c.SubjectKeyId
 		}
 		found = append(found, CertificateFound{
@@ -128,7 +129,7 @@ func readCertificates(file string, text []byte) []CertificateFound {
 		}
 	}
 	if len(found) == 0 {
-		return []CertificateFound{{Path: file, Problem: "it holds no certificate"}}
+		return []CertificateFound{{Path: file, Problem: "the file contains no certificate"}}
 	}
 	return found
 }

@@ -8,19 +8,20 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
-// authorityPath is where the certificate of a CA lies.
+// authorityPath returns the path of a CA's certificate.
 func authorityPath(name string) string { return PKIDir + "/" + name + ".crt" }
 
-// needCA is the certificate of a CA that has to be there by now.
+// needCA reads a CA certificate that must already be installed.
 func needCA(env *resource.Env, name string) ([]byte, error) {
 	authority, err := resource.ReadIfThere(env, authorityPath(name))
 	if err == nil && authority == nil {
-		err = fmt.Errorf("there is no CA %s on the machine; it has to be put there first", authorityPath(name))
+		err = fmt.Errorf("the CA certificate %s is missing on the host; it must be installed first", authorityPath(name))
 	}
 	return authority, err
 }
 
-// trusted are the certificates of a CA as a rotation has them, or else as the machine does; nil if it has none.
+// trusted returns the CA certificates to trust: those given by a CA rotation, or else the host's. It returns nil if the
+// host has none.
 func trusted(env *resource.Env, name, trust string) ([]byte, error) {
 	if trust != "" {
 		return []byte(trust), nil
@@ -28,19 +29,19 @@ func trusted(env *resource.Env, name, trust string) ([]byte, error) {
 	return resource.ReadIfThere(env, authorityPath(name))
 }
 
-// certificateProblem is why a certificate is not what it shall be; nothing if it is.
+// certificateProblem returns the reason why a certificate must be renewed, or "" if there is none.
 func certificateProblem(env *resource.Env, certificate, key []byte, r pki.Request) (string, error) {
 	authority, err := trusted(env, r.CA, r.Trust)
 	switch {
 	case err != nil:
 		return "", err
 	case authority == nil:
-		return fmt.Sprintf("there is no %s to check it with", authorityPath(r.CA)), nil
+		return fmt.Sprintf("it cannot be verified because %s is missing", authorityPath(r.CA)), nil
 	}
 	return pki.Problem(certificate, key, authority, r, env.Kernel.Now()), nil
 }
 
-// certify makes a key, and has the certificate of a resource made for it. Nothing is written yet.
+// certify generates a key and obtains a resource's certificate for it. It writes nothing.
 func certify(ctx context.Context, env *resource.Env, of resource.ID, r pki.Request) (
 	certificate, key []byte, err error,
 ) {
@@ -55,7 +56,7 @@ func certify(ctx context.Context, env *resource.Env, of resource.ID, r pki.Reque
 		return nil, nil, err
 	}
 	if certificate, err = env.Sign(ctx, of, request); err != nil {
-		return nil, nil, fmt.Errorf("having the certificate of %s signed: %w", r.CommonName, err)
+		return nil, nil, fmt.Errorf("signing the certificate for %s: %w", r.CommonName, err)
 	}
 	switch why, err := certificateProblem(env, certificate, key, r); {
 	case err != nil:

@@ -8,24 +8,24 @@ import (
 	"github.com/kubewright/kubewright/internal/rotation"
 )
 
-// KeyRecord is the rotation.Record of a control plane. Its content is a secret that is made when it is asked for, so a
-// plan makes no keys. It never goes back.
+// KeyRecord installs the rotation.Record on a control plane node. Its content is a secret that is generated on request,
+// so planning generates no keys. The record is never replaced by an older one.
 type KeyRecord struct {
-	// Serial is the one that it shall have.
+	// Serial is the desired serial number of the record.
 	Serial int `json:"serial"`
-	// Moves say how it differs from the one before, where that is known.
+	// Moves describes the differences from the previous record, if they are known.
 	Moves []resource.Change `json:"moves,omitempty"`
 }
 
-// ID is the path.
+// ID is named after the path.
 func (KeyRecord) ID() resource.ID { return resource.ID{Kind: "key-record", Name: rotation.RecordPath} }
 
-// Secrets is its content.
+// Secrets returns the name of the record's content.
 func (KeyRecord) Secrets() []string { return []string{rotation.RecordPath} }
 
 func (KeyRecord) file() part { return part{"file", rotation.RecordPath, 0o600} }
 
-// Observe reads its serial.
+// Observe reads the record's serial number.
 func (k KeyRecord) Observe(ctx context.Context, env *resource.Env) (resource.Observed, error) {
 	o := resource.Observed{State: resource.Absent, Values: map[string]string{}}
 	content, err := k.file().observe(ctx, env, &o)
@@ -34,7 +34,7 @@ func (k KeyRecord) Observe(ctx context.Context, env *resource.Env) (resource.Obs
 	}
 	r, err := rotation.Parse(content)
 	if r.Serial > k.Serial {
-		o.Blocked = "another run has gone on with the keys meanwhile; run this one again"
+		o.Blocked = "another run has changed the keys in the meantime; run the command again"
 	}
 	o.Values["serial"] = strconv.Itoa(r.Serial)
 	return o, err
@@ -44,7 +44,7 @@ func (k KeyRecord) current(o resource.Observed) bool {
 	return o.Value("serial") == strconv.Itoa(k.Serial)
 }
 
-// Diff says what happens to keys.
+// Diff describes the changes to the keys.
 func (k KeyRecord) Diff(o resource.Observed) []resource.Change {
 	switch {
 	case k.current(o):
@@ -55,7 +55,7 @@ func (k KeyRecord) Diff(o resource.Observed) []resource.Change {
 	return []resource.Change{{What: "serial", Old: o.Value("serial"), New: strconv.Itoa(k.Serial)}}
 }
 
-// Apply writes it.
+// Apply writes the record.
 func (k KeyRecord) Apply(ctx context.Context, env *resource.Env, o resource.Observed) error {
 	content, err := env.Secret(ctx, k.ID(), rotation.RecordPath)
 	if err != nil {
@@ -64,7 +64,7 @@ func (k KeyRecord) Apply(ctx context.Context, env *resource.Env, o resource.Obse
 	return k.file().write(ctx, env, o, content)
 }
 
-// Undo removes it. No copy of an earlier one is kept: that would keep keys that were shut out.
+// Undo removes the record. No copy of an earlier record is kept, because it would retain revoked keys.
 func (KeyRecord) Undo(_ context.Context, env *resource.Env, _ resource.Observed) error {
 	return env.Files.Remove(rotation.RecordPath)
 }

@@ -11,31 +11,31 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
-// Kubeconfig is a file by which a program or a person reaches the API, with a certificate of its own in it, 0600
-// root:root. The key is made on the machine. It is renewed as a Certificate is.
+// Kubeconfig is a kubeconfig file with an embedded client certificate, owned by root with mode 0600. The key is
+// generated on the host. The certificate is renewed like a Certificate.
 type Kubeconfig struct {
-	// Path of the file: "/etc/kubernetes/admin.conf".
+	// Path is the file's path: "/etc/kubernetes/admin.conf".
 	Path string `json:"path"`
-	// Cluster is the cluster's name in it.
+	// Cluster is the cluster name in the file.
 	Cluster string `json:"cluster"`
-	// Server is its address: "https://api.prod.internal:6443".
+	// Server is the URL of the API server: "https://api.prod.internal:6443".
 	Server string `json:"server"`
-	// Request is what its certificate says. The common name is the user's name in it.
+	// Request specifies the certificate's fields. Its common name is also the user name in the file.
 	Request pki.Request `json:"request"`
 }
 
-// ID is the path.
+// ID is named after the path.
 func (k Kubeconfig) ID() resource.ID { return resource.ID{Kind: "kubeconfig", Name: k.Path} }
 
-// Requested is what its certificate says.
+// Requested implements resource.Certified.
 func (k Kubeconfig) Requested() pki.Request { return k.Request }
 
 func (k Kubeconfig) file() part { return part{"file", k.Path, 0o600} }
 
-// Keeps is what the file held before.
+// Keeps returns the file's path, so that its original content is saved.
 func (k Kubeconfig) Keeps() []string { return []string{k.Path} }
 
-// text is the file with a certificate and its key.
+// text returns the file's content for a certificate and key.
 func (k Kubeconfig) text(env *resource.Env, certificate, key []byte) ([]byte, error) {
 	authority, err := trusted(env, k.Request.CA, k.Request.Trust)
 	if err != nil {
@@ -45,8 +45,8 @@ func (k Kubeconfig) text(env *resource.Env, certificate, key []byte) ([]byte, er
 		api.AuthInfo{ClientCertificateData: certificate, ClientKeyData: key})
 }
 
-// Observe reads it. A file is as it shall be if it is what would be written with the certificate and the key that are
-// in it.
+// Observe reads the file. It is up to date if it equals what Apply would write with the certificate and key that it
+// contains.
 func (k Kubeconfig) Observe(ctx context.Context, env *resource.Env) (resource.Observed, error) {
 	o := resource.Observed{State: resource.Absent}
 	text, err := k.file().observe(ctx, env, &o)
@@ -72,7 +72,7 @@ func (k Kubeconfig) Observe(ctx context.Context, env *resource.Env) (resource.Ob
 	return o, err
 }
 
-// Diff says why it is re-created, or written again.
+// Diff reports why the certificate is renewed or the file is rewritten.
 func (k Kubeconfig) Diff(o resource.Observed) []resource.Change {
 	switch {
 	case o.State == resource.Absent:
@@ -85,7 +85,7 @@ func (k Kubeconfig) Diff(o resource.Observed) []resource.Change {
 	return k.file().changes(o)
 }
 
-// Apply writes it, with the certificate that is in it if that can stay.
+// Apply writes the file, keeping its certificate if that is still valid.
 func (k Kubeconfig) Apply(ctx context.Context, env *resource.Env, o resource.Observed) error {
 	var certificate, key []byte
 	var err error
@@ -104,7 +104,7 @@ func (k Kubeconfig) Apply(ctx context.Context, env *resource.Env, o resource.Obs
 	return k.file().write(ctx, env, o, text)
 }
 
-// pair is the certificate and the key that are in the file.
+// pair returns the certificate and key in the file.
 func (k Kubeconfig) pair(env *resource.Env) (certificate, key []byte, err error) {
 	text, err := resource.ReadIfThere(env, k.Path)
 	if err != nil {
@@ -114,7 +114,7 @@ func (k Kubeconfig) pair(env *resource.Env) (certificate, key []byte, err error)
 	return found.user.ClientCertificateData, found.user.ClientKeyData, err
 }
 
-// Undo restores what was there.
+// Undo restores the original file.
 func (k Kubeconfig) Undo(_ context.Context, env *resource.Env, previous resource.Observed) error {
 	return k.file().undo(env, previous)
 }

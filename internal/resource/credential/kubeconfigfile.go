@@ -10,16 +10,17 @@ import (
 	"github.com/kubewright/kubewright/internal/pki"
 )
 
-// kubeconfigFile is what a kubeconfig says to who uses it: the context that is chosen.
+// kubeconfigFile holds the current context of a kubeconfig.
 type kubeconfigFile struct {
 	server string
-	// authority is the CA in PEM form, or the path of a file that has it.
+	// authority is the CA as PEM. Alternatively, authorityFile is the path of the CA file.
 	authority     []byte
 	authorityFile string
 	user          api.AuthInfo
 }
 
-// writeKubeconfig is a kubeconfig byte by byte as kubeadm writes it (cmd/kubeadm/app/util/kubeconfig of v1.37.1).
+// writeKubeconfig returns a kubeconfig that is byte for byte what kubeadm writes (cmd/kubeadm/app/util/kubeconfig,
+// v1.37.1).
 func writeKubeconfig(cluster, server, user string, authority []byte, credentials api.AuthInfo) ([]byte, error) {
 	name := user + "@" + cluster
 	text, err := clientcmd.Write(api.Config{
@@ -29,14 +30,14 @@ func writeKubeconfig(cluster, server, user string, authority []byte, credentials
 		CurrentContext: name,
 	})
 	if err != nil {
-		return nil, errors.New("encoding a kubeconfig failed") // why might show what is in it
+		return nil, errors.New("encoding a kubeconfig failed") // the cause might reveal credentials
 	}
 	return text, nil
 }
 
-// readKubeconfig reads one. Its errors say nothing of what is in it.
+// readKubeconfig parses a kubeconfig. Its errors never quote the content.
 func readKubeconfig(text []byte) (kubeconfigFile, error) {
-	unreadable := errors.New("it cannot be read as a kubeconfig")
+	unreadable := errors.New("it is not a valid kubeconfig")
 	c, err := clientcmd.Load(text)
 	if err != nil {
 		return kubeconfigFile{}, unreadable
@@ -50,15 +51,15 @@ func readKubeconfig(text []byte) (kubeconfigFile, error) {
 		nil
 }
 
-// leads says why it does not lead to a server that is of a CA; nothing if it does.
+// mismatch explains why the kubeconfig does not use the given server and CA, or returns "" if it does.
 func (k kubeconfigFile) leads(server string, authority []byte) string {
 	switch {
 	case k.server != server:
-		return fmt.Sprintf("it leads to %s, not to %s", k.server, server)
+		return fmt.Sprintf("it points to %s instead of %s", k.server, server)
 	case k.authorityFile != "" && k.authorityFile == authorityPath(pki.Kubernetes):
 		return ""
 	case !pki.Same(k.authority, authority):
-		return "it trusts another CA"
+		return "it trusts a different CA"
 	}
 	return ""
 }

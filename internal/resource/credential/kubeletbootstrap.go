@@ -13,49 +13,49 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
-// BootstrapTokenSecret is the name of the secret that kubelets join with: "abcdef.0123456789abcdef".
+// BootstrapTokenSecret is the name of the secret that holds the kubelets' bootstrap token ("abcdef.0123456789abcdef").
 const BootstrapTokenSecret = "bootstrap-token"
 
-// KubeletBootstrap is what a kubelet asks for its first certificate with: /etc/kubernetes/bootstrap-kubelet.conf, with
-// a token in it. It is wanted only while the kubelet has no certificate that is valid.
+// KubeletBootstrap writes /etc/kubernetes/bootstrap-kubelet.conf, which contains the token with which a kubelet
+// requests its first certificate. The file is needed only while the kubelet has no valid certificate.
 //
-// The kubelet falls back to it if kubelet.conf leads to an expired certificate, but takes any other for valid,
-// also one of another cluster or node (isClientConfigStillValid of pkg/kubelet/certificate/bootstrap of v1.37.1). So
-// what is invalid is removed here; the files with the keys stay.
+// The kubelet falls back to this file if the certificate in kubelet.conf has expired. It accepts any unexpired
+// certificate, even one for another cluster or node (isClientConfigStillValid in pkg/kubelet/certificate/bootstrap,
+// v1.37.1). Apply therefore removes the references to an invalid certificate. The files that contain the keys stay.
 type KubeletBootstrap struct {
-	// Cluster and Server are those of a Kubeconfig.
+	// Cluster and Server are as in Kubeconfig.
 	Cluster string `json:"cluster"`
 	Server  string `json:"server"`
-	// Node is the name that the certificate has to be for.
+	// Node is the node name for which the certificate must be issued.
 	Node string `json:"node"`
-	// Trust is that of a pki.Request.
+	// Trust is as in pki.Request.
 	Trust string `json:"trust,omitempty"`
 }
 
-// ID is the same everywhere.
+// ID is the same on every host.
 func (k KubeletBootstrap) ID() resource.ID {
 	return resource.ID{Kind: "kubelet-bootstrap", Name: "kubelet"}
 }
 
-// Secrets is the token.
+// Secrets returns the name of the bootstrap token secret.
 func (k KubeletBootstrap) Secrets() []string { return []string{BootstrapTokenSecret} }
 
-// tokenUser is what kubeadm calls the user of the token in the file (cmd/kubeadm/app/discovery of v1.37.1).
+// tokenUser is kubeadm's name for the token's user in the file (cmd/kubeadm/app/discovery, v1.37.1).
 const tokenUser = "tls-bootstrap-token-user"
 
-// tokenAge is how old a file with a token may be while a kubelet waits for its certificate by it. An older one was left
-// by a run that ended before, and its token may be invalid by now.
+// tokenAge is the maximum age of the bootstrap file while a kubelet waits for its certificate. An older file was left
+// by an earlier run, and its token may have expired.
 const tokenAge = joinTime
 
 func (k KubeletBootstrap) file() part { return part{"token", bootstrapKubeletConf, 0o600} }
 
-// Keeps are the files that it may replace or take away.
+// Keeps returns the files that Apply may replace or remove.
 func (k KubeletBootstrap) Keeps() []string {
 	return []string{bootstrapKubeletConf, kubeletConf, currentPair}
 }
 
-// Observe looks at the credentials of the kubelet, and whether it could get some by what lies there. Which token that
-// is, is not for plans.
+// Observe checks the kubelet's credentials, and whether the bootstrap file would let it obtain new ones. The token
+// itself never appears in plans.
 func (k KubeletBootstrap) Observe(ctx context.Context, env *resource.Env) (resource.Observed, error) {
 	o, err := observeKubelet(ctx, env, k.Node, k.Server, k.Trust)
 	if err != nil {
@@ -69,7 +69,7 @@ func (k KubeletBootstrap) Observe(ctx context.Context, env *resource.Env) (resou
 	return o, err
 }
 
-// problem is why a file with a token is invalid.
+// problem returns the reason why the bootstrap file is invalid, or "" if it is valid.
 func (k KubeletBootstrap) problem(env *resource.Env, text []byte) (string, error) {
 	if text == nil {
 		return noneThere, nil
@@ -79,7 +79,7 @@ func (k KubeletBootstrap) problem(env *resource.Env, text []byte) (string, error
 		return err.Error(), nil
 	}
 	if _, _, ok := SplitToken(found.user.Token); !ok {
-		return "there is no token in it", nil
+		return "it contains no token", nil
 	}
 	authority, err := resource.ReadIfThere(env, authorityPath(pki.Kubernetes))
 	if err != nil {
@@ -93,17 +93,18 @@ func (k KubeletBootstrap) problem(env *resource.Env, text []byte) (string, error
 		return "", err
 	}
 	if env.Kernel.Now().Sub(i.ModTime).Abs() > tokenAge {
-		return "it is of an earlier run", nil
+		return "it was left by an earlier run", nil
 	}
 	return "", nil
 }
 
-// inTheWay says whether the kubelet would take what it has for valid.
+// preventsBootstrap reports whether the kubelet has invalid credentials that it would use instead of the bootstrap
+// token.
 func inTheWay(o resource.Observed) bool {
 	return o.Value("certificate") != noneThere || o.Value("conf") == noPair
 }
 
-// Diff says what the kubelet gets its credentials by, if it has none.
+// Diff reports how the kubelet gets credentials if it has no valid ones.
 func (k KubeletBootstrap) Diff(o resource.Observed) []resource.Change {
 	switch {
 	case o.Value("certificate") == "":
@@ -123,18 +124,18 @@ func (k KubeletBootstrap) Diff(o resource.Observed) []resource.Change {
 	return []resource.Change{c}
 }
 
-// Apply writes the token and takes away what the kubelet would use instead. The link goes before what leads to it:
-// alone it would be used.
+// Apply writes the token and removes the credentials that the kubelet would use instead. It removes the certificate
+// link before kubelet.conf, because the kubelet would use the link even without that file.
 func (k KubeletBootstrap) Apply(ctx context.Context, env *resource.Env, o resource.Observed) error {
 	if o.Value("certificate") == "" {
 		return writeKubeletConf(ctx, env, o, k.Cluster, k.Server, nodeUser(k.Node))
 	}
 	token, err := env.Secret(ctx, k.ID(), BootstrapTokenSecret)
 	if err != nil {
-		return fmt.Errorf("getting the token to join by: %w", err)
+		return fmt.Errorf("fetching the bootstrap token: %w", err)
 	}
 	if _, _, ok := SplitToken(string(token)); !ok {
-		return errors.New("the token to join by that came is none; its form is abcdef.0123456789abcdef")
+		return errors.New("received an invalid bootstrap token; expected the form abcdef.0123456789abcdef")
 	}
 	authority, err := needCA(env, pki.Kubernetes)
 	if err != nil {
@@ -144,7 +145,7 @@ func (k KubeletBootstrap) Apply(ctx context.Context, env *resource.Env, o resour
 	if err != nil {
 		return err
 	}
-	// Also if it is the same: it is of this run now.
+	// Write the file even if it is unchanged, so that its modification time belongs to this run.
 	if err := env.Files.Write(bootstrapKubeletConf, resource.Attributes{Mode: 0o600},
 		bytes.NewReader(text)); err != nil {
 		return err
@@ -158,7 +159,7 @@ func (k KubeletBootstrap) Apply(ctx context.Context, env *resource.Env, o resour
 	return env.Files.Remove(kubeletConf)
 }
 
-// Undo takes away what the kubelet got, and restores what it had.
+// Undo removes the credentials that the kubelet obtained and restores its original ones.
 func (k KubeletBootstrap) Undo(_ context.Context, env *resource.Env, previous resource.Observed) error {
 	if err := k.file().undo(env, previous); err != nil {
 		return err
@@ -166,8 +167,8 @@ func (k KubeletBootstrap) Undo(_ context.Context, env *resource.Env, previous re
 	return undoKubelet(env, previous)
 }
 
-// SplitToken divides a token that kubelets join with, if it is one: BootstrapTokenPattern of
-// k8s.io/cluster-bootstrap/token/api of v1.37.1.
+// SplitToken splits a bootstrap token and reports whether it is well-formed (BootstrapTokenPattern in
+// k8s.io/cluster-bootstrap/token/api, v1.37.1).
 func SplitToken(token string) (id, secret string, ok bool) {
 	id, secret, ok = strings.Cut(token, ".")
 	return id, secret, ok && len(id) == 6 && len(secret) == 16 &&

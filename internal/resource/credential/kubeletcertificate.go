@@ -9,10 +9,11 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
-// KubeletCertificate is that a kubelet's client or serving certificate, if it has one, is of the CA that signs.
-// Kubelets renew theirs in time, but not because a CA changed; and one that missed a rotation can ask for none.
+// KubeletCertificate ensures that a kubelet's client or serving certificate, if it has one, was issued by the current
+// signing CA. Kubelets renew their certificates before expiry, but not when the CA changes, and a kubelet that missed a
+// CA rotation cannot request a new one.
 type KubeletCertificate struct {
-	// Request has Trust, and is for a server or for a client.
+	// Request has Trust set, and describes either a serving or a client certificate.
 	Request pki.Request `json:"request"`
 }
 
@@ -23,15 +24,15 @@ func (k KubeletCertificate) use() string {
 	return "client"
 }
 
-// ID is its use.
+// ID is named after the usage: "server" or "client".
 func (k KubeletCertificate) ID() resource.ID {
 	return resource.ID{Kind: "kubelet-certificate", Name: k.use()}
 }
 
-// Requested is what it says.
+// Requested implements resource.Certified.
 func (k KubeletCertificate) Requested() pki.Request { return k.Request }
 
-// Observe finds whether it is "outdated".
+// Observe records whether the certificate is "outdated".
 func (k KubeletCertificate) Observe(_ context.Context, env *resource.Env) (resource.Observed, error) {
 	pair, err := resource.ReadIfThere(env, kubeletPair(k.use(), "current"))
 	o := resource.Observed{State: resource.Present}
@@ -41,7 +42,7 @@ func (k KubeletCertificate) Observe(_ context.Context, env *resource.Env) (resou
 	return o, err
 }
 
-// Diff says that it is renewed.
+// Diff reports the renewal.
 func (k KubeletCertificate) Diff(o resource.Observed) []resource.Change {
 	if o.Value("outdated") == "" {
 		return nil
@@ -49,20 +50,20 @@ func (k KubeletCertificate) Diff(o resource.Observed) []resource.Change {
 	return []resource.Change{{What: "renewed", Why: pki.Superseded}}
 }
 
-// Apply makes a new one.
+// Apply issues a new certificate.
 func (k KubeletCertificate) Apply(ctx context.Context, env *resource.Env, _ resource.Observed) error {
 	return newKubeletPair(ctx, env, k.ID(), k.use(), k.Request)
 }
 
-// Undo leaves it: it is the kubelet's, and goes with its directory.
+// Undo does nothing. The certificate belongs to the kubelet and is removed with its directory.
 func (KubeletCertificate) Undo(context.Context, *resource.Env, resource.Observed) error { return nil }
 
 func kubeletPair(use, version string) string {
 	return kubeletPKIDir + "/kubelet-" + use + "-" + version + ".pem"
 }
 
-// newKubeletPair makes one as the kubelet's own store does (Update of client-go/util/certificate of v0.37.1):
-// certificate and key in one file that is named after the time, and a link to it.
+// newKubeletPair stores a new certificate as the kubelet does (Update in client-go/util/certificate, v0.37.1): the
+// certificate and key in one timestamped file, and a link to that file.
 func newKubeletPair(ctx context.Context, env *resource.Env, of resource.ID, use string, r pki.Request) error {
 	certificate, key, err := certify(ctx, env, of, r)
 	if err != nil {

@@ -15,30 +15,30 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
-// Where a kubelet has its credentials, as kubeadm tells it (cmd/kubeadm/app/constants of v1.37.1) and as the kubelet
-// keeps them (client-go/util/certificate).
+// Paths of the kubelet's credentials, as configured by kubeadm (cmd/kubeadm/app/constants, v1.37.1) and as stored by
+// the kubelet (client-go/util/certificate).
 const (
 	kubeletConf          = "/etc/kubernetes/kubelet.conf"
 	bootstrapKubeletConf = "/etc/kubernetes/bootstrap-kubelet.conf"
 	kubeletPKIDir        = "/var/lib/kubelet/pki"
-	// currentPair is a link to the file with the certificate and the key in use.
+	// currentPair is the link to the file with the current certificate and key.
 	currentPair = kubeletPKIDir + "/kubelet-client-current.pem"
-	// pairPrefix and pairTime name those files; the time is the machine's own.
+	// pairPrefix and pairTime form the names of those files. The timestamp is in the host's local time.
 	pairPrefix = "kubelet-client-"
 	pairTime   = "2006-01-02-15-04-05"
 )
 
-// noneThere is a problem that something is missing; others say what is wrong with it.
+// problemAbsent is the problem value for a missing file. Other problem values describe what is wrong with the file.
 const noneThere = "absent"
 
-// kubeletConfPart is the kubeconfig of the kubelet. It holds no key: it leads to the pair.
+// kubeletConfPart returns the kubelet's kubeconfig, which contains no key and refers to currentPair.
 func kubeletConfPart() part { return part{"kubelet.conf", kubeletConf, 0o600} }
 
-// currentPairPart is the link.
+// currentPairPart returns the link currentPair.
 func currentPairPart() part { return part{"pair", currentPair, 0o600} }
 
-// kubeletCertificate says why the kubelet of a machine has no certificate of its own that it can work with; nothing if
-// it has. It has to be the node's, of the CA that lies on the machine, and not expired: the kubelet renews it in time.
+// kubeletCertificate returns the reason why the kubelet has no usable certificate, or "" if it has one. The certificate
+// must be for this node, issued by the host's CA, and not expired. The kubelet renews it before expiry.
 func kubeletCertificate(env *resource.Env, node string) (why string, err error) {
 	i, err := env.Files.Stat(currentPair)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -48,7 +48,7 @@ func kubeletCertificate(env *resource.Env, node string) (why string, err error) 
 		return "", err
 	}
 	if i.Type&fs.ModeSymlink == 0 {
-		return "it is no link, so that the kubelet could not renew it", nil
+		return "it is not a symbolic link, so the kubelet cannot renew it", nil
 	}
 	pair, err := resource.ReadIfThere(env, currentPair)
 	if err != nil {
@@ -62,16 +62,17 @@ func kubeletCertificate(env *resource.Env, node string) (why string, err error) 
 	case err != nil:
 		return "", err
 	case authority == nil:
-		return "there is no " + authorityPath(pki.Kubernetes) + " to check it with", nil
+		return "it cannot be verified because " + authorityPath(pki.Kubernetes) + " is missing", nil
 	}
 	return pki.Invalid(pair, pair, authority, nodeUser(node), env.Kernel.Now()), nil
 }
 
-// nodeUser is the user that a node is for Kubernetes, by which the node authorizer knows it.
+// nodeUser returns the user name by which the node authorizer identifies a node.
 func nodeUser(node string) string { return "system:node:" + node }
 
-// observeKubelet looks at the credentials of a kubelet: "certificate" and "conf" are what is wrong with them, or empty,
-// "pairs" the files that there are. Where it leads counts only if a server is given.
+// observeKubelet checks the kubelet's credentials. The values "certificate" and "conf" describe their problems or are
+// empty, and "pairs" lists the existing certificate files. The server in kubelet.conf is checked only if server is not
+// empty.
 func observeKubelet(ctx context.Context, env *resource.Env, node, server, trust string) (resource.Observed, error) {
 	o := resource.Observed{State: resource.Absent, Values: map[string]string{}}
 	if _, err := currentPairPart().observe(ctx, env, &o); err != nil {
@@ -92,8 +93,8 @@ func observeKubelet(ctx context.Context, env *resource.Env, node, server, trust 
 	return o, err
 }
 
-// noPair is a problem of a kubelet.conf by which the kubelet would neither use the pair nor renew it.
-const noPair = "it does not lead to the certificate that the kubelet renews"
+// noPair is the problem value for a kubelet.conf with which the kubelet would neither use nor renew currentPair.
+const noPair = "it does not refer to the certificate that the kubelet renews"
 
 func kubeletConfProblem(env *resource.Env, text []byte, server, trust string) (string, error) {
 	if text == nil {
@@ -113,7 +114,8 @@ func kubeletConfProblem(env *resource.Env, text []byte, server, trust string) (s
 	return conf.leads(server, authority), err
 }
 
-// kubeletPairs are the names of files with certificates and keys of the kubelet, and with a key on its way to one.
+// kubeletPairs returns the names of the kubelet's client certificate files, including the key file of a pending
+// request.
 func kubeletPairs(env *resource.Env) ([]string, error) {
 	names, err := env.Files.List(kubeletPKIDir)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -125,7 +127,7 @@ func kubeletPairs(env *resource.Env) ([]string, error) {
 	}), nil
 }
 
-// kubeletConfChanges are what is wrong with kubelet.conf.
+// kubeletConfChanges returns the changes that kubelet.conf needs.
 func kubeletConfChanges(o resource.Observed) []resource.Change {
 	switch why := o.Value("conf"); why {
 	case "":
@@ -137,7 +139,7 @@ func kubeletConfChanges(o resource.Observed) []resource.Change {
 	}
 }
 
-// writeKubeletConf has the kubelet use the pair, as kubeadm leaves it (kubelet-finalize of kubeadm v1.37.1).
+// writeKubeletConf points kubelet.conf at currentPair, like the kubelet-finalize phase of kubeadm v1.37.1.
 func writeKubeletConf(ctx context.Context, env *resource.Env, o resource.Observed, cluster, server, user string) error {
 	if len(kubeletConfChanges(o)) == 0 {
 		return nil
@@ -151,7 +153,7 @@ func writeKubeletConf(ctx context.Context, env *resource.Env, o resource.Observe
 	if err != nil {
 		return err
 	}
-	if o.Value("conf") == "" { // only its permissions
+	if o.Value("conf") == "" { // only the permissions change
 		if text, err = resource.ReadIfThere(env, kubeletConf); err != nil {
 			return err
 		}
@@ -159,7 +161,7 @@ func writeKubeletConf(ctx context.Context, env *resource.Env, o resource.Observe
 	return kubeletConfPart().write(ctx, env, o, text)
 }
 
-// undoKubelet takes away what the kubelet and others put there, and restores what was.
+// undoKubelet removes the credentials that were added since the first observation, and restores the original ones.
 func undoKubelet(env *resource.Env, previous resource.Observed) error {
 	if err := kubeletConfPart().undo(env, previous); err != nil {
 		return err
@@ -183,12 +185,12 @@ func undoKubelet(env *resource.Env, previous resource.Observed) error {
 	return nil
 }
 
-// KubeletAccess is a kubeconfig by which others ask the API as the kubelet of the machine. That of the kubelet names
-// files; this one has their content.
+// KubeletAccess returns a kubeconfig for accessing the API as the host's kubelet. It embeds the files to which the
+// kubelet's own kubeconfig refers.
 func KubeletAccess(env *resource.Env, node string) ([]byte, error) {
 	text, err := resource.ReadFile(env, kubeletConf)
 	if err != nil {
-		return nil, fmt.Errorf("the API cannot be asked without the credentials of the kubelet: %w", err)
+		return nil, fmt.Errorf("cannot read the kubelet's kubeconfig for the Kubernetes API: %w", err)
 	}
 	conf, err := readKubeconfig(text)
 	if err != nil {
@@ -199,17 +201,17 @@ func KubeletAccess(env *resource.Env, node string) ([]byte, error) {
 	}
 	pair, err := resource.ReadFile(env, conf.user.ClientCertificate)
 	if err != nil {
-		return nil, fmt.Errorf("the API cannot be asked without the certificate of the kubelet: %w", err)
+		return nil, fmt.Errorf("cannot read the kubelet's client certificate for the Kubernetes API: %w", err)
 	}
 	authority := conf.authority
 	if conf.authorityFile != "" {
 		if authority, err = resource.ReadFile(env, conf.authorityFile); err != nil {
-			return nil, fmt.Errorf("the API cannot be asked without its CA: %w", err)
+			return nil, fmt.Errorf("cannot read the CA certificate of the Kubernetes API: %w", err)
 		}
 	}
 	credentials := conf.user
 	credentials.ClientCertificate, credentials.ClientKey = "", ""
-	// One file has both, as the kubelet keeps them.
+	// The kubelet stores the certificate and the key in one file.
 	credentials.ClientCertificateData, credentials.ClientKeyData = pair, pair
 	return writeKubeconfig("cluster", conf.server, nodeUser(node), authority, credentials)
 }

@@ -8,36 +8,37 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
-// KubeletIdentity is the first certificate of the kubelet of a machine that cannot ask an API server for one, since it
-// is to run it: a control plane. The kubelet renews it by itself (/var/lib/kubelet/pki/kubelet-client-current.pem); it
-// is made again when it has expired or is of another CA or node. /etc/kubernetes/kubelet.conf goes with it.
+// KubeletIdentity issues the first client certificate for the kubelet of a control plane node, which cannot request one
+// from an API server that it has yet to start. The kubelet then renews the certificate by itself
+// (/var/lib/kubelet/pki/kubelet-client-current.pem). It is issued again if it has expired or belongs to another CA or
+// node. The resource also manages /etc/kubernetes/kubelet.conf.
 type KubeletIdentity struct {
-	// Cluster and Server are those of a Kubeconfig.
+	// Cluster and Server are as in Kubeconfig.
 	Cluster string `json:"cluster"`
 	Server  string `json:"server"`
-	// Request is what the certificate says: system:node:NAME.
+	// Request specifies the certificate, whose common name is system:node:NAME.
 	Request pki.Request `json:"request"`
 }
 
-// ID is the same everywhere.
+// ID is the same on every host.
 func (k KubeletIdentity) ID() resource.ID {
 	return resource.ID{Kind: "kubelet-identity", Name: "kubelet"}
 }
 
-// Requested is what it says.
+// Requested implements resource.Certified.
 func (k KubeletIdentity) Requested() pki.Request { return k.Request }
 
-// Keeps are the files that it may replace.
+// Keeps returns the files that Apply may replace.
 func (k KubeletIdentity) Keeps() []string { return []string{kubeletConf, currentPair} }
 
 func (k KubeletIdentity) node() string { return strings.TrimPrefix(k.Request.CommonName, nodeUser("")) }
 
-// Observe looks at the certificate in use, whoever made it, and at what leads the kubelet to it.
+// Observe checks the current certificate, regardless of its origin, and kubelet.conf.
 func (k KubeletIdentity) Observe(ctx context.Context, env *resource.Env) (resource.Observed, error) {
 	return observeKubelet(ctx, env, k.node(), k.Server, k.Request.Trust)
 }
 
-// Diff says why it is re-created.
+// Diff reports the creation or renewal of the credentials, with the reason.
 func (k KubeletIdentity) Diff(o resource.Observed) []resource.Change {
 	why := o.Value("certificate")
 	switch {
@@ -51,7 +52,7 @@ func (k KubeletIdentity) Diff(o resource.Observed) []resource.Change {
 	return append([]resource.Change{{What: "renewed", Why: why}}, kubeletConfChanges(o)...)
 }
 
-// Apply makes what is missing.
+// Apply creates the missing or invalid credentials.
 func (k KubeletIdentity) Apply(ctx context.Context, env *resource.Env, o resource.Observed) error {
 	if o.Value("certificate") != "" {
 		if err := newKubeletPair(ctx, env, k.ID(), "client", k.Request); err != nil {
@@ -61,7 +62,7 @@ func (k KubeletIdentity) Apply(ctx context.Context, env *resource.Env, o resourc
 	return writeKubeletConf(ctx, env, o, k.Cluster, k.Server, k.Request.CommonName)
 }
 
-// Undo takes it away, and what the kubelet renewed it by.
+// Undo removes the certificate and those with which the kubelet has renewed it.
 func (k KubeletIdentity) Undo(_ context.Context, env *resource.Env, previous resource.Observed) error {
 	return undoKubelet(env, previous)
 }

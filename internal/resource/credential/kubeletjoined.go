@@ -10,24 +10,24 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/systemd"
 )
 
-// KubeletJoined is a kubelet that has its own certificate, and no token any more: it stands after the unit in the same
-// step. Applying it waits for the kubelet to get it, two minutes at most, and removes the file with the token.
+// KubeletJoined ensures that the kubelet has its own certificate and no longer has a bootstrap token. It follows the
+// kubelet's unit in the same step. Apply waits up to two minutes for the certificate, and then removes the token file.
 type KubeletJoined struct {
-	// Node is the name that the certificate has to be for.
+	// Node is the node name for which the certificate must be issued.
 	Node string `json:"node"`
 }
 
-// ID is the same everywhere.
+// ID is the same on every host.
 func (k KubeletJoined) ID() resource.ID { return resource.ID{Kind: "kubelet-joined", Name: "kubelet"} }
 
-// How long a kubelet may take to get its certificate, and how often is looked. On a machine that is not busy it takes
-// two seconds once the API answers.
+// The timeout and polling interval for the kubelet to get its certificate. On an idle host it takes two seconds once
+// the API responds.
 const (
 	joinTime = 2 * time.Minute
 	joinLook = 500 * time.Millisecond
 )
 
-// Observe looks for the certificate, and for the file with the token.
+// Observe checks for the certificate and the token file.
 func (k KubeletJoined) Observe(ctx context.Context, env *resource.Env) (resource.Observed, error) {
 	o, err := observeKubelet(ctx, env, k.Node, "", "")
 	if err != nil {
@@ -39,13 +39,13 @@ func (k KubeletJoined) Observe(ctx context.Context, env *resource.Env) (resource
 
 func (k KubeletJoined) token() part { return part{"token", bootstrapKubeletConf, 0o600} }
 
-// missing is what the kubelet lacks to be one that joined.
+// missing returns what the kubelet lacks to count as joined, or "" if it has joined.
 func (k KubeletJoined) missing(o resource.Observed) string {
 	switch {
 	case o.Value("certificate") == noneThere:
 		return "it has no certificate"
 	case o.Value("certificate") != "":
-		return "its certificate: " + o.Value("certificate")
+		return "its certificate is invalid: " + o.Value("certificate")
 	case o.Value("conf") == noneThere:
 		return "it has no " + kubeletConf
 	case o.Value("conf") != "":
@@ -54,7 +54,7 @@ func (k KubeletJoined) missing(o resource.Observed) string {
 	return ""
 }
 
-// Diff says whether it joined, and that the token goes.
+// Diff reports that the kubelet joins, or that the token is removed.
 func (k KubeletJoined) Diff(o resource.Observed) []resource.Change {
 	switch {
 	case k.missing(o) != "":
@@ -65,7 +65,7 @@ func (k KubeletJoined) Diff(o resource.Observed) []resource.Change {
 	return nil
 }
 
-// Apply waits for the certificate, and removes the file with the token.
+// Apply waits for the certificate and removes the token file.
 func (k KubeletJoined) Apply(ctx context.Context, env *resource.Env, _ resource.Observed) error {
 	if err := k.wait(ctx, env); err != nil {
 		return err
@@ -87,18 +87,18 @@ func (k KubeletJoined) wait(ctx context.Context, env *resource.Env) error {
 	})
 	if err == nil && why != "" {
 		err = fmt.Errorf(
-			"the kubelet did not join within %v: %s. See whether a control plane answers where %s leads, and whether "+
-				"its request waits to be approved (kubectl get csr).%s",
+			"the kubelet did not join within %v: %s. Check that the API server named in %s is reachable, and "+
+				"whether the kubelet's certificate request is waiting for approval (kubectl get csr).%s",
 			joinTime, lacks, bootstrapKubeletConf, k.logged(ctx, env))
 	}
 	return err
 }
 
-// logged is what the kubelet said of it, if that is available.
+// logExcerpt returns the relevant lines of the kubelet's log, if they are available.
 func (k KubeletJoined) logged(ctx context.Context, env *resource.Env) string {
 	lines := systemd.Said(ctx, env.Systemd, systemd.KubeletUnit)
 	if len(lines) == 0 {
 		return ""
 	}
-	return " It logged:\n" + strings.Join(lines, "\n")
+	return " Kubelet log:\n" + strings.Join(lines, "\n")
 }

@@ -9,19 +9,19 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/files"
 )
 
-// part is one of the files of a resource that has several, such as a key; owned by root. What is observed of it bears
-// its name: "key.mode".
+// part is one root-owned file, such as a key, of a resource that has several files. Its observed values are prefixed
+// with its name: "key.mode".
 type part struct {
 	name string
 	path string
 	mode fs.FileMode
 }
 
-// partFields are what is remembered of a part, as a File observes it.
+// partFields are the values of a files.File observation that are kept for a part.
 var partFields = [...]string{"type", "mode", "owner", "digest", "target"}
 
-// observe adds to what was observed, and gives the content; none if there is no file, or none behind a link. A
-// directory in its place blocks.
+// observe adds the part's values to o and returns its content, or nil if the file is missing or a dangling link. A
+// directory at its path blocks the resource.
 func (p part) observe(ctx context.Context, env *resource.Env, o *resource.Observed) ([]byte, error) {
 	f, err := files.File{Path: p.path, Secret: true}.Observe(ctx, env)
 	if err != nil || f.State == resource.Absent {
@@ -37,13 +37,13 @@ func (p part) observe(ctx context.Context, env *resource.Env, o *resource.Observ
 		}
 	}
 	if t := f.Value("type"); t != "file" && t != "link" {
-		o.Blocked = fmt.Sprintf("%s is a %s; move it away if nobody needs it", p.path, t)
+		o.Blocked = fmt.Sprintf("%s is a %s; move it away if it is not needed", p.path, t)
 		return nil, nil
 	}
 	return resource.ReadIfThere(env, p.path)
 }
 
-// was is what was observed of the part alone.
+// observed extracts the part's own observation from that of its resource.
 func (p part) was(o resource.Observed) resource.Observed {
 	if o.Value(p.name+".type") == "" {
 		return resource.Observed{State: resource.Absent}
@@ -55,7 +55,7 @@ func (p part) was(o resource.Observed) resource.Observed {
 	return was
 }
 
-// changes compares type, mode and owner of a part that is there.
+// changes compares the type, mode and owner of an existing part.
 func (p part) changes(o resource.Observed) []resource.Change {
 	was := p.was(o)
 	if was.State == resource.Absent {
@@ -68,7 +68,8 @@ func (p part) changes(o resource.Observed) []resource.Change {
 	return changes
 }
 
-// write replaces it, but for its attributes if it has the content already. A link becomes a file.
+// write replaces the file, or only fixes its attributes if the content already matches. A link is replaced by a regular
+// file.
 func (p part) write(ctx context.Context, env *resource.Env, o resource.Observed, content []byte) error {
 	f := files.NewFile(p.path, string(content))
 	f.Mode, f.Secret = p.mode, true
@@ -78,7 +79,7 @@ func (p part) write(ctx context.Context, env *resource.Env, o resource.Observed,
 	return f.Apply(ctx, env, p.was(o))
 }
 
-// undo restores what was there.
+// undo restores the original file.
 func (p part) undo(env *resource.Env, previous resource.Observed) error {
 	return files.PutBack(env, p.path, p.was(previous))
 }

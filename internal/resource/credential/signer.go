@@ -8,7 +8,7 @@ import (
 	"github.com/kubewright/kubewright/internal/rotation"
 )
 
-// Signer is the CA of a name as a control plane signs by it now.
+// Signer loads the named CA with which this control plane node currently signs.
 func Signer(env *resource.Env, name string) (pki.KeyPair, error) {
 	certificate, err := needCA(env, name)
 	if err != nil {
@@ -28,7 +28,7 @@ func Signer(env *resource.Env, name string) (pki.KeyPair, error) {
 	}
 	record, err := rotation.Parse(content)
 	k := record.OfCA(name)
-	pair.Chain = []byte(k.OldChain) // the files may be a stage behind the record
+	pair.Chain = []byte(k.OldChain) // the files may be one rotation stage behind the record
 	if strings.HasPrefix(string(certificate), k.New) {
 		pair.Chain = []byte(k.LeafChain())
 	}

@@ -13,32 +13,33 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
-// Absent is that a cluster of etcd does without a member. It is applied on a machine that carries another one. A member
-// that votes is not removed unless enough of those that are left answer.
+// Absent removes a member from an etcd cluster. It is applied on a host that runs another member. A voting member is
+// removed only if a quorum of the remaining members is healthy.
 type Absent struct {
-	// Servers are client URLs of members, the machine's own first: "https://127.0.0.1:2379". The first one that has a
-	// quorum with it is asked.
+	// Servers lists the members' client URLs, the host's own first: "https://127.0.0.1:2379". The first member that has
+	// quorum is used.
 	Servers []string `json:"servers"`
-	// MemberID is its ID, in hexadecimal form. Names can be those of others that came since.
+	// MemberID is the member's ID in hexadecimal. The name cannot identify the member, because a newer member may reuse
+	// it.
 	MemberID string `json:"memberID"`
-	// Name is for users to read; empty if it was never started.
+	// Name is for display only. It is empty if the member has never started.
 	Name string `json:"name,omitempty"`
-	// Client is the certificate that etcd is asked with, as for Report.
+	// Client names the client certificate, as in Report.
 	Client string `json:"client,omitempty"`
 }
 
-// ID is name and ID, since the member that comes in its place may have the same name.
+// ID includes both the name and the member ID, because a replacement may have the same name.
 func (e Absent) ID() resource.ID {
 	return resource.ID{Kind: "etcd-member-absent", Name: etcdName(e.Client, strings.TrimSpace(e.Name+" "+e.MemberID))}
 }
 
-// OfCluster says that it is the cluster's.
+// OfCluster marks the resource as belonging to the cluster.
 func (e Absent) OfCluster() {}
 
 // Destructive implements resource.Destructive.
 func (Absent) Destructive() {}
 
-// Observe finds the member: "id", "name", "peer URLs", "learner", "leader".
+// Observe records the member's "id", "name", "peer URLs", "learner" and "leader".
 func (e Absent) Observe(ctx context.Context, env *resource.Env) (resource.Observed, error) {
 	config, err := etcdCredentials(env, e.Client)
 	if err != nil {
@@ -61,7 +62,7 @@ func (e Absent) Observe(ctx context.Context, env *resource.Env) (resource.Observ
 	return o, nil
 }
 
-// unreachable is the error when a member that just answered does not any more.
+// unreachable returns the error for a member that stopped responding right after it listed the members.
 func (e Absent) unreachable(ctx context.Context, a etcdAgreed, err error) error {
 	if ctx.Err() != nil {
 		return ctx.Err()
@@ -69,7 +70,7 @@ func (e Absent) unreachable(ctx context.Context, a etcdAgreed, err error) error 
 	return resource.TransientError{Err: fmt.Errorf("asking the etcd member at %s for the leader: %w", a.server, err)}
 }
 
-// Diff says that it is removed.
+// Diff reports the removal of the member.
 func (e Absent) Diff(o resource.Observed) []resource.Change {
 	if o.State != resource.Present {
 		return nil
@@ -81,7 +82,8 @@ func (e Absent) Diff(o resource.Observed) []resource.Change {
 	return []resource.Change{c}
 }
 
-// Apply has another member lead if it does, and removes it. What etcd refuses for now is tried for a minute.
+// Apply transfers leadership if the member is the leader, and removes the member. It retries temporary refusals for a
+// minute.
 func (e Absent) Apply(ctx context.Context, env *resource.Env, _ resource.Observed) error {
 	why, err := etcdServers(e.Servers).change(ctx, env, e.Client, etcdPatience, e.try)
 	if err == nil && why != "" {
@@ -111,7 +113,7 @@ func (e Absent) try(ctx context.Context, config *tls.Config, a etcdAgreed) (why 
 			}
 		}
 		if said.ID == m.ID {
-			at = stay[0].url // it need not do it to itself
+			at = stay[0].url // send the request to a remaining member
 		}
 	}
 	switch err := etcd.Remove(ctx, config, at, m.ID); {
@@ -120,20 +122,20 @@ func (e Absent) try(ctx context.Context, config *tls.Config, a etcdAgreed) (why 
 	case ctx.Err() != nil:
 		return "", ctx.Err()
 	case errors.Is(err, etcd.ErrUnhealthy):
-		return fmt.Sprintf("etcd does not remove %s for now: %v", called(m), err), nil
+		return fmt.Sprintf("etcd temporarily refuses to remove %s: %v", called(m), err), nil
 	default:
 		return "", resource.TransientError{Err: fmt.Errorf("removing %s from etcd: %w", called(m), err)}
 	}
 }
 
-// answering is a member that answers with a quorum, and where.
+// healthyMember is a member that has quorum, and the URL at which it responded.
 type answering struct {
 	etcd.Member
 	url string
 }
 
-// without are those voters that answer of all that are left without one. If that is no quorum of them, it must not go:
-// each of them is asked, since who votes need not run.
+// remainingVoters returns the healthy voting members other than leaves. It fails if they would not form a quorum. It
+// checks each of them, because a listed voter may be down.
 func (a etcdAgreed) without(ctx context.Context, config *tls.Config, leaves etcd.Member) ([]answering, error) {
 	var left []etcd.Member
 	for _, m := range a.members {
@@ -145,7 +147,7 @@ func (a etcdAgreed) without(ctx context.Context, config *tls.Config, leaves etcd
 	var asking errgroup.Group
 	for i, m := range left {
 		asking.Go(func() error {
-			found[i].Member, unhealthy[i] = m, "it was never started"
+			found[i].Member, unhealthy[i] = m, "it has never started"
 			for _, u := range m.ClientURLs {
 				if unhealthy[i] = etcd.Unhealthy(ctx, config, u); unhealthy[i] == "" {
 					found[i].url = u
@@ -155,7 +157,7 @@ func (a etcdAgreed) without(ctx context.Context, config *tls.Config, leaves etcd
 			return nil
 		})
 	}
-	_ = asking.Wait() // why somebody does not answer is in unhealthy
+	_ = asking.Wait() // errors are collected in unhealthy
 	if ctx.Err() != nil {
 		return nil, ctx.Err()
 	}
@@ -171,20 +173,19 @@ func (a etcdAgreed) without(ctx context.Context, config *tls.Config, leaves etcd
 	switch needed := len(left)/2 + 1; {
 	case len(left) == 0:
 		return nil, resource.BlockedError{
-			Reason: fmt.Sprintf("%s cannot be removed from etcd: it is the only member that votes", called(leaves))}
+			Reason: fmt.Sprintf("%s cannot be removed from etcd: it is the only voting member", called(leaves))}
 	case len(stay) < needed:
 		return nil, resource.BlockedError{
 			Reason: fmt.Sprintf(
-				"%s cannot be removed from etcd: without it, %d of %d members that vote answer, and %d have to "+
-					"(%s). Have those start again that do not, or remove those first "+
-					"that never will", called(leaves), len(stay), len(left), needed, strings.Join(unreachable, "; "))}
+				"%s cannot be removed from etcd: only %d of the %d remaining voting members are healthy, and "+
+					"quorum needs %d (%s). Restart the unreachable members, or remove permanently lost ones first", called(leaves), len(stay), len(left), needed, strings.Join(unreachable, "; "))}
 	}
 	return stay, nil
 }
 
-// handOver has another member lead than one, which has to be asked itself.
+// transferLeadership moves leadership to a remaining member. The request must be sent to the current leader.
 func handOver(ctx context.Context, config *tls.Config, leader etcd.Member, stay []answering) error {
-	err := errors.New("it does not say where it answers")
+	err := errors.New("the leader has no client URL")
 	for _, u := range leader.ClientURLs {
 		if err = etcd.MoveLeader(ctx, config, u, stay[0].ID); err == nil {
 			return nil
@@ -193,6 +194,6 @@ func handOver(ctx context.Context, config *tls.Config, leader etcd.Member, stay 
 	if ctx.Err() != nil {
 		return ctx.Err()
 	}
-	return resource.TransientError{Err: fmt.Errorf("having %s lead etcd instead of %s: %w", stay[0].Name,
+	return resource.TransientError{Err: fmt.Errorf("transferring etcd leadership to %s from %s: %w", stay[0].Name,
 		called(leader), err)}
 }

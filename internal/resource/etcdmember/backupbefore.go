@@ -13,25 +13,25 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/files"
 )
 
-// A restore loses all that was written since the backup, so only one that was just taken and tested will do: that of an
-// interrupted run. Taking and testing a large one is given an hour.
+// A restore loses everything written after the backup, so an existing backup is reused only if it was just taken and
+// tested, as by an interrupted run. Taking and testing a large backup may take up to an hour.
 const (
 	testedWithin = 5 * time.Minute
 	takenWithin  = time.Hour
 )
 
-// BackupBefore is that a control plane has a recent backup which was tested: of the cluster as it is before something
-// that nothing else undoes.
+// BackupBefore ensures that a control plane node has a recent, tested backup before a change that only a restore can
+// undo.
 type BackupBefore struct {
-	// What that is: "Kubernetes 1.37".
+	// What names the change: "Kubernetes 1.37".
 	What string `json:"what"`
-	// Of is the version of Kubernetes that it leads back to: "v1.36.8".
+	// Of is the Kubernetes version that restoring the backup returns to: "v1.36.8".
 	Of string `json:"of"`
-	// Directory has its backups.
+	// Directory is the host's backup directory.
 	Directory string `json:"directory"`
 }
 
-// BackupHost is the control plane that this process runs on, as it was told to take backups.
+// BackupHost returns the local control plane node with its stored backup settings.
 func BackupHost(say func(string)) (backup.Host, error) {
 	settings, err := backup.Load(backup.SettingsPath)
 	return backup.Host{
@@ -40,10 +40,10 @@ func BackupHost(say func(string)) (backup.Host, error) {
 	}, err
 }
 
-// ID is what it is before.
+// ID is named after the change.
 func (b BackupBefore) ID() resource.ID { return resource.ID{Kind: "backup-before", Name: b.What} }
 
-// Observe looks for one.
+// Observe checks for a suitable backup.
 func (b BackupBefore) Observe(ctx context.Context, env *resource.Env) (resource.Observed, error) {
 	found, err := BackupsReport{Directory: b.Directory}.Look(ctx, env)
 	if err != nil {
@@ -58,7 +58,7 @@ func (b BackupBefore) Observe(ctx context.Context, env *resource.Env) (resource.
 	return resource.Observed{State: resource.Absent}, nil
 }
 
-// Diff says that one has to be taken.
+// Diff reports that a backup must be taken.
 func (b BackupBefore) Diff(o resource.Observed) []resource.Change {
 	if o.State == resource.Present {
 		return nil
@@ -66,7 +66,7 @@ func (b BackupBefore) Diff(o resource.Observed) []resource.Change {
 	return []resource.Change{{What: "tested backup", Old: "absent", New: "present"}}
 }
 
-// Apply takes one and tests it.
+// Apply takes a backup and tests it.
 func (b BackupBefore) Apply(ctx context.Context, env *resource.Env, _ resource.Observed) error {
 	host, err := BackupHost(env.Tell)
 	if err != nil {
@@ -74,7 +74,7 @@ func (b BackupBefore) Apply(ctx context.Context, env *resource.Env, _ resource.O
 	}
 	info, err := host.Take(ctx, true)
 	if errors.As(err, &backup.UncopiedError{}) {
-		env.Tell(err.Error()) // it is here
+		env.Tell(err.Error()) // only the copy failed; the local backup exists
 	} else if err != nil {
 		return fmt.Errorf("taking a backup: %w", err)
 	}

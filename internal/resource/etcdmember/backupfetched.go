@@ -15,46 +15,46 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/files"
 )
 
-// RestoreDir is where a machine has what it needs while a cluster is restored.
+// RestoreDir holds a host's working files during a restore.
 const RestoreDir = resource.Dir + "/restore"
 
-// BackupKeySecret is the name of what opens the one backup that is restored, and no other: its file key
-// (age-encryption.org/v1). All etcd members may ask for it.
+// BackupKeySecret names the secret that decrypts only the backup being restored: its file key (age-encryption.org/v1).
+// All etcd hosts may request it.
 const BackupKeySecret = "backup-file-key"
 
-// BackupFetched is that a machine has a backup, which is whole and which it can open, and disk space to restore it. All
-// of that is found out before anything stops.
+// BackupFetched ensures that a host has a complete backup that it can decrypt, and the disk space to restore it. All of
+// this is checked before anything is stopped.
 type BackupFetched struct {
-	// Name of the backup, and Digest and Size of its file, by which it travels.
+	// Name is the name of the backup. Digest and Size describe its file, which is fetched by digest.
 	Name   string `json:"name"`
 	Digest string `json:"digest"`
 	Size   int64  `json:"size"`
-	// State is the size of etcd's state in it, in bytes, and DataDir where that is to be restored.
+	// State is the size of the etcd snapshot in bytes. DataDir is the directory into which it will be restored.
 	State   int64  `json:"state"`
 	DataDir string `json:"dataDir"`
-	// Kept is where the machine may have it already; may be empty.
+	// Kept is the path of a copy that the host may already have. It may be empty.
 	Kept string `json:"kept,omitempty"`
 }
 
-// Path is where the machine has it.
+// Path returns the location of the fetched backup on the host.
 func (b BackupFetched) Path() string { return path.Join(RestoreDir, b.Name+".backup") }
 
 func (b BackupFetched) file() files.File {
 	return files.File{Path: b.Path(), Mode: 0o600, Digest: b.Digest, Secret: true}
 }
 
-// ID is the name.
+// ID is named after the backup.
 func (b BackupFetched) ID() resource.ID { return resource.ID{Kind: "backup-fetched", Name: b.Name} }
 
-// Secrets is what opens it.
+// Secrets returns the name of the backup's decryption key.
 func (b BackupFetched) Secrets() []string { return []string{BackupKeySecret} }
 
-// Observe looks whether it is there.
+// Observe checks whether the backup has been fetched.
 func (b BackupFetched) Observe(ctx context.Context, env *resource.Env) (resource.Observed, error) {
 	return b.file().Observe(ctx, env)
 }
 
-// Diff says that it has to come.
+// Diff reports that the backup must be fetched.
 func (b BackupFetched) Diff(o resource.Observed) []resource.Change {
 	if o.State == resource.Present && o.Value("digest") == b.Digest {
 		return nil
@@ -62,29 +62,29 @@ func (b BackupFetched) Diff(o resource.Observed) []resource.Change {
 	return []resource.Change{{What: "present", Old: "absent", New: "present"}}
 }
 
-// Apply fetches it, and reads all of it.
+// Apply fetches the backup and verifies it by reading it completely.
 func (b BackupFetched) Apply(ctx context.Context, env *resource.Env, _ resource.Observed) error {
-	// The snapshot and the database that is made of it lie there for a while at once.
+	// For a while, the snapshot and the database restored from it both take up space.
 	dir, err := firstThere(env, b.DataDir)
 	if err != nil {
 		return err
 	}
-	if err := resource.NeedRoom(env, dir, 2*b.State, "restoring etcd's state"); err != nil {
+	if err := resource.NeedRoom(env, dir, 2*b.State, "restoring the etcd snapshot"); err != nil {
 		return err
 	}
 	from, err := b.open(ctx, env)
 	if err != nil {
-		return fmt.Errorf("getting the backup: %w", err)
+		return fmt.Errorf("fetching the backup: %w", err)
 	}
 	err = env.Files.Write(b.Path(), resource.Attributes{Mode: 0o600},
 		&resource.Counted{From: resource.Interruptible(ctx, from), What: "backup " + b.Name, Total: b.Size, Env: env})
 	if err := errors.Join(err, from.Close()); err != nil {
-		return fmt.Errorf("getting the backup: %w", err)
+		return fmt.Errorf("fetching the backup: %w", err)
 	}
 	return b.read(ctx, env, b.ID(), io.Discard)
 }
 
-// open has it from the machine's own backups, if it is there, or from whoever restores.
+// open reads the host's own copy of the backup if it has one, and otherwise fetches it from the client.
 func (b BackupFetched) open(ctx context.Context, env *resource.Env) (io.ReadCloser, error) {
 	if b.Kept != "" {
 		if o, err := (files.File{Path: b.Kept, Digest: b.Digest, Secret: true}).Observe(ctx, env); err == nil &&
@@ -95,7 +95,7 @@ func (b BackupFetched) open(ctx context.Context, env *resource.Env) (io.ReadClos
 	return env.Blob(ctx, b.Digest)
 }
 
-// read opens it, and writes etcd's state somewhere.
+// read decrypts the backup and writes the etcd snapshot to a writer.
 func (b BackupFetched) read(ctx context.Context, env *resource.Env, of resource.ID, to io.Writer) error {
 	key, err := env.Secret(ctx, of, BackupKeySecret)
 	if err != nil {
@@ -114,7 +114,7 @@ func (b BackupFetched) read(ctx context.Context, env *resource.Env, of resource.
 	return a.WriteState(to)
 }
 
-// firstThere is a directory, or the first one above it that is there.
+// nearestExisting returns dir if it exists, and otherwise its nearest existing ancestor.
 func firstThere(env *resource.Env, dir string) (string, error) {
 	for {
 		_, err := env.Files.Stat(dir)
@@ -125,7 +125,7 @@ func firstThere(env *resource.Env, dir string) (string, error) {
 	}
 }
 
-// Undo removes it.
+// Undo removes the fetched backup.
 func (b BackupFetched) Undo(_ context.Context, env *resource.Env, _ resource.Observed) error {
 	return env.Files.Remove(b.Path())
 }

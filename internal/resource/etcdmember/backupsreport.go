@@ -13,31 +13,32 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
-// BackupsReport looks at the backups that lie on a control plane, and at how its last ones went. It finds a
+// BackupsReport lists the backups on a control plane node and the outcome of its latest attempts. Its result is a
 // BackupsFound.
 type BackupsReport struct {
-	// Directory has them.
+	// Directory is the host's backup directory.
 	Directory string `json:"directory"`
 }
 
-// BackupsFound is what a control plane has of backups.
+// BackupsFound is the backup state of a control plane node.
 type BackupsFound struct {
 	backup.Record
-	// Told is when it was told last how to take them, and Every how often; zero if it never was.
+	// Told is the time at which the backup settings were last written, and Every is the backup interval. Both are zero
+	// if backups were never configured.
 	Told  time.Time     `json:"told,omitzero"`
 	Every time.Duration `json:"every,omitempty"`
 	// Signer verifies the cluster's backups; empty if the host has no usable cluster key. Signing is true once the host
 	// is configured to sign.
 	Signer  backup.Signer `json:"signer,omitempty"`
 	Signing bool          `json:"signing,omitempty"`
-	// Backups are those in its directory, the newest first.
+	// Backups lists the backups in the directory, newest first.
 	Backups []backup.Info `json:"backups"`
 }
 
-// ID is the same everywhere.
+// ID is the same on every host.
 func (BackupsReport) ID() resource.ID { return resource.ID{Kind: "backups", Name: "machine"} }
 
-// Look reads what lies beside them.
+// Look reads the backup record, the settings, and the metadata file of each backup.
 func (r BackupsReport) Look(_ context.Context, env *resource.Env) (any, error) {
 	var found BackupsFound
 	content, err := resource.ReadFile(env, backup.RecordPath)
@@ -45,7 +46,7 @@ func (r BackupsReport) Look(_ context.Context, env *resource.Env) (any, error) {
 		err = json.Unmarshal(content, &found.Record)
 	}
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return nil, fmt.Errorf("reading how the last backups went: %w", err)
+		return nil, fmt.Errorf("reading the results of the last backups: %w", err)
 	}
 	var told backup.Settings
 	if content, err = resource.ReadFile(env, backup.SettingsPath); err == nil {
@@ -54,7 +55,7 @@ func (r BackupsReport) Look(_ context.Context, env *resource.Env) (any, error) {
 	switch i, failed := env.Files.Stat(backup.SettingsPath); {
 	case errors.Is(err, fs.ErrNotExist):
 	case err != nil || failed != nil:
-		return nil, errors.New("what the host was told of backups cannot be read") // why may quote a secret
+		return nil, errors.New("cannot read the host's backup settings") // the cause may quote a secret
 	default:
 		found.Told, found.Every, found.Signing = i.ModTime, told.Every, told.Signing
 	}

@@ -11,26 +11,25 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
-// Disarmed is that the cluster of the member on the machine does not have the alarm NOSPACE. No other alarm is ever
-// disarmed.
+// Disarmed disarms the NOSPACE alarm in the etcd cluster of the host's member. It never disarms any other alarm.
 type Disarmed struct{ Report }
 
-// OfCluster says that it is not the machine's.
+// OfCluster marks the resource as belonging to the cluster.
 func (Disarmed) OfCluster() {}
 
-// ID names the alarm.
+// ID is named after the alarm.
 func (d Disarmed) ID() resource.ID {
 	return resource.ID{Kind: "etcd-alarm", Name: etcdName(d.Client, etcd.NoSpace)}
 }
 
-// Observe finds whether it is "raised" (yes or no).
+// Observe records whether the alarm is "raised" (yes or no).
 func (d Disarmed) Observe(ctx context.Context, env *resource.Env) (resource.Observed, error) {
 	s, err := Defragmented{Report: d.Report}.ask(ctx, env)
 	return resource.Observed{State: resource.Present,
 		Values: map[string]string{"raised": resource.YesNo(slices.Contains(s.Alarms, etcd.NoSpace))}}, err
 }
 
-// Diff says that it is disarmed.
+// Diff reports that the alarm is disarmed.
 func (Disarmed) Diff(o resource.Observed) []resource.Change {
 	if o.Value("raised") != "yes" {
 		return nil
@@ -39,16 +38,16 @@ func (Disarmed) Diff(o resource.Observed) []resource.Change {
 		Why: fmt.Sprintf("once all members are below %d%% of the quota", fullPercent)}}
 }
 
-// Apply asks each member first: one that is still full would raise it again at the next write.
+// Apply checks every member first, because a member that is still full would raise the alarm again on the next write.
 func (d Disarmed) Apply(ctx context.Context, env *resource.Env, _ resource.Observed) error {
 	members, err := etcdServers{d.URL}.allHealthy(ctx, env, d.Client)
 	if err != nil {
-		return fmt.Errorf("the alarm stays: %w", err)
+		return fmt.Errorf("cannot disarm the alarm: %w", err)
 	}
 	for _, name := range slices.Sorted(maps.Keys(members)) {
 		if s := members[name]; full(s.Size, s.Quota) {
-			return fmt.Errorf("the alarm stays: the database of %s takes %s, more than %d%% of its quota. "+
-				"Apply again; a member that is not of the cluster file needs \"etcdctl defrag\"",
+			return fmt.Errorf("cannot disarm the alarm: the database of %s takes %s, more than %d%% of its quota. "+
+				"Apply again; if the member is not in the cluster file, run \"etcdctl defrag\" on it",
 				name, share(s.Size, s.Quota), fullPercent)
 		}
 	}
@@ -62,8 +61,8 @@ func (d Disarmed) Apply(ctx context.Context, env *resource.Env, _ resource.Obser
 	return nil
 }
 
-// allHealthy waits until all members that vote are healthy, and says how they are, by name. Of a corrupt cluster
-// nothing may be rewritten.
+// allHealthy waits until all voting members are healthy, and returns their status by name. It fails on the CORRUPT
+// alarm, because the data of a corrupt cluster must not be rewritten.
 func (s etcdServers) allHealthy(ctx context.Context, env *resource.Env, client string) (map[string]etcd.Status, error) {
 	var members map[string]etcd.Status
 	why, err := s.change(ctx, env, client, etcdPatience,
@@ -80,18 +79,18 @@ func (s etcdServers) allHealthy(ctx context.Context, env *resource.Env, client s
 				switch {
 				case slices.Contains(is.Alarms, etcd.Corrupt):
 					return "", resource.BlockedError{
-						Reason: "etcd has raised the alarm CORRUPT; see \"kubewright status\""}
+						Reason: "etcd has raised the CORRUPT alarm; see \"kubewright status\""}
 				case err != nil:
-					return fmt.Sprintf("the member %s does not answer: %v", m.Name, err), nil
+					return fmt.Sprintf("member %s is unreachable: %v", m.Name, err), nil
 				case is.Unhealthy != "":
-					return fmt.Sprintf("the member %s is unhealthy: %s", m.Name, is.Unhealthy), nil
+					return fmt.Sprintf("member %s is unhealthy: %s", m.Name, is.Unhealthy), nil
 				}
 				members[m.Name] = is
 			}
 			return "", nil
 		})
 	if err == nil && why != "" {
-		err = fmt.Errorf("%s. Bring it back, or take its host out of the cluster file, and apply again", why)
+		err = fmt.Errorf("%s. Restore the member, or remove its host from the cluster file, and apply again", why)
 	}
 	return members, err
 }

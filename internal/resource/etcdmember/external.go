@@ -15,33 +15,32 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/systemd"
 )
 
-// ExternalDir is where control planes have what they come to an external etcd with: ca.crt, client.crt and
-// client.key.
+// ExternalDir holds a control plane node's credentials for an external etcd: ca.crt, client.crt and client.key.
 const ExternalDir = credential.PKIDir + "/etcd-external"
 
-// External is how to reach an external etcd.
+// External describes how to connect to an external etcd.
 type External struct {
-	// Endpoints are URLs of members: "https://etcd1.example.com:2379".
+	// Endpoints are the members' client URLs: "https://etcd1.example.com:2379".
 	Endpoints []string `json:"endpoints"`
-	// Prefix is what the names of all begin with that the API stores there: "/registry".
+	// Prefix is the prefix of the keys that the API servers store: "/registry".
 	Prefix string `json:"prefix"`
-	// Access is what it is asked with; nil for what the machine has in ExternalDir.
+	// Access holds the credentials. If it is nil, the host's files in ExternalDir are used.
 	Access *ExternalAccess `json:"access,omitempty"`
 }
 
-// ExternalAccess is what an external etcd is known by, and asked with, in PEM form. Only control planes are told
-// it.
+// ExternalAccess holds the CA and client credentials for an external etcd, as PEM. It is sent only to control plane
+// nodes.
 type ExternalAccess struct {
 	CA          []byte `json:"authority"`
 	Certificate []byte `json:"certificate"`
 	Key         []byte `json:"key"`
 }
 
-// ask asks all of its endpoints at once.
+// queryAll queries all endpoints concurrently.
 func (e External) ask(ctx context.Context, env *resource.Env) ([]etcd.Server, error) {
 	config, err := e.tls(env)
 	if err != nil {
-		return nil, fmt.Errorf("your etcd cannot be asked: %w", err)
+		return nil, fmt.Errorf("cannot load the credentials for the external etcd: %w", err)
 	}
 	servers := make([]etcd.Server, len(e.Endpoints))
 	var all sync.WaitGroup
@@ -58,20 +57,19 @@ func (e External) tls(env *resource.Env) (*tls.Config, error) {
 	}
 	pair, err := tls.X509KeyPair(e.Access.Certificate, e.Access.Key)
 	if err != nil {
-		return nil, fmt.Errorf("the certificate and its key: %w", err)
+		return nil, fmt.Errorf("invalid client certificate or key: %w", err)
 	}
 	c := &tls.Config{RootCAs: x509.NewCertPool(), Certificates: []tls.Certificate{pair}, MinVersion: tls.VersionTLS12}
 	if !c.RootCAs.AppendCertsFromPEM(e.Access.CA) {
-		return nil, errors.New("its CA is no certificate")
+		return nil, errors.New("the CA is not a valid PEM certificate")
 	}
 	return c, nil
 }
 
-// ExternalReport looks at an external etcd from the machine. It finds an etcd.Server for each endpoint, in their
-// order.
+// ExternalReport checks an external etcd from the host. Its result has one etcd.Server per endpoint, in the same order.
 type ExternalReport struct{ External }
 
-// ID is the same on all machines, of what is asked with the machine's own files, and of what is not.
+// ID is the same on every host. It shows whether the credentials come from the host's files or from the cluster file.
 func (r ExternalReport) ID() resource.ID {
 	if r.Access != nil {
 		return resource.ID{Kind: "external-etcd", Name: "cluster file"}
@@ -79,20 +77,20 @@ func (r ExternalReport) ID() resource.ID {
 	return resource.ID{Kind: "external-etcd", Name: "machine"}
 }
 
-// Look asks once, for a few seconds at most.
+// Look queries each endpoint once, with a timeout of a few seconds.
 func (r ExternalReport) Look(ctx context.Context, env *resource.Env) (any, error) {
 	return r.ask(ctx, env)
 }
 
-// ExternalAnswers is healthy if some member of an external etcd answers the machine that has a quorum with it.
+// ExternalAnswers checks that the host can reach at least one member of an external etcd that has quorum.
 type ExternalAnswers struct{ External }
 
-// ID is the same on all machines.
+// ID is the same on every host.
 func (p ExternalAnswers) ID() resource.ID {
 	return resource.ID{Kind: "external-etcd-answers", Name: "machine"}
 }
 
-// Check asks once.
+// Check queries each endpoint once.
 func (p ExternalAnswers) Check(ctx context.Context, env *resource.Env) (string, error) {
 	servers, err := p.ask(ctx, env)
 	if err != nil {
@@ -105,5 +103,5 @@ func (p ExternalAnswers) Check(ctx context.Context, env *resource.Env) (string, 
 		}
 		why = append(why, s.URL+": "+s.Unhealthy)
 	}
-	return "your etcd: " + strings.Join(why, "; "), nil
+	return "external etcd: " + strings.Join(why, "; "), nil
 }

@@ -16,7 +16,7 @@ type Healthy struct {
 	Client string `json:"client,omitempty"`
 }
 
-// ID returns the URLs.
+// ID is named after the URLs.
 func (h Healthy) ID() resource.ID {
 	return resource.ID{Kind: "etcd-member-healthy", Name: strings.Join(h.URLs, ",")}
 }

@@ -1,5 +1,5 @@
-// Package etcdmember is what can be true of etcd: which members it has, that they vote, and that its state is that of a
-// backup.
+// Package etcdmember contains the resources that manage etcd: membership, promotion of learners, maintenance, and
+// restoring from a backup.
 package etcdmember
 
 import (
@@ -13,34 +13,33 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
-// Member is a member that a running cluster of etcd has, so that it can be started with the others and itself as its
-// initial cluster, which is existing. It is added as a learner, which does not vote (Vote). It is applied on a machine
-// that carries another member.
+// Member adds a member to a running etcd cluster, so that the member can then start with the initial cluster state
+// "existing". The member is added as a non-voting learner; Vote promotes it. Member is applied on a host that runs
+// another member.
 type Member struct {
-	// Servers are client URLs of members, the machine's own first: "https://127.0.0.1:2379". The first one that has a
-	// quorum with it is asked.
+	// Servers lists the members' client URLs, the host's own first: "https://127.0.0.1:2379". The first member that has
+	// quorum is used.
 	Servers []string `json:"servers"`
-	// Name that it will have.
+	// Name is the name that the member will have.
 	Name string `json:"name"`
-	// PeerURL is where others find it: "https://10.0.0.14:2380".
+	// PeerURL is the URL at which other members reach it: "https://10.0.0.14:2380".
 	PeerURL string `json:"peerURL"`
-	// Replaces is the ID of a member that does not count, although it has the peer URL or the name: its data is gone,
-	// and it is removed before. Empty if there is none.
+	// Replaces is the ID of an old member to ignore even though it has the same peer URL or name. That member has lost
+	// its data and is removed first. Replaces is empty if there is no such member.
 	Replaces string `json:"replaces,omitempty"`
-	// Client is the certificate that etcd is asked with, as for Report.
+	// Client names the client certificate, as in Report.
 	Client string `json:"client,omitempty"`
 }
 
-// ID is the name.
+// ID is named after the member.
 func (e Member) ID() resource.ID {
 	return resource.ID{Kind: "etcd-member", Name: etcdName(e.Client, e.Name)}
 }
 
-// OfCluster says that it is the cluster's.
+// OfCluster marks the resource as belonging to the cluster.
 func (e Member) OfCluster() {}
 
-// Observe finds the member that has the peer URL, or else the one that has the name: "id", "name", "peer URLs",
-// "learner".
+// Observe finds the member by peer URL, or else by name, and records its "id", "name", "peer URLs" and "learner".
 func (e Member) Observe(ctx context.Context, env *resource.Env) (resource.Observed, error) {
 	a, err := etcdServers(e.Servers).look(ctx, env, e.Client)
 	if err != nil {
@@ -53,7 +52,8 @@ func (e Member) Observe(ctx context.Context, env *resource.Env) (resource.Observ
 	return a.observe(m), nil
 }
 
-// Diff says that it is added, or that others have to look for it elsewhere, where it is only once it is restarted.
+// Diff reports that the member is added or that its peer URL changes. The latter is disruptive, because the member
+// listens at the new URL only after a restart.
 func (e Member) Diff(o resource.Observed) []resource.Change {
 	switch is := o.Value("peer URLs"); {
 	case o.State == resource.Absent:
@@ -64,7 +64,7 @@ func (e Member) Diff(o resource.Observed) []resource.Change {
 	return nil
 }
 
-// Apply adds it, or has the others look for it elsewhere. What etcd refuses for now is tried for a minute.
+// Apply adds the member or updates its peer URL. It retries temporary refusals for a minute.
 func (e Member) Apply(ctx context.Context, env *resource.Env, _ resource.Observed) error {
 	why, err := etcdServers(e.Servers).change(ctx, env, e.Client, etcdPatience, e.try)
 	if err == nil && why != "" {
@@ -88,10 +88,10 @@ func (e Member) try(ctx context.Context, config *tls.Config, a etcdAgreed) (why 
 	case ctx.Err() != nil:
 		return "", ctx.Err()
 	case errors.Is(err, etcd.ErrUnhealthy):
-		return fmt.Sprintf("etcd does not accept %s for now: %v", e.Name, err), nil
+		return fmt.Sprintf("etcd temporarily refuses to accept %s: %v", e.Name, err), nil
 	case errors.Is(err, etcd.ErrTooManyLearners):
 		return "", resource.TransientError{
-			Err: fmt.Errorf("etcd takes one learner at a time, and %s has not been promoted: %s has to wait",
+			Err: fmt.Errorf("etcd accepts one learner at a time, and %s has not been promoted yet: %s must wait",
 				a.learners(), e.Name)}
 	case errors.Is(err, etcd.ErrExists):
 		return "", resource.TransientError{
@@ -102,7 +102,7 @@ func (e Member) try(ctx context.Context, config *tls.Config, a etcdAgreed) (why 
 		e.PeerURL, err)}
 }
 
-// learners are those that do not vote.
+// learners returns the names of the non-voting members.
 func (a etcdAgreed) learners() string {
 	var names []string
 	for _, m := range a.members {

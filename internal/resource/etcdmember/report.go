@@ -7,22 +7,22 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
-// Report looks at the etcd member on the machine. It finds an etcd.Status; one without an ID if the member does not
-// say how it is: Unhealthy says why.
+// Report queries the host's etcd member. Its result is an etcd.Status. If the member does not respond, the status has
+// no ID, and Unhealthy gives the reason.
 type Report struct {
-	// URL of the member: "https://127.0.0.1:2379".
+	// URL is the member's client URL: "https://127.0.0.1:2379".
 	URL string `json:"url"`
-	// Client is the certificate that it is asked with, by the name of its file below /etc/kubernetes/pki/etcd without
-	// extension: "healthcheck-client" if empty.
+	// Client names the client certificate by its file name in /etc/kubernetes/pki/etcd, without extension. The default
+	// is "healthcheck-client".
 	Client string `json:"client,omitempty"`
 }
 
-// ID is the same on all machines, of one cluster of etcd.
+// ID is the same on every host of one etcd cluster.
 func (r Report) ID() resource.ID {
 	return resource.ID{Kind: "etcd-member", Name: etcdName(r.Client, "machine")}
 }
 
-// Look asks the member, with the certificate that lies there for such questions.
+// Look queries the member with the host's client certificate.
 func (r Report) Look(ctx context.Context, env *resource.Env) (any, error) {
 	config, err := etcdCredentials(env, r.Client)
 	if err != nil {

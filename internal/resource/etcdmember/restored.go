@@ -14,33 +14,33 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/files"
 )
 
-// Restored is that a machine has the data of a member of a new cluster of etcd, made of the state of a backup. All
-// members are made so, each by itself, and started together.
+// Restored creates, from a backup, the data directory of a member of a new etcd cluster. Each member is restored
+// separately, and then all are started together.
 type Restored struct {
 	Backup BackupFetched `json:"backup"`
-	// Restore names the restore that it belongs to: another one from the same backup starts over.
+	// Restore identifies this restore operation. Another restore from the same backup starts over.
 	Restore string `json:"restore"`
-	// Bump is by how much revisions are raised: they never go back, or who watches would take what was lost for what is
-	// to come.
+	// Bump is the amount by which revisions are raised. Revisions must never decrease, or watchers would confuse lost
+	// revisions with future ones.
 	Bump int64 `json:"bump"`
-	// Name, PeerURL and Cluster are the member's, as its flags say them (--initial-cluster).
+	// Name, PeerURL and Cluster match the member's flags; Cluster is --initial-cluster.
 	Name    string `json:"name"`
 	PeerURL string `json:"peerURL"`
 	Cluster string `json:"cluster"`
 }
 
-// RestoredMark is a file in the data of a member that says by which restore it was made.
+// RestoredMark is the file in a member's data that identifies the restore that created it.
 const RestoredMark = "kubewright-restored"
 
-// ID is the directory.
+// ID is named after the data directory.
 func (r Restored) ID() resource.ID { return resource.ID{Kind: "etcd-restored", Name: r.Backup.DataDir} }
 
-// Secrets is what opens the backup.
+// Secrets returns the name of the backup's decryption key.
 func (r Restored) Secrets() []string { return []string{BackupKeySecret} }
 
 func (r Restored) member() string { return path.Join(r.Backup.DataDir, "member") }
 
-// Observe finds by which "restore" the data was made, and whether there is "data". It is Present whatever it finds.
+// Observe records which "restore" created the data, and is blocked by any other data. The state is always Present.
 func (r Restored) Observe(_ context.Context, env *resource.Env) (resource.Observed, error) {
 	mark, err := files.ReadText(env, path.Join(r.member(), RestoredMark))
 	if err != nil {
@@ -52,27 +52,27 @@ func (r Restored) Observe(_ context.Context, env *resource.Env) (resource.Observ
 	}
 	o := resource.Observed{State: resource.Present, Values: map[string]string{"restore": mark.Text}}
 	if len(held) > 0 && mark.Text != r.Restore {
-		o.Blocked = fmt.Sprintf("there is other data in %s, which has to be set aside first", r.member())
+		o.Blocked = fmt.Sprintf("%s contains other data, which must be set aside first", r.member())
 	}
 	return o, nil
 }
 
-// Diff says that it has to be made.
+// Diff reports that the data must be restored.
 func (r Restored) Diff(o resource.Observed) []resource.Change {
 	if o.Value("restore") == r.Restore {
 		return nil
 	}
-	return []resource.Change{{What: "data", Old: "absent", New: "that of " + r.Backup.Name}}
+	return []resource.Change{{What: "data", Old: "absent", New: "restored from " + r.Backup.Name}}
 }
 
-// Apply makes it beside, and puts it there as a whole.
+// Apply restores into a temporary directory and moves the result into place atomically.
 func (r Restored) Apply(ctx context.Context, env *resource.Env, _ resource.Observed) error {
 	beside := path.Join(r.Backup.DataDir, ".restore")
 	if err := env.Files.RemoveAll(beside); err != nil {
 		return err
 	}
 	snapshot, data := beside+"/snapshot", beside+"/data"
-	env.Tell("opening " + r.Backup.Name)
+	env.Tell("decrypting " + r.Backup.Name)
 	from, to := io.Pipe()
 	go func() { to.CloseWithError(r.Backup.read(ctx, env, r.ID(), to)) }()
 	err := env.Files.Write(snapshot, resource.Attributes{Mode: 0o600}, from)
@@ -80,7 +80,7 @@ func (r Restored) Apply(ctx context.Context, env *resource.Env, _ resource.Obser
 	if err != nil {
 		return err
 	}
-	env.Tell("restoring etcd's state")
+	env.Tell("restoring the etcd snapshot")
 	if _, err := env.Output(ctx, "etcdutl", "snapshot", "restore", snapshot, "--data-dir="+data, "--name="+r.Name,
 		"--initial-cluster="+r.Cluster, "--initial-advertise-peer-urls="+r.PeerURL,
 		"--initial-cluster-token="+r.Restore, "--bump-revision="+strconv.FormatInt(r.Bump, 10),

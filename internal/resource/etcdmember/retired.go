@@ -35,7 +35,7 @@ type Retired struct {
 	Client string `json:"client,omitempty"`
 }
 
-// ID returns the data directory.
+// ID is named after the data directory.
 func (r Retired) ID() resource.ID { return resource.ID{Kind: "etcd-data-retired", Name: r.DataDir} }
 
 // Destructive implements resource.Destructive.

@@ -17,42 +17,39 @@ import (
 )
 
 const (
-	// etcdPatience is how long etcd may refuse a change of its members that it will not refuse for ever: members count
-	// as healthy once they were connected for 5 s.
+	// etcdPatience is how long a temporarily refused membership change is retried. etcd counts members as healthy only
+	// after they have been connected for 5 s.
 	etcdPatience = time.Minute
-	// etcdPause is between asking etcd and asking it again.
+	// etcdPause is the time between attempts.
 	etcdPause = 500 * time.Millisecond
 )
 
-// EventsClient is the certificate, by the name of its file without extension, that members of the etcd for events are
-// asked with.
+// EventsClient is the file name, without extension, of the client certificate for the events etcd.
 const EventsClient = "events-healthcheck-client"
 
-// etcdCredentials are what etcd members are asked with: a certificate that lies on the machine for such questions,
-// that of kubeadm's name if no other is named.
+// etcdCredentials loads a client certificate for etcd from the host. The default is kubeadm's healthcheck-client.
 func etcdCredentials(env *resource.Env, client string) (*tls.Config, error) {
 	const dir = credential.PKIDir + "/etcd"
 	c, err := systemd.HTTPAnswers{CA: dir + "/ca.crt",
 		Certificate: dir + "/" + cmp.Or(client, "healthcheck-client")}.TLS(env)
 	if err != nil {
-		return nil, fmt.Errorf("etcd cannot be asked: %w", err)
+		return nil, fmt.Errorf("cannot load the credentials for etcd: %w", err)
 	}
 	return c, nil
 }
 
-// etcdServers are client URLs of members of a running cluster, in the order in which they are asked:
+// etcdServers lists the client URLs of a running cluster's members in the order in which they are tried:
 // "https://127.0.0.1:2379".
 type etcdServers []string
 
-// etcdAgreed is which members there are, as most of them agree.
+// membership is the member list as confirmed by a quorum.
 type etcdAgreed struct {
-	// server is the first one that said so, so it has a quorum with it, and votes.
+	// server is the URL that returned the list. That member is a voter and has quorum.
 	server  string
 	members []etcd.Member
 }
 
-// agreed asks one after the other. That nobody answers who has a quorum is an error that may pass: of such a cluster it
-// is not known which members it has.
+// members queries the servers in order. If none has quorum, the membership is unknown, and the error is transient.
 func (s etcdServers) agreed(ctx context.Context, config *tls.Config) (etcdAgreed, error) {
 	var why []string
 	for _, server := range s {
@@ -72,7 +69,7 @@ func (s etcdServers) agreed(ctx context.Context, config *tls.Config) (etcdAgreed
 		Err: fmt.Errorf("no reachable etcd member has quorum: %s", strings.Join(why, "; "))}
 }
 
-// look asks once.
+// loadMembers loads the credentials and queries the member list once.
 func (s etcdServers) look(ctx context.Context, env *resource.Env, client string) (etcdAgreed, error) {
 	config, err := etcdCredentials(env, client)
 	if err != nil {
@@ -81,7 +78,7 @@ func (s etcdServers) look(ctx context.Context, env *resource.Env, client string)
 	return s.agreed(ctx, config)
 }
 
-// change has etcd change its members: it is tried until etcd takes it, or fails. Why says why it has not in time.
+// change repeats a membership change until etcd accepts it or it fails. On timeout, it returns the reason as why.
 func (s etcdServers) change(ctx context.Context, env *resource.Env, client string, limit time.Duration,
 	try func(ctx context.Context, config *tls.Config, a etcdAgreed) (why string, err error)) (why string, err error) {
 	config, err := etcdCredentials(env, client)
@@ -97,7 +94,7 @@ func (s etcdServers) change(ctx context.Context, env *resource.Env, client strin
 	})
 }
 
-// etcdName names what is of a member, apart from what is of the member of that name in another cluster.
+// etcdName qualifies a name so that members of different etcd clusters have different resource IDs.
 func etcdName(client, name string) string {
 	if client == "" {
 		return name
@@ -105,7 +102,7 @@ func etcdName(client, name string) string {
 	return strings.TrimSuffix(client, "-healthcheck-client") + " " + name
 }
 
-// id is the member of an ID.
+// id returns the member with the given ID.
 func (a etcdAgreed) id(id string) (etcd.Member, bool) {
 	i := slices.IndexFunc(a.members, func(m etcd.Member) bool { return m.ID == id })
 	if i < 0 {
@@ -114,8 +111,8 @@ func (a etcdAgreed) id(id string) (etcd.Member, bool) {
 	return a.members[i], true
 }
 
-// find is the member with a peer URL, or else the one of a name, whose address was another one then. The one of the ID
-// but does not count.
+// find returns the member with the peer URL, or else the member with the name, whose address has then changed. It
+// ignores the member whose ID is exceptID.
 func (a etcdAgreed) find(peerURL, name, but string) (etcd.Member, bool) {
 	for _, is := range []func(m etcd.Member) bool{
 		func(m etcd.Member) bool { return slices.Contains(m.PeerURLs, peerURL) },
@@ -128,17 +125,17 @@ func (a etcdAgreed) find(peerURL, name, but string) (etcd.Member, bool) {
 	return etcd.Member{}, false
 }
 
-// observe says what a member is like.
+// observe converts a member to an observation.
 func (a etcdAgreed) observe(m etcd.Member) resource.Observed {
 	return resource.Observed{State: resource.Present, Values: map[string]string{
 		"id": m.ID, "name": m.Name, "peer URLs": strings.Join(m.PeerURLs, ","), "learner": resource.YesNo(m.Learner),
 	}}
 }
 
-// called is how a member is called where users read it; those that were never started have no name.
+// displayName returns a member's name for messages. A member that has never started has no name.
 func called(m etcd.Member) string {
 	if m.Name == "" {
-		return "the member that shall be at " + strings.Join(m.PeerURLs, " or ")
+		return "the unstarted member at " + strings.Join(m.PeerURLs, " or ")
 	}
 	return m.Name
 }

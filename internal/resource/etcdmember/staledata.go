@@ -25,7 +25,7 @@ type StaleData struct {
 	ClusterID string `json:"clusterID"`
 	// Servers are the client URLs of the other members.
 	Servers []string `json:"servers"`
-	// Client is the certificate that etcd is queried with, as for Report.
+	// Client names the client certificate, as in Report.
 	Client string `json:"client,omitempty"`
 }
 
@@ -33,7 +33,7 @@ type StaleData struct {
 // the file. After an interruption, it tells the next run where the data directory is.
 func ParkedManifest(dir, pod string) string { return path.Join(dir, "."+pod+".yaml.parked") }
 
-// ID names the data directory.
+// ID is named after the data directory.
 func (s StaleData) ID() resource.ID { return resource.ID{Kind: "etcd-stale-data", Name: s.DataDir} }
 
 // Destructive implements resource.Destructive.

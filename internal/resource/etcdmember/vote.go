@@ -11,20 +11,20 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
-// Vote is the promotion of an etcd member that was added as a learner. Applying it waits until the member has caught
-// up, five minutes at most. It is applied on a machine that carries another member.
+// Vote promotes an etcd learner to a voting member. Apply waits up to five minutes for the learner to catch up. It is
+// applied on a host that runs another member.
 type Vote struct{ Member }
 
-// catchUpTime is how long a learner may take to have what the leader has. It gets all of the database, which is 8 GB at
-// most, and usually less than one.
+// catchUpTime is how long a learner may take to catch up with the leader. It receives the whole database, which is at
+// most 8 GB and usually less than 1 GB.
 const catchUpTime = 5 * time.Minute
 
-// ID is the name.
+// ID is named after the member.
 func (v Vote) ID() resource.ID {
 	return resource.ID{Kind: "etcd-vote", Name: etcdName(v.Client, v.Name)}
 }
 
-// Diff says that it is promoted.
+// Diff reports the promotion.
 func (v Vote) Diff(o resource.Observed) []resource.Change {
 	switch {
 	case o.State == resource.Absent:
@@ -35,14 +35,14 @@ func (v Vote) Diff(o resource.Observed) []resource.Change {
 	return nil
 }
 
-// Apply promotes it once it has caught up.
+// Apply promotes the member once it has caught up.
 func (v Vote) Apply(ctx context.Context, env *resource.Env, _ resource.Observed) error {
 	why, err := etcdServers(v.Servers).change(ctx, env, v.Client, catchUpTime, v.try)
 	if err == nil && why != "" {
 		return fmt.Errorf(
-			"within %v, %s could not be promoted in etcd: %s. See what its etcd says (kubewright logs %s etcd), "+
-				"whether it and the other members reach each other at "+
-				"their peer URLs, and whether its disk and the network are fast enough", catchUpTime, v.Name, why,
+			"timed out after %v promoting the etcd learner %s: %s. Check its log (kubewright logs %s etcd), that "+
+				"it and the other members can reach each other at their peer URLs, and that its disk and the "+
+				"network are fast enough", catchUpTime, v.Name, why,
 			v.Name)
 	}
 	return err
@@ -67,7 +67,7 @@ func (v Vote) try(ctx context.Context, config *tls.Config, a etcdAgreed) (why st
 	case errors.Is(err, etcd.ErrNotInSync):
 		return v.Name + " has not caught up yet", nil
 	case errors.Is(err, etcd.ErrUnhealthy):
-		return fmt.Sprintf("etcd does not promote %s for now: %v", v.Name, err), nil
+		return fmt.Sprintf("etcd temporarily refuses to promote %s: %v", v.Name, err), nil
 	default:
 		return "", resource.TransientError{Err: fmt.Errorf("promoting %s in etcd: %w", v.Name, err)}
 	}

@@ -24,19 +24,19 @@ const (
 
 func (k kind) String() string { return [...]string{"file", "directory", "link"}[k] }
 
-// node is what a path leads to. Nodes are replaced, not changed, so that who reads one has all of it.
+// node is a file, directory or link. Nodes are replaced instead of modified, so that readers see a consistent value.
 type node struct {
 	kind       kind
 	attributes resource.Attributes
 	content    []byte
-	holds      *content // what content is of, if it is shared
+	holds      *content // the shared copy behind content, if any
 	link       string
 	inode      uint64
-	written    time.Time // content
-	changed    time.Time // content or attributes
+	written    time.Time // last change of the content
+	changed    time.Time // last change of the content or attributes
 }
 
-// node gives a new node its number and times.
+// node assigns an inode number and timestamps to a new node.
 func (m *Machine) node(n node) *node {
 	m.inodes++
 	n.inode = m.inodes
@@ -45,10 +45,10 @@ func (m *Machine) node(n node) *node {
 	return &n
 }
 
-// maxLinks is how many links a path may lead through, as on Linux.
+// maxLinks is the maximum number of symbolic links in a path, as on Linux.
 const maxLinks = 40
 
-// resolve is the path without links in it, but for the last one if that is not followed.
+// resolve expands the symbolic links in a path. It expands the last element only if follow is set.
 func (m *Machine) resolve(name string, follow bool) (string, error) {
 	name = path.Clean("/" + name)
 	for range maxLinks {
@@ -65,7 +65,7 @@ func (m *Machine) resolve(name string, follow bool) (string, error) {
 	return "", &fs.PathError{Op: "open", Path: name, Err: syscall.ELOOP}
 }
 
-// firstLink is the first link on a path, and what comes after it.
+// firstLink splits a path after its first symbolic link.
 func (m *Machine) firstLink(name string, follow bool) (through, rest string, found bool) {
 	for i := 1; i <= len(name); i++ {
 		if i < len(name) && name[i] != '/' || i == len(name) && !follow {
@@ -90,7 +90,7 @@ func (m *Machine) find(name string, follow bool) (*node, error) {
 	return n, nil
 }
 
-// makeParents makes the directories above a path that are missing, and gives the path without links in it.
+// makeParents creates the missing parent directories of a path, and returns the resolved path.
 func (m *Machine) makeParents(name string) (string, error) {
 	p, err := m.resolve(name, false)
 	if err != nil {
@@ -100,7 +100,7 @@ func (m *Machine) makeParents(name string) (string, error) {
 	for dir := path.Dir(p); ; dir = path.Dir(dir) {
 		n := m.nodes[dir]
 		if n != nil && n.kind != directory {
-			return "", fmt.Errorf("%s is not a directory; move it away if nobody needs it", dir)
+			return "", fmt.Errorf("%s is not a directory; move it away if it is not needed", dir)
 		}
 		if n != nil {
 			break
@@ -125,7 +125,7 @@ func complete(a resource.Attributes) resource.Attributes {
 	return a
 }
 
-// files are the machine's.
+// files implements resource.Files.
 type files struct{ m *Machine }
 
 func (f files) Stat(name string) (resource.Info, error) {
@@ -165,7 +165,7 @@ func (f files) Write(name string, a resource.Attributes, content io.Reader) erro
 	if err := f.m.before("write %s", name); err != nil {
 		return err
 	}
-	// Content may come from far; meanwhile others go on.
+	// Read without the lock, because the content may arrive slowly.
 	b, err := io.ReadAll(content)
 	if err != nil {
 		return fmt.Errorf("writing %s: %w", name, err)
@@ -225,7 +225,7 @@ func (f files) Mkdir(name string, a resource.Attributes) error {
 		n = f.m.node(node{kind: directory})
 	}
 	if n.kind != directory {
-		return fmt.Errorf("%s is a %s; move it away if nobody needs it", name, n.kind)
+		return fmt.Errorf("%s is a %s; move it away if it is not needed", name, n.kind)
 	}
 	changed := *n
 	changed.attributes = complete(a)
@@ -297,7 +297,7 @@ func (f files) Move(from, to string) error {
 	return nil
 }
 
-// below are the paths within a directory, at any depth.
+// below returns the paths inside a directory, at any depth.
 func (m *Machine) below(dir string) []string {
 	var found []string
 	prefix := strings.TrimSuffix(dir, "/") + "/"

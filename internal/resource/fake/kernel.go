@@ -14,58 +14,58 @@ import (
 // sysctl is a kernel parameter.
 type sysctl struct {
 	value, boot string
-	module      string // that brings it; empty if it is always there
-	readOnly    string // why it cannot be set, which can be seen
-	refuses     error  // what setting it ends with, which cannot be seen before
+	module      string // module that provides the parameter; empty if it always exists
+	readOnly    string // reason why it cannot be set, visible in advance
+	refuses     error  // error from setting it, not visible in advance
 }
 
 type module struct{ state, boot resource.ModuleState }
 
-// DeclareSysctl makes a kernel parameter with its value after a boot. If a module is named, it is there while that is
-// loaded.
+// DeclareSysctl creates a kernel parameter with its value after boot. If a module is named, the parameter exists only
+// while that module is loaded.
 func (m *Machine) DeclareSysctl(name, value, module string) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.sysctls[name] = &sysctl{value: value, boot: value, module: module}
 }
 
-// SetSysctl sets a value as somebody else would.
+// SetSysctl changes a value as another program would.
 func (m *Machine) SetSysctl(name, value string) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.sysctls[name].value = value
 }
 
-// LockSysctl has a parameter that is declared keep its value: why is what can be seen; refuses is what setting it ends
-// with although nothing could be seen. Both empty, it can be set again.
+// LockSysctl prevents changes to a declared parameter. The argument why is a reason that is visible in advance, and
+// refuses is an error that appears only on a write. If both are empty, the parameter is writable again.
 func (m *Machine) LockSysctl(name, why string, refuses error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.sysctls[name].readOnly, m.sysctls[name].refuses = why, refuses
 }
 
-// DeclareModule makes a module with its state after a boot.
+// DeclareModule creates a module with its state after boot.
 func (m *Machine) DeclareModule(name string, state resource.ModuleState) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.modules[name] = &module{state, state}
 }
 
-// SetSwaps are the swap areas in use. An area /x/y goes with the unit x-y.swap, if that was declared.
+// SetSwaps sets the active swap areas. Stopping the unit x-y.swap, if it was declared, disables the area /x/y.
 func (m *Machine) SetSwaps(areas ...resource.SwapArea) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.swaps = areas
 }
 
-// SetShared makes it a container.
+// SetShared sets whether the machine is a container with a shared kernel.
 func (m *Machine) SetShared(shared bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.shared = shared
 }
 
-// swapUnitStopped turns off the area of a unit.
+// swapUnitStopped disables the swap area of a unit.
 func (m *Machine) swapUnitStopped(name string) {
 	if area, ok := strings.CutSuffix(name, ".swap"); ok {
 		m.swaps = slices.DeleteFunc(slices.Clone(m.swaps), func(a resource.SwapArea) bool {
@@ -74,7 +74,7 @@ func (m *Machine) swapUnitStopped(name string) {
 	}
 }
 
-// sysctl is a parameter that is there.
+// sysctl returns a parameter, or nil if it does not currently exist.
 func (m *Machine) sysctl(name string) *sysctl {
 	s := m.sysctls[name]
 	if s == nil || s.module != "" && (m.modules[s.module] == nil ||
@@ -84,7 +84,7 @@ func (m *Machine) sysctl(name string) *sysctl {
 	return s
 }
 
-// kernel is the machine's.
+// kernel implements resource.Kernel.
 type kernel struct{ m *Machine }
 
 func (k kernel) Sysctl(name string) (string, error) {

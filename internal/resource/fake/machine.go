@@ -1,6 +1,6 @@
-// Package fake is a machine in memory, on which resources act as they do on a real one: files, systemd, kernel and
-// programs. Thousands of them fit one process. A machine outlives the agents that work on it, so what a killed one left
-// is there for the next. It is for tests, and knows nothing of clusters or agents.
+// Package fake provides an in-memory machine for tests, with files, systemd, a kernel and programs on which resources
+// act as on a real host. Thousands of machines fit in one process. A machine outlives its agents, so the next agent
+// finds what a killed one left behind. The package knows nothing about clusters or agents.
 package fake
 
 import (
@@ -21,17 +21,17 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
-// Contents are contents of files that machines share, as long as one has them. They are safe for use by several
-// goroutines.
+// Contents deduplicates file contents across machines, and keeps each content as long as a file uses it. It is safe for
+// concurrent use.
 type Contents struct {
 	mu   sync.Mutex
 	held map[[sha256.Size]byte]weak.Pointer[content]
 }
 
-// content is there as long as a file that holds it.
+// content stays alive as long as a file refers to it.
 type content struct{ bytes []byte }
 
-// intern gives the shared copy of a content.
+// intern returns the shared copy of a content.
 func (c *Contents) intern(b []byte) *content {
 	sum := sha256.Sum256(b)
 	c.mu.Lock()
@@ -48,7 +48,7 @@ func (c *Contents) intern(b []byte) *content {
 	return held
 }
 
-// forget lets go of a content that no file holds any more.
+// forget drops a content that no file uses any more.
 func (c *Contents) forget(sum [sha256.Size]byte) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -57,10 +57,10 @@ func (c *Contents) forget(sum [sha256.Size]byte) {
 	}
 }
 
-// Machine is a machine. It is safe for use by several goroutines; Before is set before it is used.
+// Machine is an in-memory host. It is safe for concurrent use, but Before must be set first.
 type Machine struct {
-	// Before is called before anything changes, with what is about to be done: "write /etc/hosts", "restart
-	// containerd.service". Its error is returned instead of doing it. It may block. May be nil.
+	// Before, if not nil, is called before each change with a description of the operation: "write /etc/hosts",
+	// "restart containerd.service". If it returns an error, the operation fails with that error. It may block.
 	Before func(op string) error
 
 	contents *Contents
@@ -86,13 +86,14 @@ type Machine struct {
 	measured Measured
 }
 
-// Program is what a program does.
+// Program simulates an executable.
 type Program func(ctx context.Context, c resource.Command) (resource.Output, error)
 
-// defaultFree is the disk space of a machine's file system in bytes, as of local test machines.
+// defaultFree is a machine's free disk space in bytes, the same as on local test machines.
 const defaultFree = 20 << 30
 
-// New is a machine with the directories that every Linux has, and a name. Contents may be nil if it shares none.
+// New returns a machine with a host name and the standard Linux directories. If contents is nil, the machine shares no
+// file contents.
 func New(hostname string, contents *Contents) *Machine {
 	if contents == nil {
 		contents = &Contents{}
@@ -117,14 +118,14 @@ func New(hostname string, contents *Contents) *Machine {
 	return m
 }
 
-// Env is the machine for resources. Kept is for the caller to set.
+// Env returns the environment through which resources act on the machine. The caller must set Kept.
 func (m *Machine) Env(blob func(ctx context.Context, digest string) (io.ReadCloser, error)) *resource.Env {
 	return &resource.Env{Files: files{m}, Systemd: systemd{m}, Kernel: kernel{m}, Exec: programs{m}, CRI: runtimes{m},
 		Measure: measurements{m}, Blob: blob,
 		Program: func() (io.ReadCloser, error) { return io.NopCloser(strings.NewReader("kubewright")), nil }}
 }
 
-// before asks whether something may be done.
+// before calls the Before hook for an operation.
 func (m *Machine) before(format string, args ...any) error {
 	if m.Before == nil {
 		return nil
@@ -132,22 +133,22 @@ func (m *Machine) before(format string, args ...any) error {
 	return m.Before(fmt.Sprintf(format, args...))
 }
 
-// SetProgram has a program do something; nil takes it away.
+// SetProgram installs a simulated program. A nil program removes it.
 func (m *Machine) SetProgram(name string, p Program) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.programs[name] = p
 }
 
-// SetFree is the disk space on the file system, in bytes. Files that need more do not fit (ENOSPC); what is written
-// does not lessen it.
+// SetFree sets the free disk space in bytes. Writing a larger file fails with ENOSPC. Writes do not reduce the free
+// space.
 func (m *Machine) SetFree(bytes uint64) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.free = bytes
 }
 
-// SetClock is how far the machine's clock is ahead of the real one.
+// SetClock sets how far the machine's clock is ahead of the real one.
 func (m *Machine) SetClock(offset time.Duration) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -156,8 +157,7 @@ func (m *Machine) SetClock(offset time.Duration) {
 
 func (m *Machine) now() time.Time { return time.Now().Add(m.offset) }
 
-// Reboot is a power failure and a start: what was only in memory has gone. Programs and declared units stay as they
-// are.
+// Reboot simulates a power failure and a boot, which loses all volatile state. Programs and declared units remain.
 func (m *Machine) Reboot() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -195,7 +195,7 @@ func (m *Machine) Reboot() {
 	}
 }
 
-// lines are those of all files of a directory, without comments.
+// lines iterates over the lines of all .conf files in a directory, skipping comments.
 func (m *Machine) lines(dir string) func(yield func(string) bool) {
 	return func(yield func(string) bool) {
 		for _, p := range slices.Sorted(maps.Keys(m.nodes)) {
@@ -212,14 +212,15 @@ func (m *Machine) lines(dir string) func(yield func(string) bool) {
 	}
 }
 
-// State is all that there is, in words, to compare before and after. How often a unit was started is no part of it.
+// State returns a description of the machine's entire state, for before-and-after comparisons. It omits how often units
+// were started.
 func (m *Machine) State() map[string]string {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	s := map[string]string{"hostname": m.hostname}
 	for p, n := range m.nodes {
 		if dir, name := path.Split(p); dir == unitDir+"/" && n.kind == file {
-			m.unit(name) // whether systemd was asked for it or not
+			m.unit(name) // include the unit even if systemd was never queried for it
 		}
 		s["path "+p] = fmt.Sprintf("%v %04o %s:%s %x%s", n.kind, n.attributes.Mode, n.attributes.Owner,
 			n.attributes.Group, sha256.Sum256(n.content), n.link)

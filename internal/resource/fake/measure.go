@@ -9,7 +9,8 @@ import (
 	"github.com/kubewright/kubewright/internal/measure"
 )
 
-// Measured is what measuring a machine finds; the zero one is a machine that is healthy, alone, and has no ports.
+// Measured holds the results of a machine's measurements. The zero value is a healthy machine with no address conflicts
+// and no listening ports.
 type Measured struct {
 	Syncs       measure.Syncs
 	Rooms       []measure.Room
@@ -17,15 +18,15 @@ type Measured struct {
 	NameServers []measure.NameServer
 	Paths       []measure.Path
 	Conflicts   []measure.Conflict
-	// Names have an address.
+	// Names lists the host names that resolve.
 	Names []string
-	// Unreached are targets that are not reached, by network namespace; all others are.
+	// Unreached lists the unreachable targets by network namespace. All other targets are reachable.
 	Unreached map[string][]measure.Reached
-	// Err fails what can fail.
+	// Err is returned by every measurement that can fail.
 	Err error
 }
 
-// SetMeasured has measuring find something.
+// SetMeasured sets the results of the machine's measurements.
 func (m *Machine) SetMeasured(found Measured) {
 	m.mu.Lock()
 	defer m.mu.Unlock()

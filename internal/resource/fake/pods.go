@@ -6,21 +6,21 @@ import (
 	"strings"
 )
 
-// SetMounts are the paths at which something is mounted, in order.
+// SetMounts sets the mount points, in mount order.
 func (m *Machine) SetMounts(paths ...string) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.mounts = paths
 }
 
-// SetLinks are the network interfaces.
+// SetLinks sets the network interfaces.
 func (m *Machine) SetLinks(names ...string) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.links = names
 }
 
-// SetAddresses are those of a network interface.
+// SetAddresses sets the addresses of a network interface.
 func (m *Machine) SetAddresses(link string, addresses ...netip.Prefix) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -30,14 +30,14 @@ func (m *Machine) SetAddresses(link string, addresses ...netip.Prefix) {
 	m.assigned[link] = addresses
 }
 
-// SetRoutes are the ranges to which there are routes.
+// SetRoutes sets the destinations of the routes.
 func (m *Machine) SetRoutes(to ...netip.Prefix) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.routes = to
 }
 
-// SetCgroups are control groups, by their paths below the root.
+// SetCgroups sets the cgroups, by their paths below the root.
 func (m *Machine) SetCgroups(paths ...string) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -122,7 +122,7 @@ func (k kernel) RemoveCgroup(name string) error {
 	return nil
 }
 
-// Thaw takes a group called "frozen" for that.
+// Thaw reports a cgroup as frozen if it has a child named "frozen".
 func (k kernel) Thaw(name string) (bool, error) {
 	k.m.mu.Lock()
 	defer k.m.mu.Unlock()

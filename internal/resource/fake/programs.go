@@ -9,7 +9,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
-// programs are those of the machine that were set.
+// programs implements resource.Exec with the programs from SetProgram.
 type programs struct{ m *Machine }
 
 func (p programs) Run(ctx context.Context, c resource.Command) (resource.Output, error) {
@@ -20,7 +20,7 @@ func (p programs) Run(ctx context.Context, c resource.Command) (resource.Output,
 	program := p.m.programs[c.Name]
 	p.m.mu.Unlock()
 	if program == nil {
-		return resource.Output{}, fmt.Errorf("there is no binary %s on this machine: %w", c.Name, fs.ErrNotExist)
+		return resource.Output{}, fmt.Errorf("the binary %s was not found on this host: %w", c.Name, fs.ErrNotExist)
 	}
 	if err := ctx.Err(); err != nil {
 		return resource.Output{}, err

@@ -10,27 +10,27 @@ import (
 	cri "k8s.io/cri-api/pkg/apis/runtime/v1"
 )
 
-// Runtime is a container runtime, and what it says. It is not changed once a machine has it.
+// Runtime holds the responses of a fake container runtime. It must not be modified after SetRuntime.
 type Runtime struct {
 	Pods []*cri.PodSandbox
-	// Networks are the paths of network namespaces, by the names (ID) of Pods that have one of their own.
+	// Networks maps the IDs of Pods that have their own network namespace to the path of that namespace.
 	Networks map[string]string
-	// Containers, by the Pod that they name (PodSandboxId).
+	// Containers lists all containers. PodSandboxId assigns each to its Pod.
 	Containers []*cri.Container
-	// Ended is how containers are, by their names (ID).
+	// Ended maps container IDs to their status.
 	Ended map[string]*cri.ContainerStatus
-	// Refuses is what it answers instead, if it is not nil.
+	// Refuses, if not nil, is returned by every call.
 	Refuses error
 }
 
-// SetRuntime has a container runtime answer; nil takes it away.
+// SetRuntime installs a container runtime. A nil runtime removes it.
 func (m *Machine) SetRuntime(r *Runtime) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.runtime = r
 }
 
-// runtimes answers as the one that was set, at any endpoint.
+// runtimes implements resource.CRI with the runtime from SetRuntime, at any endpoint.
 type runtimes struct{ m *Machine }
 
 func (r runtimes) at(ctx context.Context) (*Runtime, error) {

@@ -11,17 +11,17 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
-// unitDir is where a file makes a unit.
+// unitDir is the directory in which a file defines a unit.
 const unitDir = "/etc/systemd/system"
 
-// unit is what systemd knows of one.
+// unit is systemd's state of one unit.
 type unit struct {
-	declared       bool // it is there without a file
+	declared       bool // the unit exists without a file
 	active, sub    string
 	result         string
 	enabled        bool
 	masked         bool
-	read           *node // its file when systemd last read it, while it is in memory
+	read           *node // the unit file as systemd last read it, while the unit is loaded
 	since          time.Time
 	log            []string
 	starts, resets int
@@ -38,8 +38,7 @@ func (m *Machine) unit(name string) *unit {
 	return u
 }
 
-// load is the load state. A unit that runs is in memory until systemd reads its units again, whatever becomes of its
-// file.
+// load returns the load state. A running unit stays loaded until the next daemon-reload, even if its file is removed.
 func (m *Machine) load(name string, u *unit) string {
 	switch {
 	case u.masked:
@@ -62,7 +61,7 @@ func (m *Machine) unitFile(name string, u *unit) string {
 	return "disabled"
 }
 
-// started makes a unit run.
+// started marks a unit as running.
 func (m *Machine) started(name string, u *unit) {
 	u.active, u.sub, u.result = "active", "running", "success"
 	if u.read == nil {
@@ -71,7 +70,7 @@ func (m *Machine) started(name string, u *unit) {
 	u.since, u.service = m.now(), resource.ServiceState{}
 }
 
-// DeclareUnit makes a unit that is there without a file, as a package would.
+// DeclareUnit creates a unit that exists without a file, as if a package had installed it.
 func (m *Machine) DeclareUnit(name string, active, enabled bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -82,8 +81,8 @@ func (m *Machine) DeclareUnit(name string, active, enabled bool) {
 	}
 }
 
-// SetUnit puts a unit into a state as if by itself: "inactive", "failed", "activating", "active". Lines are added to
-// its log.
+// SetUnit simulates a spontaneous change of a unit's state to "inactive", "failed", "activating" or "active". The lines
+// are appended to its log.
 func (m *Machine) SetUnit(name, active string, log ...string) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -99,7 +98,8 @@ func (m *Machine) SetUnit(name, active string, log ...string) {
 	}
 }
 
-// SetCrashes has a unit have ended by itself so often, with a code if it is not running again; if it runs, since now.
+// SetCrashes sets a unit's restart count, and its exit code if it is not running again. A running unit counts as
+// started just now.
 func (m *Machine) SetCrashes(name string, times, code int) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -107,28 +107,28 @@ func (m *Machine) SetCrashes(name string, times, code int) {
 	u.service, u.since = resource.ServiceState{Restarts: times, Code: code}, m.now()
 }
 
-// Starts is how often a unit that did not run was started, reboots aside.
+// Starts returns how often a stopped unit was started, not counting reboots.
 func (m *Machine) Starts(name string) int {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.unit(name).starts
 }
 
-// Restarts is how often a unit that ran was restarted.
+// Restarts returns how often a running unit was restarted.
 func (m *Machine) Restarts(name string) int {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.unit(name).resets
 }
 
-// Reloads is how often a unit that ran was told to read its configuration again.
+// Reloads returns how often a running unit was reloaded.
 func (m *Machine) Reloads(name string) int {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.unit(name).reloads
 }
 
-// systemd is the machine's.
+// systemd implements resource.Systemd.
 type systemd struct{ m *Machine }
 
 func (s systemd) Unit(_ context.Context, name string) (resource.UnitState, error) {
@@ -203,7 +203,7 @@ func (m *Machine) reload() {
 	}
 }
 
-// change does something to a unit that may be refused, and that systemd has to know the unit for.
+// change runs an operation on a unit unless the Before hook rejects it. If loaded is set, the unit must be loaded.
 func (s systemd) change(op, name string, loaded bool, do func(u *unit)) error {
 	if err := s.m.before("%s %s", op, name); err != nil {
 		return err

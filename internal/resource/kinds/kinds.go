@@ -1,5 +1,5 @@
-// Package kinds knows all kinds of resources, probes and reports by the names under which they travel to an agent and
-// are remembered on machines. These names never change.
+// Package kinds registers all kinds of resources, probes and reports by the names under which they are sent to agents
+// and recorded on hosts. These names must never change.
 package kinds
 
 import (
@@ -23,7 +23,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/systemd"
 )
 
-// kinds are the types of all resources, probes or reports, by the kind that their IDs have.
+// kinds maps the kind in an ID to the type of a resource, probe or report.
 type kinds[T interface{ ID() resource.ID }] map[string]reflect.Type
 
 func kindsOf[T interface{ ID() resource.ID }](all ...T) kinds[T] {
@@ -31,7 +31,7 @@ func kindsOf[T interface{ ID() resource.ID }](all ...T) kinds[T] {
 	for _, each := range all {
 		kind := each.ID().Kind
 		if k[kind] != nil {
-			panic(fmt.Sprintf("%T and %v are both of the kind %q", each, k[kind], kind))
+			panic(fmt.Sprintf("%T and %v both have the kind %q", each, k[kind], kind))
 		}
 		k[kind] = reflect.TypeOf(each)
 	}
@@ -41,7 +41,7 @@ func kindsOf[T interface{ ID() resource.ID }](all ...T) kinds[T] {
 func (k kinds[T]) decode(e resource.Encoded) (decoded T, err error) {
 	t, known := k[e.Kind]
 	if !known {
-		return decoded, fmt.Errorf("kind %q: this agent knows none", e.Kind)
+		return decoded, fmt.Errorf("unknown kind %q: this agent does not support it", e.Kind)
 	}
 	v := reflect.New(t)
 	if err := json.Unmarshal(e.Spec, v.Interface()); err != nil {
@@ -50,7 +50,7 @@ func (k kinds[T]) decode(e resource.Encoded) (decoded T, err error) {
 	return v.Elem().Interface().(T), nil
 }
 
-// By subject, those of a host before those of a cluster.
+// The kinds are grouped by subject, with host resources before cluster resources.
 var resourceKinds = kindsOf[resource.Resource](
 	files.File{}, files.Directory{}, files.Link{}, files.Block{}, files.SetAside{}, files.Identity{}, files.Program{},
 	files.OwnProgram{}, files.HostImage{}, files.Noticed{}, files.Required{},
@@ -94,11 +94,11 @@ var reportKinds = kindsOf[resource.Report](
 	etcdmember.Report{}, etcdmember.ExternalReport{}, etcdmember.BackupsReport{},
 )
 
-// Decode gives the resource that was made ready to travel.
+// Decode returns the resource that resource.Encode serialized.
 func Decode(e resource.Encoded) (resource.Resource, error) { return resourceKinds.decode(e) }
 
-// DecodeProbe gives the probe that was.
+// DecodeProbe returns the probe that resource.EncodeProbe serialized.
 func DecodeProbe(e resource.Encoded) (resource.Probe, error) { return probeKinds.decode(e) }
 
-// DecodeReport gives the report that was.
+// DecodeReport returns the report that resource.EncodeReport serialized.
 func DecodeReport(e resource.Encoded) (resource.Report, error) { return reportKinds.decode(e) }

@@ -13,18 +13,18 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
-// aggregationTime is twice the minute after which API servers read their CA files again at the latest.
+// aggregationTime is twice the interval (one minute) within which API servers reload their CA files.
 const aggregationTime = 2 * time.Minute
 
-// AggregationCAs are the CAs by which aggregated API servers authenticate clients. API servers add theirs to a
-// ConfigMap, and remove none before it expires.
+// AggregationCAs manages the CAs with which aggregated API servers authenticate clients. API servers add their CAs to a
+// ConfigMap, but never remove one before it expires.
 type AggregationCAs struct {
 	API `json:"api"`
-	// Key in the ConfigMap: "client-ca-file" or "requestheader-client-ca-file".
+	// Key is the ConfigMap key: "client-ca-file" or "requestheader-client-ca-file".
 	Key string `json:"key"`
-	// Certificates that it has to hold, as PEM.
+	// Certificates are the CA certificates that the bundle must contain, as PEM.
 	Certificates string `json:"certificates"`
-	// Retired are digests of certificates (DER) that it must not hold.
+	// Retired are the digests of the certificates (DER) that the bundle must not contain.
 	Retired []string `json:"retired,omitempty"`
 }
 
@@ -33,10 +33,10 @@ func aggregationRef() kube.Ref {
 		Name: "extension-apiserver-authentication"}
 }
 
-// ID is the key.
+// ID is named after the ConfigMap key.
 func (a AggregationCAs) ID() resource.ID { return resource.ID{Kind: "aggregation-cas", Name: a.Key} }
 
-// Observe finds whether all "current" CAs are there, and whether a "retired" one is (yes or no).
+// Observe records whether the bundle contains all "current" CAs, and whether it contains a "retired" CA (yes or no).
 func (a AggregationCAs) Observe(ctx context.Context, env *resource.Env) (resource.Observed, error) {
 	_, live, err := a.read(ctx, env)
 	if a.unmade(err) || kube.IsNotFound(err) {
@@ -61,7 +61,7 @@ func (a AggregationCAs) read(ctx context.Context, env *resource.Env) (*kube.Clie
 	return c, live, passing(err)
 }
 
-// Diff names what comes and goes.
+// Diff lists the CAs to add and to remove.
 func (a AggregationCAs) Diff(o resource.Observed) []resource.Change {
 	var changes []resource.Change
 	if o.Value("current") != "yes" {
@@ -83,12 +83,13 @@ func (a AggregationCAs) Apply(ctx context.Context, env *resource.Env, _ resource
 		return why, err
 	})
 	if err == nil && why != "" {
-		return fmt.Errorf("after %v, %s; check the file that each API server has as --%s", aggregationTime, why, a.Key)
+		return fmt.Errorf("timed out after %v: %s; check the file that each API server uses for --%s", aggregationTime, why, a.Key)
 	}
 	return err
 }
 
-// prune is not done in the round in which it removes a CA: an API server that still trusts it adds it again at once.
+// prune removes retired CAs. After a removal it reports that it is not done yet, because an API server that still
+// trusts the CA adds it back immediately.
 func (a AggregationCAs) prune(ctx context.Context, env *resource.Env) (why string, err error) {
 	c, live, err := a.read(ctx, env)
 	if err != nil {
@@ -97,15 +98,16 @@ func (a AggregationCAs) prune(ctx context.Context, env *resource.Env) (why strin
 	bundle, _, _ := unstructured.NestedString(live.Object, "data", a.Key)
 	switch {
 	case !bundleHasAll(bundle, a.Certificates):
-		return fmt.Sprintf("%s lacks a current CA", aggregationRef()), nil
+		return fmt.Sprintf("%s is missing a current CA", aggregationRef()), nil
 	case bundleHasAny(bundle, a.Retired...):
-		return fmt.Sprintf("%s holds a retired CA", aggregationRef()),
+		return fmt.Sprintf("%s still contains a retired CA", aggregationRef()),
 			setData(ctx, c, live, a.Key, bundleWithout(bundle, a.Retired))
 	}
 	return "", nil
 }
 
-// setData sets a key of a ConfigMap or Secret, unless that changed since it was read. Nil removes the key.
+// setData sets a key of a ConfigMap or Secret, and fails if the object changed since it was read. A nil value removes
+// the key.
 func setData(ctx context.Context, c *kube.Client, live *unstructured.Unstructured, key string, value any) error {
 	patch, err := json.Marshal(map[string]any{
 		"metadata": map[string]any{"resourceVersion": live.GetResourceVersion()}, "data": map[string]any{key: value},

@@ -1,5 +1,5 @@
-// Package kubeapi is what can be true of a cluster as the Kubernetes API has it: objects, nodes, Pods that leave them,
-// tokens, rollouts; and of what a machine makes of its own node there.
+// Package kubeapi contains the resources, probes and reports that use the Kubernetes API: objects, nodes, drains,
+// tokens and rollouts, and a host's management of its own Node.
 package kubeapi
 
 import (
@@ -13,24 +13,24 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
-// API is how resources on a control plane reach the Kubernetes API.
+// API describes how resources on a control plane node connect to the Kubernetes API.
 type API struct {
-	// Kubeconfig on the machine; /etc/kubernetes/admin.conf if empty.
+	// Kubeconfig is a path on the host. The default is /etc/kubernetes/admin.conf.
 	Kubeconfig string `json:"kubeconfig,omitempty"`
-	// Servers are all API servers, the machine's own first: "10.0.0.11:6443". The first one that is ready is asked.
+	// Servers lists all API servers ("10.0.0.11:6443"), the host's own first. The first ready server is used.
 	Servers []string `json:"servers"`
-	// New says that the cluster is to be made: while no API server answers, nothing is there.
+	// New is set while the cluster is being created. If no API server responds, objects then count as absent.
 	New bool `json:"new,omitempty"`
 }
 
-// OfCluster says that a resource that embeds it is the cluster's.
+// OfCluster marks the resources that embed API as belonging to the cluster.
 func (API) OfCluster() {}
 
-// open reaches an API server that is ready. What fails may be unmade.
+// open connects to a ready API server. Use notCreatedYet to check its error.
 func (a API) open(ctx context.Context, env *resource.Env) (*kube.Client, error) {
 	b, err := resource.ReadFile(env, cmp.Or(a.Kubeconfig, "/etc/kubernetes/admin.conf"))
 	if err != nil {
-		return nil, fmt.Errorf("the API cannot be asked without credentials: %w", err)
+		return nil, fmt.Errorf("cannot read the kubeconfig for the Kubernetes API: %w", err)
 	}
 	c, err := env.Kube.Open(ctx, b, a.Servers)
 	if err != nil {
@@ -39,8 +39,8 @@ func (a API) open(ctx context.Context, env *resource.Env) (*kube.Client, error) 
 	return c, nil
 }
 
-// unmade says that what failed means that the cluster has yet to be made, and so nothing is in it. Of an API that was
-// ready it never means that.
+// notCreatedYet reports whether err means that the cluster has not been created yet and therefore has no objects. It is
+// always false once the API has been ready.
 func (a API) unmade(err error) bool {
 	if !a.New || err == nil {
 		return false
@@ -49,7 +49,7 @@ func (a API) unmade(err error) bool {
 	return errors.Is(err, fs.ErrNotExist) || unreachable && !u.Before
 }
 
-// passing marks what may pass by itself.
+// markTransient wraps err in a TransientError if it may resolve by itself.
 func passing(err error) error {
 	if err != nil && kube.MayPass(err) {
 		return resource.TransientError{Err: err}

@@ -16,51 +16,52 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/credential"
 )
 
-// BootstrapToken is the token (Secret of type bootstrap.kubernetes.io/token in kube-system) that kubelets join with,
-// for an hour.
+// BootstrapToken is the token with which kubelets join the cluster: a Secret of type bootstrap.kubernetes.io/token in
+// kube-system that is valid for one hour.
 type BootstrapToken struct {
 	API `json:"api"`
 }
 
 const (
-	// tokenLife is for how long a token is good.
+	// tokenLife is the validity period of a token.
 	tokenLife = time.Hour
-	// tokenLeft is how much of that has to be left when a run begins to use it.
+	// tokenLeft is the minimum remaining validity that a run needs to use a token.
 	tokenLeft = 10 * time.Minute
 )
 
-// ID is the same everywhere.
+// ID is the same on every host.
 func (b BootstrapToken) ID() resource.ID {
 	return resource.ID{Kind: "bootstrap-token", Name: "kubelets"}
 }
 
-// Secrets is the token.
+// Secrets returns the name of the bootstrap token secret.
 func (b BootstrapToken) Secrets() []string { return []string{credential.BootstrapTokenSecret} }
 
-// token asks for the token.
+// token fetches the token from the client.
 func (b BootstrapToken) token(ctx context.Context, env *resource.Env) (id, secret string, err error) {
 	if env.Secret == nil {
 		return "", "", errors.New("cannot get the bootstrap token for kubelets: no client is connected")
 	}
 	value, err := env.Secret(ctx, b.ID(), credential.BootstrapTokenSecret)
 	if err != nil {
-		return "", "", fmt.Errorf("asking for the token that kubelets join with: %w", err)
+		return "", "", fmt.Errorf("requesting the bootstrap token for kubelets: %w", err)
 	}
 	id, secret, ok := credential.SplitToken(string(value))
 	if !ok {
-		return "", "", errors.New("the token that kubelets join with is not of the form ID.SECRET")
+		return "", "", errors.New("the bootstrap token for kubelets is not of the form ID.SECRET")
 	}
 	return id, secret, nil
 }
 
-// Letters of tokens (k8s.io/cluster-bootstrap/token/api), and how many there are of them in both parts.
+// The alphabet of tokens and the lengths of their two parts (k8s.io/cluster-bootstrap/token/api).
 const (
 	tokenLetters = "abcdefghijklmnopqrstuvwxyz0123456789"
 	tokenID      = 6
 	tokenSecret  = 16
 )
 
-// NewToken makes one that kubelets can join with, when the API knows it: "abcdef.0123456789abcdef".
+// NewToken generates a random bootstrap token, such as "abcdef.0123456789abcdef". Kubelets can use it once it is stored
+// in the API.
 func NewToken() (string, error) {
 	letters := make([]byte, tokenID+tokenSecret)
 	for i := range letters {
@@ -77,8 +78,8 @@ func tokenRef(id string) kube.Ref {
 	return kube.Ref{APIVersion: "v1", Kind: secretKind, Namespace: "kube-system", Name: "bootstrap-token-" + id}
 }
 
-// Observe looks whether the token is known and for how long. The token is made for each run: before there is one to
-// ask, there is none.
+// Observe checks that the token exists and is valid for long enough. Each run generates its own token, so the token
+// counts as absent if no client can provide it.
 func (b BootstrapToken) Observe(ctx context.Context, env *resource.Env) (resource.Observed, error) {
 	c, err := b.API.open(ctx, env)
 	if b.API.unmade(err) || err == nil && env.Secret == nil {
@@ -96,7 +97,7 @@ func (b BootstrapToken) Observe(ctx context.Context, env *resource.Env) (resourc
 		return resource.Observed{State: resource.Absent}, nil
 	}
 	if err != nil {
-		return resource.Observed{}, passing(fmt.Errorf("reading the token that kubelets join with: %w", err))
+		return resource.Observed{}, passing(fmt.Errorf("reading the bootstrap token for kubelets: %w", err))
 	}
 	until, err := time.Parse(time.RFC3339, dataOf(live, "expiration"))
 	if err != nil || dataOf(live, "token-secret") != secret || until.Sub(env.Kernel.Now()) < tokenLeft {
@@ -105,22 +106,22 @@ func (b BootstrapToken) Observe(ctx context.Context, env *resource.Env) (resourc
 	return resource.Observed{State: resource.Present}, nil
 }
 
-// dataOf is a value of a Secret.
+// secretValue returns the decoded value of a key in a Secret.
 func dataOf(secret *unstructured.Unstructured, key string) string {
 	s, _, _ := unstructured.NestedString(secret.Object, "data", key)
-	b, _ := base64.StdEncoding.DecodeString(s) // what is no base64 is not what was looked for
+	b, _ := base64.StdEncoding.DecodeString(s) // invalid base64 simply fails the caller's comparison
 	return string(b)
 }
 
-// Diff says that it comes.
+// Diff reports the creation of the token.
 func (b BootstrapToken) Diff(o resource.Observed) []resource.Change {
 	if o.State == resource.Absent {
-		return []resource.Change{{What: "present", Old: "absent", New: "present", Why: "for an hour"}}
+		return []resource.Change{{What: "present", Old: "absent", New: "present", Why: "valid for one hour"}}
 	}
 	return nil
 }
 
-// Apply has the API know the token.
+// Apply stores the token in the API.
 func (b BootstrapToken) Apply(ctx context.Context, env *resource.Env, _ resource.Observed) error {
 	c, err := b.API.open(ctx, env)
 	if err != nil {
@@ -138,7 +139,7 @@ func (b BootstrapToken) Apply(ctx context.Context, env *resource.Env, _ resource
 	return nil
 }
 
-// tokenObject is a token as the API knows it, as kubeadm makes it (BootstrapTokenToSecret and the defaults of
+// tokenObject builds the Secret of a token in the same way as kubeadm (BootstrapTokenToSecret and the defaults in
 // cmd/kubeadm/app/apis/bootstraptoken/v1).
 func tokenObject(id, secret, description string, until time.Time) *unstructured.Unstructured {
 	r := tokenRef(id)
@@ -161,12 +162,11 @@ func tokenObject(id, secret, description string, until time.Time) *unstructured.
 	}}
 }
 
-// tokenFailed says why the API did not take a token.
+// tokenFailed returns the error for a rejected token without revealing the token.
 func tokenFailed(err error) error {
 	if kube.QuotesObject(err) {
 		return errors.New(
-			"the API does not take the token that kubelets join with; what it says is not shown, because it is of a " +
-				"secret")
+			"the API server rejected the bootstrap token for kubelets; its response is not shown because it may contain the secret")
 	}
-	return passing(fmt.Errorf("giving the API the token that kubelets join with: %w", err))
+	return passing(fmt.Errorf("creating the bootstrap token for kubelets: %w", err))
 }

@@ -12,30 +12,30 @@ import (
 	"github.com/kubewright/kubewright/internal/kube"
 )
 
-// budget is a PodDisruptionBudget as its controller said last.
+// budget is a PodDisruptionBudget with the status that its controller last reported.
 type budget struct {
 	namespace, name string
 	pods            labels.Selector
-	// allowed is how many of its Pods may go now: so many are healthy, and so many have to be.
+	// These are disruptionsAllowed, currentHealthy and desiredHealthy from the status.
 	allowed, healthy, needed int64
-	// failed is why its controller cannot tell; the numbers say nothing then.
+	// failed is the controller's sync error. If it is set, the counts are meaningless.
 	failed string
-	// unready says that Pods that are not ready may always go.
+	// unready is set if unready Pods may always be evicted.
 	unready bool
 }
 
-// ID is namespace and name: "default/web".
+// id returns the namespace and name: "default/web".
 func (b budget) id() string { return b.namespace + "/" + b.name }
 
-// says is how it is: "needs 2 healthy Pods and has 2".
+// describe returns the budget's status: "needs 2 healthy Pods and has 2".
 func (b budget) says() string {
 	if b.failed != "" {
-		return "cannot be kept account of: " + b.failed
+		return "cannot be evaluated: " + b.failed
 	}
 	return fmt.Sprintf("needs %d healthy Pods and has %d", b.needed, b.healthy)
 }
 
-// allBudgets reads those of all namespaces.
+// allBudgets lists the PodDisruptionBudgets in all namespaces.
 func allBudgets(ctx context.Context, c *kube.Client) ([]budget, error) {
 	list, err := c.List(ctx, kube.Ref{APIVersion: "policy/v1", Kind: "PodDisruptionBudget"}, "")
 	if err != nil {
@@ -50,7 +50,7 @@ func allBudgets(ctx context.Context, c *kube.Client) ([]budget, error) {
 
 func budgetOf(u *unstructured.Unstructured) budget {
 	b := budget{namespace: u.GetNamespace(), name: u.GetName(), pods: labels.Nothing()}
-	// One without a selector is of no Pods, one with an empty selector of all in its namespace.
+	// A missing selector matches no Pods. An empty selector matches all Pods in the namespace.
 	if m, there, _ := unstructured.NestedMap(u.Object, "spec", "selector"); there {
 		var s metav1.LabelSelector
 		if err := runtime.DefaultUnstructuredConverter.FromUnstructured(m, &s); err == nil {
@@ -70,8 +70,9 @@ func budgetOf(u *unstructured.Unstructured) budget {
 	return b
 }
 
-// keeping are the budgets for which a Pod cannot be evicted now, by the rules of the API (Create of
-// pkg/registry/core/pod/storage/eviction.go of Kubernetes v1.37): one that allows nothing, or all if it has several.
+// blockingBudgets returns the budgets that currently prevent the eviction of a Pod: its only budget if that allows no
+// disruption, or all of them if it has several. The rules are those of Create in
+// pkg/registry/core/pod/storage/eviction.go in Kubernetes v1.37.
 func keeping(pod *unstructured.Unstructured, budgets []budget) []budget {
 	if phase := phaseOf(pod); phase == "Pending" || ended(pod) || pod.GetDeletionTimestamp() != nil {
 		return nil

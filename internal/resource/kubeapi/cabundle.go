@@ -7,7 +7,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
-// pemBlocks are the certificates of a CA bundle.
+// pemBlocks returns the certificates in a CA bundle.
 func pemBlocks(bundle string) []*pem.Block {
 	var blocks []*pem.Block
 	for b, rest := pem.Decode([]byte(bundle)); b != nil; b, rest = pem.Decode(rest) {
@@ -16,21 +16,21 @@ func pemBlocks(bundle string) []*pem.Block {
 	return blocks
 }
 
-// bundleHasAny says whether a bundle holds a certificate with one of some digests.
+// bundleHasAny reports whether a bundle contains a certificate with any of the digests.
 func bundleHasAny(bundle string, digests ...string) bool {
 	return slices.ContainsFunc(pemBlocks(bundle), func(b *pem.Block) bool {
 		return slices.Contains(digests, resource.DigestOf(b.Bytes))
 	})
 }
 
-// bundleHasAll says whether a bundle holds all certificates of another.
+// bundleHasAll reports whether a bundle contains all the given certificates.
 func bundleHasAll(bundle, certificates string) bool {
 	return !slices.ContainsFunc(pemBlocks(certificates), func(b *pem.Block) bool {
 		return !bundleHasAny(bundle, resource.DigestOf(b.Bytes))
 	})
 }
 
-// bundleWithout leaves out the certificates with some digests.
+// bundleWithout returns the bundle without the certificates that have the given digests.
 func bundleWithout(bundle string, digests []string) string {
 	var kept []byte
 	for _, b := range pemBlocks(bundle) {

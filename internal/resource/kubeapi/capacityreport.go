@@ -17,29 +17,31 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
-// CapacityReport looks whether the cluster wants a worker more or less. It finds a Capacity. It never lists all Pods:
-// only those without a node, and those of a sample of the workers, for both of which API servers have an index.
+// CapacityReport checks whether the cluster needs another worker or could do without one. Its result is a Capacity. It
+// never lists all Pods, only unscheduled Pods and the Pods on a sample of workers; API servers have an index for both
+// queries.
 type CapacityReport struct {
 	API API `json:"api"`
-	// Workers are the hosts with that role, in the order of the cluster file. Staying have another role, too.
+	// Workers lists the hosts with the worker role, in cluster file order. Staying lists the workers that also have
+	// another role.
 	Workers []string `json:"workers"`
 	Staying []string `json:"staying,omitempty"`
 }
 
-// Capacity is what a worker more or less would do.
+// Capacity describes the effect of adding or removing a worker.
 type Capacity struct {
 	Pending capacity.Pending `json:"pending"`
-	// Idle is empty while one more worker would help.
+	// Idle is empty if an additional worker would help.
 	Idle []capacity.Idle `json:"idle,omitempty"`
-	// Workers is how many take Pods, and Examined of how many of them the Pods were read.
+	// Workers is the number of workers that accept Pods. Examined is the number of workers whose Pods were read.
 	Workers  int `json:"workers"`
 	Examined int `json:"examined"`
 }
 
-// capacityTime keeps a hint from taking the time of what is asked together with it.
+// capacityTime limits this advisory report so that it does not use up the time of other reports in the same request.
 const capacityTime = 15 * time.Second
 
-// ID is the same everywhere.
+// ID is the same on every host.
 func (CapacityReport) ID() resource.ID { return resource.ID{Kind: "capacity", Name: "cluster"} }
 
 // Look reads nodes and Pods.
@@ -77,12 +79,12 @@ func (r CapacityReport) Look(ctx context.Context, env *resource.Env) (any, error
 	return found, nil
 }
 
-// nodes are those of the workers that take Pods, in their order.
+// nodes returns the workers that accept Pods, in the order of Workers.
 func (r CapacityReport) nodes(ctx context.Context, c *kube.Client) ([]*corev1.Node, error) {
 	byName := map[string]*corev1.Node{}
 	err := eachTyped(ctx, c, nodeRef(""), "spec.unschedulable!=true", func(n *corev1.Node) {
 		if capacity.Takes(n) {
-			n.ManagedFields, n.Status.Images = nil, nil // most of its size
+			n.ManagedFields, n.Status.Images = nil, nil // these make up most of a Node's size
 			byName[n.Name] = n
 		}
 	})
@@ -95,7 +97,8 @@ func (r CapacityReport) nodes(ctx context.Context, c *kube.Client) ([]*corev1.No
 	return nodes, err
 }
 
-// podsOn are some of the Pods that have not ended: on a node, or on none.
+// podsOn returns the non-terminated Pods on a node for which wanted returns true. An empty node name selects
+// unscheduled Pods.
 func podsOn(ctx context.Context, c *kube.Client, node string, wanted func(*corev1.Pod) bool) ([]capacity.Pod, error) {
 	var pods []capacity.Pod
 	err := eachTyped(ctx, c, kube.Ref{APIVersion: "v1", Kind: "Pod"},
@@ -120,7 +123,7 @@ func eachTyped[T any](ctx context.Context, c *kube.Client, of kube.Ref, fields s
 	return cmp.Or(err, invalid)
 }
 
-// usedCPU is what nodes use, in thousandths, by name; nothing without a metrics-server that answers.
+// usedCPU returns CPU usage in millicores by node name. The result is empty if no metrics-server responds.
 func usedCPU(ctx context.Context, c *kube.Client) map[string]int64 {
 	ctx, cancel := context.WithTimeout(ctx, resource.AnswerTime)
 	defer cancel()

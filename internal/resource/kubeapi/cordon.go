@@ -8,23 +8,22 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
-// LeavingAnnotation of a node says that its cordon was made for it to leave the cluster (Drain). If it stays after all,
-// Node takes both away; cordons that users made it leaves.
+// LeavingAnnotation marks a node that Drain cordoned to remove it from the cluster. If the node stays after all, the
+// Node resource removes the annotation and the cordon. It never removes a cordon that a user made.
 const LeavingAnnotation = "kubewright.dev/leaving"
 
-// Cordon has no Pods be put on a node, or has them be again, as kubectl cordon and uncordon do. It is what users want:
-// a cordon that was made for the node to leave becomes theirs.
+// Cordon marks a node unschedulable or schedulable, like kubectl cordon and uncordon. It acts on a user's request, so
+// it also removes LeavingAnnotation: a cordon made by Drain becomes the user's.
 type Cordon struct {
 	API      `json:"api"`
 	Node     string `json:"node"`
 	Cordoned bool   `json:"cordoned"`
 }
 
-// ID is the node's name.
+// ID is named after the node.
 func (o Cordon) ID() resource.ID { return resource.ID{Kind: "cordon", Name: o.Node} }
 
-// Observe finds whether the node is "cordoned", and whether it is "leaving" (yes or no). A node that is not there is
-// Absent.
+// Observe records whether the node is "cordoned" and whether it is "leaving" (yes or no). A missing node is Absent.
 func (o Cordon) Observe(ctx context.Context, env *resource.Env) (resource.Observed, error) {
 	_, node, err := o.API.node(ctx, env, o.Node)
 	if o.API.unmade(err) || err == nil && node == nil {
@@ -38,7 +37,7 @@ func (o Cordon) Observe(ctx context.Context, env *resource.Env) (resource.Observ
 			"leaving": resource.YesNo(isLeaving(node))}}, nil
 }
 
-// Diff names what changes.
+// Diff lists the changes to the cordon and the annotation.
 func (o Cordon) Diff(seen resource.Observed) []resource.Change {
 	if seen.State == resource.Absent {
 		return nil
@@ -54,7 +53,7 @@ func (o Cordon) Diff(seen resource.Observed) []resource.Change {
 	return changes
 }
 
-// Apply does it. A node that is not there needs none.
+// Apply cordons or uncordons the node. It does nothing if the node does not exist.
 func (o Cordon) Apply(ctx context.Context, env *resource.Env, _ resource.Observed) error {
 	c, node, err := o.API.node(ctx, env, o.Node)
 	if err != nil || node == nil {
@@ -75,7 +74,8 @@ func isLeaving(node *unstructured.Unstructured) bool {
 	return leaving
 }
 
-// cordonToLeave cordons a node for it to leave. One that is cordoned stays as it is: somebody else may have meant it.
+// cordonToLeave returns the patch that cordons a node for removal. It leaves a node that is already cordoned unchanged,
+// because a user may have cordoned it on purpose.
 func cordonToLeave(live *unstructured.Unstructured) map[string]any {
 	if isCordoned(live) {
 		return nil
@@ -83,7 +83,8 @@ func cordonToLeave(live *unstructured.Unstructured) map[string]any {
 	return cordonPatch(live, true, true)
 }
 
-// cordonPatch is what cordons a node or the opposite, and has it leave or not (JSON merge patch): what is null goes.
+// cordonPatch returns the JSON merge patch that sets or clears the cordon and LeavingAnnotation. A null value removes
+// the field.
 func cordonPatch(live *unstructured.Unstructured, cordoned, leaving bool) map[string]any {
 	annotations, spec := map[string]any{LeavingAnnotation: nil}, map[string]any{"unschedulable": nil}
 	if leaving {

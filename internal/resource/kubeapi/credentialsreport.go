@@ -22,38 +22,38 @@ import (
 const (
 	credentialIDKey = "authentication.kubernetes.io/credential-id"
 	podNameKey      = "authentication.kubernetes.io/pod-name"
-	// maxAuditLine is in bytes. A policy may have whole lists of objects recorded.
+	// maxAuditLine is the size limit of an audit log line in bytes. An audit policy may record entire lists of objects.
 	maxAuditLine = 256 << 20
 )
 
-// CredentialsReport looks in a control plane's audit log for the client certificates or tokens that were used, but for
-// those of nodes, the control plane and Kubewright. It finds a list of CredentialUse. It cannot see requests that the
-// audit policy leaves out, nor tokens from Secrets, which have no ID.
+// CredentialsReport searches a control plane node's audit log for the client certificates or tokens that were used,
+// except those of nodes, the control plane and Kubewright. Its result is a list of CredentialUse. It cannot see
+// requests that the audit policy omits, or tokens from Secrets, which have no ID.
 type CredentialsReport struct {
 	// AuditLog is the path of the current file.
 	AuditLog string    `json:"auditLog"`
 	Since    time.Time `json:"since"`
-	// Tokens looks for those instead of certificates.
+	// Tokens selects tokens instead of certificates.
 	Tokens bool `json:"tokens,omitempty"`
 }
 
-// CredentialUse is that one program used one credential.
+// CredentialUse records the use of one credential by one program.
 type CredentialUse struct {
 	// Credential is "X509SHA256=…" or "JTI=…".
 	Credential string `json:"credential"`
 	User       string `json:"user"`
 	// Program is the first word of the user agent: "kubectl".
 	Program string `json:"program,omitempty"`
-	// Pod to which a token is bound: "namespace/name".
+	// Pod is the Pod to which a token is bound: "namespace/name".
 	Pod string `json:"pod,omitempty"`
 	// From is the source IP of the last request.
 	From string `json:"from,omitempty"`
-	// First and Last are when requests were received.
+	// First and Last are the times of the first and the last request.
 	First time.Time `json:"first"`
 	Last  time.Time `json:"last"`
 }
 
-// ID names the kind of credentials.
+// ID is named after the kind of credential.
 func (r CredentialsReport) ID() resource.ID {
 	if r.Tokens {
 		return resource.ID{Kind: "credentials-used", Name: "tokens"}
@@ -61,7 +61,7 @@ func (r CredentialsReport) ID() resource.ID {
 	return resource.ID{Kind: "credentials-used", Name: "certificates"}
 }
 
-// Look sorts by user, program and credential.
+// Look returns the uses, sorted by user, program and credential.
 func (r CredentialsReport) Look(ctx context.Context, env *resource.Env) (any, error) {
 	uses, index := []CredentialUse{}, map[[2]string]int{}
 	add := func(u CredentialUse) {
@@ -75,7 +75,7 @@ func (r CredentialsReport) Look(ctx context.Context, env *resource.Env) (any, er
 			uses[i].Last, uses[i].From = u.Last, u.From
 		}
 	}
-	// The current file is first: if it is rotated meanwhile, it is read twice instead of never.
+	// Read the current file first. If it is rotated meanwhile, it is read twice instead of being missed.
 	if err := r.read(ctx, env, r.AuditLog, add); err != nil {
 		return nil, fmt.Errorf("reading the audit log %s: %w", r.AuditLog, err)
 	}
@@ -85,7 +85,7 @@ func (r CredentialsReport) Look(ctx context.Context, env *resource.Env) (any, er
 		return nil, err
 	}
 	for _, name := range names {
-		// A rotated file is named after when it ended, in UTC: audit-2026-01-02T15-04-05.000.log.
+		// The name of a rotated file contains the rotation time in UTC: audit-2026-01-02T15-04-05.000.log.
 		stamp, ours := strings.CutPrefix(name, strings.TrimSuffix(base, path.Ext(base))+"-")
 		stamp = strings.TrimSuffix(strings.TrimSuffix(stamp, ".gz"), path.Ext(base))
 		if end, err := time.Parse("2006-01-02T15-04-05.000", stamp); !ours || err != nil || end.Before(r.Since) {
@@ -121,11 +121,11 @@ func (r CredentialsReport) read(ctx context.Context, env *resource.Env, file str
 	lines := bufio.NewScanner(from)
 	lines.Buffer(make([]byte, 1<<20), maxAuditLine)
 	for lines.Scan() {
-		// Decoding takes most of the time, and most lines need none. The first user of a line is who asked.
+		// Decoding dominates the cost, so filter lines first. The first "user" in a line is the requester.
 		line := lines.Bytes()
 		_, user, _ := bytes.Cut(line, []byte(`"user":{"username":"`))
 		user, _, _ = bytes.Cut(user, []byte(`"`))
-		oidc := r.Tokens && !bytes.HasPrefix(user, []byte("system:serviceaccount:")) // their tokens have IDs, too
+		oidc := r.Tokens && !bytes.HasPrefix(user, []byte("system:serviceaccount:")) // OIDC tokens also have IDs
 		if oidc || !bytes.Contains(line, []byte(kind)) || systemUser(string(user)) {
 			continue
 		}
@@ -136,7 +136,7 @@ func (r CredentialsReport) read(ctx context.Context, env *resource.Env, file str
 	return lines.Err()
 }
 
-// credentialUseIn is empty for a line that is cut off, as the last one may be.
+// credentialUseIn parses an audit log line. It returns the zero value for a truncated line, which the last line may be.
 func credentialUseIn(line []byte) CredentialUse {
 	var e struct {
 		User struct {
@@ -163,13 +163,13 @@ func credentialUseIn(line []byte) CredentialUse {
 	return u
 }
 
-// systemUser says whether a user is a node or a program of the control plane.
+// systemUser reports whether a user is a node or a control plane component.
 func systemUser(name string) bool {
 	return strings.HasPrefix(name, "system:node:") || name == "system:apiserver" ||
 		name == "system:kube-controller-manager" || name == "system:kube-scheduler"
 }
 
-// own says whether it is Kubewright, or a controller of the controller manager.
+// isInternal reports whether the client is Kubewright or a controller in kube-controller-manager.
 func (u CredentialUse) own() bool {
 	return u.Program == kube.FieldManager || u.Program == "kube-controller-manager" && u.Pod == "" &&
 		strings.HasPrefix(u.User, "system:serviceaccount:kube-system:")

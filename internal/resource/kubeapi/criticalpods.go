@@ -13,20 +13,20 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
-// CriticalPodsRun asks, as the kubelet of the machine, whether its node's network Pods are ready again under another
-// container runtime. A node is ready as soon as a runtime answers, even one that can start nothing.
+// CriticalPodsRun checks, with the kubelet's credentials, that the node's network Pods are ready again after a change
+// of container runtime. Node readiness is not enough: a node is Ready as soon as a runtime responds, even if the
+// runtime cannot start containers.
 type CriticalPodsRun struct {
 	API  API    `json:"api"`
 	Node string `json:"node"`
-	// Runtime is its name, with which the IDs of its containers begin.
+	// Runtime is the name of the runtime, which is the prefix of its container IDs.
 	Runtime string `json:"runtime"`
 }
 
-// ID names the node.
+// ID is named after the node.
 func (p CriticalPodsRun) ID() resource.ID { return resource.ID{Kind: "critical-pods", Name: p.Node} }
 
-// Check reads the Pods of the node. Those count that a DaemonSet runs in the node's network as node-critical, and that
-// need nothing of a runtime.
+// Check examines the node's node-critical DaemonSet Pods that use the host network and do not mount a runtime's paths.
 func (p CriticalPodsRun) Check(ctx context.Context, env *resource.Env) (string, error) {
 	limited, cancel := context.WithTimeout(ctx, resource.AnswerTime)
 	defer cancel()
@@ -50,7 +50,7 @@ func (p CriticalPodsRun) Check(ctx context.Context, env *resource.Env) (string, 
 			if s.Ready && strings.HasPrefix(s.ContainerID, p.Runtime+"://") {
 				continue
 			}
-			why := fmt.Sprintf("the Pod %s/%s is not ready under %s", pod.Namespace, pod.Name, p.Runtime)
+			why := fmt.Sprintf("Pod %s/%s is not ready under %s", pod.Namespace, pod.Name, p.Runtime)
 			if w := s.State.Waiting; w != nil {
 				why += ": " + resource.WithReason(w.Reason, w.Message)
 			}

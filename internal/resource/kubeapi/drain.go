@@ -16,34 +16,33 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
-// Drain has a node carry nothing that could run elsewhere: it is cordoned, so that no Pods are put on it, and those on
-// it are evicted, as their PodDisruptionBudgets allow; their controllers re-create them on other nodes. Pods of
-// DaemonSets, static Pods and those that have ended stay. It is for a node that leaves: the cordon that it makes bears
-// LeavingAnnotation, by which Node takes it away again if the node stays after all. A node that was cordoned before it
-// leaves as it is.
+// Drain cordons a node and evicts its Pods as their PodDisruptionBudgets allow, so that their controllers re-create
+// them on other nodes. DaemonSet Pods, static Pods and terminated Pods stay. Drain marks its cordon with
+// LeavingAnnotation, so that the Node resource can uncordon the node if it stays in the cluster. An existing cordon is
+// left unchanged.
 type Drain struct {
 	API  `json:"api"`
 	Node string `json:"node"`
-	// Timeout is how long Pods may take to leave; 10 minutes if 0.
+	// Timeout is the time allowed for evicting all Pods. The default is 10 minutes.
 	Timeout time.Duration `json:"timeout,omitempty"`
-	// Dead says that the machine does not answer elsewhere. If its kubelet does not either, Pods are not waited for:
-	// nobody will say that they have ended.
+	// Dead is set if the host is unreachable. If its kubelet is unresponsive too, Drain does not wait for the Pods,
+	// because their termination would never be confirmed.
 	Dead bool `json:"dead,omitempty"`
-	// Returns says that the node is to carry Pods again in the same run, so that being cordoned alone counts as a
-	// disruption.
+	// Returns is set if the node is to run Pods again in the same run. The cordon alone then counts as a disruption.
 	Returns bool `json:"returns,omitempty"`
 }
 
-// DrainTime is how long Pods may take to leave a node unless something else is said.
+// DrainTime is the default timeout of a drain.
 const DrainTime = 10 * time.Minute
 
-// ID is the node's name.
+// ID is named after the node.
 func (d Drain) ID() resource.ID { return resource.ID{Kind: "drain", Name: d.Node} }
 
 func (d Drain) timeout() time.Duration { return cmp.Or(d.Timeout, DrainTime) }
 
-// leaving are the Pods that have to. A node that returns keeps critical Pods that tolerate its cordon, as it keeps
-// those of DaemonSets: the scheduler may put them back at once, as it does the approver of a single control plane.
+// podsToEvict returns the Pods that must leave the node. A node that returns to service keeps critical Pods that
+// tolerate the cordon, just as it keeps DaemonSet Pods. The scheduler could put them back immediately, as it does with
+// the approver on a single control plane node.
 func (d Drain) leaving(pods []unstructured.Unstructured) []*unstructured.Unstructured {
 	return slices.DeleteFunc(leaving(pods), func(pod *unstructured.Unstructured) bool {
 		class, _, _ := unstructured.NestedString(pod.Object, "spec", "priorityClassName")
@@ -51,17 +50,20 @@ func (d Drain) leaving(pods []unstructured.Unstructured) []*unstructured.Unstruc
 	})
 }
 
-// What is known of a Pod that has to leave.
+// Properties of a Pod that must be evicted.
 const (
-	podAlone    = "no controller"   // it is made again nowhere
-	podEmptyDir = "emptyDir"        // it keeps data on the node
-	podBudgets  = "several budgets" // it cannot be evicted
+	podAlone    = "no controller"   // the Pod will not be re-created
+	podEmptyDir = "emptyDir"        // the Pod stores data on the node
+	podBudgets  = "several budgets" // the Pod cannot be evicted
 )
 
-// Observe finds whether the node is "cordoned" (yes or no) and its kubelet "silent" (what is known of that), the Pods
-// that have to leave ("pod NAMESPACE/NAME", what is known of each, with commas between), and the PodDisruptionBudgets
-// that let none of theirs go now ("budget NAMESPACE/NAME", what they need and have). A node that is not there, or dead,
-// is Absent.
+// Observe records these values:
+//   - "cordoned": yes or no
+//   - "silent": details, if the kubelet is unresponsive
+//   - "pod NAMESPACE/NAME": the comma-separated properties of each Pod to evict
+//   - "budget NAMESPACE/NAME": the status of each PodDisruptionBudget that currently blocks an eviction
+//
+// A missing or dead node is Absent.
 func (d Drain) Observe(ctx context.Context, env *resource.Env) (resource.Observed, error) {
 	c, node, err := d.API.node(ctx, env, d.Node)
 	if d.API.unmade(err) || err == nil && node == nil {
@@ -106,7 +108,7 @@ func (d Drain) Observe(ctx context.Context, env *resource.Env) (resource.Observe
 	return o, nil
 }
 
-// Diff says what becomes of the Pods, and what they will have to wait for.
+// Diff describes what happens to the Pods and which budgets delay their eviction.
 func (d Drain) Diff(o resource.Observed) []resource.Change {
 	if o.State == resource.Absent {
 		return nil
@@ -138,7 +140,7 @@ func (d Drain) Diff(o resource.Observed) []resource.Change {
 		c := resource.Change{What: "Pods", Old: fmt.Sprintf("%d (%s)", len(move), someOf(move)),
 			New: "moved to other nodes", Disturbs: true}
 		if why := o.Value("silent"); why != "" {
-			c.Why = "but nobody will say that they have ended, as its kubelet does not answer: " + why
+			c.Why = "their termination cannot be confirmed because the kubelet is unresponsive: " + why
 		}
 		changes = append(changes, c)
 	}
@@ -147,18 +149,18 @@ func (d Drain) Diff(o resource.Observed) []resource.Change {
 			Disturbs: true})
 	}
 	if len(emptyDir) > 0 {
-		changes = append(changes, resource.Change{What: "data in emptyDir volumes", Old: "of " + someOf(emptyDir),
+		changes = append(changes, resource.Change{What: "data in emptyDir volumes", Old: "used by " + someOf(emptyDir),
 			New: "lost", Disturbs: true})
 	}
 	for _, name := range slices.Sorted(maps.Keys(o.Values)) {
 		if b, ok := strings.CutPrefix(name, "budget "); ok {
-			changes = append(changes, resource.Change{What: "PodDisruptionBudget " + b, Old: "lets no Pod go now: it " +
-				o.Value(name), New: fmt.Sprintf("waited for, %s at most", d.timeout()), Disturbs: true})
+			changes = append(changes, resource.Change{What: "PodDisruptionBudget " + b, Old: "blocks eviction: it " +
+				o.Value(name), New: fmt.Sprintf("wait up to %s", d.timeout()), Disturbs: true})
 		}
 	}
 	for _, pod := range several {
 		changes = append(changes, resource.Change{What: "Pod " + pod, Old: "has several PodDisruptionBudgets",
-			New: "cannot be evicted before it has one", Disturbs: true})
+			New: "cannot be evicted until it has only one", Disturbs: true})
 	}
 	return changes
 }
@@ -180,8 +182,9 @@ func (d Drain) Apply(ctx context.Context, env *resource.Env, _ resource.Observed
 	return (&emptying{Drain: d}).wait(ctx, env)
 }
 
-// controlled waits until a controller manager has answered the cordon with its taint. One that is healthy may not lead
-// yet: for 15 s after the leader's restart nobody does, and evicted Pods would stay in their Services.
+// waitForCordonTaint waits until a controller manager has tainted the cordoned node. A healthy controller manager may
+// not be the leader yet: there is no leader for 15 s after the leader restarts, and evicted Pods would remain endpoints
+// of their Services.
 func (d Drain) controlled(ctx context.Context, env *resource.Env) error {
 	limit := min(d.timeout(), registerTime)
 	why, err := resource.Patiently(ctx, env, registerPause, limit, func(ctx context.Context) (string, error) {
@@ -193,8 +196,8 @@ func (d Drain) controlled(ctx context.Context, env *resource.Env) error {
 		return "waiting for a controller manager to notice the cordon", nil
 	})
 	if err == nil && why != "" {
-		err = fmt.Errorf("no controller manager noticed within %s that %s is cordoned, so none would replace its Pods "+
-			"and none was evicted; \"kubewright status\" shows how the control planes are", limit, d.Node)
+		err = fmt.Errorf("no Pod was evicted: no controller manager noticed within %s that %s is cordoned, so "+
+			"evicted Pods would not be replaced; check the control plane with \"kubewright status\"", limit, d.Node)
 	}
 	return err
 }

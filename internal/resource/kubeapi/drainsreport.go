@@ -12,16 +12,16 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
-// DrainsReport looks for what draining all nodes will cost, and what will hold it up. It finds a list of sentences
-// without their ends.
+// DrainsReport checks what would be lost by draining all nodes, and what would block the drains. Its result is a list
+// of sentences without final periods.
 type DrainsReport struct {
 	API API `json:"api"`
 }
 
-// ID is the same everywhere.
+// ID is the same on every host.
 func (DrainsReport) ID() resource.ID { return resource.ID{Kind: "drains", Name: "cluster"} }
 
-// Look reads budgets and webhooks.
+// Look examines Pods, PodDisruptionBudgets and admission webhooks.
 func (r DrainsReport) Look(ctx context.Context, env *resource.Env) (any, error) {
 	c, err := r.API.open(ctx, env)
 	if err != nil {
@@ -37,7 +37,7 @@ func (r DrainsReport) Look(ctx context.Context, env *resource.Env) (any, error) 
 	}
 	for _, b := range budgets {
 		if b.failed != "" || b.allowed == 0 && b.healthy > 0 {
-			found = append(found, fmt.Sprintf("PodDisruptionBudget %s lets no Pod go now, which holds up drains: it %s",
+			found = append(found, fmt.Sprintf("PodDisruptionBudget %s allows no evictions, which blocks drains: it %s",
 				b.id(), b.says()))
 		}
 	}
@@ -63,7 +63,7 @@ func (r DrainsReport) Look(ctx context.Context, env *resource.Env) (any, error) 
 	return found, nil
 }
 
-// lostPods says which Pods lose something when their nodes are drained.
+// lostPods returns warnings about the Pods and data that are lost when nodes are drained.
 func lostPods(ctx context.Context, c *kube.Client) ([]string, error) {
 	var alone, emptyDir []string
 	err := c.Each(ctx, kube.Ref{APIVersion: "v1", Kind: "Pod"}, func(pod *unstructured.Unstructured) {
@@ -83,13 +83,13 @@ func lostPods(ctx context.Context, c *kube.Client) ([]string, error) {
 		found = append(found, "Pods without a controller are lost when their nodes are drained: "+someOf(alone))
 	}
 	if len(emptyDir) > 0 {
-		found = append(found, "data in emptyDir volumes is lost when nodes are drained, of "+someOf(emptyDir))
+		found = append(found, "data in emptyDir volumes is lost when nodes are drained; affected Pods: "+someOf(emptyDir))
 	}
 	return found, nil
 }
 
-// hinders says why Pods may not come back that leave a node, because of a webhook that has to agree to new ones: nobody
-// answers for it while its only Pod is one of them. It is empty of most.
+// webhookRisk explains how an admission webhook could prevent evicted Pods from being replaced: it must admit new Pods,
+// but is unavailable while its only Pod is evicted. The result is empty for most webhooks.
 func hinders(ctx context.Context, c *kube.Client, hook map[string]any) (string, error) {
 	namespace, _, _ := unstructured.NestedString(hook, "clientConfig", "service", "namespace")
 	name, there, _ := unstructured.NestedString(hook, "clientConfig", "service", "name")
@@ -99,7 +99,7 @@ func hinders(ctx context.Context, c *kube.Client, hook map[string]any) (string, 
 	parts, err := c.List(ctx, kube.Ref{APIVersion: "discovery.k8s.io/v1", Kind: "EndpointSlice", Namespace: namespace},
 		"kubernetes.io/service-name="+name)
 	if err != nil {
-		return "", passing(fmt.Errorf("reading who answers for the Service %s/%s: %w", namespace, name, err))
+		return "", passing(fmt.Errorf("listing the endpoints of Service %s/%s: %w", namespace, name, err))
 	}
 	ready := map[string]bool{}
 	for _, s := range parts {
@@ -115,15 +115,15 @@ func hinders(ctx context.Context, c *kube.Client, hook map[string]any) (string, 
 	service := namespace + "/" + name
 	switch len(ready) {
 	case 0:
-		return "has to agree to new Pods, and no Pod of its Service " + service + " is ready", nil
+		return "must admit new Pods, but no Pod of its Service " + service + " is ready", nil
 	case 1:
-		return "has to agree to new Pods, and its Service " + service +
-			" has one Pod alone: when that leaves its node, none can be made", nil
+		return "must admit new Pods, but its Service " + service +
+			" has only one Pod; once that Pod is evicted, no new Pods can be created", nil
 	}
 	return "", nil
 }
 
-// ofPods says whether a webhook is asked about new Pods.
+// interceptsPodCreation reports whether a webhook is called for new Pods.
 func ofPods(hook map[string]any) bool {
 	rules, _, _ := unstructured.NestedSlice(hook, "rules")
 	return slices.ContainsFunc(rules, func(item any) bool {

@@ -16,38 +16,37 @@ import (
 )
 
 const (
-	// drainLook is between looking what is left on a node and looking again, and evictAgain between asking to evict a
-	// Pod and asking again, as kubectl does (EvictErrorRetryDelay in pkg/cmd/drain of k8s.io/kubectl).
+	// drainPollInterval is the time between checks for remaining Pods. evictRetryInterval is the time between attempts
+	// to evict a Pod, as in kubectl (EvictErrorRetryDelay in k8s.io/kubectl/pkg/cmd/drain).
 	drainLook  = time.Second
 	evictAgain = 5 * time.Second
-	// evictAtOnce is how many Pods are asked to leave at once. Each takes the API some milliseconds, or as long as a
-	// webhook does.
+	// evictAtOnce is the number of concurrent evictions. Each takes a few milliseconds, or as long as a webhook needs.
 	evictAtOnce = 4
-	// maxLeft is how many Pods are named that did not leave in time.
+	// maxLeft is the number of remaining Pods listed when a drain times out.
 	maxLeft = 20
 )
 
-// emptying is a node that is being emptied.
+// evictor holds the state of a drain in progress.
 type emptying struct {
 	Drain
 	asked map[types.UID]asked
-	// first are the Pods that were there at first; those that come later do not care that it is cordoned.
+	// initial holds the Pods found at the start. Pods that appear later were scheduled despite the cordon.
 	first map[types.UID]bool
 	left  []leftPod
-	// unseen is why it could not be found out last what is left.
+	// pollErr is the error of the last attempt to list the remaining Pods.
 	unseen error
 }
 
-// asked is a Pod that was asked to leave.
+// evictionAttempt is the time and result of the last attempt to evict a Pod.
 type asked struct {
 	at      time.Time
 	refused error
 }
 
-// leftPod is a Pod that is still there.
+// remainingPod is a Pod that is still on the node.
 type leftPod struct{ name, why, remedy string }
 
-// wait evicts Pods until none is left that has to.
+// wait evicts Pods until none remains that must leave the node.
 func (e *emptying) wait(ctx context.Context, env *resource.Env) error {
 	why, err := resource.Patiently(ctx, env, drainLook, e.timeout(), func(ctx context.Context) (string, error) {
 		err := e.look(ctx, env)
@@ -56,7 +55,7 @@ func (e *emptying) wait(ctx context.Context, env *resource.Env) error {
 			return "", nil
 		case err == nil:
 			e.unseen = nil
-		case ctx.Err() == nil || e.left == nil && e.unseen == nil: // API servers come and go, too
+		case ctx.Err() == nil || e.left == nil && e.unseen == nil: // API servers may restart during a drain
 			e.unseen = err
 		}
 		return e.String(), nil
@@ -67,7 +66,7 @@ func (e *emptying) wait(ctx context.Context, env *resource.Env) error {
 	return err
 }
 
-// look finds what is left on the node, and asks to leave whom it is time to ask.
+// poll lists the Pods that remain on the node and evicts those that are due.
 func (e *emptying) look(ctx context.Context, env *resource.Env) error {
 	c, err := e.API.open(ctx, env)
 	if err != nil {
@@ -79,7 +78,7 @@ func (e *emptying) look(ctx context.Context, env *resource.Env) error {
 		return nil
 	}
 	if err != nil {
-		return fmt.Errorf("reading the node %s: %w", e.Node, err)
+		return fmt.Errorf("reading node %s: %w", e.Node, err)
 	}
 	if e.Dead && silence(node) != "" {
 		e.left = nil
@@ -91,9 +90,9 @@ func (e *emptying) look(ctx context.Context, env *resource.Env) error {
 	}
 	if e.ask(ctx, c, pods, budgets) {
 		if ctx.Err() != nil {
-			return ctx.Err() // what was asked for then was not refused
+			return ctx.Err() // canceled evictions must not be reported as refused
 		}
-		// many go at once, and a budget that had room for one has none now
+		// List again: many Pods terminate immediately, and a budget that allowed one eviction now allows none.
 		if pods, budgets, err = e.pods(ctx, c); err != nil {
 			return err
 		}
@@ -107,19 +106,19 @@ func (e *emptying) look(ctx context.Context, env *resource.Env) error {
 		} else if last, before := e.asked[pod.GetUID()]; before {
 			l.why, l.remedy = refusal(last.refused, keeping(pod, budgets))
 		} else {
-			l.why = "came just now"
+			l.why = "was just scheduled"
 		}
 		if !e.first[pod.GetUID()] && ignoresCordons(pod) {
-			l.why += "; it was put there although the node is cordoned, which it tolerates"
-			l.remedy = "What tolerates node.kubernetes.io/unschedulable is put on the node again and again: take " +
-				"that toleration from it, or scale it down meanwhile"
+			l.why += "; it was scheduled on the cordoned node because it tolerates the cordon"
+			l.remedy = "Pods that tolerate node.kubernetes.io/unschedulable keep returning to the node: remove " +
+				"that toleration, or scale the workload down during the drain"
 		}
 		e.left = append(e.left, l)
 	}
 	return nil
 }
 
-// pods are those that have to leave, and budgets of those that are not being deleted yet.
+// pods returns the Pods to evict. It also returns the budgets, unless all the Pods are already terminating.
 func (e *emptying) pods(ctx context.Context, c *kube.Client) (pods []*unstructured.Unstructured, budgets []budget,
 	err error) {
 	all, err := c.ListOn(ctx, e.Node)
@@ -135,8 +134,8 @@ func (e *emptying) pods(ctx context.Context, c *kube.Client) (pods []*unstructur
 	return pods, budgets, err
 }
 
-// ask asks Pods to leave, and says whether it asked any: those that were not asked yet, those that may have been
-// refused long enough ago, and those whose budget lets one go by now.
+// evictDue evicts the Pods that are due, and reports whether there were any. A Pod is due if no eviction was attempted
+// yet, if the retry interval has passed, or if the budget that blocked it now allows an eviction.
 func (e *emptying) ask(ctx context.Context, c *kube.Client, pods []*unstructured.Unstructured, budgets []budget) bool {
 	if e.first == nil {
 		e.first, e.asked = map[types.UID]bool{}, map[types.UID]asked{}
@@ -170,29 +169,30 @@ func (e *emptying) ask(ctx context.Context, c *kube.Client, pods []*unstructured
 	return len(due) > 0
 }
 
-// refusal says why a Pod was not let go, and what to do; its budgets are those that keep it now.
+// refusal explains why a Pod was not evicted, and what to do. The argument kept holds the budgets that currently block
+// it.
 func refusal(refused error, kept []budget) (why, remedy string) {
-	const more = "A budget lets a Pod go when more of its Pods are healthy than it needs: give them room on other " +
-		"nodes, more replicas, or it a lower number"
+	const more = "A PodDisruptionBudget allows an eviction only if more Pods are healthy than it requires: add " +
+		"capacity on other nodes, add replicas, or relax the budget"
 	switch cause := kube.BudgetCause(refused); {
 	case refused == nil:
-		return "was told to leave", ""
+		return "eviction was requested", ""
 	case len(kept) > 1:
 		var names []string
 		for _, b := range kept {
 			names = append(names, b.id())
 		}
-		return "has several PodDisruptionBudgets, with which no Pod can be evicted: " + strings.Join(names, ", "),
-			"Delete all but one of several budgets of a Pod"
+		return "cannot be evicted because it has several PodDisruptionBudgets: " + strings.Join(names, ", "),
+			"Delete all but one of the PodDisruptionBudgets that select the same Pod"
 	case len(kept) == 1:
-		return fmt.Sprintf("the PodDisruptionBudget %s %s", kept[0].id(), kept[0].says()), more
+		return fmt.Sprintf("PodDisruptionBudget %s %s", kept[0].id(), kept[0].says()), more
 	case cause != "":
 		return cause, more
 	}
 	return refused.Error(), ""
 }
 
-// String says what is left, in one line that changes only if that does.
+// String describes the remaining Pods in one line, which changes only when their state changes.
 func (e *emptying) String() string {
 	if e.unseen != nil {
 		return e.unseen.Error()
@@ -208,15 +208,15 @@ func (e *emptying) String() string {
 		strings.Join(all, "; "))
 }
 
-// late is the error that not all have left in time: a line for each, and what to do.
+// timeoutError returns the error for a drain that timed out, with one line per remaining Pod followed by the fixes.
 func (e *emptying) late() error {
 	again := fmt.Sprintf(
-		"The node stays cordoned: run it again to go on, or \"kubewright node uncordon %s\" to give it up", e.Node)
-	if len(e.left) == 0 { // it was never seen
-		return fmt.Errorf("within %s it could not be found out which Pods are left on %s: %w. %s", e.timeout(), e.Node,
+		"The node stays cordoned: run the command again to continue, or run \"kubewright node uncordon %s\" to cancel the drain", e.Node)
+	if len(e.left) == 0 { // the Pods were never listed
+		return fmt.Errorf("drain timed out after %s: cannot list the remaining Pods on %s: %w. %s", e.timeout(), e.Node,
 			e.unseen, again)
 	}
-	lines := []string{fmt.Sprintf("after %s %d %s still on %s:", e.timeout(), len(e.left), plural(len(e.left), "Pod is",
+	lines := []string{fmt.Sprintf("drain timed out after %s: %d %s still on %s:", e.timeout(), len(e.left), plural(len(e.left), "Pod is",
 		"Pods are"), e.Node)}
 	var remedies []string
 	for i, l := range e.left {
@@ -230,7 +230,7 @@ func (e *emptying) late() error {
 		}
 	}
 	if e.unseen != nil {
-		lines = append(lines, "That is how it was seen last; by now: "+e.unseen.Error())
+		lines = append(lines, "This list may be out of date; the latest check failed: "+e.unseen.Error())
 	}
 	for _, r := range append(remedies, again) {
 		lines = append(lines, r+".")

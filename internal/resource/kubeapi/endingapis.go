@@ -16,30 +16,31 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
-// EndingAPIsReport looks for versions of APIs that are in use and that a later version of Kubernetes does not serve any
-// more: an API server counts requests for them since its start, and its audit log says whose they were. It finds a list
-// of EndingAPI.
+// EndingAPIsReport finds deprecated API versions that are in use and that a later Kubernetes version removes. An API
+// server's metrics show the requests since its start, and its audit log identifies the clients. The result is a list of
+// EndingAPI.
 type EndingAPIsReport struct {
-	// API is that of one API server: each counts for itself.
+	// API selects a single API server, because each server has its own metrics.
 	API API `json:"api"`
-	// AuditLog is where it is; empty if there is none.
+	// AuditLog is the path of the audit log, or empty if there is none.
 	AuditLog string `json:"auditLog,omitempty"`
 }
 
-// EndingAPI is such a version.
+// EndingAPI is a deprecated API version that is in use.
 type EndingAPI struct {
-	// Name has group, version and resource: "flowcontrol.apiserver.k8s.io/v1beta3 flowschemas".
+	// Name consists of the group, version and resource: "flowcontrol.apiserver.k8s.io/v1beta3 flowschemas".
 	Name string `json:"name"`
-	// Removed is the first version of Kubernetes that does not serve it: "1.32".
+	// Removed is the first Kubernetes version that no longer serves the API: "1.32".
 	Removed string `json:"removed"`
-	// By is who asked for it, with their programs, sorted: "alice (kubectl/v1.30.1)". The audit log may not have all.
+	// By lists the users and programs that requested the API, sorted: "alice (kubectl/v1.30.1)". The audit log may not
+	// include all of them.
 	By []string `json:"by,omitempty"`
 }
 
-// ID is the same everywhere.
+// ID is the same on every host.
 func (EndingAPIsReport) ID() resource.ID { return resource.ID{Kind: "ending-apis", Name: "machine"} }
 
-// Look reads the metrics, and the log only if there is something to look for.
+// Look reads the metrics. It reads the audit log only if a deprecated API is in use.
 func (r EndingAPIsReport) Look(ctx context.Context, env *resource.Env) (any, error) {
 	c, err := r.API.open(ctx, env)
 	if err != nil {
@@ -66,10 +67,10 @@ func (r EndingAPIsReport) Look(ctx context.Context, env *resource.Env) (any, err
 	return found, nil
 }
 
-// metricLabel is one of a metric.
+// metricLabel matches one label of a metric.
 var metricLabel = regexp.MustCompile(`(\w+)="([^"]*)"`)
 
-// endingAPIs are those that an API server was asked for.
+// endingAPIs returns the APIs scheduled for removal that were requested from an API server.
 func endingAPIs(ctx context.Context, c *kube.Client) ([]EndingAPI, error) {
 	const metric = "apiserver_requested_deprecated_apis{"
 	found := []EndingAPI{}
@@ -87,7 +88,7 @@ func endingAPIs(ctx context.Context, c *kube.Client) ([]EndingAPI, error) {
 		}
 	})
 	slices.SortFunc(found, func(a, b EndingAPI) int { return strings.Compare(a.Name, b.Name) })
-	// one for each subresource
+	// The metric has one series per subresource, so remove duplicates.
 	return slices.CompactFunc(found, func(a, b EndingAPI) bool { return a.Name == b.Name }), err
 }
 
@@ -95,7 +96,8 @@ func apiName(group, version, of string) string {
 	return strings.TrimPrefix(group+"/"+version, "/") + " " + of
 }
 
-// askersIn are who asked for such versions, by an audit log (audit.k8s.io/v1).
+// deprecatedAPIClients reads an audit log (audit.k8s.io/v1) and returns the clients of each API that is scheduled for
+// removal.
 func askersIn(log io.Reader) (map[string][]string, error) {
 	by := map[string][]string{}
 	lines := bufio.NewReader(log)

@@ -11,31 +11,31 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
-// FlannelSubnet is that flannel has the Pod CIDR that the node of a machine has, and has told other nodes the route to
-// it. flanneld reads and says that only when it starts (AcquireLease of pkg/subnet/kube). A node that was registered
-// again has another Pod CIDR and lacks what flanneld said of it, while flanneld may run on: other nodes have no route
-// to its Pods then, and new Pods get addresses of the old Pod CIDR. Applying this restarts flanneld.
+// FlannelSubnet ensures that flannel uses the node's current Pod CIDR and has announced it to the other nodes. flanneld
+// reads and announces the CIDR only at startup (AcquireLease in pkg/subnet/kube). A node that is registered again gets
+// a different Pod CIDR and loses flannel's annotations, while flanneld may keep running. Other nodes then have no route
+// to its Pods, and new Pods get addresses from the old CIDR. Apply restarts flanneld.
 type FlannelSubnet struct {
-	// Node is its name.
+	// Node is the name of the node.
 	Node string `json:"node"`
-	// API is how the machine reaches it, as its kubelet.
+	// API is accessed with the kubelet's credentials.
 	API API `json:"api"`
 }
 
 const (
-	// flannelFile is what flanneld writes when it has told others.
+	// flannelFile is written by flanneld after it has announced its subnet.
 	flannelFile = "/run/flannel/subnet.env"
-	// flannelAnnotation is of nodes that flanneld spoke of.
+	// flannelAnnotation marks the nodes that flanneld has announced.
 	flannelAnnotation = "flannel.alpha.coreos.com/kube-subnet-manager"
-	// flannelNamespace is that of its Pods.
+	// flannelNamespace is the namespace of flannel's Pods.
 	flannelNamespace = "kube-flannel"
 )
 
-// ID names the node.
+// ID is named after the node.
 func (f FlannelSubnet) ID() resource.ID { return resource.ID{Kind: "flannel-subnet", Name: f.Node} }
 
-// Observe compares what flanneld wrote ("subnets") with the node ("ranges", "announced"). Nothing is said where
-// flanneld has not written anything since the machine started, or the API has no node or does not answer.
+// Observe records the subnets in flanneld's file ("subnets") and the node's state ("ranges", "announced"). It records
+// nothing if flanneld has not written the file since boot, the Node does not exist, or the API is unreachable.
 func (f FlannelSubnet) Observe(ctx context.Context, env *resource.Env) (resource.Observed, error) {
 	o := resource.Observed{State: resource.Present}
 	text, err := resource.ReadIfThere(env, flannelFile)
@@ -54,7 +54,8 @@ func (f FlannelSubnet) Observe(ctx context.Context, env *resource.Env) (resource
 	return o, nil
 }
 
-// flannelSubnets are those of the file: FLANNEL_SUBNET=10.244.1.1/24 has the first address, which is the bridge's.
+// flannelSubnets returns the subnets in flanneld's file. The file gives each subnet with its first address, which
+// belongs to the bridge: FLANNEL_SUBNET=10.244.1.1/24.
 func flannelSubnets(text string) []string {
 	var list []string
 	for line := range strings.Lines(text) {
@@ -70,7 +71,7 @@ func flannelSubnets(text string) []string {
 	return list
 }
 
-// Diff says that flannel is restarted. A node that has no Pod CIDR yet is given one.
+// Diff reports a restart of flannel. A node without a Pod CIDR is assumed to get one soon.
 func (f FlannelSubnet) Diff(o resource.Observed) []resource.Change {
 	is, wanted := o.Value("subnets"), o.Value("ranges")
 	switch {
@@ -81,13 +82,12 @@ func (f FlannelSubnet) Diff(o resource.Observed) []resource.Change {
 	}
 	return []resource.Change{{
 		What: "Pod CIDR that flannel announces", Old: is, New: wanted,
-		Why: "the node was registered again while flannel ran, so other nodes have no route to its Pods: " +
-			"flannel is restarted",
+		Why: "flannel is restarted: the node was registered again while flannel was running, so other nodes have no route to its Pods",
 	}}
 }
 
-// Apply stops the containers of flannel on the machine, which the kubelet starts again at once, and waits for what
-// flanneld says then.
+// Apply stops flannel's containers on the host, which the kubelet restarts immediately, and waits until flanneld has
+// announced the Pod CIDR.
 func (f FlannelSubnet) Apply(ctx context.Context, env *resource.Env, _ resource.Observed) error {
 	pods, err := env.CRI.Pods(ctx, map[string]string{"io.kubernetes.pod.namespace": flannelNamespace})
 	if err == nil {
@@ -101,10 +101,10 @@ func (f FlannelSubnet) Apply(ctx context.Context, env *resource.Env, _ resource.
 		if err != nil || len(f.Diff(o)) == 0 {
 			return "", err
 		}
-		return "flannel has not announced the Pod CIDR of the node " + f.Node, nil
+		return "flannel has not announced the Pod CIDR of node " + f.Node, nil
 	})
 	if err == nil && why != "" {
-		err = fmt.Errorf("%s within %s after its restart; \"kubectl -n %s logs\" of its Pod on this node says more",
+		err = fmt.Errorf("%s within %s of its restart; see \"kubectl -n %s logs\" for its Pod on this node",
 			why, registerTime, flannelNamespace)
 	}
 	return err

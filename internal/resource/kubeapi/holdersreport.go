@@ -12,37 +12,38 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
-// mostHolderPods keeps the answer small.
+// mostHolderPods limits the size of the result.
 const mostHolderPods = 1000
 
-// HoldersReport looks for what may still depend on an old CA or service account key. It finds Holders.
+// HoldersReport finds the objects that may still depend on an old CA or service account key. Its result is a Holders.
 type HoldersReport struct {
 	API API `json:"api"`
-	// KeyID is that of the current service account key. Without it, no Secrets are looked for.
+	// KeyID is the ID of the current service account key. If it is empty, Secrets are not checked.
 	KeyID string `json:"keyID,omitempty"`
-	// OldCAs and NewCA are digests of certificates (DER). Without OldCAs, no bundles are looked for.
+	// OldCAs and NewCA are digests of certificates (DER). If OldCAs is empty, CA bundles are not checked.
 	OldCAs []string `json:"oldCAs,omitempty"`
 	NewCA  string   `json:"newCA,omitempty"`
-	// Before is since when containers start with what is new. Without it, no Pods are looked for.
+	// Before is the time from which containers start with the new credentials. If it is zero, Pods are not checked.
 	Before time.Time `json:"before,omitzero"`
 }
 
-// Holders are in the order in which the API lists them.
+// Holders lists the dependent objects, in the order in which the API returns them.
 type Holders struct {
-	// Nodes are the names of all.
+	// Nodes holds the names of all nodes.
 	Nodes []string `json:"nodes,omitempty"`
-	// Pods ("namespace/name") run with a service account volume and a container that started earlier; at most 1,000.
+	// Pods lists up to 1,000 running Pods ("namespace/name") that have a service account volume and a container that
+	// started before HoldersReport.Before.
 	Pods []string `json:"pods,omitempty"`
-	// Bundles ("APIService x") have a caBundle with an old CA and without the new one.
+	// Bundles lists the objects ("APIService x") whose caBundle contains an old CA but not the new one.
 	Bundles []string `json:"bundles,omitempty"`
-	// Secrets ("namespace/name") hold a service account token of another key.
+	// Secrets lists the Secrets ("namespace/name") with a service account token signed by another key.
 	Secrets []string `json:"secrets,omitempty"`
 }
 
-// ID is the same everywhere.
+// ID is the same on every host.
 func (r HoldersReport) ID() resource.ID { return resource.ID{Kind: "holders", Name: "cluster"} }
 
-// Look reads the API page by page.
+// Look lists the objects page by page.
 func (r HoldersReport) Look(ctx context.Context, env *resource.Env) (any, error) {
 	c, err := r.API.open(ctx, env)
 	if err != nil {
@@ -96,7 +97,7 @@ func hasTokenVolume(pod *unstructured.Unstructured) bool {
 	return false
 }
 
-// startedBefore looks at containers that run, sidecars among them.
+// startedBefore reports whether a running container or sidecar of the Pod started before the given time.
 func startedBefore(pod *unstructured.Unstructured, before time.Time) bool {
 	for _, list := range []string{"containerStatuses", "initContainerStatuses"} {
 		for _, status := range mapsAt(pod.Object, "status", list) {
@@ -112,7 +113,7 @@ func startedBefore(pod *unstructured.Unstructured, before time.Time) bool {
 func (r HoldersReport) bundles(ctx context.Context, c *kube.Client) ([]string, error) {
 	old := func(in map[string]any, fields ...string) bool {
 		text, _, _ := unstructured.NestedString(in, append(fields, "caBundle")...)
-		bundle, _ := base64.StdEncoding.DecodeString(text) // the API takes nothing else
+		bundle, _ := base64.StdEncoding.DecodeString(text) // the API accepts only valid base64
 		return bundleHasAny(string(bundle), r.OldCAs...) && !bundleHasAny(string(bundle), r.NewCA)
 	}
 	oldWebhook := func(webhook map[string]any) bool { return old(webhook, "clientConfig") }
@@ -135,7 +136,7 @@ func (r HoldersReport) bundles(ctx context.Context, c *kube.Client) ([]string, e
 	return found, nil
 }
 
-// mapsAt are the items of a list in an object. They are not copied.
+// mapsAt returns the items of a list field without copying them.
 func mapsAt(object map[string]any, fields ...string) []map[string]any {
 	value, _, _ := unstructured.NestedFieldNoCopy(object, fields...)
 	list, _ := value.([]any)

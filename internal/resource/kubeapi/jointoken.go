@@ -8,21 +8,21 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
-// JoinToken is a token with which machines join the cluster by kubeadm, for a limited time. Whoever has it can have a
-// client certificate in the name of any node.
+// JoinToken requests a short-lived token for "kubeadm join". Anyone who has the token can obtain a client certificate
+// for any node name.
 type JoinToken struct {
 	API API `json:"api"`
-	// TTL is how long it is good for; more than 0.
+	// TTL is the token's validity period. It must be positive.
 	TTL time.Duration `json:"ttl"`
 }
 
-// MadeToken is a token that the API knows.
+// MadeToken is a token that was stored in the API.
 type MadeToken struct {
 	Token string    `json:"token"` // "abcdef.0123456789abcdef"
 	Until time.Time `json:"until"`
 }
 
-// Make makes one, and has the API know it. It is kept nowhere else.
+// Make generates a token and stores it in the API. The token is not stored anywhere else.
 func (j JoinToken) Make(ctx context.Context, env *resource.Env) (MadeToken, error) {
 	c, err := j.API.open(ctx, env)
 	if err != nil {

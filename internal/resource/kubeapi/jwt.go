@@ -6,7 +6,8 @@ import (
 	"strings"
 )
 
-// jwtPart decodes the header (0) or the claims (1) of a token, and says whether it could. It verifies nothing.
+// jwtPart decodes the header (0) or the claims (1) of a token, and reports whether it succeeded. It does not verify the
+// token.
 func jwtPart(token string, part int, into any) bool {
 	parts := strings.SplitN(token, ".", 4)
 	if len(parts) != 3 {
@@ -16,7 +17,7 @@ func jwtPart(token string, part int, into any) bool {
 	return err == nil && json.Unmarshal(b, into) == nil
 }
 
-// ofOtherKey says whether a text is a JWT that does not name this key.
+// signedByOtherKey reports whether token is a JWT whose header names a key other than keyID.
 func ofOtherKey(token, keyID string) bool {
 	var header struct{ Kid string }
 	return jwtPart(token, 0, &header) && header.Kid != keyID

@@ -10,7 +10,7 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 )
 
-// podID is namespace and name of a Pod: "default/web-1".
+// podID returns the namespace and name of a Pod: "default/web-1".
 func podID(pod *unstructured.Unstructured) string { return pod.GetNamespace() + "/" + pod.GetName() }
 
 func phaseOf(pod *unstructured.Unstructured) string {
@@ -18,23 +18,23 @@ func phaseOf(pod *unstructured.Unstructured) string {
 	return phase
 }
 
-// ended says that a Pod has done what it was for, or failed, and does not run again.
+// isTerminated reports whether a Pod has succeeded or failed and will not run again.
 func ended(pod *unstructured.Unstructured) bool {
 	phase := phaseOf(pod)
 	return phase == "Succeeded" || phase == "Failed"
 }
 
-// staysOn says that a Pod is part of its node, or nothing any more: it is of a DaemonSet, which would make another one
-// at once, or a static one, which the API only shows (MirrorPodAnnotationKey of k8s.io/api/core/v1), or it has ended.
-// As in the filters of k8s.io/kubectl/pkg/drain, but that those take Pods away that have ended, and know no DaemonSets
-// but Kubernetes' own.
+// staysOnNode reports whether a drain skips a Pod. It skips DaemonSet Pods, which would be re-created immediately,
+// mirror Pods of static Pods (MirrorPodAnnotationKey in k8s.io/api/core/v1), and terminated Pods. The filters in
+// k8s.io/kubectl/pkg/drain are similar, but they delete terminated Pods and recognize only Kubernetes' built-in
+// DaemonSets.
 func staysOn(pod *unstructured.Unstructured) bool {
 	_, mirror := pod.GetAnnotations()["kubernetes.io/config.mirror"]
 	owner := metav1.GetControllerOfNoCopy(pod)
 	return mirror || ended(pod) || owner != nil && owner.Kind == "DaemonSet"
 }
 
-// leaving are those of some Pods that have to leave their node, in the order of their names.
+// evictablePods returns the Pods that a drain must evict, sorted by name.
 func leaving(pods []unstructured.Unstructured) []*unstructured.Unstructured {
 	var list []*unstructured.Unstructured
 	for i := range pods {
@@ -46,7 +46,7 @@ func leaving(pods []unstructured.Unstructured) []*unstructured.Unstructured {
 	return list
 }
 
-// hasEmptyDir says that a Pod keeps something on its node that is lost with it.
+// hasEmptyDir reports whether a Pod has an emptyDir volume, whose data is lost with the Pod.
 func hasEmptyDir(pod *unstructured.Unstructured) bool {
 	volumes, _, _ := unstructured.NestedSlice(pod.Object, "spec", "volumes")
 	return slices.ContainsFunc(volumes, func(v any) bool {
@@ -56,8 +56,8 @@ func hasEmptyDir(pod *unstructured.Unstructured) bool {
 	})
 }
 
-// ignoresCordons says that a Pod is put on nodes that are cordoned, too (Filter of
-// pkg/scheduler/framework/plugins/nodeunschedulable of Kubernetes v1.37).
+// ignoresCordons reports whether a Pod can be scheduled on cordoned nodes (Filter in
+// pkg/scheduler/framework/plugins/nodeunschedulable, Kubernetes v1.37).
 func ignoresCordons(pod *unstructured.Unstructured) bool {
 	tolerations, _, _ := unstructured.NestedSlice(pod.Object, "spec", "tolerations")
 	return slices.ContainsFunc(tolerations, func(t any) bool {
@@ -70,12 +70,12 @@ func ignoresCordons(pod *unstructured.Unstructured) bool {
 	})
 }
 
-// endingSlack is how long after the end of its time a Pod may be shown still: what stops its containers has to tell the
-// API.
+// terminationSlack is the time after its grace period for which a Pod may still be listed, because the kubelet must
+// first report the termination to the API.
 const endingSlack = 10 * time.Second
 
-// ending says what keeps a Pod that is being deleted, and what to do; unreachable is why its kubelet cannot say that it
-// has ended.
+// explainTerminating explains why a terminating Pod still exists, and what to do. If unreachable is not empty, it
+// explains why the kubelet cannot confirm the termination.
 func ending(pod *unstructured.Unstructured, unreachable string, now time.Time) (why, remedy string) {
 	grace := int64(0)
 	if g := pod.GetDeletionGracePeriodSeconds(); g != nil {
@@ -84,22 +84,20 @@ func ending(pod *unstructured.Unstructured, unreachable string, now time.Time) (
 	until := pod.GetDeletionTimestamp().Time
 	switch {
 	case unreachable != "":
-		return "is deleted, but its kubelet does not say that it has ended: " + unreachable,
-			"What is deleted on an unreachable machine goes when the machine answers again, or when its node is " +
-				"taken out of the cluster"
+		return "is terminating, but its kubelet is unresponsive: " + unreachable,
+			"A Pod on an unreachable host stays Terminating until the host is reachable again or its node is removed from the cluster"
 	case len(pod.GetFinalizers()) > 0:
-		return "is deleted, but kept by " + finalizersOf(pod),
-			"Who set a finalizer has to do its work, or it is taken away by hand: kubectl --namespace NAMESPACE edit " +
-				"pod NAME"
+		return "is terminating, but blocked by " + finalizersOf(pod),
+			"Wait for the controller that owns the finalizer, or remove the finalizer manually: kubectl --namespace NAMESPACE edit pod NAME"
 	case now.After(until.Add(endingSlack)):
-		return fmt.Sprintf("was to have ended by %s and has not", until.UTC().Format(time.TimeOnly)+" UTC"),
-			"\"journalctl -u kubelet\" on the node says why a Pod does not end"
+		return fmt.Sprintf("is still terminating although its grace period ended at %s", until.UTC().Format(time.TimeOnly)+" UTC"),
+			"Run \"journalctl -u kubelet\" on the node to see why a Pod is stuck terminating"
 	}
-	return fmt.Sprintf("may take %s to end (its terminationGracePeriodSeconds)", time.Duration(grace)*time.Second),
-		"Wait longer for Pods that may take longer to end"
+	return fmt.Sprintf("may take %s to terminate (its terminationGracePeriodSeconds)", time.Duration(grace)*time.Second),
+		"Wait longer for Pods with a long grace period"
 }
 
-// finalizersOf are what keeps an object that is deleted.
+// describeFinalizers names the finalizers that block the deletion of an object.
 func finalizersOf(u *unstructured.Unstructured) string {
 	return plural(len(u.GetFinalizers()), "the finalizer ", "the finalizers ") + strings.Join(u.GetFinalizers(), ", ")
 }
@@ -111,7 +109,7 @@ func plural(n int, one, many string) string {
 	return many
 }
 
-// someOf are a few names, and how many more there are.
+// someOf joins the first few names and adds the number of omitted names.
 func someOf(names []string) string {
 	const most = 5
 	if len(names) > most {

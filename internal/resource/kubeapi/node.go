@@ -25,52 +25,53 @@ type NodeTaint struct {
 	Effect string `json:"effect"`
 }
 
-// name is what makes it another taint than others: "node-role.kubernetes.io/control-plane:NoSchedule".
+// name returns the key and effect, which identify a taint: "node-role.kubernetes.io/control-plane:NoSchedule".
 func (t NodeTaint) name() string { return t.Key + ":" + t.Effect }
 
-// Node is the node of a machine in the API, as far as the cluster file speaks of it. It is never made: its kubelet
-// registers it, and applying this waits for that, two minutes at most. It stays: if it was cordoned for it to leave
-// (LeavingAnnotation), it is no longer.
+// Node manages the parts of a host's Node object that the cluster file specifies. It never creates the object: the
+// kubelet registers it, and Apply waits up to two minutes for that. Node also uncordons a node that Drain cordoned (see
+// LeavingAnnotation).
 type Node struct {
 	API  `json:"api"`
 	Name string `json:"name"`
-	// Labels and Taints that it shall have; others may be there. Those that Kubewright set before and that are no
-	// longer wanted go.
+	// Labels and Taints are required on the node, which may also have others. Labels and taints that Kubewright set
+	// earlier and that are no longer listed are removed.
 	Labels map[string]string `json:"labels,omitempty"`
 	Taints []NodeTaint       `json:"taints,omitempty"`
-	// Kubelet is the minor version that its kubelet has to report ("v1.37") before it carries Pods again; empty of any.
+	// Kubelet is the minor version ("v1.37") that the kubelet must report before the node is uncordoned. If it is
+	// empty, any version is accepted.
 	Kubelet string `json:"kubelet,omitempty"`
-	// Runtime is the name of the container runtime that it has to report, likewise.
+	// Runtime is the name of the container runtime that the node must report before it is uncordoned.
 	Runtime string `json:"runtime,omitempty"`
-	// Replaces is when the kubelet was started that the node is drained to restart, where the API shows no difference
-	// between the two. The node notes it (replacedAnnotation), so that the plan has the uncordon ahead of time.
+	// Replaces is the start time of the kubelet that the node is drained to restart. It is set if the API shows no
+	// difference between the old and the new kubelet. It is stored in replacedAnnotation, so that the plan can include
+	// the uncordon in advance.
 	Replaces string `json:"replaces,omitempty"`
 }
 
 const (
-	// registerTime is how long a kubelet may take until its node is there. It takes a second or two once an API server
-	// answers.
+	// registerTime is how long a kubelet may take to register its node. Registration normally takes a second or two
+	// once an API server responds.
 	registerTime = 2 * time.Minute
-	// registerPause is between looking and looking again.
+	// registerPause is the polling interval while waiting for a node.
 	registerPause = 250 * time.Millisecond
 
-	// labelsAnnotation and taintsAnnotation of a node name the labels and taints that Kubewright set, sorted, with
-	// commas between them. (The API cannot tell for taints: their list is one value to server-side apply,
-	// listType=atomic.)
+	// labelsAnnotation and taintsAnnotation list the labels and taints that Kubewright set, sorted and comma-separated.
+	// Server-side apply cannot track the ownership of taints, because their list is atomic (listType=atomic).
 	labelsAnnotation = "kubewright.dev/labels"
 	taintsAnnotation = "kubewright.dev/taints"
-	// replacedAnnotation is Node.Replaces of the last such drain.
+	// replacedAnnotation stores Node.Replaces from the last drain that set it.
 	replacedAnnotation = "kubewright.dev/replaced-kubelet"
 )
 
-// ID is the name.
+// ID is named after the node.
 func (n Node) ID() resource.ID { return resource.ID{Kind: "node", Name: n.Name} }
 
 func nodeRef(name string) kube.Ref { return kube.Ref{APIVersion: "v1", Kind: "Node", Name: name} }
 
-// Observe finds the labels ("label KEY") and taints ("taint KEY:EFFECT") that it shall have or that Kubewright set, and
-// which these are ("set labels", "set taints"). Of one that was to leave it finds whether it is cordoned still
-// ("leaving": yes or no).
+// Observe records the labels ("label KEY") and taints ("taint KEY:EFFECT") that are desired or that Kubewright set
+// earlier, and the names of those set earlier ("set labels", "set taints"). For a node with LeavingAnnotation, it
+// records whether the node is still cordoned ("leaving": yes or no).
 func (n Node) Observe(ctx context.Context, env *resource.Env) (resource.Observed, error) {
 	_, live, err := n.API.node(ctx, env, n.Name)
 	if n.API.unmade(err) || err == nil && live == nil {
@@ -104,25 +105,25 @@ func (n Node) Observe(ctx context.Context, env *resource.Env) (resource.Observed
 	return o, nil
 }
 
-// kubeletOf is the version that the kubelet of a node reports.
+// kubeletVersion returns the kubelet version that a node reports.
 func kubeletOf(node *unstructured.Unstructured) string {
 	version, _, _ := unstructured.NestedString(node.Object, "status", "nodeInfo", "kubeletVersion")
 	return version
 }
 
-// runtimeOf is the name of the container runtime that it reports.
+// runtimeName returns the name of the container runtime that a node reports.
 func runtimeOf(node *unstructured.Unstructured) string {
 	version, _, _ := unstructured.NestedString(node.Object, "status", "nodeInfo", "containerRuntimeVersion")
 	name, _, _ := strings.Cut(version, "://")
 	return name
 }
 
-// old says whether a kubelet is of another minor version than it has to be.
+// wrongKubelet reports whether a kubelet's minor version differs from the required one.
 func (n Node) old(kubelet string) bool {
 	return n.Kubelet != "" && semver.MajorMinor(kubelet) != n.Kubelet
 }
 
-// listed is the reverse of joining by commas.
+// splitList splits a comma-separated list. An empty string has no items.
 func listed(s string) []string {
 	if s == "" {
 		return nil
@@ -130,7 +131,7 @@ func listed(s string) []string {
 	return strings.Split(s, ",")
 }
 
-// taintItems are the taints of a node as they are: with the time that controllers note in some.
+// taintItems returns a node's taints unparsed, which preserves the timestamps that controllers add to some.
 func taintItems(node *unstructured.Unstructured) []any {
 	list, _, _ := unstructured.NestedSlice(node.Object, "spec", "taints")
 	return list
@@ -155,7 +156,7 @@ func (n Node) taintNames() []string {
 	return names
 }
 
-// Diff names each label and taint that changes.
+// Diff lists each label and taint that changes.
 func (n Node) Diff(o resource.Observed) []resource.Change {
 	var changes []resource.Change
 	if o.State == resource.Absent {
@@ -192,7 +193,7 @@ func (n Node) Diff(o resource.Observed) []resource.Change {
 	switch o.Value("leaving") {
 	case "yes":
 		changes = append(changes,
-			resource.Change{What: "cordoned", Old: "yes", New: "no", Why: "it was to leave, and stays"})
+			resource.Change{What: "cordoned", Old: "yes", New: "no", Why: "the node stays in the cluster after its drain"})
 	case "no":
 		changes = append(changes,
 			resource.Change{What: "annotation " + LeavingAnnotation, Old: "present", New: "absent"})
@@ -200,7 +201,7 @@ func (n Node) Diff(o resource.Observed) []resource.Change {
 	if len(changes) > 0 {
 		return changes
 	}
-	// What is so already has to be known as set all the same, to go when it is no longer wanted.
+	// Record labels and taints that already match, so that they are removed once they are no longer wanted.
 	for annotation, names := range map[string][2]string{
 		labelsAnnotation: {o.Value("set labels"), strings.Join(n.labelNames(), ",")},
 		taintsAnnotation: {o.Value("set taints"), strings.Join(n.taintNames(), ",")},
@@ -213,7 +214,7 @@ func (n Node) Diff(o resource.Observed) []resource.Change {
 	return changes
 }
 
-// presence is the value of a label or taint, which may be empty.
+// presence formats the value of a label or taint, which may be absent or empty.
 func presence(value string, there bool) string {
 	switch {
 	case !there:
@@ -224,7 +225,7 @@ func presence(value string, there bool) string {
 	return value
 }
 
-// Apply waits until the node is there, and sets its labels and taints; one that was to leave is uncordoned.
+// Apply waits until the node is registered and sets its labels and taints. It uncordons a node that Drain cordoned.
 func (n Node) Apply(ctx context.Context, env *resource.Env, _ resource.Observed) error {
 	c, live, err := n.registered(ctx, env)
 	if err != nil {
@@ -233,8 +234,8 @@ func (n Node) Apply(ctx context.Context, env *resource.Env, _ resource.Observed)
 	return changeNode(ctx, c, live, n.patch)
 }
 
-// changeNode changes a node by a patch (JSON merge patch) that is made of what it is, and holds for this version of it
-// only; none changes nothing. Controllers change nodes, too: each time that one was faster, it is looked at again.
+// changeNode applies a JSON merge patch that is computed from the live node and is valid only for that resource
+// version. A nil patch changes nothing. After a conflict with a controller, it reads the node again and retries.
 func changeNode(ctx context.Context, c *kube.Client, live *unstructured.Unstructured,
 	patch func(live *unstructured.Unstructured) map[string]any) error {
 	ref := kube.RefOf(live)
@@ -250,19 +251,19 @@ func changeNode(ctx context.Context, c *kube.Client, live *unstructured.Unstruct
 		_, err = c.Patch(ctx, ref, types.MergePatchType, b)
 		if !kube.IsConflict(err) {
 			if err != nil {
-				return passing(fmt.Errorf("changing the node %s: %w", ref.Name, err))
+				return passing(fmt.Errorf("patching node %s: %w", ref.Name, err))
 			}
 			return nil
 		}
 		if live, err = c.Get(ctx, ref); err != nil {
-			return passing(fmt.Errorf("reading the node %s: %w", ref.Name, err))
+			return passing(fmt.Errorf("reading node %s: %w", ref.Name, err))
 		}
 	}
-	return resource.TransientError{Err: fmt.Errorf("the node %s changes all the time, so it could not be changed",
+	return resource.TransientError{Err: fmt.Errorf("cannot patch node %s: repeated conflicts with other updates",
 		ref.Name)}
 }
 
-// registered waits until the node is there.
+// waitRegistered waits until the node exists and reports the required kubelet and runtime.
 func (n Node) registered(ctx context.Context, env *resource.Env) (
 	c *kube.Client, live *unstructured.Unstructured, err error,
 ) {
@@ -275,21 +276,21 @@ func (n Node) registered(ctx context.Context, env *resource.Env) (
 		case err == nil && live == nil:
 			return fmt.Sprintf("the kubelet of %s has not registered its node yet", n.Name), nil
 		case err == nil && n.old(kubeletOf(live)):
-			return fmt.Sprintf("its kubelet is of %s still", kubeletOf(live)), nil
+			return fmt.Sprintf("its kubelet still reports version %s", kubeletOf(live)), nil
 		case err == nil && n.Runtime != "" && runtimeOf(live) != n.Runtime:
 			return fmt.Sprintf("its kubelet still reports %s", runtimeOf(live)), nil
 		}
 		return "", err
 	})
 	if err == nil && why != "" {
-		err = fmt.Errorf("within %s the node %s was not registered: %s; \"journalctl -u kubelet\" on it says more",
+		err = fmt.Errorf("timed out after %s waiting for node %s to register: %s; see \"journalctl -u kubelet\" on that host",
 			registerTime, n.Name, why)
 	}
 	return c, live, err
 }
 
-// patch is what changes the node (JSON merge patch): labels and annotations that are null go. The list of taints is one
-// value, which is that of this very version of the node.
+// patch returns the JSON merge patch for the node. Null values remove labels and annotations. The list of taints is
+// replaced as a whole, so the patch is valid only for this resource version.
 func (n Node) patch(live *unstructured.Unstructured) map[string]any {
 	was := live.GetAnnotations()
 	labels := map[string]any{}

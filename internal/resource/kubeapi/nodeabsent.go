@@ -11,39 +11,39 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
-// NodeAbsent has a machine be no node of the cluster: neither its Node is there, nor Pods that were on it, nor volumes
-// that were attached to it. It is for a machine that is gone for good, or whose kubelet will not run again: nobody is
-// there to say that what ran on it has ended. As long as a kubelet says that it is there and has Pods that would be
-// re-created elsewhere, it fails.
+// NodeAbsent deletes a Node, its Pods and its VolumeAttachments. It is meant for a host that is permanently gone or
+// whose kubelet will not run again, so that the termination of its Pods would never be confirmed. It fails while the
+// kubelet is alive and runs Pods that would be re-created elsewhere.
 //
-// The order is that in which nothing comes back, and nothing runs twice. The Node goes first: while it is there, the
-// DaemonSet controller re-creates a Pod on it for each of its own that goes. Then the Pods: a StatefulSet re-creates
-// one only when the one of that name is gone. The attachments of volumes come last: while a Pod is there that uses a
-// volume, the attach/detach controller wants it attached (pkg/controller/volume/attachdetach of Kubernetes v1.37), and
-// would do it again; and no volume is taken from a Pod that somebody may believe in. If it is interrupted in between,
-// Kubernetes does the rest by itself, more slowly: Pods of nodes that are not there go after a minute
-// (pkg/controller/podgc), volumes that a lost node had mounted after six.
+// The order of deletion ensures that nothing reappears and nothing runs twice:
+//   - The Node is first, because the DaemonSet controller re-creates its Pods while the Node exists.
+//   - Pods are next. A StatefulSet re-creates a Pod only after the Pod with the same name is gone.
+//   - VolumeAttachments are last. While a Pod uses a volume, the attach/detach controller would attach it again
+//     (pkg/controller/volume/attachdetach, Kubernetes v1.37). This order also never detaches a volume from a Pod that
+//     still appears to exist.
+//
+// If the deletion is interrupted, Kubernetes completes it more slowly: it deletes the Pods of missing nodes after one
+// minute (pkg/controller/podgc), and detaches the volumes of a lost node after six.
 type NodeAbsent struct {
 	API  `json:"api"`
 	Name string `json:"name"`
 }
 
 const (
-	// absentTime is how long it may take until all of it is gone. It takes less than a second, unless something holds
-	// the Node by a finalizer.
+	// absentTime is the timeout for the whole deletion. It takes less than a second unless a finalizer blocks the Node.
 	absentTime = time.Minute
-	// absentLook is between looking and looking again.
+	// absentPollInterval is the time between checks during the deletion.
 	absentLook = 500 * time.Millisecond
 )
 
-// ID is the name.
+// ID is named after the node.
 func (n NodeAbsent) ID() resource.ID { return resource.ID{Kind: "node-absent", Name: n.Name} }
 
 // Destructive implements resource.Destructive.
 func (NodeAbsent) Destructive() {}
 
-// Observe finds whether the node is "registered" (yes or no) and, if so, "ready" as its kubelet said last, and how many
-// "pods" and "volumes" are left of it. It is Absent if none of this is there.
+// Observe records whether the node is "registered" (yes or no), whether its kubelet last reported it as "ready", and
+// how many "pods" and "volumes" remain. The state is Absent if nothing remains.
 func (n NodeAbsent) Observe(ctx context.Context, env *resource.Env) (resource.Observed, error) {
 	c, err := n.API.open(ctx, env)
 	if n.API.unmade(err) {
@@ -69,7 +69,7 @@ func (n NodeAbsent) Observe(ctx context.Context, env *resource.Env) (resource.Ob
 	return o, nil
 }
 
-// Diff says that the node goes, or what of one that is gone.
+// Diff reports the deletion of the node, or of the objects left behind by a deleted node.
 func (n NodeAbsent) Diff(o resource.Observed) []resource.Change {
 	if o.State == resource.Absent {
 		return nil
@@ -80,20 +80,20 @@ func (n NodeAbsent) Diff(o resource.Observed) []resource.Change {
 	var changes []resource.Change
 	for _, name := range []string{"pods", "volumes"} {
 		if left := o.Value(name); left != "0" {
-			changes = append(changes, resource.Change{What: name + " of a node that is gone", Old: left, New: "none"})
+			changes = append(changes, resource.Change{What: name + " of a deleted node", Old: left, New: "none"})
 		}
 	}
 	return changes
 }
 
-// remains are what is left of a node.
+// remains holds the remaining objects of a node.
 type remains struct {
-	node          *unstructured.Unstructured // nil if it is not there
+	node          *unstructured.Unstructured // nil if the Node does not exist
 	pods, volumes []*unstructured.Unstructured
 }
 
-// look finds what is left. What was deleted and is held by others is their business: Pods by finalizers, attachments by
-// the driver that detaches.
+// findRemains returns the objects that are left. It omits objects that were already deleted and wait for other
+// components: Pods held by finalizers, and attachments that a driver is detaching.
 func (n NodeAbsent) look(ctx context.Context, c *kube.Client) (remains, error) {
 	var l remains
 	node, err := c.Get(ctx, nodeRef(n.Name))
@@ -101,7 +101,7 @@ func (n NodeAbsent) look(ctx context.Context, c *kube.Client) (remains, error) {
 	case err == nil:
 		l.node = node
 	case !kube.IsNotFound(err):
-		return l, passing(fmt.Errorf("reading the node %s: %w", n.Name, err))
+		return l, passing(fmt.Errorf("reading node %s: %w", n.Name, err))
 	}
 	pods, err := c.ListOn(ctx, n.Name)
 	if err != nil {
@@ -126,7 +126,7 @@ func (n NodeAbsent) look(ctx context.Context, c *kube.Client) (remains, error) {
 	return l, nil
 }
 
-// Apply deletes it all, one after the other.
+// Apply deletes the Node, its Pods and its VolumeAttachments, in that order.
 func (n NodeAbsent) Apply(ctx context.Context, env *resource.Env, _ resource.Observed) error {
 	c, err := n.API.open(ctx, env)
 	if err != nil {
@@ -139,12 +139,12 @@ func (n NodeAbsent) Apply(ctx context.Context, env *resource.Env, _ resource.Obs
 		return n.remove(ctx, c)
 	})
 	if err == nil && why != "" {
-		err = fmt.Errorf("after %s %s", absentTime, why)
+		err = fmt.Errorf("timed out after %s: %s", absentTime, why)
 	}
 	return err
 }
 
-// remove deletes what is left, as far as it is its turn, and says what is waited for.
+// remove deletes as much as the order allows, and returns what it is still waiting for.
 func (n NodeAbsent) remove(ctx context.Context, c *kube.Client) (left string, err error) {
 	l, err := n.look(ctx, c)
 	if err != nil {
@@ -152,7 +152,7 @@ func (n NodeAbsent) remove(ctx context.Context, c *kube.Client) (left string, er
 	}
 	if l.node != nil && l.node.GetDeletionTimestamp() == nil {
 		if err := c.Delete(ctx, nodeRef(n.Name)); err != nil {
-			return "", passing(fmt.Errorf("deleting the node %s: %w", n.Name, err))
+			return "", passing(fmt.Errorf("deleting node %s: %w", n.Name, err))
 		}
 		if l, err = n.look(ctx, c); err != nil {
 			return "", err
@@ -160,15 +160,15 @@ func (n NodeAbsent) remove(ctx context.Context, c *kube.Client) (left string, er
 	}
 	switch {
 	case l.node != nil && l.node.GetDeletionTimestamp() == nil:
-		return fmt.Sprintf("the node %s is there again: its kubelet has to be stopped first", n.Name), nil
+		return fmt.Sprintf("node %s was registered again: stop its kubelet first", n.Name), nil
 	case l.node != nil:
 		return fmt.Sprintf(
-			"the node %s is deleted, but kept by %s: who set that has to do its work, or it is taken away by hand: "+
-				"kubectl edit node %s", n.Name, finalizersOf(l.node), n.Name), nil
+			"the deletion of node %s is blocked by %s: wait for the controller that owns the finalizer, or remove "+
+				"the finalizer manually: kubectl edit node %s", n.Name, finalizersOf(l.node), n.Name), nil
 	}
 	for _, pod := range l.pods {
 		if err := c.DeleteNow(ctx, pod); err != nil {
-			return "", passing(fmt.Errorf("deleting the Pod %s of the node %s, which is gone: %w", podID(pod), n.Name,
+			return "", passing(fmt.Errorf("deleting Pod %s of the deleted node %s: %w", podID(pod), n.Name,
 				err))
 		}
 	}
@@ -178,27 +178,27 @@ func (n NodeAbsent) remove(ctx context.Context, c *kube.Client) (left string, er
 		}
 	}
 	if len(l.pods) > 0 {
-		return fmt.Sprintf("there are still Pods of the node %s, such as %s", n.Name, podID(l.pods[0])), nil
+		return fmt.Sprintf("node %s still has Pods, such as %s", n.Name, podID(l.pods[0])), nil
 	}
 	for _, v := range l.volumes {
 		if err := c.Delete(ctx, kube.RefOf(v)); err != nil {
-			return "", passing(fmt.Errorf("detaching a volume from the node %s, which is gone (%s): %w", n.Name,
+			return "", passing(fmt.Errorf("detaching a volume from the deleted node %s (%s): %w", n.Name,
 				kube.RefOf(v), err))
 		}
 	}
 	return "", nil
 }
 
-// mayGo fails if Pods would run twice: their kubelet runs, and they would be re-created elsewhere. That a node is ready
-// is said of it for a while after its machine is gone (--node-monitor-grace-period, 50 s); whether its kubelet speaks
-// shows its lease, which it renews four times in the time that it is for (pkg/kubelet of Kubernetes v1.37).
+// checkSafeToDelete fails if Pods would run twice, because their kubelet is alive and they would be re-created
+// elsewhere. A node stays Ready for a while after its host is gone (--node-monitor-grace-period, 50 s), so the check
+// watches the kubelet's lease, which is renewed four times per lease duration (pkg/kubelet, Kubernetes v1.37).
 func (n NodeAbsent) mayGo(ctx context.Context, env *resource.Env, c *kube.Client) error {
 	node, err := c.Get(ctx, nodeRef(n.Name))
 	if kube.IsNotFound(err) {
 		return nil
 	}
 	if err != nil {
-		return passing(fmt.Errorf("reading the node %s: %w", n.Name, err))
+		return passing(fmt.Errorf("reading node %s: %w", n.Name, err))
 	}
 	pods, err := c.ListOn(ctx, n.Name)
 	if err != nil {
@@ -224,13 +224,13 @@ func (n NodeAbsent) mayGo(ctx context.Context, env *resource.Env, c *kube.Client
 		return err
 	}
 	return fmt.Errorf(
-		"the kubelet of %s runs, and with it %d %s that would be re-created elsewhere, such as %s: they would run "+
-			"twice. Drain the node (kubewright node drain %s), or stop its kubelet, and run it again",
+		"cannot delete the node: the kubelet of %s is running %d %s, such as %s, that would be re-created "+
+			"elsewhere and run twice. Drain the node (kubewright node drain %s) or stop its kubelet, then run "+
+			"the command again",
 		n.Name, len(run), plural(len(run), "Pod", "Pods"), podID(run[0]), n.Name)
 }
 
-// renewed is when the kubelet renewed its lease last, as it says, and what time the lease is for; empty if there is
-// none.
+// leaseRenewal returns the renewal time and duration of the kubelet's lease. The time is empty if there is no lease.
 func (n NodeAbsent) renewed(ctx context.Context, c *kube.Client) (at string, duration time.Duration, err error) {
 	lease, err := c.Get(ctx, kube.Ref{APIVersion: "coordination.k8s.io/v1", Kind: "Lease", Namespace: "kube-node-lease",
 		Name: n.Name})
@@ -238,7 +238,7 @@ func (n NodeAbsent) renewed(ctx context.Context, c *kube.Client) (at string, dur
 		return "", 0, nil
 	}
 	if err != nil {
-		return "", 0, passing(fmt.Errorf("reading the lease of the node %s: %w", n.Name, err))
+		return "", 0, passing(fmt.Errorf("reading the lease of node %s: %w", n.Name, err))
 	}
 	at, _, _ = unstructured.NestedString(lease.Object, "spec", "renewTime")
 	seconds, _, _ := unstructured.NestedInt64(lease.Object, "spec", "leaseDurationSeconds")

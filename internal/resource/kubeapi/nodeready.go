@@ -10,16 +10,17 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
-// NodeReady asks whether a node is ready.
+// NodeReady checks that a node is Ready.
 type NodeReady struct {
 	API  API    `json:"api"`
 	Name string `json:"name"`
 }
 
-// ID names the node.
+// ID is named after the node.
 func (p NodeReady) ID() resource.ID { return resource.ID{Kind: "node-ready", Name: p.Name} }
 
-// Check reads the node. What is unhealthy is what its kubelet says, or that it says nothing.
+// Check reads the node. If it is not Ready, the reason is what its kubelet reported, or that the kubelet reports
+// nothing.
 func (p NodeReady) Check(ctx context.Context, env *resource.Env) (string, error) {
 	limited, cancel := context.WithTimeout(ctx, resource.AnswerTime)
 	defer cancel()
@@ -38,11 +39,11 @@ func (p NodeReady) Check(ctx context.Context, env *resource.Env) (string, error)
 	if ready {
 		return "", nil
 	}
-	return fmt.Sprintf("the node %s is not ready: %s", p.Name, why), nil
+	return fmt.Sprintf("node %s is not ready: %s", p.Name, why), nil
 }
 
-// unanswered is that a probe got no answer of the API, which may pass whatever the reason is: an API server may come,
-// or credentials.
+// retryProbe turns a failed API request into a probe result that is retried. Any such failure may be transient, because
+// an API server or credentials may still become available.
 func unanswered(ctx context.Context, err error) (string, error) {
 	if ctx.Err() != nil {
 		return "", ctx.Err()
@@ -50,21 +51,22 @@ func unanswered(ctx context.Context, err error) (string, error) {
 	return err.Error(), nil
 }
 
-// nodeReady says whether a node is ready, and why not.
+// nodeReady reports whether a node is Ready, and if not, why.
 func nodeReady(node *unstructured.Unstructured) (ready bool, why string) {
 	status, reason, message := condition(node, "Ready")
 	switch {
 	case status == "True":
 		return true, ""
 	case status == "":
-		return false, "its kubelet has said nothing yet"
+		return false, "its kubelet has not reported a status yet"
 	case message == "":
 		return false, reason
 	}
 	return false, reason + ": " + message
 }
 
-// silence is what is said of a node whose kubelet says nothing any more; empty of one that speaks, ready or not.
+// unresponsiveReason returns the details of the Ready condition if the kubelet has stopped reporting. It is empty if
+// the kubelet reports, whether or not the node is Ready.
 func silence(node *unstructured.Unstructured) string {
 	if status, reason, message := condition(node, "Ready"); status == "Unknown" {
 		return resource.WithReason(reason, message)
@@ -72,7 +74,7 @@ func silence(node *unstructured.Unstructured) string {
 	return ""
 }
 
-// condition is one of the conditions of an object; its status is empty if it has none of that type.
+// condition returns an object's condition of the given type. The status is empty if there is no such condition.
 func condition(u *unstructured.Unstructured, kind string) (status, reason, message string) {
 	list, _, _ := unstructured.NestedSlice(u.Object, "status", "conditions")
 	for _, item := range list {

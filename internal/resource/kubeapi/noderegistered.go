@@ -10,24 +10,24 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/systemd"
 )
 
-// NodeRegistered is that the API has the node of a machine whose kubelet has joined. A kubelet registers its node only
-// when it starts: after "kubectl delete node" it goes on without one until it is restarted, which applying this does.
+// NodeRegistered ensures that a host whose kubelet has joined has a Node object. A kubelet registers its node only at
+// startup: after "kubectl delete node" it runs without one until it is restarted. Apply restarts it.
 type NodeRegistered struct {
-	// Node is its name.
+	// Node is the name of the node.
 	Node string `json:"node"`
-	// API is how the machine reaches it, as its kubelet. On a control plane that is its own API server alone: its
-	// kubelet asks no other, and may have to start that first.
+	// API is accessed with the kubelet's credentials. On a control plane node it lists only the local API server,
+	// because the kubelet uses no other and may have to start it first.
 	API API `json:"api"`
 }
 
-// ownTime is how long a kubelet that was started just now may take to register its node, before it is restarted.
+// selfRegisterTime is how long a kubelet that has just started may take to register its node before it is restarted.
 const ownTime = 5 * time.Second
 
-// ID names the node.
+// ID is named after the node.
 func (n NodeRegistered) ID() resource.ID { return resource.ID{Kind: "node-registered", Name: n.Node} }
 
-// Observe asks the API. The node is not "registered" only if an API server says so. It is Present whatever it finds: of
-// what is absent, plans do not say why it comes.
+// Observe queries the API. The value "registered" is "no" only if an API server confirms that the node is missing. The
+// state is always Present, because plans show no reason for the creation of an absent resource.
 func (n NodeRegistered) Observe(ctx context.Context, env *resource.Env) (resource.Observed, error) {
 	live, asked, err := n.API.ownNode(ctx, env, n.Node, (*kube.Client).GetCached)
 	if err != nil {
@@ -37,15 +37,15 @@ func (n NodeRegistered) Observe(ctx context.Context, env *resource.Env) (resourc
 		Values: map[string]string{"registered": resource.YesNo(live != nil || !asked)}}, nil
 }
 
-// Diff says that the kubelet is restarted, and what that means for Pods.
+// Diff reports the kubelet restart and its effect on Pods.
 func (n NodeRegistered) Diff(o resource.Observed) []resource.Change {
 	if o.Value("registered") != "no" {
 		return nil
 	}
 	return []resource.Change{{
 		What: "registered", Old: "no", New: "yes", Disturbs: true,
-		Why: "the API has no node of this host any more, and its kubelet registers it only when it starts: " +
-			"the kubelet is restarted. The node gets another Pod CIDR, so its Pods are re-created",
+		Why: "the kubelet is restarted: this host's Node object was deleted, and a kubelet registers its node only " +
+			"at startup. The node gets a different Pod CIDR, so its Pods are re-created",
 	}}
 }
 
@@ -56,13 +56,13 @@ func (n NodeRegistered) Apply(ctx context.Context, env *resource.Env, _ resource
 		return err
 	}
 	if err := env.Systemd.Restart(ctx, systemd.KubeletUnit); err != nil {
-		return fmt.Errorf("restarting the kubelet, which has to register its node: %w", err)
+		return fmt.Errorf("restarting the kubelet to register its node: %w", err)
 	}
 	why, err = n.wait(ctx, env, registerTime)
 	if err != nil || why == "" {
 		return err
 	}
-	return fmt.Errorf("%s within %s after its restart; \"journalctl -u kubelet\" on the host says more",
+	return fmt.Errorf("%s within %s of the kubelet's restart; see \"journalctl -u kubelet\" on the host",
 		why, registerTime)
 }
 
@@ -73,8 +73,8 @@ func (n NodeRegistered) wait(ctx context.Context, env *resource.Env, limit time.
 		case err != nil || live != nil:
 			return "", err
 		case !asked:
-			return "no API server answers, so whether the node " + n.Node + " is registered is not known", nil
+			return "no API server is reachable to confirm that node " + n.Node + " is registered", nil
 		}
-		return "the kubelet has not registered the node " + n.Node, nil
+		return "the kubelet has not registered node " + n.Node, nil
 	})
 }

@@ -10,41 +10,42 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
-// NodesReport looks at the nodes that the API knows. It finds a list of NodeFound.
+// NodesReport lists the cluster's nodes. Its result is a list of NodeFound.
 type NodesReport struct {
 	API API `json:"api"`
 }
 
-// NodeFound is a node as the API knows it.
+// NodeFound summarizes a Node object.
 type NodeFound struct {
 	Name  string `json:"name"`
 	Ready bool   `json:"ready"`
-	// Why it is not ready.
+	// Why is the reason why the node is not Ready.
 	Why string `json:"why,omitempty"`
-	// Cordoned says that no Pods are put on it.
+	// Cordoned is set if the node is unschedulable.
 	Cordoned bool `json:"cordoned,omitempty"`
-	// Pressure is what it lacks: "MemoryPressure", "DiskPressure", "PIDPressure".
+	// Pressure lists the active pressure conditions: "MemoryPressure", "DiskPressure", "PIDPressure".
 	Pressure []string `json:"pressure,omitempty"`
 	// Kubelet is the version of its kubelet: "v1.37.1".
 	Kubelet string `json:"kubelet,omitempty"`
 	// Runtime is its container runtime: "containerd://2.4.2".
 	Runtime   string   `json:"runtime,omitempty"`
 	Addresses []string `json:"addresses,omitempty"`
-	// PodRanges are those of its Pods, the first family first; none before the controller manager gave it some.
+	// PodRanges are the node's Pod CIDRs, primary IP family first. They are empty until the controller manager assigns
+	// them.
 	PodRanges []string `json:"podRanges,omitempty"`
-	// Roles are those that its labels name: "control-plane".
+	// Roles are the roles in the node's labels: "control-plane".
 	Roles []string `json:"roles,omitempty"`
-	// Uninitialized says that it waits for a cloud controller manager.
+	// Uninitialized is set while the node waits for a cloud controller manager.
 	Uninitialized bool `json:"uninitialized,omitempty"`
 }
 
-// LacksPlugin says that its container runtime has no CNI configuration.
+// LacksPlugin reports whether the node's container runtime has no CNI configuration.
 func (n NodeFound) LacksPlugin() bool { return strings.Contains(n.Why, "NetworkPluginNotReady") }
 
-// ID is the same everywhere.
+// ID is the same on every host.
 func (r NodesReport) ID() resource.ID { return resource.ID{Kind: "nodes", Name: "cluster"} }
 
-// Look reads them, in order of their names.
+// Look returns the nodes, sorted by name.
 func (r NodesReport) Look(ctx context.Context, env *resource.Env) (any, error) {
 	c, err := r.API.open(ctx, env)
 	if err != nil {

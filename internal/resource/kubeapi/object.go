@@ -11,17 +11,17 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
-// Object is an object of the Kubernetes API. It is applied by the server (server-side apply, by the field manager
-// "kubewright", with force), and a trial of that (dry run) says how it differs, where what is there does not show that
-// it cannot. What it does not say is others' business. It leaves with its Objects, never because another machine
-// applies it now.
+// Object manages a Kubernetes object with forced server-side apply, as the field manager "kubewright". A dry run
+// determines the differences, unless the live object already shows that there are none. Fields that Object does not set
+// are left to other managers. The object is deleted only by its Objects resource, never because another host has taken
+// over applying it.
 type Object struct {
 	API `json:"api"`
-	// Object in JSON, with apiVersion, kind and metadata.
+	// Object is the object as JSON, including apiVersion, kind and metadata.
 	Object json.RawMessage `json:"object"`
 }
 
-// kubeMeta is what names an object.
+// kubeMeta holds the fields that identify an object.
 type kubeMeta struct {
 	APIVersion string `json:"apiVersion"`
 	Kind       string `json:"kind"`
@@ -31,34 +31,34 @@ type kubeMeta struct {
 	} `json:"metadata"`
 }
 
-// NewObject makes one of a value of the API's types, or of a map.
+// NewObject returns an Object for a typed API value or a map.
 func NewObject(api API, object any) (Object, error) {
 	b, err := json.Marshal(object)
 	if err != nil {
-		return Object{}, fmt.Errorf("an object of Kubernetes cannot be written as JSON: %w", err)
+		return Object{}, fmt.Errorf("encoding a Kubernetes object as JSON: %w", err)
 	}
 	return Object{api, b}, nil
 }
 
 func (k Object) meta() kubeMeta {
 	var m kubeMeta
-	_ = json.Unmarshal(k.Object, &m) // an object without a name is refused by the API
+	_ = json.Unmarshal(k.Object, &m) // the API rejects an object without a name
 	return m
 }
 
-// ID is kind, namespace and name: "ConfigMap kube-system/coredns".
+// ID is named after the kind, namespace and name: "ConfigMap kube-system/coredns".
 func (k Object) ID() resource.ID {
 	m := k.meta()
 	return resource.ID{Kind: "object",
 		Name: kube.Ref{Kind: m.Kind, Namespace: m.Metadata.Namespace, Name: m.Metadata.Name}.String()}
 }
 
-// object is it as it is sent. The types of the API write an empty status and a creation time that is null; both are the
-// server's to say.
+// object returns the object to send. It removes the empty status and null creation timestamps that typed API values
+// produce, because the server owns those fields.
 func (k Object) object() (*unstructured.Unstructured, error) {
 	u := &unstructured.Unstructured{}
 	if err := u.UnmarshalJSON(k.Object); err != nil {
-		return nil, fmt.Errorf("%s is no object of Kubernetes: %w", k.ID().Name, err)
+		return nil, fmt.Errorf("%s is not a valid Kubernetes object: %w", k.ID().Name, err)
 	}
 	unstructured.RemoveNestedField(u.Object, "status")
 	unstructured.RemoveNestedField(u.Object, "metadata", "creationTimestamp")
@@ -66,8 +66,8 @@ func (k Object) object() (*unstructured.Unstructured, error) {
 	return u, nil
 }
 
-// Observe has the server try to apply it, unless that cannot change anything. What would change are "PATH is" and "PATH
-// becomes". One that is being deleted is "deleted".
+// Observe runs a dry-run apply, unless nothing can change. It records each changed field as "PATH is" and "PATH
+// becomes", and records "deleted" for an object that is being deleted.
 func (k Object) Observe(ctx context.Context, env *resource.Env) (resource.Observed, error) {
 	want, err := k.object()
 	if err != nil {
@@ -86,16 +86,16 @@ func (k Object) Observe(ctx context.Context, env *resource.Env) (resource.Observ
 			return o, err
 		}
 	}
-	return resource.Observed{}, fmt.Errorf("%s changes all the time; something else writes it over and over",
+	return resource.Observed{}, fmt.Errorf("cannot compare %s: another client keeps modifying it",
 		k.ID().Name)
 }
 
-// lookAgain is how often an object is compared that somebody changes meanwhile: controllers do, just after it was
-// applied.
+// compareAttempts limits the retries for an object that changes during the comparison, as controllers do right after an
+// apply.
 const lookAgain = 10
 
-// compare compares the object with what comes of trying to apply it; not the same are those of which one was changed in
-// between.
+// compare compares the live object with the result of a dry-run apply. The result same is false if the object changed
+// between the two requests.
 func (k Object) compare(ctx context.Context, c *kube.Client, want *unstructured.Unstructured) (o resource.Observed,
 	same bool, err error) {
 	live, err := c.Get(ctx, kube.RefOf(want))
@@ -114,18 +114,18 @@ func (k Object) compare(ctx context.Context, c *kube.Client, want *unstructured.
 	trial, err := c.Apply(ctx, want, true)
 	if kube.IsInvalid(err) {
 		return resource.Observed{State: resource.Present,
-			Blocked: fmt.Sprintf("%v; what cannot be changed in place needs it to be deleted first, by kubectl",
-				k.failed("trying to apply", err))}, true, nil
+			Blocked: fmt.Sprintf("%v; to change an immutable field, delete the object with kubectl first",
+				k.failed("dry run of applying", err))}, true, nil
 	}
 	if err != nil {
-		return resource.Observed{}, false, k.failed("trying to apply", err)
+		return resource.Observed{}, false, k.failed("dry run of applying", err)
 	}
-	// A trial answers with the version that it began with.
+	// A dry run returns the resource version that it started from.
 	return resource.Observed{State: resource.Present, Values: objectChanges(live, trial)},
 		live.GetResourceVersion() == trial.GetResourceVersion(), nil
 }
 
-// Diff names each field that changes. Those of a Pod template disrupt: the Pods that were made by it are replaced.
+// Diff lists each field that changes. Changes to a Pod template are disruptive because they replace the Pods.
 func (k Object) Diff(o resource.Observed) []resource.Change {
 	if o.State == resource.Absent {
 		return []resource.Change{{What: "present", Old: "absent", New: "present"}}
@@ -140,7 +140,8 @@ func (k Object) Diff(o resource.Observed) []resource.Change {
 	return changes
 }
 
-// Apply has the server apply it. One that is being deleted has to go first.
+// Apply applies the object. If the object is being deleted, it returns a transient error until the deletion is
+// complete.
 func (k Object) Apply(ctx context.Context, env *resource.Env, _ resource.Observed) error {
 	want, err := k.object()
 	if err != nil {
@@ -158,16 +159,16 @@ func (k Object) Apply(ctx context.Context, env *resource.Env, _ resource.Observe
 		return k.failed("applying", err)
 	}
 	if now.GetDeletionTimestamp() != nil {
-		return resource.TransientError{Err: fmt.Errorf("%s is being deleted; it is re-created when it has gone",
+		return resource.TransientError{Err: fmt.Errorf("%s is being deleted; it is re-created once the deletion is complete",
 			k.ID().Name)}
 	}
 	return nil
 }
 
-// failed says what failed. What the API says of a secret that it does not take may quote it.
+// failed wraps an API error. It omits the response for a rejected Secret, which may quote the Secret's content.
 func (k Object) failed(doing string, err error) error {
 	if k.meta().Kind == secretKind && kube.QuotesObject(err) {
-		return fmt.Errorf("%s %s: the API does not take it; what it says is not shown, because it is of a secret",
+		return fmt.Errorf("%s %s: the API server rejected it; the response is not shown because it may contain the secret",
 			doing, k.ID().Name)
 	}
 	return passing(fmt.Errorf("%s %s: %w", doing, k.ID().Name, err))

@@ -16,21 +16,22 @@ import (
 
 const (
 	secretKind = "Secret"
-	// maxFields is how many fields are named each by itself; of more, the object is shown as a text.
+	// maxFields is the number of changed fields that are listed individually. If more change, the object is shown as a
+	// text diff.
 	maxFields = 20
-	// maxValue is how many bytes of a value are shown in a line.
+	// maxValue is the size limit in bytes for a value that is shown inline.
 	maxValue = 120
-	// hiddenToo stands for a value that is not shown, and is another than the one that is hidden.
-	hiddenToo = "(another, not shown)"
-	// wholeObject is the name of an object's text.
+	// hiddenChanged is the placeholder for a hidden value that differs from the old hidden value.
+	hiddenToo = "(changed, not shown)"
+	// wholeObject is the field name under which the whole object is shown as text.
 	wholeObject = "content"
 
 	fieldIs      = " is"
 	fieldBecomes = " becomes"
 )
 
-// objectChanges are the fields by which two states of an object differ, as values of an Observed: "PATH is" and "PATH
-// becomes", where there is such a field.
+// objectChanges returns the fields that differ between two versions of an object, as values for an Observed: "PATH is"
+// for the old value and "PATH becomes" for the new one, each only if the field exists.
 func objectChanges(live, trial *unstructured.Unstructured) map[string]string {
 	is, becomes := stated(live), stated(trial)
 	d := fieldDiffs{secrets: secrets(live.GetKind())}
@@ -54,8 +55,8 @@ func objectChanges(live, trial *unstructured.Unstructured) map[string]string {
 	return values
 }
 
-// stated is what somebody says of an object, without what the server adds at each change, and without what kubectl
-// repeats.
+// userFields returns an object without the fields that the server updates on each change, and without kubectl's copy of
+// the last applied configuration.
 func stated(u *unstructured.Unstructured) map[string]any {
 	o := u.DeepCopy().Object
 	delete(o, "status")
@@ -74,7 +75,7 @@ func stated(u *unstructured.Unstructured) map[string]any {
 type fieldDiff struct {
 	path            string
 	is, becomes     string
-	inIs, inBecomes bool // it is there
+	inIs, inBecomes bool // whether the field exists in each version
 	secret          bool
 }
 
@@ -87,13 +88,13 @@ func (f fieldDiff) into(values map[string]string) {
 	}
 }
 
-// fieldDiffs are those of an object.
+// fieldDiffs collects the differing fields of an object.
 type fieldDiffs struct {
 	secrets secrets
 	found   []fieldDiff
 }
 
-// compare adds what differs at a path and below.
+// compare records the differences at and below a path.
 func (d *fieldDiffs) compare(path string, is, becomes any, inIs, inBecomes bool) {
 	if inIs == inBecomes && reflect.DeepEqual(is, becomes) {
 		return
@@ -116,7 +117,7 @@ func (d *fieldDiffs) compare(path string, is, becomes any, inIs, inBecomes bool)
 	d.add(path, is, becomes, inIs, inBecomes)
 }
 
-// add adds what differs as a whole.
+// add records a value that differs as a whole.
 func (d *fieldDiffs) add(path string, is, becomes any, inIs, inBecomes bool) {
 	a, b := d.secrets.masked(path, is), d.secrets.masked(path, becomes)
 	f := fieldDiff{path: path, inIs: inIs, inBecomes: inBecomes}
@@ -133,7 +134,7 @@ func (d *fieldDiffs) add(path string, is, becomes any, inIs, inBecomes bool) {
 	d.found = append(d.found, f)
 }
 
-// compareLists goes through lists whose items can be matched, by name or by place, and says whether they can.
+// compareLists compares two lists item by item, and reports whether their items could be matched by name or by index.
 func (d *fieldDiffs) compareLists(path string, is, becomes []any) bool {
 	isNames, isItems := namedItems(is)
 	becomesNames, becomesItems := namedItems(becomes)
@@ -148,7 +149,7 @@ func (d *fieldDiffs) compareLists(path string, is, becomes []any) bool {
 				d.add(path+"["+name+"]", a, b, inA, inB)
 			}
 		}
-		return len(d.found) > before // or else the order differs
+		return len(d.found) > before // otherwise only the order differs
 	}
 	if len(is) != len(becomes) || !onlyMaps(is) || !onlyMaps(becomes) {
 		return false
@@ -159,7 +160,7 @@ func (d *fieldDiffs) compareLists(path string, is, becomes []any) bool {
 	return true
 }
 
-// namedItems are the items of a list by name, if each has one of its own.
+// namedItems indexes the items of a list by name. It returns nil unless every item has a unique name.
 func namedItems(list []any) (names []string, items map[string]any) {
 	items = map[string]any{}
 	for _, item := range list {
@@ -178,12 +179,12 @@ func onlyMaps(list []any) bool {
 	return !slices.ContainsFunc(list, func(item any) bool { _, ok := item.(map[string]any); return !ok })
 }
 
-// union is what is in either, sorted.
+// union returns the sorted strings that are in a or b.
 func union(a, b []string) []string {
 	return slices.Compact(slices.Sorted(slices.Values(slices.Concat(a, b))))
 }
 
-// below is the path of a key in what a path leads to. Keys with dots are in brackets.
+// childPath appends a key to a field path. Keys that contain dots are written in brackets.
 func below(path, key string) string {
 	switch {
 	case path == "":
@@ -194,7 +195,7 @@ func below(path, key string) string {
 	return path + "." + key
 }
 
-// valueOf is a value for users: a list of simple values is its lines, what has parts is YAML.
+// formatValue formats a value for display: a list of scalars as one item per line, and nested values as YAML.
 func valueOf(v any) string {
 	switch v := v.(type) {
 	case string:
@@ -226,21 +227,22 @@ func valueOf(v any) string {
 func yamlOf(v any) string {
 	b, err := yaml.Marshal(v)
 	if err != nil {
-		return fmt.Sprint(v) // never: it came from JSON
+		return fmt.Sprint(v) // unreachable: the value was decoded from JSON
 	}
 	return string(b)
 }
 
-// secrets knows what is not shown of an object of a kind.
+// secrets decides which values are hidden for a kind of object.
 type secrets string
 
-// hide says whether a value is not shown: that of a Secret, what is called like one ("token", "DB_PASSWORD"), and keys.
+// hide reports whether a value must be hidden: Secret data, values with secret-like names ("token", "DB_PASSWORD"), and
+// private keys.
 func (s secrets) hide(path, value string) bool {
 	if s == secretKind && (strings.HasPrefix(path, "data.") || strings.HasPrefix(path, "stringData.")) ||
 		strings.Contains(value, "PRIVATE KEY-----") {
 		return true
 	}
-	// The value of a variable is called by its name: env[DB_PASSWORD].value.
+	// The value of an environment variable is judged by the variable's name: env[DB_PASSWORD].value.
 	name := strings.ToLower(strings.TrimSuffix(strings.TrimSuffix(path, ".value"), "]"))
 	name = strings.NewReplacer("_", "", "-", "").Replace(name[strings.LastIndexAny(name, ".[")+1:])
 	return slices.ContainsFunc([]string{"token", "password", "passwd", "secret", "apikey", "privatekey", "secretkey",
@@ -249,7 +251,7 @@ func (s secrets) hide(path, value string) bool {
 	})
 }
 
-// masked is a part of an object without what is not shown.
+// masked returns a copy of part of an object with secret values hidden.
 func (s secrets) masked(path string, v any) any {
 	switch v := v.(type) {
 	case string:
@@ -274,7 +276,7 @@ func (s secrets) masked(path string, v any) any {
 	return v
 }
 
-// fieldChanges are the changes that values of an Observed stand for.
+// fieldChanges converts the values that objectChanges returned into changes.
 func fieldChanges(values map[string]string) []resource.Change {
 	paths := map[string]bool{}
 	for name := range values {
@@ -303,7 +305,7 @@ func fieldChanges(values map[string]string) []resource.Change {
 	return changes
 }
 
-// quoteEmpty tells an empty value from none.
+// quoteEmpty distinguishes an empty value from a missing one.
 func quoteEmpty(value string, there bool) string {
 	if value == "" && there {
 		return `""`
@@ -311,8 +313,8 @@ func quoteEmpty(value string, there bool) string {
 	return value
 }
 
-// ofPodTemplate says whether a field that changes belongs to the Pod template of a DaemonSet or Deployment. Of an
-// object that is shown as a text, the templates in both are compared.
+// inPodTemplate reports whether a changed field belongs to the Pod template of a DaemonSet or Deployment. If the object
+// is shown as text, it compares the templates in both versions.
 func ofPodTemplate(path string, values map[string]string) bool {
 	if path != wholeObject {
 		return strings.HasPrefix(path, "spec.template.")
@@ -323,7 +325,7 @@ func ofPodTemplate(path string, values map[string]string) bool {
 				Template any `json:"template"`
 			} `json:"spec"`
 		}
-		_ = yaml.Unmarshal([]byte(text), &o) // yamlOf wrote it
+		_ = yaml.Unmarshal([]byte(text), &o) // the text is valid YAML from yamlOf
 		return o.Spec.Template
 	}
 	return !reflect.DeepEqual(template(values[path+fieldIs]), template(values[path+fieldBecomes]))

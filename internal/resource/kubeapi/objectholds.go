@@ -12,30 +12,29 @@ import (
 	"github.com/kubewright/kubewright/internal/kube"
 )
 
-// holds says whether an object that is there shows by itself that to apply what is wanted would change nothing, so that
-// the server need not be asked to try it, which costs it and etcd much more than to read. Where that cannot be told, it
-// is false.
+// alreadyApplied reports whether the live object shows that applying want would change nothing. This avoids a dry run,
+// which costs the API server and etcd much more than a read. When in doubt, it returns false.
 //
-// Server-side apply does three things to an object (sigs.k8s.io/structured-merge-diff): it sets each value that is
-// applied; it removes what its manager applied before and does not any more, as metadata.managedFields remembers; and
-// it puts lists in the order in which they are applied. So nothing changes if
-//   - each value that is wanted is there, and equal;
-//   - the manager owns nothing that is not wanted;
-//   - lists have as many items, in the same order.
+// Server-side apply does three things to an object (sigs.k8s.io/structured-merge-diff): it sets each applied value; it
+// removes the fields that the manager applied earlier but no longer applies, as recorded in metadata.managedFields; and
+// it orders lists as they are applied. So nothing changes if
+//   - each desired value is present and equal;
+//   - the manager owns no field that is not desired;
+//   - lists have the same number of items in the same order.
 //
-// What others say and what the server gives by default may stand beside what is wanted where the manager is known to
-// own only some of a map's fields or of a list's items. All else is compared as a whole: it may be a field that is
-// replaced as a whole, as a nodeSelector is.
+// Fields set by other managers or by defaulting are tolerated where the manager is known to own only some of a map's
+// fields or a list's items. Everything else is compared as a whole, because it may be an atomic field such as a
+// nodeSelector.
 //
-// Webhooks and policies that change what is written, or refuse it, make no difference to this. If one changed what is
-// wanted, that is not equal. What else it would do to a write does not matter as long as nothing is to be written: it
-// is not what is wanted here, though a trial would show it as if it were.
+// Admission webhooks and policies do not affect the result. If one changed a desired value, that value is not equal.
+// Their other effects on a write are irrelevant while no write is needed, although a dry run would show them as desired
+// changes.
 func holds(live, want *unstructured.Unstructured) bool {
 	owned := appliedFields(live, want.GetAPIVersion())
 	if owned == nil {
 		return false
 	}
-	// These name the object, and have no owner.
+	// These fields identify the object and have no owner.
 	said := maps.Clone(want.Object)
 	delete(said, "apiVersion")
 	delete(said, "kind")
@@ -51,9 +50,9 @@ func holds(live, want *unstructured.Unstructured) bool {
 	return holdsField(owned, live.Object, said)
 }
 
-// appliedFields are the fields of an object that Kubewright owns since it applied them (FieldsV1 of
-// https://kubernetes.io/docs/reference/kubernetes-api/common-definitions/object-meta/), or nil if that is not known for
-// this version of the API.
+// appliedFields returns the fields that Kubewright owns through server-side apply (FieldsV1 in
+// https://kubernetes.io/docs/reference/kubernetes-api/common-definitions/object-meta/), or nil if they are not known
+// for this API version.
 func appliedFields(live *unstructured.Unstructured, apiVersion string) map[string]any {
 	entries, _, _ := unstructured.NestedFieldNoCopy(live.Object, "metadata", "managedFields")
 	list, _ := entries.([]any)
@@ -73,9 +72,9 @@ func appliedFields(live *unstructured.Unstructured, apiVersion string) map[strin
 	return fields
 }
 
-// holdsField says it of a field. What is owned of it are "f:NAME" in a map, "k:KEYS" (the fields of an item by which it
-// is told from others) or "v:VALUE" in a list; "." is the field itself. Of a field that is owned as a whole, or not at
-// all, nothing is.
+// fieldApplied is alreadyApplied for one field. The keys of owned are "f:NAME" for a map field, "k:KEYS" (the
+// identifying fields of an item) or "v:VALUE" for a list item, and "." for the field itself. A field that is owned as a
+// whole, or not at all, has no owned children.
 func holdsField(owned map[string]any, live, want any) bool {
 	if _, itself := owned["."]; len(owned) == 0 || itself && len(owned) == 1 {
 		return reflect.DeepEqual(live, want)
@@ -133,8 +132,8 @@ func holdsList(owned map[string]any, live, want []any) bool {
 	return true
 }
 
-// itemAt is the place of the only item of a list that "k:KEYS" or "v:VALUE" means, or negative. Keys that nobody said
-// are in the list, by default.
+// itemAt returns the index of the only list item that matches "k:KEYS" or "v:VALUE", or a negative number. Key fields
+// that were not applied are present in the live list with their default values.
 func itemAt(list []any, key string) int {
 	kind, text, _ := strings.Cut(key, ":")
 	var like any

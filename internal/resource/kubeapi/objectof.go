@@ -11,9 +11,9 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
-// ObjectsOf makes the objects of a manifest: documents of YAML with one object each. In it ${name} stands for the value
-// of that name, written as JSON, which is YAML, too. What is null then is not said at all: nobody else's value is taken
-// away by it. All objects get the labels of the component.
+// ObjectsOf parses a manifest with one object per YAML document. It replaces each ${name} with that value as JSON,
+// which is also valid YAML. Null fields are dropped, so that they do not remove values set by other managers. All
+// objects get the component's labels.
 func ObjectsOf(api API, component, manifest string, values map[string]any) ([]Object, error) {
 	text, err := fill(manifest, values)
 	if err != nil {
@@ -35,28 +35,28 @@ func ObjectsOf(api API, component, manifest string, values map[string]any) ([]Ob
 	return objects, nil
 }
 
-// fill puts values in the places of their names.
+// fill replaces the placeholders in a manifest with their values.
 func fill(manifest string, values map[string]any) (string, error) {
 	var wrong error
-	text := os.Expand(manifest, func(name string) string { // $(NAME), which Kubernetes expands itself, stays as it is
+	text := os.Expand(manifest, func(name string) string { // leaves $(NAME) for Kubernetes to expand
 		value, known := values[name]
 		if !known {
-			wrong = fmt.Errorf("nothing is called %q", name)
+			wrong = fmt.Errorf("unknown placeholder %q", name)
 		}
 		b, err := json.Marshal(value)
 		if err != nil {
-			wrong = fmt.Errorf("%s cannot be written as JSON: %w", name, err)
+			wrong = fmt.Errorf("encoding %s as JSON: %w", name, err)
 		}
 		return string(b)
 	})
 	return text, wrong
 }
 
-// label says in an object whose it is.
+// label adds the managed-by and component labels to an object.
 func label(object map[string]any, component string) {
 	metadata, ok := object["metadata"].(map[string]any)
 	if !ok {
-		return // the API refuses an object without a name
+		return // the API rejects an object without a name
 	}
 	labels, ok := metadata["labels"].(map[string]any)
 	if !ok {
@@ -66,7 +66,7 @@ func label(object map[string]any, component string) {
 	labels[ManagedByLabel], labels[ComponentLabel] = ManagedBy, component
 }
 
-// said is a value without what is null in it.
+// withoutNulls removes null fields from a value, recursively and in place.
 func said(value any) any {
 	switch v := value.(type) {
 	case map[string]any:
@@ -85,8 +85,8 @@ func said(value any) any {
 	return value
 }
 
-// OnlyObjects are the resources of a step that has a component be these objects and no others: the objects in their
-// order, and after them what prunes.
+// OnlyObjects returns the resources that make a component consist of exactly these objects: the objects in order,
+// followed by the resource that prunes all others.
 func OnlyObjects(api API, component string, objects []Object) []resource.Resource {
 	var list []resource.Resource
 	for _, o := range objects {
@@ -95,7 +95,7 @@ func OnlyObjects(api API, component string, objects []Object) []resource.Resourc
 	return append(list, NewObjects(api, component, objects))
 }
 
-// NewObjects says that a component consists of some objects.
+// NewObjects returns the resource that prunes all objects of a component except the given ones.
 func NewObjects(api API, component string, objects []Object) Objects {
 	k := Objects{API: api, Component: component}
 	for _, o := range objects {

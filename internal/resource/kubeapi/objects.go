@@ -13,33 +13,33 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
-// ComponentLabel is the label of objects that says which part of the cluster they make up. ManagedByLabel says that
-// Kubewright applied them.
+// ComponentLabel names the cluster component to which an object belongs. ManagedByLabel marks the objects that
+// Kubewright applied.
 const (
 	ComponentLabel = "kubewright.dev/component"
 	ManagedByLabel = "app.kubernetes.io/managed-by"
 	ManagedBy      = "kubewright"
 )
 
-// Objects are all objects that some part of a cluster is made up of: what has its labels (ComponentLabel and
-// ManagedByLabel) and is not listed goes.
+// Objects prunes a cluster component: it deletes the objects that have the component's labels (ComponentLabel and
+// ManagedByLabel) and are not listed in Keep.
 type Objects struct {
 	API `json:"api"`
 	// Component is the value of ComponentLabel: "dns".
 	Component string `json:"component"`
-	// Keep are the objects that belong, as Object.ID names them: "ConfigMap kube-system/coredns".
+	// Keep lists the desired objects by the names in Object.ID: "ConfigMap kube-system/coredns".
 	Keep []string `json:"keep,omitempty"`
 }
 
-// listsAtOnce is how many kinds are listed at once. Each takes a millisecond or two, most of which is waiting.
+// listsAtOnce is the number of kinds that are listed concurrently. Each list takes a millisecond or two, mostly spent
+// waiting.
 const listsAtOnce = 4
 
-// ID is the component.
+// ID is named after the component.
 func (k Objects) ID() resource.ID { return resource.ID{Kind: "objects", Name: k.Component} }
 
-// Observe finds the objects that do not belong, by name. They are not looked for while the cluster is made, when each
-// question has API servers wait that have just started: what a run left that was interrupted is found by the next look
-// after that.
+// Observe records the names of orphaned objects. It skips the search while the cluster is being created, when every
+// request delays API servers that have just started. A later run finds any objects left by an interrupted run.
 func (k Objects) Observe(ctx context.Context, env *resource.Env) (resource.Observed, error) {
 	if k.API.New {
 		return resource.Observed{State: resource.Absent}, nil
@@ -59,8 +59,8 @@ func (k Objects) Observe(ctx context.Context, env *resource.Env) (resource.Obser
 	return o, nil
 }
 
-// orphaned are the objects that do not belong. What controllers made of the others has their labels, too, and goes with
-// them.
+// orphaned returns the objects to prune. It skips objects created by controllers, which inherit the labels and are
+// deleted with their owners.
 func (k Objects) orphaned(ctx context.Context, c *kube.Client) ([]kube.Ref, error) {
 	kinds := slices.DeleteFunc(kube.Kinds(), func(kind kube.Kind) bool { return kind.Made })
 	found := make([][]kube.Ref, len(kinds))
@@ -71,7 +71,7 @@ func (k Objects) orphaned(ctx context.Context, c *kube.Client) ([]kube.Ref, erro
 			objects, err := c.List(ctx, kube.Ref{APIVersion: kind.APIVersion, Kind: kind.Kind}, ComponentLabel+"="+
 				k.Component+","+ManagedByLabel+"="+ManagedBy)
 			if err != nil {
-				return passing(fmt.Errorf("listing each %s of %s: %w", kind.Kind, k.Component, err))
+				return passing(fmt.Errorf("listing the %s objects of %s: %w", kind.Kind, k.Component, err))
 			}
 			for _, o := range objects {
 				r := kube.Ref{APIVersion: kind.APIVersion, Kind: kind.Kind, Namespace: o.GetNamespace(),
@@ -90,17 +90,17 @@ func (k Objects) orphaned(ctx context.Context, c *kube.Client) ([]kube.Ref, erro
 	return slices.Concat(found...), nil
 }
 
-// Diff names each that goes.
+// Diff lists each object to delete.
 func (k Objects) Diff(o resource.Observed) []resource.Change {
 	var changes []resource.Change
 	for _, name := range slices.Sorted(maps.Keys(o.Values)) {
 		changes = append(changes, resource.Change{What: name, Old: "present", New: "absent",
-			Why: "nothing asks for it any more"})
+			Why: "no longer needed"})
 	}
 	return changes
 }
 
-// Apply deletes them. What they own goes afterwards.
+// Apply deletes the orphaned objects. Their dependents are garbage-collected afterwards.
 func (k Objects) Apply(ctx context.Context, env *resource.Env, _ resource.Observed) error {
 	c, err := k.API.open(ctx, env)
 	if err != nil {
@@ -110,7 +110,7 @@ func (k Objects) Apply(ctx context.Context, env *resource.Env, _ resource.Observ
 	if err != nil {
 		return err
 	}
-	// Namespaces come last: their content would go with them, out of order.
+	// Delete namespaces last. Otherwise their contents would be deleted with them, out of order.
 	slices.Reverse(orphaned)
 	for _, r := range orphaned {
 		if err := c.Delete(ctx, r); err != nil {

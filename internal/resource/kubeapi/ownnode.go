@@ -11,7 +11,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/credential"
 )
 
-// asKubelet reaches an API server as the kubelet of the machine, which may read its own node.
+// asKubelet connects to an API server with the credentials of the host's kubelet, which may read its own Node.
 func (a API) asKubelet(ctx context.Context, env *resource.Env, node string) (*kube.Client, error) {
 	text, err := credential.KubeletAccess(env, node)
 	if err != nil {
@@ -21,7 +21,7 @@ func (a API) asKubelet(ctx context.Context, env *resource.Env, node string) (*ku
 	return c, passing(err)
 }
 
-// node reads a node; nil if the API has none.
+// node reads a Node. It returns nil if the Node does not exist.
 func (a API) node(ctx context.Context, env *resource.Env, name string) (
 	*kube.Client, *unstructured.Unstructured, error,
 ) {
@@ -34,19 +34,19 @@ func (a API) node(ctx context.Context, env *resource.Env, name string) (
 	case kube.IsNotFound(err):
 		return c, nil, nil
 	case err != nil:
-		return nil, nil, passing(fmt.Errorf("reading the node %s: %w", name, err))
+		return nil, nil, passing(fmt.Errorf("reading node %s: %w", name, err))
 	}
 	return c, node, nil
 }
 
-// reading is how an object is read: as the server remembers it, or uncached.
+// getFunc reads an object, either from the API server's cache or uncached.
 type reading func(c *kube.Client, ctx context.Context, of kube.Ref) (*unstructured.Unstructured, error)
 
-// ownNode is the node of the machine as the API has it; nil if the API has none. Whether it has one is not asked if
-// the kubelet has no credentials or no API server answers: then asked is false, and nothing follows from it.
+// ownNode returns the host's Node, or nil if it does not exist. If the kubelet has no credentials or no API server
+// responds, asked is false and the result is inconclusive.
 //
-// It is read as the server remembers it, by who looks and by who waits for what is looked at afterwards: thousands of
-// nodes ask at once. Who takes something away by it has it read uncached.
+// Callers that observe, or that wait for a later observation, should use a cached read, because thousands of nodes
+// query at once. Callers that remove something based on the result must read uncached.
 func (a API) ownNode(ctx context.Context, env *resource.Env, node string, read reading) (
 	live *unstructured.Unstructured, asked bool, err error,
 ) {

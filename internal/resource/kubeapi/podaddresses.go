@@ -17,47 +17,49 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
-// PodAddresses is that the Pods of a machine, and the bridge that connects them, have addresses of the Pod CIDR that
-// the node has. A node that was registered again has another one, and no other node has a route to what has addresses
-// of the old: it may be another node's by now, so it is not given back.
+// PodAddresses ensures that a host's Pods, and the bridge that connects them, have addresses in the node's Pod CIDR. A
+// node that is registered again gets a different Pod CIDR, and other nodes have no route to addresses in the old one.
+// The old CIDR is not restored, because it may belong to another node by now.
 type PodAddresses struct {
-	// Node is its name.
+	// Node is the name of the node.
 	Node string `json:"node"`
-	// API is how the machine reaches it, as its kubelet.
+	// API is accessed with the kubelet's credentials.
 	API API `json:"api"`
-	// Network is the name of the CNI configuration, below which the plugin host-local remembers addresses.
+	// Network is the name of the CNI configuration, under which the host-local plugin stores address leases.
 	Network string `json:"network"`
-	// Bridge is the network interface: "cni0".
+	// Bridge is the name of the bridge interface: "cni0".
 	Bridge string `json:"bridge"`
-	// Policy says that Calico connects Pods, not the bridge, since it enforces NetworkPolicies only then. Those that
-	// are connected the other way are replaced, too.
+	// Policy is set if Calico connects the Pods instead of the bridge, which Calico needs to enforce NetworkPolicies.
+	// Pods that were connected by the other method are also replaced.
 	Policy bool `json:"policy,omitempty"`
 }
 
-// localAddresses is where the plugin host-local has a file for each address in use, with the ID of the Pod's sandbox.
+// localAddresses is the directory in which the host-local plugin keeps one file per leased address, containing the ID
+// of the Pod's sandbox.
 const localAddresses = "/var/lib/cni/networks"
 
-// ID names the node.
+// ID is named after the node.
 func (p PodAddresses) ID() resource.ID { return resource.ID{Kind: "pod-addresses", Name: p.Node} }
 
-// strays are what has addresses that are not of the node's Pod CIDRs.
+// strays holds the bridge addresses and Pods that are outside the node's Pod CIDRs.
 type strays struct {
 	ranges    []netip.Prefix
-	addresses []netip.Prefix // of the bridge
+	addresses []netip.Prefix // addresses of the bridge
 	strayPods
 }
 
-// strayPods are the Pods among them.
+// strayPods holds the Pods that must be replaced.
 type strayPods struct {
-	// made have a controller, which makes others in their place.
+	// managed are the Pods that a controller will replace.
 	made []*unstructured.Unstructured
-	// alone are names of those that nothing makes again.
+	// unmanaged are the names of the Pods that nothing would re-create.
 	alone []string
-	// leases are the files of host-local of those that are connected the other way, with the IDs of their sandboxes.
+	// leases maps host-local's lease files to sandbox IDs, for Pods connected by the wrong method.
 	leases map[string]string
 }
 
-// look finds them. Nothing is one where the node has no Pod CIDRs yet, or the API has no node or does not answer.
+// findStrays returns the stray Pods and addresses. It finds none if the node has no Pod CIDRs yet, the Node does not
+// exist, or the API is unreachable.
 func (p PodAddresses) look(ctx context.Context, env *resource.Env, read reading) (strays, error) {
 	live, _, err := p.API.ownNode(ctx, env, p.Node, read)
 	if err != nil || live == nil {
@@ -67,7 +69,7 @@ func (p PodAddresses) look(ctx context.Context, env *resource.Env, read reading)
 	for _, text := range podRanges(live) {
 		r, err := netip.ParsePrefix(text)
 		if err != nil {
-			return strays{}, fmt.Errorf("the Pod CIDR of the node %s: %w", p.Node, err)
+			return strays{}, fmt.Errorf("parsing the Pod CIDR of node %s: %w", p.Node, err)
 		}
 		found.ranges = append(found.ranges, r)
 	}
@@ -75,7 +77,7 @@ func (p PodAddresses) look(ctx context.Context, env *resource.Env, read reading)
 		return strays{}, nil
 	}
 	if found.strayPods, err = p.pods(ctx, env, found.ranges); err != nil || len(found.alone) > 0 {
-		return found, err // the bridge is the gateway of those that stay
+		return found, err // the remaining Pods still need the bridge as their gateway
 	}
 	addresses, err := env.Kernel.Addresses(p.Bridge)
 	if err != nil {
@@ -89,11 +91,11 @@ func within(ranges []netip.Prefix, a netip.Addr) bool {
 	return slices.ContainsFunc(ranges, func(r netip.Prefix) bool { return r.Contains(a) })
 }
 
-// pods are those that run with an address that is not within the Pod CIDRs, or are connected the other way.
+// pods returns the running Pods that have an address outside the Pod CIDRs or are connected by the wrong method.
 func (p PodAddresses) pods(ctx context.Context, env *resource.Env, ranges []netip.Prefix) (strayPods, error) {
 	running, leases, err := p.sandboxes(ctx, env, ranges)
 	if err != nil || len(running) == 0 {
-		return strayPods{}, err // as nearly always: the API need not be asked for Pods
+		return strayPods{}, err // the usual case, which needs no API request
 	}
 	c, err := p.API.asKubelet(ctx, env, p.Node)
 	if err != nil {
@@ -108,8 +110,9 @@ func (p PodAddresses) pods(ctx context.Context, env *resource.Env, ranges []neti
 	return found, nil
 }
 
-// sortStrays tells Pods that have a controller from those that nothing makes again. Of those that the API does not have
-// any more, the kubelet knows: it ends them. It shows static Pods there under other UIDs.
+// sortStrays separates Pods that have a controller from those that nothing would re-create. It ignores Pods that were
+// deleted from the API, which the kubelet is already stopping. Static Pods are recognized by annotation, because their
+// mirror Pods have different UIDs.
 func sortStrays(running []*cri.PodSandbox, pods []unstructured.Unstructured) strayPods {
 	var found strayPods
 	for _, s := range running {
@@ -130,8 +133,8 @@ func sortStrays(running []*cri.PodSandbox, pods []unstructured.Unstructured) str
 	return found
 }
 
-// Observe finds the node's Pod CIDRs ("ranges"), and what is of others: addresses of the bridge ("bridge"), Pods that
-// have a controller ("pods"). Others are only warned of: who made them has to make them again.
+// Observe records the node's Pod CIDRs ("ranges"), stray bridge addresses ("bridge"), and stray Pods that have a
+// controller ("pods"). Stray Pods without a controller only cause a warning, because the user must re-create them.
 func (p PodAddresses) Observe(ctx context.Context, env *resource.Env) (resource.Observed, error) {
 	found, err := p.look(ctx, env, (*kube.Client).GetCached)
 	if err != nil {
@@ -154,39 +157,39 @@ func (p PodAddresses) Observe(ctx context.Context, env *resource.Env) (resource.
 	}}
 	switch {
 	case len(found.leases) > 0 && p.Policy:
-		o.Values["why"] = "NetworkPolicies do not apply to Pods that are older than network.policy"
+		o.Values["why"] = "NetworkPolicies do not apply to Pods created before network.policy was enabled"
 	case len(found.leases) > 0:
-		o.Values["why"] = "Calico connected them, which the cluster no longer has"
+		o.Values["why"] = "they were connected by Calico, which the cluster no longer uses"
 	}
 	if len(found.alone) > 0 {
 		o.Warning = someOf(found.alone) + ": " + cmp.Or(o.Value("why"),
-			"other nodes do not reach what has an address of the node's earlier Pod CIDR; it has "+o.Value("ranges")+" now")
-		o.Remedy = "No controller makes these Pods again: delete and create them yourself"
+			"other nodes cannot reach addresses in the node's previous Pod CIDR; its Pod CIDR is "+o.Value("ranges")+" now")
+		o.Remedy = "These Pods have no controller: delete and re-create them yourself"
 	}
 	return o, nil
 }
 
-// Diff says that the bridge changes, and which Pods are re-created.
+// Diff reports the change to the bridge and the Pods that are re-created.
 func (p PodAddresses) Diff(o resource.Observed) []resource.Change {
 	var changes []resource.Change
 	if was := o.Value("bridge"); was != "" {
 		changes = append(changes, resource.Change{
 			What: "Pod CIDR of " + p.Bridge, Old: was, New: o.Value("ranges"),
-			Why: "the node was registered again, and got another",
+			Why: "the node was registered again and got a different Pod CIDR",
 		})
 	}
 	if pods := o.Value("pods"); pods != "" {
 		changes = append(changes, resource.Change{
 			What: "Pods", Old: pods, New: "re-created", Disturbs: true,
-			Why: cmp.Or(o.Value("why"), "their addresses are not of the node's Pod CIDR, "+o.Value("ranges")+
-				", so other nodes do not reach them"),
+			Why: cmp.Or(o.Value("why"), "their addresses are outside the node's Pod CIDR, "+o.Value("ranges")+
+				", so other nodes cannot reach them"),
 		})
 	}
 	return changes
 }
 
-// Apply evicts the Pods, waits until they have ended, and takes the old addresses from the bridge, which gets its
-// new one with the next Pod.
+// Apply evicts the stray Pods, waits until they have terminated, and removes the old addresses from the bridge. The
+// bridge gets its new address when the next Pod starts.
 func (p PodAddresses) Apply(ctx context.Context, env *resource.Env, _ resource.Observed) error {
 	found, err := p.look(ctx, env, (*kube.Client).Get)
 	if err != nil {
@@ -202,30 +205,31 @@ func (p PodAddresses) Apply(ctx context.Context, env *resource.Env, _ resource.O
 	}
 	for _, a := range found.addresses {
 		if err := env.Kernel.RemoveAddress(p.Bridge, a); err != nil {
-			return fmt.Errorf("taking the address %s from %s: %w", a, p.Bridge, err)
+			return fmt.Errorf("removing address %s from %s: %w", a, p.Bridge, err)
 		}
 	}
 	return nil
 }
 
-// empty evicts Pods until none is left that has a controller.
+// evictAll evicts stray Pods until none with a controller remains.
 func (p PodAddresses) empty(ctx context.Context, env *resource.Env, ranges []netip.Prefix) error {
 	var remedies []string
 	why, err := resource.Patiently(ctx, env, evictAgain, DrainTime, func(ctx context.Context) (why string, err error) {
 		why, remedies, err = p.ask(ctx, env, ranges)
-		if _, passes := errors.AsType[resource.TransientError](err); passes { // API servers come and go
+		if _, passes := errors.AsType[resource.TransientError](err); passes { // API servers may be restarting
 			return err.Error(), nil
 		}
 		return why, err
 	})
 	if err == nil && why != "" {
-		err = fmt.Errorf("after %s there are still Pods that have to be replaced: %s. %s",
-			DrainTime, why, strings.Join(append(remedies, "Run it again to go on"), ". "))
+		err = fmt.Errorf("timed out after %s waiting for Pods to be replaced: %s. %s",
+			DrainTime, why, strings.Join(append(remedies, "Run the command again to continue"), ". "))
 	}
 	return err
 }
 
-// ask asks Pods to leave that were not asked yet or were refused, and says what is left, and what helps.
+// evictOnce tries to evict each stray Pod that is not terminating yet. It returns a description of the remaining Pods
+// and suggested fixes.
 func (p PodAddresses) ask(ctx context.Context, env *resource.Env, ranges []netip.Prefix) (
 	left string, remedies []string, err error,
 ) {
@@ -253,9 +257,9 @@ func (p PodAddresses) ask(ctx context.Context, env *resource.Env, ranges []netip
 	return someOf(whys), remedies, nil
 }
 
-// evictStray evicts a Pod as its PodDisruptionBudget allows, which a kubelet may do on its own node (NodeRestriction of
-// Kubernetes). One that is not ready never will be with its address, and is deleted whatever the budget says: that may
-// wait for this very Pod to be ready.
+// evictStray evicts a Pod as its PodDisruptionBudget allows, which the NodeRestriction admission plugin permits a
+// kubelet on its own node. An unready Pod is deleted regardless of its budget: it can never become ready with its
+// address, and the budget may be waiting for exactly that Pod.
 func evictStray(ctx context.Context, c *kube.Client, pod *unstructured.Unstructured) error {
 	err := c.Evict(ctx, pod)
 	if ready, _, _ := condition(pod, "Ready"); kube.BudgetCause(err) != "" && ready == "False" {

@@ -16,8 +16,8 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/container"
 )
 
-// sandboxes are those of stray Pods, as the container runtime has them, and the leases of those that are connected the
-// other way. A lease whose Pod has gone was left behind.
+// sandboxes returns the runtime's sandboxes of stray Pods, and the leases of the Pods that are connected by the wrong
+// method. It ignores stale leases whose Pod is gone.
 func (p PodAddresses) sandboxes(ctx context.Context, env *resource.Env, ranges []netip.Prefix) (
 	found []*cri.PodSandbox, leases map[string]string, err error,
 ) {
@@ -42,7 +42,7 @@ func (p PodAddresses) sandboxes(ctx context.Context, env *resource.Env, ranges [
 	for _, name := range names {
 		a, err := netip.ParseAddr(name)
 		if err != nil || within(ranges, a) && !mixed {
-			continue // there are other files, too: "lock"
+			continue // the directory also has other files, such as "lock"
 		}
 		id, err := leaseHolder(env, path.Join(dir, name))
 		if err != nil {
@@ -51,13 +51,14 @@ func (p PodAddresses) sandboxes(ctx context.Context, env *resource.Env, ranges [
 		held[id] = append(held[id], a)
 	}
 	if len(held) == 0 {
-		return nil, nil, nil // as nearly always: the runtime need not answer
+		return nil, nil, nil // the usual case, which works without the runtime
 	}
 	all, err := env.CRI.Pods(ctx, nil)
 	if err != nil {
 		return nil, nil, err
 	}
-	if links, err = env.Kernel.Links(); err != nil { // a Pod that has come since has its interface by now
+	// list again to include the interfaces of Pods that started meanwhile
+	if links, err = env.Kernel.Links(); err != nil {
 		return nil, nil, fmt.Errorf("listing network interfaces: %w", err)
 	}
 	leases = map[string]string{}
@@ -77,14 +78,14 @@ func (p PodAddresses) sandboxes(ctx context.Context, env *resource.Env, ranges [
 	return found, leases, nil
 }
 
-// leaseHolder is the ID of the sandbox that has an address.
+// leaseHolder returns the ID of the sandbox that holds an address lease.
 func leaseHolder(env *resource.Env, lease string) (string, error) {
 	text, err := resource.ReadIfThere(env, lease)
-	id, _, _ := strings.Cut(string(text), "\n") // the name of the Pod's interface follows
+	id, _, _ := strings.Cut(string(text), "\n") // the second line is the Pod's interface name
 	return strings.TrimSpace(id), err
 }
 
-// release frees the leases of Pods that have ended. The plugin flannel does not, for Pods that it did not connect.
+// release frees the leases of terminated Pods. The flannel plugin does not free them for Pods that it did not connect.
 func (p PodAddresses) release(ctx context.Context, env *resource.Env, leases map[string]string) error {
 	all, err := env.CRI.Pods(ctx, nil)
 	if err != nil {

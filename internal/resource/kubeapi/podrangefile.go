@@ -15,36 +15,36 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/files"
 )
 
-// PodRangesHere is where the Pod CIDRs come in the text of a PodRangeFile.
+// PodRangesHere is the placeholder for the Pod CIDRs in the text of a PodRangeFile.
 const PodRangesHere = "${ranges}"
 
-// PodRangeFile is a file with the Pod CIDRs that the controller manager gave to the node of a machine. The API is
-// asked with the credentials of the machine's kubelet, which may read its own node. Applying it waits until the node is
-// registered and has its Pod CIDRs, two minutes at most.
+// PodRangeFile is a file that contains the Pod CIDRs that the controller manager assigned to the host's node. It
+// queries the API with the credentials of the kubelet, which may read its own Node. Apply waits up to two minutes for
+// the node to be registered and to have Pod CIDRs.
 type PodRangeFile struct {
 	Path string `json:"path"`
-	// Node is its name.
+	// Node is the name of the node.
 	Node string `json:"node"`
-	// API is how the machine reaches it; its kubeconfig is the kubelet's.
+	// API is accessed with the kubelet's credentials.
 	API API `json:"api"`
-	// Text of the file, with PodRangesHere in it once: there the Pod CIDRs come as the plugin host-local has them,
-	// [[{"subnet":"10.244.1.0/24"}]].
+	// Text is the file's template, which contains PodRangesHere once. The placeholder is replaced with the Pod CIDRs in
+	// the format of the host-local plugin: [[{"subnet":"10.244.1.0/24"}]].
 	Text string `json:"text"`
 }
 
-// ID is the path.
+// ID is named after the path.
 func (f PodRangeFile) ID() resource.ID { return resource.ID{Kind: "pod-range-file", Name: f.Path} }
 
-// Keeps is what the file held before.
+// Keeps returns the file's path, so that its original content is saved.
 func (f PodRangeFile) Keeps() []string { return []string{f.Path} }
 
-// file is what it is with the Pod CIDRs.
+// file returns the file resource with the Pod CIDRs filled in.
 func (f PodRangeFile) file(ranges string) files.File {
 	return files.NewFile(f.Path, strings.Replace(f.Text, PodRangesHere, ranges, 1))
 }
 
-// Observe looks at the file, and which Pod CIDRs the node has ("ranges"; empty if it has none yet). While no API server
-// answers, those of the file hold, if it is as it shall be but for them.
+// Observe observes the file and records the node's Pod CIDRs ("ranges", empty if it has none yet). While the API is
+// unreachable, it uses the CIDRs in the file, provided that the rest of the file matches the template.
 func (f PodRangeFile) Observe(ctx context.Context, env *resource.Env) (resource.Observed, error) {
 	ranges, failed := f.ranges(ctx, env)
 	if failed != nil {
@@ -70,7 +70,7 @@ func (f PodRangeFile) Observe(ctx context.Context, env *resource.Env) (resource.
 	return o, nil
 }
 
-// ranges are those of the node, as they stand in the file; empty if it has none yet.
+// ranges returns the node's Pod CIDRs in the file's format, or "" if it has none yet.
 func (f PodRangeFile) ranges(ctx context.Context, env *resource.Env) (string, error) {
 	c, err := f.API.asKubelet(ctx, env, f.Node)
 	if err != nil {
@@ -81,13 +81,13 @@ func (f PodRangeFile) ranges(ctx context.Context, env *resource.Env) (string, er
 		return "", nil
 	}
 	if err != nil {
-		return "", passing(fmt.Errorf("reading the node %s: %w", f.Node, err))
+		return "", passing(fmt.Errorf("reading node %s: %w", f.Node, err))
 	}
 	list := podRanges(node)
 	if len(list) == 0 {
 		return "", nil
 	}
-	var sets [][]map[string]string // a Pod gets an address of each
+	var sets [][]map[string]string // a Pod gets one address from each set
 	for _, r := range list {
 		sets = append(sets, []map[string]string{{"subnet": r}})
 	}
@@ -95,7 +95,7 @@ func (f PodRangeFile) ranges(ctx context.Context, env *resource.Env) (string, er
 	return string(b), err
 }
 
-// podRanges are the Pod CIDRs of a node, the first family first.
+// podRanges returns a node's Pod CIDRs, primary IP family first.
 func podRanges(node *unstructured.Unstructured) []string {
 	list, _, _ := unstructured.NestedStringSlice(node.Object, "spec", "podCIDRs")
 	if one, _, _ := unstructured.NestedString(node.Object, "spec", "podCIDR"); len(list) == 0 && one != "" {
@@ -104,7 +104,7 @@ func podRanges(node *unstructured.Unstructured) []string {
 	return list
 }
 
-// written are the Pod CIDRs of the file that is there; none if it is not as it shall be but for them.
+// written returns the Pod CIDRs in the existing file, or "" if the rest of the file does not match the template.
 func (f PodRangeFile) written(env *resource.Env) (string, error) {
 	content, err := resource.ReadIfThere(env, f.Path)
 	if err != nil {
@@ -119,9 +119,9 @@ func (f PodRangeFile) written(env *resource.Env) (string, error) {
 	return ranges, nil
 }
 
-// Diff compares the file with what it is with the node's Pod CIDRs; what these will be may not be known yet.
+// Diff compares the file with the template filled with the node's Pod CIDRs, which may not be known yet.
 func (f PodRangeFile) Diff(o resource.Observed) []resource.Change {
-	const why = "with the Pod CIDRs that the node is given when it is registered"
+	const why = "with the Pod CIDRs that are assigned to the node when it registers"
 	ranges := o.Value("ranges")
 	switch {
 	case ranges != "":
@@ -141,14 +141,14 @@ func (f PodRangeFile) Apply(ctx context.Context, env *resource.Env, o resource.O
 	return f.file(ranges).Apply(ctx, env, o)
 }
 
-// given waits until the node has Pod CIDRs.
+// waitForRanges waits until the node has Pod CIDRs.
 func (f PodRangeFile) given(ctx context.Context, env *resource.Env) (ranges string, err error) {
 	why, err := resource.Patiently(ctx, env, registerPause, registerTime, func(ctx context.Context) (string, error) {
 		ranges, err = f.ranges(ctx, env)
 		_, passes := errors.AsType[resource.TransientError](err)
 		switch {
 		case err == nil && ranges == "":
-			return fmt.Sprintf("the node %s has no Pod CIDR yet", f.Node), nil
+			return fmt.Sprintf("node %s has no Pod CIDR yet", f.Node), nil
 		case passes, errors.Is(err, fs.ErrNotExist):
 			return err.Error(), nil
 		}
@@ -156,14 +156,13 @@ func (f PodRangeFile) given(ctx context.Context, env *resource.Env) (ranges stri
 	})
 	if err == nil && why != "" {
 		err = fmt.Errorf(
-			"within %s the node %s got no Pod CIDR: %s. Controller managers give it (--allocate-node-cidrs); "+
-				"what they log says more, "+
-				"such as that network.podRanges has no CIDR left", registerTime, f.Node, why)
+			"timed out after %s waiting for the Pod CIDR of node %s: %s. kube-controller-manager assigns it "+
+				"(--allocate-node-cidrs); check its log, for example for whether network.podRanges is exhausted", registerTime, f.Node, why)
 	}
 	return ranges, err
 }
 
-// Undo restores what was there.
+// Undo restores the original file.
 func (f PodRangeFile) Undo(_ context.Context, env *resource.Env, previous resource.Observed) error {
 	return files.PutBack(env, f.Path, previous)
 }

@@ -12,39 +12,39 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
-// PodTargetsReport looks for Pods that all others should reach. It finds a PodTargets.
+// PodTargetsReport finds Pods that every other Pod should be able to reach. Its result is a PodTargets.
 type PodTargetsReport struct {
 	API API `json:"api"`
 }
 
-// PodTargets are Pods to try the network with.
+// PodTargets holds the targets for a test of the Pod network.
 type PodTargets struct {
-	// Pods are those of DNS, which everybody may ask, then those of metrics-server.
+	// Pods lists the DNS Pods, which any Pod may query, followed by the metrics-server Pods.
 	Pods []PodTarget `json:"pods"`
-	// Restricted are the namespaces with a NetworkPolicy on what Pods send: what these do not reach may be meant.
+	// Restricted lists the namespaces with an egress NetworkPolicy. Failed connections from them may be intended.
 	Restricted []string `json:"restricted,omitempty"`
-	// Policies are all NetworkPolicies: "shop/deny-all".
+	// Policies lists all NetworkPolicies: "shop/deny-all".
 	Policies []string `json:"policies,omitempty"`
 }
 
-// PodTarget is a Pod that listens.
+// PodTarget is a Pod that listens on a TCP port.
 type PodTarget struct {
-	Name string `json:"name"` // with its namespace: "kube-system/coredns-7f9c-x2x"
+	Name string `json:"name"` // includes the namespace: "kube-system/coredns-7f9c-x2x"
 	Node string `json:"node"`
-	// At are its addresses, one of each family, with a port of TCP.
+	// At holds one address per IP family, each with a TCP port.
 	At []netip.AddrPort `json:"at"`
 }
 
-// Labels of Pods that are targets, as kubeadm and Kubernetes' own manifests have them.
+// Labels of the target Pods, as in kubeadm and the upstream manifests.
 const (
 	dnsPods     = "k8s-app=kube-dns"
 	metricsPods = "k8s-app=metrics-server"
 )
 
-// ID is the same everywhere.
+// ID is the same on every host.
 func (r PodTargetsReport) ID() resource.ID { return resource.ID{Kind: "pod-targets", Name: "cluster"} }
 
-// Look asks for a few Pods by their labels: a cluster may have a hundred thousand others.
+// Look selects the few target Pods by label, because a cluster may have a hundred thousand others.
 func (r PodTargetsReport) Look(ctx context.Context, env *resource.Env) (any, error) {
 	c, err := r.API.open(ctx, env)
 	if err != nil {
@@ -59,7 +59,7 @@ func (r PodTargetsReport) Look(ctx context.Context, env *resource.Env) (any, err
 	for _, p := range policies {
 		found.Policies = append(found.Policies, p.GetNamespace()+"/"+p.GetName())
 		if p.GetNamespace() == metav1.NamespaceSystem {
-			labels = []string{dnsPods} // all others may be closed
+			labels = []string{dnsPods} // a policy may block all other Pods
 		}
 		if limitsEgress(&p) && !slices.Contains(found.Restricted, p.GetNamespace()) {
 			found.Restricted = append(found.Restricted, p.GetNamespace())
@@ -80,13 +80,14 @@ func (r PodTargetsReport) Look(ctx context.Context, env *resource.Env) (any, err
 	return found, nil
 }
 
-// limitsEgress says whether a NetworkPolicy limits what Pods send.
+// limitsEgress reports whether a NetworkPolicy restricts egress.
 func limitsEgress(p *unstructured.Unstructured) bool {
 	types, _, _ := unstructured.NestedStringSlice(p.Object, "spec", "policyTypes")
 	return slices.Contains(types, "Egress")
 }
 
-// podTarget is where a Pod listens; nowhere if it is not ready, or has the network of its node.
+// podTarget returns the addresses on which a Pod listens. It returns none if the Pod is not ready or uses the host
+// network.
 func podTarget(p *unstructured.Unstructured) PodTarget {
 	t := PodTarget{Name: p.GetNamespace() + "/" + p.GetName()}
 	t.Node, _, _ = unstructured.NestedString(p.Object, "spec", "nodeName")
@@ -106,7 +107,7 @@ func podTarget(p *unstructured.Unstructured) PodTarget {
 	return t
 }
 
-// tcpPort is the first port of TCP that a Pod says it has.
+// tcpPort returns the first TCP port that a Pod declares.
 func tcpPort(p *unstructured.Unstructured) uint16 {
 	containers, _, _ := unstructured.NestedSlice(p.Object, "spec", "containers")
 	for _, item := range containers {

@@ -8,25 +8,25 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/systemd"
 )
 
-// podTokensTime is how long a kubelet that was restarted is given to write new tokens.
+// podTokensTime is how long a restarted kubelet may take to write new tokens.
 const podTokensTime = 90 * time.Second
 
-// PodTokens has the kubelet fetch new service account tokens for its Pods, once for each key. By itself it keeps a
-// token for up to a day, but only in memory.
+// PodTokens restarts the kubelet, once per signing key, so that it fetches new service account tokens for its Pods.
+// Otherwise the kubelet caches a token in memory for up to a day.
 type PodTokens struct {
-	// KeyID is the "kid" in the header of the tokens that all API servers sign now.
+	// KeyID is the "kid" header of the tokens that all API servers now sign.
 	KeyID string `json:"keyID"`
 }
 
-// podTokensRecord holds the ID of the key for which the kubelet was restarted last.
+// podTokensRecord stores the ID of the key for which the kubelet was last restarted.
 func podTokensRecord() resource.Record[string] {
 	return resource.Record[string]{Path: resource.Dir + "/pod-tokens.json"}
 }
 
-// ID is the same everywhere.
+// ID is the same on every host.
 func (p PodTokens) ID() resource.ID { return resource.ID{Kind: "pod-tokens", Name: "node"} }
 
-// Observe finds whether a restart is "due" (yes or no).
+// Observe records whether a restart is "due" (yes or no).
 func (p PodTokens) Observe(ctx context.Context, env *resource.Env) (resource.Observed, error) {
 	var old []string
 	done, err := podTokensRecord().Read(env)
@@ -40,7 +40,7 @@ func (p PodTokens) Observe(ctx context.Context, env *resource.Env) (resource.Obs
 		Values: map[string]string{"due": resource.YesNo(len(old) > 0)}}, nil
 }
 
-// Diff says that the kubelet restarts.
+// Diff reports the kubelet restart.
 func (p PodTokens) Diff(o resource.Observed) []resource.Change {
 	if o.Value("due") != "yes" {
 		return nil
@@ -49,7 +49,8 @@ func (p PodTokens) Diff(o resource.Observed) []resource.Change {
 		Why: "the kubelet restarts to fetch them; Pods keep running"}}
 }
 
-// Apply restarts the kubelet and waits. Tokens that stay old are no failure: a terminating Pod gets no new one.
+// Apply restarts the kubelet and waits for new tokens. Remaining old tokens are not an error, because a terminating Pod
+// gets no new token.
 func (p PodTokens) Apply(ctx context.Context, env *resource.Env, _ resource.Observed) error {
 	if err := env.Systemd.Restart(ctx, systemd.KubeletUnit); err != nil {
 		return err

@@ -13,17 +13,18 @@ import (
 
 const (
 	kubeletPods = "/var/lib/kubelet/pods"
-	// maxToken is in bytes. Tokens have about a thousand; larger files in the same volumes are not read.
+	// maxToken is the size limit of a token in bytes. Tokens have about 1,000 bytes; larger files in the same volumes
+	// are skipped.
 	maxToken = 64 << 10
 )
 
-// PodTokensReport looks for Pods of a node with projected service account tokens of another key. It finds a sorted
-// list of "namespace/pod".
+// PodTokensReport finds the Pods on a node whose projected service account tokens were signed by another key. Its
+// result is a sorted list of "namespace/pod".
 type PodTokensReport struct {
 	KeyID string `json:"keyID"`
 }
 
-// ID is the same everywhere.
+// ID is the same on every host.
 func (r PodTokensReport) ID() resource.ID { return resource.ID{Kind: "pod-tokens", Name: "node"} }
 
 // Look reads the kubelet's volumes.
@@ -61,8 +62,8 @@ func podsWithOldTokens(ctx context.Context, env *resource.Env, keyID string) ([]
 	return slices.Compact(pods), nil
 }
 
-// eachSmallFile reads the files at and below a path that may be tokens. It follows no links. What is removed meanwhile
-// is no error.
+// eachSmallFile reads the files at and below a path that are small enough to be tokens. It does not follow links, and
+// ignores files that are removed meanwhile.
 func eachSmallFile(env *resource.Env, at string, do func(content string)) error {
 	info, err := env.Files.Stat(at)
 	switch {

@@ -11,14 +11,15 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/systemd"
 )
 
-// crash is a container that ended and does not say in its Pod's status why.
+// crash identifies a container that exited without a termination message in its Pod's status.
 type crash struct {
 	pod, container string
-	runs           bool // again, so that its log is another one now
+	runs           bool // the container was restarted, so the crash is in its previous log
 }
 
-// podTrouble is what keeps one of some Pods from being ready, the most telling one of them: "Pod coredns-7f9c-x2x on
-// w1: coredns: ImagePullBackOff: …". If a container of it crashed, its log may say more.
+// podTrouble returns the most informative reason why one of the Pods is not ready: "Pod coredns-7f9c-x2x on w1:
+// coredns: ImagePullBackOff: …". If a container of that Pod crashed, it also returns the container, whose log may have
+// details.
 func podTrouble(pods []unstructured.Unstructured) (trouble string, of crash) {
 	best := 0
 	for _, p := range pods {
@@ -35,7 +36,7 @@ func podTrouble(pods []unstructured.Unstructured) (trouble string, of crash) {
 	return trouble, of
 }
 
-// podOn names a Pod, and where it is.
+// podOn names a Pod and its node.
 func podOn(p *unstructured.Unstructured) string {
 	if node, _, _ := unstructured.NestedString(p.Object, "spec", "nodeName"); node != "" {
 		return "Pod " + p.GetName() + " on " + node
@@ -43,8 +44,8 @@ func podOn(p *unstructured.Unstructured) string {
 	return "Pod " + p.GetName()
 }
 
-// restartedPod is one of some Pods of which a container crashed and has not run for longer since than the pause before
-// the next restart: it may only happen to run. What a reboot ended has not crashed.
+// restartedPod describes a Pod with a container that crashed and has since run for no longer than the restart delay, so
+// that it may be crash-looping. A container that was stopped by a reboot does not count as crashed.
 func restartedPod(pods []unstructured.Unstructured, now time.Time) (trouble string, of crash) {
 	for _, p := range pods {
 		list, _, _ := unstructured.NestedSlice(p.Object, "status", "containerStatuses")
@@ -68,14 +69,15 @@ func restartedPod(pods []unstructured.Unstructured, now time.Time) (trouble stri
 	return "", of
 }
 
-// How much is known of what keeps a Pod.
+// Ranks of the reasons why a Pod is not ready, from least to most informative.
 const (
 	onItsWay = iota + 1
 	unready
 	stuck
 )
 
-// troubleOf is what keeps a Pod from being ready, and which container crashed without having said why, if one did.
+// notReadyReason explains why a Pod is not ready. It also returns the name of a container that crashed without a
+// termination message, if there is one.
 func troubleOf(p *unstructured.Unstructured) (why string, telling int, crashed string) {
 	if status, reason, message := condition(p, "PodScheduled"); status == "False" {
 		return resource.WithReason(reason, message), stuck, ""
@@ -109,11 +111,11 @@ func troubleOf(p *unstructured.Unstructured) (why string, telling int, crashed s
 	if _, reason, message := condition(p, "Ready"); reason != "" {
 		return resource.WithReason(reason, message), unready, ""
 	}
-	return "its kubelet has said nothing yet", onItsWay, ""
+	return "its kubelet has not reported a status yet", onItsWay, ""
 }
 
-// containerTrouble is what keeps a container from running, from its status, and whether it crashed without having said
-// why there.
+// containerTrouble explains from a container's status why it is not running, and reports whether it crashed without a
+// termination message.
 func containerTrouble(c map[string]any) (why string, telling int, silent bool) {
 	get := func(fields ...string) string {
 		s, _, _ := unstructured.NestedString(c, fields...)
@@ -126,7 +128,7 @@ func containerTrouble(c map[string]any) (why string, telling int, silent bool) {
 		return resource.WithReason(reason, get("state", "waiting", "message")) + why, stuck, !said
 	}
 	if code, ok, _ := unstructured.NestedInt64(c, "state", "terminated", "exitCode"); ok && code != 0 {
-		why := resource.WithReason(get("state", "terminated", "reason"), fmt.Sprintf("it ended with code %d", code))
+		why := resource.WithReason(get("state", "terminated", "reason"), fmt.Sprintf("exited with code %d", code))
 		if said := lastWords(get("state", "terminated", "message")); said != "" {
 			return why + ": " + said, stuck, false
 		}
@@ -135,13 +137,14 @@ func containerTrouble(c map[string]any) (why string, telling int, silent bool) {
 	return "", 0, false
 }
 
-// endedBefore is how a container ended the last time, if it did, and whether nothing is left to be said about it.
+// lastTermination describes a container's previous termination, if any. The boolean result is false if the container's
+// log is needed for details.
 func endedBefore(c map[string]any) (why string, said bool) {
 	code, ended, _ := unstructured.NestedInt64(c, "lastState", "terminated", "exitCode")
 	if !ended {
 		return "", true
 	}
-	why = fmt.Sprintf("; it ended with code %d", code)
+	why = fmt.Sprintf("; exited with code %d", code)
 	message, _, _ := unstructured.NestedString(c, "lastState", "terminated", "message")
 	if said := lastWords(message); said != "" {
 		return why + ": " + said, true
@@ -149,7 +152,7 @@ func endedBefore(c map[string]any) (why string, said bool) {
 	return why, false
 }
 
-// lastWords are the telling lines of the message that a container left.
+// terminationSummary returns the relevant lines of a container's termination message.
 func lastWords(message string) string {
 	return strings.Join(resource.Telling(strings.Split(message, "\n")), " | ")
 }

@@ -6,16 +6,17 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 )
 
-// Prerequisites are what the user installs into a new cluster. Until then its nodes take no ordinary Pods.
+// Prerequisites are the components that the user must install in a new cluster before its nodes accept ordinary Pods.
 type Prerequisites struct {
 	Plugin          bool `json:"plugin,omitempty"`
 	CloudController bool `json:"cloudController,omitempty"`
 }
 
-// Any says whether there is one.
+// Any reports whether there is at least one prerequisite.
 func (p Prerequisites) Any() bool { return p.Plugin || p.CloudController }
 
-// Missing are those that no node has. One that only some nodes lack is installed, and fails there.
+// Missing returns the prerequisites that no node has. If only some nodes lack one, it is installed but failing on those
+// nodes.
 func (p Prerequisites) Missing(nodes []NodeFound) Prerequisites {
 	var ready, noPlugin, initialized bool
 	for _, n := range nodes {
@@ -27,7 +28,8 @@ func (p Prerequisites) Missing(nodes []NodeFound) Prerequisites {
 	}
 }
 
-// holdBack says whether Pods wait for the user. If one was scheduled, all was there once: that is an outage.
+// holdBack reports whether the Pods are waiting for the user to install a prerequisite. If any Pod was scheduled, the
+// prerequisites were once present, and their absence is an outage.
 func (p Prerequisites) holdBack(nodes, pods []unstructured.Unstructured) bool {
 	if !p.Any() || slices.ContainsFunc(pods, func(pod unstructured.Unstructured) bool {
 		on, _, _ := unstructured.NestedString(pod.Object, "spec", "nodeName")

@@ -15,30 +15,29 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
-// RequestsReport looks at requests for certificates that wait to be approved or denied. It finds a list of
-// RequestFound.
+// RequestsReport lists the pending CertificateSigningRequests. Its result is a list of RequestFound.
 type RequestsReport struct {
 	API API `json:"api"`
 }
 
-// RequestFound is a request that waits.
+// RequestFound is a pending CertificateSigningRequest.
 type RequestFound struct {
 	Name string `json:"name"`
-	// Signer that is to sign it: "kubernetes.io/kubelet-serving".
+	// Signer is the requested signer: "kubernetes.io/kubelet-serving".
 	Signer string `json:"signer"`
-	// User who asks: "system:node:w1".
+	// User is the requester: "system:node:w1".
 	User  string    `json:"user"`
 	Since time.Time `json:"since"`
-	// SANs are the DNS names and IP addresses that it asks for.
+	// SANs are the requested DNS names and IP addresses.
 	SANs []string `json:"sans,omitempty"`
 }
 
-// ID is the same everywhere.
+// ID is the same on every host.
 func (r RequestsReport) ID() resource.ID {
 	return resource.ID{Kind: "certificate-requests", Name: "cluster"}
 }
 
-// Look reads them, in order of their names.
+// Look returns the pending requests, sorted by name.
 func (r RequestsReport) Look(ctx context.Context, env *resource.Env) (any, error) {
 	c, err := r.API.open(ctx, env)
 	if err != nil {
@@ -62,7 +61,7 @@ func (r RequestsReport) Look(ctx context.Context, env *resource.Env) (any, error
 	return found, nil
 }
 
-// requestedSANs are none if the request cannot be read.
+// requestedSANs returns the SANs in a request, or none if it cannot be parsed.
 func requestedSANs(u *unstructured.Unstructured) []string {
 	encoded, _, _ := unstructured.NestedString(u.Object, "spec", "request")
 	text, _ := base64.StdEncoding.DecodeString(encoded)

@@ -15,35 +15,37 @@ import (
 )
 
 const (
-	// rewritePause is the least time from one rewrite to the next: each is a write to etcd and an event for watchers.
+	// rewritePause is the minimum time between rewrites. Each rewrite is a write to etcd and an event for watchers.
 	rewritePause = 10 * time.Millisecond
-	// mostRefusals is after how many the rest of a resource is not tried: a webhook may be slow to fail.
+	// maxRefusals is the number of rejections after which the remaining objects of a resource type are skipped, because
+	// a webhook may be slow to fail.
 	mostRefusals = 20
 )
 
-// Rewritten has all that etcd stores be encrypted as API servers would encrypt it now, so that no other key is needed
-// to read it. All API servers have to write that way already, and must still be able to read what is there.
+// Rewritten re-encrypts everything in etcd with the current encryption settings, so that no other key is needed to read
+// it. All API servers must already write with those settings, and must still be able to read the stored data.
 type Rewritten struct {
 	API `json:"api"`
-	// Etcd are client URLs. The first that answers is read.
+	// Etcd lists etcd's client URLs. The first one that responds is used.
 	Etcd []string `json:"etcd"`
-	// EtcdCA is the path of the CA's file, EtcdClient that of a client certificate without ".crt" and ".key".
+	// EtcdCA is the path of the CA file. EtcdClient is the path of a client certificate and key without ".crt" and
+	// ".key".
 	EtcdCA     string `json:"etcdCA"`
 	EtcdClient string `json:"etcdClient"`
-	// EventsEtcd are client URLs of a second etcd for events, if there is one. It takes the same credentials.
+	// EventsEtcd lists the client URLs of a separate etcd for events, if there is one. It uses the same credentials.
 	EventsEtcd []string `json:"eventsEtcd,omitempty"`
-	// Prefix of the cluster's keys: "/registry".
+	// Prefix is the prefix of the cluster's etcd keys: "/registry".
 	Prefix string `json:"prefix"`
-	// Marker begins encrypted values: "k8s:enc:secretbox:v1:key-2-ab12:". It is empty if encryption is off.
+	// Marker is the prefix of encrypted values: "k8s:enc:secretbox:v1:key-2-ab12:". It is empty if encryption is off.
 	Marker string `json:"marker,omitempty"`
-	// Resources that are encrypted, as in an EncryptionConfiguration: "secrets", "*.apps", "*.", "*.*".
+	// Resources lists the encrypted resources, as in an EncryptionConfiguration: "secrets", "*.apps", "*.", "*.*".
 	Resources []string `json:"resources,omitempty"`
 }
 
-// ID is the same everywhere.
+// ID is the same on every host.
 func (r Rewritten) ID() resource.ID { return resource.ID{Kind: "rewritten", Name: "stored objects"} }
 
-// Observe reads etcd up to the first stale value. It is Present only if it has read all and found none.
+// Observe reads etcd up to the first stale value. The state is Present only if it read everything and found none.
 func (r Rewritten) Observe(ctx context.Context, env *resource.Env) (resource.Observed, error) {
 	s, err := r.storage(ctx, env)
 	if r.unmade(err) {
@@ -62,16 +64,16 @@ func (r Rewritten) Observe(ctx context.Context, env *resource.Env) (resource.Obs
 	return resource.Observed{State: resource.Present}, nil
 }
 
-// Diff names no objects, since those change all the time.
+// Diff does not list individual objects, because they change constantly.
 func (r Rewritten) Diff(o resource.Observed) []resource.Change {
 	if o.State == resource.Present {
 		return nil
 	}
 	return []resource.Change{{What: "rewritten", Old: "no", New: "yes",
-		Why: "so that all are stored by the current encryption settings"}}
+		Why: "so that all objects are stored with the current encryption settings"}}
 }
 
-// Apply rewrites the stale objects, and reads etcd again: only that tells whether it worked.
+// Apply rewrites the stale objects and then reads etcd again, which is the only way to verify the result.
 func (r Rewritten) Apply(ctx context.Context, env *resource.Env, _ resource.Observed) error {
 	s, err := r.storage(ctx, env)
 	if err != nil {
@@ -91,7 +93,7 @@ func (r Rewritten) Apply(ctx context.Context, env *resource.Env, _ resource.Obse
 	return notRewritten(stale, failed)
 }
 
-// rewriteAll returns why some objects could not be rewritten, by their keys.
+// rewriteAll rewrites the objects. It returns the errors of those that failed, by etcd key.
 func rewriteAll(ctx context.Context, env *resource.Env, c *kube.Client, all []storedObject) (map[string]error, error) {
 	failed, refusals := map[string]error{}, map[schema.GroupVersionResource]int{}
 	versions := map[schema.GroupVersionResource]string{}
@@ -118,8 +120,8 @@ func rewriteAll(ctx context.Context, env *resource.Env, c *kube.Client, all []st
 		}
 		if version == "" {
 			refusals[o.of]++
-			failed[o.key] = fmt.Errorf("the API serves no version of it; have one served (by its "+
-				"CustomResourceDefinition, or --runtime-config), or delete the key %s from etcd", o.key)
+			failed[o.key] = fmt.Errorf("the API serves no version of this resource; enable one (in its "+
+				"CustomResourceDefinition or with --runtime-config), or delete the key %s from etcd", o.key)
 			continue
 		}
 		err := c.Rewrite(ctx, o.of.GroupResource().WithVersion(version), o.namespace, o.name)
@@ -131,14 +133,13 @@ func rewriteAll(ctx context.Context, env *resource.Env, c *kube.Client, all []st
 			if o.of.Resource == "secrets" {
 				err = secretRefusal{err}
 			}
-			failed[o.key] = fmt.Errorf("%w; have the webhook or policy allow an update that changes nothing, "+
-				"or correct or delete the object", err)
+			failed[o.key] = fmt.Errorf("%w; make the webhook or policy allow no-op updates, or correct or delete the object", err)
 		}
 	}
 	return failed, nil
 }
 
-// interruption is an error once nothing further shall begin.
+// interruption returns an error if the run was interrupted or canceled.
 func interruption(ctx context.Context, env *resource.Env) error {
 	select {
 	case <-env.Interrupted:
@@ -148,7 +149,8 @@ func interruption(ctx context.Context, env *resource.Env) error {
 	}
 }
 
-// servedVersion is empty if there is none. Of custom resources it prefers the stored one, which needs no conversion.
+// servedVersion returns a served version of a resource, or "" if there is none. For custom resources it prefers the
+// storage version, which needs no conversion.
 func servedVersion(ctx context.Context, c *kube.Client, of schema.GroupVersionResource) (string, error) {
 	if of.Version != "" || of.Group == unknownGroup {
 		return of.Version, nil
@@ -170,7 +172,8 @@ func servedVersion(ctx context.Context, c *kube.Client, of schema.GroupVersionRe
 	return version, nil
 }
 
-// notRewritten explains objects that are still stale, with one reason for each resource; nil if there are none.
+// notRewritten returns an error for the objects that are still stale, with one reason per resource type, or nil if
+// there are none.
 func notRewritten(stale []storedObject, failed map[string]error) error {
 	if len(stale) == 0 {
 		return nil
@@ -189,9 +192,9 @@ func notRewritten(stale []storedObject, failed map[string]error) error {
 		for _, o := range stale {
 			names = append(names, o.String())
 		}
-		reasons = []string{"The API refused none, but etcd does not hold them as it should. Check that all API " +
-			"servers run with the same encryption configuration. Events left in an etcd that no longer serves " +
-			"them expire by themselves"}
+		reasons = []string{"The API server accepted all updates, but etcd does not store these objects with the " +
+			"expected encryption. Check that all API servers run with the same encryption configuration. Events " +
+			"left in an etcd that no longer serves them expire by themselves"}
 	}
 	err := fmt.Errorf("not rewritten: %s. %s", someOf(names), strings.Join(reasons, ". "))
 	if mayPass {

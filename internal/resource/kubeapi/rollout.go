@@ -14,43 +14,45 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
-// Rollout asks whether a Deployment, DaemonSet or StatefulSet runs as it was applied last. At most so many Pods of a
-// DaemonSet may be missing as there are nodes that are not ready; of others, those may be that are on nodes nobody
-// hears of, if one is available: Kubernetes itself takes them to be lost after 5 minutes only, and who applies while a
-// host is dead need not wait for that.
+// Rollout checks that the latest revision of a Deployment, DaemonSet or StatefulSet is rolled out. A DaemonSet may lack
+// as many Pods as there are nodes that are not Ready. Other workloads may lack the Pods on unreachable nodes, provided
+// that one Pod is available. Kubernetes gives up on such Pods only after 5 minutes, and an apply with a dead host need
+// not wait for that.
 type Rollout struct {
 	API       API    `json:"api"`
 	Kind      string `json:"kind"`
 	Namespace string `json:"namespace"`
 	Name      string `json:"name"`
-	// Rounds are in how many groups of nodes one after the other a DaemonSet is rolled out; 0 if that is no matter.
+	// Rounds is the number of successive batches of nodes in which a DaemonSet is rolled out, or 0 if that is
+	// irrelevant.
 	Rounds int `json:"-"`
-	// After is what its Pods cannot be scheduled without. It is not waited for until the user has installed that.
+	// After lists the prerequisites without which the Pods cannot be scheduled. The probe does not wait for the rollout
+	// until the user has installed them.
 	After Prerequisites `json:"after,omitzero"`
 }
 
-// roundTime is how long a round may take: the Pod ends, the next one starts, and has to run for a while
-// (minReadySeconds).
+// roundTime is the time allowed per batch: the old Pod terminates, and the new Pod starts and runs for minReadySeconds.
 const roundTime = 25 * time.Second
 
-// RoundsOf are the rounds of a DaemonSet on so many nodes of which a tenth may be without its Pod at a time
-// (maxUnavailable, which is rounded up).
+// RoundsOf returns the number of batches in a DaemonSet rollout on the given number of nodes, with maxUnavailable at
+// 10% (rounded up).
 func RoundsOf(nodes int) int {
 	atOnce := max(1, (nodes+9)/10)
 	return (nodes + atOnce - 1) / atOnce
 }
 
-// Takes is how long it may take.
+// Takes returns the time allowed for all batches.
 func (p Rollout) Takes() time.Duration { return time.Duration(p.Rounds) * roundTime }
 
-// ID names what is rolled out: "DaemonSet kube-system/kube-proxy".
+// ID is named after the workload: "DaemonSet kube-system/kube-proxy".
 func (p Rollout) ID() resource.ID { return resource.ID{Kind: "rollout", Name: p.ref().String()} }
 
 func (p Rollout) ref() kube.Ref {
 	return kube.Ref{APIVersion: "apps/v1", Kind: p.Kind, Namespace: p.Namespace, Name: p.Name}
 }
 
-// Check reads it. What is unhealthy is how many Pods lack, and what keeps one of them.
+// Check reads the workload. If it is not rolled out, the reason gives the Pod counts and explains why one Pod is not
+// ready.
 func (p Rollout) Check(ctx context.Context, env *resource.Env) (string, error) {
 	if _, err := kube.KindOf("apps/v1", p.Kind); err != nil {
 		return "", err
@@ -62,7 +64,7 @@ func (p Rollout) Check(ctx context.Context, env *resource.Env) (string, error) {
 		return unanswered(ctx, err)
 	}
 	why, err := p.look(limited, env, c, false)
-	if err == nil && why == "" { // it may have been healthy before it was applied, and nodes may have come since
+	if err == nil && why == "" { // confirm uncached: the cache may predate the apply or miss new nodes
 		why, err = p.look(limited, env, c, true)
 	}
 	if err != nil {
@@ -71,10 +73,11 @@ func (p Rollout) Check(ctx context.Context, env *resource.Env) (string, error) {
 	return why, nil
 }
 
-// lister reads objects by labels: kube.Client's List or ListCached.
+// lister lists objects by label: kube.Client's List or ListCached.
 type lister func(ctx context.Context, of kube.Ref, labels string) ([]unstructured.Unstructured, error)
 
-// look reads it, its nodes and its Pods: fresh, or from the API server's cache.
+// status reads the workload, its Pods and the nodes, and returns the reason why the rollout is incomplete. Unless fresh
+// is set, it reads from the API server's cache.
 func (p Rollout) look(ctx context.Context, env *resource.Env, c *kube.Client, fresh bool) (string, error) {
 	get, list := c.GetCached, lister(c.ListCached)
 	if fresh {
@@ -82,7 +85,7 @@ func (p Rollout) look(ctx context.Context, env *resource.Env, c *kube.Client, fr
 	}
 	u, err := get(ctx, p.ref())
 	if kube.IsNotFound(err) {
-		return fmt.Sprintf("there is no %s", p.ref()), nil
+		return fmt.Sprintf("%s does not exist", p.ref()), nil
 	}
 	if err != nil {
 		return "", err
@@ -95,7 +98,7 @@ func (p Rollout) look(ctx context.Context, env *resource.Env, c *kube.Client, fr
 	if err != nil {
 		return "", err
 	}
-	// What keeps a Pod helps to understand; without it, the numbers have to do.
+	// The Pods only add detail. If they cannot be listed, report the counts alone.
 	pods, err := podsOf(ctx, list, u)
 	if err == nil && p.After.holdBack(nodes, pods) {
 		return "", nil
@@ -112,7 +115,7 @@ func (p Rollout) look(ctx context.Context, env *resource.Env, c *kube.Client, fr
 	return why, nil
 }
 
-// said is what a container said before it crashed, if that is available: its kubelet has the log.
+// crashLog returns the relevant log lines of a crashed container, if its kubelet provides them.
 func (p Rollout) said(ctx context.Context, c *kube.Client, of crash) string {
 	if of.container == "" {
 		return ""
@@ -126,11 +129,11 @@ func (p Rollout) said(ctx context.Context, c *kube.Client, of crash) string {
 	return ""
 }
 
-// logTime is how long a kubelet may take to give a log.
+// logTime is the timeout for fetching a log from a kubelet.
 const logTime = 2 * time.Second
 
-// restarted is what is wrong with a DaemonSet of which all Pods are ready: some may have crashed, and only happen to
-// run. As long as all have run for a while, nobody has to look at them.
+// recentCrash checks a DaemonSet whose Pods are all ready for Pods that crashed and may be running only briefly. It
+// skips the check if all Pods have been ready for long enough to be available.
 func (p Rollout) restarted(
 	ctx context.Context, env *resource.Env, c *kube.Client, list lister, u *unstructured.Unstructured,
 ) (string, error) {
@@ -150,7 +153,7 @@ func (p Rollout) restarted(
 	return fmt.Sprintf("%s: %s%s", p.ref(), trouble, p.said(ctx, c, crashed)), nil
 }
 
-// excused is how many Pods may be missing for what their nodes are.
+// toleratedMissing returns the number of Pods that may be missing because of the state of their nodes.
 func excused(kind string, nodes, pods []unstructured.Unstructured) int64 {
 	n := int64(0)
 	if kind == "DaemonSet" {
@@ -175,15 +178,15 @@ func excused(kind string, nodes, pods []unstructured.Unstructured) int64 {
 	return min(n, int64(len(pods))-1)
 }
 
-// rolledOut says what lacks until what was applied last runs everywhere, as kubectl rollout status does
-// (k8s.io/kubectl/pkg/polymorphichelpers/rollout_status.go). So many Pods may be missing.
+// rolloutProgress returns the reason why a rollout is incomplete, or "" if it is complete, like kubectl rollout status
+// (k8s.io/kubectl/pkg/polymorphichelpers/rollout_status.go). Up to missing Pods may be absent.
 func rolledOut(u *unstructured.Unstructured, missing int64) string {
 	number := func(fields ...string) int64 {
 		n, _, _ := unstructured.NestedInt64(u.Object, fields...)
 		return n
 	}
 	if number("status", "observedGeneration") < u.GetGeneration() {
-		return "its controller has not seen the last change yet"
+		return "its controller has not observed the latest change yet"
 	}
 	want := int64(1)
 	if n, ok, _ := unstructured.NestedInt64(u.Object, "spec", "replicas"); ok {
@@ -192,22 +195,22 @@ func rolledOut(u *unstructured.Unstructured, missing int64) string {
 	updated, available := number("status", "updatedReplicas"), number("status", "availableReplicas")
 	if u.GetKind() == "DaemonSet" {
 		want, updated = number("status", "desiredNumberScheduled"), number("status", "updatedNumberScheduled")
-		// Available are those that have been ready for as long as its controller waits between nodes; who joins need
-		// not.
+		// A Pod is available only after minReadySeconds, which paces the rollout. A joining node need not wait for
+		// that.
 		available = max(number("status", "numberAvailable"), number("status", "numberReady"))
 	}
 	switch {
 	case updated < want-missing:
-		return fmt.Sprintf("%d of %d Pods are as they were applied last", updated, want)
+		return fmt.Sprintf("%d of %d Pods are up to date", updated, want)
 	case u.GetKind() == "Deployment" && number("status", "replicas") > updated:
-		return fmt.Sprintf("%d Pods as they were before are still there", number("status", "replicas")-updated)
+		return fmt.Sprintf("%d outdated Pods still exist", number("status", "replicas")-updated)
 	case available < want-missing:
 		return fmt.Sprintf("%d of %d Pods are available", available, want)
 	}
 	return ""
 }
 
-// podsOf are the Pods of what is rolled out.
+// workloadPods returns the Pods that a workload's selector matches.
 func podsOf(ctx context.Context, list lister, u *unstructured.Unstructured) ([]unstructured.Unstructured, error) {
 	m, _, err := unstructured.NestedMap(u.Object, "spec", "selector")
 	if err != nil {

@@ -11,21 +11,22 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
-// RolloutNotStalled is what cures a Rollout. The controller of a DaemonSet counts Pods on dead nodes as unavailable, so
-// it replaces no others once a tenth of the nodes is dead: in a small cluster, one. This replaces them at its pace.
+// RolloutNotStalled is the remediation for a Rollout. The DaemonSet controller counts Pods on dead nodes as
+// unavailable, so it stops replacing Pods once a tenth of the nodes are dead, which is one node in a small cluster.
+// This resource replaces the outdated Pods at the controller's pace.
 type RolloutNotStalled struct {
 	Of Rollout `json:"of"`
 }
 
-// Remediation has it go on past dead nodes.
+// Remediation returns the resource that continues a rollout stalled by dead nodes.
 func (p Rollout) Remediation() resource.Resource { return RolloutNotStalled{p} }
 
-// ID names what is rolled out.
+// ID is named after the workload.
 func (r RolloutNotStalled) ID() resource.ID {
 	return resource.ID{Kind: "rollout-not-stalled", Name: r.Of.ref().String()}
 }
 
-// Observe finds it Absent if Pods are due. What cannot be read is for the probe to tell.
+// Observe returns Absent if Pods are due for replacement. It leaves read errors for the probe to report.
 func (r RolloutNotStalled) Observe(ctx context.Context, env *resource.Env) (resource.Observed, error) {
 	if _, due, _ := r.look(ctx, env); len(due) > 0 {
 		return resource.Observed{State: resource.Absent}, nil
@@ -33,7 +34,7 @@ func (r RolloutNotStalled) Observe(ctx context.Context, env *resource.Env) (reso
 	return resource.Observed{State: resource.Present}, nil
 }
 
-// Diff says that they are replaced.
+// Diff reports the replacement of outdated Pods.
 func (r RolloutNotStalled) Diff(o resource.Observed) []resource.Change {
 	if o.State == resource.Present {
 		return nil
@@ -41,14 +42,14 @@ func (r RolloutNotStalled) Diff(o resource.Observed) []resource.Change {
 	return []resource.Change{{What: "Pods", Old: "outdated", New: "replaced", Why: "dead nodes stall the rollout"}}
 }
 
-// Apply replaces some at a time, and stops where their successors do not stay ready.
+// Apply replaces the Pods in batches, and stops if the replacements do not stay ready.
 func (r RolloutNotStalled) Apply(ctx context.Context, env *resource.Env, _ resource.Observed) error {
 	for {
 		replaced := false
 		_, err := resource.Patiently(ctx, env, time.Second, 2*roundTime, func(ctx context.Context) (string, error) {
 			c, due, steady := r.look(ctx, env)
 			if len(due) > 0 && !steady {
-				return "dead nodes stall the rollout: replacing the Pods of the others in turn", nil
+				return "dead nodes stall the rollout: replacing the Pods on the other nodes in batches", nil
 			}
 			for i := range due {
 				if err := c.DeleteRead(ctx, &due[i]); err != nil {
@@ -64,7 +65,7 @@ func (r RolloutNotStalled) Apply(ctx context.Context, env *resource.Env, _ resou
 	}
 }
 
-// WhyNot is what keeps a new Pod.
+// WhyNot explains why a new Pod is not ready.
 func (r RolloutNotStalled) WhyNot(ctx context.Context, env *resource.Env) string {
 	why, _ := r.Of.Check(ctx, env)
 	return why
@@ -90,7 +91,8 @@ func (r RolloutNotStalled) look(ctx context.Context, env *resource.Env) (
 	return c, due, steady
 }
 
-// stalledPods are the next to be replaced, and whether every ready node has a Pod that has been ready for long enough.
+// stalledPods returns the next Pods to replace, and whether every Ready node has a Pod that has been ready for long
+// enough.
 func stalledPods(set *unstructured.Unstructured, nodes, pods []unstructured.Unstructured, now time.Time) (
 	due []unstructured.Unstructured, steady bool,
 ) {

@@ -11,22 +11,22 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
-// RolloutUnseen is that a Deployment or DaemonSet says of itself that its controller has not looked at it yet. What a
-// restored one says is of the past: that its Pods are available, for example, which went with their nodes. It is for
-// while no controller runs; the first thing that they do is to look.
+// RolloutUnseen resets the status of a Deployment or DaemonSet to show that its controller has not observed it yet.
+// After a restore, the status is stale: for example, it may count Pods as available that were lost with their nodes.
+// Apply it while no controller runs; the controllers update the status as soon as they start.
 type RolloutUnseen struct {
 	Of Rollout `json:"of"`
 }
 
-// ID is that of the rollout.
+// ID is named after the workload.
 func (r RolloutUnseen) ID() resource.ID {
 	return resource.ID{Kind: "rollout-unseen", Name: r.Of.ref().String()}
 }
 
-// OfCluster says that it is the cluster's.
+// OfCluster marks the resource as belonging to the cluster.
 func (r RolloutUnseen) OfCluster() {}
 
-// Observe reads it. One that is not there is as good.
+// Observe reads the workload's observedGeneration. A missing workload needs no change.
 func (r RolloutUnseen) Observe(ctx context.Context, env *resource.Env) (resource.Observed, error) {
 	c, err := r.Of.API.open(ctx, env)
 	if err != nil {
@@ -43,15 +43,15 @@ func (r RolloutUnseen) Observe(ctx context.Context, env *resource.Env) (resource
 	return resource.Observed{State: resource.Present, Values: map[string]string{"seen": resource.YesNo(seen > 0)}}, nil
 }
 
-// Diff says that it has to be looked at again.
+// Diff reports the reset of the status.
 func (r RolloutUnseen) Diff(o resource.Observed) []resource.Change {
 	if o.Value("seen") != "yes" {
 		return nil
 	}
-	return []resource.Change{{What: "status", Old: "that of the backup", New: "unknown"}}
+	return []resource.Change{{What: "status", Old: "from the backup", New: "unknown"}}
 }
 
-// Apply has it say so, and the ReplicaSets of a Deployment, which that is counted by.
+// Apply resets the status of the workload, and that of a Deployment's ReplicaSets, from which its counts are derived.
 func (r RolloutUnseen) Apply(ctx context.Context, env *resource.Env, _ resource.Observed) error {
 	c, err := r.Of.API.open(ctx, env)
 	if err != nil {

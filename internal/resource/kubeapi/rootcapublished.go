@@ -12,17 +12,17 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
-// rootCAName is that of the ConfigMap from which Pods get the cluster's CAs.
+// rootCAName is the name of the ConfigMap from which Pods get the cluster's CAs.
 const rootCAName = "kube-root-ca.crt"
 
-// RootCAPublished asks whether the controller manager has published some CAs in all namespaces.
+// RootCAPublished checks that the controller manager has published the given CAs in all namespaces.
 type RootCAPublished struct {
 	API API `json:"api"`
-	// Certificates are PEM.
+	// Certificates holds the CAs as PEM.
 	Certificates string `json:"certificates"`
 }
 
-// ID names the ConfigMap.
+// ID is named after the ConfigMap.
 func (p RootCAPublished) ID() resource.ID {
 	return resource.ID{Kind: "root-ca-published", Name: rootCAName}
 }
@@ -30,13 +30,13 @@ func (p RootCAPublished) ID() resource.ID {
 // Takes allows for 10,000 namespaces at the controller manager's 20 requests a second.
 func (p RootCAPublished) Takes() time.Duration { return 10 * time.Minute }
 
-// Check leaves out terminating namespaces, in which nothing is published.
+// Check ignores terminating namespaces, in which nothing is published.
 func (p RootCAPublished) Check(ctx context.Context, env *resource.Env) (string, error) {
 	c, err := p.API.open(ctx, env)
 	if err != nil {
 		return unanswered(ctx, err)
 	}
-	// Namespaces first: one that is made meanwhile would seem to lack it.
+	// List namespaces first. Otherwise a namespace created between the two lists would seem to lack the ConfigMap.
 	var lacking []string
 	if err := c.Each(ctx, kube.Ref{APIVersion: "v1", Kind: "Namespace"}, func(u *unstructured.Unstructured) {
 		if u.GetDeletionTimestamp() == nil {
@@ -56,6 +56,6 @@ func (p RootCAPublished) Check(ctx context.Context, env *resource.Env) (string, 
 	if lacking = slices.DeleteFunc(lacking, func(n string) bool { return published[n] }); len(lacking) == 0 {
 		return "", nil
 	}
-	return fmt.Sprintf("the controller manager has not published all CAs in the ConfigMap %s of the %s %s", rootCAName,
+	return fmt.Sprintf("the controller manager has not published all CAs in ConfigMap %s in %s %s", rootCAName,
 		plural(len(lacking), "namespace", "namespaces"), someOf(lacking)), nil
 }

@@ -14,20 +14,20 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
-// RuntimeUsersReport looks for Pods that mount the socket or the files of a container runtime that their node gives
-// up. It finds a list of sentences without their ends, one for each controller and path.
+// RuntimeUsersReport finds Pods that mount the socket or files of a container runtime that their node will stop using.
+// Its result is a list of sentences without final periods, one per controller and path.
 type RuntimeUsersReport struct {
 	API API `json:"api"`
-	// Leaves are the names of the runtimes that go, by node.
+	// Leaves maps each node to the name of the runtime that it will stop using.
 	Leaves map[string]string `json:"leaves"`
 }
 
-// ID is the same everywhere.
+// ID is the same on every host.
 func (RuntimeUsersReport) ID() resource.ID {
 	return resource.ID{Kind: "runtime-users", Name: "cluster"}
 }
 
-// Look reads all Pods. Those that have ended count: a CronJob runs again.
+// Look examines all Pods. It includes terminated Pods, because a CronJob will run again.
 func (r RuntimeUsersReport) Look(ctx context.Context, env *resource.Env) (any, error) {
 	c, err := r.API.open(ctx, env)
 	if err != nil {
@@ -55,16 +55,16 @@ func (r RuntimeUsersReport) Look(ctx context.Context, env *resource.Env) (any, e
 	}
 	found := []string{}
 	for u, pods := range users {
-		found = append(found, fmt.Sprintf("Pods mount %q of %s, which will no longer run the Pods of their nodes: %s",
+		found = append(found, fmt.Sprintf("Pods mount %q, which belongs to %s, but their nodes will no longer use that runtime: %s",
 			u.path, runtimeAt(u.path), someOf(pods)))
 	}
 	slices.Sort(found)
 	return found, nil
 }
 
-// runtimeAt is the name of the container runtime that a path of a node usually belongs to; empty of all others.
+// runtimeAt returns the name of the container runtime to which a host path usually belongs, or "" if there is none.
 func runtimeAt(hostPath string) string {
-	p := strings.TrimPrefix(path.Clean(hostPath), "/var") + "/" // /var/run leads to /run
+	p := strings.TrimPrefix(path.Clean(hostPath), "/var") + "/" // /var/run is a link to /run
 	for name, places := range map[string][]string{
 		"docker":     {"/run/docker.sock/", "/run/cri-dockerd.sock/", "/run/docker/", "/lib/docker/"},
 		"containerd": {"/run/containerd/", "/lib/containerd/"},

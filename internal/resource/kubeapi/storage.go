@@ -16,7 +16,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/systemd"
 )
 
-// storage finds the values in etcd that are not as a Rewritten wants them.
+// storage finds the values in etcd that are not encrypted as a Rewritten requires.
 type storage struct {
 	want    Rewritten
 	env     *resource.Env
@@ -27,25 +27,25 @@ type storage struct {
 }
 
 func (r Rewritten) storage(ctx context.Context, env *resource.Env) (s storage, err error) {
-	// Without its colon, the marker of "key-1" would match values of "key-10".
+	// Without the final colon, the marker of "key-1" would match values of "key-10".
 	if r.Marker != "" && (!strings.HasPrefix(r.Marker, encryptedPrefix) || !strings.HasSuffix(r.Marker, ":") ||
 		strings.Count(r.Marker, ":") < 5) {
-		return s, fmt.Errorf("the marker %q names no key (k8s:enc:PROVIDER:VERSION:KEY:)", r.Marker)
+		return s, fmt.Errorf("the marker %q does not name a key; expected k8s:enc:PROVIDER:VERSION:KEY:", r.Marker)
 	}
 	s = storage{want: r, env: env, prefix: strings.TrimSuffix(path.Join("/", r.Prefix), "/") + "/"}
 	if s.api, err = r.open(ctx, env); err != nil {
 		return s, err
 	}
 	if s.tls, err = (systemd.HTTPAnswers{CA: r.EtcdCA, Certificate: r.EtcdClient}).TLS(env); err != nil {
-		return s, fmt.Errorf("etcd cannot be read without credentials: %w", err)
+		return s, fmt.Errorf("cannot load the credentials for etcd: %w", err)
 	}
 	s.builtIn, err = s.api.BuiltIn(ctx)
 	return s, passing(err)
 }
 
-// stale finds at most so many stale objects in both etcds.
+// stale returns up to most stale objects from the main etcd and the events etcd.
 func (s storage) stale(ctx context.Context, most int) ([]storedObject, error) {
-	// Finding nothing stale proves nothing in the wrong place. Every cluster has this namespace.
+	// Check for a namespace that every cluster has: an empty result from the wrong etcd or prefix would prove nothing.
 	landmark := s.prefix + "namespaces/kube-system"
 	if _, read, err := s.scan(ctx, s.want.Etcd, landmark, 1); err != nil {
 		return nil, err
@@ -61,7 +61,7 @@ func (s storage) stale(ctx context.Context, most int) ([]storedObject, error) {
 	return append(found, events...), err
 }
 
-// scan reads the values below a prefix from the first member that answers to the end.
+// scan reads the values below a prefix. It tries the members in order until one completes the scan.
 func (s storage) scan(ctx context.Context, members []string, prefix string, most int) (stale []storedObject, read int,
 	err error) {
 	var reasons []string
@@ -84,5 +84,6 @@ func (s storage) scan(ctx context.Context, members []string, prefix string, most
 		reasons = append(reasons, member+": "+err.Error())
 	}
 	return nil, 0, resource.TransientError{
-		Err: fmt.Errorf("no member of etcd can be read: %s", cmp.Or(strings.Join(reasons, "; "), "none is known"))}
+		Err: fmt.Errorf("cannot read from any etcd member: %s",
+			cmp.Or(strings.Join(reasons, "; "), "no member is known"))}
 }

@@ -9,19 +9,20 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 )
 
-// encryptedPrefix begins every value that an API server encrypted.
+// encryptedPrefix is the prefix of every value that an API server encrypted.
 const encryptedPrefix = "k8s:enc:"
 
-// unknownGroup stands for the group of a built-in resource that is not served: its keys do not name it.
+// unknownGroup is the placeholder group of a built-in resource that is not served. The keys of built-in resources do
+// not contain the group.
 const unknownGroup = "?"
 
-// storedObject is what a key of etcd stands for.
+// storedObject is the API object that an etcd key stores.
 type storedObject struct {
 	key string
-	// of is the resource by which it is encrypted. Only built-in resources that are served have a version.
+	// of is the resource type, which determines the encryption. Only served built-in resources have a version.
 	of              schema.GroupVersionResource
 	namespace, name string
-	// internal says that no API serves it, and that API servers write it again by themselves.
+	// internal is set for keys that no API serves and that API servers rewrite by themselves.
 	internal bool
 }
 
@@ -32,8 +33,8 @@ func (o storedObject) String() string {
 	return o.of.GroupResource().String() + " " + path.Join(o.namespace, o.name)
 }
 
-// storedAt reads a key below a prefix ("/registry/"). The irregular names are SpecialDefaultResourcePrefixes in
-// pkg/kubeapiserver of Kubernetes.
+// storedAt parses a key below a prefix ("/registry/"). The irregular names come from SpecialDefaultResourcePrefixes in
+// Kubernetes' pkg/kubeapiserver.
 func storedAt(prefix, key string, builtIn map[string]schema.GroupVersionResource) storedObject {
 	o := storedObject{key: key}
 	first, rest, _ := strings.Cut(strings.TrimPrefix(key, prefix), "/")
@@ -67,14 +68,16 @@ func storedAt(prefix, key string, builtIn map[string]schema.GroupVersionResource
 	return o
 }
 
-// stale says whether a value is not stored as it would be now: with a marker if it is of these resources, else plain.
+// stale reports whether a value is stored differently than it would be now: with the marker if it belongs to one of the
+// resources, and unencrypted otherwise.
 func (o storedObject) stale(value []byte, marker string, resources []string) bool {
 	encrypted := bytes.HasPrefix(value, []byte(encryptedPrefix))
 	current := marker != "" && bytes.HasPrefix(value, []byte(marker))
 	switch {
 	case o.internal:
-		// These stay plain even with "*.*": only what an API serves is encrypted (CreateRESTOptionsGetter in
-		// k8s.io/apiserver/pkg/server/options). Should that change, they still must not need another key.
+		// Internal keys stay unencrypted even with "*.*", because only served resources are encrypted
+		// (CreateRESTOptionsGetter in k8s.io/apiserver/pkg/server/options). If that changes, they still must not depend
+		// on another key.
 		return encrypted && !current
 	case marker != "" && slices.ContainsFunc(resources, o.matches):
 		return !current
@@ -82,7 +85,7 @@ func (o storedObject) stale(value []byte, marker string, resources []string) boo
 	return encrypted
 }
 
-// matches takes a resource as an EncryptionConfiguration names it.
+// matches reports whether the object matches a resource pattern of an EncryptionConfiguration.
 func (o storedObject) matches(pattern string) bool {
 	name, group, _ := strings.Cut(pattern, ".")
 	if name == "*" {

@@ -13,18 +13,18 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
-// TokenSecrets has the service account tokens in Secrets be signed by one key. The controller manager has to sign with
-// it already.
+// TokenSecrets ensures that all service account tokens in Secrets are signed by one key. The controller manager must
+// already sign with that key.
 type TokenSecrets struct {
 	API `json:"api"`
-	// KeyID is the "kid" in the header of its tokens.
+	// KeyID is the "kid" header of the tokens that the key signs.
 	KeyID string `json:"keyID"`
 }
 
-// ID is the same everywhere.
+// ID is the same on every host.
 func (s TokenSecrets) ID() resource.ID { return resource.ID{Kind: "token-secrets", Name: "cluster"} }
 
-// Observe finds whether there are "old" tokens (yes or no).
+// Observe records whether there are "old" tokens (yes or no).
 func (s TokenSecrets) Observe(ctx context.Context, env *resource.Env) (resource.Observed, error) {
 	c, err := s.open(ctx, env)
 	if s.unmade(err) {
@@ -41,7 +41,7 @@ func (s TokenSecrets) Observe(ctx context.Context, env *resource.Env) (resource.
 		Values: map[string]string{"old": resource.YesNo(len(old) > 0)}}, nil
 }
 
-// Diff says that tokens are replaced.
+// Diff reports the replacement of the tokens.
 func (s TokenSecrets) Diff(o resource.Observed) []resource.Change {
 	if o.Value("old") != "yes" {
 		return nil
@@ -49,7 +49,8 @@ func (s TokenSecrets) Diff(o resource.Observed) []resource.Change {
 	return []resource.Change{{What: "tokens", Old: "old key", New: "current key"}}
 }
 
-// Apply removes old tokens, and the controller manager fills in new ones. A Secret that is refused holds up no other.
+// Apply removes the old tokens, and the controller manager fills in new ones. If the update of one Secret is rejected,
+// the others are still updated.
 func (s TokenSecrets) Apply(ctx context.Context, env *resource.Env, _ resource.Observed) error {
 	c, err := s.open(ctx, env)
 	if err != nil {
@@ -83,23 +84,24 @@ func (s TokenSecrets) Apply(ctx context.Context, env *resource.Env, _ resource.O
 	return nil
 }
 
-// oldTokenSecrets are the Secrets with a token of another key, without their data.
+// oldTokenSecrets returns the Secrets whose token was signed by another key, without their data.
 func oldTokenSecrets(ctx context.Context, c *kube.Client, keyID string) ([]*unstructured.Unstructured, error) {
 	if keyID == "" {
-		return nil, errors.New("no key is named, so every token would count as old")
+		return nil, errors.New("no key ID is given, so every token would count as old")
 	}
 	var old []*unstructured.Unstructured
 	err := c.EachWith(ctx, kube.Ref{APIVersion: "v1", Kind: "Secret"}, "type=kubernetes.io/service-account-token",
 		func(u *unstructured.Unstructured) {
 			if ofOtherKey(dataOf(u, "token"), keyID) {
 				delete(u.Object, "data")
-				old = append(old, u.DeepCopy()) // so that its page is not kept
+				old = append(old, u.DeepCopy()) // copy so that the list page can be freed
 			}
 		})
 	return old, err
 }
 
-// secretRefusal is an error of the API about a Secret. Of a message that may quote the Secret, it keeps who refused.
+// secretRefusal wraps an API error about a Secret. If the message may quote the Secret, it shows only the component
+// that rejected the request.
 type secretRefusal struct{ err error }
 
 func (e secretRefusal) Unwrap() error { return e.err }
@@ -109,5 +111,5 @@ func (e secretRefusal) Error() string {
 	if who == "" && !kube.QuotesObject(e.err) {
 		return e.err.Error()
 	}
-	return "the update failed at the " + cmp.Or(who, "API server") + " (its message may quote the Secret)"
+	return "the update was rejected by the " + cmp.Or(who, "API server") + " (its message is not shown because it may quote the Secret)"
 }

@@ -16,34 +16,35 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
-// UserCertificate is a certificate by which the Kubernetes API knows a user. It is signed by the API's own signer for
-// clients, so that the audit log says who was let in, and no key of a CA is needed. The key stays with who asks.
+// UserCertificate requests a client certificate for a user of the Kubernetes API. The cluster's own client signer
+// issues it, so the audit log shows who was granted access and no CA key is needed. The private key stays with the
+// requester.
 type UserCertificate struct {
 	API API `json:"api"`
-	// Request is for the certificate (PKCS #10, PEM): its common name is the user, its organizations are the groups.
+	// Request is the certificate request (PKCS #10, PEM). Its common name is the user, and its organizations are the
+	// groups.
 	Request []byte `json:"request"`
-	// TTL is how long it is valid: 10 minutes at least (ValidateCertificateSigningRequest in
-	// pkg/apis/certificates/validation of Kubernetes v1.37), and no longer than the controller manager signs for
-	// (--cluster-signing-duration, a year by default).
+	// TTL is the validity period. The minimum is 10 minutes (ValidateCertificateSigningRequest in
+	// pkg/apis/certificates/validation, Kubernetes v1.37), and the maximum is the controller manager's
+	// --cluster-signing-duration, one year by default.
 	TTL time.Duration `json:"ttl"`
 }
 
-// MinUserTTL is the shortest time that the API takes.
+// MinUserTTL is the shortest validity period that the API accepts.
 const MinUserTTL = 10 * time.Minute
 
-// clientSigner is the signer of certificates of clients of the API (KubeAPIServerClientSignerName of
-// k8s.io/api/certificates/v1).
+// clientSigner is the signer of API client certificates (KubeAPIServerClientSignerName in k8s.io/api/certificates/v1).
 const clientSigner = "kubernetes.io/kube-apiserver-client"
 
-// How long the controller manager may take to sign, and how often is looked. One that runs takes milliseconds; a new
-// leader may have to be found first, which takes 15 s (--leader-elect-lease-duration).
+// The timeout and polling interval for signing. A running controller manager signs in milliseconds, but electing a new
+// leader first takes 15 s (--leader-elect-lease-duration).
 const (
 	signTime = 45 * time.Second
 	signLook = 250 * time.Millisecond
 )
 
-// Issue has it signed, and returns it in PEM form. The request stays in the API for an hour, for users to see, and is
-// taken away if nothing came of it.
+// Issue requests and approves the certificate, and returns it as PEM. The CertificateSigningRequest stays visible to
+// users for an hour. If no certificate is issued, Issue deletes it.
 func (u UserCertificate) Issue(ctx context.Context, env *resource.Env) (certificate []byte, err error) {
 	c, err := u.API.open(ctx, env)
 	if err != nil {
@@ -63,54 +64,54 @@ func (u UserCertificate) Issue(ctx context.Context, env *resource.Env) (certific
 		},
 	}}
 	if _, err := c.Apply(ctx, request, false); err != nil {
-		return nil, passing(fmt.Errorf("asking the API for a certificate: %w", err))
+		return nil, passing(fmt.Errorf("creating the CertificateSigningRequest: %w", err))
 	}
 	defer func() {
 		if err == nil {
 			return
 		}
-		// Nobody should sign it later.
+		// Delete the request so that it is not signed later.
 		after, cancel := context.WithTimeout(context.WithoutCancel(ctx), resource.AnswerTime)
 		defer cancel()
 		if left := c.Delete(after, ref); left != nil {
-			err = errors.Join(err, fmt.Errorf("the %s is left: %w", ref, left))
+			err = errors.Join(err, fmt.Errorf("could not delete %s: %w", ref, left))
 		}
 	}()
 	approval := []byte(
 		`{"status":{"conditions":[{"type":"Approved","status":"True","reason":"Kubewright","message":"asked for by \"kubewright kubeconfig\""}]}}`)
 	if _, err := c.Patch(ctx, ref, types.MergePatchType, approval, "approval"); err != nil {
-		return nil, passing(fmt.Errorf("approving the %s: %w", ref, err))
+		return nil, passing(fmt.Errorf("approving %s: %w", ref, err))
 	}
 	return u.signed(ctx, env, c, ref)
 }
 
-// signed waits for the certificate.
+// waitSigned waits until the certificate is issued.
 func (u UserCertificate) signed(
 	ctx context.Context, env *resource.Env, c *kube.Client, ref kube.Ref,
 ) (certificate []byte, err error) {
 	why, err := resource.Patiently(ctx, env, signLook, signTime, func(ctx context.Context) (why string, err error) {
 		live, err := c.Get(ctx, ref)
 		if err != nil {
-			return "", passing(fmt.Errorf("reading the %s: %w", ref, err))
+			return "", passing(fmt.Errorf("reading %s: %w", ref, err))
 		}
 		certificate, why = signedCertificate(live)
 		switch {
 		case why != "":
-			return "", fmt.Errorf("the API did not sign the certificate: %s", why)
+			return "", fmt.Errorf("the certificate was not issued: %s", why)
 		case certificate == nil:
-			return "waiting for kube-controller-manager to sign it", nil
+			return "waiting for kube-controller-manager to sign the certificate", nil
 		}
 		return "", nil
 	})
 	if err == nil && why != "" {
 		err = fmt.Errorf(
-			"the certificate was not signed within %v: does kube-controller-manager run, with the key of the "+
-				"CA? \"kubewright status\" says", signTime)
+			"the certificate was not signed within %v; check with \"kubewright status\" that "+
+				"kube-controller-manager is running, and that it has the CA key", signTime)
 	}
 	return certificate, err
 }
 
-// signedCertificate is the certificate of a request, if it is there, or why it never will be.
+// signedCertificate returns the issued certificate of a request, if any, or the reason why it will never be issued.
 func signedCertificate(request *unstructured.Unstructured) (certificate []byte, why string) {
 	for _, kind := range []string{"Denied", "Failed"} {
 		if status, reason, message := condition(request, kind); status == "True" {
@@ -123,7 +124,7 @@ func signedCertificate(request *unstructured.Unstructured) (certificate []byte, 
 	}
 	certificate, err := base64.StdEncoding.DecodeString(text)
 	if err != nil {
-		return nil, "what it calls a certificate is none"
+		return nil, "status.certificate is not valid base64"
 	}
 	return certificate, ""
 }

@@ -18,16 +18,17 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
-// programDirs are where binaries are. A connection's own list may lack those of root.
+// programDirs are the directories that are searched for binaries. The PATH of an SSH session may lack root's
+// directories.
 var programDirs = append(strings.Split(facts.SystemPath, ":"), facts.ToolsDir)
 
-// leftOpen is how long somebody may keep the output of a killed program open.
+// leftOpen is how long Run waits for other processes to close the output of a killed program.
 const leftOpen = 2 * time.Second
 
-// Exec runs programs on this machine.
+// Exec runs programs on the local host.
 type Exec struct{}
 
-// Run runs a program in a process group of its own, all of which is killed when the context ends.
+// Run runs a program in its own process group, and kills the whole group when ctx is done.
 func (Exec) Run(ctx context.Context, c resource.Command) (resource.Output, error) {
 	program, err := lookUp(c.Name)
 	if err != nil {
@@ -51,7 +52,7 @@ func (Exec) Run(ctx context.Context, c resource.Command) (resource.Output, error
 		return o, fmt.Errorf("running %s: %w", c.Name, ctx.Err())
 	}
 	if failed, ok := errors.AsType[*exec.ExitError](err); ok {
-		// A program that was killed has the code that shells give it.
+		// For a program killed by a signal, use the exit code that shells report.
 		if s, ok := failed.Sys().(syscall.WaitStatus); ok && s.Signaled() {
 			o.Code = 128 + int(s.Signal())
 		} else {
@@ -75,5 +76,5 @@ func lookUp(name string) (string, error) {
 			return program, nil
 		}
 	}
-	return "", fmt.Errorf("there is no binary %s on this machine: %w", name, fs.ErrNotExist)
+	return "", fmt.Errorf("the binary %s was not found on this host: %w", name, fs.ErrNotExist)
 }

@@ -1,4 +1,4 @@
-// Package local is the machine that this process runs on, for resources to act on.
+// Package local implements resource.Env for the host on which this process runs.
 package local
 
 import (
@@ -13,7 +13,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/systemd"
 )
 
-// Machine is the machine that this process runs on.
+// Machine is the host on which this process runs.
 type Machine struct {
 	Files   files.Local
 	Kernel  kernel.Local
@@ -22,8 +22,8 @@ type Machine struct {
 	CRI     *container.Local
 }
 
-// New is the machine with its files, or with those below another root directory, which it does not leave. Only files
-// have another root: the kernel and systemd are the machine's. Close it when it is done with.
+// New returns the local host, with file access confined to the directory root. The root applies only to files; the
+// kernel and systemd are always the host's. The caller must close the Machine.
 func New(root string) (*Machine, error) {
 	tree, err := files.NewLocal(root)
 	if err != nil {
@@ -34,14 +34,14 @@ func New(root string) (*Machine, error) {
 		CRI: &container.Local{InUse: container.EndpointInUse}}, nil
 }
 
-// Env is the machine for resources, which want Blob and Kept besides.
+// Env returns the environment through which resources act on the host. The caller must set Blob and Kept.
 func (m *Machine) Env() *resource.Env {
 	return &resource.Env{Files: m.Files, Systemd: m.Systemd, Kernel: m.Kernel, Exec: m.Exec, CRI: m.CRI,
 		Containerd: containerd.Local{CRI: m.CRI}, Measure: Measure{},
 		Program: func() (io.ReadCloser, error) { return os.Open("/proc/self/exe") }}
 }
 
-// Close lets go of the connections to systemd and container runtimes, and of the root directory.
+// Close closes the connections to systemd and the container runtimes, and the root directory.
 func (m *Machine) Close() error {
 	m.Systemd.Close()
 	m.CRI.Close()

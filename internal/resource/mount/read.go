@@ -23,7 +23,8 @@ import (
 
 const (
 	mountTable = "/proc/self/mountinfo"
-	// maxMountTable is in bytes. Each container adds a line that lists all its image layers.
+	// maxMountTable is the size limit of the mount table in bytes. Each container adds a line that lists all its image
+	// layers.
 	maxMountTable = 256 << 20
 )
 

@@ -15,7 +15,7 @@ type Required struct {
 	Dir string `json:"dir"`
 }
 
-// ID names the directory.
+// ID is named after the directory.
 func (r Required) ID() resource.ID { return resource.ID{Kind: "mount", Name: r.Dir} }
 
 // Observe reads the mount table, and not the directory.
@@ -42,7 +42,7 @@ func Problem(m facts.DeclaredMount, data string) string {
 	return fmt.Sprintf("%s is not mounted, but %s declares it, and it holds %s", m.Point, m.File, data)
 }
 
-// Remedy names the command that mounts a missing mount, and the way out if its disk is lost.
+// Remedy returns the command that mounts a missing mount, and what to do if its disk is lost.
 func Remedy(m facts.DeclaredMount) string {
 	command, remove := "mount "+shellWord(m.Point), "its line from "+m.File
 	if m.File != facts.Fstab {

@@ -10,13 +10,13 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
-// Year is how long certificates last here.
+// Year is the validity period of test certificates.
 const Year = 365 * 24 * time.Hour
 
-// Ours is the CA of the cluster that a machine belongs to.
+// Ours returns the CA of the cluster to which test machines belong.
 var Ours = sync.OnceValue(NewCA)
 
-// NewCA is another CA of the same name.
+// NewCA returns a different CA with the same name.
 func NewCA() pki.KeyPair {
 	ca, err := pki.NewCA("kubernetes", pki.ECDSAP256, 10*Year, time.Now().Add(-2*Year))
 	if err != nil {
@@ -25,18 +25,18 @@ func NewCA() pki.KeyPair {
 	return ca
 }
 
-// Signer signs what a resource asks for by that CA.
+// Signer returns an Env.Sign function that signs a resource's certificate with Ours.
 func Signer(r resource.Resource) func(context.Context, resource.ID, []byte) ([]byte, error) {
 	return func(_ context.Context, of resource.ID, request []byte) ([]byte, error) {
 		c, ok := r.(resource.Certified)
 		if !ok || of != r.ID() {
-			return nil, fmt.Errorf("%s has no certificate signed", of)
+			return nil, fmt.Errorf("%s does not request a certificate", of)
 		}
 		return pki.Sign(Ours(), c.Requested(), request, time.Now())
 	}
 }
 
-// secrets are those that control planes share.
+// secrets implements Env.Secret with the secrets that control plane nodes share.
 func secrets(_ context.Context, _ resource.ID, name string) ([]byte, error) {
 	switch name {
 	case "ca.key":
@@ -49,7 +49,7 @@ func secrets(_ context.Context, _ resource.ID, name string) ([]byte, error) {
 	return nil, fmt.Errorf("there is no secret %s", name)
 }
 
-// Pair is a certificate and its key, of a CA, made some time ago.
+// Pair returns a certificate and its key, issued by ca at the given time in the past.
 func Pair(ca pki.KeyPair, r pki.Request, ago time.Duration) (certificate, key string) {
 	k, err := pki.NewKey(r.Algorithm)
 	if err != nil {
@@ -66,13 +66,13 @@ func Pair(ca pki.KeyPair, r pki.Request, ago time.Duration) (certificate, key st
 	return string(c), string(k)
 }
 
-// Token is one that kubelets join by.
+// Token is a bootstrap token for tests.
 const Token = "abcdef.0123456789abcdef"
 
 // Shared is the content of a shared file.
 const Shared = "what control planes share"
 
-// Where a kubelet has its credentials.
+// Paths of the kubelet's credentials.
 const (
 	KubeletConf = "/etc/kubernetes/kubelet.conf"
 	KubeletPKI  = "/var/lib/kubelet/pki"

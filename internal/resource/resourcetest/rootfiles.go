@@ -20,15 +20,15 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
-// rootFiles are the files below a directory. Whoever runs the tests stands for root.
+// rootFiles implements resource.Files below a directory. The user who runs the tests is reported as root.
 type rootFiles struct {
 	Root string
 	Room uint64
-	// Opened are the paths that were read.
+	// Opened lists the paths that were opened.
 	Opened []string
 }
 
-// At is where a file really is.
+// At returns the real path of a file.
 func (f *rootFiles) At(name string) string { return filepath.Join(f.Root, name) }
 
 func (f *rootFiles) Stat(name string) (resource.Info, error) {
@@ -110,7 +110,7 @@ func (f *rootFiles) List(name string) ([]string, error) {
 
 func (f *rootFiles) Free(string) (uint64, error) { return f.Room, nil }
 
-// Tree lists all that is below the root, with contents, targets of links and modes.
+// Tree returns every file below the root with its mode and content, or its link target.
 func (f *rootFiles) Tree(t *testing.T) map[string]string {
 	t.Helper()
 	all := map[string]string{}
@@ -138,21 +138,21 @@ func (f *rootFiles) Tree(t *testing.T) map[string]string {
 	return all
 }
 
-// ExecFunc answers for the programs of a machine.
+// ExecFunc implements resource.Exec with a function.
 type ExecFunc func(ctx context.Context, c resource.Command) (resource.Output, error)
 
 func (f ExecFunc) Run(ctx context.Context, c resource.Command) (resource.Output, error) {
 	return f(ctx, c)
 }
 
-// blobs are contents by digest. Like the real ones they end with an error if they are damaged.
+// blobs holds contents by digest. As with real blobs, reading a damaged one ends with an error.
 type blobs struct {
 	Content map[string][]byte
 	Damaged []string
 	Asked   []string
 }
 
-// Add has a content be there, and gives its digest.
+// Add stores a content and returns its digest.
 func (b *blobs) Add(content []byte) string {
 	if b.Content == nil {
 		b.Content = map[string][]byte{}
@@ -161,8 +161,8 @@ func (b *blobs) Add(content []byte) string {
 	return resource.DigestOf(content)
 }
 
-// ErrDamaged is what reading a damaged blob ends with.
-var ErrDamaged = errors.New("the blob is not what its digest says")
+// ErrDamaged is returned at the end of a damaged blob.
+var ErrDamaged = errors.New("the blob does not match its digest")
 
 func (b *blobs) open(_ context.Context, digest string) (io.ReadCloser, error) {
 	b.Asked = append(b.Asked, digest)
@@ -196,10 +196,10 @@ type RootMachine struct {
 	Files *rootFiles
 	Blobs *blobs
 	kept  *blobs
-	Said  []string // progress
+	Said  []string // progress messages
 }
 
-// NewRootMachine has disk space, and nothing on it.
+// NewRootMachine returns an empty machine with ample disk space.
 func NewRootMachine(t *testing.T) *RootMachine {
 	m := &RootMachine{Files: &rootFiles{Root: t.TempDir(), Room: 1 << 40}, Blobs: &blobs{}, kept: &blobs{}}
 	m.Env = &resource.Env{
@@ -210,7 +210,7 @@ func NewRootMachine(t *testing.T) *RootMachine {
 	return m
 }
 
-// Write makes a file.
+// Write creates a file.
 func (m *RootMachine) Write(t *testing.T, name, content string, mode fs.FileMode) {
 	t.Helper()
 	if err := m.Files.Write(name, resource.Attributes{Mode: mode}, strings.NewReader(content)); err != nil {
@@ -218,7 +218,7 @@ func (m *RootMachine) Write(t *testing.T, name, content string, mode fs.FileMode
 	}
 }
 
-// Observe looks at a resource.
+// Observe observes a resource and fails the test on an error.
 func (m *RootMachine) Observe(t *testing.T, r resource.Resource) resource.Observed {
 	t.Helper()
 	o, err := r.Observe(t.Context(), m.Env)
@@ -228,7 +228,7 @@ func (m *RootMachine) Observe(t *testing.T, r resource.Resource) resource.Observ
 	return o
 }
 
-// Apply keeps what is to be kept and applies; it returns what was there before.
+// Apply saves the files that a Keeper replaces and applies the resource. It returns the observation from before.
 func (m *RootMachine) Apply(t *testing.T, r resource.Resource) resource.Observed {
 	t.Helper()
 	before := m.Observe(t, r)
@@ -243,12 +243,12 @@ func (m *RootMachine) Apply(t *testing.T, r resource.Resource) resource.Observed
 		t.Fatal(err)
 	}
 	if left := r.Diff(m.Observe(t, r)); len(left) > 0 {
-		t.Fatalf("after Apply there is still %s", left)
+		t.Fatalf("differences remain after Apply: %s", left)
 	}
 	return before
 }
 
-// Differs are the changes in words.
+// Differs returns a resource's pending changes as strings.
 func (m *RootMachine) Differs(t *testing.T, r resource.Resource) []string {
 	t.Helper()
 	var words []string
@@ -258,7 +258,8 @@ func (m *RootMachine) Differs(t *testing.T, r resource.Resource) []string {
 	return words
 }
 
-// ArchiveOf is a tar archive compressed by zstd; what has no content is a directory.
+// ArchiveOf returns a zstd-compressed tar archive of name and content pairs. A name that ends in a slash is a
+// directory.
 func ArchiveOf(t *testing.T, files ...[2]string) []byte {
 	t.Helper()
 	var b bytes.Buffer

@@ -1,5 +1,5 @@
-// Package resourcetest is what tests of resources share: scenarios that each of them goes through, a machine whose
-// files are below a temporary directory, CAs. It is for tests only.
+// Package resourcetest provides helpers for testing resources: scenarios that exercise a resource's life cycle, a
+// machine whose files are in a temporary directory, and CAs. It is for tests only.
 package resourcetest
 
 import (
@@ -17,24 +17,24 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/fake"
 )
 
-// Scenario is a resource on a machine.
+// Scenario is a resource and the initial state of its machine.
 type Scenario struct {
 	Name     string
 	Machine  func(t *testing.T, m *fake.Machine, env *resource.Env)
 	Resource resource.Resource
-	// Changes are what differs, as users read it; none if it is as it shall be.
+	// Changes are the expected differences as shown to users, or none if the resource is already in its desired state.
 	Changes []string
-	// Note and blocked are parts of what is said.
+	// Note and Blocked are expected substrings of the same fields of the observation.
 	Note, Blocked string
-	// blob is the content that it needs.
+	// blob is the content that the resource needs.
 	blob string
-	// Asks says that programs are run to observe it.
+	// Asks is set if observing the resource runs programs.
 	Asks bool
-	// Stays are parts of the state that Undo does not restore, on purpose.
+	// Stays lists the prefixes of the state keys that Undo deliberately does not restore.
 	Stays []string
 }
 
-// Write has a file of a user's be there.
+// Write returns a setup function that creates a user's file.
 func Write(path, content string) func(*testing.T, *fake.Machine, *resource.Env) {
 	return func(t *testing.T, _ *fake.Machine, env *resource.Env) {
 		t.Helper()
@@ -45,7 +45,7 @@ func Write(path, content string) func(*testing.T, *fake.Machine, *resource.Env) 
 	}
 }
 
-// All does several things to a machine.
+// All combines several setup functions.
 func All(steps ...func(*testing.T, *fake.Machine, *resource.Env)) func(*testing.T, *fake.Machine, *resource.Env) {
 	return func(t *testing.T, m *fake.Machine, env *resource.Env) {
 		for _, s := range steps {
@@ -54,12 +54,12 @@ func All(steps ...func(*testing.T, *fake.Machine, *resource.Env)) func(*testing.
 	}
 }
 
-// OnMachine does what needs no more than the machine.
+// OnMachine adapts a setup function that needs only the machine.
 func OnMachine(do func(m *fake.Machine)) func(*testing.T, *fake.Machine, *resource.Env) {
 	return func(_ *testing.T, m *fake.Machine, _ *resource.Env) { do(m) }
 }
 
-// Start gives a scenario its machine.
+// Start creates the scenario's machine.
 func (s Scenario) Start(t *testing.T) (*fake.Machine, *resource.Env) {
 	t.Helper()
 	m := fake.New("m", nil)
@@ -100,7 +100,7 @@ func (s Scenario) Start(t *testing.T) (*fake.Machine, *resource.Env) {
 	return m, env
 }
 
-// Settled applies a resource until nothing differs any more, and says what is then.
+// Settled applies a resource, checks that no differences remain, and returns the new observation.
 func Settled(t *testing.T, r resource.Resource, env *resource.Env) resource.Observed {
 	t.Helper()
 	if err := resource.Ensure(t.Context(), env, r); err != nil {
@@ -111,12 +111,12 @@ func Settled(t *testing.T, r resource.Resource, env *resource.Env) resource.Obse
 		t.Fatal(err)
 	}
 	if d := r.Diff(o); len(d) > 0 {
-		t.Fatalf("after it was applied, there is still %v", d)
+		t.Fatalf("differences remain after Apply: %v", d)
 	}
 	return o
 }
 
-// undo restores what was there, if the resource leaves something to restore.
+// undo calls Undo if the resource implements it.
 func undo(t *testing.T, r resource.Resource, env *resource.Env, previous resource.Observed) error {
 	t.Helper()
 	if u, ok := r.(resource.Undoer); ok {
@@ -125,7 +125,7 @@ func undo(t *testing.T, r resource.Resource, env *resource.Env, previous resourc
 	return nil
 }
 
-// Differences of two states, but for what stays.
+// Differences compares two machine states, ignoring the keys in Stays.
 func (s Scenario) Differences(before, after map[string]string) []string {
 	var d []string
 	for key := range maps.Keys(after) {
@@ -135,7 +135,7 @@ func (s Scenario) Differences(before, after map[string]string) []string {
 	}
 	for key := range before {
 		if _, ok := after[key]; !ok {
-			d = append(d, key+" has gone")
+			d = append(d, key+" is gone")
 		}
 	}
 	return slices.DeleteFunc(d, func(line string) bool {
@@ -143,7 +143,7 @@ func (s Scenario) Differences(before, after map[string]string) []string {
 	})
 }
 
-// TryScenarios has each be applied and undone, be interrupted, and travel to an agent.
+// TryScenarios tests each scenario: applying and undoing it, interrupting both, and encoding it for an agent.
 func TryScenarios(t *testing.T, decode func(resource.Encoded) (resource.Resource, error), all []Scenario) {
 	for _, s := range all {
 		t.Run(s.Name, func(t *testing.T) {
@@ -154,7 +154,7 @@ func TryScenarios(t *testing.T, decode func(resource.Encoded) (resource.Resource
 	}
 }
 
-// cycle applies it, again, and undoes it, twice.
+// cycle applies the resource twice and then undoes it twice.
 func (s Scenario) cycle(t *testing.T) {
 	t.Helper()
 	m, env := s.Start(t)
@@ -166,7 +166,7 @@ func (s Scenario) cycle(t *testing.T) {
 		t.Fatal(err)
 	}
 	if ops > 0 && !s.Asks {
-		t.Errorf("observing did %d things", ops)
+		t.Errorf("Observe performed %d operations, want none", ops)
 	}
 	if !strings.Contains(previous.Blocked, s.Blocked) || (previous.Blocked == "") != (s.Blocked == "") {
 		t.Errorf("blocked: %q, want %q", previous.Blocked, s.Blocked)
@@ -176,10 +176,10 @@ func (s Scenario) cycle(t *testing.T) {
 	}
 	if s.Blocked != "" {
 		if _, ok := errors.AsType[resource.BlockedError](resource.Ensure(t.Context(), env, s.Resource)); !ok {
-			t.Error("what is blocked could be applied")
+			t.Error("a blocked resource was applied")
 		}
 		if d := s.Differences(before, m.State()); len(d) > 0 {
-			t.Errorf("what is blocked changed %q", d)
+			t.Errorf("a blocked resource changed %q", d)
 		}
 		return
 	}
@@ -188,12 +188,12 @@ func (s Scenario) cycle(t *testing.T) {
 		got = append(got, c.String())
 	}
 	if !slices.Equal(got, s.Changes) {
-		t.Errorf("differs by %q, want %q", got, s.Changes)
+		t.Errorf("changes = %q, want %q", got, s.Changes)
 	}
 	Settled(t, s.Resource, env)
 	after := m.State()
 	if len(s.Changes) == 0 && len(s.Differences(before, after)) > 0 {
-		t.Errorf("it was as it shall be, but applying it changed %q", s.Differences(before, after))
+		t.Errorf("the resource had no differences, but applying it changed %q", s.Differences(before, after))
 	}
 	Settled(t, s.Resource, env)
 	if d := s.Differences(after, m.State()); len(d) > 0 {
@@ -204,18 +204,18 @@ func (s Scenario) cycle(t *testing.T) {
 			t.Fatalf("undo: %v", err)
 		}
 		if d := s.Differences(before, m.State()); len(d) > 0 {
-			t.Errorf("it is not as it was: %q", d)
+			t.Errorf("Undo did not restore the original state: %q", d)
 		}
 	}
 }
 
-// cutOff has what is done fail at each point, both ways, and then begun again.
+// interrupt makes Apply and Undo fail at each operation in turn, and checks that running them again succeeds.
 func (s Scenario) cutOff(t *testing.T) {
 	t.Helper()
 	cut := errors.New("interrupted")
 	for point := 0; len(s.Changes) > 0; point++ {
 		if point > 50 {
-			t.Fatal("it never ends")
+			t.Fatal("Apply and Undo did not complete within 50 operations")
 		}
 		m, env := s.Start(t)
 		before := m.State()
@@ -232,7 +232,7 @@ func (s Scenario) cutOff(t *testing.T) {
 		}
 		applied := resource.Ensure(t.Context(), env, s.Resource)
 		if applied == nil {
-			// Undoing it is interrupted at what is left.
+			// Apply has succeeded, so the remaining count interrupts Undo.
 			if err := undo(t, s.Resource, env, previous); err == nil {
 				return
 			}
@@ -243,12 +243,12 @@ func (s Scenario) cutOff(t *testing.T) {
 			t.Fatalf("interrupted at %d, undo: %v", point, err)
 		}
 		if d := s.Differences(before, m.State()); len(d) > 0 {
-			t.Errorf("interrupted at %d, it is not undone: %q", point, d)
+			t.Errorf("interrupted at %d, Undo did not restore the original state: %q", point, d)
 		}
 	}
 }
 
-// travel sends it to an agent.
+// roundTrip checks that the resource survives encoding and decoding.
 func (s Scenario) travel(t *testing.T, decode func(resource.Encoded) (resource.Resource, error)) {
 	t.Helper()
 	e, err := resource.Encode(s.Resource)
@@ -256,9 +256,9 @@ func (s Scenario) travel(t *testing.T, decode func(resource.Encoded) (resource.R
 		t.Fatal(err)
 	}
 	if got, err := decode(e); err != nil || fmt.Sprintf("%#v", got) != fmt.Sprintf("%#v", s.Resource) {
-		t.Errorf("%#v arrives as %#v, %v", s.Resource, got, err)
+		t.Errorf("%#v was decoded as %#v, %v", s.Resource, got, err)
 	}
 }
 
-// UnitText is the file of a unit.
+// UnitText is the content of a minimal unit file.
 const UnitText = "[Service]\nExecStart=/x\n"

@@ -10,7 +10,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
-// InWords are changes as users read them, a line each.
+// FormatChanges formats changes as they are shown to users, one per line.
 func InWords(changes []resource.Change) string {
 	var lines []string
 	for _, c := range changes {
@@ -22,7 +22,7 @@ func InWords(changes []resource.Change) string {
 	return strings.Join(lines, "\n")
 }
 
-// Lay writes a file that root alone may read.
+// WriteFile writes a file that only root can read.
 func Lay(t *testing.T, env *resource.Env, path, content string) {
 	t.Helper()
 	if err := env.Files.Write(path, resource.Attributes{Mode: 0o600}, strings.NewReader(content)); err != nil {
@@ -30,7 +30,7 @@ func Lay(t *testing.T, env *resource.Env, path, content string) {
 	}
 }
 
-// Content is what a file holds.
+// Content returns the content of a file.
 func Content(t *testing.T, env *resource.Env, path string) string {
 	t.Helper()
 	r, err := env.Files.Open(path)
@@ -44,7 +44,7 @@ func Content(t *testing.T, env *resource.Env, path string) string {
 	return string(b)
 }
 
-// Sandbox is one that is ready.
+// Sandbox returns a ready Pod sandbox.
 func Sandbox(id, namespace, name string) *cri.PodSandbox {
 	return &cri.PodSandbox{
 		Id: id, State: cri.PodSandboxState_SANDBOX_READY,
@@ -53,7 +53,7 @@ func Sandbox(id, namespace, name string) *cri.PodSandbox {
 	}
 }
 
-// Runs is a container that runs in one.
+// RunningContainer returns a running container in the given sandbox.
 func Runs(id, pod string) *cri.Container {
 	return &cri.Container{
 		Id: id, PodSandboxId: pod, State: cri.ContainerState_CONTAINER_RUNNING,
