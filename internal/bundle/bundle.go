@@ -13,24 +13,24 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/types"
 )
 
-// Bundle is all software of nodes for one version of Kubernetes and one platform.
+// Bundle contains all node software for one Kubernetes version and one platform.
 type Bundle struct {
 	Kubernetes string `json:"kubernetes"` // "v1.37.1"
 	Platform   string `json:"platform"`   // "linux/amd64"
-	Toolchain  string `json:"toolchain"`  // what compiled it: "go1.26.8"
-	Digest     string `json:"digest"`     // of the index of its parts
-	Size       int64  `json:"size"`       // bytes of all its blobs, each counted once
+	Toolchain  string `json:"toolchain"`  // Go toolchain that compiled it: "go1.26.8"
+	Digest     string `json:"digest"`     // digest of the OCI index that lists the parts
+	Size       int64  `json:"size"`       // total bytes, counting each blob once
 	Parts      []Part `json:"parts"`
-	// Optional are the components that it has on request: "calico".
+	// Optional lists the optional components that the bundle includes, such as "calico".
 	Optional []string `json:"optional,omitempty"`
 
 	descriptor v1.Descriptor
 }
 
-// Name is how users name the bundle, where there may be others for other platforms.
+// Name returns the display name of the bundle: its Kubernetes version and platform.
 func (b *Bundle) Name() string { return b.Kubernetes + " for " + b.Platform }
 
-// Kind of a part.
+// Kind is the type of a bundle part.
 type Kind string
 
 // The kinds of parts.
@@ -40,47 +40,48 @@ const (
 	Packages Kind = "packages"
 )
 
-// Part is an image or an artifact.
+// Part is one image or OCI artifact in a bundle.
 type Part struct {
 	Kind Kind `json:"kind"`
-	// an image's full name with its tag; otherwise the component's or the distribution's
+	// Name is the full reference of an image, including the tag. For an artifact it is the name of the component or
+	// distribution.
 	Name       string `json:"name"`
-	Component  string `json:"component"` // directory in distro that it was built from
-	Version    string `json:"version"`   // upstream's; empty for packages, which have one each
+	Component  string `json:"component"` // source directory below distro/
+	Version    string `json:"version"`   // upstream version; empty for packages, which are versioned individually
 	Revision   string `json:"revision,omitempty"`
 	Platform   string `json:"platform"`
-	Licences   string `json:"licences"` // SPDX expression; of what distributions make, as they name them
-	Source     string `json:"source"`   // upstream's module and version, or where packages come from
+	Licences   string `json:"licences"` // SPDX expression, or a distribution's own licence names
+	Source     string `json:"source"`   // upstream module and version, or the package repository
 	Sum        string `json:"sum,omitempty"`
-	Choice     string `json:"choice,omitempty"`     // why this version
-	KubeadmTag string `json:"kubeadmTag,omitempty"` // the image tag that kubeadm names, where it is another
-	Verified   string `json:"verified,omitempty"`   // what was verified when it was pulled
-	Test       bool   `json:"test,omitempty"`       // only tests use it: bundles of early releases have one
-	Digest     string `json:"digest"`               // of the manifest
+	Choice     string `json:"choice,omitempty"`     // why this version was chosen
+	KubeadmTag string `json:"kubeadmTag,omitempty"` // kubeadm's default image tag, if it differs
+	Verified   string `json:"verified,omitempty"`   // the checks that passed when the part was pulled
+	Test       bool   `json:"test,omitempty"`       // test-only part, found in bundles of early releases
+	Digest     string `json:"digest"`               // manifest digest
 	Blobs      []Blob `json:"blobs"`
 
-	// Settings are the settings that its binaries accept; nil if nobody recorded that.
+	// Settings lists the flags and feature gates that the part's binaries accept. It is nil if they were not recorded.
 	Settings *Settings `json:"-"`
 
 	descriptor v1.Descriptor
 	manifest   v1.Manifest
 }
 
-// Blob is content of a part: a layer of an image, a program, a package.
+// Blob is one piece of a part: an image layer, a binary or a package.
 type Blob struct {
 	Digest    v1.Hash         `json:"digest"`
 	Size      int64           `json:"size"` // bytes
 	MediaType types.MediaType `json:"mediaType"`
-	Title     string          `json:"title"` // what it is, for display
+	Title     string          `json:"title"` // display name
 	Version   string          `json:"version,omitempty"`
 	Licences  string          `json:"licences,omitempty"`
 	Source    string          `json:"source,omitempty"`
-	Commands  []string        `json:"commands,omitempty"` // names that a program is called by
-	// of a program, the digest of the archive before it was compressed; bundles of early releases do not say it
+	Commands  []string        `json:"commands,omitempty"` // command names that link to the binary
+	// Content is the digest of a binary's uncompressed archive. Bundles of early releases do not record it.
 	Content string `json:"content,omitempty"`
 }
 
-// read follows a bundle's descriptor to all that describes it.
+// readBundle reads the index that d points to and the manifests of all its parts.
 func (s *Store) readBundle(d v1.Descriptor) (*Bundle, error) {
 	var index v1.IndexManifest
 	if err := s.readJSON(d, &index); err != nil {
@@ -92,10 +93,10 @@ func (s *Store) readBundle(d v1.Descriptor) (*Bundle, error) {
 		Optional: optionalOf(index.Annotations),
 	}
 	if err := printable(b.Optional...); err != nil {
-		return nil, fmt.Errorf("the index %s: %w", d.Digest, err)
+		return nil, fmt.Errorf("index %s: %w", d.Digest, err)
 	}
 	if !versionForm.MatchString(b.Kubernetes) || !platformForm.MatchString(b.Platform) {
-		return nil, fmt.Errorf("the index %s is not of a bundle: it is for Kubernetes %q on %q", d.Digest, b.Kubernetes,
+		return nil, fmt.Errorf("index %s is not a bundle: invalid Kubernetes version %q or platform %q", d.Digest, b.Kubernetes,
 			b.Platform)
 	}
 	for _, pd := range index.Manifests {
@@ -111,7 +112,7 @@ func (s *Store) readBundle(d v1.Descriptor) (*Bundle, error) {
 	return b, nil
 }
 
-// optionalOf are the optional components that the annotations of a bundle name.
+// optionalComponents returns the optional components listed in a bundle's annotations.
 func optionalOf(annotations map[string]string) []string {
 	if names := annotations[OptionalAnnotation]; names != "" {
 		return strings.Split(names, ",")
@@ -119,7 +120,7 @@ func optionalOf(annotations map[string]string) []string {
 	return nil
 }
 
-// partName is what a descriptor says of a part, when the part itself cannot be read.
+// partName returns the name of a part from its descriptor alone, so it works even if the manifest is unreadable.
 func partName(d v1.Descriptor) string {
 	return cmp.Or(d.Annotations[RefNameAnnotation], d.Annotations[TitleAnnotation], d.Digest.String())
 }
@@ -148,13 +149,13 @@ func (s *Store) readPart(d v1.Descriptor) (Part, error) {
 	case "":
 		p.Kind = Image
 	default:
-		return p, fmt.Errorf("it is of a type that this version of kubewright does not know: %s", d.ArtifactType)
+		return p, fmt.Errorf("artifact type %s is not supported by this version of kubewright", d.ArtifactType)
 	}
 	if err := s.readJSON(d, &p.manifest); err != nil {
 		return p, err
 	}
 	if p.manifest.Config.Digest == (v1.Hash{}) {
-		return p, errors.New("it is no manifest")
+		return p, errors.New("not a valid OCI manifest")
 	}
 	for _, l := range p.manifest.Layers {
 		blob := Blob{
@@ -175,14 +176,15 @@ func (s *Store) readPart(d v1.Descriptor) (Part, error) {
 	return p, err
 }
 
-// Forms of what bundles say of themselves: others made them, and users see it, on terminals and as names of files.
+// Patterns that bundle metadata must match. Bundles may come from third parties, and their metadata is printed to
+// terminals and used in file names.
 var (
 	versionForm  = regexp.MustCompile(`^v[0-9]+\.[0-9]+\.[0-9]+(-[0-9a-z.]+)?$`)
 	platformForm = regexp.MustCompile(`^[a-z0-9]+/[a-z0-9]+(/[a-z0-9]+)?$`)
 	commandForm  = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]*$`)
 )
 
-// Content is a digest of an image as it is unpacked, however its layers are compressed.
+// Content returns a digest that identifies the unpacked image, regardless of how its layers are compressed.
 func (p Part) Content() string {
 	if p.manifest.Config.Digest == (v1.Hash{}) {
 		return p.Digest
@@ -196,28 +198,28 @@ func (b Blob) check() error {
 	}
 	for _, c := range b.Commands {
 		if !commandForm.MatchString(c) {
-			return fmt.Errorf("%q cannot be the name of a command", c)
+			return fmt.Errorf("invalid command name %q", c)
 		}
 	}
 	if b.Content != "" {
 		if _, err := v1.NewHash(b.Content); err != nil {
-			return fmt.Errorf("%q: its content: %w", b.Title, err)
+			return fmt.Errorf("%q: invalid content digest: %w", b.Title, err)
 		}
 	}
 	return printable(b.Title, b.Version, b.Licences, b.Source)
 }
 
-// printable refuses what would do something to a terminal.
+// checkPrintable returns an error if a text contains non-printable characters, such as terminal escape sequences.
 func printable(texts ...string) error {
 	for _, t := range texts {
 		if strings.ContainsFunc(t, func(r rune) bool { return !unicode.IsPrint(r) }) {
-			return fmt.Errorf("%q is not printable text", t)
+			return fmt.Errorf("%q contains non-printable characters", t)
 		}
 	}
 	return nil
 }
 
-// blobs are the digests and sizes in bytes of all that the bundle consists of, its index included.
+// blobs returns the size in bytes of every blob in the bundle, including its index, by digest.
 func (b *Bundle) blobs() map[v1.Hash]int64 {
 	all := map[v1.Hash]int64{b.descriptor.Digest: b.descriptor.Size}
 	for _, p := range b.Parts {
@@ -235,7 +237,7 @@ func compareBundles(a, b *Bundle) int {
 	return cmp.Or(-compareVersions(a.Kubernetes, b.Kubernetes), cmp.Compare(a.Platform, b.Platform))
 }
 
-// compareVersions compares "v1.37.1" and "v1.9.10" number by number.
+// compareVersions compares versions such as "v1.37.1" and "v1.9.10" numerically, field by field.
 func compareVersions(a, b string) int {
 	return slices.Compare(versionNumbers(a), versionNumbers(b))
 }
@@ -244,7 +246,7 @@ func versionNumbers(v string) []int {
 	var n []int
 	for part := range strings.SplitSeq(strings.TrimPrefix(v, "v"), ".") {
 		var i int
-		_, _ = fmt.Sscanf(part, "%d", &i) // what is no number sorts as 0
+		_, _ = fmt.Sscanf(part, "%d", &i) // a non-numeric field sorts as 0
 		n = append(n, i)
 	}
 	return n

@@ -1,14 +1,14 @@
-// Package bundle is the store of node software: everything that runs on nodes, by digest.
+// Package bundle implements the bundle store, a content-addressed store for all software that runs on nodes.
 //
-// A store is an OCI image layout (OCI Image Format Specification 1.1), so other tools read it, too. Its index.json
-// names bundles and, for those tools, the images within them. A bundle is all software for one version of Kubernetes
-// and one platform: an index of parts. A part is an image, or an artifact: binaries for hosts, or a repository of
-// packages for a family of hosts. Equal content is one blob, whichever parts and bundles hold it.
+// A store is an OCI image layout (OCI Image Format Specification 1.1), so other tools can read it. Its index.json lists
+// the bundles and, for those tools, the images in them. A bundle contains all software for one Kubernetes version and
+// one platform, and is stored as an OCI index of parts. A part is either an image or an artifact: host binaries, or a
+// package repository for one family of distributions. Identical content is stored once, even if several parts or
+// bundles use it.
 //
-// What is in a store never changes: blobs bear their digest as name and appear at once, complete. index.json is
-// replaced as a whole, by one at a time, after all that it names is there. So whatever is interrupted, the store is as
-// it was or as it shall be; what is left over is removed by Prune.
+// Blobs are immutable, are named by their digest and are written atomically. index.json is replaced atomically, under a
+// lock, and only after every blob that it references has been stored. An interrupted operation therefore leaves the
+// store in either the old or the new state. Prune removes leftover files.
 //
-// The package knows how software is kept and described, not how it is made (package build does) nor what hosts do with
-// it.
+// This package only stores and describes software. Package build creates it, and other packages install it on hosts.
 package bundle

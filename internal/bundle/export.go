@@ -18,9 +18,9 @@ import (
 	"github.com/klauspost/compress/zstd"
 )
 
-// Export writes bundles as one stream: an OCI image layout as a tar archive, compressed with zstd, its index before its
-// blobs. Equal bundles give equal streams. Every blob is compared with its digest on the way. Progress is told the
-// bytes read so far, and all there are; it may be nil.
+// Export writes bundles to w as a zstd-compressed tar archive of an OCI image layout, with the index before the blobs.
+// The output is deterministic. Every blob is verified against its digest while it is copied. If progress is not nil, it
+// is called with the bytes read so far and the total.
 func (s *Store) Export(ctx context.Context, w io.Writer, bundles []*Bundle, progress func(bytes, total int64)) error {
 	release, err := s.read(ctx)
 	if err != nil {
@@ -34,7 +34,7 @@ func (s *Store) Export(ctx context.Context, w io.Writer, bundles []*Bundle, prog
 	}
 	blobs, err := s.reachable(root)
 	if err != nil {
-		return fmt.Errorf("%w; \"kubewright bundle verify\" says more", err)
+		return fmt.Errorf("%w; run \"kubewright bundle verify\" for details", err)
 	}
 	var total, done int64
 	hashes := make([]v1.Hash, 0, len(blobs))
@@ -48,7 +48,7 @@ func (s *Store) Export(ctx context.Context, w io.Writer, bundles []*Bundle, prog
 			progress(done, total)
 		}
 	}
-	// Most of it is compressed already.
+	// Use the fastest level, because most blobs are already compressed.
 	z, err := zstd.NewWriter(w, zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithEncoderConcurrency(1))
 	if err != nil {
 		return err
@@ -80,28 +80,29 @@ func writeFile(t *tar.Writer, name string, r io.Reader, size int64) error {
 func (s *Store) exportBlob(ctx context.Context, t *tar.Writer, h v1.Hash, size int64, count func(int64)) error {
 	f, err := os.Open(s.BlobPath(h))
 	if err != nil {
-		return fmt.Errorf("the blob %s: %w; \"kubewright bundle verify\" says what it breaks", h, err)
+		return fmt.Errorf("blob %s: %w; run \"kubewright bundle verify\" to see which parts are affected", h, err)
 	}
 	defer f.Close()
 	sum := sha256.New()
 	if err := writeFile(t, "blobs/sha256/"+h.Hex, counting{ctx, io.TeeReader(io.LimitReader(f, size), sum), count},
 		size); err != nil {
-		return fmt.Errorf("exporting the blob %s: %w", h, err)
+		return fmt.Errorf("exporting blob %s: %w", h, err)
 	}
 	if hex.EncodeToString(sum.Sum(nil)) != h.Hex {
-		return fmt.Errorf("the blob %s is damaged; \"kubewright bundle verify\" says what it breaks", h)
+		return fmt.Errorf("blob %s is corrupt; run \"kubewright bundle verify\" to see which parts are affected", h)
 	}
 	return nil
 }
 
-// counting tells how much was read, stops when its context ends, and marks what goes wrong with reading.
+// countingReader reports the number of bytes read, stops when its context is done, and wraps read failures in
+// readError.
 type counting struct {
 	ctx   context.Context
 	r     io.Reader
 	count func(int64)
 }
 
-// readError is what went wrong with reading, not with writing what was read.
+// readError distinguishes a failure to read the source of a copy from a failure to write the destination.
 type readError struct{ error }
 
 func (e readError) Unwrap() error { return e.error }

@@ -5,7 +5,7 @@ import (
 	"strings"
 )
 
-// ShortName is the last part of an image's name, without its tag: "kube-proxy". An image of Docker Hub keeps its
+// ShortName returns the last element of an image name, without the tag: "kube-proxy". Docker Hub images keep their
 // namespace, as in Docker's own short names: "calico/node".
 func (p Part) ShortName() string {
 	name, hub := strings.CutPrefix(p.Name, "docker.io/")
@@ -16,7 +16,7 @@ func (p Part) ShortName() string {
 	return name
 }
 
-// Image is the one with a short name, unless only tests use it.
+// Image returns the image with the given short name. It ignores test-only images.
 func (b *Bundle) Image(short string) (Part, bool) {
 	for _, p := range b.Parts {
 		if p.Kind == Image && !p.Test && p.ShortName() == short {
@@ -26,7 +26,7 @@ func (b *Bundle) Image(short string) (Part, bool) {
 	return Part{}, false
 }
 
-// Program is the one with a name.
+// Program returns the host binary with the given name.
 func (b *Bundle) Program(name string) (Blob, bool) {
 	for _, p := range b.Parts {
 		if p.Kind != Programs {
@@ -41,11 +41,13 @@ func (b *Bundle) Program(name string) (Blob, bool) {
 	return Blob{}, false
 }
 
-// MemberName is the name of a command's own binary. Upstream releases one for each command of "kubernetes" and "cni".
-// In a pulled bundle these two are scripts that run such members, so hosts have the same links with either bundle.
+// MemberName returns the name of the separate binary that implements one command of a multi-call program. Upstream
+// releases one binary for each command of "kubernetes" and "cni". In a pulled bundle, those two programs are scripts
+// that run these member binaries, so hosts have the same symlinks with pulled and built bundles.
 func MemberName(program, command string) string { return program + "+" + command }
 
-// Members are the names of the programs that one needs beside it. A built one has none.
+// Members returns the names of the member binaries that must be installed along with program. Programs in built bundles
+// have no members.
 func (b *Bundle) Members(program string) []string {
 	var names []string
 	blob, _ := b.Program(program)
@@ -57,7 +59,7 @@ func (b *Bundle) Members(program string) []string {
 	return names
 }
 
-// ProgramPath is where a program belongs on a host: the "path" that it was built with (distro/*/component.yaml).
+// ProgramPath returns the install path of a program on a host. It matches "path" in distro/*/component.yaml.
 func ProgramPath(name string) string {
 	if program, command, member := strings.Cut(name, "+"); member {
 		return ProgramPath(program) + ".d/" + command
@@ -68,9 +70,9 @@ func ProgramPath(name string) string {
 	return "/usr/local/bin/" + name
 }
 
-// HostImagePrefix begins the short names of images that hosts run without a container runtime.
+// HostImagePrefix is the short-name prefix of images that hosts run without a container runtime.
 const HostImagePrefix = "host-"
 
-// LaunchersDir is where a host image has scripts that run its programs with its own libraries, but among the files of
-// the host.
+// LaunchersDir is the directory of the launcher scripts in a host image. A launcher runs one of the image's binaries
+// with the image's libraries, but in the host's file system.
 const LaunchersDir = "/host/bin"

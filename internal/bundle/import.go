@@ -19,34 +19,35 @@ import (
 	"github.com/klauspost/compress/zstd"
 )
 
-// maxIndex is the size limit in bytes of an index or a manifest, which are read into memory.
+// maxIndex is the size limit in bytes for indexes and manifests, which are read into memory.
 const maxIndex = 64 << 20
 
-// importLockFile is held by the import that uses the staging area.
+// importLockFile is locked while an import uses the staging area.
 const importLockFile = "import.lock"
 
-// staging returns the place where an import keeps new blobs until it knows which of them its bundles reference. Blobs
-// cannot be removed from the store itself at that point, because another command may already rely on them. The area
-// outlives a failed import, so that the next one resumes; Prune removes it.
+// staging returns the area where an import keeps new blobs until it knows which of them its bundles reference. Writing
+// them straight to the store would not work: unreferenced blobs could not be removed afterwards, because another
+// command may already rely on them. The area outlives a failed import so that the next import can resume; Prune removes
+// it.
 func (s *Store) staging() *Store { return &Store{dir: filepath.Join(s.unfinished(), "import")} }
 
-// importedBlob is a blob of the file whose digest was verified.
+// importedBlob is a blob from the imported file whose digest has been verified.
 type importedBlob struct {
 	size int64
 	// staged is false if the store already has the blob.
 	staged bool
 }
 
-// Import reads what Export wrote and adds its bundles to the store, either all or none. Every blob is verified, and
-// blobs that no bundle references are dropped. A repeated import does not write again what an interrupted one has
-// written. Progress receives the bytes of blobs read so far; it may be nil.
+// Import reads an archive written by Export and adds either all of its bundles to the store or none. Every blob is
+// verified, and blobs that no bundle references are dropped. Blobs that an interrupted import has already written are
+// not written again. If progress is not nil, it is called with the number of blob bytes read so far.
 func (s *Store) Import(ctx context.Context, r io.Reader, progress func(bytes int64)) ([]*Bundle, error) {
 	release, err := s.Add(ctx)
 	if err != nil {
 		return nil, err
 	}
 	defer release()
-	unlock, err := s.lock(ctx, importLockFile, false, "another command imports into")
+	unlock, err := s.lock(ctx, importLockFile, false, "another command is importing into")
 	if err != nil {
 		return nil, err
 	}
@@ -65,7 +66,7 @@ func (s *Store) Import(ctx context.Context, r io.Reader, progress func(bytes int
 		return nil, err
 	}
 	if err := os.RemoveAll(staging.dir); err != nil {
-		return nil, fmt.Errorf("removing the temporary files of the import: %w", err)
+		return nil, fmt.Errorf("removing temporary import files: %w", err)
 	}
 	return s.Publish(ctx, bundlesOf(index)...)
 }
@@ -101,7 +102,7 @@ func (s *Store) readExport(ctx context.Context, r io.Reader, progress func(bytes
 			return nil, nil, notExported(err)
 		case h.Typeflag == tar.TypeDir:
 		case h.Typeflag != tar.TypeReg:
-			return nil, nil, notExported(fmt.Errorf("%q is not a plain file", h.Name))
+			return nil, nil, notExported(fmt.Errorf("%q is not a regular file", h.Name))
 		case path.Clean(h.Name) == layoutFile:
 		case path.Clean(h.Name) == indexFile:
 			if index, err = readIndex(t); err != nil {
@@ -119,19 +120,20 @@ func (s *Store) readExport(ctx context.Context, r io.Reader, progress func(bytes
 		}
 	}
 	if index == nil || len(bundlesOf(index)) == 0 {
-		return nil, nil, notExported(errors.New("it names no bundles"))
+		return nil, nil, notExported(errors.New("it contains no bundles"))
 	}
 	return index, blobs, nil
 }
 
-// adoptBlobs moves the staged blobs that the bundles of an index reference into the store. It fails if one is missing.
+// adoptBlobs moves the staged blobs that the bundles in index reference into the store. It fails if a referenced blob
+// is missing.
 func (s *Store) adoptBlobs(ctx context.Context, index *v1.IndexManifest, blobs map[v1.Hash]importedBlob) error {
 	err := s.walk(index, func(d v1.Descriptor, what string) (bool, error) {
 		blob, inFile := blobs[d.Digest]
 		if blob.staged {
 			// This also repairs a damaged blob in the store.
 			if err := os.Rename(s.staging().BlobPath(d.Digest), s.BlobPath(d.Digest)); err != nil {
-				return false, fmt.Errorf("storing the blob %s: %w", d.Digest, err)
+				return false, fmt.Errorf("storing blob %s: %w", d.Digest, err)
 			}
 			blobs[d.Digest] = importedBlob{size: blob.size}
 		}
@@ -139,7 +141,7 @@ func (s *Store) adoptBlobs(ctx context.Context, index *v1.IndexManifest, blobs m
 			return true, nil
 		}
 		if err := s.Check(d.Digest, d.Size); err != nil {
-			return false, fmt.Errorf("the file is not complete: the blob %s is %w, and so is %s", d.Digest, err, what)
+			return false, fmt.Errorf("the file is incomplete: blob %s is %w; it is needed for %s", d.Digest, err, what)
 		}
 		return true, ctx.Err()
 	})
@@ -150,12 +152,12 @@ func (s *Store) adoptBlobs(ctx context.Context, index *v1.IndexManifest, blobs m
 }
 
 func notExported(err error) error {
-	return fmt.Errorf("this is not a file that \"kubewright bundle export\" wrote: %w", err)
+	return fmt.Errorf("not a file written by \"kubewright bundle export\": %w", err)
 }
 
 func cutShort(err error) error {
 	return fmt.Errorf(
-		"the file is damaged or ends too early: %w; copy it again and import it again, which goes on from here", err)
+		"the file is corrupt or truncated: %w; copy it again and rerun the import, which resumes where it stopped", err)
 }
 
 func readIndex(r io.Reader) (*v1.IndexManifest, error) {
@@ -170,13 +172,14 @@ func readIndex(r io.Reader) (*v1.IndexManifest, error) {
 	return &index, nil
 }
 
-// importBlob verifies a blob against its name and returns its digest. Unless the store has the blob, it is staged.
+// importBlob verifies a blob against the digest in its file name and returns the digest. It stages the blob unless the
+// store already has it.
 func (s *Store) importBlob(ctx context.Context, h *tar.Header, r io.Reader, count func(int64)) (digest v1.Hash,
 	staged bool, err error) {
 	dir, name := path.Split(path.Clean(h.Name))
 	want, err := v1.NewHash("sha256:" + name)
 	if dir != "blobs/sha256/" || err != nil {
-		return want, false, notExported(fmt.Errorf("it holds %q, which is no blob", h.Name))
+		return want, false, notExported(fmt.Errorf("it contains %q, which is not a blob", h.Name))
 	}
 	r = counting{ctx, r, count}
 	var got v1.Hash
@@ -194,20 +197,19 @@ func (s *Store) importBlob(ctx context.Context, h *tar.Header, r io.Reader, coun
 	case errors.As(err, &readError{}):
 		return want, false, cutShort(err)
 	case err != nil:
-		return want, false, fmt.Errorf("importing the blob %s: %w", want, err)
+		return want, false, fmt.Errorf("importing blob %s: %w", want, err)
 	case got != want:
 		return want, false,
 			fmt.Errorf(
-				"the file is damaged: the blob %s has the content of %s; copy it again and import it again, which "+
-					"goes on from here", want, got)
+				"the file is corrupt: blob %s has digest %s; copy it again and rerun the import, which resumes where it stopped", want, got)
 	}
 	return want, staged, nil
 }
 
-// checkRoom returns ENOSPC if a blob does not fit on the disk, so that the disk is not filled to find that out.
+// checkDiskSpace returns ENOSPC if a blob of the given size does not fit. Checking in advance avoids filling the disk.
 func (s *Store) checkRoom(size int64) error {
 	if free, known := freeBytes(s.unfinished()); known && uint64(size) > free {
-		return fmt.Errorf("it needs %s: %w", units.BytesSize(float64(size)), syscall.ENOSPC)
+		return fmt.Errorf("%s required: %w", units.BytesSize(float64(size)), syscall.ENOSPC)
 	}
 	return nil
 }

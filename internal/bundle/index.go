@@ -15,10 +15,10 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/types"
 )
 
-// NotFoundError says that the store does not hold a bundle.
+// NotFoundError reports that the store does not contain the requested bundle.
 type NotFoundError struct {
 	Kubernetes, Platform, Dir string
-	Held                      []string // names of the bundles it holds
+	Held                      []string // names of the bundles in the store
 }
 
 func (e NotFoundError) Error() string {
@@ -28,15 +28,15 @@ func (e NotFoundError) Error() string {
 	}
 	held := "it is empty"
 	if len(e.Held) > 0 {
-		held = "it holds " + strings.Join(e.Held, ", ")
+		held = "it contains " + strings.Join(e.Held, ", ")
 	}
 	return fmt.Sprintf(
-		"the store %s does not hold %s (%s); get it with \"kubewright bundle pull\", \"kubewright bundle build\" or "+
-			"\"kubewright bundle import\"", e.Dir, what, held)
+		"the store %s does not contain %s (%s); get it with \"kubewright bundle pull\", \"kubewright bundle "+
+			"build\" or \"kubewright bundle import\"", e.Dir, what, held)
 }
 
-// List returns the bundles of the store, newest version of Kubernetes first. Those that cannot be read are in the
-// error, the others are returned with it.
+// List returns the bundles in the store, newest Kubernetes version first. If some bundles are unreadable, it returns
+// the readable ones together with an error.
 func (s *Store) List(ctx context.Context) ([]*Bundle, error) {
 	index, release, err := s.readIndex(ctx)
 	if err != nil {
@@ -48,7 +48,7 @@ func (s *Store) List(ctx context.Context) ([]*Bundle, error) {
 	for _, d := range bundlesOf(index) {
 		b, err := s.readBundle(d)
 		if err != nil {
-			errs = append(errs, fmt.Errorf("bundle %s: %w; \"kubewright bundle verify\" says more",
+			errs = append(errs, fmt.Errorf("bundle %s: %w; run \"kubewright bundle verify\" for details",
 				d.Annotations[RefNameAnnotation], err))
 			continue
 		}
@@ -58,7 +58,8 @@ func (s *Store) List(ctx context.Context) ([]*Bundle, error) {
 	return list, errors.Join(errs...)
 }
 
-// Find returns the bundle for a version of Kubernetes. Platform may be empty where there is just one.
+// Find returns the bundle for a Kubernetes version. The platform may be empty if the store has only one bundle for that
+// version.
 func (s *Store) Find(ctx context.Context, kubernetes, platform string) (*Bundle, error) {
 	index, release, err := s.readIndex(ctx)
 	if err != nil {
@@ -71,14 +72,14 @@ func (s *Store) Find(ctx context.Context, kubernetes, platform string) (*Bundle,
 	}
 	b, err := s.readBundle(d)
 	if err != nil {
-		return nil, fmt.Errorf("bundle %s: %w; \"kubewright bundle verify\" says more",
+		return nil, fmt.Errorf("bundle %s: %w; run \"kubewright bundle verify\" for details",
 			d.Annotations[RefNameAnnotation], err)
 	}
 	return b, nil
 }
 
-// Optional returns the optional components of a bundle, or none if the store does not hold it. It reads no blob, so the
-// build that repairs a damaged bundle knows them, too.
+// Optional returns the optional components of a bundle, or nil if the bundle is not in the store. It reads only
+// index.json, so a build that repairs a damaged bundle can still find out which components to include.
 func (s *Store) Optional(ctx context.Context, kubernetes, platform string) ([]string, error) {
 	index, release, err := s.readIndex(ctx)
 	if err != nil {
@@ -108,13 +109,13 @@ func (s *Store) find(index *v1.IndexManifest, kubernetes, platform string) (v1.D
 	case 1:
 		return found[0], nil
 	}
-	return v1.Descriptor{}, fmt.Errorf("there are bundles of %s for several platforms: say which with --platform",
+	return v1.Descriptor{}, fmt.Errorf("the store has %s bundles for several platforms: select one with --platform",
 		kubernetes)
 }
 
-// Publish makes bundles that are in the store part of what the store is for, all or none: indexes, by their digests and
-// sizes, with all that they name. Each takes the place of a bundle for the same version and platform. The caller holds
-// Add.
+// Publish atomically adds bundles to index.json. Each descriptor gives the digest and size of a bundle index, which
+// must already be stored along with every blob that it references. A bundle replaces any existing bundle for the same
+// version and platform. The caller must hold the lock from Add.
 func (s *Store) Publish(ctx context.Context, indexes ...v1.Descriptor) ([]*Bundle, error) {
 	var added []*Bundle
 	for _, d := range indexes {
@@ -141,14 +142,14 @@ func (s *Store) Publish(ctx context.Context, indexes ...v1.Descriptor) ([]*Bundl
 	})
 }
 
-// refName names a bundle among the images that other tools see in the store.
+// refName returns the reference name under which other OCI tools see a bundle in the store.
 func refName(kubernetes, platform string) string {
 	return "kubewright-bundle:" + kubernetes + "-" + strings.ReplaceAll(platform, "/", "-")
 }
 
 // replaceIndex rewrites index.json with the bundles that change returns, and flushes it to disk.
 func (s *Store) replaceIndex(ctx context.Context, change func([]v1.Descriptor) []v1.Descriptor) error {
-	release, err := s.lock(ctx, indexLockFile, false, "another command writes the index of")
+	release, err := s.lock(ctx, indexLockFile, false, "another command is writing the index of")
 	if err != nil {
 		return err
 	}
@@ -161,7 +162,8 @@ func (s *Store) replaceIndex(ctx context.Context, change func([]v1.Descriptor) [
 	for _, d := range change(bundlesOf(old)) {
 		b, err := s.readBundle(d)
 		if err != nil {
-			// Damage elsewhere must not keep a whole bundle out: this one keeps its name, its images are not listed.
+			// A damaged bundle must not prevent an intact one from being published. Keep the damaged bundle's entry,
+			// but do not list its images.
 			b = &Bundle{Kubernetes: d.Annotations[VersionAnnotation], Platform: d.Annotations[PlatformAnnotation],
 				descriptor: d}
 		}
@@ -181,19 +183,19 @@ func (s *Store) replaceIndex(ctx context.Context, change func([]v1.Descriptor) [
 		return err
 	}
 	if err := s.writeFile(path, b); err != nil {
-		return fmt.Errorf("writing the index of the store: %w", err)
+		return fmt.Errorf("writing the store index: %w", err)
 	}
 	return nil
 }
 
-// foreign is what an index names besides bundles and their images: other tools put it there, or the index is
-// damaged.
+// foreign returns the index entries that are neither bundles nor images of bundles. Such entries come from other tools
+// or from a damaged index.
 func (s *Store) foreign(index *v1.IndexManifest) []v1.Descriptor {
 	var bundles []*Bundle
 	for _, d := range bundlesOf(index) {
 		b, err := s.readBundle(d)
 		if err != nil {
-			return nil // what is its own cannot be told
+			return nil // cannot tell which entries belong to the unreadable bundle
 		}
 		bundles = append(bundles, b)
 	}
@@ -212,9 +214,9 @@ func (s *Store) foreign(index *v1.IndexManifest) []v1.Descriptor {
 	return list
 }
 
-// rootIndex is index.json: the bundles, and each of their images under its name, for tools that know nothing of
-// bundles. Where bundles hold different images of one name, it is the one of the newest Kubernetes; images for several
-// platforms are told apart by their platform.
+// rootIndex builds the content of index.json. It lists the bundles and, for tools that do not understand bundles, each
+// image under its own name. If several bundles have different images with the same name, the newest Kubernetes version
+// wins. Images for different platforms get separate entries.
 func rootIndex(bundles []*Bundle) *v1.IndexManifest {
 	slices.SortFunc(bundles, compareBundles)
 	root := &v1.IndexManifest{SchemaVersion: 2, MediaType: types.OCIImageIndex, Manifests: []v1.Descriptor{}}
@@ -236,7 +238,7 @@ func rootIndex(bundles []*Bundle) *v1.IndexManifest {
 	return root
 }
 
-// readIndex reads index.json, and keeps others from removing what it names until release is called.
+// readIndex reads index.json and prevents other commands from removing blobs until release is called.
 func (s *Store) readIndex(ctx context.Context) (index *v1.IndexManifest, release func(), err error) {
 	if release, err = s.read(ctx); err != nil {
 		return nil, nil, err
@@ -248,24 +250,24 @@ func (s *Store) readIndex(ctx context.Context) (index *v1.IndexManifest, release
 	return index, release, nil
 }
 
-// index reads index.json. A store that is not there is empty; one whose index is not there has lost it.
+// index reads index.json. A store that does not exist yet is empty, but a missing index in an existing store is an
+// error.
 func (s *Store) index() (*v1.IndexManifest, error) {
 	b, err := os.ReadFile(filepath.Join(s.dir, indexFile))
 	if errors.Is(err, fs.ErrNotExist) {
 		if _, err := os.Stat(filepath.Join(s.dir, layoutFile)); err == nil {
 			return nil,
 				fmt.Errorf(
-					"the store %s has lost its %s, which says what it holds: restore that, or build or import into a "+
-						"new store", s.dir, indexFile)
+					"the store %s is missing %s, which lists its bundles: restore that file, or build or import into a new store", s.dir, indexFile)
 		}
 		return &v1.IndexManifest{}, nil
 	}
 	if err != nil {
-		return nil, fmt.Errorf("reading the index of the store: %w", err)
+		return nil, fmt.Errorf("reading the store index: %w", err)
 	}
 	var index v1.IndexManifest
 	if err := json.Unmarshal(b, &index); err != nil {
-		return nil, fmt.Errorf("%s is not an index: %w; build or import again into an empty store",
+		return nil, fmt.Errorf("%s is not a valid OCI index: %w; build or import again into an empty store",
 			filepath.Join(s.dir, indexFile), err)
 	}
 	return &index, nil

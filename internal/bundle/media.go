@@ -2,32 +2,35 @@ package bundle
 
 import "github.com/google/go-containerregistry/pkg/v1/types"
 
-// Types of artifacts (artifactType of their manifests) and of what they hold.
+// Artifact types (the artifactType field of a manifest) and the media types of their content.
 const (
-	// BundleType is an index of parts.
+	// BundleType identifies a bundle, which is an OCI index of parts.
 	BundleType = "application/vnd.kubewright.bundle.v1"
-	// ProgramsType is an artifact of binaries for hosts.
+	// ProgramsType identifies an artifact that contains host binaries.
 	ProgramsType = "application/vnd.kubewright.programs.v1"
-	// SplitProgramsType is one in which a program needs others beside it (Members). Releases that would install it
-	// without them do not know the type, and refuse the bundle.
+	// SplitProgramsType identifies an artifact in which a program depends on member binaries (see Members). Older
+	// releases would install the program without its members; the separate type makes them reject the bundle instead.
 	SplitProgramsType = "application/vnd.kubewright.programs.v2"
-	// PackagesType is an artifact of packages for hosts.
+	// PackagesType identifies an artifact that contains host packages.
 	PackagesType = "application/vnd.kubewright.packages.v1"
 
-	// ProgramLayer is a program at its place below the root directory of a host. The same blob is a layer of images.
+	// ProgramLayer is an archive that contains a binary at its install path on the host. Images use the same blob as a
+	// layer.
 	ProgramLayer types.MediaType = "application/vnd.kubewright.program.v1.tar+zstd"
-	// RepositoryLayer is what makes a package repository of packages: its lists, and how a host uses it.
+	// RepositoryLayer contains the metadata of a package repository: the package lists and the configuration that hosts
+	// need to use it.
 	RepositoryLayer types.MediaType = "application/vnd.kubewright.package-repository.v1.tar+zstd"
-	// DebianPackageLayer is a package of Debian (deb(5)).
+	// DebianPackageLayer is a Debian package (deb(5)).
 	DebianPackageLayer types.MediaType = "application/vnd.debian.binary-package"
 
-	// SettingsConfig is the configuration of an artifact whose binaries report which settings they accept (Settings).
+	// SettingsConfig is a config blob that lists the settings that an artifact's binaries accept (see Settings).
 	SettingsConfig types.MediaType = "application/vnd.kubewright.settings.v1+json"
-	// EmptyConfig is that of an artifact which has none (OCI image specification 1.1).
+	// EmptyConfig is the config blob of an artifact without configuration (OCI image specification 1.1).
 	EmptyConfig types.MediaType = "application/vnd.oci.empty.v1+json"
 )
 
-// Annotations of parts and of what they hold. Those of OCI are named by its specification ("Annotations").
+// Annotations on parts and their blobs. The org.opencontainers keys are defined in the OCI specification
+// ("Annotations").
 const (
 	TitleAnnotation    = "org.opencontainers.image.title"
 	RefNameAnnotation  = "org.opencontainers.image.ref.name"
@@ -38,29 +41,28 @@ const (
 	VendorAnnotation   = "org.opencontainers.image.vendor"
 	AboutAnnotation    = "org.opencontainers.image.description"
 
-	// ComponentAnnotation is the component that a part was built as: a directory in distro.
+	// ComponentAnnotation names the component, a directory in distro/, that a part was built from.
 	ComponentAnnotation = "dev.kubewright.component"
 	// SumAnnotation is the digest of the source module, as in go.sum ("h1:…").
 	SumAnnotation = "dev.kubewright.source.sum"
-	// ChoiceAnnotation says why this version goes with this version of Kubernetes.
+	// ChoiceAnnotation explains why this component version was chosen for the Kubernetes version.
 	ChoiceAnnotation = "dev.kubewright.choice"
-	// KubeadmAnnotation is the image tag that kubeadm of the same Kubernetes names itself, where the part has another.
+	// KubeadmAnnotation is the default image tag of the matching kubeadm version, if it differs from the part's tag.
 	KubeadmAnnotation = "dev.kubewright.kubeadm.tag"
-	// CommandsAnnotation lists the names that a program is to be called by, separated by commas: links to it.
+	// CommandsAnnotation is a comma-separated list of command names to install as symlinks to a binary.
 	CommandsAnnotation = "dev.kubewright.commands"
-	// ContentAnnotation is the digest of a program's archive before it was compressed: what is the same by it needs no
-	// restart.
+	// ContentAnnotation is the digest of a binary's uncompressed archive. If it is unchanged, no restart is needed.
 	ContentAnnotation = "dev.kubewright.content"
-	// VerifiedAnnotation says what was verified of a part when it was pulled.
+	// VerifiedAnnotation describes the checks that a part passed when it was pulled.
 	VerifiedAnnotation = "dev.kubewright.verified"
-	// TestAnnotation marks what only tests use ("true").
+	// TestAnnotation is "true" on test-only parts.
 	TestAnnotation = "dev.kubewright.test"
-	// ToolchainAnnotation names what compiled the binaries ("go1.26.8").
+	// ToolchainAnnotation names the Go toolchain that compiled the binaries ("go1.26.8").
 	ToolchainAnnotation = "dev.kubewright.toolchain"
 	// PlatformAnnotation is the platform of a bundle ("linux/amd64").
 	PlatformAnnotation = "dev.kubewright.platform"
-	// OptionalAnnotation lists the optional components that a bundle has, separated by commas ("calico").
+	// OptionalAnnotation is a comma-separated list of the optional components in a bundle ("calico").
 	OptionalAnnotation = "dev.kubewright.optional"
-	// DistributionAnnotation is the family of hosts that packages are for ("debian-12").
+	// DistributionAnnotation names the distribution family that packages are for ("debian-12").
 	DistributionAnnotation = "dev.kubewright.distribution"
 )

@@ -14,23 +14,23 @@ import (
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 )
 
-// Unneeded is what Prune removes.
+// Unneeded describes the bundles and files that Prune removes.
 type Unneeded struct {
-	Bundles []string `json:"bundles"` // that were named
-	Blobs   int      `json:"blobs"`   // that no bundle needs
-	Notes   []string `json:"notes"`   // of components that were built, but are in no bundle
-	Left    int      `json:"left"`    // files and directories that interrupted commands left
-	Bytes   int64    `json:"bytes"`   // of all
+	Bundles []string `json:"bundles"` // bundles selected for removal
+	Blobs   int      `json:"blobs"`   // number of unreferenced blobs
+	Notes   []string `json:"notes"`   // build records of components that are in no bundle
+	Left    int      `json:"left"`    // number of leftovers from interrupted commands
+	Bytes   int64    `json:"bytes"`   // total size
 
 	drop  []v1.Descriptor
-	files []string // in the order in which they go
+	files []string // paths, in removal order
 }
 
-// Empty says whether there is nothing to remove.
+// Empty reports whether there is nothing to remove.
 func (u *Unneeded) Empty() bool { return len(u.drop) == 0 && len(u.files) == 0 }
 
-// Unneeded finds what Prune would remove: the bundles in drop, which may be none, and all that no other bundle needs.
-// It fails where a bundle is so damaged that nobody knows what it needs.
+// Unneeded computes what Prune would remove: the bundles in drop, if any, and everything that the remaining bundles do
+// not reference. It fails if a remaining bundle is too damaged to determine its references.
 func (s *Store) Unneeded(drop ...BundleID) (*Unneeded, error) {
 	index, err := s.index()
 	if err != nil {
@@ -39,8 +39,8 @@ func (s *Store) Unneeded(drop ...BundleID) (*Unneeded, error) {
 	for _, d := range s.foreign(index) {
 		return nil,
 			fmt.Errorf(
-				"the index of the store names %s (%s), which is part of no bundle, so nothing is removed: the store "+
-					"is for bundles alone; take that out of %s",
+				"nothing was removed: the store index lists %s (%s), which does not belong to any bundle; the "+
+					"store may only contain bundles, so delete that entry from %s",
 				partName(d), d.Digest, filepath.Join(s.dir, indexFile))
 	}
 	u := &Unneeded{Bundles: []string{}, Notes: []string{}}
@@ -57,8 +57,8 @@ func (s *Store) Unneeded(drop ...BundleID) (*Unneeded, error) {
 	if err != nil {
 		return nil,
 			fmt.Errorf(
-				"%w; so what it needs is not known, and nothing is removed: fix it (build or import it again) or "+
-					"name it to be removed", err)
+				"%w; nothing was removed, because the blobs that this bundle needs are unknown: build or import it "+
+					"again, or name it as a bundle to remove", err)
 	}
 	if err := s.unneededNotes(u, needed); err != nil {
 		return nil, err
@@ -87,7 +87,7 @@ func (s *Store) Unneeded(drop ...BundleID) (*Unneeded, error) {
 	return u, nil
 }
 
-// BundleID names a bundle. Platform may be empty where there is just one for the version.
+// BundleID identifies a bundle. Platform may be empty if the store has only one bundle for the version.
 type BundleID struct{ Kubernetes, Platform string }
 
 func (u *Unneeded) drops(d v1.Descriptor) bool {
@@ -96,7 +96,8 @@ func (u *Unneeded) drops(d v1.Descriptor) bool {
 	})
 }
 
-// unneededNotes finds notes of builds whose blobs are not all needed by a bundle. They go before their blobs do.
+// unneededNotes adds to u the build records that mention a blob that no bundle needs. Records are removed before their
+// blobs.
 func (s *Store) unneededNotes(u *Unneeded, needed map[v1.Hash]int64) error {
 	notes, err := filepath.Glob(filepath.Join(s.Builds(), "*.json"))
 	if err != nil {
@@ -115,7 +116,7 @@ func (s *Store) unneededNotes(u *Unneeded, needed map[v1.Hash]int64) error {
 	return nil
 }
 
-// digestsIn are the digests of blobs in a note: the values of "digest", wherever they are.
+// digestsIn returns the values of all "digest" fields in a JSON build record, at any depth.
 func digestsIn(note []byte) []v1.Hash {
 	var found []v1.Hash
 	var look func(v any)
@@ -143,8 +144,9 @@ func digestsIn(note []byte) []v1.Hash {
 	return found
 }
 
-// Prune removes what Unneeded found, and what became unneeded since, when no other command uses the store, and returns
-// what it removed. A bundle that was named and has been replaced since stays.
+// Prune waits until no other command is using the store, removes the items in found and any that have become unneeded
+// since, and returns what it removed. If a selected bundle has been replaced in the meantime, Prune fails and removes
+// nothing.
 func (s *Store) Prune(ctx context.Context, found *Unneeded) (*Unneeded, error) {
 	if _, err := os.Stat(s.dir); errors.Is(err, fs.ErrNotExist) {
 		return &Unneeded{}, nil
@@ -153,7 +155,7 @@ func (s *Store) Prune(ctx context.Context, found *Unneeded) (*Unneeded, error) {
 	for _, d := range found.drop {
 		drop = append(drop, BundleID{d.Annotations[VersionAnnotation], d.Annotations[PlatformAnnotation]})
 	}
-	release, err := s.lock(ctx, lockFile, false, "another command uses")
+	release, err := s.lock(ctx, lockFile, false, "another command is using")
 	if err != nil {
 		return nil, err
 	}
@@ -164,7 +166,7 @@ func (s *Store) Prune(ctx context.Context, found *Unneeded) (*Unneeded, error) {
 	}
 	for i, d := range u.drop {
 		if d.Digest != found.drop[i].Digest {
-			return nil, fmt.Errorf("the bundle %s has been built or imported again since: nothing was removed",
+			return nil, fmt.Errorf("nothing was removed: bundle %s has been rebuilt or imported again in the meantime",
 				u.Bundles[i])
 		}
 	}
@@ -190,7 +192,7 @@ func (s *Store) Prune(ctx context.Context, found *Unneeded) (*Unneeded, error) {
 	return u, nil
 }
 
-// sizeOf is the size of a file, or of all files below a directory, in bytes.
+// sizeOf returns the size in bytes of a file, or of all files below a directory.
 func sizeOf(path string) int64 {
 	var n int64
 	_ = filepath.WalkDir(path, func(_ string, d fs.DirEntry, err error) error {

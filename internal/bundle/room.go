@@ -10,11 +10,12 @@ import (
 	"github.com/docker/go-units"
 )
 
-// Place is a directory that a command writes to, and how to have it elsewhere.
+// Place is a directory that a command writes to. What describes it, and Elsewhere names the flag or variable that moves
+// it.
 type Place struct{ What, Dir, Elsewhere string }
 
-// ExplainRoom adds to an error about a full disk how much disk space each place has and what to do. Other errors it
-// returns as they are.
+// ExplainDiskFull extends a "disk full" error with the free space in each place and advice on how to continue. Other
+// errors are returned unchanged.
 func ExplainRoom(err error, needs string, places ...Place) error {
 	if !errors.Is(err, syscall.ENOSPC) && !errors.Is(err, syscall.EDQUOT) {
 		return err
@@ -22,16 +23,17 @@ func ExplainRoom(err error, needs string, places ...Place) error {
 	var said strings.Builder
 	for _, p := range places {
 		if free, ok := freeBytes(p.Dir); ok {
-			fmt.Fprintf(&said, "\n  %s (%s): %s free; elsewhere with %s", p.What, p.Dir, units.BytesSize(float64(free)),
+			fmt.Fprintf(&said, "\n  %s (%s): %s free; change the location with %s", p.What, p.Dir, units.BytesSize(float64(free)),
 				p.Elsewhere)
 		}
 	}
 	return fmt.Errorf(
-		"not enough disk space: %w\n%s%s\nFree up disk space and run it again: it goes on from there. \"kubewright bundle prune\" may help",
+		"not enough disk space: %w\n%s%s\nFree up disk space and rerun the command, which resumes where it "+
+			"stopped. \"kubewright bundle prune\" may help",
 		err, needs, said.String())
 }
 
-// freeBytes is the disk space on the file system of a directory or, if it does not exist, of what is above it.
+// freeBytes returns the free space on the file system that contains dir, or its nearest existing parent.
 func freeBytes(dir string) (uint64, bool) {
 	for {
 		var st syscall.Statfs_t

@@ -2,38 +2,40 @@ package bundle
 
 import "fmt"
 
-// Settings are what the binaries of a component accept, as they report it: recorded when the bundle is built,
-// as the configuration of the artifact that holds them. Early releases read past that.
+// Settings lists the flags, feature gates and configuration fields that a component's binaries accept. They are queried
+// from the binaries when the bundle is built and stored as the artifact's config blob, which early releases ignore.
 type Settings struct {
-	// Flags by program ("kubelet") and by their names without dashes.
+	// Flags maps a program name ("kubelet") and a flag name without dashes to the flag.
 	Flags map[string]map[string]Flag `json:"flags"`
-	// Gates are feature gates, which all binaries of a component have alike.
+	// Gates lists the feature gates, which are the same for all binaries of a component.
 	Gates map[string]Gate `json:"gates"`
-	// Configurations are the fields of configuration files, by kind ("KubeletConfiguration").
+	// Configurations maps the kind of a configuration file ("KubeletConfiguration") to its fields.
 	Configurations map[string]Fields `json:"configurations,omitempty"`
-	// Partial says that only "--help" was asked. It leaves out hidden flags, and gates that are stable or deprecated.
+	// Partial is true if the settings were parsed from "--help" only. That output omits hidden flags and stable or
+	// deprecated feature gates.
 	Partial bool `json:"partial,omitempty"`
 }
 
-// Flag is a flag of a program.
+// Flag describes a command-line flag.
 type Flag struct {
-	Type    string `json:"type,omitempty"`    // as the program calls it; empty of switches, and where it says none
-	Default string `json:"default,omitempty"` // as the program writes it; empty for what is nothing, 0 or false
-	// Deprecated is why it should not be given any more; empty of most.
+	Type    string `json:"type,omitempty"`    // as the program names it; empty for booleans or if unknown
+	Default string `json:"default,omitempty"` // as the program prints it; empty for a zero value
+	// Deprecated is the deprecation message, or empty if the flag is not deprecated.
 	Deprecated string `json:"deprecated,omitempty"`
 }
 
 // Gate is a feature gate.
 type Gate struct {
-	Stage   string `json:"stage,omitempty"` // ALPHA, BETA, DEPRECATED; empty of stable ones
+	Stage   string `json:"stage,omitempty"` // ALPHA, BETA, DEPRECATED, or empty if stable
 	Default bool   `json:"default"`
-	Locked  bool   `json:"locked,omitempty"` // binaries do not start by another value than the default
+	Locked  bool   `json:"locked,omitempty"` // a non-default value prevents the binary from starting
 }
 
-// Fields are those of a configuration file, with those in them; one called * stands for any name.
+// Fields is the tree of fields in a configuration file. The key "*" matches any name.
 type Fields map[string]Fields
 
-// Settings are those of a component's binaries, with its version; nil in bundles that nobody recorded them in.
+// Settings returns the settings that a component's binaries accept, and the component's version. It returns nil if the
+// bundle does not record them.
 func (b *Bundle) Settings(component string) (s *Settings, version string) {
 	for _, p := range b.Parts {
 		if p.Component == component && p.Settings != nil {
@@ -43,18 +45,18 @@ func (b *Bundle) Settings(component string) (s *Settings, version string) {
 	return nil, ""
 }
 
-// readSettings reads those of a part, if they were recorded.
+// readSettings loads the settings of a part, if they were recorded.
 func (s *Store) readSettings(p *Part) error {
 	if p.manifest.Config.MediaType != SettingsConfig {
 		return nil
 	}
 	var settings Settings
 	if err := s.readJSON(p.manifest.Config, &settings); err != nil {
-		return fmt.Errorf("the settings that its binaries accept: %w", err)
+		return fmt.Errorf("reading the recorded flags and feature gates: %w", err)
 	}
 	for _, flags := range settings.Flags {
 		for _, f := range flags {
-			if err := printable(f.Deprecated); err != nil { // users see it
+			if err := printable(f.Deprecated); err != nil { // printed to the user's terminal
 				return err
 			}
 		}

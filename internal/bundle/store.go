@@ -22,11 +22,11 @@ import (
 // Store is a directory that holds bundles. Its methods may be called from several goroutines and processes at once.
 type Store struct {
 	dir string
-	// Notice is told what a user waits for. May be nil.
+	// Notice, if not nil, receives a message for the user when the store has to wait for a lock.
 	Notice func(message string)
 }
 
-// Open returns the store in a directory. The directory need not exist: it is made when something is put into it.
+// Open returns the store in dir. The directory need not exist; it is created on the first write.
 func Open(dir string) (*Store, error) {
 	abs, err := filepath.Abs(dir)
 	if err != nil {
@@ -38,7 +38,7 @@ func Open(dir string) (*Store, error) {
 		if others, err := os.ReadDir(abs); err == nil && len(others) > 0 && !onlyOurs(others) {
 			return nil,
 				fmt.Errorf(
-					"%s holds files, but no OCI image layout; name an empty directory or one that does not exist", abs)
+					"%s is not empty and is not an OCI image layout; specify an empty or new directory", abs)
 		}
 	case err != nil:
 		return nil, fmt.Errorf("opening the store: %w", err)
@@ -47,19 +47,19 @@ func Open(dir string) (*Store, error) {
 			Version string `json:"imageLayoutVersion"`
 		}
 		if err := json.Unmarshal(layout, &l); err != nil || !strings.HasPrefix(l.Version, "1.") {
-			return nil, fmt.Errorf("%s is not an OCI image layout of version 1 (it says %q)", abs,
+			return nil, fmt.Errorf("%s is not a version 1 OCI image layout (its oci-layout file contains %q)", abs,
 				strings.TrimSpace(string(layout)))
 		}
 	}
 	return &Store{dir: abs}, nil
 }
 
-// onlyOurs says whether a directory holds nothing but what a store does, or one that somebody is just making.
+// onlyStoreFiles reports whether all entries are files of a store, possibly one that another process is still creating.
 func onlyOurs(entries []os.DirEntry) bool {
 	for _, e := range entries {
 		switch e.Name() {
 		case "blobs", "unfinished", "builds", layoutFile, indexFile, lockFile, indexLockFile:
-		case "lost+found": // of a file system of its own
+		case "lost+found": // the store is the root of a file system
 		default:
 			return false
 		}
@@ -71,24 +71,24 @@ const (
 	layoutFile    = "oci-layout"
 	layoutContent = `{"imageLayoutVersion":"1.0.0"}`
 	indexFile     = "index.json"
-	lockFile      = "lock"       // shared by who adds, exclusive for who removes
-	indexLockFile = "index.lock" // for who replaces index.json
+	lockFile      = "lock"       // shared for adding, exclusive for removing
+	indexLockFile = "index.lock" // held while index.json is replaced
 )
 
-// Dir is the directory of the store.
+// Dir returns the directory of the store.
 func (s *Store) Dir() string { return s.dir }
 
-// Builds is the directory in which package build notes what it has built.
+// Builds returns the directory in which package build keeps its build records.
 func (s *Store) Builds() string { return filepath.Join(s.dir, "builds") }
 
-// create makes an OCI image layout of the directory, which names nothing.
+// create initializes the directory as an empty OCI image layout, unless it is one already.
 func (s *Store) create(ctx context.Context) error {
 	if _, err := os.Stat(filepath.Join(s.dir, layoutFile)); err == nil {
 		return nil
 	}
-	// From here on an index that is not there was lost, and is not taken for an empty one. Another process may have
-	// been quicker.
-	release, err := s.lock(ctx, indexLockFile, false, "another command writes the index of")
+	// Write the index before the layout file: once that file exists, a missing index counts as lost rather than empty.
+	// Another process may be creating the store at the same time.
+	release, err := s.lock(ctx, indexLockFile, false, "another command is writing the index of")
 	if err != nil {
 		return err
 	}
@@ -99,13 +99,13 @@ func (s *Store) create(ctx context.Context) error {
 			return err
 		}
 		if err := s.writeFile(filepath.Join(s.dir, indexFile), empty); err != nil {
-			return fmt.Errorf("making the store: %w", err)
+			return fmt.Errorf("creating the store: %w", err)
 		}
 	}
 	return s.writeFile(filepath.Join(s.dir, layoutFile), []byte(layoutContent))
 }
 
-// writeFile replaces a file of the store as a whole. What a kill leaves of it is where Prune looks.
+// writeFile atomically replaces a file in the store. If the process is killed, Prune removes the temporary file.
 func (s *Store) writeFile(path string, content []byte) error {
 	if err := renameio.WriteFile(path, content, 0o644, renameio.WithTempDir(s.unfinished())); err != nil {
 		return err
@@ -113,25 +113,25 @@ func (s *Store) writeFile(path string, content []byte) error {
 	return syncDir(filepath.Dir(path))
 }
 
-// WriteNote writes a file of package build, in Builds. The caller holds Add.
+// WriteNote writes a build record to the Builds directory. The caller must hold the lock from Add.
 func (s *Store) WriteNote(name string, content []byte) error {
 	return s.writeFile(filepath.Join(s.Builds(), name), content)
 }
 
 func (s *Store) unfinished() string { return filepath.Join(s.dir, "unfinished") }
 
-// BlobPath is where the blob with a digest lies, or would lie.
+// BlobPath returns the path of the blob with digest h, whether or not it exists.
 func (s *Store) BlobPath(h v1.Hash) string { return filepath.Join(s.dir, "blobs", h.Algorithm, h.Hex) }
 
-// Add keeps others from removing what is in the store until release is called. Who puts something into the store holds
-// it from before the first blob until what names them is written.
+// Add takes a shared lock that prevents other commands from removing blobs until release is called. A writer must hold
+// it from before its first blob until the index or record that references the blobs is written.
 func (s *Store) Add(ctx context.Context) (release func(), err error) {
 	for _, d := range []string{filepath.Join(s.dir, "blobs", "sha256"), s.unfinished(), s.Builds()} {
 		if err := os.MkdirAll(d, 0o755); err != nil {
-			return nil, fmt.Errorf("making the store: %w", err)
+			return nil, fmt.Errorf("creating the store: %w", err)
 		}
 	}
-	release, err = s.lock(ctx, lockFile, true, "another command removes what is not needed from")
+	release, err = s.lock(ctx, lockFile, true, "another command is pruning")
 	if err != nil {
 		return nil, err
 	}
@@ -142,15 +142,15 @@ func (s *Store) Add(ctx context.Context) (release func(), err error) {
 	return release, nil
 }
 
-// read keeps others from removing what is in the store while it is read. A store that cannot be written to is read
-// without.
+// readLock takes a shared lock that prevents other commands from removing blobs. A read-only store is read without a
+// lock.
 func (s *Store) read(ctx context.Context) (release func(), err error) {
 	if f, err := os.OpenFile(filepath.Join(s.dir, lockFile), os.O_RDWR, 0); err != nil {
 		return func() {}, nil
 	} else if err := f.Close(); err != nil {
 		return nil, err
 	}
-	return s.lock(ctx, lockFile, true, "another command removes what is not needed from")
+	return s.lock(ctx, lockFile, true, "another command is pruning")
 }
 
 func (s *Store) lock(ctx context.Context, name string, shared bool, busy string) (func(), error) {
@@ -176,11 +176,12 @@ func (s *Store) notice(message string) {
 	}
 }
 
-// Put stores what r gives and returns its digest and size in bytes. The caller holds Add.
+// Put stores the content of r as a blob and returns its digest and size in bytes. The caller must hold the lock from
+// Add.
 func (s *Store) Put(r io.Reader) (v1.Hash, int64, error) { return s.putAs(r, v1.Hash{}) }
 
-// putAs stores what r gives if it has the wanted digest, which may be empty, and returns the one it has and its size in
-// bytes.
+// putAs stores the content of r if its digest matches want, or if want is empty. In either case it returns the actual
+// digest and the size in bytes.
 func (s *Store) putAs(r io.Reader, want v1.Hash) (v1.Hash, int64, error) {
 	f, err := os.CreateTemp(s.unfinished(), "blob-")
 	if err != nil {
@@ -200,37 +201,39 @@ func (s *Store) putAs(r io.Reader, want v1.Hash) (v1.Hash, int64, error) {
 		return h, n, nil
 	}
 	if err := errors.Join(f.Chmod(0o644), f.Sync()); err != nil {
-		return v1.Hash{}, 0, fmt.Errorf("storing the blob %s: %w", h, err)
+		return v1.Hash{}, 0, fmt.Errorf("storing blob %s: %w", h, err)
 	}
-	// Over a damaged blob, too, which repairs it.
+	// This also replaces a corrupt blob, which repairs it.
 	if err := os.Rename(f.Name(), s.BlobPath(h)); err != nil {
-		return v1.Hash{}, 0, fmt.Errorf("storing the blob %s: %w", h, err)
+		return v1.Hash{}, 0, fmt.Errorf("storing blob %s: %w", h, err)
 	}
 	if err := syncDir(filepath.Dir(s.BlobPath(h))); err != nil {
-		return v1.Hash{}, 0, fmt.Errorf("storing the blob %s: %w", h, err)
+		return v1.Hash{}, 0, fmt.Errorf("storing blob %s: %w", h, err)
 	}
 	return h, n, nil
 }
 
-// TempDir makes a directory for what is not finished, on the file system of the store. The caller holds Add and removes
-// it.
+// TempDir creates a temporary directory on the store's file system. The caller must hold the lock from Add and remove
+// the directory.
 func (s *Store) TempDir() (string, error) { return os.MkdirTemp(s.unfinished(), "work-") }
 
-// DownloadPath is where the first bytes of a blob stay between two tries to download it. The caller holds Add.
+// DownloadPath returns the path where a partially downloaded blob is kept between attempts. The caller must hold the
+// lock from Add.
 func (s *Store) DownloadPath(h v1.Hash) string {
 	return filepath.Join(s.unfinished(), "download-"+h.Hex)
 }
 
-// Blob opens the blob with a digest.
+// Blob opens the blob with digest h.
 func (s *Store) Blob(h v1.Hash) (io.ReadCloser, error) {
 	f, err := os.Open(s.BlobPath(h))
 	if err != nil {
-		return nil, fmt.Errorf("opening the blob %s: %w", h, err)
+		return nil, fmt.Errorf("opening blob %s: %w", h, err)
 	}
 	return f, nil
 }
 
-// Check reads the blob with a digest and says what is wrong with it, or nil. Size is in bytes.
+// Check verifies that the blob with digest h exists and has that digest and the given size in bytes. The error text
+// completes the phrase "blob … is".
 func (s *Store) Check(h v1.Hash, size int64) error {
 	f, err := os.Open(s.BlobPath(h))
 	if errors.Is(err, fs.ErrNotExist) {
@@ -248,12 +251,12 @@ func (s *Store) Check(h v1.Hash, size int64) error {
 	case n != size:
 		return fmt.Errorf("damaged: %d bytes instead of %d", n, size)
 	case hex.EncodeToString(sum.Sum(nil)) != h.Hex:
-		return errors.New("damaged: its content has another digest")
+		return errors.New("damaged: its content does not match its digest")
 	}
 	return nil
 }
 
-// readJSON reads a manifest or index, which is what its digest says.
+// readJSON verifies a manifest or index against its digest and decodes it into v.
 func (s *Store) readJSON(d v1.Descriptor, v any) error {
 	if d.Size > maxIndex {
 		return fmt.Errorf("blob %s is too large for a manifest: %d bytes", d.Digest, d.Size)

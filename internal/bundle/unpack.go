@@ -12,15 +12,15 @@ import (
 	"github.com/klauspost/compress/zstd"
 )
 
-// PackagesDir is where a host has the repository of packages; the files in it name it.
+// PackagesDir is the location of the package repository on a host. Files in the repository refer to this path.
 const PackagesDir = "/var/lib/kubewright/packages"
 
-// Unpack puts binaries or packages of a bundle below a root directory, where a host has them: binaries with links by
-// the names that they are called by, packages as a repository (see apt.conf in it). It verifies what it unpacks. Files
-// that are there are replaced.
+// Unpack verifies and extracts the binaries or packages of a bundle below root, at the paths that they have on a host.
+// Binaries get a symlink for each command name, and packages are laid out as a repository (see its apt.conf). Existing
+// files are replaced.
 func (s *Store) Unpack(ctx context.Context, b *Bundle, kind Kind, root string) error {
 	if kind != Programs && kind != Packages {
-		return fmt.Errorf("parts of kind %s are not for unpacking", kind)
+		return fmt.Errorf("parts of kind %s cannot be unpacked", kind)
 	}
 	release, err := s.read(ctx)
 	if err != nil {
@@ -42,7 +42,7 @@ func (s *Store) Unpack(ctx context.Context, b *Bundle, kind Kind, root string) e
 		pool := ""
 		for _, blob := range p.Blobs {
 			if err := s.Check(blob.Digest, blob.Size); err != nil {
-				return fmt.Errorf("%s, %s: blob %s is %w; \"kubewright bundle verify\" says more", p.Name, blob.Title,
+				return fmt.Errorf("%s, %s: blob %s is %w; run \"kubewright bundle verify\" for details", p.Name, blob.Title,
 					blob.Digest, err)
 			}
 			switch {
@@ -109,7 +109,7 @@ func (s *Store) unpackLayer(ctx context.Context, dir *os.Root, blob Blob) ([]str
 			names = append(names, name)
 			err = write(dir, name, t, os.FileMode(h.Mode&0o777))
 		default:
-			err = fmt.Errorf("%s is of a kind that binaries and repositories have not", name)
+			err = fmt.Errorf("%s is not a regular file or directory", name)
 		}
 		if err != nil {
 			return nil, err
@@ -117,7 +117,7 @@ func (s *Store) unpackLayer(ctx context.Context, dir *os.Root, blob Blob) ([]str
 	}
 }
 
-// write makes a file beside its place and moves it there.
+// write writes a temporary file in the target directory and renames it to name.
 func write(dir *os.Root, name string, r io.Reader, mode os.FileMode) error {
 	if err := dir.MkdirAll(path.Dir(name), 0o755); err != nil {
 		return err
@@ -134,7 +134,7 @@ func write(dir *os.Root, name string, r io.Reader, mode os.FileMode) error {
 	return dir.Rename(beside, name)
 }
 
-// linkCommands links the names that a program is called by to it.
+// linkCommands creates a symlink to the binary for each of its command names.
 func linkCommands(dir *os.Root, files, commands []string) error {
 	for _, c := range commands {
 		for _, f := range files {

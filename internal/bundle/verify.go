@@ -12,19 +12,19 @@ import (
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 )
 
-// Fault is a blob that is not what its digest says, and what cannot be used because of it.
+// Fault describes a missing or corrupt blob and the parts that are unusable as a result.
 type Fault struct {
 	Digest string   `json:"digest"`
 	Wrong  string   `json:"wrong"`  // "missing", "damaged: …"
-	Breaks []string `json:"breaks"` // parts and blobs, by name
-	Path   string   `json:"path"`   // where it lies, or should
+	Breaks []string `json:"breaks"` // names of the affected parts and blobs
+	Path   string   `json:"path"`   // expected path of the blob
 }
 
 func (f Fault) String() string {
-	return fmt.Sprintf("%s is %s. It breaks:\n  %s", f.Digest, f.Wrong, strings.Join(f.Breaks, "\n  "))
+	return fmt.Sprintf("%s is %s. Affected:\n  %s", f.Digest, f.Wrong, strings.Join(f.Breaks, "\n  "))
 }
 
-// Verification is what became of verifying a store.
+// Verification is the result of verifying a store.
 type Verification struct {
 	Bundles []string `json:"bundles"`
 	Blobs   int      `json:"blobs"`
@@ -32,14 +32,14 @@ type Verification struct {
 	Faults  []Fault  `json:"faults"`
 }
 
-// Verify reads every blob of every bundle and compares it with its digest. Progress is told the bytes read so far; it
-// may be nil.
+// Verify checks every blob of every bundle against its digest. If progress is not nil, it is called with the bytes read
+// so far.
 func (s *Store) Verify(ctx context.Context, progress func(bytes int64)) (*Verification, error) {
 	if progress == nil {
 		progress = func(int64) {}
 	}
 	if _, err := os.Stat(s.dir); err != nil {
-		return nil, fmt.Errorf("there is no store: %w", err)
+		return nil, fmt.Errorf("store not found: %w", err)
 	}
 	index, release, err := s.readIndex(ctx)
 	if err != nil {
@@ -80,7 +80,7 @@ func (s *Store) Verify(ctx context.Context, progress func(bytes int64)) (*Verifi
 	for _, d := range s.foreign(index) {
 		f := faults[d.Digest]
 		if f == nil {
-			f = &Fault{Digest: d.Digest.String(), Wrong: "named in " + indexFile + ", but part of no bundle",
+			f = &Fault{Digest: d.Digest.String(), Wrong: "listed in " + indexFile + ", but not part of any bundle",
 				Path: s.BlobPath(d.Digest)}
 			faults[d.Digest] = f
 		}
@@ -93,8 +93,8 @@ func (s *Store) Verify(ctx context.Context, progress func(bytes int64)) (*Verifi
 	return v, err
 }
 
-// walk visits all that an index names, from the bundles down, and says what each is. What visit returns false for, it
-// does not look into. A blob is visited once for each thing that needs it.
+// walk calls visit for every descriptor reachable from the bundles in index, top down, with a description for messages.
+// If visit returns false, walk skips that descriptor's children. A shared blob is visited once per reference.
 func (s *Store) walk(index *v1.IndexManifest, visit func(d v1.Descriptor, what string) (bool, error)) error {
 	for _, bd := range bundlesOf(index) {
 		name := "bundle " + bd.Annotations[VersionAnnotation] + " for " + bd.Annotations[PlatformAnnotation]
@@ -141,7 +141,7 @@ func (s *Store) walkPart(pd v1.Descriptor, name string, visit func(d v1.Descript
 	return nil
 }
 
-// Reuse checks all blobs of a part, and returns the descriptor by which another bundle can name it.
+// Reuse verifies all blobs of a part and returns a descriptor with which another bundle can reference the part.
 func (s *Store) Reuse(p Part) (v1.Descriptor, error) {
 	d := p.descriptor
 	d.Annotations = maps.Clone(d.Annotations)
@@ -153,8 +153,8 @@ func (s *Store) Reuse(p Part) (v1.Descriptor, error) {
 	})
 }
 
-// reachable are the blobs that an index needs, with their sizes in bytes. It fails where that cannot be known for
-// certain.
+// reachable returns the size in bytes of every blob that index references. It fails if a manifest is unreadable,
+// because the result would be incomplete.
 func (s *Store) reachable(index *v1.IndexManifest) (map[v1.Hash]int64, error) {
 	all := map[v1.Hash]int64{}
 	err := s.walk(index, func(d v1.Descriptor, _ string) (bool, error) {
@@ -164,7 +164,7 @@ func (s *Store) reachable(index *v1.IndexManifest) (map[v1.Hash]int64, error) {
 	return all, err
 }
 
-// stored are the blobs that are there, with their sizes in bytes.
+// stored returns the size in bytes of every blob on disk.
 func (s *Store) stored() (map[v1.Hash]int64, error) {
 	files, err := os.ReadDir(filepath.Join(s.dir, "blobs", "sha256"))
 	if err != nil && !os.IsNotExist(err) {

@@ -18,19 +18,19 @@ import (
 	"github.com/kubewright/kubewright/internal/bundle"
 )
 
-// Assembly makes the bundle of a release out of what others compiled. It runs no compiler.
+// Assembly creates the bundle for a release from prebuilt binaries and images, without running a compiler.
 type Assembly struct {
-	Release    Release     // as declared, without the optional components that were chosen
-	Components []Component // with them
+	Release    Release     // as declared, excluding the selected optional components
+	Components []Component // including the selected optional components
 	Platform   v1.Platform
-	// Close releases the store and the directory distro.
+	// Close unlocks the store and removes the temporary copy of distro/, if any.
 	Close func()
 
 	b *builder
 	w *wanted
 }
 
-// NewAssembly reads what is declared of a bundle, and holds the store for adding to it.
+// NewAssembly loads the bundle's definition from distro/ and locks the store for adding blobs.
 func NewAssembly(ctx context.Context, store *bundle.Store, o Options) (_ *Assembly, err error) {
 	distro, remove, err := source(o.Distro)
 	if err != nil {
@@ -53,7 +53,7 @@ func NewAssembly(ctx context.Context, store *bundle.Store, o Options) (_ *Assemb
 	if a.Release, err = choose(releases, o.Kubernetes, o.Platform); err != nil {
 		return nil, err
 	}
-	w.components = nil // none is compiled, so none needs tools or layers
+	w.components = nil // nothing is compiled, so no build tools or layers are needed
 	w.distributions = slices.DeleteFunc(w.distributions, func(d *Distribution) bool {
 		return !slices.Contains(a.Release.Distributions, d.name)
 	})
@@ -67,15 +67,15 @@ func NewAssembly(ctx context.Context, store *bundle.Store, o Options) (_ *Assemb
 	return a, nil
 }
 
-// Invalid makes an InvalidError.
+// Invalid returns an InvalidError with a formatted message.
 func Invalid(format string, a ...any) error { return invalid(format, a...) }
 
-// Read reads a YAML file of distro.
+// Read decodes a YAML file from distro/ into v.
 func (a *Assembly) Read(file string, v any) error {
 	return readYAML(filepath.Join(a.w.distro, file), v)
 }
 
-// Collect gives the host images and the repository of packages, as a build does.
+// Collect stores the host images and the package repository in the same way as a build, and returns their descriptors.
 func (a *Assembly) Collect(ctx context.Context, update bool) ([]v1.Descriptor, error) {
 	if err := a.b.checkRequirements(ctx, a.w, update); err != nil {
 		return nil, err
@@ -84,8 +84,8 @@ func (a *Assembly) Collect(ctx context.Context, update bool) ([]v1.Descriptor, e
 	return parts, err
 }
 
-// Layer stores executable files of this computer by their paths on a host. It compresses quickly: the best compression
-// would take longer than the download.
+// Layer stores executables as a layer. files maps each path on a host to a local file. It uses fast compression,
+// because the best level would take longer than the download.
 func (a *Assembly) Layer(files map[string]string) (Layer, error) {
 	entries := map[string]entry{}
 	for name, file := range files {
@@ -94,7 +94,7 @@ func (a *Assembly) Layer(files map[string]string) (Layer, error) {
 	return putLayerAt(a.b.store, entries, zstd.SpeedDefault)
 }
 
-// Programs stores an artifact of binaries for hosts. Settings may be nil.
+// Programs stores an artifact of host binaries. settings may be nil.
 func (a *Assembly) Programs(artifactType string, layers []v1.Descriptor, settings *bundle.Settings,
 	about map[string]string) (v1.Descriptor, error) {
 	var config *v1.Descriptor
@@ -112,7 +112,7 @@ func (a *Assembly) Programs(artifactType string, layers []v1.Descriptor, setting
 		v1.Descriptor{Platform: &a.Platform, Annotations: about})
 }
 
-// Image stores an image of a component that has one layer in place of those of its recipe.
+// Image stores a component's image with the single layer l instead of the layers in its recipe.
 func (a *Assembly) Image(c Component, i ImageRecipe, l Layer, about map[string]string) (v1.Descriptor, error) {
 	d, err := putImage(a.b.store, i.Name+":"+c.expand(i.Tag), i, a.Platform, v1.Time{Time: c.version.Date.UTC()},
 		map[string]string{}, mutate.Addendum{Layer: storedLayer{l, a.b.store}, MediaType: types.OCILayerZStd,
@@ -123,18 +123,18 @@ func (a *Assembly) Image(c Component, i ImageRecipe, l Layer, about map[string]s
 	return d, err
 }
 
-// Publish makes a bundle of parts, in the place of that of the same version.
+// Publish creates a bundle from parts, replacing any bundle for the same version.
 func (a *Assembly) Publish(ctx context.Context, parts []v1.Descriptor) (*bundle.Bundle, error) {
 	return a.b.publish(ctx, a.w, parts)
 }
 
-// Name is that of its directory in distro.
+// Name returns the name of the component's directory in distro/.
 func (c Component) Name() string { return c.name }
 
-// Expand fills in what is known of the version.
+// Expand replaces version variables such as ${version} in s.
 func (c Component) Expand(s string) string { return c.expand(s) }
 
-// About are the annotations of a part that was not built here: where it is from, and what was verified of it.
+// About returns the annotations for a pulled part, including its source and the checks that it passed.
 func (c Component) About(source, verified string) map[string]string {
 	a := c.annotations(record{Source: source})
 	delete(a, bundle.VendorAnnotation)
@@ -143,7 +143,7 @@ func (c Component) About(source, verified string) map[string]string {
 	return a
 }
 
-// Commands are the names that a program of the component is called by.
+// Commands returns the command names of one of the component's programs.
 func (c Component) Commands(program string) []string {
 	for _, p := range c.Programs {
 		if p.Name == program {
@@ -153,10 +153,11 @@ func (c Component) Commands(program string) []string {
 	return nil
 }
 
-// Asked are the binaries of the component whose settings a bundle records.
+// QueriedBinaries returns the names of the component's binaries whose settings a bundle records.
 func (c Component) Asked() []string { return asked[c.name] }
 
-// Ask runs a binary of the component. It makes sure of its version, and adds the settings that its help lists.
+// QuerySettings runs one of the component's binaries, verifies its version, and adds the settings from its --help
+// output to s.
 func (c Component) Ask(ctx context.Context, file string, s *bundle.Settings) error {
 	said, err := answerOf(ctx, file, "--version", filepath.Dir(file))
 	if err != nil {
@@ -164,7 +165,7 @@ func (c Component) Ask(ctx context.Context, file string, s *bundle.Settings) err
 	}
 	if words := strings.Fields(said); !slices.Contains(words, c.version.Version) &&
 		!slices.Contains(words, c.expand("${number}")) {
-		return fmt.Errorf("%s --version says %.100q, expected %s", filepath.Base(file), said, c.version.Version)
+		return fmt.Errorf("%s --version printed %.100q, expected %s", filepath.Base(file), said, c.version.Version)
 	}
 	help, err := answerOf(ctx, file, "--help", filepath.Dir(file))
 	if err != nil {

@@ -16,42 +16,42 @@ import (
 	"github.com/kubewright/kubewright/internal/bundle"
 )
 
-// Options of a build.
+// Options configures a build.
 type Options struct {
-	Distro         string         // the directory distro; that which came with the program if empty
-	Kubernetes     string         // version; the newest if empty
+	Distro         string         // path of a distro directory; empty for the embedded one
+	Kubernetes     string         // version; empty for the newest
 	Platform       string         // "linux/amd64"
-	UpdatePackages bool           // ask the distribution for its packages again
-	With           []string       // optional components to add to those that the store's bundle of this version has
-	Without        []string       // optional components to remove from it
-	Progress       func(Progress) // told what happens; may be nil
+	UpdatePackages bool           // query the distribution's package sources again
+	With           []string       // optional components to add to those of the existing bundle
+	Without        []string       // optional components to remove from the existing bundle
+	Progress       func(Progress) // receives progress updates; may be nil
 }
 
-// Progress is what a build is at.
+// Progress is a progress update from a build.
 type Progress struct {
-	Component string        // what is being built
-	Step      string        // what is done for it right now
-	Number    int           // it is the Number-th …
-	Total     int           // … of Total
-	Elapsed   time.Duration // for this component
-	Done      bool          // it is finished
-	Unchanged bool          // it was there already
+	Component string        // component being built
+	Step      string        // description of the current step
+	Number    int           // position of the component, starting at 1
+	Total     int           // number of components
+	Elapsed   time.Duration // time spent on this component
+	Done      bool          // the component is finished
+	Unchanged bool          // the component was already built
 }
 
-// Result is a finished build.
+// Result describes a completed build.
 type Result struct {
 	Bundle *bundle.Bundle `json:"bundle"`
-	Built  []Built        `json:"built"` // each component and distribution, in order
+	Built  []Built        `json:"built"` // components and distributions, in build order
 }
 
-// Built says how long something took.
+// Built records how long one component or distribution took to build.
 type Built struct {
 	Name      string        `json:"name"`
 	Elapsed   time.Duration `json:"elapsedNanoseconds"`
 	Unchanged bool          `json:"unchanged"`
 }
 
-// builder is one run of Build.
+// builder holds the state of one call to Build.
 type builder struct {
 	store  *bundle.Store
 	distro string
@@ -61,8 +61,8 @@ type builder struct {
 	built  []Built
 }
 
-// Build makes the bundle for a version of Kubernetes. What was built before and has not changed is not built again. An
-// interrupted build leaves what it finished, and the next goes on from there.
+// Build creates the bundle for a Kubernetes version. Components that were built before and are unchanged are reused, so
+// an interrupted build resumes after the last finished component.
 func Build(ctx context.Context, store *bundle.Store, o Options) (*Result, error) {
 	distro, release, err := source(o.Distro)
 	if err != nil {
@@ -79,7 +79,7 @@ func Build(ctx context.Context, store *bundle.Store, o Options) (*Result, error)
 	}
 	made, err := b.run(ctx, w, o.UpdatePackages)
 	if ctx.Err() != nil {
-		return nil, fmt.Errorf("interrupted (%w): what is finished stays, and the next build goes on from there",
+		return nil, fmt.Errorf("interrupted (%w): finished components are kept, and the next build resumes from there",
 			ctx.Err())
 	}
 	if err != nil {
@@ -88,17 +88,17 @@ func Build(ctx context.Context, store *bundle.Store, o Options) (*Result, error)
 	return &Result{Bundle: made, Built: b.built}, nil
 }
 
-// wanted is all that is declared of a bundle.
+// bundleSpec is the complete definition of a bundle, as loaded from distro/.
 type wanted struct {
 	distro        string
-	release       Release  // with the optional components that were chosen
-	optional      []string // their names
+	release       Release  // including the selected optional components
+	optional      []string // names of the selected optional components
 	platform      v1.Platform
 	components    []Component
 	distributions []*Distribution
 }
 
-// load reads what is declared of a bundle, and makes sure that it fits together.
+// load reads the definition of a bundle and checks that it is consistent.
 func load(ctx context.Context, store *bundle.Store, distro string, o Options) (*wanted, error) {
 	releases, err := releasesOf(distro)
 	if err != nil {
@@ -180,7 +180,7 @@ func (b *builder) run(ctx context.Context, w *wanted, update bool) (*bundle.Bund
 		}
 		settings, err := b.settings(ctx, c, built)
 		if err != nil {
-			return nil, fmt.Errorf("%s: finding out the settings that its binaries accept: %w", c.name, err)
+			return nil, fmt.Errorf("%s: querying the flags and feature gates of its binaries: %w", c.name, err)
 		}
 		part, err := programs(b.store, c, w.platform, built, settings)
 		if err != nil {
@@ -200,7 +200,7 @@ func (b *builder) run(ctx context.Context, w *wanted, update bool) (*bundle.Bund
 	return b.publish(ctx, w, parts)
 }
 
-// distributions collects packages: as parts for hosts, and as layers for images.
+// distributions collects distribution packages and returns them as bundle parts for hosts and as layers for images.
 func (b *builder) distributions(ctx context.Context, w *wanted, update bool) ([]v1.Descriptor, map[string]osLayer,
 	error) {
 	layers := map[string]osLayer{}
@@ -208,7 +208,7 @@ func (b *builder) distributions(ctx context.Context, w *wanted, update bool) ([]
 	for _, d := range w.distributions {
 		got, err := b.collect(ctx, d, update)
 		if err != nil {
-			return nil, nil, fmt.Errorf("packages of %s: %w", d.name, err)
+			return nil, nil, fmt.Errorf("collecting %s packages: %w", d.name, err)
 		}
 		maps.Copy(layers, got.Layers)
 		if len(d.Hosts) > 0 {
@@ -241,7 +241,7 @@ func (b *builder) publish(ctx context.Context, w *wanted, parts []v1.Descriptor)
 	return made[0], nil
 }
 
-// checkRequirements makes sure that what is going to be built can be.
+// checkRequirements verifies that the tools and libraries are installed for everything that is not cached yet.
 func (b *builder) checkRequirements(ctx context.Context, w *wanted, update bool) error {
 	var missing []Component
 	var tools []tool
@@ -277,8 +277,8 @@ func (b *builder) checkRequirements(ctx context.Context, w *wanted, update bool)
 	return errors.Join(checkRequirements(ctx, missing, tools, dir), os.RemoveAll(dir))
 }
 
-// once does what makes something unless it is noted, and notes it. Of several that want the same at once, one makes it
-// and the others wait.
+// once loads the build record for name and key into n. If there is none, or again is true, it calls do and saves the
+// record. If several processes need the same result at once, one builds it and the others wait.
 func (b *builder) once(ctx context.Context, name, key string, again bool, n note,
 	do func(dir string, say func(string)) error) error {
 	p := Progress{Component: name, Number: len(b.built) + 1, Total: b.total}
@@ -301,11 +301,11 @@ func (b *builder) once(ctx context.Context, name, key string, again bool, n note
 	lock := flock.New(filepath.Join(b.store.Builds(), name+".lock"))
 	held, err := lock.TryLock()
 	if err == nil && !held {
-		say("waiting for another command that builds it")
+		say("waiting for another command that is building it")
 		held, err = lock.TryLockContext(ctx, 100*time.Millisecond)
 		if info, err := os.Stat(filepath.Join(b.store.Builds(), noteName(name, key))); err == nil &&
 			info.ModTime().After(start) {
-			again = false // that one has just made it
+			again = false // the other process has just built it
 		}
 	}
 	if err != nil || !held {
@@ -332,9 +332,9 @@ func (b *builder) once(ctx context.Context, name, key string, again bool, n note
 	return nil
 }
 
-// key is what a component is noted under. A pin is called go.mod in it wherever it lies, since it moves when a newer
-// version of the component comes. Earlier versions of this program used the name of the file, and what they built
-// holds.
+// key returns the cache key of a component. The pin file is always hashed under the name go.mod, because the file is
+// renamed when a newer version of the component is added. Earlier releases hashed the actual file name; their key is
+// returned if a record exists for it, so that their builds stay valid.
 func (b *builder) key(c Component) (string, error) {
 	earlier, err := c.key(b.tools, c.pin.version)
 	if err != nil {
@@ -358,11 +358,11 @@ func (b *builder) component(ctx context.Context, c Component) (record, error) {
 			return err
 		}
 		tools := b.tools
-		tools.temp = filepath.Join(dir, "tmp") // which the go command leaves full when it is interrupted
+		tools.temp = filepath.Join(dir, "tmp") // the go command leaves files there when interrupted
 		if err := os.Mkdir(tools.temp, 0o755); err != nil {
 			return err
 		}
-		say("looking at its modules")
+		say("resolving Go modules")
 		upstream, err := tools.download(ctx, c)
 		if err != nil {
 			return err
@@ -375,11 +375,11 @@ func (b *builder) component(ctx context.Context, c Component) (record, error) {
 		if err != nil {
 			return err
 		}
-		say("running its binaries")
+		say("checking the versions of its binaries")
 		if err := tools.checkVersions(ctx, c, built, dir); err != nil {
 			return err
 		}
-		say("storing it")
+		say("storing its binaries")
 		r = record{Source: c.Module + " " + c.pin.version, Sum: sum, Toolchain: b.tools.version,
 			Programs: map[string]programRecord{}, Files: files}
 		for _, prog := range c.Programs {

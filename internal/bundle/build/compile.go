@@ -18,32 +18,33 @@ import (
 	"time"
 )
 
-// compileFlags are common to all components, so that what they share is compiled once. The compiler makes no debugging
-// information, which upstream's releases are stripped of, too: that halves the time.
+// compileFlags are the same for all components, so that shared packages are compiled only once. They disable debug
+// information, which halves the build time; upstream releases are stripped too.
 var compileFlags = []string{"-trimpath", "-buildvcs=false", "-mod=readonly", "-gcflags=all=-dwarf=false"}
 
 const linkFlags = "-s -w -buildid="
 
-// toolchain runs the go command and a C compiler in a closed environment: what the user has set for own work has no
-// say.
+// toolchain runs the go command and a C compiler in a controlled environment, so that the user's own settings cannot
+// affect the result.
 type toolchain struct {
 	goos, goarch string
 	version      string            // "go1.26.8"
-	cc           string            // "gcc (Debian 12.2.0-14+deb12u1) 12.2.0"; empty without one
-	settings     map[string]string // the user's own that stay: where caches are, and where modules come from
-	temp         string            // directory for temporary files; the system's if empty
+	cc           string            // "gcc (Debian 12.2.0-14+deb12u1) 12.2.0"; empty if not installed
+	settings     map[string]string // preserved user settings: cache locations and module sources
+	temp         string            // temporary directory; empty for the system default
 }
 
 var goRelease = regexp.MustCompile(`^go1\.[0-9]+(\.[0-9]+|rc[0-9]+)$`)
 
-// userSettings of the go command say where it reads and writes, not what it makes.
+// userSettings are the Go environment variables that are preserved. They control where the go command reads and writes,
+// not what it produces.
 var userSettings = []string{
 	"GOAUTH", "GOCACHE", "GOCACHEPROG", "GOINSECURE", "GOMODCACHE", "GONOPROXY", "GONOSUMDB", "GOPATH", "GOPRIVATE",
 	"GOPROXY", "GOSUMDB", "GOVCS",
 }
 
-// newToolchain finds the compilers for a platform. The directory distro has a go.mod that asks for a version of Go new
-// enough for all components, so that the go command may fetch that one before anything is built.
+// newToolchain finds the compilers for a platform. It runs in distro/, whose go.mod requires a Go version that is new
+// enough for all components, so that the go command can download that version before the build starts.
 func newToolchain(ctx context.Context, platform, distro string) (toolchain, error) {
 	goos, goarch, _ := strings.Cut(platform, "/")
 	t := toolchain{goos: goos, goarch: goarch}
@@ -69,7 +70,8 @@ func newToolchain(ctx context.Context, platform, distro string) (toolchain, erro
 	return t, ctx.Err()
 }
 
-// env is the environment of the go command and the C compiler. Nothing of the user's is in it but where things are.
+// env returns the environment for the go command and the C compiler. It drops the user's compiler settings, except for
+// those in userSettings.
 func (t toolchain) env(cgo bool) []string {
 	env := slices.DeleteFunc(os.Environ(), func(v string) bool {
 		name, _, _ := strings.Cut(v, "=")
@@ -93,7 +95,8 @@ func (t toolchain) env(cgo bool) []string {
 	if t.temp != "" {
 		env = append(env, "TMPDIR="+t.temp)
 	}
-	// Exactly the one that was asked for its version; one that is no release there is but here.
+	// Pin the toolchain to the version that newToolchain found. A development version cannot be downloaded, so use the
+	// local one.
 	toolchain := "local"
 	if goRelease.MatchString(t.version) {
 		toolchain = t.version
@@ -109,12 +112,14 @@ func (t toolchain) output(ctx context.Context, dir, name string, args ...string)
 	return []byte(out.String()), err
 }
 
-// run runs a command and all that it starts, which end with it. Each line of standard error goes to line.
+// run runs a command and passes each line of its standard error to line. Cancelling ctx also stops the command's child
+// processes.
 func (t toolchain) run(ctx context.Context, dir string, cgo bool, stdout io.Writer, line func(string), name string,
 	args ...string) error {
 	cmd := exec.CommandContext(ctx, name, args...)
 	cmd.Dir, cmd.Env, cmd.Stdout = dir, t.env(cgo), stdout
-	// A group of its own: an interrupt at the terminal reaches it through ctx alone, and its compilers with it.
+	// Use a separate process group, so that Ctrl-C reaches the command only through ctx, which then stops its compilers
+	// too.
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL}
 	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGTERM) }
 	cmd.WaitDelay = 10 * time.Second
@@ -134,8 +139,7 @@ func (t toolchain) run(ctx context.Context, dir string, cgo bool, stdout io.Writ
 		}
 		_, _ = io.Copy(io.Discard, stderr)
 	}()
-	// The kernel sends the signal of Pdeathsig when the thread that started the command ends, so this goroutine keeps
-	// it.
+	// The kernel sends Pdeathsig when the thread that started the command exits, so keep that thread alive.
 	runtime.LockOSThread()
 	err := cmd.Run()
 	runtime.UnlockOSThread()
@@ -172,7 +176,7 @@ func (t toolchain) compile(ctx context.Context, c Component, upstream, dir strin
 				return nil, err
 			}
 		case prog.Package != "":
-			// The only name that the go command gives of itself is the one of the package.
+			// The go command names the output file after the package.
 			name := executable(prog.Package)
 			if prog.Package == "." {
 				name = filepath.Base(c.pin.dir)
@@ -213,20 +217,20 @@ func (t toolchain) compile(ctx context.Context, c Component, upstream, dir strin
 		bin + "/"}, packages)
 	compiled := 0
 	err = t.run(ctx, c.pin.dir, c.Build.Cgo, io.Discard, func(line string) {
-		if isPackage(line) { // -v says each package that it compiles; cached ones it does not
+		if isPackage(line) { // -v prints each compiled package, but not cached ones
 			compiled++
-			say(fmt.Sprintf("compiling, %d packages of at most %d", compiled, total))
+			say(fmt.Sprintf("compiling package %d of at most %d", compiled, total))
 		}
 	}, "go", args...)
 	return built, err
 }
 
-// isPackage says whether a line of "go build -v" is the import path of a package.
+// isPackage reports whether a line of "go build -v" output is an import path.
 func isPackage(line string) bool {
 	return line != "" && !strings.ContainsAny(line, " \t#") && !strings.HasPrefix(line, "go:")
 }
 
-// download makes sure of the component's module and returns the directory it lies in.
+// download fetches the component's module if necessary and returns its directory.
 func (t toolchain) download(ctx context.Context, c Component) (string, error) {
 	if c.pin.own {
 		return c.pin.dir, nil
@@ -237,12 +241,12 @@ func (t toolchain) download(ctx context.Context, c Component) (string, error) {
 		return "", fmt.Errorf("go mod download %s: %w", c.Module, jsonErr)
 	}
 	if m.Error != "" {
-		return "", explain(fmt.Errorf("the module %s cannot be had", c.Module), []string{m.Error})
+		return "", explain(fmt.Errorf("cannot download module %s", c.Module), []string{m.Error})
 	}
 	return m.Dir, err
 }
 
-// countPackages fetches all modules that are needed and counts the packages.
+// countPackages downloads all required modules and returns the number of packages to compile.
 func (t toolchain) countPackages(ctx context.Context, c Component, flags, packages []string, say func(string)) (int,
 	error) {
 	var out strings.Builder
@@ -250,14 +254,15 @@ func (t toolchain) countPackages(ctx context.Context, c Component, flags, packag
 	err := t.run(ctx, c.pin.dir, c.Build.Cgo, &out, func(line string) {
 		if strings.HasPrefix(line, "go: downloading") {
 			fetched++
-			say(fmt.Sprintf("fetching modules, %d so far", fetched))
+			say(fmt.Sprintf("downloading modules, %d so far", fetched))
 		}
 	}, "go", slices.Concat([]string{"list", "-deps", "-f={{.ImportPath}}"}, flags, packages)...)
 	return strings.Count(out.String(), "\n"), err
 }
 
-// combine copies the mains of a program as packages beside a main that calls them; the go command sees them in the
-// component's module by the overlay. It returns the package of that main.
+// combine copies the commands of a program into importable packages and generates a main package that calls them. It
+// adds the files to overlay, so that the go command sees them inside the component's module, and returns the import
+// path of the main package.
 func (t toolchain) combine(ctx context.Context, c Component, prog Program, dir string,
 	overlay map[string]string) (string, error) {
 	m, err := t.output(ctx, c.pin.dir, "go", "list", "-m", "-modfile="+c.pin.mod)
@@ -297,7 +302,7 @@ func (t toolchain) combine(ctx context.Context, c Component, prog Program, dir s
 			}
 			changed, found, err := importable(file, source, identifier(cmd.Name), cmd.Without)
 			if err != nil {
-				return "", fmt.Errorf("making %s a part of %s: %w", cmd.Package, prog.Name, err)
+				return "", fmt.Errorf("combining %s into %s: %w", cmd.Package, prog.Name, err)
 			}
 			missing = slices.DeleteFunc(missing, func(i string) bool { return slices.Contains(found, i) })
 			if err := place(filepath.Join(identifier(cmd.Name), name), changed); err != nil {
@@ -305,14 +310,14 @@ func (t toolchain) combine(ctx context.Context, c Component, prog Program, dir s
 			}
 		}
 		if len(missing) > 0 {
-			return "", fmt.Errorf("%s: %s does not import %s any more: take it out of without",
+			return "", fmt.Errorf("%s: %s no longer imports %s: remove it from \"without\"",
 				filepath.Join(c.dir, "component.yaml"), cmd.Package, strings.Join(missing, ", "))
 		}
 	}
 	return below, nil
 }
 
-// compileC builds a program from a file of C in upstream's module.
+// compileC builds a program from a C file in the upstream module.
 func (t toolchain) compileC(ctx context.Context, c Component, prog Program, upstream, to string) error {
 	args := []string{"-Os", "-Wall", "-static", "-s", "-fno-ident", "-ffile-prefix-map=" + upstream + "=.",
 		"-Wl,--build-id=none", "-o", to}
@@ -322,7 +327,7 @@ func (t toolchain) compileC(ctx context.Context, c Component, prog Program, upst
 	return t.run(ctx, upstream, true, io.Discard, nil, "gcc", append(args, prog.C)...)
 }
 
-// checkDeclared makes sure that upstream's module says the version that the release names.
+// checkDeclared verifies that the upstream source declares the version that the release file specifies.
 func (c Component) checkDeclared(upstream string) error {
 	if c.Declared == nil {
 		return nil
@@ -332,18 +337,18 @@ func (c Component) checkDeclared(upstream string) error {
 		return err
 	}
 	if text := c.expand(c.Declared.Text); !slices.Contains(strings.Split(string(b), "\n"), text) {
-		return fmt.Errorf("component %s: %s of %s does not say %q, so it is not of version %s", c.name, c.Declared.File,
+		return fmt.Errorf("component %s: %s in %s does not contain %q, so the source is not version %s", c.name, c.Declared.File,
 			c.Module, text, c.version.Version)
 	}
 	return nil
 }
 
-// checkVersions runs the binaries of a component and makes sure that each says the version that it is sold as.
+// checkVersions runs each of a component's binaries and verifies that it reports the component's version.
 func (t toolchain) checkVersions(ctx context.Context, c Component, built map[string]string, dir string) error {
 	if t.goos != runtime.GOOS || t.goarch != runtime.GOARCH {
-		return nil // cannot run here
+		return nil // cross-compiled binaries cannot run here
 	}
-	// As a whole: 1.37.1 is not 1.37.10.
+	// Match the whole version number: 1.37.1 must not match 1.37.10.
 	number := regexp.MustCompile(`(^|[^0-9.])` + regexp.QuoteMeta(c.expand("${number}")) + `($|[^0-9.])`)
 	for _, p := range c.Programs {
 		commands := p.Commands
@@ -366,11 +371,11 @@ func (t toolchain) checkVersions(ctx context.Context, c Component, built map[str
 				return ctx.Err()
 			}
 			if err != nil {
-				return fmt.Errorf("%s was built, but %s %s fails: %w: %s", c.name, cmd.Name,
+				return fmt.Errorf("%s was built, but %s %s failed: %w: %s", c.name, cmd.Name,
 					strings.Join(cmd.Version, " "), err, lastLine(out))
 			}
 			if !number.Match(out) {
-				return fmt.Errorf("%s was built as %s, but %s %s says: %s", c.name, c.version.Version, cmd.Name,
+				return fmt.Errorf("%s was built as %s, but %s %s printed: %s", c.name, c.version.Version, cmd.Name,
 					strings.Join(cmd.Version, " "), lastLine(out))
 			}
 		}

@@ -15,14 +15,15 @@ import (
 	"golang.org/x/mod/modfile"
 )
 
-// Component says how a component is built, whatever its version: distro/NAME/component.yaml. Strings may contain
-// ${version} ("v3.7.3"), ${number} ("3.7.3"), ${major} ("3"), ${minor} ("7"), ${commit} and ${date} (RFC 3339).
+// Component is the version-independent build recipe in distro/NAME/component.yaml. Strings may contain ${version}
+// ("v3.7.3"), ${number} ("3.7.3"), ${major} ("3"), ${minor} ("7"), ${commit} and ${date} (RFC 3339).
 type Component struct {
-	// upstream's Go module: its version is the component's; or that of go.mod itself, of what is Kubewright's own
+	// Module is the upstream Go module, whose version is the component's version. For Kubewright's own components it is
+	// the module declared in the component's go.mod.
 	Module   string        `json:"module"`
-	Within   string        `json:"within"`   // the component whose go.mod is used; its own if empty
+	Within   string        `json:"within"`   // component whose go.mod to use; empty for its own
 	Licence  string        `json:"licence"`  // SPDX expression
-	Declared *Declared     `json:"declared"` // where upstream says the version, if it is not the module's
+	Declared *Declared     `json:"declared"` // location of the version, if not the module version
 	Build    Flags         `json:"build"`
 	Requires Requirements  `json:"requires"`
 	Programs []Program     `json:"programs"`
@@ -33,67 +34,67 @@ type Component struct {
 	pin       pin
 }
 
-// Declared is a file of upstream's module that must contain a text.
+// Declared names a file in the upstream module and a line that the file must contain.
 type Declared struct {
 	File string `json:"file"`
 	Text string `json:"text"`
 }
 
-// Flags of the Go compiler, beyond those that all components have.
+// Flags holds a component's Go build flags, in addition to the common compileFlags.
 type Flags struct {
 	Cgo     bool     `json:"cgo"`
 	Tags    []string `json:"tags"`
 	Ldflags []string `json:"ldflags"`
 }
 
-// Requirements are what must be installed to build, besides Go.
+// Requirements lists the software, other than Go, that must be installed to build a component.
 type Requirements struct {
 	Programs  []string `json:"programs"`
-	Libraries []string `json:"libraries"` // as the linker calls them, to be linked statically: "seccomp"
-	Packages  []string `json:"packages"`  // of Debian, that hold them
+	Libraries []string `json:"libraries"` // static libraries, by linker name: "seccomp"
+	Packages  []string `json:"packages"`  // Debian packages that provide them
 }
 
-// Program is one file: an upstream main, several of them under one roof, or a file of C.
+// Program describes one binary. Exactly one of Package, Commands and C is set.
 type Program struct {
 	Name       string    `json:"name"`
-	Path       string    `json:"path"`       // below the root directory of an image or host
-	Package    string    `json:"package"`    // a Go main
-	Commands   []Command `json:"commands"`   // or several, called by their names
-	C          string    `json:"c"`          // or a file of C in upstream's module
-	CFlags     []string  `json:"cflags"`     // for C, with further files of it
-	Version    []string  `json:"version"`    // arguments that make it say its version
-	NoVersion  bool      `json:"noVersion"`  // it cannot, so the build does not run it
-	Capability string    `json:"capability"` // a capability of the file: "net_bind_service"
-	Host       bool      `json:"host"`       // hosts run it, not only images
+	Path       string    `json:"path"`       // install path, relative to the root of an image or host
+	Package    string    `json:"package"`    // import path of a Go main package
+	Commands   []Command `json:"commands"`   // Go main packages to combine into a multi-call binary
+	C          string    `json:"c"`          // C source file in the upstream module
+	CFlags     []string  `json:"cflags"`     // C compiler flags and additional source files
+	Version    []string  `json:"version"`    // arguments that make the binary print its version
+	NoVersion  bool      `json:"noVersion"`  // cannot print its version, so the build does not run it
+	Capability string    `json:"capability"` // file capability: "net_bind_service"
+	Host       bool      `json:"host"`       // installed on hosts, not only in images
 }
 
-// Command is an upstream main within a program.
+// Command is one upstream main package within a multi-call binary.
 type Command struct {
 	Name    string   `json:"name"`
 	Package string   `json:"package"`
-	Without []string `json:"without"` // blank imports that are left out
+	Without []string `json:"without"` // blank imports to drop
 	Version []string `json:"version"`
 	// NoVersion marks a command that cannot print its version. The build does not run it.
 	NoVersion bool `json:"noVersion"`
 }
 
-// ImageRecipe says what an image consists of.
+// ImageRecipe describes the content of an image.
 type ImageRecipe struct {
 	Name string `json:"name"`
 	Tag  string `json:"tag"`
-	// of the distribution, and binaries of the image that have their place among them
+	// Layers lists distribution layers in order. It may also name one of Programs to place that binary between them.
 	Layers     []string          `json:"layers"`
-	Programs   []string          `json:"programs"` // of the component
-	Links      map[string]string `json:"links"`    // symbolic links to binaries of it, by path
+	Programs   []string          `json:"programs"` // names of the component's programs
+	Links      map[string]string `json:"links"`    // symlink path to program name
 	Entrypoint []string          `json:"entrypoint"`
 	Command    []string          `json:"command"`
 	User       string            `json:"user"`  // root if empty
-	Env        []string          `json:"env"`   // besides PATH: "NAME=value"
-	Files      []File            `json:"files"` // in order: a later one replaces an earlier one
+	Env        []string          `json:"env"`   // in addition to PATH: "NAME=value"
+	Files      []File            `json:"files"` // later files replace earlier ones
 }
 
-// readComponent reads a component and what pins it: the go.mod whose required version of the module is the one of the
-// release. That is go.mod or, where several versions are built, VERSION.mod beside it.
+// readComponent reads a component and finds its pin: the module file that requires the version specified in the
+// release. That file is go.mod or, if several versions are built, VERSION.mod in the same directory.
 func readComponent(distro, name string, r Release) (Component, error) {
 	c := Component{name: name, dir: filepath.Join(distro, name), version: r.Components[name]}
 	file := filepath.Join(c.dir, "component.yaml")
@@ -104,7 +105,7 @@ func readComponent(distro, name string, r Release) (Component, error) {
 		return c, invalid("%s: %w", file, err)
 	}
 	for i, p := range c.Programs {
-		if without := c.version.Without; len(without) > 0 && p.Package != "" { // commands are copied without imports
+		if without := c.version.Without; len(without) > 0 && p.Package != "" { // only commands can drop imports
 			c.Programs[i].Package, c.Programs[i].Version = "", nil
 			c.Programs[i].Commands = []Command{{Name: p.Name, Package: p.Package, Without: without, Version: p.Version}}
 		}
@@ -123,7 +124,7 @@ func (c Component) check() error {
 		say("expected module, licence and programs")
 	}
 	if c.Declared == nil && (!strings.HasPrefix(c.version.Version, "v") || c.version.ModuleVersion != "") {
-		say("version %q is not one of a module, so declared is required", c.version.Version)
+		say("version %q is not a Go module version, so \"declared\" is required", c.version.Version)
 	}
 	names := map[string]bool{}
 	for _, p := range c.Programs {
@@ -134,17 +135,17 @@ func (c Component) check() error {
 			}
 		}
 		if kinds != 1 {
-			say("program %s: expected one of package, commands and c", p.Name)
+			say("program %s: expected exactly one of package, commands and c", p.Name)
 		}
 		if !placeName.MatchString(p.Path) || slices.Contains(strings.Split(p.Path, "/"), "..") {
-			say("program %s: path %q: expected one below the root directory, such as usr/local/bin/etcd",
+			say("program %s: path %q: expected a path relative to the root directory, such as usr/local/bin/etcd",
 				p.Name, p.Path)
 		}
 		if _, known := capabilities[p.Capability]; p.Capability != "" && !known {
-			say("program %s: capability %q is not known", p.Name, p.Capability)
+			say("program %s: unknown capability %q", p.Name, p.Capability)
 		}
 		if p.Name == "" || names[p.Name] {
-			say("program %q: expected a name that no other has", p.Name)
+			say("program %q: expected a unique, non-empty name", p.Name)
 		}
 		names[p.Name] = true
 	}
@@ -154,7 +155,7 @@ func (c Component) check() error {
 		}
 		for _, p := range i.Programs {
 			if !names[p] {
-				say("image %s: there is no program %s", i.Name, p)
+				say("image %s: unknown program %s", i.Name, p)
 			}
 		}
 		for _, f := range i.Files {
@@ -164,7 +165,7 @@ func (c Component) check() error {
 		}
 		for link, to := range i.Links {
 			if !placeName.MatchString(link) || !slices.Contains(i.Programs, to) {
-				say("image %s: link %s: expected a path below the root directory, and a program of the image",
+				say("image %s: link %s: expected a path relative to the root directory that points to one of the image's programs",
 					i.Name, link)
 			}
 		}
@@ -172,19 +173,19 @@ func (c Component) check() error {
 	return errors.Join(wrong...)
 }
 
-// checkLayers makes sure that the distributions have the layers that images are to have.
+// checkLayers verifies that a distribution provides every layer that the component's images use.
 func (c Component) checkLayers(layers map[string]bool) error {
 	for _, i := range c.Images {
 		for _, l := range i.Layers {
 			if !layers[l] && !slices.Contains(i.Programs, l) {
-				return invalid("component %s: image %s: no distribution has a layer %s", c.name, i.Name, l)
+				return invalid("component %s: image %s: no distribution provides layer %s", c.name, i.Name, l)
 			}
 		}
 	}
 	return nil
 }
 
-// expand fills in what is known of the version.
+// expand replaces version variables such as ${version} in s.
 func (c Component) expand(s string) string {
 	number := strings.TrimPrefix(c.version.Version, "v")
 	parts := append(strings.SplitN(number, ".", 3), "", "")
@@ -193,7 +194,7 @@ func (c Component) expand(s string) string {
 		"${commit}", c.version.commit(), "${date}", c.version.Date.UTC().Format("2006-01-02T15:04:05Z")).Replace(s)
 }
 
-// commands are the names that a program is called by, where it goes by more than its own.
+// commands returns the program's command names, excluding its own name.
 func (p Program) commands() []string {
 	var names []string
 	for _, c := range p.Commands {
@@ -206,22 +207,22 @@ func (p Program) commands() []string {
 
 // pin is the go.mod that a component is built with.
 type pin struct {
-	dir     string // in which the go command runs
-	mod     string // path of the file; its sums are beside it
-	version string // of upstream's module
-	own     bool   // the module is the go.mod's own: there is no upstream
+	dir     string // working directory for the go command
+	mod     string // path of the .mod file; the .sum file is next to it
+	version string // upstream module version
+	own     bool   // Kubewright's own module, which has no upstream
 }
 
 func (p pin) sum() string { return strings.TrimSuffix(p.mod, ".mod") + ".sum" }
 
-// findPin finds the go.mod of a component for its version.
+// findPin finds the module file that pins the component's version.
 func findPin(distro string, c Component, r Release) (pin, error) {
 	owner, v := c.name, c.version
 	if c.Within != "" {
 		owner = c.Within
 		var ok bool
 		if v, ok = r.Components[owner]; !ok {
-			return pin{}, invalid("component %s is built within %s, which the release %s does not have", c.name, owner,
+			return pin{}, invalid("component %s is built within %s, which is not part of release %s", c.name, owner,
 				r.Kubernetes)
 		}
 	}
@@ -249,11 +250,11 @@ func findPin(distro string, c Component, r Release) (pin, error) {
 			}
 		}
 	}
-	return pin{}, invalid("neither go.mod nor %s.mod in %s requires %s %s, which the release %s declares", v.Version,
+	return pin{}, invalid("neither go.mod nor %s.mod in %s requires %s %s, the version declared by release %s", v.Version,
 		dir, c.Module, want, r.Kubernetes)
 }
 
-// executable is the name that the go command gives the program of a package.
+// executable returns the file name that the go command gives to the binary built from pkg.
 func executable(pkg string) string {
 	base := path.Base(pkg)
 	if n, ok := strings.CutPrefix(base, "v"); ok && path.Dir(pkg) != "." {

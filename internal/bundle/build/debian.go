@@ -21,7 +21,7 @@ import (
 	"github.com/kubewright/kubewright/internal/bundle"
 )
 
-// debian collects packages of Debian, with Debian's own tools.
+// debian collects Debian packages using apt and dpkg.
 type debian struct{ *Distribution }
 
 func (d debian) tools() []tool {
@@ -34,17 +34,17 @@ func (d debian) tools() []tool {
 	return list
 }
 
-// collect asks the package sources that this computer is configured with for packages and all that they depend on, as
-// if nothing were installed; apt verifies their signatures. The packages for hosts become a repository of their own.
+// collect downloads packages and all their dependencies from the workstation's apt sources, as if nothing were
+// installed. apt verifies the signatures. The packages for hosts are stored as a self-contained repository.
 func (d debian) collect(ctx context.Context, store *bundle.Store, t toolchain, dir string,
 	say func(string)) (collection, error) {
 	got := collection{Collected: time.Now().UTC().Truncate(time.Second), Layers: map[string]osLayer{}}
 	elsewhere := d.checkHere()
-	if elsewhere != nil && len(d.Hosts)+len(d.Layers) > 0 { // host images alone may be of another release
+	if elsewhere != nil && len(d.Hosts)+len(d.Layers) > 0 { // only host images may use another Debian release
 		return got, elsewhere
 	}
 	a := apt{dir: dir, tools: t}
-	say("asking the package sources")
+	say("updating the package lists")
 	if err := a.prepare(ctx); err != nil {
 		return got, err
 	}
@@ -66,7 +66,7 @@ func (d debian) collect(ctx context.Context, store *bundle.Store, t toolchain, d
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(d.HostImages)) {
-		say("unpacking packages for the host image " + name)
+		say("unpacking packages for host image " + name)
 		if got.Layers[bundle.HostImagePrefix+name], err = a.hostLayer(ctx, store, d.HostImages[name]); err != nil {
 			return got, fmt.Errorf("host image %s: %w", name, err)
 		}
@@ -74,10 +74,10 @@ func (d debian) collect(ctx context.Context, store *bundle.Store, t toolchain, d
 	return got, nil
 }
 
-// repository stores the packages for hosts, and what makes a repository of them.
+// repository stores the packages for hosts and their repository metadata.
 func (d debian) repository(ctx context.Context, store *bundle.Store, a apt,
 	say func(string)) ([]hostPackage, Layer, error) {
-	say("fetching packages for hosts")
+	say("downloading packages for hosts")
 	files, err := a.fetch(ctx, d.Hosts)
 	if err != nil {
 		return nil, Layer{}, err
@@ -92,12 +92,12 @@ func (d debian) repository(ctx context.Context, store *bundle.Store, a apt,
 		}
 		stored = append(stored, p)
 	}
-	say("describing the repository")
+	say("generating the repository metadata")
 	lists, err := a.describe(ctx, store, d, repository)
 	return stored, lists, err
 }
 
-// checkHere makes sure that this computer's packages are those of the distribution.
+// checkLocalRelease verifies that the workstation runs the distribution's Debian release.
 func (d debian) checkHere() error {
 	b, err := os.ReadFile("/etc/os-release")
 	if err != nil {
@@ -105,13 +105,14 @@ func (d debian) checkHere() error {
 	}
 	if !slices.Contains(strings.Split(string(b), "\n"), "VERSION_CODENAME="+d.Release) {
 		return fmt.Errorf(
-			"packages of Debian %s are collected on a computer that runs it; this one does not. Build there, and "+
-				"bring the bundle here with \"kubewright bundle export\" and \"import\"", d.Release)
+			"Debian %s packages can only be collected on a machine that runs that release, and this one does not. "+
+				"Build on such a machine, then transfer the bundle with \"kubewright bundle export\" and "+
+				"\"import\"", d.Release)
 	}
 	return nil
 }
 
-// apt runs Debian's package manager on a state of its own, in which nothing is installed.
+// apt runs Debian's package manager with a private state directory in which no packages are installed.
 type apt struct {
 	dir   string
 	tools toolchain
@@ -140,7 +141,7 @@ APT::Architecture "%[2]s";
 APT::Architectures { "%[2]s"; };
 APT::Sandbox::User "root";
 Acquire::Languages "none";
-`, a.dir, a.tools.goarch) // Go and Debian call amd64 and arm64 the same
+`, a.dir, a.tools.goarch) // Go and Debian use the same names for amd64 and arm64
 	if err := errors.Join(os.WriteFile(a.config(), []byte(config), 0o600),
 		os.WriteFile(filepath.Join(a.dir, "state/status"), nil, 0o600)); err != nil {
 		return err
@@ -153,7 +154,7 @@ func (a apt) update(ctx context.Context) error {
 	return err
 }
 
-// fetch downloads packages with all that they depend on, and returns the files.
+// fetch downloads packages with all their dependencies and returns the file paths.
 func (a apt) fetch(ctx context.Context, packages []string) ([]string, error) {
 	dir, err := os.MkdirTemp(a.dir, "fetch-")
 	if err != nil {
@@ -170,7 +171,7 @@ func (a apt) fetch(ctx context.Context, packages []string) ([]string, error) {
 	return filepath.Glob(filepath.Join(dir, "*.deb"))
 }
 
-// fetchAlone downloads packages without what they depend on.
+// fetchAlone downloads packages without their dependencies.
 func (a apt) fetchAlone(ctx context.Context, packages []string) ([]string, error) {
 	if len(packages) == 0 {
 		return nil, nil
@@ -185,7 +186,7 @@ func (a apt) fetchAlone(ctx context.Context, packages []string) ([]string, error
 	return filepath.Glob(filepath.Join(dir, "*.deb"))
 }
 
-// readPackage reads what a package says of itself.
+// readPackage reads the metadata of a .deb file.
 func readPackage(ctx context.Context, file string) (hostPackage, error) {
 	out, err := exec.CommandContext(ctx, "dpkg-deb", "--show",
 		"--showformat=${Package}\n${Version}\n${Architecture}\n${source:Package} ${source:Version}\n", file).Output()
@@ -194,7 +195,7 @@ func readPackage(ctx context.Context, file string) (hostPackage, error) {
 	}
 	f := strings.Split(string(out), "\n")
 	if len(f) < 4 {
-		return hostPackage{}, fmt.Errorf("reading %s: dpkg-deb says %q", file, out)
+		return hostPackage{}, fmt.Errorf("reading %s: unexpected dpkg-deb output %q", file, out)
 	}
 	_, upstream, epoch := strings.Cut(f[1], ":")
 	if !epoch {
@@ -204,7 +205,7 @@ func readPackage(ctx context.Context, file string) (hostPackage, error) {
 		MediaType: bundle.DebianPackageLayer, Version: f[1], Source: "Debian source package " + f[3]}, nil
 }
 
-// store puts a package into the store, and links it into the pool of the repository.
+// store adds a package to the store and hard-links it into the repository's pool.
 func (d debian) store(ctx context.Context, store *bundle.Store, file, pool string) (hostPackage, error) {
 	p, err := readPackage(ctx, file)
 	if err != nil {
@@ -228,8 +229,7 @@ func (d debian) store(ctx context.Context, store *bundle.Store, file, pool strin
 	return p, err
 }
 
-// licences are the short names of licences in a package's copyright file, where it is of the form that tools can read
-// (DEP-5).
+// licences returns the short licence names from a package's copyright file, if the file is machine-readable (DEP-5).
 func licences(ctx context.Context, file, name string) (string, error) {
 	format, line := regexp.MustCompile(`(?m)^Format:.*copyright-format`),
 		regexp.MustCompile(`(?m)^License:[ \t]*(\S.*)$`)
@@ -260,7 +260,7 @@ func licences(ctx context.Context, file, name string) (string, error) {
 	return strings.Join(found, ", "), err
 }
 
-// eachFile calls do for each file in a package. The name starts with "./".
+// eachFile calls do for each file in a package. File names start with "./".
 func eachFile(ctx context.Context, deb string, do func(*tar.Header, io.Reader) error) error {
 	cmd := exec.CommandContext(ctx, "dpkg-deb", "--fsys-tarfile", deb)
 	out, err := cmd.StdoutPipe()
@@ -285,16 +285,16 @@ func eachFile(ctx context.Context, deb string, do func(*tar.Header, io.Reader) e
 			}
 		}
 	}()
-	_, _ = io.Copy(io.Discard, r) // or it would end by a broken pipe
+	_, _ = io.Copy(io.Discard, r) // otherwise dpkg-deb would fail with a broken pipe
 	if err := errors.Join(err, cmd.Wait()); err != nil {
 		return fmt.Errorf("unpacking %s: %w", filepath.Base(deb), err)
 	}
 	return nil
 }
 
-// hostConfig makes apt use the repository and nothing else, whatever the host has configured, and keeps packages from
-// starting their services and from having them started at the next boot: the programs that do that for them are found
-// first, and do nothing. It touches nothing that belongs to the host.
+// hostConfig is an apt configuration that uses only the bundle's repository and ignores the host's own configuration,
+// without modifying it. It also prevents packages from starting or enabling their services, by putting no-op versions
+// of the tools that do so first in PATH.
 const hostConfig = `// Use: APT_CONFIG=%[1]s/apt.conf apt-get update && APT_CONFIG=%[1]s/apt.conf apt-get install PACKAGE…
 Dir::Etc::SourceList "%[1]s/sources.list";
 Dir::Etc::SourceParts "/dev/null";
@@ -311,14 +311,14 @@ DPkg::Path "%[1]s/no-start:/usr/sbin:/usr/bin:/sbin:/bin";
 DPkg::Options { "--force-confdef"; "--force-confold"; };
 `
 
-// noStart stands for a program that starts or enables services when packages are installed.
+// noStart is a no-op replacement for the tools that start or enable services during package installation.
 const noStart = `#!/bin/sh
 # Services of packages are started and enabled by who wants them, not by their installation.
 exit 0
 `
 
-// describe makes the lists of a repository, with Debian's own program, and stores them with what a host needs to use
-// it. Who verifies the digests of the bundle has verified them, so they bear no signature of their own.
+// describe generates the repository's package lists with apt-ftparchive and stores them with the configuration that a
+// host needs. The lists are unsigned, because the bundle's digests already protect them.
 func (a apt) describe(ctx context.Context, store *bundle.Store, d debian, repository string) (Layer, error) {
 	packages, err := a.run(ctx, repository, "apt-ftparchive", "packages", "pool")
 	if err != nil {
@@ -334,7 +334,7 @@ func (a apt) describe(ctx context.Context, store *bundle.Store, d debian, reposi
 	if err != nil {
 		return Layer{}, err
 	}
-	// The time of the build has no place in it. Debian's tools want a date; it is the start of all of them.
+	// Keep the build time out of the result. Debian's tools require a date, so use the Unix epoch.
 	release = regexp.MustCompile(`(?m)^Date: .*$`).ReplaceAll(release, []byte("Date: Thu, 01 Jan 1970 00:00:00 UTC"))
 	in := func(name string) string { return strings.TrimPrefix(path.Join(bundle.PackagesDir, name), "/") }
 	return putLayer(store, map[string]entry{

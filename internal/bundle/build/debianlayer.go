@@ -12,7 +12,7 @@ import (
 	"github.com/kubewright/kubewright/internal/bundle"
 )
 
-// layer stores packages, unpacked.
+// layer unpacks the packages of a recipe and stores them as an image layer.
 func (a apt) layer(ctx context.Context, store *bundle.Store, r LayerRecipe) (osLayer, error) {
 	entries, packages, err := a.unpack(ctx, r)
 	if err != nil {
@@ -29,7 +29,7 @@ func (a apt) layer(ctx context.Context, store *bundle.Store, r LayerRecipe) (osL
 	return osLayer{l, packages}, err
 }
 
-// hostLayer stores what a host image has of its packages.
+// hostLayer stores the layer of a host image, which holds selected files from its packages.
 func (a apt) hostLayer(ctx context.Context, store *bundle.Store, r HostImageRecipe) (osLayer, error) {
 	entries, packages, err := a.unpack(ctx, LayerRecipe{Packages: r.Packages})
 	if err != nil {
@@ -44,7 +44,7 @@ func (a apt) hostLayer(ctx context.Context, store *bundle.Store, r HostImageReci
 	return putSelected(store, entries, packages)
 }
 
-// putSelected stores some files of packages, and names only the packages that they are from.
+// putSelected stores a subset of package files as a layer, and lists only the packages that contributed a file.
 func putSelected(store *bundle.Store, entries map[string]entry, packages []string) (osLayer, error) {
 	used := map[string]bool{}
 	for _, e := range entries {
@@ -54,8 +54,8 @@ func putSelected(store *bundle.Store, entries map[string]entry, packages []strin
 	return osLayer{l, slices.DeleteFunc(packages, func(p string) bool { return !used[strings.Fields(p)[0]] })}, err
 }
 
-// unpack gives the files of packages, without documentation, and with what their scripts would have made; and the
-// packages: "nftables 1.0.6-2+deb12u2".
+// unpack returns the files of the recipe's packages, without documentation and with the files that their maintainer
+// scripts would create. It also returns the packages, as in "nftables 1.0.6-2+deb12u2".
 func (a apt) unpack(ctx context.Context, r LayerRecipe) (map[string]entry, []string, error) {
 	files, err := a.fetchAlone(ctx, r.Alone)
 	if err != nil {
@@ -110,10 +110,10 @@ func (a apt) unpack(ctx context.Context, r LayerRecipe) (map[string]entry, []str
 	return entries, packages, nil
 }
 
-// mergedDirs are links in every Debian since 12, whose packages still name what they link to by the old names.
+// mergedDirs are the merged-/usr symlinks of Debian 12 and later. Packages still use the old paths.
 var mergedDirs = map[string]string{"bin": "usr/bin", "sbin": "usr/sbin", "lib": "usr/lib", "lib64": "usr/lib64"}
 
-// merged is where a file lies that a package names by an old name.
+// merged translates an old-style path, such as bin/sh, to its merged-/usr location.
 func merged(name string) string {
 	first, rest, below := strings.Cut(name, "/")
 	if to, ok := mergedDirs[first]; ok && below {
@@ -122,7 +122,8 @@ func merged(name string) string {
 	return name
 }
 
-// unread says what is left out of images: documentation, except for copyrights, and translations.
+// excludedFromImage reports whether a file is left out of images: documentation other than copyright files,
+// translations, logs and caches.
 func unread(name string, kind byte) bool {
 	for _, dir := range []string{"usr/share/doc", "usr/share/man", "usr/share/info", "usr/share/locale",
 		"usr/share/lintian", "usr/share/bug", "var/log", "var/cache"} {
@@ -133,7 +134,7 @@ func unread(name string, kind byte) bool {
 	return false
 }
 
-// addMade adds what scripts of the packages make on a host.
+// addGeneratedFiles adds the files that the packages' maintainer scripts would create on a host.
 func addMade(entries map[string]entry, caFiles []string) {
 	for dir, to := range mergedDirs {
 		entries[dir] = entry{link: to}
@@ -159,7 +160,7 @@ func addMade(entries map[string]entry, caFiles []string) {
 		}
 		entries["tmp"] = entry{dir: true, mode: 0o1777}
 	}
-	// update-alternatives: the variants of iptables that write nftables, as on a host.
+	// As update-alternatives does on a host, select the nftables variants of iptables.
 	const multi = "usr/sbin/xtables-nft-multi"
 	if _, ok := entries[multi]; ok {
 		for _, family := range []string{"iptables", "ip6tables"} {

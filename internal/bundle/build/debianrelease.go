@@ -10,7 +10,7 @@ import (
 	"strings"
 )
 
-// useRelease has apt ask this computer's mirrors of Debian for another release.
+// useRelease points apt at a different Debian release on the workstation's Debian mirrors.
 func (a apt) useRelease(ctx context.Context, release string) error {
 	targets, err := a.run(ctx, a.dir, "apt-get", "indextargets", "--format", "$(REPO_URI) $(CODENAME)",
 		"Origin: Debian", "Component: main")
@@ -19,8 +19,8 @@ func (a apt) useRelease(ctx context.Context, release string) error {
 	}
 	sources := sourcesOf(string(targets), release)
 	if sources == "" {
-		return fmt.Errorf("no package source of this computer is a mirror of Debian, which has the packages of %s. "+
-			"Build on Debian, and bring the bundle here with \"kubewright bundle export\" and \"import\"", release)
+		return fmt.Errorf("cannot download %s packages: none of this machine's apt sources is a Debian mirror. "+
+			"Build on Debian, then transfer the bundle with \"kubewright bundle export\" and \"import\"", release)
 	}
 	config, err := os.ReadFile(a.config())
 	if err != nil {
@@ -35,7 +35,7 @@ func (a apt) useRelease(ctx context.Context, release string) error {
 	return a.update(ctx)
 }
 
-// sourcesOf is the sources.list of a release, made of lines "URI CODENAME" of another.
+// sourcesList returns a sources.list for release, derived from the "URI CODENAME" lines of another release.
 func sourcesOf(targets, release string) string {
 	var lines []string
 	for target := range strings.Lines(targets) {

@@ -15,48 +15,49 @@ import (
 	"github.com/kubewright/kubewright/internal/bundle"
 )
 
-// Distribution says what hosts and images need of a distribution: distro/NAME.yaml.
+// Distribution lists the distribution packages that hosts and images need. It is read from distro/NAME.yaml.
 type Distribution struct {
-	Collector  string                     `json:"collector"` // the family: "debian"
+	Collector  string                     `json:"collector"` // distribution family: "debian"
 	Release    string                     `json:"release"`   // "bookworm"
-	Hosts      []string                   `json:"hosts"`     // packages that users may ask for
-	Layers     map[string]LayerRecipe     `json:"layers"`    // for images
+	Hosts      []string                   `json:"hosts"`     // packages available for installation on hosts
+	Layers     map[string]LayerRecipe     `json:"layers"`    // image layers, by name
 	HostImages map[string]HostImageRecipe `json:"hostImages"`
 
 	name, file string
 }
 
-// LayerRecipe is packages unpacked, as a layer of images.
+// LayerRecipe describes an image layer that consists of unpacked packages.
 type LayerRecipe struct {
-	Packages []string `json:"packages"` // with what they depend on
-	Alone    []string `json:"alone"`    // without
-	// Files are patterns (path.Match). If there are any, the layer has only these and the libraries that they link.
+	Packages []string `json:"packages"` // packages to include with their dependencies
+	Alone    []string `json:"alone"`    // packages to include without their dependencies
+	// Files lists path.Match patterns. If it is not empty, the layer contains only the matching files and their shared
+	// libraries.
 	Files []string `json:"files"`
 }
 
-// collector gets packages of a family of distributions.
+// collector downloads packages for one family of distributions.
 type collector interface {
-	// tools are the tools that it runs, and the packages of Debian that hold them.
+	// tools returns the programs that the collector runs.
 	tools() []tool
-	// collect gets what a distribution declares, and stores it. Dir is for what is not finished.
+	// collect downloads and stores everything that the distribution declares. It uses dir for temporary files.
 	collect(ctx context.Context, store *bundle.Store, t toolchain, dir string, say func(string)) (collection, error)
 }
 
-// tool is a program, and the package of Debian that holds it.
+// tool is a required program and the Debian package that provides it.
 type tool struct{ program, debianPackage string }
 
-// collectors are those that there are, by the names that distributions call them by.
+// collectors maps the "collector" field of a distribution to its implementation.
 var collectors = map[string]func(*Distribution) collector{
 	"debian": func(d *Distribution) collector { return debian{d} },
 }
 
 func (d *Distribution) collector() collector { return collectors[d.Collector](d) }
 
-// collection is what was collected of a distribution.
+// collection is the build record for the packages collected from a distribution.
 type collection struct {
 	Collected  time.Time          `json:"collected"`
-	Repository Layer              `json:"repository,omitzero"` // what makes a repository of the packages
-	Packages   []hostPackage      `json:"packages"`            // for hosts
+	Repository Layer              `json:"repository,omitzero"` // repository metadata
+	Packages   []hostPackage      `json:"packages"`            // packages for hosts
 	Layers     map[string]osLayer `json:"layers"`
 }
 
@@ -66,13 +67,13 @@ type osLayer struct {
 	Packages []string `json:"packages"` // "nftables 1.0.6-2+deb12u2"
 }
 
-// hostPackage is a package for hosts, as the distribution made it.
+// hostPackage is an unmodified distribution package for hosts.
 type hostPackage struct {
-	File      string          `json:"file"` // in the repository: "haproxy_2.6.12-1+deb12u2_amd64.deb"
+	File      string          `json:"file"` // name in the repository: "haproxy_2.6.12-1+deb12u2_amd64.deb"
 	MediaType types.MediaType `json:"mediaType"`
 	Version   string          `json:"version"`
 	Source    string          `json:"source"`
-	Licences  string          `json:"licences"` // as the distribution names them
+	Licences  string          `json:"licences"` // the distribution's own licence names
 	Digest    v1.Hash         `json:"digest"`
 	Size      int64           `json:"size"` // bytes
 
@@ -103,17 +104,17 @@ func readDistribution(distro, name string) (*Distribution, error) {
 	}
 	for name, r := range d.HostImages {
 		if len(r.Packages) == 0 {
-			return nil, invalid("%s: expected packages for the host image %s", d.file, name)
+			return nil, invalid("%s: expected packages for host image %s", d.file, name)
 		}
 		if len(r.Relinked) > 0 && !filepath.IsAbs(r.Home) {
-			return nil, invalid("%s: expected an absolute path as home of the host image %s", d.file, name)
+			return nil, invalid("%s: home of host image %s must be an absolute path", d.file, name)
 		}
 	}
 	return d, nil
 }
 
-// key is a digest of what is asked for. What the package sources give for it is queried again only when the user wants
-// that.
+// key returns the cache key of the distribution. It covers the requested packages but not their available versions, so
+// the package sources are queried again only on request.
 func (d *Distribution) key(t toolchain) (string, error) {
 	b, err := os.ReadFile(d.file)
 	if err != nil {

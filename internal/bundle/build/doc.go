@@ -1,10 +1,10 @@
-// Package build makes bundles: it compiles node software from upstream's own modules, collects the packages that hosts
-// need from the distribution that this computer runs, and puts both into a store.
+// Package build creates bundles. It compiles node software from the upstream Go modules, collects the packages that
+// hosts need from the workstation's distribution, and adds both to a store.
 //
-// What is made is data, in the directory distro: a file for each minor of Kubernetes (Release), a directory for each
-// component (Component), a file for each distribution (Distribution). The package knows how to compile, not what.
+// The directory distro/ defines what is built: a file for each Kubernetes minor version (Release), a directory for each
+// component (Component) and a file for each distribution (Distribution). This package only implements the build steps.
 //
-// Each component is built by itself and noted in the store under a key: a digest of all that goes into it. A component
-// whose key is noted is not built again. Images and the index of the bundle are re-created from that every time, which
-// takes no time and gives the same digests.
+// Each component is built separately and recorded in the store under a cache key, a digest of all its inputs. A
+// component that has a record for its key is not rebuilt. Images and the bundle index are regenerated from the records
+// on every build, which is fast and produces the same digests.
 package build

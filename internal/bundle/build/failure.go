@@ -11,45 +11,43 @@ import (
 	"github.com/kubewright/kubewright/internal/bundle"
 )
 
-// A fix goes with what a tool says when something common is wrong, a regular expression.
+// fixes maps regular expressions for common errors in tool output to advice for the user.
 var fixes = []struct{ says, fix string }{
 	{`SECURITY ERROR|checksum mismatch`,
-		"a module is not what go.sum pins: somebody or something between here and upstream changes it. Don't go on; " +
-			"find out what GOPROXY (go env GOPROXY) serves"},
+		"a module does not match its checksum in go.sum, so it was modified between upstream and this machine. Do " +
+			"not continue until you have checked what the module proxy (go env GOPROXY) serves"},
 	{`missing go\.sum entry|updates to go\.mod needed`,
-		"go.mod and go.sum of the component don't fit each other: run go mod tidy there (with -modfile for " +
-			"VERSION.mod) and commit what changes"},
+		"the component's go.mod and go.sum are inconsistent: run go mod tidy in its directory (with -modfile for " +
+			"VERSION.mod) and commit the changes"},
 	{
 		`dial tcp|no such host|i/o timeout|connection refused|TLS handshake|proxyconnect|\b(40[0-9]|41[0-9]|50[0-9]) [A-Z]|disabled by GOPROXY|module lookup disabled|unrecognized import path`,
-		"a module cannot be had: is the module proxy reachable (go env GOPROXY), and does it have this version? " +
-			"At an air-gapped site, build elsewhere and carry the bundle here with \"kubewright bundle export\" and " +
-			"\"import\""},
+		"a module could not be downloaded: check that the module proxy (go env GOPROXY) is reachable and has this " +
+			"version. For an air-gapped site, build elsewhere and transfer the bundle with \"kubewright bundle " +
+			"export\" and \"import\""},
 	{`signal: killed|terminated with signal 9|cannot allocate memory`,
-		"a compiler was killed, most likely for lack of memory: linking Kubernetes takes 4 GB"},
+		"a compiler was killed, most likely because it ran out of memory: linking Kubernetes needs 4 GB"},
 	{`(gcc|cc|clang)": executable file not found|C compiler .* not found|cc1: .*not found|collect2`,
-		"a C compiler or a library for it is missing. On Debian: apt-get install --no-install-recommends gcc " +
-			"libc6-dev libseccomp-dev pkg-config"},
+		"a C compiler or C library is missing. On Debian: apt-get install --no-install-recommends gcc libc6-dev libseccomp-dev pkg-config"},
 	{
 		`pkg-config.*not found|was not found in the pkg-config search path|fatal error: .*\.h: No such file|cannot find -l`,
-		"a library for C is missing. On Debian: apt-get install --no-install-recommends gcc libc6-dev libseccomp-dev " +
-			"pkg-config"},
+		"a C library is missing. On Debian: apt-get install --no-install-recommends gcc libc6-dev libseccomp-dev pkg-config"},
 	{`go\.mod requires go >= |go: download go1\.`,
-		"this Go is too old for upstream's source: install the version it asks for, or allow the go command to fetch " +
-			"it (go env -w GOTOOLCHAIN=auto)"},
+		"the installed Go version is too old for the upstream source: install the required version, or let the go " +
+			"command download it (go env -w GOTOOLCHAIN=auto)"},
 	{`Failed to fetch|Could not resolve|Temporary failure resolving|Unable to locate package|is not signed|NO_PUBKEY`,
-		"packages cannot be had from the sources in /etc/apt: apt-get update says more"},
+		"packages could not be downloaded from the sources in /etc/apt: run apt-get update for details"},
 }
 
-// explain adds to a failed command the end of what it said, and what to do about it where that is known.
+// explain appends the last output lines of a failed command to its error, and advice if the cause is recognized.
 func explain(err error, said []string) error {
 	if errors.Is(err, exec.ErrNotFound) {
 		var missing *exec.Error
 		if errors.As(err, &missing) && missing.Name == "go" {
 			return fmt.Errorf(
-				"there is no go command: install Go 1.26 or later (https://go.dev/doc/install) and have it in PATH: %w",
+				"go command not found: install Go 1.26 or later (https://go.dev/doc/install) and add it to PATH: %w",
 				err)
 		}
-		return fmt.Errorf("%w: install it, or have it in PATH", err)
+		return fmt.Errorf("%w: install it, or add it to PATH", err)
 	}
 	text := strings.Join(said, "\n")
 	if isNoSpace(text) {
@@ -68,11 +66,11 @@ func isNoSpace(text string) bool {
 		strings.Contains(text, "disk quota exceeded")
 }
 
-// explainRoom says which of the directories that a build writes to are full, if that is what an error is about.
+// explainDiskFull extends a "disk full" error with the free space in each directory that a build writes to.
 func (b *builder) explainRoom(err error) error {
-	return bundle.ExplainRoom(err, "A whole build takes about 10 GB of caches and 1 GB of store.",
+	return bundle.ExplainRoom(err, "A full build needs about 10 GB for caches and 1 GB for the store.",
 		bundle.Place{What: "the store", Dir: b.store.Dir(), Elsewhere: "--store"},
-		bundle.Place{What: "the go command's GOCACHE", Dir: b.tools.settings["GOCACHE"],
-			Elsewhere: "GOCACHE; go clean -cache empties it"},
-		bundle.Place{What: "the go command's GOMODCACHE", Dir: b.tools.settings["GOMODCACHE"], Elsewhere: "GOMODCACHE"})
+		bundle.Place{What: "the Go build cache", Dir: b.tools.settings["GOCACHE"],
+			Elsewhere: "GOCACHE, or empty it with go clean -cache"},
+		bundle.Place{What: "the Go module cache", Dir: b.tools.settings["GOMODCACHE"], Elsewhere: "GOMODCACHE"})
 }

@@ -10,19 +10,20 @@ import (
 	"github.com/kubewright/kubewright/internal/bundle"
 )
 
-// File is a file of an image that is neither compiled nor from a package.
+// File describes a file in an image that is neither compiled nor taken from a package. At most one of Upstream, Link
+// and Content is set.
 type File struct {
-	Path     string `json:"path"`     // below the root directory
-	Upstream string `json:"upstream"` // a file or a directory of upstream's module
-	Link     string `json:"link"`     // or the target of a symbolic link
-	Content  string `json:"content"`  // or its text, which may be empty
-	Edits    []Edit `json:"edits"`    // of upstream's file, in order
-	// Executable must be stated, since Go modules have no file modes.
+	Path     string `json:"path"`     // relative to the root directory
+	Upstream string `json:"upstream"` // file or directory to copy from the upstream module
+	Link     string `json:"link"`     // symlink target
+	Content  string `json:"content"`  // literal content, which may be empty
+	Edits    []Edit `json:"edits"`    // applied in order to the upstream file
+	// Executable must be set explicitly, because Go modules do not preserve file modes.
 	Executable bool `json:"executable"`
 	Owner      int  `json:"owner"` // user ID
 }
 
-// Edit replaces a text wherever it occurs. The build fails if it occurs nowhere.
+// Edit replaces every occurrence of Old with New. The build fails if Old does not occur.
 type Edit struct {
 	Old string `json:"old"`
 	New string `json:"new"`
@@ -31,16 +32,16 @@ type Edit struct {
 func (f File) check() error {
 	switch {
 	case !fs.ValidPath(f.Path) || f.Path == ".":
-		return errors.New("expected a path below the root directory")
+		return errors.New("expected a path relative to the root directory")
 	case f.Upstream != "" && f.Link+f.Content != "", f.Link != "" && f.Content != "":
 		return errors.New("expected only one of upstream, link and content")
 	case f.Upstream == "" && len(f.Edits) > 0:
-		return errors.New("edits need upstream")
+		return errors.New("\"edits\" requires \"upstream\"")
 	}
 	return nil
 }
 
-// fileLayers stores the files of each image that has some, and returns the layers by the names of the images.
+// fileLayers stores the Files of each image as a layer and returns the layers by image name.
 func (c Component) fileLayers(store *bundle.Store, upstream fs.FS) (map[string]Layer, error) {
 	layers := map[string]Layer{}
 	for _, i := range c.Images {
@@ -50,7 +51,7 @@ func (c Component) fileLayers(store *bundle.Store, upstream fs.FS) (map[string]L
 		entries := map[string]entry{}
 		for _, f := range i.Files {
 			if err := f.addTo(entries, upstream); err != nil {
-				return nil, invalid("image %s: %s: %w; adapt component.yaml to this version", i.Name, f.Path, err)
+				return nil, invalid("image %s: %s: %w; update component.yaml for this version", i.Name, f.Path, err)
 			}
 		}
 		var err error
@@ -79,7 +80,7 @@ func (f File) addTo(entries map[string]entry, upstream fs.FS) error {
 		}
 		for _, edit := range f.Edits {
 			if edit.Old == "" || !bytes.Contains(e.content, []byte(edit.Old)) {
-				return fmt.Errorf("upstream's %s does not contain %q", name, edit.Old)
+				return fmt.Errorf("upstream file %s does not contain %q", name, edit.Old)
 			}
 			e.content = bytes.ReplaceAll(e.content, []byte(edit.Old), []byte(edit.New))
 		}

@@ -13,34 +13,35 @@ import (
 	"github.com/kubewright/kubewright/internal/bundle"
 )
 
-// HostImageRecipe is an image that hosts run without a container runtime: a few programs of some packages, with the
-// libraries that they link and nothing else. Paths have no leading slash.
+// HostImageRecipe describes an image that hosts run without a container runtime. The image contains only selected
+// binaries from distribution packages and their shared libraries. Paths have no leading slash.
 type HostImageRecipe struct {
-	// Packages have the files, with what they depend on. The image has the version of the first.
+	// Packages lists the packages that provide the files; their dependencies are included. The image takes its version
+	// from the first package.
 	Packages []string `json:"packages"`
-	// Files are patterns (path.Match) of programs, and of what they open while they run.
+	// Files lists path.Match patterns for the binaries and for the files that they open at run time.
 	Files []string `json:"files"`
-	// Launched are programs that also get a script in bundle.LaunchersDir.
+	// Launched lists the binaries that also get a launcher script in bundle.LaunchersDir.
 	Launched []string `json:"launched"`
-	// Environment of those scripts: patterns of directories of the image, by variable.
+	// Environment maps each variable that the launcher scripts set to a pattern for a directory in the image.
 	Environment map[string]string `json:"environment"`
-	// Relinked are programs that run among the files of the host without such a script. It is for those that execute
-	// /proc/self/exe, which would be the loader.
+	// Relinked lists the binaries that are patched to run in the host's file system without a launcher. Binaries that
+	// execute /proc/self/exe need this, because with a launcher that path is the dynamic loader.
 	Relinked []string `json:"relinked"`
-	// Home is the absolute path at which those expect a link to the image.
+	// Home is the absolute path at which relinked binaries expect a symlink to the image.
 	Home string `json:"home"`
 }
 
-// mountPoints are where systemd mounts things for a service with a root directory of its own.
+// mountPoints are the directories that systemd mounts over in a service that has its own root directory.
 var mountPoints = []string{"dev", "etc", "proc", "run/systemd", "sys", "tmp", "var/tmp"}
 
-// selection is the part of some unpacked packages that goes into an image.
+// selection is the subset of unpacked package files that goes into an image.
 type selection struct {
 	all, taken map[string]entry
-	loader     string // of its programs, without links; their libraries are beside it
+	loader     string // resolved path of the dynamic loader; libraries are in its directory
 }
 
-// choose gives the files of the image.
+// choose returns the files of the image, given all files of its packages.
 func (r HostImageRecipe) choose(all map[string]entry) (map[string]entry, error) {
 	s, err := selectFiles(all, slices.Concat(r.Launched, r.Relinked, r.Files))
 	if err != nil {
@@ -55,13 +56,13 @@ func (r HostImageRecipe) choose(all map[string]entry) (map[string]entry, error) 
 	return s.taken, nil
 }
 
-// selectFiles takes the files that match patterns, with their libraries and copyright files.
+// selectFiles selects the files that match patterns, along with their shared libraries and copyright files.
 func selectFiles(all map[string]entry, patterns []string) (*selection, error) {
 	s := &selection{all: all, taken: map[string]entry{}}
 	for _, pattern := range patterns {
 		names := s.matching(pattern)
 		if len(names) == 0 {
-			return nil, fmt.Errorf("its packages have no %s", pattern)
+			return nil, fmt.Errorf("no file in its packages matches %s", pattern)
 		}
 		for _, name := range names {
 			if _, err := s.take(name); err != nil {
@@ -70,7 +71,7 @@ func selectFiles(all map[string]entry, patterns []string) (*selection, error) {
 		}
 	}
 	for _, e := range slices.Collect(maps.Values(s.taken)) {
-		if e.from != "" { // where a package shares its directory with another, that one has the file
+		if e.from != "" { // a package may share another package's doc directory, so ignore errors
 			_, _ = s.take(path.Join("usr/share/doc", e.from, "copyright"))
 		}
 	}
@@ -82,18 +83,18 @@ func selectFiles(all map[string]entry, patterns []string) (*selection, error) {
 
 func (s *selection) matching(pattern string) []string {
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(s.all)), func(name string) bool {
-		matches, _ := path.Match(pattern, name) // a wrong pattern matches nothing, which is told
+		matches, _ := path.Match(pattern, name) // an invalid pattern matches nothing, which is reported
 		return !matches
 	})
 }
 
-// take takes a file with the links that lead to it and the libraries that it needs, and says where it is.
+// take selects a file, the symlinks that lead to it and its shared libraries. It returns the resolved path.
 func (s *selection) take(name string) (string, error) {
-	for range 40 { // as many links as Linux follows
+	for range 40 { // the Linux limit on symlink traversals
 		name = merged(strings.TrimPrefix(name, "/"))
 		e, found := s.all[name]
 		if !found {
-			return "", fmt.Errorf("its packages have no %s", name)
+			return "", fmt.Errorf("its packages do not contain %s", name)
 		}
 		_, known := s.taken[name]
 		s.taken[name] = e
@@ -111,10 +112,10 @@ func (s *selection) take(name string) (string, error) {
 			return name, nil
 		}
 	}
-	return "", fmt.Errorf("%s is in a loop of links", name)
+	return "", fmt.Errorf("%s is part of a symlink loop", name)
 }
 
-// takeLinked takes the loader and the libraries of a program or a library.
+// takeLinked selects the dynamic loader and the shared libraries of an ELF file.
 func (s *selection) takeLinked(content []byte) error {
 	f, err := elf.NewFile(bytes.NewReader(content))
 	if err != nil {
@@ -141,7 +142,8 @@ func (s *selection) takeLinked(content []byte) error {
 	return nil
 }
 
-// launch adds the script of a program. It calls the loader by a link, after which ps and the journal name the process.
+// launch adds the launcher script for a binary. The script runs the loader through a symlink named after the binary, so
+// that ps and the journal show the right process name.
 func (s *selection) launch(program string, environment map[string]string) {
 	name := path.Base(program)
 	loader := "host/libexec/" + name

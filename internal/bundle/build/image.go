@@ -20,7 +20,7 @@ import (
 	"github.com/kubewright/kubewright/internal/bundle"
 )
 
-// image stores an image of a component and returns the descriptor by which a bundle names it.
+// image stores one of a component's images and returns its descriptor for the bundle index.
 func image(store *bundle.Store, c Component, i ImageRecipe, platform v1.Platform, built record,
 	layers map[string]osLayer) (v1.Descriptor, error) {
 	name := i.Name + ":" + c.expand(i.Tag)
@@ -79,8 +79,8 @@ func image(store *bundle.Store, c Component, i ImageRecipe, platform v1.Platform
 	return d, err
 }
 
-// hostImage stores an image that hosts run without a container runtime. It has no date and nothing of the bundle, so it
-// is the same, and restarts nothing, for as long as its packages are.
+// hostImage stores an image that hosts run without a container runtime. The image contains no timestamp and no
+// bundle-specific data, so it changes, and causes restarts, only when its packages change.
 func hostImage(store *bundle.Store, d *Distribution, name string, platform v1.Platform,
 	got collection) (v1.Descriptor, error) {
 	title := bundle.HostImagePrefix + name
@@ -103,7 +103,7 @@ func hostImage(store *bundle.Store, d *Distribution, name string, platform v1.Pl
 	})
 }
 
-// newestPackages is why packages have the versions that they have.
+// newestPackages is the value of bundle.ChoiceAnnotation for distribution packages.
 const newestPackages = "the newest in the package sources of the computer that collected them"
 
 func (l osLayer) annotations(title string) map[string]string {
@@ -113,7 +113,7 @@ func (l osLayer) annotations(title string) map[string]string {
 	}
 }
 
-// putImage stores the configuration and the manifest of an image, whose layers are stored.
+// putImage stores the configuration and manifest of an image. Its layers must already be in the store.
 func putImage(store *bundle.Store, name string, i ImageRecipe, platform v1.Platform, created v1.Time,
 	about map[string]string, adds ...mutate.Addendum) (v1.Descriptor, error) {
 	img, err := mutate.ConfigFile(mutate.ConfigMediaType(mutate.MediaType(empty.Image, types.OCIManifestSchema1),
@@ -148,7 +148,7 @@ func putImage(store *bundle.Store, name string, i ImageRecipe, platform v1.Platf
 		Annotations: about})
 }
 
-// annotations say of a part what it is and where it comes from.
+// annotations returns the annotations that describe a part and its origin.
 func (c Component) annotations(built record) map[string]string {
 	a := map[string]string{
 		bundle.ComponentAnnotation: c.name, bundle.VersionAnnotation: c.version.Version,
@@ -161,7 +161,7 @@ func (c Component) annotations(built record) map[string]string {
 	return a
 }
 
-// layerAnnotations say of a program what it is and where it comes from.
+// layerAnnotations returns the annotations that describe a binary and its origin.
 func (c Component) layerAnnotations(program string, built record) map[string]string {
 	return map[string]string{
 		bundle.TitleAnnotation: program, bundle.VersionAnnotation: c.version.Version,
@@ -169,7 +169,8 @@ func (c Component) layerAnnotations(program string, built record) map[string]str
 	}
 }
 
-// choice adds what is true of a part in this bundle only: other bundles may choose the same for other reasons.
+// choice adds the annotations that apply only to this bundle. Another bundle may include the same part for a different
+// reason.
 func (c Component) choice(a map[string]string) {
 	a[bundle.ChoiceAnnotation] = c.version.Source
 	if c.version.Kubeadm != "" {
@@ -177,8 +178,8 @@ func (c Component) choice(a map[string]string) {
 	}
 }
 
-// binaries stores an artifact of a component's binaries for hosts, or nothing if it has none. Its configuration are
-// their settings, if those are known.
+// programs stores an artifact with a component's host binaries, or returns nil if it has none. If settings is not nil,
+// it becomes the artifact's config blob.
 func programs(store *bundle.Store, c Component, platform v1.Platform, built record,
 	settings *v1.Descriptor) (*v1.Descriptor, error) {
 	about := c.annotations(built)
@@ -206,7 +207,7 @@ func programs(store *bundle.Store, c Component, platform v1.Platform, built reco
 	return &d, err
 }
 
-// packages stores an artifact of packages for hosts.
+// packages stores an artifact with the packages for hosts.
 func packages(store *bundle.Store, d *Distribution, platform v1.Platform, got collection) (v1.Descriptor, error) {
 	layers := []v1.Descriptor{{
 		MediaType: bundle.RepositoryLayer, Digest: got.Repository.Digest, Size: got.Repository.Size,
@@ -232,8 +233,8 @@ func packages(store *bundle.Store, d *Distribution, platform v1.Platform, got co
 		}})
 }
 
-// putArtifact stores the manifest of an artifact (OCI image specification 1.1, "Guidelines for Artifact Usage"), whose
-// configuration may be nil.
+// putArtifact stores the manifest of an artifact (OCI image specification 1.1, "Guidelines for Artifact Usage"). config
+// may be nil.
 func putArtifact(store *bundle.Store, artifactType string, config *v1.Descriptor, layers []v1.Descriptor,
 	d v1.Descriptor) (v1.Descriptor, error) {
 	if config == nil {
@@ -256,17 +257,17 @@ func putArtifact(store *bundle.Store, artifactType string, config *v1.Descriptor
 	return putManifest(store, manifest, d)
 }
 
-// putManifest stores a manifest and completes its descriptor.
+// putManifest stores a manifest and returns d with the digest and size filled in.
 func putManifest(store *bundle.Store, manifest []byte, d v1.Descriptor) (v1.Descriptor, error) {
 	h, n, err := store.Put(bytes.NewReader(manifest))
 	d.Digest, d.Size = h, n
 	return d, err
 }
 
-// programLayer stores a program as the layer that images and hosts share.
+// programLayer stores a binary as a layer that is used both in images and on hosts.
 func programLayer(store *bundle.Store, p Program, file string) (Layer, error) {
 	if _, err := os.Stat(file); err != nil {
-		return Layer{}, errors.Join(fmt.Errorf("the build of %s gave no such program", p.Name), err)
+		return Layer{}, errors.Join(fmt.Errorf("the build did not produce the binary %s", p.Name), err)
 	}
 	return putLayer(store, map[string]entry{path.Clean(p.Path): {mode: 0o755, file: file, capability: p.Capability}})
 }

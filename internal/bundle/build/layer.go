@@ -22,33 +22,33 @@ import (
 	"github.com/kubewright/kubewright/internal/bundle"
 )
 
-// entry is a file of a layer.
+// entry is a file, symlink or directory in a layer.
 type entry struct {
 	mode       int64  // permissions
-	file       string // path of the content on this computer
-	content    []byte // or the content
-	link       string // or the target of a symbolic link
-	dir        bool   // or it is a directory
+	file       string // local file to read the content from
+	content    []byte // content, if file is empty
+	link       string // target, for a symlink
+	dir        bool   // true for a directory
 	owner      int    // user ID
 	capability string
-	from       string // the package that has it
+	from       string // package that provides the file
 }
 
-// capabilities are those that a file may grant, by their numbers (linux/capability.h).
+// capabilities maps the supported file capabilities to their numbers in linux/capability.h.
 var capabilities = map[string]uint{"net_bind_service": 10}
 
-// Layer is a stored layer: what it is in the store, and what it is unpacked.
+// Layer identifies a stored layer by its compressed and uncompressed digests.
 type Layer struct {
 	Digest v1.Hash `json:"digest"`
 	Size   int64   `json:"size"`   // bytes, compressed
-	DiffID v1.Hash `json:"diffID"` // of the tar archive
+	DiffID v1.Hash `json:"diffID"` // digest of the uncompressed tar archive
 }
 
-// putLayer stores entries, by their paths, as a layer: a tar archive, compressed with zstd. Equal entries give equal
-// digests: there are no times, no user names and no order but the one of the names.
+// putLayer stores entries, keyed by path, as a zstd-compressed tar archive. The result is reproducible: entries are
+// sorted by name and have no timestamps or user names.
 func putLayer(store *bundle.Store, entries map[string]entry) (Layer, error) {
-	// The best there is: a tenth less travels to each host and is decompressed as fast; to compress Kubernetes takes
-	// 8 s.
+	// The best compression level saves about 10% of the transfer to each host and decompresses just as fast.
+	// Compressing Kubernetes takes 8 s.
 	return putLayerAt(store, entries, zstd.SpeedBestCompression)
 }
 
@@ -58,7 +58,7 @@ func putLayerAt(store *bundle.Store, entries map[string]entry, level zstd.Encode
 	diff := sha256.New()
 	go func() {
 		w.CloseWithError(func() error {
-			// One goroutine, so that blocks are cut in the same places on any computer.
+			// Use one goroutine so that block boundaries are the same on every machine.
 			z, err := zstd.NewWriter(w, zstd.WithEncoderConcurrency(1), zstd.WithEncoderLevel(level))
 			if err != nil {
 				return err
@@ -73,7 +73,7 @@ func putLayerAt(store *bundle.Store, entries map[string]entry, level zstd.Encode
 		}())
 	}()
 	digest, size, err := store.Put(r)
-	// Unblocks the writer when the store gave up; it has ended when this is read to the end.
+	// Unblock the writer if Put failed. After a successful Put, the writer has already finished.
 	_ = r.CloseWithError(err)
 	if err != nil {
 		return Layer{}, err
@@ -82,7 +82,7 @@ func putLayerAt(store *bundle.Store, entries map[string]entry, level zstd.Encode
 		Hex: hex.EncodeToString(diff.Sum(nil))}}, nil
 }
 
-// withParents adds the directories that entries lie in.
+// withParents returns a copy of entries that includes all missing parent directories.
 func withParents(entries map[string]entry) map[string]entry {
 	all := maps.Clone(entries)
 	for name := range entries {
@@ -127,19 +127,19 @@ func writeEntry(t *tar.Writer, name string, e entry) error {
 	return err
 }
 
-// fileCapability is the extended attribute that lets a file's program have a capability (struct vfs_cap_data, revision
-// 2, of linux/capability.h), as "setcap cap_…=+ep" writes it.
+// fileCapability returns the extended attribute value that grants a capability to a binary, as written by "setcap
+// cap_…=+ep" (struct vfs_cap_data, revision 2, in linux/capability.h).
 func fileCapability(number uint) string {
 	const revision2, effective = 0x02000000, 0x000001
 	var b []byte
-	// permitted and inheritable of 0–31, then of 32–63
+	// After the header come the permitted and inheritable sets for capabilities 0–31, then for 32–63.
 	for _, word := range []uint32{revision2 | effective, 1 << number, 0, 0, 0} {
 		b = binary.LittleEndian.AppendUint32(b, word)
 	}
 	return string(b)
 }
 
-// storedLayer is a layer for images.
+// storedLayer adapts a stored Layer to the v1.Layer interface.
 type storedLayer struct {
 	Layer
 	store *bundle.Store

@@ -7,18 +7,19 @@ import (
 	"strings"
 )
 
-// Optional is a component that a bundle has only on request.
+// Optional is a component that is included in a bundle only on request.
 type Optional struct {
 	Version
-	// Distributions have the layers that only its images need. They are not collected for bundles without it.
+	// Distributions lists the distributions whose layers only this component needs. They are not collected for bundles
+	// without the component.
 	Distributions []string `json:"distributions"`
 }
 
-// offered are the names of all optional components of a release.
+// offered returns the sorted names of the release's optional components.
 func (r Release) offered() []string { return slices.Sorted(maps.Keys(r.Optional)) }
 
-// chooseOptional decides which optional components a bundle gets. It keeps those held by the bundle that it replaces,
-// since clusters may depend on them.
+// chooseOptional returns the optional components for a new bundle. It keeps those in held, which the bundle being
+// replaced has, because clusters may depend on them.
 func (r Release) chooseOptional(held, with, without []string) ([]string, error) {
 	var chosen []string
 	for _, name := range slices.Compact(slices.Sorted(slices.Values(slices.Concat(held, with, without)))) {
@@ -26,14 +27,15 @@ func (r Release) chooseOptional(held, with, without []string) ([]string, error) 
 		removed := slices.Contains(without, name)
 		switch {
 		case !offered && !slices.Contains(held, name):
-			return nil, invalid("unknown optional component %q: Kubernetes %s has %s", name, r.Kubernetes,
+			return nil, invalid("unknown optional component %q: Kubernetes %s offers %s", name, r.Kubernetes,
 				cmp.Or(strings.Join(r.offered(), ", "), "none"))
 		case removed && slices.Contains(with, name):
-			return nil, invalid("both --with and --without name %s: leave one out", name)
+			return nil, invalid("%s is given with both --with and --without: remove one", name)
 		case removed:
 		case !offered:
-			return nil, invalid("the store's bundle of Kubernetes %s has the optional component %[2]q, which distro "+
-				"does not declare: build with the kubewright that made it, or with --without %[2]q", r.Kubernetes, name)
+			return nil, invalid("the stored bundle for Kubernetes %s has the optional component %[2]q, which "+
+				"distro/ does not declare: build with the kubewright version that created it, or with --without "+
+				"%[2]q", r.Kubernetes, name)
 		default:
 			chosen = append(chosen, name)
 		}
@@ -41,7 +43,7 @@ func (r Release) chooseOptional(held, with, without []string) ([]string, error) 
 	return chosen, nil
 }
 
-// with is the release with some of its optional components among the others.
+// with returns a copy of the release in which the named optional components are regular components.
 func (r Release) with(names []string) Release {
 	components, distributions := maps.Collect(maps.All(r.Components)), slices.Clone(r.Distributions)
 	for _, name := range names {

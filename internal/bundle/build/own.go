@@ -8,8 +8,9 @@ import (
 	"github.com/kubewright/kubewright/internal/bundle/own"
 )
 
-// withOwnSource is the component in a copy of its directory below temp, with the source that this program has for it.
-// A directory that has Go files itself, as those of earlier releases do, is built as it is.
+// withOwnSource copies the component's directory below temp, adds the Go source that is embedded in kubewright for it,
+// and returns the component pointing at the copy. A directory that already contains Go files, as in earlier releases,
+// is built unchanged.
 func (c Component) withOwnSource(temp string) (Component, error) {
 	files, err := own.Source(c.name)
 	if err != nil || len(files) == 0 {

@@ -18,20 +18,20 @@ import (
 	"github.com/kubewright/kubewright/internal/bundle"
 )
 
-// A note is what a store remembers of something built: under a key of all that went into it, what came of it. It holds
-// as long as its blobs do.
+// A cacheEntry is a build record in the store. It holds the outputs of a build under a key derived from all the inputs,
+// and is valid as long as its blobs are intact.
 type note interface {
-	// blobs are the digests and sizes in bytes of what was built.
+	// blobs returns the size in bytes of each output blob, by digest.
 	blobs() map[v1.Hash]int64
 }
 
-// record is a built component.
+// record is the build record of a component.
 type record struct {
 	Source    string                   `json:"source"`        // "k8s.io/kubernetes v1.37.1"
-	Sum       string                   `json:"sum,omitempty"` // of the source, as in go.sum
+	Sum       string                   `json:"sum,omitempty"` // go.sum hash of the source module
 	Toolchain string                   `json:"toolchain"`
 	Programs  map[string]programRecord `json:"programs"`
-	Files     map[string]Layer         `json:"files,omitempty"` // of images, by their names
+	Files     map[string]Layer         `json:"files,omitempty"` // by image name
 }
 
 type programRecord struct {
@@ -50,10 +50,10 @@ func (r record) blobs() map[v1.Hash]int64 {
 	return all
 }
 
-// noteName is the name of a note's file, which shows what it describes.
+// recordFileName returns the file name of a build record. It starts with name so that the file is easy to identify.
 func noteName(name, key string) string { return name + "-" + key + ".json" }
 
-// recall reads a note, and says whether it is there and all of its blobs are, undamaged.
+// loadRecord reads a build record into n and reports whether the record exists and all its blobs are intact.
 func recall(store *bundle.Store, name, key string, n note) (bool, error) {
 	b, err := os.ReadFile(filepath.Join(store.Builds(), noteName(name, key)))
 	if errors.Is(err, fs.ErrNotExist) {
@@ -63,7 +63,7 @@ func recall(store *bundle.Store, name, key string, n note) (bool, error) {
 		return false, err
 	}
 	if err := json.Unmarshal(b, n); err != nil {
-		return false, nil // it is built again
+		return false, nil // a corrupt record causes a rebuild
 	}
 	for h, size := range n.blobs() {
 		if store.Check(h, size) != nil {
@@ -73,7 +73,7 @@ func recall(store *bundle.Store, name, key string, n note) (bool, error) {
 	return true, nil
 }
 
-// remember writes a note.
+// saveRecord writes a build record.
 func remember(store *bundle.Store, name, key string, n note) error {
 	b, err := json.MarshalIndent(n, "", "  ")
 	if err != nil {
@@ -82,10 +82,11 @@ func remember(store *bundle.Store, name, key string, n note) error {
 	return store.WriteNote(noteName(name, key), b)
 }
 
-// layoutVersion changes when the same inputs are made into something else by this package.
+// layoutVersion is part of every cache key. Increment it when this package produces different output from the same
+// inputs.
 const layoutVersion = 3
 
-// compressor is the version of what compresses layers: another one may give other digests.
+// compressor returns the version of the compression library, because a different version may produce different digests.
 func compressor() string {
 	if info, ok := debug.ReadBuildInfo(); ok {
 		for _, d := range info.Deps {
@@ -97,8 +98,8 @@ func compressor() string {
 	return ""
 }
 
-// key is a digest of all that goes into a component: what is declared, what is pinned, and what compiles it. Pinned is
-// what the pin is called in it, without ".mod".
+// key returns a digest of all inputs of a component: its recipe, its pinned modules and the toolchain. pinned is the
+// name, without ".mod", under which the pin file is hashed.
 func (c Component) key(t toolchain, pinned string) (string, error) {
 	sum := sha256.New()
 	fmt.Fprintln(sum, layoutVersion, compressor(), c.name, t.goos, t.goarch, t.version, compileFlags, linkFlags)
@@ -135,7 +136,7 @@ func (c Component) key(t toolchain, pinned string) (string, error) {
 	return hex.EncodeToString(sum.Sum(nil))[:16], nil
 }
 
-// sources are the files of Go in a component's directory and below it, without tests.
+// sources returns the non-test Go files in and below a component's directory.
 func sources(dir string) ([]string, error) {
 	var list []string
 	err := fs.WalkDir(os.DirFS(dir), ".", func(name string, _ fs.DirEntry, err error) error {
@@ -147,8 +148,8 @@ func sources(dir string) ([]string, error) {
 	return list, err
 }
 
-// libraryVersions are the versions of installed packages that are linked in, as far as Debian's package manager knows
-// them.
+// libraryVersions returns the installed versions of the given packages, which are linked into a binary, according to
+// the dpkg database.
 func libraryVersions(packages []string) string {
 	const status = "/var/lib/dpkg/status"
 	f, err := os.Open(status)
@@ -171,7 +172,7 @@ func libraryVersions(packages []string) string {
 	return strings.Join(found, "\n")
 }
 
-// sourceSum is the digest of upstream's module in go.sum; empty for what is Kubewright's own.
+// sourceSum returns the go.sum hash of the upstream module, or "" for Kubewright's own components.
 func (c Component) sourceSum() (string, error) {
 	if c.pin.own {
 		return "", nil
@@ -186,5 +187,5 @@ func (c Component) sourceSum() (string, error) {
 			return f[2], nil
 		}
 	}
-	return "", invalid("%s has no sum of %s %s", file, c.Module, c.pin.version)
+	return "", invalid("%s has no checksum for %s %s", file, c.Module, c.pin.version)
 }

@@ -16,38 +16,40 @@ import (
 	"sigs.k8s.io/yaml"
 )
 
-// InvalidError is a request that cannot be met whatever is tried: a version or platform that is not declared, or data
-// that makes no sense.
+// InvalidError reports a request that can never succeed, such as an undeclared version or platform, or invalid data in
+// distro/.
 type InvalidError struct{ error }
 
 func (e InvalidError) Unwrap() error { return e.error }
 
 func invalid(format string, a ...any) error { return InvalidError{fmt.Errorf(format, a...)} }
 
-// Release says what goes with one version of Kubernetes: a file such as distro/v1.37.yaml, which is of the newest patch
-// of its minor, or distro/v1.37.1.yaml, which is of an older one.
+// Release lists the component versions for one Kubernetes version. It is read from a file such as distro/v1.37.yaml,
+// for the newest patch of a minor version, or distro/v1.37.1.yaml, for an older patch.
 type Release struct {
-	Kubernetes    string              `json:"kubernetes"`    // "v1.37.1"
-	Platforms     []string            `json:"platforms"`     // "linux/amd64"
-	Distributions []string            `json:"distributions"` // whose packages hosts and images need: distro/NAME.yaml
-	Components    map[string]Version  `json:"components"`    // by directory in distro
-	Optional      map[string]Optional `json:"optional"`      // components that a bundle has only on request
+	Kubernetes string   `json:"kubernetes"` // "v1.37.1"
+	Platforms  []string `json:"platforms"`  // "linux/amd64"
+	// package sets for hosts and images: distro/NAME.yaml
+	Distributions []string            `json:"distributions"`
+	Components    map[string]Version  `json:"components"` // by directory name in distro/
+	Optional      map[string]Optional `json:"optional"`   // components included only on request
 }
 
-// Version is which version of a component goes with a release, and why.
+// Version is the version of a component in a release, with the reason for choosing it.
 type Version struct {
-	Version string    `json:"version"` // upstream's, spelled as upstream's tag: "v3.7.3", "3.10.2"
-	Date    time.Time `json:"date"`    // of upstream's tag, by the module proxy; the only date that builds know
-	Commit  string    `json:"commit"`  // of upstream's tag, where the module proxy states it
-	Source  string    `json:"source"`  // why this one
-	Kubeadm string    `json:"kubeadm"` // the image tag that kubeadm of the release names, where it is another
-	// Without are blank imports of the component's mains that this version lacks: plugins that came later.
+	Version string    `json:"version"` // upstream tag: "v3.7.3", "3.10.2"
+	Date    time.Time `json:"date"`    // tag date from the module proxy; builds use no other date
+	Commit  string    `json:"commit"`  // commit of the tag, if the module proxy reports it
+	Source  string    `json:"source"`  // why this version was chosen
+	Kubeadm string    `json:"kubeadm"` // kubeadm's default image tag, if it differs
+	// Without lists blank imports to drop from the component's main packages, for plugins that do not exist yet in this
+	// version.
 	Without []string `json:"without"`
-	// ModuleVersion is the pseudo-version of the tag, where the tag is not a version of upstream's module.
+	// ModuleVersion is the pseudo-version of the tag, if the tag is not a valid version of the upstream module.
 	ModuleVersion string `json:"moduleVersion"`
 }
 
-// commit is what programs report as theirs where the commit is not known.
+// commit returns the commit that the binaries report, or "unknown".
 func (v Version) commit() string {
 	if v.Commit == "" {
 		return "unknown"
@@ -60,7 +62,8 @@ var (
 	commitHash     = regexp.MustCompile(`^[0-9a-f]{40}$`)
 )
 
-// Releases are all that are declared in a directory distro, or in that which came with the program, newest first.
+// Releases returns the releases declared in the directory distro, newest first. If distro is empty, it uses the
+// embedded directory.
 func Releases(distro string) ([]Release, error) {
 	dir, release, err := source(distro)
 	if err != nil {
@@ -86,8 +89,7 @@ func releasesOf(distro string) ([]Release, error) {
 	if len(list) == 0 {
 		return nil,
 			invalid(
-				"%s declares no release: it is the directory distro of Kubewright's source that is wanted; without "+
-					"--distro, that which came with this program is", distro)
+				"%s declares no releases: pass the distro directory of the Kubewright source, or omit --distro to use the built-in one", distro)
 	}
 	slices.SortFunc(list, func(a, b Release) int { return semver.Compare(b.Kubernetes, a.Kubernetes) })
 	return list, nil
@@ -110,7 +112,7 @@ func readRelease(file string) (Release, error) {
 	}
 	all := r.with(r.offered()).Components
 	if len(all) != len(r.Components)+len(r.Optional) {
-		wrong = append(wrong, errors.New("optional: expected none that is in components, too"))
+		wrong = append(wrong, errors.New("optional: a component must not also be listed in components"))
 	}
 	for _, name := range slices.Sorted(maps.Keys(all)) {
 		v := all[name]
@@ -128,14 +130,14 @@ func readRelease(file string) (Release, error) {
 	return r, nil
 }
 
-// choose finds a release by its version; "" is the newest.
+// choose returns the release with the given version, or the newest release if version is empty.
 func choose(releases []Release, version, platform string) (Release, error) {
 	for _, r := range releases {
 		if version != "" && r.Kubernetes != version {
 			continue
 		}
 		if !slices.Contains(r.Platforms, platform) {
-			return r, invalid("Kubernetes %s is not built for %s, but for %s", r.Kubernetes, platform,
+			return r, invalid("Kubernetes %s is not available for %s; supported platforms: %s", r.Kubernetes, platform,
 				strings.Join(r.Platforms, ", "))
 		}
 		return r, nil
@@ -144,7 +146,7 @@ func choose(releases []Release, version, platform string) (Release, error) {
 	for _, r := range releases {
 		declared = append(declared, r.Kubernetes)
 	}
-	return Release{}, invalid("Kubernetes %s is not declared; there are %s", version, strings.Join(declared, ", "))
+	return Release{}, invalid("Kubernetes %s is not supported; available versions: %s", version, strings.Join(declared, ", "))
 }
 
 func readYAML(file string, v any) error {

@@ -8,7 +8,8 @@ import (
 	"path/filepath"
 )
 
-// relink has programs of a host image name the image's loader and libraries, as hosts have them below Home.
+// relink patches the Relinked binaries to use the image's own loader and libraries, at their paths below Home on a
+// host.
 func (r HostImageRecipe) relink(ctx context.Context, t toolchain, dir string, entries map[string]entry) error {
 	s, err := selectFiles(entries, r.Relinked)
 	if err != nil {
@@ -20,7 +21,7 @@ func (r HostImageRecipe) relink(ctx context.Context, t toolchain, dir string, en
 		if err := os.WriteFile(file, e.content, 0o600); err != nil {
 			return err
 		}
-		// Unlike RUNPATH, RPATH also holds for the libraries of libraries.
+		// Unlike RUNPATH, RPATH also applies to indirect dependencies.
 		if _, err := t.output(ctx, dir, "patchelf", "--set-interpreter", loader,
 			"--force-rpath", "--set-rpath", path.Dir(loader), file); err != nil {
 			return fmt.Errorf("%s: %w", program, err)

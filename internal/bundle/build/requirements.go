@@ -11,12 +11,13 @@ import (
 	"strings"
 )
 
-// checkRequirements returns one error that names all that is missing to build some components and to run some tools,
-// and how to get it, before anything is built. Dir is for what it tries.
+// checkRequirements checks, before anything is built, that the build requirements of components and the given tools are
+// installed. It returns a single error that lists everything missing and how to install it. It uses dir for test
+// compilations.
 func checkRequirements(ctx context.Context, components []Component, tools []tool, dir string) error {
 	var missing, packages []string
 	lack := func(what, who string, from []string) {
-		if what = "  " + what + ", for " + who; !slices.Contains(missing, what) {
+		if what = "  " + what + ", needed for " + who; !slices.Contains(missing, what) {
 			missing = append(missing, what)
 		}
 		for _, p := range from {
@@ -41,7 +42,7 @@ func checkRequirements(ctx context.Context, components []Component, tools []tool
 	}
 	for _, t := range tools {
 		if _, err := exec.LookPath(t.program); err != nil {
-			lack("the program "+t.program, "packages of hosts", []string{t.debianPackage})
+			lack("the program "+t.program, "host packages", []string{t.debianPackage})
 		}
 	}
 	if err := ctx.Err(); err != nil {
@@ -51,11 +52,11 @@ func checkRequirements(ctx context.Context, components []Component, tools []tool
 		return nil
 	}
 	slices.Sort(packages)
-	return errors.New("this computer lacks what the build needs:\n" + strings.Join(missing, "\n") +
+	return errors.New("missing build requirements on this machine:\n" + strings.Join(missing, "\n") +
 		"\nOn Debian: apt-get install --no-install-recommends " + strings.Join(packages, " "))
 }
 
-// canLink tries whether a program can be linked statically with a library.
+// canLink reports whether a test program can be linked statically against library.
 func canLink(ctx context.Context, dir, library string) bool {
 	const source = "int main(void) { return 0; }\n"
 	file := filepath.Join(dir, "try.c")

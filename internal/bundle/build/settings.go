@@ -23,7 +23,8 @@ import (
 	"github.com/kubewright/kubewright/internal/bundle"
 )
 
-// asked are the binaries whose settings a bundle records, by component. Of each component there is a file in ask.
+// queriedBinaries lists, by component, the binaries whose settings a bundle records. Each of these components has a
+// query program in the directory ask.
 var asked = map[string][]string{
 	"etcd":       {"etcd"},
 	"kubernetes": {"kube-apiserver", "kube-controller-manager", "kube-proxy", "kube-scheduler", "kubelet"},
@@ -32,8 +33,8 @@ var asked = map[string][]string{
 //go:embed ask
 var ask embed.FS
 
-// settingsNote is where the settings of a component are. They have a note of their own, so that a component which was
-// built before is not built again for them.
+// settingsRecord is the build record that points to a component's settings blob. It is separate from the component's
+// record so that adding settings does not force a rebuild.
 type settingsNote struct {
 	Digest v1.Hash `json:"digest"`
 	Size   int64   `json:"size"`
@@ -41,8 +42,8 @@ type settingsNote struct {
 
 func (n settingsNote) blobs() map[v1.Hash]int64 { return map[v1.Hash]int64{n.Digest: n.Size} }
 
-// settings are the configuration of a component's artifact: the settings that its binaries accept. They are nil
-// of components that nobody gives settings, and where binaries cannot run.
+// settings stores the settings that a component's binaries accept and returns them as the config blob for its artifact.
+// It returns nil if the component has no user-configurable settings or its binaries cannot run on this machine.
 func (b *builder) settings(ctx context.Context, c Component, built record) (*v1.Descriptor, error) {
 	if asked[c.name] == nil || b.tools.goos != runtime.GOOS || b.tools.goarch != runtime.GOARCH {
 		return nil, nil
@@ -62,7 +63,7 @@ func (b *builder) settings(ctx context.Context, c Component, built record) (*v1.
 		return nil, err
 	} else if !there {
 		b.say(Progress{
-			Component: c.name, Number: len(b.built), Total: b.total, Step: "asking its binaries for their flags",
+			Component: c.name, Number: len(b.built), Total: b.total, Step: "querying the flags of its binaries",
 		})
 		dir, err := b.store.TempDir()
 		if err != nil {
@@ -86,10 +87,12 @@ func (b *builder) settings(ctx context.Context, c Component, built record) (*v1.
 	return &v1.Descriptor{MediaType: bundle.SettingsConfig, Digest: n.Digest, Size: n.Size}, nil
 }
 
-// settingsVersion changes when this file reads something else out of what binaries say.
+// settingsVersion is part of the cache key for settings. Increment it when this file parses the binaries' output
+// differently.
 const settingsVersion = "1"
 
-// ask asks the modules of a component for feature gates and configurations, and its binaries for their flags.
+// querySettings gets the feature gates and configuration fields from a component's Go modules, and the flags from its
+// binaries.
 func (b *builder) ask(
 	ctx context.Context, c Component, built record, source []byte, dir string,
 ) (*bundle.Settings, error) {
@@ -99,7 +102,7 @@ func (b *builder) ask(
 	if err := os.WriteFile(main, source, 0o600); err != nil {
 		return nil, err
 	}
-	// By the flags of the component's own build, so that all that it needs is compiled already.
+	// Use the component's own build flags so that all dependencies are already in the build cache.
 	flags := slices.Concat(compileFlags, []string{
 		"-modfile=" + c.pin.mod, "-tags=" + strings.Join(c.Build.Tags, ","), "-ldflags=" + linkFlags,
 	})
@@ -140,11 +143,12 @@ func (b *builder) ask(
 	return s, nil
 }
 
-// addHelp adds what the help text of a program says, and the flags that it leaves out, with why they are deprecated.
+// addHelp adds the flags and feature gates in a program's help text to s. hidden maps the flags that the help text
+// omits to their deprecation messages.
 func addHelp(s *bundle.Settings, program, help string, hidden map[string]string) error {
 	flags := flagsIn(help)
 	if len(flags) == 0 {
-		return fmt.Errorf("%s --help names no flags: %s", program, lastLine([]byte(help)))
+		return fmt.Errorf("%s --help lists no flags: %s", program, lastLine([]byte(help)))
 	}
 	for name, why := range hidden {
 		if _, shown := flags[name]; !shown {
@@ -153,14 +157,14 @@ func addHelp(s *bundle.Settings, program, help string, hidden map[string]string)
 	}
 	s.Flags[program] = flags
 	for name, gate := range gatesIn(help) {
-		if _, known := s.Gates[name]; !known { // its own, or one that stands for others
+		if _, known := s.Gates[name]; !known { // specific to this program, or a group such as AllAlpha
 			s.Gates[name] = gate
 		}
 	}
 	return nil
 }
 
-// askedPart is a part of a bundle with those binaries of a component that are asked.
+// queriedPart returns a bundle part that contains only the component's binaries listed in queriedBinaries.
 func (c Component) askedPart(built record) bundle.Part {
 	part := bundle.Part{Kind: bundle.Programs, Name: c.name}
 	isAsked := func(name string) bool { return slices.Contains(asked[c.name], name) }
@@ -176,7 +180,8 @@ func (c Component) askedPart(built record) bundle.Part {
 	return part
 }
 
-// answerOf is what a program says to a flag; etcd says some of it on standard error.
+// runWithFlag runs a program with one flag and returns its combined output, because etcd writes part of it to standard
+// error.
 func answerOf(ctx context.Context, program, flag, dir string) (string, error) {
 	run := exec.CommandContext(ctx, program, flag)
 	run.Dir, run.Env = dir, []string{"HOME=" + dir, "PATH=/usr/bin:/bin", "LC_ALL=C"}
@@ -191,10 +196,11 @@ func answerOf(ctx context.Context, program, flag, dir string) (string, error) {
 	return string(out), nil
 }
 
-// flagLine is the first line of a flag as pflag writes it, or as etcd does: its name, and what flagOf reads.
+// flagLine matches the first line of a flag in pflag or etcd help output. It captures the name and the remainder, which
+// parseFlag reads.
 var flagLine = regexp.MustCompile(`^(?:  -\w, |      |  |  etcd )--([\w.-]+)([ \[].*)?$`)
 
-// flagsIn are the flags that a help text describes.
+// parseFlags returns the flags described in a help text.
 func flagsIn(help string) map[string]bundle.Flag {
 	flags := map[string]bundle.Flag{}
 	name, text := "", ""
@@ -219,8 +225,8 @@ func flagsIn(help string) map[string]bundle.Flag {
 	return flags
 }
 
-// flagOf is a flag by what stands behind its name: " string   What it is. (default "x") (DEPRECATED: why)" of pflag;
-// " 'x'" of etcd, and what it is in the next line.
+// parseFlag parses the help text that follows a flag name. pflag prints ` string   Description. (default "x")
+// (DEPRECATED: why)`. etcd prints ` 'x'`, with the description on the next line.
 func flagOf(text string) bundle.Flag {
 	var f bundle.Flag
 	if value, rest, more := strings.Cut(text, "\n"); more && !strings.Contains(value, "  ") {
@@ -244,27 +250,28 @@ func flagOf(text string) bundle.Flag {
 	return f
 }
 
-// gateText is a feature gate in a help text. Those that are stable or deprecated are not there.
+// gateText matches a feature gate in a help text. Stable and deprecated gates are not listed there.
 var gateText = regexp.MustCompile(`([A-Za-z0-9]+)=true\|false \(([A-Z]+) - default=(true|false)\)`)
 
-// gatesIn are the feature gates that a help text names.
+// parseGates returns the feature gates listed in a help text.
 func gatesIn(help string) map[string]bundle.Gate {
 	gates := map[string]bundle.Gate{}
 	for _, m := range gateText.FindAllStringSubmatch(help, -1) {
-		if _, again := gates[m[1]]; !again { // under another condition
+		if _, again := gates[m[1]]; !again { // a gate may be listed again for another condition
 			gates[m[1]] = bundle.Gate{Stage: m[2], Default: m[3] == "true"}
 		}
 	}
 	return gates
 }
 
-// marking is where a program hides a flag from its help text, and why. It still takes it.
+// markHiddenCall matches a MarkDeprecated or MarkHidden call and captures the flag name and message. Such flags are
+// still accepted but are omitted from the help text.
 var marking = regexp.MustCompile(`\.Mark(?:Deprecated|Hidden)\(\s*"([\w.-]+)"(?:,\s*"((?:[^"\\]|\\.)*)")?`)
 
-// hidden are flags that binaries take and leave out of their help text, by program and name, with why.
+// hidden maps a program name and the name of a flag that its help text omits to the deprecation message.
 type hidden map[string]map[string]string
 
-// hiddenFlags are those that the sources of a component's binaries mark as deprecated or hidden.
+// hiddenFlags scans the source of a component's binaries for flags that are marked as deprecated or hidden.
 func (t toolchain) hiddenFlags(ctx context.Context, c Component, flags []string) (hidden, error) {
 	var packages []string
 	commands := map[string]string{}
@@ -298,7 +305,7 @@ func (t toolchain) hiddenFlags(ctx context.Context, c Component, flags []string)
 			}
 			marked[f[0]] = append(marked[f[0]], marking.FindAllStringSubmatch(string(source), -1)...)
 		}
-		// What a package needs is listed before it.
+		// go list prints dependencies before the packages that import them.
 		if program := commands[f[0]]; program != "" {
 			found[program] = map[string]string{}
 			for dep := range strings.FieldsSeq(f[3]) {

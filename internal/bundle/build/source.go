@@ -9,14 +9,15 @@ import (
 	"path/filepath"
 )
 
-// archive is the directory distro as it was when this program was built, so that it builds bundles outside of a clone,
-// too. What lies in modules of their own cannot be embedded as it is. TestArchive holds it up to date.
+// archive is a copy of distro/, embedded so that kubewright can build bundles without a source checkout. It is a zip
+// file because go:embed cannot include directories that are separate Go modules. TestArchive checks that it is up to
+// date.
 //
 //go:embed distro.zip
 var archive []byte
 
-// source is a directory distro by its name, or where there is none, that which came with the program: it is there until
-// it is released.
+// source returns the absolute path of the named distro directory. If named is empty, it extracts the embedded copy to a
+// temporary directory, which release removes.
 func source(named string) (dir string, release func(), err error) {
 	if named != "" {
 		dir, err = filepath.Abs(named)
@@ -24,7 +25,7 @@ func source(named string) (dir string, release func(), err error) {
 	}
 	files, err := zip.NewReader(bytes.NewReader(archive), int64(len(archive)))
 	if err != nil {
-		return "", nil, fmt.Errorf("the directory distro that came with this program: %w", err)
+		return "", nil, fmt.Errorf("reading the built-in distro directory: %w", err)
 	}
 	if dir, err = os.MkdirTemp("", "kubewright-distro-"); err != nil {
 		return "", nil, err
@@ -32,7 +33,7 @@ func source(named string) (dir string, release func(), err error) {
 	release = func() { _ = os.RemoveAll(dir) }
 	if err := os.CopyFS(dir, files); err != nil {
 		release()
-		return "", nil, fmt.Errorf("unpacking the directory distro: %w", err)
+		return "", nil, fmt.Errorf("extracting the built-in distro directory: %w", err)
 	}
 	return dir, release, nil
 }

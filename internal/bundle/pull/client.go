@@ -19,31 +19,31 @@ import (
 )
 
 const (
-	// tries is how often in a row a request may fail.
+	// tries is the number of consecutive failures after which a request is abandoned.
 	tries = 5
-	// maxDocument is how many bytes a manifest, a signature or a list of checksums may have.
+	// maxDocument is the size limit in bytes for a manifest, a signature or a checksum file.
 	maxDocument = 4 << 20
 )
 
-// client makes GET requests, one at a time. Its copies share connections, but not tokens.
+// client makes GET requests, one at a time. Copies of a client share connections, but not tokens.
 type client struct {
 	transport *http.Transport
-	stall     time.Duration // how long a server may send nothing
-	pause     time.Duration // after the first failed try; later ones are longer
-	received  *atomic.Int64 // bytes
+	stall     time.Duration // maximum time without data from the server
+	pause     time.Duration // delay before the first retry; later delays are longer
+	received  *atomic.Int64 // bytes received
 
-	token, tokenHost string // an anonymous token, and the registry that asked for it
+	token, tokenHost string // anonymous bearer token and the registry that it is for
 }
 
-// newClient uses the proxy of the environment. Without CAs it trusts the system's.
+// newClient returns a client that honours the proxy environment variables. If cas is nil, it trusts the system CAs.
 func newClient(cas *x509.CertPool, stall time.Duration) client {
-	// Without compression, so that ranges and digests are of the file as it is.
+	// Disable compression so that byte ranges and digests refer to the original file.
 	return client{stall: stall, pause: time.Second / 2, received: &atomic.Int64{}, transport: &http.Transport{
 		Proxy: http.ProxyFromEnvironment, TLSClientConfig: &tls.Config{RootCAs: cas}, DisableCompression: true,
 		MaxIdleConnsPerHost: parallel}}
 }
 
-// statusError is the status of an answer that is no success.
+// statusError is an unsuccessful HTTP status code.
 type statusError int
 
 const errNotFound = statusError(http.StatusNotFound)
@@ -52,12 +52,12 @@ func (e statusError) Error() string {
 	return fmt.Sprintf("HTTP %d %s", int(e), http.StatusText(int(e)))
 }
 
-// finalError is one that another try would give again.
+// finalError marks an error that a retry would not fix.
 type finalError struct{ error }
 
 func (e finalError) Unwrap() error { return e.error }
 
-// advise says what to do about a failed request, and whether another try may help.
+// advise returns advice to append to the error of a failed request, and reports whether a retry may succeed.
 func advise(err error) (advice string, passing bool) {
 	status, answered := errors.AsType[statusError](err)
 	_, untrusted := errors.AsType[*tls.CertificateVerificationError](err)
@@ -66,16 +66,17 @@ func advise(err error) (advice string, passing bool) {
 	case disk || errors.As(err, &finalError{}):
 		return "", false
 	case untrusted:
-		return "; name the CA of the mirror or proxy with --ca-file", false
+		return "; specify the CA of the mirror or proxy with --ca-file", false
 	case status == http.StatusUnauthorized || status == http.StatusForbidden:
-		return "; name a --mirror that allows anonymous downloads", false
+		return "; specify a --mirror that allows anonymous downloads", false
 	case answered && status < 500 && status != http.StatusTooManyRequests && status != http.StatusRequestTimeout:
-		return "; name a --mirror that has it, or use \"kubewright bundle build\"", false
+		return "; specify a --mirror that has the file, or use \"kubewright bundle build\"", false
 	}
-	return "; check the network and HTTPS_PROXY, or name a --mirror. The next pull resumes the download", true
+	return "; check the network and HTTPS_PROXY, or specify a --mirror. The next pull resumes the download", true
 }
 
-// retry repeats a try while that may help. One that got further than those before does not count.
+// retry calls try until it succeeds, fails permanently or fails too often in a row. An attempt that makes progress
+// resets the failure count.
 func (c *client) retry(ctx context.Context, address string, try func() (further bool, err error)) error {
 	for failed := 0; ; {
 		further, err := try()
@@ -95,13 +96,13 @@ func (c *client) retry(ctx context.Context, address string, try func() (further 
 	}
 }
 
-// document downloads something small.
+// document downloads a small file into memory.
 func (c *client) document(ctx context.Context, address, accept string) (content []byte, err error) {
 	h := http.Header{"Accept": {accept}}
 	err = c.retry(ctx, address, func() (bool, error) {
 		return false, c.get(ctx, address, h, func(_ *http.Response, body io.Reader) error {
 			if content, err = io.ReadAll(io.LimitReader(body, maxDocument+1)); len(content) > maxDocument {
-				return finalError{fmt.Errorf("it has more than %d bytes%s", maxDocument, adviceIfChanged)}
+				return finalError{fmt.Errorf("the response is larger than %d bytes%s", maxDocument, adviceIfChanged)}
 			}
 			return err
 		})
@@ -109,7 +110,7 @@ func (c *client) document(ctx context.Context, address, accept string) (content 
 	return content, err
 }
 
-// get makes one try, which ends when the server stalls, and hands a successful answer to read.
+// get makes one request and passes a successful response to read. It cancels the request if the server stalls.
 func (c *client) get(ctx context.Context, address string, h http.Header,
 	read func(*http.Response, io.Reader) error) error {
 	ctx, cancel := context.WithCancelCause(ctx)
@@ -131,10 +132,10 @@ func (c *client) get(ctx context.Context, address string, h http.Header,
 		return statusError(r.StatusCode)
 	}
 	err = read(r, watched{r.Body, func(n int) { timer.Reset(c.stall); c.received.Add(int64(n)) }})
-	return cmp.Or(context.Cause(ctx), err) // a server that sees us leave may end its answer as if it were complete
+	return cmp.Or(context.Cause(ctx), err) // after a cancellation, a truncated response may look complete
 }
 
-// watched tells of each read.
+// progressReader reports the size of each read.
 type watched struct {
 	from io.Reader
 	tell func(bytes int)
@@ -146,7 +147,8 @@ func (w watched) Read(b []byte) (int, error) {
 	return n, err
 }
 
-// send follows redirects. Only the host that asked for the token gets it: object stores refuse one.
+// send makes a request and follows redirects. The token is sent only to the host that asked for it, because object
+// stores reject requests that carry one.
 func (c *client) send(ctx context.Context, address string, h http.Header) (*http.Response, error) {
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, address, nil)
 	if err != nil {
@@ -162,12 +164,12 @@ func (c *client) send(ctx context.Context, address string, h http.Header) (*http
 	prepare(request)
 	r, err := (&http.Client{Transport: c.transport, CheckRedirect: func(r *http.Request, via []*http.Request) error {
 		if len(via) > 10 || request.URL.Scheme == "https" && r.URL.Scheme != "https" {
-			return finalError{errors.New("it redirects in a loop, or from HTTPS to HTTP; name another --mirror")}
+			return finalError{errors.New("too many redirects, or a redirect from HTTPS to HTTP; specify another --mirror")}
 		}
 		prepare(r)
 		return nil
 	}}).Do(request)
-	if e, is := errors.AsType[*url.Error](err); is { // the URL of a redirect holds credentials
+	if e, is := errors.AsType[*url.Error](err); is { // omit the URL: a redirect URL contains credentials
 		err = e.Err
 		if u, wrong := url.Parse(e.URL); wrong == nil && u.Host != "" && u.Host != request.URL.Host {
 			err = fmt.Errorf("redirected to %s: %w", u.Host, err)
@@ -178,7 +180,7 @@ func (c *client) send(ctx context.Context, address string, h http.Header) (*http
 
 var challengeParameter = regexp.MustCompile(`(\w+)="([^"]*)"`)
 
-// authorize gets the anonymous token that a registry asks for.
+// authorize obtains an anonymous bearer token in response to a registry's WWW-Authenticate challenge.
 func (c *client) authorize(ctx context.Context, refusal *http.Response) error {
 	challenge, query := refusal.Header.Get("WWW-Authenticate"), url.Values{}
 	for _, m := range challengeParameter.FindAllStringSubmatch(challenge, -1) {

@@ -15,23 +15,24 @@ import (
 	"github.com/kubewright/kubewright/internal/bundle"
 )
 
-// maxFile is how many bytes a download or a binary may have. Upstream's largest have a fifth of it.
+// maxFile is the size limit in bytes for a download or a binary. The largest upstream file is about a fifth of this
+// size.
 const maxFile = 1 << 30
 
-const adviceIfChanged = "; pull again, and if it stays so, check the mirror or proxy"
+const adviceIfChanged = "; pull again, and if the error persists, check the mirror or proxy"
 
-// refused is the error for something that failed its verification.
+// verificationError returns the error for a download that failed verification.
 func refused(what string, why error) error {
-	return fmt.Errorf("refused %s: %w%s", what, why, adviceIfChanged)
+	return fmt.Errorf("verification failed for %s: %w%s", what, why, adviceIfChanged)
 }
 
-// download puts the blob with a digest into the store, unless it is there. It resumes what an earlier one left.
+// download fetches the blob with digest want into the store, unless it is already there. It resumes a partial download.
 func (c *client) download(ctx context.Context, store *bundle.Store, address string, want v1.Hash) error {
 	if want.Algorithm != "sha256" {
 		return refused(address, errors.New("it has no SHA-256 digest"))
 	}
 	partial := store.DownloadPath(want)
-	lock := flock.New(partial) // images share layers, and commands share the store
+	lock := flock.New(partial) // images share layers, and other commands may use the store
 	if _, err := lock.TryLockContext(ctx, 20*time.Millisecond); err != nil {
 		return err
 	}
@@ -52,7 +53,7 @@ func (c *client) download(ctx context.Context, store *bundle.Store, address stri
 	return os.RemoveAll(partial)
 }
 
-// fill completes a file. It leaves it empty if it has another digest then.
+// fill downloads the remainder of f. If the complete file has the wrong digest, fill truncates it to zero length.
 func (c *client) fill(ctx context.Context, f *os.File, address string, want v1.Hash) error {
 	earlier, err := f.Seek(0, io.SeekEnd)
 	if err != nil {
@@ -74,24 +75,24 @@ func (c *client) fill(ctx context.Context, f *os.File, address string, want v1.H
 	if err := f.Truncate(0); err != nil {
 		return err
 	}
-	if earlier > 0 { // the fault may be in what an earlier pull left
+	if earlier > 0 { // the bytes from an earlier pull may be the corrupt ones
 		return c.fill(ctx, f, address, want)
 	}
 	return refused(address, fmt.Errorf("its digest is %s, expected %s", got, want))
 }
 
-// rest asks once for what follows the bytes that a file has, and returns how many it has then.
+// downloadRest makes one request for the bytes after offset has, appends them to f, and returns the new size of f.
 func (c *client) rest(ctx context.Context, f *os.File, address string, has int64, want v1.Hash) (int64, error) {
 	h := http.Header{}
 	if has > 0 {
 		h.Set("Range", fmt.Sprintf("bytes=%d-", has))
 	}
 	err := c.get(ctx, address, h, func(r *http.Response, body io.Reader) error {
-		var from, to, total int64 // all 0 from a server without ranges, which sends everything again
+		var from, to, total int64 // all 0 if the server ignores Range and resends the whole file
 		if r.StatusCode == http.StatusPartialContent {
 			_, _ = fmt.Sscanf(r.Header.Get("Content-Range"), "bytes %d-%d/%d", &from, &to, &total)
 		}
-		has = max(0, min(has, from)) // the digest shows a range that begins too late
+		has = max(0, min(has, from)) // a range that starts too late fails the digest check
 		if err := f.Truncate(has); err != nil {
 			return err
 		}
@@ -99,7 +100,7 @@ func (c *client) rest(ctx context.Context, f *os.File, address string, has int64
 		if has += n; err == nil && has < min(total, maxFile) {
 			return io.ErrUnexpectedEOF
 		}
-		// An answer that ends by closing the connection looks whole wherever it is cut.
+		// A response delimited only by closing the connection looks complete even when it is truncated.
 		if err == nil && r.Close && r.ContentLength < 0 && len(r.TransferEncoding) == 0 && total == 0 {
 			if got, _, _ := v1.SHA256(io.NewSectionReader(f, 0, maxFile)); got != want {
 				return io.ErrUnexpectedEOF
@@ -107,7 +108,7 @@ func (c *client) rest(ctx context.Context, f *os.File, address string, has int64
 		}
 		return err
 	})
-	if errors.Is(err, statusError(http.StatusRequestedRangeNotSatisfiable)) { // nothing follows
+	if errors.Is(err, statusError(http.StatusRequestedRangeNotSatisfiable)) { // f is already complete
 		err = nil
 	}
 	return has, err

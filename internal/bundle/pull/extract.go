@@ -16,10 +16,11 @@ import (
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 )
 
-// maxArchive is how many bytes of an archive are read, unpacked.
+// maxArchive is the maximum number of uncompressed bytes read from an archive.
 const maxArchive = 4 * maxFile
 
-// extractAll takes binaries out of stored archives that gzip compressed. Of layers, the highest that has one counts.
+// extractAll extracts the wanted binaries from gzip-compressed archives in the store. If several layers contain a file,
+// the topmost layer wins.
 func (p *puller) extractAll(ctx context.Context, of string, layers []v1.Descriptor, wanted []string, dir string) error {
 	for i := len(layers) - 1; i >= 0 && len(wanted) > 0; i-- {
 		blob, err := p.store.Blob(layers[i].Digest)
@@ -35,13 +36,13 @@ func (p *puller) extractAll(ctx context.Context, of string, layers []v1.Descript
 		}
 	}
 	if len(wanted) > 0 {
-		return fmt.Errorf("%s has no %s; use \"kubewright bundle build\"", of, strings.Join(wanted, ", "))
+		return fmt.Errorf("%s does not contain %s; use \"kubewright bundle build\"", of, strings.Join(wanted, ", "))
 	}
 	return nil
 }
 
-// extract writes the wanted files of a tar archive into a directory, and returns those that it lacks. No name, link,
-// mode or owner of the archive reaches the disk.
+// extract writes the wanted files from a tar archive to dir and returns the names that it did not find. Paths, links,
+// modes and owners from the archive are never applied to the disk.
 func extract(archive io.Reader, wanted []string, dir string) ([]string, error) {
 	wanted = slices.Clone(wanted)
 	for t := tar.NewReader(io.LimitReader(archive, maxArchive)); len(wanted) > 0; {
@@ -57,7 +58,7 @@ func extract(archive io.Reader, wanted []string, dir string) ([]string, error) {
 			continue
 		}
 		if h.Typeflag != tar.TypeReg || h.Size > maxFile {
-			return nil, fmt.Errorf("%s is no regular file of at most %d bytes", wanted[i], maxFile)
+			return nil, fmt.Errorf("%s is not a regular file, or is larger than %d bytes", wanted[i], maxFile)
 		}
 		if err := writeBinary(dir, wanted[i], t); err != nil {
 			return nil, err
@@ -67,7 +68,7 @@ func extract(archive io.Reader, wanted []string, dir string) ([]string, error) {
 	return wanted, nil
 }
 
-// writeBinary writes a new executable file into a directory, by the last part of its name.
+// writeBinary creates a new executable in dir, using the base name of name.
 func writeBinary(dir, name string, content io.Reader) error {
 	f, err := os.OpenFile(filepath.Join(dir, path.Base(name)), os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o700)
 	if err != nil {

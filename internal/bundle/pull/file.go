@@ -12,7 +12,8 @@ import (
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 )
 
-// file downloads and verifies a file, and puts its binaries into a directory. It returns what was verified.
+// file downloads and verifies a file and writes its binaries to dir. It returns a description of the checks that
+// passed.
 func (p *puller) file(ctx context.Context, f file, dir string) (string, error) {
 	c, address := p.client, p.mirrors.file(f.URL)
 	beside, name := path.Split(address)
@@ -50,7 +51,7 @@ func (p *puller) file(ctx context.Context, f file, dir string) (string, error) {
 	return verified, p.extractAll(ctx, f.URL, []v1.Descriptor{{Digest: digest}}, f.Binaries, dir)
 }
 
-// signatures are the files beside it that sign it.
+// signatures returns the names of the signature files that are published next to f.
 func (f file) signatures() []string {
 	switch name := path.Base(f.URL); {
 	case f.Cosign != nil:
@@ -63,15 +64,15 @@ func (f file) signatures() []string {
 	return nil
 }
 
-// unsigned is the error for a signature that could not be downloaded.
+// signatureDownloadError returns the error for a signature that could not be downloaded.
 func unsigned(what string, err error) error {
 	if errors.Is(err, errNotFound) {
-		return fmt.Errorf("refused %s: upstream signs it, but the signature is missing: %w", what, err)
+		return fmt.Errorf("verification failed for %s: upstream signs it, but the signature is missing: %w", what, err)
 	}
 	return err
 }
 
-// checksumOf finds the digest of a file in what sha256sum wrote, or in a text that is only the digest.
+// checksumOf returns the digest of the named file from text, which is either sha256sum output or a bare digest.
 func checksumOf(name, text string) (v1.Hash, error) {
 	if f := strings.Fields(text); len(f) == 1 {
 		text = f[0] + " " + name
@@ -83,5 +84,5 @@ func checksumOf(name, text string) (v1.Hash, error) {
 			}
 		}
 	}
-	return v1.Hash{}, fmt.Errorf("it has no SHA-256 checksum of %s", name)
+	return v1.Hash{}, fmt.Errorf("it contains no SHA-256 checksum for %s", name)
 }

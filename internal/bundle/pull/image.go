@@ -18,7 +18,7 @@ import (
 	"github.com/kubewright/kubewright/internal/bundle/build"
 )
 
-// image downloads, verifies and stores an image, and puts its binaries into a directory.
+// image downloads, verifies and stores an image, and extracts its binaries to dir.
 func (p *puller) image(ctx context.Context, c build.Component, i image, dir string) (d v1.Descriptor, err error) {
 	name, tag, _ := strings.Cut(i.Name, ":")
 	r := &repository{p.client, p.mirrors.repository(name)}
@@ -43,7 +43,7 @@ func (p *puller) image(ctx context.Context, c build.Component, i image, dir stri
 			return d, err
 		}
 		if blob, err := os.Stat(p.store.BlobPath(b.Digest)); err != nil || blob.Size() != b.Size {
-			return d, cmp.Or(err, refused(i.Name, fmt.Errorf("its manifest has a wrong size for %s", b.Digest)))
+			return d, cmp.Or(err, refused(i.Name, fmt.Errorf("its manifest has the wrong size for %s", b.Digest)))
 		}
 	}
 	d = v1.Descriptor{MediaType: types.OCIManifestSchema1, Platform: &p.assembly.Platform,
@@ -56,18 +56,20 @@ func (p *puller) image(ctx context.Context, c build.Component, i image, dir stri
 	return d, p.extractAll(ctx, i.Name, m.Layers, slices.Concat(i.Binaries, i.Asked), dir)
 }
 
-// forPlatform picks a manifest of an index. Upstream's tags all name indexes, and these are what it signs.
+// forPlatform returns the manifest for platform from an image index. All upstream tags point to indexes, and upstream
+// signs the index.
 func (r *repository) forPlatform(ctx context.Context, index manifest, platform v1.Platform) (manifest, error) {
 	for _, d := range index.Manifests {
 		if d.Platform != nil && d.Platform.Satisfies(platform) {
 			return r.manifest(ctx, "manifests", d.Digest.String())
 		}
 	}
-	return index, fmt.Errorf("%s has no index with an image for %s; a mirror must keep upstream's index "+
-		"(skopeo copy --all --preserve-digests)", r.address, platform)
+	return index, fmt.Errorf("%s has no image index with an entry for %s; a mirror must preserve the upstream "+
+		"index (skopeo copy --all --preserve-digests)", r.address, platform)
 }
 
-// verifyImage looks for one valid signature of an image's digest, and says what was verified.
+// verifyImage requires at least one valid signature for the image digest, if upstream signs the image. It returns a
+// description of the checks that passed.
 func (p *puller) verifyImage(ctx context.Context, r *repository, i image, digest v1.Hash) (string, error) {
 	what, find, by := "digests, and cosign signature", r.signatures, cmp.Or(i.Cosign, i.Provenance)
 	if by == nil {
@@ -99,8 +101,8 @@ func (p *puller) verifyImage(ctx context.Context, r *repository, i image, digest
 	return "", refused(i.Name, why)
 }
 
-// asOCI writes a manifest with OCI's media types in the place of Docker's, as readers of an OCI image layout expect.
-// Layers and configuration stay upstream's, and so does the image's ID.
+// asOCI encodes a manifest with OCI media types instead of Docker's, as readers of an OCI image layout expect. The
+// layers and the configuration are unchanged, so the image ID is too.
 func asOCI(m manifest) ([]byte, error) {
 	oci := v1.Manifest{SchemaVersion: 2, MediaType: types.OCIManifestSchema1,
 		Config: v1.Descriptor{MediaType: types.OCIConfigJSON, Digest: m.Config.Digest, Size: m.Config.Size}}
@@ -110,7 +112,7 @@ func asOCI(m manifest) ([]byte, error) {
 			l.MediaType = types.OCILayer
 		case types.OCILayer, types.OCILayerZStd, types.OCIUncompressedLayer:
 		default:
-			return nil, fmt.Errorf("a layer has the unknown type %q", l.MediaType)
+			return nil, fmt.Errorf("unknown layer media type %q", l.MediaType)
 		}
 		oci.Layers = append(oci.Layers, v1.Descriptor{MediaType: l.MediaType, Digest: l.Digest, Size: l.Size,
 			Annotations: map[string]string{bundle.TitleAnnotation: fmt.Sprint("layer ", i+1)}})

@@ -8,10 +8,10 @@ import (
 	"github.com/kubewright/kubewright/internal/bundle/build"
 )
 
-// mirrors are asked in the place of origins, by these. An origin with a mirror is never asked.
+// mirrors maps an origin host to the URL of its mirror. An origin that has a mirror is never contacted.
 type mirrors map[string]*url.URL
 
-// parseMirrors reads ORIGIN=URL. Its errors quote nothing, since that may be a password.
+// parseMirrors parses ORIGIN=URL values. Its errors do not quote the input, which may contain a password.
 func parseMirrors(list, known []string) (mirrors, error) {
 	m := mirrors{}
 	for _, text := range list {
@@ -19,13 +19,13 @@ func parseMirrors(list, known []string) (mirrors, error) {
 		u, err := url.Parse(strings.TrimRight(to, "/"))
 		switch {
 		case !slices.Contains(known, origin):
-			return nil, build.Invalid("--mirror: expected ORIGIN=URL, with one of the origins %s",
+			return nil, build.Invalid("--mirror: expected ORIGIN=URL, where ORIGIN is one of %s",
 				strings.Join(known, ", "))
 		case m[origin] != nil:
-			return nil, build.Invalid("--mirror names %s twice: leave one out", origin)
+			return nil, build.Invalid("--mirror is given twice for %s: remove one", origin)
 		case err != nil || u.Scheme != "https" && u.Scheme != "http" || u.Host == "" || u.User != nil ||
 			strings.ContainsAny(to, "?#"):
-			return nil, build.Invalid("--mirror %s: expected a URL such as https://HOST/PATH, without user or query",
+			return nil, build.Invalid("--mirror %s: expected a URL such as https://HOST/PATH, without credentials or a query",
 				origin)
 		}
 		m[origin] = u
@@ -33,7 +33,7 @@ func parseMirrors(list, known []string) (mirrors, error) {
 	return m, nil
 }
 
-// file is where upstream's URL is asked for.
+// file returns the URL to download an upstream file from, which is on the mirror if there is one.
 func (m mirrors) file(upstream string) string {
 	if origin, rest := originOf(upstream); m[origin] != nil {
 		return m[origin].String() + "/" + rest
@@ -41,7 +41,8 @@ func (m mirrors) file(upstream string) string {
 	return upstream
 }
 
-// repository is the URL of a repository's API. A mirror's path comes before the name, as a project of Harbor does.
+// repository returns the registry API URL of a repository. A mirror's path is prepended to the repository name, like a
+// Harbor project.
 func (m mirrors) repository(name string) string {
 	origin, rest := originOf(name)
 	if u := m[origin]; u != nil {
@@ -53,7 +54,7 @@ func (m mirrors) repository(name string) string {
 	return "https://" + origin + "/v2/" + rest
 }
 
-// note says, for what has no signature, that it is a mirror who vouches for it.
+// note returns a suffix for the verification summary of unsigned content, stating that its checksum came from a mirror.
 func (m mirrors) note(upstream string) string {
 	switch origin, _ := originOf(upstream); {
 	case m[origin] == nil:

@@ -13,17 +13,17 @@ import (
 	"github.com/kubewright/kubewright/internal/bundle/build"
 )
 
-// What a bundle says of the parts that are this program.
+// Annotation values for parts that consist of the kubewright binary itself.
 const (
 	ownSource   = "kubewright"
 	ownVerified = "not downloaded, a copy of the kubewright program"
 )
 
-// ownImage stores a component's image with this program as its entrypoint.
+// ownImage stores a component image whose entrypoint is the kubewright binary.
 func (p *puller) ownImage(c build.Component, i build.ImageRecipe) (v1.Descriptor, error) {
 	files := map[string]string{}
 	if err := addLibraries(files, p.Program, ""); err != nil {
-		return v1.Descriptor{}, fmt.Errorf("finding the libraries of this program: %w; build it with CGO_ENABLED=0", err)
+		return v1.Descriptor{}, fmt.Errorf("finding the shared libraries of the kubewright binary: %w; build it with CGO_ENABLED=0", err)
 	}
 	if len(files) > 0 {
 		i.Env = append(slices.Clone(i.Env), "LD_LIBRARY_PATH=/lib")
@@ -36,8 +36,9 @@ func (p *puller) ownImage(c build.Component, i build.ImageRecipe) (v1.Descriptor
 	return p.assembly.Image(c, i, layer, c.About(ownSource, ownVerified))
 }
 
-// addLibraries adds the loader of a binary, and for /lib the libraries beside that, which is in dir. "go install" links
-// with the C library where there is a C compiler.
+// addLibraries adds the dynamic loader and shared libraries of a binary to files. Libraries are looked up in dir, the
+// loader's directory, and are placed in /lib. This is needed because "go install" links against the C library if a C
+// compiler is installed.
 func addLibraries(files map[string]string, binary, dir string) error {
 	f, err := elf.Open(binary)
 	if err != nil {

@@ -16,13 +16,13 @@ import (
 	"github.com/kubewright/kubewright/internal/bundle"
 )
 
-// binary is a stored binary for hosts.
+// binary is a host binary that has been added to the store.
 type binary struct {
 	layer    v1.Descriptor
 	verified string
 }
 
-// binaries stores those that are in a component's directory.
+// binaries adds the named binaries from the component's directory to the store.
 func (p *puller) binaries(c component, names []string, from, verified string) (got pulled, err error) {
 	for _, name := range names {
 		name = path.Base(name)
@@ -50,7 +50,7 @@ func (p *puller) program(c component, name, file, from string) (v1.Descriptor, e
 	}}, err
 }
 
-// programs stores the part that has a component's binaries.
+// programs stores the artifact that contains a component's binaries.
 func (p *puller) programs(ctx context.Context, c component, binaries []binary) (v1.Descriptor, error) {
 	var layers []v1.Descriptor
 	var from, verified []string
@@ -74,7 +74,8 @@ func (p *puller) programs(ctx context.Context, c component, binaries []binary) (
 		if err != nil {
 			return v1.Descriptor{}, err
 		}
-		// All links of a built bundle, so that none is left behind when a host changes from one to the other.
+		// List the same symlinks as a built bundle, so that none is left behind when a host switches between built and
+		// pulled bundles.
 		script.Annotations[bundle.CommandsAnnotation] = strings.Join(c.Commands(name), ",")
 		kind, layers = bundle.SplitProgramsType, append(layers, script)
 	}
@@ -82,7 +83,8 @@ func (p *puller) programs(ctx context.Context, c component, binaries []binary) (
 		c.About(strings.Join(slices.Compact(from), ", "), strings.Join(slices.Compact(verified), "; ")))
 }
 
-// settings asks those binaries of a component that this computer can run, and names them. They are nil without any.
+// settings queries the component's binaries for the settings they accept, skipping those that the workstation cannot
+// run. It also returns the names of the queried binaries. The settings are nil if none could be run.
 func (c component) settings(ctx context.Context) (*bundle.Settings, []string, error) {
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Minute)
 	defer cancel()
@@ -90,9 +92,10 @@ func (c component) settings(ctx context.Context) (*bundle.Settings, []string, er
 	var asked []string
 	for _, name := range c.Asked() {
 		switch err := c.Ask(ctx, filepath.Join(c.dir, name), s); {
-		case errors.Is(err, fs.ErrNotExist), errors.Is(err, fs.ErrPermission): // no glibc, or a store mounted noexec
+		// no glibc, or the store is mounted noexec
+		case errors.Is(err, fs.ErrNotExist), errors.Is(err, fs.ErrPermission):
 		case err != nil:
-			return nil, nil, refused(name, fmt.Errorf("%w (or this computer cannot run upstream's binaries)", err))
+			return nil, nil, refused(name, fmt.Errorf("%w (or this workstation cannot run upstream binaries)", err))
 		default:
 			asked = append(asked, name)
 		}
@@ -103,8 +106,8 @@ func (c component) settings(ctx context.Context) (*bundle.Settings, []string, er
 	return s, asked, nil
 }
 
-// dispatcher is a script that is called as a multi-call program is, and runs its members. It names their digests, so
-// that it changes with them: that restarts the kubelet.
+// dispatcher returns a script that stands in for a multi-call binary and runs the matching member binary. The script
+// lists the members' digests so that it changes whenever they do, which triggers the kubelet restart.
 func dispatcher(program string, members []v1.Descriptor) string {
 	var script strings.Builder
 	fmt.Fprintf(&script, `#!/bin/sh

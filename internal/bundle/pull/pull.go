@@ -1,7 +1,7 @@
-// Package pull makes bundles out of what upstream releases: it downloads binaries and images, verifies their checksums
-// and signatures, and stores them in the form that hosts get from built bundles. It needs no compiler.
+// Package pull creates bundles from upstream releases. It downloads binaries and images, verifies their checksums and
+// signatures, and stores them in the same form as a built bundle. It needs no compiler.
 //
-// Where things come from is data, in distro/upstream.yaml. The package knows how to download and verify, not what.
+// The download sources are listed in distro/upstream.yaml; this package only implements downloading and verification.
 package pull
 
 import (
@@ -23,37 +23,37 @@ import (
 	"github.com/kubewright/kubewright/internal/bundle/build"
 )
 
-// parallel is how many files and images are downloaded at once.
+// parallel is the number of concurrent downloads.
 const parallel = 6
 
-// Options of a pull.
+// Options configures a pull.
 type Options struct {
-	build.Options               // but for its Progress
+	build.Options               // its Progress field is unused
 	Mirrors       []string      // ORIGIN=URL
-	CAFile        string        // of servers and proxies, besides the system's
-	TrustedRoot   string        // a file in the place of signature.PublicRoot
-	Keyring       string        // a file in the place of signature.RuncKeyring
-	PackagesFrom  string        // the version of a bundle whose packages and host images are taken
-	Stall         time.Duration // how long a server may send nothing
-	Program       string        // the file of the kubewright program
-	Status        func(Status)  // told at the start and of each finished download, one at a time; may be nil
+	CAFile        string        // additional CAs for servers and proxies
+	TrustedRoot   string        // file that replaces signature.PublicRoot
+	Keyring       string        // file that replaces signature.RuncKeyring
+	PackagesFrom  string        // version of a stored bundle to copy packages and host images from
+	Stall         time.Duration // maximum time without data from a server
+	Program       string        // path of the kubewright binary
+	Status        func(Status)  // optional; called serially, at the start and after each download
 }
 
-// Status is how far a pull is.
+// Status reports the progress of a pull.
 type Status struct {
-	Finished    string // empty at the start
+	Finished    string // name of the finished download; empty at the start
 	Done, Total int
-	Received    func() int64 // bytes so far
+	Received    func() int64 // bytes received so far
 }
 
-// Result is a finished pull.
+// Result describes a completed pull.
 type Result struct {
 	Bundle     *bundle.Bundle `json:"bundle"`
-	Downloaded int64          `json:"downloaded"`         // bytes, without packages
-	Replaced   string         `json:"replaced,omitempty"` // the digest of another bundle that had this version
+	Downloaded int64          `json:"downloaded"`         // bytes, excluding packages
+	Replaced   string         `json:"replaced,omitempty"` // digest of the replaced bundle, if any
 }
 
-// puller is one run of Pull.
+// puller holds the state of one call to Pull.
 type puller struct {
 	Options
 	store    *bundle.Store
@@ -63,26 +63,27 @@ type puller struct {
 	client   client
 }
 
-// component is one that is pulled, with a directory for its binaries.
+// component is a component to pull, with its sources and a temporary directory for its binaries.
 type component struct {
 	build.Component
 	from source
 	dir  string
 }
 
-// task gets one file or image.
+// task fetches one file or image.
 type task struct {
 	name, component string
 	do              func(context.Context) (pulled, error)
 }
 
-// pulled is what tasks stored.
+// pulled holds the parts and binaries that a task added to the store.
 type pulled struct {
 	parts    []v1.Descriptor
 	binaries []binary
 }
 
-// Pull makes the bundle for a version of Kubernetes. The store names it only once all of it is verified.
+// Pull creates the bundle for a Kubernetes version. The bundle is published in the store only after all of it has been
+// verified.
 func Pull(ctx context.Context, store *bundle.Store, o Options) (*Result, error) {
 	r, err := (&puller{Options: o, store: store}).run(ctx)
 	if err != nil && ctx.Err() != nil {
@@ -97,14 +98,14 @@ func (p *puller) run(ctx context.Context) (_ *Result, err error) {
 		return nil, build.Invalid("--stall-timeout %s: expected a duration such as 30s", p.Stall)
 	}
 	if p.PackagesFrom != "" && p.UpdatePackages {
-		return nil, build.Invalid("both --packages-from and --update-packages are given: leave one out")
+		return nil, build.Invalid("--packages-from and --update-packages are mutually exclusive: remove one")
 	}
 	if p.trust, err = readTrust(p.Options); err != nil {
 		return nil, err
 	}
 	p.client = newClient(p.trust.cas, p.Stall)
 	defer p.client.transport.CloseIdleConnections()
-	p.Platform = runtime.GOOS + "/" + runtime.GOARCH // the bundle holds this program
+	p.Platform = runtime.GOOS + "/" + runtime.GOARCH // the bundle includes the running binary
 	if p.assembly, err = build.NewAssembly(ctx, p.store, p.Options.Options); err != nil {
 		return nil, err
 	}
@@ -118,7 +119,7 @@ func (p *puller) run(ctx context.Context) (_ *Result, err error) {
 	if err != nil {
 		return nil, err
 	}
-	before, _ := p.store.Find(ctx, p.assembly.Release.Kubernetes, p.Platform) // mostly there is none
+	before, _ := p.store.Find(ctx, p.assembly.Release.Kubernetes, p.Platform) // usually not found
 	r := &Result{Downloaded: p.client.received.Load()}
 	if r.Bundle, err = p.assembly.Publish(ctx, parts); err != nil {
 		return nil, err
@@ -163,7 +164,8 @@ func (p *puller) parts(ctx context.Context, temp string) ([]v1.Descriptor, error
 	return parts, nil
 }
 
-// choose decides which components are pulled, and from where. Optional ones that the store's bundle has are kept.
+// choose returns the components to pull, with their sources. It also returns the parts of optional components that can
+// be kept from the existing bundle in the store.
 func (p *puller) choose(ctx context.Context, temp string) (list []component, kept []v1.Descriptor, err error) {
 	var sources map[string]source
 	if err := p.assembly.Read(sourcesFile, &sources); err != nil {
@@ -181,9 +183,8 @@ func (p *puller) choose(ctx context.Context, temp string) (list []component, kep
 				kept = append(kept, parts...)
 				continue
 			}
-			if known && !slices.Contains(p.With, c.Name()) { // upstream's must not replace a built one unasked
-				return nil, nil, fmt.Errorf("the store's %s is damaged: %w; build it again, or pull upstream's with "+
-					"--with %[1]s", c.Name(), err)
+			if known && !slices.Contains(p.With, c.Name()) { // never silently replace a built component
+				return nil, nil, fmt.Errorf("%s is damaged in the store: %w; build it again, or pull the upstream release with --with %[1]s", c.Name(), err)
 			}
 		}
 		if !known {
@@ -198,7 +199,7 @@ func (p *puller) choose(ctx context.Context, temp string) (list []component, kep
 	return list, kept, nil
 }
 
-// tasks get all of a component.
+// tasks returns the tasks that fetch all files and images of a component.
 func (p *puller) tasks(c component) (list []task) {
 	add := func(name string, do func(context.Context) (pulled, error)) {
 		list = append(list, task{name, c.Name(), do})
@@ -241,7 +242,7 @@ func (p *puller) tasks(c component) (list []task) {
 	return list
 }
 
-// all runs tasks until one fails, and returns what they stored in their order.
+// runTasks runs tasks concurrently, stops at the first failure, and returns their results in task order.
 func (p *puller) all(ctx context.Context, tasks []task) ([]pulled, error) {
 	var mu sync.Mutex
 	done := 0

@@ -12,13 +12,13 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/types"
 )
 
-// repository is one of a registry (OCI Distribution Specification 1.1).
+// repository is a client for one repository in a registry (OCI Distribution Specification 1.1).
 type repository struct {
 	client
-	address string // ends with its name
+	address string // API URL, including the repository name
 }
 
-// manifest is that of an image, or an index of those.
+// manifest is an image manifest or an image index.
 type manifest struct {
 	Config            v1.Descriptor
 	Layers, Manifests []v1.Descriptor
@@ -29,7 +29,8 @@ type manifest struct {
 const manifestTypes = string(types.OCIImageIndex + "," + types.OCIManifestSchema1 + "," + types.DockerManifestList +
 	"," + types.DockerManifestSchema2)
 
-// read downloads something small of a kind ("blobs"), and checks it if it was asked for by its digest.
+// read downloads a small object from the API endpoint named by kind, such as "blobs". If reference is a digest, read
+// verifies the content against it.
 func (r *repository) read(ctx context.Context, kind, reference string) ([]byte, v1.Hash, error) {
 	address := r.address + "/" + kind + "/" + reference
 	content, err := r.document(ctx, address, manifestTypes+",*/*")
@@ -54,14 +55,14 @@ func (r *repository) manifest(ctx context.Context, kind, reference string) (m ma
 	return m, nil
 }
 
-// signatures are the layers that cosign pushed for a digest.
+// signatures returns the signature layers that cosign pushed for a digest.
 func (r *repository) signatures(ctx context.Context, of v1.Hash) ([]v1.Descriptor, error) {
 	m, err := r.manifest(ctx, "manifests", "sha256-"+of.Hex+".sig")
 	return m.Layers, err
 }
 
-// attestations are the Sigstore bundles that refer to a digest. A registry without the API for that, such as ghcr.io,
-// has them under a tag, and so may its mirrors.
+// attestations returns the Sigstore bundles that refer to a digest. Registries without the referrers API, such as
+// ghcr.io, list them under a tag instead, and mirrors of those registries may too.
 func (r *repository) attestations(ctx context.Context, of v1.Hash) ([]v1.Descriptor, error) {
 	index, err := r.manifest(ctx, "manifests", "sha256-"+of.Hex)
 	if errors.Is(err, errNotFound) {

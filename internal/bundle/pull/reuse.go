@@ -12,7 +12,7 @@ import (
 	"github.com/kubewright/kubewright/internal/bundle"
 )
 
-// reuse takes the parts of some components or distributions from a bundle of the store.
+// reuse returns the parts of the named components or distributions from a bundle that is already in the store.
 func (p *puller) reuse(ctx context.Context, kubernetes string, components []string) ([]v1.Descriptor, error) {
 	b, err := p.store.Find(ctx, kubernetes, p.Platform)
 	if err != nil {
@@ -31,12 +31,13 @@ func (p *puller) reuse(ctx context.Context, kubernetes string, components []stri
 		parts = append(parts, d)
 	}
 	if len(parts) == 0 {
-		return nil, fmt.Errorf("the bundle of Kubernetes %s has no %s", kubernetes, strings.Join(components, ", "))
+		return nil, fmt.Errorf("the bundle for Kubernetes %s does not contain %s", kubernetes, strings.Join(components, ", "))
 	}
 	return parts, nil
 }
 
-// packages are the host images and the repository of packages, which no upstream releases.
+// packages returns the host images and the package repository. No upstream project publishes these, so they are
+// collected locally or copied from another bundle.
 func (p *puller) packages(ctx context.Context) (pulled, error) {
 	if p.PackagesFrom != "" {
 		parts, err := p.reuse(ctx, p.PackagesFrom, p.assembly.Release.Distributions)
@@ -44,14 +45,14 @@ func (p *puller) packages(ctx context.Context) (pulled, error) {
 			return strings.Contains(d.Annotations[bundle.RefNameAnnotation], "/"+bundle.HostImagePrefix)
 		}
 		if err == nil && !slices.ContainsFunc(parts, isImage) {
-			err = fmt.Errorf("the bundle of Kubernetes %s is older than host images; import one that this version of "+
-				"Kubewright built or pulled", p.PackagesFrom)
+			err = fmt.Errorf("the bundle for Kubernetes %s is too old to contain host images; import a bundle that "+
+				"this version of Kubewright built or pulled", p.PackagesFrom)
 		}
 		return pulled{parts: parts}, err
 	}
 	parts, err := p.assembly.Collect(ctx, p.UpdatePackages)
 	if err != nil {
-		return pulled{}, fmt.Errorf("%w\nWith --packages-from VERSION, pull takes them from any bundle of the store", err)
+		return pulled{}, fmt.Errorf("%w\nTo copy packages and host images from a bundle in the store instead, pull with --packages-from VERSION", err)
 	}
 	for _, d := range parts {
 		d.Annotations[bundle.VerifiedAnnotation] = "what apt verifies of the package sources that it is configured with"

@@ -10,50 +10,52 @@ import (
 	"github.com/kubewright/kubewright/internal/bundle/pull/signature"
 )
 
-// sourcesFile in distro has a source for each component that can be pulled.
+// sourcesFile is the file in distro/ that lists the source of each component that can be pulled.
 const sourcesFile = "upstream.yaml"
 
-// source says where upstream releases a component. Strings may contain what those of a build.Component may, and
-// ${arch}.
+// source describes where upstream publishes a component. Strings may contain ${arch} and the variables of
+// build.Component.
 type source struct {
 	Files  []file  `json:"files"`
 	Images []image `json:"images"`
-	// Program is the one whose commands the binaries are in a built bundle.
+	// Program names the multi-call binary that provides these binaries as commands in a built bundle.
 	Program string `json:"program"`
-	// Own are binaries that the kubewright program is.
+	// Own lists the binaries that are provided by a copy of the kubewright binary.
 	Own []string `json:"own"`
-	// OwnImage says that it is the entrypoint of the component's image.
+	// OwnImage is true if the kubewright binary is the entrypoint of the component's image.
 	OwnImage bool `json:"ownImage"`
 }
 
-// file is a tar archive compressed by gzip or, with ${binary} in its URL, a file for each binary.
+// file is a download: a gzip-compressed tar archive or, if the URL contains ${binary}, one plain file per binary.
 type file struct {
 	URL string `json:"url"`
-	// Checksum is the file beside it that has its SHA-256 digest. ${file} is its own name.
+	// Checksum names the file in the same directory that holds the SHA-256 digest. ${file} expands to the name of the
+	// download.
 	Checksum string   `json:"checksum"`
-	Binaries []string `json:"binaries"` // for hosts, by their paths in the archive
-	// Cosign signed it: FILE.sig and FILE.cert.
+	Binaries []string `json:"binaries"` // host binaries, by path in the archive
+	// Cosign is the expected signer of FILE.sig and FILE.cert, if any.
 	Cosign *signature.Signer `json:"cosign"`
-	// Provenance attested it in the file Attestation beside it.
+	// Provenance is the expected signer of the build provenance, if any. The provenance is in the file named by
+	// Attestation, in the same directory.
 	Provenance  *signature.Signer `json:"provenance"`
 	Attestation string            `json:"attestation"`
-	// OpenPGP says that a key of the keyring signed it: FILE.asc.
+	// OpenPGP is true if FILE.asc must be signed by a key in the keyring.
 	OpenPGP bool `json:"openpgp"`
 
-	plain bool // it is its one binary
+	plain bool // the download is a single binary, not an archive
 }
 
-// image is an image of a registry.
+// image is an image to pull from a registry.
 type image struct {
-	Name       string            `json:"name"` // with registry and tag
-	Tag        string            `json:"tag"`  // in the registry, if that is another
+	Name       string            `json:"name"` // including registry and tag
+	Tag        string            `json:"tag"`  // upstream tag, if it differs
 	Cosign     *signature.Signer `json:"cosign"`
 	Provenance *signature.Signer `json:"provenance"`
-	Binaries   []string          `json:"binaries"` // for hosts, by their paths in it
-	Asked      []string          `json:"asked"`    // more binaries, only to ask them for their settings
+	Binaries   []string          `json:"binaries"` // host binaries, by path in the image
+	Asked      []string          `json:"asked"`    // binaries extracted only to query their settings
 }
 
-// expanded is the source for a version and an architecture, with a file for each download.
+// expanded returns s with the version and architecture variables expanded, and with one Files entry per download.
 func (s source) expanded(c build.Component, arch string) (source, error) {
 	text, err := json.Marshal(s)
 	if err != nil {
@@ -83,13 +85,13 @@ func (s source) expanded(c build.Component, arch string) (source, error) {
 	return e, nil
 }
 
-// originOf cuts a URL or the name of an image after its host.
+// splitOrigin splits a URL or an image name into its host and the remainder.
 func originOf(name string) (origin, rest string) {
 	origin, rest, _ = strings.Cut(strings.TrimPrefix(name, "https://"), "/")
 	return origin, rest
 }
 
-// origins are the hosts that sources name.
+// origins returns the sorted list of hosts that the sources download from.
 func origins(sources map[string]source) []string {
 	var list []string
 	for _, s := range sources {

@@ -13,12 +13,12 @@ import (
 	"github.com/kubewright/kubewright/internal/bundle/pull/signature"
 )
 
-// trust is what servers and signatures are verified against.
+// trust holds the trust anchors for verifying servers and signatures.
 type trust struct {
-	cas     *x509.CertPool // nil for the system's
+	cas     *x509.CertPool // nil for the system CAs
 	root    *signature.Root
 	keyring *signature.Keyring
-	// These end what is said of a signature, where the user replaced what came with the program.
+	// Suffixes for the verification summary, set if the user replaced the built-in trusted root or keyring.
 	rootNote, keyringNote string
 }
 
@@ -41,7 +41,7 @@ func readTrust(o Options) (t trust, err error) {
 	return t, err
 }
 
-// parsed parses the file that a flag names, or else a text.
+// parseFileOrDefault parses the file given with a flag, or text if no file was given.
 func parsed[T any](flag, file, text string, parse func(string) (*T, error)) (*T, error) {
 	if file != "" {
 		b, err := os.ReadFile(file)
@@ -60,17 +60,17 @@ func parsed[T any](flag, file, text string, parse func(string) (*T, error)) (*T,
 func withSystemCAs(text string) (*x509.CertPool, error) {
 	pool, err := x509.SystemCertPool()
 	if err == nil && !pool.AppendCertsFromPEM([]byte(text)) {
-		err = errors.New("expected certificates in PEM")
+		err = errors.New("expected PEM certificates")
 	}
 	return pool, err
 }
 
-// logged describes a verified signature that has a transparency log entry.
+// logged returns the verification summary for a signature that has a transparency log entry.
 func (t trust) logged(what string, by *signature.Signer) string {
 	return what + " by " + by.Identity + " with its transparency log entry" + t.rootNote
 }
 
-// file verifies a file by the contents of its signatures, and says what was verified.
+// file verifies a download against the contents of its signature files and returns the verification summary.
 func (t trust) file(f file, digest v1.Hash, content io.Reader, signatures [][]byte) (string, error) {
 	switch {
 	case f.Cosign != nil:

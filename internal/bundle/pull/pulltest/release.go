@@ -16,21 +16,21 @@ import (
 	"github.com/klauspost/compress/gzip"
 )
 
-// Who signs the binaries of Kubernetes, and the images of registry.k8s.io.
+// Identities that sign the Kubernetes binaries and the images on registry.k8s.io.
 const (
 	Staging  = "krel-staging@k8s-releng-prod.iam.gserviceaccount.com"
 	Promoter = "krel-trust@k8s-releng-prod.iam.gserviceaccount.com"
 )
 
-// Release is the content that is served.
+// Release describes the content to serve.
 type Release struct {
-	Versions map[string]string // by component; there are no images of others
+	Versions map[string]string // by component; images are served only for these
 	Binary   func(name string) []byte
-	// Image gives the "config" of a repository's image, and its layers as tar archives.
+	// Image returns the "config" section of a repository's image and its layers as tar archives.
 	Image func(repository string) (config any, layers [][]byte)
 }
 
-// Tar is an archive of binaries, by their paths.
+// Tar returns a tar archive with a binary at each of the given paths.
 func Tar(binary func(name string) []byte, paths ...string) []byte {
 	var b bytes.Buffer
 	w := tar.NewWriter(&b)
@@ -55,7 +55,7 @@ func workflow(repository, tag string) string {
 	return "https://github.com/" + repository + "/.github/workflows/release.yml@refs/tags/" + tag
 }
 
-// addFiles adds those of dl.k8s.io and GitHub, and returns runc's keyring.
+// addFiles adds the release files of dl.k8s.io and GitHub, and returns the runc keyring.
 func (u *Upstream) addFiles(r Release) []byte {
 	const arch = runtime.GOARCH
 	c := u.content
@@ -106,7 +106,7 @@ func (u *Upstream) addFiles(r Release) []byte {
 	return Keyring(key)
 }
 
-// Keyring is a public key as runc.keyring has it.
+// Keyring encodes a public key in the format of runc.keyring.
 func Keyring(key *openpgp.Entity) []byte {
 	b := bytes.NewBufferString("pub   ed25519\n\n")
 	w := must(armor.Encode(b, openpgp.PublicKeyType, nil))
@@ -132,7 +132,7 @@ func (u *Upstream) addImages(r Release) {
 	}
 }
 
-// repository adds to the content of a registry.
+// repository adds manifests and blobs to one repository of the fake registry.
 type repository struct {
 	content map[string][]byte
 	name    string
@@ -151,7 +151,8 @@ func (r repository) manifest(t types.MediaType, m object, tags ...string) object
 	return r.put("manifests", t, text(m), tags...)
 }
 
-// addImage adds an index for several platforms: with OCI's types and provenance on ghcr.io, else with Docker's.
+// addImage adds a multi-platform image index. Images on ghcr.io get OCI media types and provenance; all others get
+// Docker media types.
 func (u *Upstream) addImage(release Release, r repository, tag string) {
 	t := []types.MediaType{types.DockerLayer, types.DockerConfigJSON, types.DockerManifestSchema2,
 		types.DockerManifestList}
@@ -180,7 +181,7 @@ func (u *Upstream) addImage(release Release, r repository, tag string) {
 		d := r.manifest(t[2], object{"artifactType": bundleType, "subject": subject, "config": empty,
 			"layers": []object{r.put("blobs", bundleType, u.Provenance(workflow(project, tag), text(index)))}})
 		r.manifest(t[3], object{"manifests": []object{d}}, "sha256-"+sum)
-	case "registry.k8s.io": // it is signed in a staging registry first
+	case "registry.k8s.io": // upstream signs in a staging registry first
 		var signatures []object
 		for _, by := range []string{Staging, Promoter} {
 			payload, annotations := u.Image(by, r.name, "sha256:"+sum)

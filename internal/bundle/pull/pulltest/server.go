@@ -1,5 +1,6 @@
-// Package pulltest is upstream for tests: local servers with its URLs, redirects, tokens and formats, and new keys. It
-// does not read distro/upstream.yaml, so that a mistake there shows.
+// Package pulltest fakes the upstream download sites for tests. Its local servers use the real URL layouts, redirects,
+// tokens and formats, with newly generated keys. It deliberately does not read distro/upstream.yaml, so that tests
+// catch mistakes in that file.
 package pulltest
 
 import (
@@ -21,22 +22,23 @@ import (
 	"time"
 )
 
-// ProxiedHost is a name of the server that only its Proxy knows.
+// ProxiedHost is a host name for the server that is reachable only through Proxy.
 const ProxiedHost = "mirror.test"
 
 // Upstream serves files as /ORIGIN/PATH, and repositories as /v2/ORIGIN/NAME.
 type Upstream struct {
 	Sigstore
 	URL                          string
-	CAFile, TrustedRoot, Keyring string // files
+	CAFile, TrustedRoot, Keyring string // file paths
 
-	content map[string][]byte // by path
-	objects string            // the URL of the server that downloads are redirected to
+	content map[string][]byte // by URL path
+	objects string            // URL of the server that downloads are redirected to
 	mu      sync.Mutex
 	change  Change
 }
 
-// Change gives what is served in the place of some content; nil is not found. It may write to w and abort.
+// Change returns the bytes to serve instead of content, or nil for "404 Not Found". It may also write to w and abort
+// the response.
 type Change func(w http.ResponseWriter, r *http.Request, content []byte) []byte
 
 // New serves a release until the test ends.
@@ -69,7 +71,7 @@ func New(t testing.TB, r Release) *Upstream {
 	return u
 }
 
-// Mirrors are the values of --mirror for all origins, given a URL of the server.
+// Mirrors returns --mirror values that point every origin at the server with the given URL.
 func Mirrors(url string) (list []string) {
 	for _, origin := range []string{"dl.k8s.io", "github.com", "registry.k8s.io", "ghcr.io", "docker.io"} {
 		list = append(list, origin+"="+url+"/"+origin)
@@ -77,7 +79,7 @@ func Mirrors(url string) (list []string) {
 	return list
 }
 
-// Set has all answers changed from now on, or none.
+// Set applies c to all subsequent responses. A nil c restores the normal responses.
 func (u *Upstream) Set(c Change) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
@@ -120,11 +122,11 @@ func (u *Upstream) serve(w http.ResponseWriter, r *http.Request) {
 	http.ServeContent(w, r, "", time.Time{}, bytes.NewReader(content))
 }
 
-// Proxy starts a proxy that leads to ProxiedHost and nowhere else, and returns its URL.
+// Proxy starts an HTTP proxy that connects only to ProxiedHost, and returns its URL.
 func (u *Upstream) Proxy(t testing.TB) string {
 	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.Method != http.MethodConnect || r.Host != ProxiedHost+":443" {
-			t.Errorf("the proxy was asked for %s", r.Host)
+			t.Errorf("unexpected proxy request for %s", r.Host)
 			w.WriteHeader(http.StatusForbidden)
 			return
 		}

@@ -18,13 +18,13 @@ import (
 	"time"
 )
 
-// OIDC issuers of upstream's signers.
+// OIDC issuers of the upstream signers.
 const (
 	Google = "https://accounts.google.com"
 	GitHub = "https://token.actions.githubusercontent.com"
 )
 
-// must is for what does not fail in memory.
+// must returns v and panics on an error. It is for in-memory operations, which are not expected to fail.
 func must[T any](v T, err error) T {
 	check(err)
 	return v
@@ -38,7 +38,7 @@ func check(err error) {
 
 type object = map[string]any
 
-// text has its keys sorted and no spaces, as canonical JSON does.
+// canonicalJSON encodes o with sorted keys and no spaces.
 func text(o object) []byte { return must(json.Marshal(o)) }
 
 func hexSum(b []byte) string { return fmt.Sprintf("%x", sha256.Sum256(b)) }
@@ -52,7 +52,7 @@ func sign(key *ecdsa.PrivateKey, content []byte) []byte {
 
 func inPEM(der []byte) []byte { return pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}) }
 
-// selfSigned makes a CA, which is also the certificate of some servers.
+// selfSigned creates a CA certificate that is also valid as a TLS certificate for the test servers.
 func selfSigned(key *ecdsa.PrivateKey) *x509.Certificate {
 	c := &x509.Certificate{Subject: pkix.Name{CommonName: "test"}, IsCA: true, BasicConstraintsValid: true,
 		NotBefore: time.Now().AddDate(-1, 0, 0), NotAfter: time.Now().AddDate(1, 0, 0),
@@ -60,10 +60,11 @@ func selfSigned(key *ecdsa.PrivateKey) *x509.Certificate {
 	return must(x509.ParseCertificate(must(x509.CreateCertificate(rand.Reader, c, c, key.Public(), key))))
 }
 
-// Sigstore is a CA and a transparency log with new keys. Its certificates lasted ten minutes, a day ago.
+// Sigstore is a fake Sigstore CA and transparency log with newly generated keys. The certificates that it issues were
+// valid for ten minutes, one day ago.
 type Sigstore struct {
 	Log *ecdsa.PrivateKey
-	// Delay is how long after the issue of its certificate a signature is logged.
+	// Delay is the time between the issuing of a certificate and the logging of its signature.
 	Delay time.Duration
 
 	key *ecdsa.PrivateKey
@@ -71,7 +72,7 @@ type Sigstore struct {
 	at  time.Time
 }
 
-// NewSigstore makes one.
+// NewSigstore returns a Sigstore with new keys.
 func NewSigstore() Sigstore {
 	key := newKey()
 	return Sigstore{Log: newKey(), key: key, ca: selfSigned(key), at: time.Now().AddDate(0, 0, -1)}
@@ -79,13 +80,14 @@ func NewSigstore() Sigstore {
 
 func (s Sigstore) logKey() []byte { return must(x509.MarshalPKIXPublicKey(s.Log.Public())) }
 
-// Root is its trusted_root.json.
+// Root returns the trusted_root.json for s.
 func (s Sigstore) Root() []byte {
 	return text(object{"tlogs": []object{{"publicKey": object{"rawBytes": s.logKey()}}},
 		"certificateAuthorities": []object{{"certChain": object{"certificates": []object{{"rawBytes": s.ca.Raw}}}}}})
 }
 
-// sign signs with a new key for an email address of Google's, or a workflow of GitHub's.
+// sign signs content with a new key. The identity is an email address, issued by Google, or a workflow URL, issued by
+// GitHub.
 func (s Sigstore) sign(identity string, content []byte) (signature, certificate []byte) {
 	key, issuer := newKey(), Google
 	c := &x509.Certificate{NotBefore: s.at, NotAfter: s.at.Add(10 * time.Minute), EmailAddresses: []string{identity},
@@ -104,13 +106,13 @@ func (s Sigstore) log(kind string, spec object) (entry object, timestamp []byte)
 	return entry, sign(s.Log, text(entry))
 }
 
-// Blob gives FILE.sig and FILE.cert.
+// Blob signs content and returns the contents of FILE.sig and FILE.cert.
 func (s Sigstore) Blob(identity string, content []byte) (signature, certificate []byte) {
 	signature, certificate = s.sign(identity, content)
 	return base64.StdEncoding.AppendEncode(nil, signature), base64.StdEncoding.AppendEncode(nil, inPEM(certificate))
 }
 
-// Image gives the layer that cosign pushes for an image.
+// Image returns the signature layer that cosign pushes for an image.
 func (s Sigstore) Image(identity, name, digest string) (payload []byte, annotations map[string]string) {
 	payload = text(object{"optional": nil, "critical": object{"identity": object{"docker-reference": name},
 		"image": object{"docker-manifest-digest": digest}, "type": "cosign container image signature"}})
@@ -127,7 +129,7 @@ func (s Sigstore) Image(identity, name, digest string) (payload []byte, annotati
 
 const bundleType = "application/vnd.dev.sigstore.bundle.v0.3+json"
 
-// Provenance gives the Sigstore bundle that GitHub Actions attest.
+// Provenance returns a Sigstore bundle with build provenance, as GitHub Actions creates it.
 func (s Sigstore) Provenance(identity string, content []byte) []byte {
 	statement := text(object{"predicateType": "https://slsa.dev/provenance/v1", "subject": []object{
 		{"digest": object{"sha256": hexSum([]byte("arm64"))}}, {"digest": object{"sha256": hexSum(content)}}}})

@@ -14,7 +14,8 @@ import (
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 )
 
-// Blob verifies the two files that "cosign sign-blob" wrote for a file with a digest. They have no log entry.
+// Blob verifies the signature and certificate that "cosign sign-blob" wrote for the file with the given digest. This
+// format has no transparency log entry.
 func (r *Root) Blob(digest v1.Hash, signature, certificate []byte, by Signer) error {
 	sum, err := hex.DecodeString(digest.Hex)
 	if err != nil {
@@ -23,7 +24,7 @@ func (r *Root) Blob(digest v1.Hash, signature, certificate []byte, by Signer) er
 	return r.verify(signed{sum, decoded(signature), decoded(certificate)}, by, nil)
 }
 
-// Image verifies a layer of what "cosign sign" pushed for an image: its content and its annotations.
+// Image verifies a signature layer that "cosign sign" pushed for an image, given the layer's payload and annotations.
 func (r *Root) Image(name string, digest v1.Hash, payload []byte, annotations map[string]string, by Signer) error {
 	var log struct {
 		SignedEntryTimestamp []byte
@@ -44,16 +45,16 @@ func (r *Root) Image(name string, digest v1.Hash, payload []byte, annotations ma
 	if err := json.Unmarshal(payload, &claim); err != nil {
 		return fmt.Errorf("invalid signature payload: %w", err)
 	}
-	// Kubernetes has signed images by their names in regional registries: only the last part is the same.
+	// Kubernetes has signed images under their names in regional registries, so compare only the last path element.
 	of, at := claim.Critical.Identity["docker-reference"], claim.Critical.Image["docker-manifest-digest"]
 	repository, _, _ := strings.Cut(strings.ReplaceAll(path.Base(of), "@", ":"), ":")
 	if at != digest.String() || repository != path.Base(name) {
-		return fmt.Errorf("the signature is of another image, %q", of+"@"+at)
+		return fmt.Errorf("the signature is for a different image, %q", of+"@"+at)
 	}
 	return nil
 }
 
-// decoded removes base64, then PEM, where there is any: cosign writes either or both.
+// decoded strips base64 and then PEM encoding from b, where present. cosign writes either or both.
 func decoded(b []byte) []byte {
 	if plain, err := base64.StdEncoding.AppendDecode(nil, b); err == nil {
 		b = plain

@@ -15,15 +15,15 @@ import (
 	"github.com/ProtonMail/go-crypto/openpgp/packet"
 )
 
-// RuncKeyring has the keys of runc's maintainers, from github.com/opencontainers/runc v1.5.3.
+// RuncKeyring contains the keys of the runc maintainers, from github.com/opencontainers/runc v1.5.3.
 //
 //go:embed runc.keyring
 var RuncKeyring string
 
-// Keyring are public OpenPGP keys.
+// Keyring is a set of public OpenPGP keys.
 type Keyring struct{ keys openpgp.EntityList }
 
-// ParseKeyring reads armored keys, with any text between them.
+// ParseKeyring parses ASCII-armored keys, ignoring any text between them.
 func ParseKeyring(text string) (*Keyring, error) {
 	const begin = "-----BEGIN PGP PUBLIC KEY BLOCK-----"
 	var k Keyring
@@ -35,13 +35,13 @@ func ParseKeyring(text string) (*Keyring, error) {
 		k.keys = append(k.keys, keys...)
 	}
 	if len(k.keys) == 0 {
-		return nil, errors.New("it has no keys")
+		return nil, errors.New("no keys found")
 	}
 	return &k, nil
 }
 
-// Verify checks an armored, detached signature and returns the fingerprint of its key. A release stays valid when the
-// key expires later.
+// Verify checks an ASCII-armored, detached signature and returns the fingerprint of the signing key. A signature
+// remains valid if its key expired after it was made.
 func (k *Keyring) Verify(content io.Reader, signature []byte) (string, error) {
 	block, err := armor.Decode(bytes.NewReader(signature))
 	if err != nil {
@@ -52,12 +52,12 @@ func (k *Keyring) Verify(content io.Reader, signature []byte) (string, error) {
 		err = nil
 	}
 	if err != nil {
-		return "", fmt.Errorf("the keyring does not verify its signature (--keyring names another): %w", err)
+		return "", fmt.Errorf("its signature does not verify against the keyring (specify another with --keyring): %w", err)
 	}
 	return fmt.Sprintf("%X", key.PrimaryKey.Fingerprint), nil
 }
 
-// validFor says whether the key of a signature had not expired when that was made.
+// validFor reports whether the signing key was unexpired when s was created.
 func (k *Keyring) validFor(s *packet.Signature) bool {
 	return slices.ContainsFunc(k.keys.KeysById(*s.IssuerKeyId), func(key openpgp.Key) bool {
 		primary, _ := key.Entity.PrimarySelfSignature()

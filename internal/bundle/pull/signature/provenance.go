@@ -14,7 +14,7 @@ import (
 type attestation struct {
 	VerificationMaterial struct {
 		Certificate          der
-		X509CertificateChain chain // before version 0.3
+		X509CertificateChain chain // used before bundle format 0.3
 		TlogEntries          []struct {
 			CanonicalizedBody []byte
 			IntegratedTime    int64 `json:",string"`
@@ -29,7 +29,7 @@ type attestation struct {
 	}
 }
 
-// Provenance verifies a Sigstore bundle of SLSA build provenance, as GitHub Actions attest it, for a digest.
+// Provenance verifies that a Sigstore bundle holds SLSA build provenance for digest, as created by GitHub Actions.
 func (r *Root) Provenance(digest v1.Hash, bundle []byte, by Signer) error {
 	var a attestation
 	if err := json.Unmarshal(bundle, &a); err != nil {
@@ -53,12 +53,12 @@ func (r *Root) Provenance(digest v1.Hash, bundle []byte, by Signer) error {
 	}
 	if e.PayloadType != "application/vnd.in-toto+json" || json.Unmarshal(e.Payload, &statement) != nil ||
 		!strings.HasPrefix(statement.PredicateType, "https://slsa.dev/provenance/") {
-		return errors.New("its attestation is no build provenance")
+		return errors.New("its attestation is not SLSA build provenance")
 	}
 	for _, s := range statement.Subject {
 		if s.Digest[digest.Algorithm] == digest.Hex {
 			return nil
 		}
 	}
-	return errors.New("the attestation is of other content")
+	return errors.New("the attestation is for different content")
 }

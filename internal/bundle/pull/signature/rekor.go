@@ -12,23 +12,23 @@ import (
 	"time"
 )
 
-// logEntry is an entry of Rekor.
+// logEntry is an entry in the Rekor transparency log.
 type logEntry struct {
 	Body           []byte
 	IntegratedTime int64
 	LogIndex       int64
 }
 
-// verifyLogged checks a signature, and by Rekor's signed entry timestamp that it was made while its certificate was
-// valid. That is ten minutes, so a key that is stolen later signs nothing.
+// verifyLogged verifies a signature and uses Rekor's signed entry timestamp to check that it was made while its
+// certificate was valid. Certificates are valid for ten minutes, so a key stolen later is useless.
 func (r *Root) verifyLogged(s signed, by Signer, e logEntry, timestamp []byte) error {
 	if !e.holds(s.signature) {
-		return errors.New("its transparency log entry is of another signature")
+		return errors.New("its transparency log entry is for a different signature")
 	}
 	at := time.Unix(e.IntegratedTime, 0)
 	for _, log := range r.Tlogs {
 		parsed, _ := x509.ParsePKIXPublicKey(log.PublicKey.RawBytes)
-		key, ok := parsed.(*ecdsa.PublicKey) // logs with other keys give no such timestamps
+		key, ok := parsed.(*ecdsa.PublicKey) // only ECDSA logs issue these timestamps
 		// Canonical JSON (RFC 8785).
 		sum := sha256.Sum256(fmt.Appendf(nil, `{"body":"%s","integratedTime":%d,"logID":"%x","logIndex":%d}`,
 			base64.StdEncoding.EncodeToString(e.Body), e.IntegratedTime, sha256.Sum256(log.PublicKey.RawBytes),
@@ -37,16 +37,16 @@ func (r *Root) verifyLogged(s signed, by Signer, e logEntry, timestamp []byte) e
 			return r.verify(s, by, &at)
 		}
 	}
-	return errors.New("the trusted root does not verify its transparency log entry (--trusted-root names another)")
+	return errors.New("its transparency log entry does not verify against the trusted root (specify another with --trusted-root)")
 }
 
-// holds says whether the entry is of a signature.
+// hasSignature reports whether the entry records the given signature.
 func (e logEntry) holds(signature []byte) bool {
 	var body struct {
 		Spec struct {
-			Signature  struct{ Content []byte }     // of the kind hashedrekord
-			Signatures []struct{ Signature []byte } // dsse
-			Content    struct {                     // intoto, which encodes them twice
+			Signature  struct{ Content []byte }     // entry kind hashedrekord
+			Signatures []struct{ Signature []byte } // entry kind dsse
+			Content    struct {                     // entry kind intoto, which encodes signatures twice
 				Envelope struct{ Signatures []struct{ Sig []byte } }
 			}
 		}

@@ -1,8 +1,8 @@
-// Package signature verifies the signatures that upstream's releases have: Sigstore's keyless ones, and OpenPGP's. It
-// does no I/O and knows nothing of where they come from.
+// Package signature verifies the signatures on upstream releases: Sigstore keyless signatures and OpenPGP signatures.
+// It does no I/O; callers supply the signatures.
 //
-// Of Sigstore it checks the certificate's chain, identity and issuer, the signature, and Rekor's signed entry timestamp
-// where the format has one. It checks no inclusion proofs and no signed certificate timestamps.
+// For Sigstore, it checks the certificate chain, identity and issuer, the signature itself, and Rekor's signed entry
+// timestamp if the format has one. It does not check inclusion proofs or signed certificate timestamps.
 package signature
 
 import (
@@ -22,7 +22,7 @@ import (
 //go:embed trusted_root.json
 var PublicRoot string
 
-// Root is what a trusted_root.json of Sigstore says of CAs (Fulcio) and transparency logs (Rekor).
+// Root holds the CAs (Fulcio) and transparency logs (Rekor) listed in a Sigstore trusted_root.json.
 type Root struct {
 	CertificateAuthorities []struct {
 		CertChain chain
@@ -36,7 +36,7 @@ type Root struct {
 	}
 }
 
-// chain begins with the lowest certificate.
+// chain is a certificate chain, ordered from leaf to root.
 type chain struct{ Certificates []der }
 
 type der struct{ RawBytes []byte }
@@ -47,28 +47,28 @@ func (p period) has(t time.Time) bool {
 	return !t.Before(p.Start) && (p.End.IsZero() || !t.After(p.End))
 }
 
-// ParseRoot reads a trusted_root.json.
+// ParseRoot parses a trusted_root.json.
 func ParseRoot(text string) (*Root, error) {
 	var r Root
 	if err := json.Unmarshal([]byte(text), &r); err != nil {
 		return nil, err
 	}
 	if len(r.CertificateAuthorities) == 0 || len(r.Tlogs) == 0 {
-		return nil, errors.New("it names no CA or no transparency log")
+		return nil, errors.New("expected at least one CA and one transparency log")
 	}
 	return &r, nil
 }
 
-// Signer is who has to have signed.
+// Signer is the identity that a signature is required to come from.
 type Signer struct {
 	Identity string `json:"identity"` // an email address, or the URL of a workflow
-	Issuer   string `json:"issuer"`   // of its OIDC token
+	Issuer   string `json:"issuer"`   // OIDC issuer
 }
 
-// signed is a signature of a SHA-256 digest, with the certificate of its key.
+// signed holds a SHA-256 digest, its signature and the signer's certificate.
 type signed struct{ digest, signature, certificate []byte }
 
-// verify checks a signature as of the time at which it was logged, or else at which its certificate was issued.
+// verify checks a signature as of the time it was logged or, if logged is nil, the time its certificate was issued.
 func (r *Root) verify(s signed, by Signer, logged *time.Time) error {
 	cert, err := x509.ParseCertificate(s.certificate)
 	if err != nil {
@@ -78,14 +78,14 @@ func (r *Root) verify(s signed, by Signer, logged *time.Time) error {
 		logged = &cert.NotBefore
 	}
 	if err := r.issued(cert, *logged); err != nil {
-		return fmt.Errorf("the trusted root does not verify its certificate (--trusted-root names another): %w", err)
+		return fmt.Errorf("its certificate does not verify against the trusted root (specify another with --trusted-root): %w", err)
 	}
 	names := slices.Clone(cert.EmailAddresses)
 	for _, u := range cert.URIs {
 		names = append(names, u.String())
 	}
 	if issuer := issuerOf(cert); !slices.Contains(names, by.Identity) || issuer != by.Issuer {
-		return fmt.Errorf("it is signed by %q of %q, expected %s of %s", names, issuer, by.Identity, by.Issuer)
+		return fmt.Errorf("it is signed by %q (issuer %q), expected %s (issuer %s)", names, issuer, by.Identity, by.Issuer)
 	}
 	if key, ok := cert.PublicKey.(*ecdsa.PublicKey); !ok || !ecdsa.VerifyASN1(key, s.digest, s.signature) {
 		return errors.New("the signature does not match the content")
@@ -93,7 +93,7 @@ func (r *Root) verify(s signed, by Signer, logged *time.Time) error {
 	return nil
 }
 
-// issued checks that a certificate is of one of the CAs, and was valid at a time.
+// verifyChain checks that cert was issued by one of the trusted CAs and was valid at the given time.
 func (r *Root) issued(cert *x509.Certificate, at time.Time) error {
 	o := x509.VerifyOptions{Roots: x509.NewCertPool(), Intermediates: x509.NewCertPool(), CurrentTime: at,
 		KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageCodeSigning}}
@@ -114,7 +114,8 @@ func (r *Root) issued(cert *x509.Certificate, at time.Time) error {
 	return err
 }
 
-// issuerOf is the OIDC issuer that Fulcio noted: in DER, or in older certificates as plain text.
+// issuerOf returns the OIDC issuer that Fulcio recorded in cert. It is DER-encoded, or plain text in older
+// certificates.
 func issuerOf(cert *x509.Certificate) (issuer string) {
 	for _, e := range cert.Extensions {
 		switch e.Id.String() {
