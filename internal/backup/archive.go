@@ -22,11 +22,11 @@ import (
 	"github.com/kubewright/kubewright/internal/etcd"
 )
 
-// A backup is a file that age encrypted, of an archive that zstd compressed (tar): what is known of it, files of a
-// control plane by their paths, and last etcd's snapshot.
+// A backup file is a tar archive, compressed with zstd and encrypted with age. It contains the metadata, then control
+// plane files under their paths, and finally the etcd snapshot.
 //
 // A signed backup has two signatures, both in places that earlier releases skip. The entry before the snapshot signs
-// all entries before it, so that a forgery is refused before anything is written. The bytes after the end of the tar
+// all preceding entries, so that a forgery is rejected before anything is written. The bytes after the end of the tar
 // archive sign those entries together with the snapshot.
 const (
 	signatureEntry = "signature"
@@ -35,29 +35,31 @@ const (
 	stateEntry     = "etcd.snapshot"
 )
 
-// File is one of a control plane that every one has alike.
+// File is a file that is identical on all control plane nodes.
 type File struct {
 	Path    string
 	Mode    fs.FileMode
 	Content []byte
 }
 
-// Limits of what is read into memory, in bytes: files are keys and configuration.
+// Limits on what is read into memory: bytes per file, number of files and total bytes. The files are only keys and
+// configuration.
 const (
 	maxFile  = 16 << 20
 	maxFiles = 1000
 	maxTotal = 64 << 20
 )
 
-// window is how much of what was written zstd remembers, in bytes: hosts have little memory to spare.
+// window is the zstd window size in bytes. It is small because hosts have little spare memory.
 const window = 1 << 20
 
-// Write writes an unsigned backup for some recipients, with a snapshot of a known size.
+// Write writes an unsigned backup, encrypted to recipients. info.State must be the size of the snapshot in state.
 func Write(w io.Writer, recipients []age.Recipient, info Info, files []File, state io.Reader) error {
 	return writeArchive(w, recipients, nil, info, files, state)
 }
 
-// Write writes a signed backup for some recipients, with a snapshot of a known size.
+// Write writes a backup that is signed with k and encrypted to recipients. info.State must be the size of the snapshot
+// in state.
 func (k SigningKey) Write(w io.Writer, recipients []age.Recipient, info Info, files []File, state io.Reader) error {
 	info.Signer = k.Signer()
 	return writeArchive(w, recipients, &k, info, files, state)
@@ -68,14 +70,14 @@ func writeArchive(w io.Writer, recipients []age.Recipient, key *SigningKey, info
 	state io.Reader) error {
 	encrypted, err := age.Encrypt(w, recipients...)
 	if err != nil {
-		return fmt.Errorf("encrypting it: %w", err)
+		return fmt.Errorf("encrypting the backup: %w", err)
 	}
 	compressed, err := zstd.NewWriter(encrypted, zstd.WithEncoderConcurrency(1), zstd.WithWindowSize(window),
 		zstd.WithLowerEncoderMem(true))
 	if err != nil {
 		return err
 	}
-	defer func() { _ = compressed.Close() }() // a second time does nothing
+	defer func() { _ = compressed.Close() }() // closing twice is harmless
 	archive := tar.NewWriter(compressed)
 	about, err := json.Marshal(info)
 	if err != nil {
@@ -125,34 +127,35 @@ func writeArchive(w io.Writer, recipients []age.Recipient, key *SigningKey, info
 
 // hashEntry adds an entry of the archive to the hash that is signed.
 func hashEntry(h hash.Hash, name string, mode int64, content []byte) {
-	_, _ = fmt.Fprintf(h, "%d:%s %d %d:%s", len(name), name, mode, len(content), content) // a hash never fails
+	// writing to a hash never fails
+	_, _ = fmt.Fprintf(h, "%d:%s %d %d:%s", len(name), name, mode, len(content), content)
 }
 
 func second(_ int, err error) error { return err }
 
-// Archive is a backup that was opened.
+// Archive is a backup that is open for reading.
 type Archive struct {
 	Info
-	// Files are those of control planes, by path.
+	// Files holds the control plane files, by path.
 	Files map[string]File
 
 	tar        *tar.Reader
 	compressed *zstd.Decoder
 	encrypted  io.Reader
-	signed     hash.Hash // of everything read so far, except the signature
-	signature  []byte    // of the entries before the snapshot
+	signed     hash.Hash // hash of everything read so far, except the signature
+	signature  []byte    // signature of the entries before the snapshot
 }
 
 // errSignature reports that the content of an archive does not match its own signature.
-var errSignature = errors.New("the backup is refused: its signature does not match its content")
+var errSignature = errors.New("backup rejected: its signature does not match its content")
 
-// KeyError is that a backup is not for whoever opens it.
+// KeyError reports that a backup cannot be decrypted with the given keys.
 type KeyError struct{}
 
-func (KeyError) Error() string { return "none of the keys given opens it" }
+func (KeyError) Error() string { return "none of the given keys can decrypt the backup" }
 
-// Open opens a backup by identities that it was encrypted to. Archive.WriteState reads its snapshot.
-// Open verifies that a signed backup matches its signature; Trust.Check decides whether the signer is trusted.
+// Open decrypts a backup with one of the identities and reads everything up to the snapshot, which Archive.WriteState
+// reads. Open verifies that a signed backup matches its signature; Trust.Check decides whether the signer is trusted.
 func Open(r io.Reader, identities ...age.Identity) (*Archive, error) {
 	a := &Archive{Files: map[string]File{}, signed: sha256.New()}
 	var err error
@@ -179,17 +182,17 @@ func Open(r io.Reader, identities ...age.Identity) (*Archive, error) {
 	return a, nil
 }
 
-// Close lets go of memory.
+// Close releases the memory used for decompression.
 func (a *Archive) Close() { a.compressed.Close() }
 
 func damaged(err error) error {
 	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
 		return errors.New("the backup is truncated")
 	}
-	return fmt.Errorf("the file is damaged, truncated, or no backup: %w", err)
+	return fmt.Errorf("the file is corrupt, truncated or not a backup: %w", err)
 }
 
-// readFiles reads what comes before the state.
+// readFiles reads the archive entries that precede the etcd snapshot.
 func (a *Archive) readFiles() error {
 	total := 0
 	for range maxFiles {
@@ -199,7 +202,7 @@ func (a *Archive) readFiles() error {
 		}
 		if h.Name == stateEntry {
 			if a.Format == 0 {
-				return errors.New("it does not say what it is of")
+				return errors.New("it has no backup metadata")
 			}
 			if !validName(a.Name) {
 				return fmt.Errorf("%.80q is not a valid backup name", a.Name)
@@ -212,7 +215,7 @@ func (a *Archive) readFiles() error {
 			return err
 		}
 		if len(content) > maxFile {
-			return fmt.Errorf("%s is larger than a file of its kind can be", h.Name)
+			return fmt.Errorf("%s exceeds the size limit for a file in a backup", h.Name)
 		}
 		if total += len(h.Name) + len(content); total > maxTotal {
 			return fmt.Errorf("its files exceed %d MiB in total", maxTotal>>20)
@@ -227,13 +230,13 @@ func (a *Archive) readFiles() error {
 			continue
 		}
 		if h.Name != infoEntry {
-			continue // of a later release
+			continue // unknown entry, added by a later release
 		}
 		if err := json.Unmarshal(content, &a.Info); err != nil {
 			return err
 		}
 		if a.Format > Format {
-			return fmt.Errorf("its format is %d, and this release reads those up to %d: use a newer one", a.Format,
+			return fmt.Errorf("it has format version %d, but this release supports only up to %d: use a newer kubewright", a.Format,
 				Format)
 		}
 	}
@@ -254,7 +257,7 @@ func (a *Archive) WriteState(w io.Writer) error {
 		return err
 	}
 	if _, err := a.tar.Next(); !errors.Is(err, io.EOF) {
-		return damaged(errors.Join(err, errors.New("something follows the state of etcd")))
+		return damaged(errors.Join(err, errors.New("unexpected data after the etcd snapshot")))
 	}
 	if a.Signer != "" {
 		signature := make([]byte, ed25519.SignatureSize)
@@ -265,7 +268,7 @@ func (a *Archive) WriteState(w io.Writer) error {
 			return errSignature
 		}
 	}
-	// Whether it was truncated is known at its very end.
+	// Read to the end of both streams, because truncation is only detected there.
 	for _, r := range []io.Reader{a.compressed, a.encrypted} {
 		if _, err := io.Copy(io.Discard, r); err != nil {
 			return damaged(err)
@@ -274,7 +277,7 @@ func (a *Archive) WriteState(w io.Writer) error {
 	return nil
 }
 
-// reading tells what went wrong with reading from what did with writing.
+// markingReader wraps read failures in readError, to distinguish them from write failures during a copy.
 type reading struct{ io.Reader }
 
 type readError struct{ error }
@@ -287,7 +290,8 @@ func (r reading) Read(b []byte) (int, error) {
 	return n, err
 }
 
-// FileKey is what opens one backup, and no other. It can be given away where a key that opens all should not be.
+// FileKey returns the age file key, which decrypts only this one backup. It can be sent to a host that must not receive
+// the key for all backups.
 func FileKey(r io.Reader, identities ...age.Identity) ([]byte, error) {
 	header, err := age.ExtractHeader(r)
 	if err != nil {
@@ -300,7 +304,7 @@ func FileKey(r io.Reader, identities ...age.Identity) ([]byte, error) {
 	return key, err
 }
 
-// DigestOf is that of a file: "sha256:…".
+// FileDigest returns the digest of a file, in the form "sha256:…".
 func DigestOf(path string) (string, error) {
 	f, err := os.Open(path)
 	if err != nil {
@@ -314,33 +318,33 @@ func DigestOf(path string) (string, error) {
 	return "sha256:" + hex.EncodeToString(sum.Sum(nil)), nil
 }
 
-// Identities reads keys that open backups, as age-keygen writes them.
+// Identities parses private backup keys in the format that age-keygen writes.
 func Identities(content []byte) ([]age.Identity, error) {
 	list, err := age.ParseIdentities(bytes.NewReader(content))
 	if err != nil {
-		return nil, errors.New("it holds no key of age (AGE-SECRET-KEY-1…)") // the reason may quote a key
+		return nil, errors.New("no valid age private key (AGE-SECRET-KEY-1…) found") // err may quote a key
 	}
 	return list, nil
 }
 
-// recipientsOf are those who can open a backup, by their public keys.
+// parseRecipients parses the age public keys that a backup is encrypted to.
 func recipientsOf(keys []string) ([]age.Recipient, error) {
 	var list []age.Recipient
 	for _, k := range keys {
 		r, err := age.ParseX25519Recipient(k)
 		if err != nil {
-			return nil, fmt.Errorf("the recipient %q: %w", k, err)
+			return nil, fmt.Errorf("recipient %q: %w", k, err)
 		}
 		list = append(list, r)
 	}
 	return list, nil
 }
 
-// Recipient is the public part of a key.
+// Recipient returns the public key for an age private key.
 func Recipient(key []byte) (string, error) {
 	k, err := age.ParseX25519Identity(strings.TrimSpace(string(key)))
 	if err != nil {
-		return "", errors.New("it is no key of age") // the reason may quote it
+		return "", errors.New("not a valid age private key") // err may quote the key
 	}
 	return k.Recipient().String(), nil
 }

@@ -13,23 +13,25 @@ import (
 	"github.com/kubewright/kubewright/internal/etcd"
 )
 
-// Difference is what a restore does to the objects of a cluster that runs.
+// Difference describes how a restore would change the objects in the running cluster.
 type Difference struct {
-	// Lost were made since the backup, Back were deleted since.
+	// Lost holds the objects created since the backup, which a restore removes. Back holds the objects deleted since
+	// the backup, which a restore brings back.
 	Lost Objects `json:"lost"`
 	Back Objects `json:"back"`
-	// Changed is how many others were written since.
+	// Changed is the number of other objects that were modified since the backup.
 	Changed int `json:"changed"`
 }
 
-// Objects are some objects.
+// Objects summarizes a set of Kubernetes objects.
 type Objects struct {
 	Count int `json:"count"`
-	// Named are those that users miss first: "PersistentVolumeClaim shop/data".
+	// Named lists the objects of the most important kinds, such as "PersistentVolumeClaim shop/data".
 	Named []string `json:"named,omitempty"`
 }
 
-// missed are the kinds that users miss first, in that order, by how etcd's keys name them below /registry.
+// importantKinds lists the kinds whose objects are shown by name, most important first, with their etcd key prefixes
+// below /registry.
 var missed = []struct{ key, kind string }{
 	{"persistentvolumes", "PersistentVolume"}, {"persistentvolumeclaims", "PersistentVolumeClaim"},
 	{"namespaces", "Namespace"},
@@ -38,15 +40,15 @@ var missed = []struct{ key, kind string }{
 	{"apiextensions.k8s.io/customresourcedefinitions", "CustomResourceDefinition"},
 }
 
-// fleeting are kinds that nobody misses: they come and go by themselves.
+// transientKinds lists the kinds that the cluster creates and deletes on its own. A comparison ignores them.
 var fleeting = []string{"events", "leases", "masterleases", "peerserverleases", "endpointslices", "services/endpoints",
 	"ranges", "pods", "replicasets", "controllerrevisions", "certificatesigningrequests"}
 
-// registry begins all keys of an API server.
+// registry is the prefix of all etcd keys that the API server writes.
 const registry = "/registry/"
 
-// Compare says what would become of the cluster if it went back to the backup in a file, which a key opens alone
-// (FileKey). Etcd is started from it, on loopback, and asked for its keys, as a member of the cluster is.
+// Compare reports how restoring the backup in file would change the cluster. key is the backup's FileKey. Compare
+// starts a temporary etcd from the backup on the loopback interface and compares its keys with those of a live member.
 func (h Host) Compare(ctx context.Context, file string, key []byte) (Difference, error) {
 	config, err := h.Etcd.credentials()
 	if err != nil {
@@ -69,13 +71,13 @@ func (h Host) Compare(ctx context.Context, file string, key []byte) (Difference,
 	defer past.Close()
 	members, _ := h.Etcd.members(ctx, config)
 	if len(members) == 0 {
-		return Difference{}, errors.New("no member of etcd answers")
+		return Difference{}, errors.New("no etcd member is reachable")
 	}
 	return compareKeys(etcd.Keys(ctx, past.etcd, past.etcdURL, registry), etcd.Keys(ctx, config, members[0].URL,
 		registry), a.Revision)
 }
 
-// compareKeys goes through both lists at once, which are sorted, so neither has to be in memory.
+// compareKeys merges the two sorted key streams, so that neither has to fit in memory.
 func compareKeys(then, now iter.Seq2[etcd.Key, error], revision int64) (Difference, error) {
 	var d Difference
 	nextThen, stopThen := iter.Pull2(then)
@@ -113,7 +115,7 @@ func isFleeting(key string) bool {
 	return slices.ContainsFunc(fleeting, func(kind string) bool { return strings.HasPrefix(rest, kind+"/") })
 }
 
-// mostNamed is how many names anybody reads.
+// maxNamed limits the length of Objects.Named.
 const mostNamed = 1000
 
 func (o *Objects) add(key string) {
@@ -129,7 +131,7 @@ func (o *Objects) add(key string) {
 	}
 }
 
-// sort puts first what is missed most.
+// sort orders Named by the importance of each kind.
 func (o *Objects) sort() {
 	rank := func(name string) int {
 		kind, _, _ := strings.Cut(name, " ")

@@ -13,15 +13,15 @@ import (
 	"github.com/google/renameio/v2"
 )
 
-// Directory is a directory of this host as a store.
+// Directory is a Store in a directory on the local host.
 type Directory string
 
-// unfinished begins the names of files that are being written.
+// tempPrefix is the name prefix of files that are still being written.
 const unfinished = ".new-"
 
 func (d Directory) file(name, end string) string { return filepath.Join(string(d), name+end) }
 
-// List reads what is known of each.
+// List returns the metadata of every backup in the directory.
 func (d Directory) List(context.Context) ([]Info, error) {
 	entries, err := os.ReadDir(string(d))
 	if errors.Is(err, os.ErrNotExist) {
@@ -56,8 +56,8 @@ func ParseInfo(name string, content []byte) (Info, bool) {
 	return i, true
 }
 
-// create begins a file that becomes a backup, and removes those that were never finished. Only one is written at a time
-// (lockKey).
+// create creates a temporary file for a new backup and removes leftovers from interrupted ones. This is safe because
+// lockKey allows only one writer at a time.
 func (d Directory) create() (*os.File, error) {
 	if err := os.MkdirAll(string(d), 0o700); err != nil {
 		return nil, err
@@ -74,7 +74,7 @@ func (d Directory) create() (*os.File, error) {
 	return os.CreateTemp(string(d), unfinished)
 }
 
-// adopt makes a file that was created here a backup.
+// adopt turns a file from create into a finished backup by renaming it and writing its metadata.
 func (d Directory) adopt(ctx context.Context, i Info, f *os.File) error {
 	if err := f.Sync(); err != nil {
 		return err
@@ -84,12 +84,12 @@ func (d Directory) adopt(ctx context.Context, i Info, f *os.File) error {
 	}
 	err := d.Note(ctx, i)
 	if err != nil {
-		_ = os.Remove(d.file(i.Name, backupEnd)) // nobody would know of it
+		_ = os.Remove(d.file(i.Name, backupEnd)) // without metadata it would never be listed
 	}
 	return err
 }
 
-// Put copies a file.
+// Put copies a backup file into the directory.
 func (d Directory) Put(ctx context.Context, i Info, from *os.File) error {
 	to, err := d.create()
 	if err != nil {
@@ -102,12 +102,12 @@ func (d Directory) Put(ctx context.Context, i Info, from *os.File) error {
 	return d.adopt(ctx, i, to)
 }
 
-// Open opens the file.
+// Open opens the named backup for reading.
 func (d Directory) Open(_ context.Context, name string) (io.ReadCloser, error) {
 	return os.Open(d.file(name, backupEnd))
 }
 
-// Note writes it at once or not at all.
+// Note atomically writes the metadata of a backup.
 func (d Directory) Note(_ context.Context, i Info) error {
 	content, err := json.MarshalIndent(i, "", "  ")
 	if err != nil {
@@ -116,7 +116,7 @@ func (d Directory) Note(_ context.Context, i Info) error {
 	return renameio.WriteFile(d.file(i.Name, InfoEnd), append(content, '\n'), 0o600)
 }
 
-// Delete takes away first what makes it a backup.
+// Delete removes a backup. It removes the metadata first, so that a partly deleted backup is never listed.
 func (d Directory) Delete(_ context.Context, name string) error {
 	for _, end := range []string{InfoEnd, backupEnd} {
 		if err := os.Remove(d.file(name, end)); err != nil && !errors.Is(err, os.ErrNotExist) {

@@ -21,7 +21,7 @@ func (h Host) signingKey() (SigningKey, error) {
 	return key, nil
 }
 
-// trust returns the trust of a control plane: its own cluster's signer only.
+// trust returns a Trust that accepts only the signer of the host's own cluster.
 func (h Host) trust() (Trust, error) {
 	key, err := h.signingKey()
 	if err != nil {
@@ -30,7 +30,7 @@ func (h Host) trust() (Trust, error) {
 	return Trust{Signers: []Signer{key.Signer()}, Signing: h.Signing}, nil
 }
 
-// selectable lists the cluster's backups in a store that the host may rely on without a user naming them.
+// selectable returns the cluster's backups in s that may be chosen automatically, without a user naming them.
 func (h Host) selectable(ctx context.Context, s Store) ([]Info, error) {
 	trust, err := h.trust()
 	if err != nil {
@@ -43,7 +43,7 @@ func (h Host) selectable(ctx context.Context, s Store) ([]Info, error) {
 	return slices.DeleteFunc(h.ours(all), func(i Info) bool {
 		verdict := trust.Verify(i)
 		if verdict == Invalid {
-			h.say("Warning: skipping backup %s, which has no valid signature of this cluster", i.Name)
+			h.say("Warning: skipping backup %s, which has no valid signature from this cluster", i.Name)
 		}
 		return !trust.Selectable(verdict)
 	}), nil

@@ -10,14 +10,15 @@ import (
 	"filippo.io/age"
 )
 
-// signerComment starts a line of a key file that records a cluster's signer. For age it is a comment.
+// signerComment is the prefix of a key file line that records a cluster's signer. age treats the line as a comment.
 const signerComment = "# kubewright signer: "
 
 // KeyFile is the content of a user's key file.
 type KeyFile struct {
 	// Identities decrypt backups.
 	Identities []age.Identity
-	// Signers verify backups when no control plane is left. Files of earlier releases and of age-keygen have none.
+	// Signers verify backups when no control plane node is left. Key files written by earlier releases or by age-keygen
+	// have none.
 	Signers []Signer
 }
 
@@ -42,13 +43,13 @@ func ParseKeyFile(content []byte) (KeyFile, error) {
 	return k, nil
 }
 
-// Trust returns the trust that the file alone provides. Signers are recorded only from clusters that sign.
+// Trust returns a Trust based on the key file alone. A recorded signer implies that the cluster signs its backups.
 func (k KeyFile) Trust() Trust {
 	return Trust{Signers: slices.Clone(k.Signers), Signing: len(k.Signers) > 0}
 }
 
-// WithClusterKey returns the keys extended by the content of a control plane's ClusterKeyPath: its signer is trusted,
-// and it decrypts backups if there is no other identity.
+// WithClusterKey returns k extended with the cluster key, the content of ClusterKeyPath on a control plane node. The
+// key's signer becomes trusted, and the key is used for decryption if k has no other identity.
 func (k KeyFile) WithClusterKey(content []byte) (KeyFile, error) {
 	key, err := DeriveSigningKey(content)
 	if err != nil {

@@ -13,14 +13,14 @@ import (
 	"github.com/kubewright/kubewright/internal/kube"
 )
 
-// marker is the Secret that is written before each backup. Whoever restores that reads it, and knows by it that etcd's
-// state and the keys of the backup fit each other.
+// marker is a Secret that gets a random value before each backup. Reading the value back after a restore proves that
+// the etcd snapshot and the keys in the backup belong together.
 var marker = kube.Ref{APIVersion: "v1", Kind: "Secret", Namespace: "kube-system", Name: "kubewright-backup"}
 
-// markerTime is how long the API may take: a backup does not depend on it.
+// markerTimeout limits the API request that writes the marker. It is short because a backup works without a marker.
 const markerTime = 5 * time.Second
 
-// mark writes a new marker. It returns none if the API does not answer.
+// writeMarker writes a new marker value and returns it, or returns "" if the API server is unavailable.
 func (s Settings) mark(ctx context.Context) string {
 	ctx, cancel := context.WithTimeout(ctx, markerTime)
 	defer cancel()
@@ -45,7 +45,7 @@ func (s Settings) mark(ctx context.Context) string {
 	return value
 }
 
-// marked reads the marker that an API has.
+// readMarker returns the marker value stored in the cluster.
 func marked(ctx context.Context, c *kube.Client) (string, error) {
 	o, err := c.Get(ctx, marker)
 	if err != nil {
@@ -54,7 +54,7 @@ func marked(ctx context.Context, c *kube.Client) (string, error) {
 	encoded, _, _ := unstructured.NestedString(o.Object, "data", "marker")
 	value, err := base64.StdEncoding.DecodeString(encoded)
 	if err != nil {
-		return "", fmt.Errorf("the Secret %s holds what nobody wrote there", marker.Name)
+		return "", fmt.Errorf("the Secret %s contains an invalid marker", marker.Name)
 	}
 	return string(value), nil
 }

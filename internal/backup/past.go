@@ -19,31 +19,31 @@ import (
 	"github.com/kubewright/kubewright/internal/pki"
 )
 
-// Past is a cluster as a backup has it: one member of etcd and an API server, on loopback of this host. No controller
-// runs, nothing calls webhooks, and all of it goes with Close.
+// Past is a temporary cluster started from a backup. It consists of one etcd member and an API server on this host's
+// loopback interface. It runs no controllers and calls no webhooks. Close stops it and deletes its data.
 type Past struct {
-	// Server is where its API answers: "127.0.0.1:40123".
+	// Server is the address of the API server: "127.0.0.1:40123".
 	Server string
-	// Credentials give full access to that API server. Kubeconfig contains them, for clients on this host.
+	// Credentials give full access to the API server. Kubeconfig contains them, for clients on this host.
 	Credentials Credentials
 	Kubeconfig  []byte
-	// Objects is how many there are.
+	// Objects is the number of objects in the backup.
 	Objects int64
 
 	dir       string
-	mine      *os.File    // the directory, locked: nobody else removes it
-	etcd      *tls.Config // by which its member is asked, at etcdURL
+	mine      *os.File    // dir, locked so that other processes do not remove it
+	etcd      *tls.Config // client TLS configuration for etcdURL
 	etcdURL   string
 	etcdFiles credentialFiles
 	processes []*program
-	ended     chan error // why processes exited
+	ended     chan error // receives the exit error of each process
 	client    *kube.Client
 }
 
-// pastTime is how long the API server may take to be ready.
+// pastStartTimeout is how long the temporary etcd or API server may take to become ready.
 const pastTime = 3 * time.Minute
 
-// revive starts the cluster of an archive.
+// startPast starts a temporary cluster from an archive.
 func revive(ctx context.Context, a *Archive, within string, say func(string, ...any)) (*Past, error) {
 	if err := errors.Join(a.checkCA(pki.Kubernetes, time.Now()), a.checkServiceAccountKeys()); err != nil {
 		return nil, err
@@ -60,7 +60,7 @@ func revive(ctx context.Context, a *Archive, within string, say func(string, ...
 	return p, nil
 }
 
-// reviveEtcd starts its member of etcd alone, in a directory that it makes in another one.
+// startPastEtcd starts only the etcd member of a temporary cluster, in a new subdirectory of within.
 func reviveEtcd(ctx context.Context, a *Archive, within string, say func(string, ...any)) (past *Past, err error) {
 	if err := a.checkCA(pki.Etcd, time.Now()); err != nil {
 		return nil, err
@@ -86,7 +86,7 @@ func reviveEtcd(ctx context.Context, a *Archive, within string, say func(string,
 			p.Close()
 		}
 	}()
-	say("restoring etcd's state")
+	say("restoring the etcd snapshot")
 	ports, err := freePorts(2)
 	if err != nil {
 		return nil, err
@@ -125,7 +125,7 @@ func reviveEtcd(ctx context.Context, a *Archive, within string, say func(string,
 	})
 }
 
-// await waits until a program answers.
+// await polls the named process until it responds, exits or times out.
 func (p *Past) await(ctx context.Context, name string, answers func(ctx context.Context) error) error {
 	limited, cancel := context.WithTimeout(ctx, pastTime)
 	defer cancel()
@@ -144,12 +144,12 @@ func (p *Past) await(ctx context.Context, name string, answers func(ctx context.
 			if ctx.Err() != nil {
 				return ctx.Err()
 			}
-			return hinderedError{fmt.Errorf("the %s of the backup does not answer after %v: %w", name, pastTime, err)}
+			return hinderedError{fmt.Errorf("the temporary %s for the backup is not ready after %v: %w", name, pastTime, err)}
 		}
 	}
 }
 
-// serve starts its API server.
+// serve starts the temporary API server.
 func (p *Past) serve(ctx context.Context, a *Archive) error {
 	ports, err := freePorts(1)
 	if err != nil {
@@ -193,23 +193,23 @@ func (p *Past) Close() {
 	if p.client != nil {
 		p.client.Close()
 	}
-	for i := len(p.processes) - 1; i >= 0; i-- { // an API server hangs if its etcd ends first
+	for i := len(p.processes) - 1; i >= 0; i-- { // an API server hangs if its etcd stops first
 		p.processes[i].end()
 	}
-	_ = os.RemoveAll(p.dir) // what is left, the next one sweeps
+	_ = os.RemoveAll(p.dir) // the next start removes any leftovers
 	_ = p.mine.Close()
 }
 
-// pastDir begins the names of directories of such clusters.
+// pastDir is the name prefix of the directories of temporary clusters.
 const pastDir = ".past-"
 
-// sweep removes what is left of those whose process was killed.
+// sweep removes the directories of temporary clusters whose owning process was killed.
 func sweep(within string) error {
 	left, err := filepath.Glob(filepath.Join(within, pastDir+"*"))
 	for _, dir := range left {
 		d, err := os.Open(dir)
 		if err != nil {
-			continue // it went by itself
+			continue // already removed
 		}
 		if unix.Flock(int(d.Fd()), unix.LOCK_EX|unix.LOCK_NB) == nil {
 			err = os.RemoveAll(dir)
@@ -221,7 +221,7 @@ func sweep(within string) error {
 	return err
 }
 
-// Wait returns when the context ends, or when one of the processes does, with why.
+// Wait blocks until ctx is done or one of the processes exits, and returns the cause.
 func (p *Past) Wait(ctx context.Context) error {
 	select {
 	case <-ctx.Done():
@@ -231,7 +231,7 @@ func (p *Past) Wait(ctx context.Context) error {
 	}
 }
 
-// restoreState makes the data of a member.
+// restoreState creates the etcd data directory from the archive's snapshot.
 func (p *Past) restoreState(ctx context.Context, a *Archive, peer string) error {
 	snapshot := filepath.Join(p.dir, "snapshot")
 	f, err := os.OpenFile(snapshot, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600)
@@ -248,7 +248,7 @@ func (p *Past) restoreState(ctx context.Context, a *Archive, peer string) error 
 	return os.Remove(snapshot)
 }
 
-// freePorts are ports of loopback that nobody listens at.
+// freePorts returns n unused TCP ports on the loopback interface.
 func freePorts(n int) ([]string, error) {
 	var ports []string
 	for range n {

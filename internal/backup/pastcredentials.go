@@ -16,10 +16,10 @@ import (
 	"github.com/kubewright/kubewright/internal/pki"
 )
 
-// An opened backup never signs with the keys that it contains. The live cluster usually still trusts them, so a
-// certificate or token from them would be a login to the live cluster that cannot be revoked.
+// A temporary cluster never signs anything with the keys in its backup. The live cluster usually still trusts those
+// keys, so a certificate or token signed with them would be an irrevocable credential for the live cluster.
 
-// pastValidity is the lifetime of the certificates of an opened backup.
+// pastValidity is the lifetime of a temporary cluster's certificates.
 const pastValidity = 7 * 24 * time.Hour
 
 // Credentials give full access to one opened backup and to nothing else. All fields are PEM.
@@ -40,8 +40,8 @@ func (c Credentials) Kubeconfig(server string) ([]byte, error) {
 	})
 }
 
-// newCredentials returns a certificate for a server on loopback and its clients. It is signed by a new CA, whose key is
-// discarded.
+// newCredentials returns a certificate that is valid both for a loopback server and for its clients. It is signed by a
+// new CA, whose key is discarded.
 func newCredentials(now time.Time, user string, groups ...string) (Credentials, error) {
 	ca, err := pki.NewCA("kubewright-past-ca", pki.ECDSAP256, pastValidity, now)
 	if err != nil {
@@ -72,7 +72,7 @@ func (f credentialFiles) config() (*tls.Config, error) {
 		Key: filepath.Join(f.dir, f.key)}.credentials()
 }
 
-// certify creates credentials for one program of the opened backup and writes them to its directory.
+// certify creates credentials for one process of the temporary cluster and writes them to the cluster's directory.
 func (p *Past) certify(program, user string, groups ...string) (Credentials, credentialFiles, error) {
 	f := credentialFiles{dir: p.dir, ca: program + "-ca.crt", certificate: program + ".crt", key: program + ".key"}
 	c, err := newCredentials(time.Now(), user, groups...)

@@ -13,17 +13,18 @@ import (
 	"time"
 )
 
-// programDir is where bundles put binaries on hosts.
+// programDir is the directory in which bundle binaries are installed on hosts.
 const programDir = "/usr/local/bin"
 
 const (
-	// niceness gives test processes a lower priority than those that serve the cluster.
+	// niceness gives test processes a lower priority than the processes that serve the cluster.
 	niceness = 10
-	// endTime is how long a program may take to end by itself.
+	// stopTimeout is how long a process may take to exit after SIGTERM before it is killed.
 	endTime = 20 * time.Second
 )
 
-// command is a program of the host that ends with this process, and what it says.
+// command prepares a host binary to run as a child that is killed when this process exits. It also returns the buffer
+// that collects the output.
 func command(ctx context.Context, dir, name string, args ...string) (*exec.Cmd, *lastWords) {
 	said := &lastWords{}
 	c := exec.CommandContext(ctx, filepath.Join(programDir, name), args...)
@@ -33,7 +34,7 @@ func command(ctx context.Context, dir, name string, args ...string) (*exec.Cmd, 
 	return c, said
 }
 
-// runProgram runs one to its end.
+// runProgram runs a host binary and waits for it to exit.
 func runProgram(ctx context.Context, dir, name string, args ...string) error {
 	c, said := command(ctx, dir, name, args...)
 	if err := c.Run(); err != nil {
@@ -42,33 +43,33 @@ func runProgram(ctx context.Context, dir, name string, args ...string) error {
 	return nil
 }
 
-// program is one that runs.
+// program is a running child process.
 type program struct {
 	cmd  *exec.Cmd
-	done chan struct{} // closed when it has ended
+	done chan struct{} // closed when the process has exited
 }
 
-// start starts a program that serves.
+// start starts a server process in the background.
 func (p *Past) start(name string, args ...string) error {
 	c, said := command(context.Background(), p.dir, name, args...)
 	if err := c.Start(); err != nil {
 		return fmt.Errorf("starting %s: %w", name, err)
 	}
-	_ = syscall.Setpriority(syscall.PRIO_PGRP, c.Process.Pid, niceness) // it works without
+	_ = syscall.Setpriority(syscall.PRIO_PGRP, c.Process.Pid, niceness) // best effort
 	running := &program{cmd: c, done: make(chan struct{})}
 	p.processes = append(p.processes, running)
 	go func() {
 		defer close(running.done)
 		err := c.Wait()
 		if err == nil {
-			err = errors.New("it ended")
+			err = errors.New("exited unexpectedly")
 		}
 		p.ended <- said.explain(name, err)
 	}()
 	return nil
 }
 
-// end has it end, and waits for that.
+// stop terminates the process and waits for it to exit.
 func (p *program) end() {
 	_ = p.cmd.Process.Signal(syscall.SIGTERM)
 	timer := time.AfterFunc(endTime, func() { _ = syscall.Kill(-p.cmd.Process.Pid, syscall.SIGKILL) })
@@ -76,7 +77,7 @@ func (p *program) end() {
 	<-p.done
 }
 
-// lastWords keeps the end of what a program says.
+// outputTail is a writer that keeps only the end of a process's output.
 type lastWords struct {
 	mu   sync.Mutex
 	text []byte
@@ -101,7 +102,7 @@ func (w *lastWords) explain(name string, err error) error {
 	return fmt.Errorf("%s failed (%w): %s", name, err, w.last())
 }
 
-// last are the last lines.
+// last returns the last lines of the output, joined into one line.
 func (w *lastWords) last() string {
 	w.mu.Lock()
 	defer w.mu.Unlock()

@@ -16,12 +16,13 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 )
 
-// Wanted is an object that is to come back as a backup has it.
+// Wanted identifies an object to recover from a backup.
 type Wanted struct {
-	// Kind as kubectl takes it: "deployment", "certificates.cert-manager.io". A namespace comes with all that is in it.
+	// Kind is a resource type as kubectl accepts it: "deployment", "certificates.cert-manager.io". A namespace is
+	// recovered with all its contents.
 	Kind string `json:"kind"`
 	Name string `json:"name"`
-	// Namespace is empty for what is in none.
+	// Namespace is empty for a cluster-scoped object.
 	Namespace string `json:"namespace,omitempty"`
 }
 
@@ -36,8 +37,9 @@ func (w Wanted) isNamespace() bool {
 	return slices.Contains([]string{"ns", "namespace", "namespaces"}, w.Kind)
 }
 
-// Recover makes an object of a backup again in the cluster that runs. One that is there is left as it is, and is an
-// error if it alone was wanted. It returns what was made, also if some of a namespace was refused.
+// Recover re-creates an object from a backup in the running cluster. Existing objects are never modified: they are
+// skipped when a whole namespace is recovered, and are an error otherwise. Recover returns the objects that it created,
+// even if the API server rejected others.
 func (h Host) Recover(ctx context.Context, store, name string, w Wanted) (made []string, err error) {
 	past, err := h.OpenNamed(ctx, store, name)
 	if err != nil {
@@ -70,23 +72,23 @@ func (h Host) Recover(ctx context.Context, store, name string, w Wanted) (made [
 			}
 			continue
 		}
-		h.say("%s is there again", object)
+		h.say("recovered %s", object)
 		made = append(made, object)
 	}
 	return made, errors.Join(failed...)
 }
 
-// rank orders what a namespace had: Pods are refused without their ServiceAccounts, and others by quotas that do not
-// know yet what is used.
+// rank returns the creation order for the objects of a namespace. ServiceAccounts go first, because Pods are rejected
+// without them. ResourceQuotas go last, because a new quota rejects objects until its usage has been computed.
 func rank(u unstructured.Unstructured) int {
 	return map[string]int{"ServiceAccount": -1, "Pod": 1, "ResourceQuota": 2}[u.GetKind()]
 }
 
-// others are kinds that controllers and kubelets re-create.
+// regeneratedKinds lists the resource types that controllers and kubelets re-create.
 var others = []string{"events", "events.events.k8s.io", "endpoints", "endpointslices.discovery.k8s.io",
 	"leases.coordination.k8s.io", "controllerrevisions.apps"}
 
-// read reads the objects that are wanted, the namespace first.
+// read returns the objects that w selects. For a namespace, the Namespace object is first.
 func (p *Past) read(ctx context.Context, kubeconfig string, w Wanted) ([]unstructured.Unstructured, error) {
 	get := func(args ...string) ([]unstructured.Unstructured, error) {
 		text, err := kubectl(ctx, p.dir, kubeconfig, nil, append([]string{"get", "--output=json"}, args...)...)
@@ -114,7 +116,7 @@ func (p *Past) read(ctx context.Context, kubeconfig string, w Wanted) ([]unstruc
 	if err != nil {
 		return nil, err
 	}
-	// Aggregated APIs do not answer there, and then kubectl fails after it has listed the others.
+	// Aggregated APIs are unavailable in the temporary cluster, so kubectl may fail after listing all other resources.
 	kinds, err := kubectl(ctx, p.dir, kubeconfig, nil, "api-resources", "--namespaced", "--verbs=list,create",
 		"--output=name")
 	if err != nil && len(kinds) == 0 {
@@ -135,7 +137,7 @@ func (p *Past) read(ctx context.Context, kubeconfig string, w Wanted) ([]unstruc
 	return items, nil
 }
 
-// madeByOthers says whether a controller re-creates an object.
+// isRegenerated reports whether a controller re-creates the object.
 func madeByOthers(u unstructured.Unstructured) bool {
 	kind, _, _ := unstructured.NestedString(u.Object, "type")
 	return slices.ContainsFunc(u.GetOwnerReferences(), func(o metav1.OwnerReference) bool {
@@ -146,14 +148,14 @@ func madeByOthers(u unstructured.Unstructured) bool {
 		u.GetKind() == "Secret" && kind == "kubernetes.io/service-account-token"
 }
 
-// strip leaves what a person would have written.
+// strip removes the fields that the API server and controllers set, so that the object can be created again.
 func strip(u unstructured.Unstructured) *unstructured.Unstructured {
 	for _, field := range []string{"uid", "resourceVersion", "creationTimestamp", "deletionTimestamp",
 		"deletionGracePeriodSeconds", "generation", "managedFields", "ownerReferences"} {
 		unstructured.RemoveNestedField(u.Object, "metadata", field)
 	}
 	unstructured.RemoveNestedField(u.Object, "status")
-	if u.GetKind() == "PersistentVolumeClaim" { // it is bound again
+	if u.GetKind() == "PersistentVolumeClaim" { // let the controller bind it again
 		annotations := u.GetAnnotations()
 		delete(annotations, "pv.kubernetes.io/bind-completed")
 		delete(annotations, "pv.kubernetes.io/bound-by-controller")
@@ -162,7 +164,7 @@ func strip(u unstructured.Unstructured) *unstructured.Unstructured {
 	return &u
 }
 
-// kubectl runs it. What it printed is returned even if it failed.
+// kubectl runs kubectl and returns its standard output, even if it failed.
 func kubectl(ctx context.Context, dir, kubeconfig string, stdin []byte, args ...string) ([]byte, error) {
 	c, said := command(ctx, dir, "kubectl", append([]string{"--kubeconfig=" + kubeconfig}, args...)...)
 	var out bytes.Buffer

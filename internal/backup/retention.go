@@ -6,20 +6,20 @@ import (
 	"time"
 )
 
-// Retention is how many backups are kept: the newest one of each of the last hours, days and weeks that have any. It
-// counts backups and not time, so neither a clock that was wrong nor a cluster that was off for long has good ones go.
+// Retention is the number of hours, days and weeks for which the newest backup is kept. Only periods that have a backup
+// count, so a wrong clock or a long cluster outage never causes good backups to expire.
 type Retention struct {
 	Hourly int `json:"hourly,omitempty"`
 	Daily  int `json:"daily,omitempty"`
 	Weekly int `json:"weekly,omitempty"`
 }
 
-// keptByHand is how many of those are kept besides that a person asked for: who takes one before a change finds it
-// afterwards.
+// manualBackupsKept is the number of manual backups that are kept in addition, so that a backup taken before a change
+// is still available afterwards.
 const keptByHand = 10
 
-// Expired are the backups that need not be kept any longer. The newest one, and the newest that was tested and is good,
-// always are.
+// Expired returns the backups that no longer need to be kept. The newest backup and the newest one that passed a
+// restore test never expire.
 func (r Retention) Expired(all []Info) []Info {
 	all = Newest(all)
 	keep := map[string]bool{}
@@ -48,10 +48,10 @@ func (r Retention) Expired(all []Info) []Info {
 	return expired
 }
 
-// prunable returns the backups to delete from one place. Metadata that anyone could have written never causes another
-// backup to be deleted: signed backups are counted alone, and in a remote store an unsigned backup expires only when
-// signed ones replace it. In the host's own directory (local), unsigned backups also replace each other. A backup with
-// an invalid signature is neither counted nor deleted.
+// prunable returns the backups to delete from one store. Metadata that an attacker could have written must never cause
+// another backup to be deleted. Therefore only signed backups count towards the retention of signed backups, and in a
+// remote store an unsigned backup expires only when signed ones replace it. In the host's own directory (local),
+// unsigned backups also replace each other. A backup with an invalid signature is neither counted nor deleted.
 func (r Retention) prunable(all []Info, trust Trust, local bool) []Info {
 	var signed, unsigned []Info
 	for _, i := range all {

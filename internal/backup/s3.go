@@ -18,35 +18,36 @@ import (
 	"golang.org/x/sync/errgroup"
 )
 
-// S3 is a store that speaks S3, with what it is written to by.
+// S3 is a Store in an S3-compatible object store, including the credentials for it.
 type S3 struct {
-	// Called is its name in the cluster file.
+	// Called is the name of the store in the cluster file.
 	Called string `json:"name"`
-	// Endpoint is a URL; that of AWS if empty.
+	// Endpoint is the URL of the service, or empty for AWS.
 	Endpoint string `json:"endpoint,omitempty"`
 	Region   string `json:"region"`
 	Bucket   string `json:"bucket"`
-	// Prefix begins the names of objects, like a directory.
+	// Prefix is prepended to all object keys, like a directory.
 	Prefix string `json:"prefix,omitempty"`
-	// VirtualHost has the bucket's name in the server's, as AWS wants it, and not in the path.
+	// VirtualHost puts the bucket name in the host name, as AWS expects, instead of in the path.
 	VirtualHost bool `json:"virtualHost,omitempty"`
-	// CAs are certificates that are trusted besides the system's; PEM.
+	// CAs holds PEM certificates that are trusted in addition to the system CAs.
 	CAs []byte `json:"authorities,omitempty"`
-	// AccessKey and SecretKey are credentials.
+	// AccessKey and SecretKey are the S3 credentials.
 	AccessKey string `json:"accessKey"`
 	SecretKey string `json:"secretKey"`
 }
 
 const (
-	// partSize is how much is sent at once, in bytes. A store takes 10,000 parts, so 640 GB.
+	// partSize is the size in bytes of one part of a multipart upload. S3 allows 10,000 parts, so backups are limited
+	// to 640 GB.
 	partSize = 64 << 20
-	// readAtOnce is how many small objects are.
+	// parallelReads is the number of metadata objects that are read concurrently.
 	readAtOnce = 8
 )
 
 func (s S3) key(name, end string) string { return path.Join(s.Prefix, name+end) }
 
-// List reads what is known of each.
+// List returns the metadata of every backup in the store.
 func (s S3) List(ctx context.Context) ([]Info, error) {
 	c, err := s.connect()
 	if err != nil {
@@ -64,7 +65,7 @@ func (s S3) List(ctx context.Context) ([]Info, error) {
 		reading.Go(func() error {
 			content, err := s.ask(ctx, c, request{method: http.MethodGet, key: s.key(name, InfoEnd)})
 			if refused, is := errors.AsType[*refusal](err); is && refused.Code == "NoSuchKey" {
-				return nil // it was deleted meanwhile
+				return nil // deleted since it was listed
 			}
 			if info, ok := ParseInfo(name, content); ok {
 				found[i] = info
@@ -84,7 +85,7 @@ func (s S3) List(ctx context.Context) ([]Info, error) {
 	return all, nil
 }
 
-// names are those of backups of which something is known.
+// names returns the names of all backups that have a metadata object.
 func (s S3) names(ctx context.Context, c *http.Client) ([]string, error) {
 	prefix := ""
 	if s.Prefix != "" {
@@ -148,7 +149,7 @@ func (s S3) Put(ctx context.Context, i Info, from *os.File) error {
 	return err
 }
 
-// part is one that a store has.
+// part is an uploaded part of a multipart upload.
 type part struct {
 	PartNumber int
 	ETag       string
@@ -167,7 +168,7 @@ func (s S3) putParts(ctx context.Context, c *http.Client, key string, from io.Re
 		if err == nil {
 			return
 		}
-		// Parts that nobody sees use storage.
+		// Abort the upload, because its parts would use storage without appearing in listings.
 		limited, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Minute)
 		defer cancel()
 		_, _ = s.ask(limited, c, request{method: http.MethodDelete, key: key,
@@ -197,7 +198,7 @@ func (s S3) putParts(ctx context.Context, c *http.Client, key string, from io.Re
 	return err
 }
 
-// Open reads one while it comes.
+// Open returns a stream of the named backup.
 func (s S3) Open(ctx context.Context, name string) (io.ReadCloser, error) {
 	c, err := s.connect()
 	if err != nil {
@@ -219,7 +220,7 @@ func (s S3) Note(ctx context.Context, i Info) error {
 	return s.once(ctx, request{method: http.MethodPut, key: s.key(i.Name, InfoEnd), body: bytes.NewReader(content)})
 }
 
-// Delete takes away first what makes it a backup.
+// Delete removes a backup. It removes the metadata first, so that a partly deleted backup is never listed.
 func (s S3) Delete(ctx context.Context, name string) error {
 	for _, end := range []string{InfoEnd, backupEnd} {
 		if err := s.once(ctx, request{method: http.MethodDelete, key: s.key(name, end)}); err != nil {
@@ -229,7 +230,7 @@ func (s S3) Delete(ctx context.Context, name string) error {
 	return nil
 }
 
-// once asks one thing.
+// once sends a single request with a new client and discards the response.
 func (s S3) once(ctx context.Context, r request) error {
 	c, err := s.connect()
 	if err != nil {

@@ -21,7 +21,7 @@ import (
 	v4 "github.com/aws/smithy-go/aws-http-auth/v4"
 )
 
-// request is one to a bucket, or to an object in it if it has a key.
+// request is an S3 request. It addresses an object if key is set, and the bucket otherwise.
 type request struct {
 	method, key string
 	query       url.Values
@@ -29,19 +29,19 @@ type request struct {
 }
 
 const (
-	// beginsWithin is how long a store may take to begin with its answer, and stallTime how long it may take or send
-	// nothing of a body.
+	// responseHeaderTimeout is how long a store may take to start its response. stallTime is how long the transfer of a
+	// request or response body may make no progress.
 	beginsWithin = time.Minute
 	stallTime    = 2 * time.Minute
 	// cleanupTime limits the removal of a failed upload.
 	cleanupTime = 15 * time.Second
-	// tries is how often a store is asked that failed by itself.
+	// tries is the maximum number of attempts for a request that fails temporarily.
 	tries = 4
-	// maxAnswer is more than a list of a thousand objects takes, in bytes.
+	// maxResponse is the size limit in bytes for a response. It is enough for a listing of 1,000 objects.
 	maxAnswer = 4 << 20
 )
 
-// refusal is an error as stores say it.
+// s3Error is an S3 error response.
 type refusal struct {
 	XMLName xml.Name `xml:"Error"`
 	Code    string
@@ -50,12 +50,12 @@ type refusal struct {
 
 func (r *refusal) Error() string { return strings.TrimSuffix(r.Code+": "+r.Message, ": ") }
 
-// temporary reports whether the error code asks for a retry, whatever the HTTP status.
+// temporary reports whether the error code calls for a retry, regardless of the HTTP status.
 func (r *refusal) temporary() bool {
 	return slices.Contains([]string{"InternalError", "ServiceUnavailable", "SlowDown", "RequestTimeout"}, r.Code)
 }
 
-// connect makes a client; it speaks to nobody yet.
+// connect returns an HTTP client for the store. It does not open a connection yet.
 func (s S3) connect() (*http.Client, error) {
 	transport := http.DefaultTransport.(*http.Transport).Clone()
 	transport.ResponseHeaderTimeout = beginsWithin
@@ -65,14 +65,15 @@ func (s S3) connect() (*http.Client, error) {
 			pool = x509.NewCertPool()
 		}
 		if !pool.AppendCertsFromPEM(s.CAs) {
-			return nil, s.explain(errors.New("its CA holds no certificate"))
+			return nil, s.explain(errors.New("its CA file contains no PEM certificate"))
 		}
 		transport.TLSClientConfig = &tls.Config{RootCAs: pool, MinVersion: tls.VersionTLS12}
 	}
 	return &http.Client{Transport: transport, CheckRedirect: checkRedirect}, nil
 }
 
-// checkRedirect stops at a redirect that would turn a write into a GET, whose success says nothing about the write.
+// checkRedirect refuses a redirect that would turn a write into a GET, because the GET could succeed without anything
+// being written.
 func checkRedirect(next *http.Request, via []*http.Request) error {
 	const maxRedirects = 10
 	if next.Method != via[0].Method || len(via) >= maxRedirects {
@@ -85,7 +86,7 @@ func checkRedirect(next *http.Request, via []*http.Request) error {
 func (s S3) confirm(ctx context.Context, c *http.Client, key string, size int64) error {
 	answer, err := s.send(ctx, c, request{method: http.MethodHead, key: key})
 	if err != nil {
-		return fmt.Errorf("%w; it did not confirm the upload of %s, so older backups are kept", err, key)
+		return fmt.Errorf("%w; the store did not confirm the upload of %s, so older backups are kept", err, key)
 	}
 	_ = answer.Body.Close()
 	if answer.ContentLength != size {
@@ -95,7 +96,8 @@ func (s S3) confirm(ctx context.Context, c *http.Client, key string, size int64)
 	return nil
 }
 
-// ask sends a request and returns the body of the answer. It retries temporary failures, including those in the body.
+// call sends a request and returns the response body. It retries temporary failures, including errors reported in the
+// body.
 func (s S3) ask(ctx context.Context, c *http.Client, r request) ([]byte, error) {
 	var content []byte
 	err := s.retry(ctx, func() (again bool, err error) {
@@ -118,19 +120,19 @@ func (s S3) ask(ctx context.Context, c *http.Client, r request) ([]byte, error) 
 	return content, nil
 }
 
-// checkResult checks the body of a successful answer to a POST. A store that completes a multipart upload sends status
-// 200 at once, then blanks to keep the connection alive, and finally the result or an error.
+// checkResult checks the body of a successful response to a POST. A store that completes a multipart upload sends
+// status 200 immediately, then whitespace to keep the connection alive, and finally the result or an error.
 func checkResult(content []byte) (again bool, err error) {
 	if refused := (&refusal{}); xml.Unmarshal(content, refused) == nil {
 		return refused.temporary(), refused
 	}
 	if err := xml.Unmarshal(content, &struct{}{}); err != nil {
-		return true, fmt.Errorf("its answer to a multipart upload is incomplete: %w", err)
+		return true, fmt.Errorf("incomplete response to a multipart upload: %w", err)
 	}
 	return false, nil
 }
 
-// send sends a request and returns the answer with its body unread. It retries temporary failures.
+// send sends a request and returns the response with its body unread. It retries temporary failures.
 func (s S3) send(ctx context.Context, c *http.Client, r request) (*http.Response, error) {
 	var answer *http.Response
 	err := s.retry(ctx, func() (again bool, err error) {
@@ -157,7 +159,7 @@ func (s S3) retry(ctx context.Context, attempt func() (again bool, err error)) e
 	}
 }
 
-// try sends it once. again says that it may succeed if it is sent again.
+// try sends a request once. again reports whether a retry may succeed.
 func (s S3) try(ctx context.Context, c *http.Client, r request) (answer *http.Response, again bool, err error) {
 	signed, err := s.sign(ctx, r)
 	if err != nil {
@@ -172,7 +174,7 @@ func (s S3) try(ctx context.Context, c *http.Client, r request) (answer *http.Re
 		}
 		moving.stop(nil)
 		if u, is := errors.AsType[*url.Error](err); is {
-			err = u.Err // the URL is said elsewhere
+			err = u.Err // explain adds the endpoint
 		}
 		return nil, true, err
 	}
@@ -190,7 +192,8 @@ func (s S3) try(ctx context.Context, c *http.Client, r request) (answer *http.Re
 	return nil, again, refused
 }
 
-// sign makes a request with the digest of its body: a store refuses what arrives damaged.
+// sign builds a signed HTTP request. It includes the digest of the body, so that the store rejects data that was
+// corrupted in transit.
 func (s S3) sign(ctx context.Context, r request) (*http.Request, error) {
 	u, err := url.Parse(cmp.Or(s.Endpoint, "https://s3."+s.Region+".amazonaws.com"))
 	if err != nil {
@@ -233,17 +236,17 @@ func (s S3) sign(ctx context.Context, r request) (*http.Request, error) {
 	})
 }
 
-// explain says which store it is, and what to do about what it refused.
+// explain adds the name and endpoint of the store to an error, and advice for well-known S3 error codes.
 func (s S3) explain(err error) error {
 	fixes := map[string]string{
-		"RequestTimeTooSkewed":  "the clocks here and there are more than 15 minutes apart: set the one that is wrong",
-		"SignatureDoesNotMatch": "it does not accept the secret key",
-		"InvalidAccessKeyId":    "it does not know the access key",
-		"AccessDenied":          "the access key may not do this: it has to list, read, write and delete in the bucket",
-		"NoSuchBucket":          "it has no bucket " + s.Bucket + ": create it first",
+		"RequestTimeTooSkewed":  "the clocks of this machine and the store differ by more than 15 minutes: correct the wrong one",
+		"SignatureDoesNotMatch": "the secret key was rejected",
+		"InvalidAccessKeyId":    "unknown access key",
+		"AccessDenied":          "access denied: the access key needs permission to list, read, write and delete objects in the bucket",
+		"NoSuchBucket":          "bucket " + s.Bucket + " does not exist: create it first",
 	}
 	if refused, is := errors.AsType[*refusal](err); is && fixes[refused.Code] != "" {
 		err = fmt.Errorf("%s (%w)", fixes[refused.Code], err)
 	}
-	return fmt.Errorf("the store %s (%s): %w", s.Called, cmp.Or(s.Endpoint, "AWS"), err)
+	return fmt.Errorf("store %s (%s): %w", s.Called, cmp.Or(s.Endpoint, "AWS"), err)
 }

@@ -15,7 +15,7 @@ import (
 	"github.com/kubewright/kubewright/internal/etcd"
 )
 
-// credentials are what members are asked with.
+// credentials returns the TLS configuration for connecting to etcd members.
 func (e Etcd) credentials() (*tls.Config, error) {
 	ca, err := os.ReadFile(e.CA)
 	if err != nil {
@@ -23,7 +23,7 @@ func (e Etcd) credentials() (*tls.Config, error) {
 	}
 	pool := x509.NewCertPool()
 	if !pool.AppendCertsFromPEM(ca) {
-		return nil, fmt.Errorf("%s holds no certificate", e.CA)
+		return nil, fmt.Errorf("%s contains no PEM certificate", e.CA)
 	}
 	own, err := tls.LoadX509KeyPair(e.Certificate, e.Key)
 	if err != nil {
@@ -32,7 +32,7 @@ func (e Etcd) credentials() (*tls.Config, error) {
 	return &tls.Config{RootCAs: pool, Certificates: []tls.Certificate{own}, MinVersion: tls.VersionTLS12}, nil
 }
 
-// members are those that answer, and why others do not.
+// members returns the status of each reachable member, and an error message for each unreachable one.
 func (e Etcd) members(ctx context.Context, config *tls.Config) (found []etcd.Standing, unreachable []string) {
 	answers := make([]etcd.Standing, len(e.Servers))
 	why := make([]string, len(e.Servers))
@@ -56,35 +56,35 @@ func (e Etcd) members(ctx context.Context, config *tls.Config) (found []etcd.Sta
 	return found, unreachable
 }
 
-// led are the voting members that know the leader: what they have is the cluster's.
+// votersWithLeader returns the voting members that have a leader. Only their data is known to be the cluster's.
 func led(members []etcd.Standing) []etcd.Standing {
 	return slices.DeleteFunc(slices.Clone(members), func(s etcd.Standing) bool { return s.Learner || s.Leader == "" })
 }
 
-// behind is by how many entries of the log a member may lack what the leader has, to be level with it: they write on
-// meanwhile.
+// maxLag is the number of raft entries that a member may lag behind and still count as up to date. Some lag is normal,
+// because writes continue while the members are queried.
 const behind = 1000
 
-// source is the member that a snapshot is taken of, of some that agree: one that does not lead, since that has the most
-// to do, and is level with who does; the host's own if it can be.
+// snapshotSource chooses the member to take the snapshot from. It prefers an up-to-date follower, because the leader is
+// the busiest member, and among followers it prefers the local one.
 func source(members []etcd.Standing) (etcd.Standing, error) {
 	if len(members) == 0 {
-		return etcd.Standing{}, errors.New("no member of etcd has a quorum")
+		return etcd.Standing{}, errors.New("no etcd member has quorum")
 	}
 	ahead := slices.MaxFunc(members, func(a, b etcd.Standing) int { return cmp.Compare(a.Applied, b.Applied) }).Applied
 	for _, leads := range []bool{false, true} {
-		for _, m := range members { // in the order of settings: the host's own first
+		for _, m := range members { // in the order of Settings, local member first
 			if (m.ID == m.Leader) == leads && m.Applied+behind >= ahead {
 				return m, nil
 			}
 		}
 	}
-	return members[0], nil // cannot be: the one that is ahead is level with itself
+	return members[0], nil // unreachable: the most advanced member always qualifies
 }
 
-// agreeing compares what members had at one revision. It returns those that agree, and a warning if others differ:
-// their data is damaged. If it cannot be told which are right, that is an error. One that does not say what it had is
-// left out; if none does, all are taken to agree.
+// consistentMembers compares the members' data hashes at one revision. It returns the majority that agrees, with a
+// warning if other members differ, which means that their data is corrupt. It fails if there is no majority. Members
+// that return no hash are left out; if fewer than two return one, all members are assumed to agree.
 func (h Host) agreeing(ctx context.Context, config *tls.Config, members []etcd.Standing) (list []etcd.Standing,
 	warning string, err error) {
 	if len(members) < 2 {
@@ -110,11 +110,12 @@ func (h Host) agreeing(ctx context.Context, config *tls.Config, members []etcd.S
 	if len(answered) < 2 {
 		return members, "", ctx.Err()
 	}
-	h.say("compared %d members of etcd at revision %d", len(answered), revision)
+	h.say("compared %d etcd members at revision %d", len(answered), revision)
 	return compare(answered, have, revision)
 }
 
-// compare is the pure part of agreeing. Hashes of members that forgot other old revisions say nothing of each other.
+// compare implements consistentMembers without I/O. Hashes are comparable only between members that were compacted at
+// the same revision.
 func compare(members []etcd.Standing, hashes []etcd.Hash, revision int64) (list []etcd.Standing, warning string,
 	err error) {
 	groups := map[etcd.Hash][]etcd.Standing{}
@@ -144,13 +145,13 @@ func compare(members []etcd.Standing, hashes []etcd.Hash, revision int64) (list 
 			list = side
 		}
 	}
-	what := fmt.Sprintf("members of etcd have different data at revision %d: %s", revision,
+	what := fmt.Sprintf("etcd members have inconsistent data at revision %d: %s", revision,
 		strings.Join(sides, " and "))
 	if list == nil {
 		return nil, "", errors.New(what +
-			". Which is right cannot be told, so no backup is taken. Find out which member is damaged, and let it " +
+			". No backup was taken, because no majority of members agrees. Find the corrupt member and let it " +
 			"rejoin with an empty data directory")
 	}
-	return list, what + fmt.Sprintf(". The backup has that of %s; let the other rejoin with an empty data directory",
+	return list, what + fmt.Sprintf(". The backup contains the data of %s; let the differing member rejoin with an empty data directory",
 		sides[slices.IndexFunc(sides, func(s string) bool { return strings.HasPrefix(s, list[0].URL) })]), nil
 }

@@ -8,15 +8,15 @@ import (
 	"time"
 )
 
-// movement ends a request of which nothing moves any more. TCP alone notices that after a quarter of an hour, and other
-// control planes wait meanwhile.
+// stallWatch cancels a request whose transfer makes no progress. TCP alone would take 15 minutes to notice, and other
+// control plane nodes would wait for the backup lock all that time.
 type movement struct {
 	ctx   context.Context
 	stop  context.CancelCauseFunc
 	timer *time.Timer
 }
 
-// watched is a request that ends if nothing of its body was taken for stallTime.
+// watchForStall returns a copy of r that is cancelled if none of its body is sent for stallTime.
 func watched(r *http.Request) (*http.Request, movement) {
 	ctx, stop := context.WithCancelCause(r.Context())
 	m := movement{ctx: ctx, stop: stop}
@@ -28,12 +28,12 @@ func watched(r *http.Request) (*http.Request, movement) {
 	return r, m
 }
 
-func (m movement) stalled() { m.stop(fmt.Errorf("nothing moved for %v", stallTime)) }
+func (m movement) stalled() { m.stop(fmt.Errorf("transfer stalled for %v", stallTime)) }
 
-// sent says that the answer began.
+// sent stops the upload timer once the response has started.
 func (m movement) sent() { m.timer.Stop() }
 
-// sending is the body of a request: each time that more is wanted, some was taken.
+// requestBody resets the stall timer on each read, because a read means that the previous data was sent.
 type sending struct {
 	io.ReadCloser
 	m movement
@@ -44,7 +44,7 @@ func (s sending) Read(b []byte) (int, error) {
 	return s.ReadCloser.Read(b)
 }
 
-// receiving is the body of an answer. Who reads it may take their time.
+// responseBody cancels the request if a single read blocks for stallTime. Time between reads does not count.
 type receiving struct {
 	io.ReadCloser
 	m movement

@@ -7,28 +7,28 @@ import (
 	"strings"
 )
 
-// Store is where backups are kept. What is known of each lies beside it, written last: one without that was never
-// finished.
+// Store is a place where backups are kept. Each backup has a metadata file, which is written last; a backup without one
+// is incomplete.
 type Store interface {
-	// List are the backups that are there, in no order.
+	// List returns the metadata of all backups, in no particular order.
 	List(ctx context.Context) ([]Info, error)
-	// Put keeps a copy of a file that is a backup.
+	// Put stores a copy of a backup file and its metadata.
 	Put(ctx context.Context, i Info, from *os.File) error
-	// Open reads one.
+	// Open opens the named backup for reading.
 	Open(ctx context.Context, name string) (io.ReadCloser, error)
 	// Note rewrites the metadata of a backup.
 	Note(ctx context.Context, i Info) error
-	// Delete removes one.
+	// Delete removes the named backup.
 	Delete(ctx context.Context, name string) error
 }
 
-// The ends of the names of files: a backup, and what is known of it.
+// File name suffixes of a backup and of its metadata.
 const (
 	backupEnd = ".backup"
 	InfoEnd   = ".json"
 )
 
-// IsInfo says whether a file, by its name, says what is known of a backup.
+// IsInfo reports whether name is the name of a backup metadata file.
 func IsInfo(name string) bool {
 	return strings.HasSuffix(name, InfoEnd) && !strings.HasPrefix(name, ".")
 }

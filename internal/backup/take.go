@@ -25,21 +25,21 @@ import (
 	"github.com/kubewright/kubewright/internal/facts"
 )
 
-// lockKey is where etcd knows who takes or tests a backup: that costs members and disks something, so one does it at a
-// time.
+// lockKey is the etcd key of the cluster-wide backup lock. Only one host takes or tests a backup at a time, to limit
+// the load on etcd and on disks.
 const lockKey = "/kubewright/backup/lock"
 
-// Host is a control plane that takes backups.
+// Host is a control plane node that takes backups.
 type Host struct {
 	Settings
-	// Record is where it keeps one (RecordPath), IdentityFile where it has its facts.Identity, and Restoring a file
-	// that is there while the cluster is restored.
+	// Record is the path of the host's Record (RecordPath), and IdentityFile is the path of its facts.Identity.
+	// Restoring is the path of a file that exists while the cluster is being restored.
 	Record, IdentityFile, Restoring string
-	// Say is told what is done; may be nil.
+	// Say receives progress messages. It may be nil.
 	Say func(string)
 }
 
-// UncopiedError is that there is a new backup, and a store has no copy of it.
+// UncopiedError reports that a backup was taken but could not be copied to at least one store.
 type UncopiedError struct{ error }
 
 func (e UncopiedError) Unwrap() error { return e.error }
@@ -50,12 +50,13 @@ func (h Host) say(format string, args ...any) {
 	}
 }
 
-// Take takes a backup: of etcd's state by a member that agrees with the others, and the keys that lie here. It is kept
-// in the host's directory, and copied to stores that lack a new one. manual says that a person asks for it: then all
-// stores get it. What fails is remembered, too. If only copies failed, it is an UncopiedError.
+// Take takes a backup that consists of an etcd snapshot, from a member whose data is consistent with the majority, and
+// this host's keys. It saves the backup in the host's directory and copies it to each store that lacks a recent one, or
+// to all stores if manual is true. The outcome, including any failure, is written to the host's Record. If only copying
+// failed, the error is an UncopiedError.
 func (h Host) Take(ctx context.Context, manual bool) (Info, error) {
 	if _, err := os.Stat(h.Restoring); err == nil {
-		return Info{}, errors.New("a restore of the cluster is in progress, so there is nothing worth saving")
+		return Info{}, errors.New("cannot take a backup while the cluster is being restored")
 	}
 	run, taken, copies := Run{Time: time.Now()}, false, map[string]Run{}
 	patience := startTime
@@ -86,10 +87,11 @@ func (h Host) Take(ctx context.Context, manual bool) (Info, error) {
 	}))
 }
 
-// startTime is how long a scheduled backup waits for etcd: timers start one that was missed as soon as the host is up.
+// etcdStartTimeout is how long a scheduled backup waits for etcd, because systemd runs a missed timer as soon as the
+// host has booted.
 const startTime = 5 * time.Minute
 
-// ready are the members that have a quorum, once there are any.
+// waitForQuorum waits up to patience for etcd members that have quorum, and returns them.
 func (h Host) ready(ctx context.Context, config *tls.Config, patience time.Duration) ([]etcd.Standing, error) {
 	over := time.NewTimer(patience)
 	defer over.Stop()
@@ -105,12 +107,12 @@ func (h Host) ready(ctx context.Context, config *tls.Config, patience time.Durat
 		case <-ctx.Done():
 			return nil, ctx.Err()
 		case <-over.C:
-			return nil, fmt.Errorf("no member of etcd answers that has a quorum: %s", strings.Join(unreachable, "; "))
+			return nil, fmt.Errorf("no reachable etcd member has quorum: %s", strings.Join(unreachable, "; "))
 		}
 	}
 }
 
-// locked does something under the lock of the cluster.
+// withLock waits for etcd and calls do while holding the cluster-wide backup lock.
 func (h Host) locked(ctx context.Context, patience time.Duration, do func(ctx context.Context) (Info,
 	error)) (info Info, err error) {
 	config, err := h.Etcd.credentials()
@@ -121,7 +123,7 @@ func (h Host) locked(ctx context.Context, patience time.Duration, do func(ctx co
 	if err != nil {
 		return info, err
 	}
-	h.say("waiting for the lock")
+	h.say("waiting for the backup lock")
 	err = etcd.Locked(ctx, config, members[0].URL, lockKey, h.Settings.Host, func(ctx context.Context) (err error) {
 		info, err = do(ctx)
 		return err
@@ -129,11 +131,11 @@ func (h Host) locked(ctx context.Context, patience time.Duration, do func(ctx co
 	return info, err
 }
 
-// remember changes the record.
+// updateRecord applies change to the host's Record file.
 func (h Host) remember(change func(*Record)) error {
 	r, err := readRecord(h.Record)
 	if err != nil {
-		r = Record{} // it is damaged, and only says what was last
+		r = Record{} // a corrupt record only loses the last outcomes
 	}
 	change(&r)
 	content, err := json.MarshalIndent(r, "", "  ")
@@ -143,13 +145,13 @@ func (h Host) remember(change func(*Record)) error {
 	return renameio.WriteFile(h.Record, append(content, '\n'), 0o600)
 }
 
-// take takes it, under the lock.
+// take creates the backup in the host's directory. The caller must hold the backup lock.
 func (h Host) take(ctx context.Context, manual bool) (info Info, warning string, err error) {
 	config, err := h.Etcd.credentials()
 	if err != nil {
 		return info, "", err
 	}
-	marker := h.mark(ctx) // before members are asked how far they are: the one that is chosen has it
+	marker := h.mark(ctx) // write before querying the members, so that the chosen one has it
 	members, _ := h.Etcd.members(ctx, config)
 	members = led(members)
 	agreed, warning, err := h.agreeing(ctx, config, members)
@@ -160,12 +162,12 @@ func (h Host) take(ctx context.Context, manual bool) (info Info, warning string,
 	if err != nil {
 		return info, warning, err
 	}
-	// or a disk that got full stays so, whatever retention says by now
+	// Prune first. Otherwise a full disk would stay full even after the retention has been lowered.
 	if err := h.prune(ctx, Directory(h.Directory)); err != nil {
 		return info, warning, err
 	}
 	info = h.about(manual, marker, from)
-	h.say("reading %s of etcd from %s", units.BytesSize(float64(from.Size)), from.URL)
+	h.say("reading an etcd snapshot of %s from %s", units.BytesSize(float64(from.Size)), from.URL)
 	if err := etcd.Snapshot(ctx, config, from.URL, func(size int64, state io.Reader) error {
 		info.State = size
 		return h.write(ctx, &info, state)
@@ -175,12 +177,12 @@ func (h Host) take(ctx context.Context, manual bool) (info Info, warning string,
 	return info, warning, h.prune(ctx, Directory(h.Directory))
 }
 
-// ours are the backups of this cluster: others may lie in the same store.
+// ownBackups filters out the backups of other clusters, which may share a store.
 func (h Host) ours(all []Info) []Info {
 	return slices.DeleteFunc(all, func(i Info) bool { return i.ClusterID != h.clusterID() || i.Cluster != h.Cluster })
 }
 
-// prune deletes what need not be kept any longer.
+// prune deletes this cluster's expired backups from s.
 func (h Host) prune(ctx context.Context, s Store) error {
 	trust, err := h.trust()
 	if err != nil {
@@ -199,7 +201,7 @@ func (h Host) prune(ctx context.Context, s Store) error {
 	return nil
 }
 
-// clusterID is the random name of the cluster.
+// clusterID returns the cluster's random identifier, or "" if it cannot be read.
 func (h Host) clusterID() string {
 	content, err := os.ReadFile(h.IdentityFile)
 	if err != nil {
@@ -222,7 +224,7 @@ func (h Host) about(manual bool, marker string, from etcd.Standing) Info {
 	}
 }
 
-// write makes the file of a backup, and says in info how large it became.
+// write creates the backup file and sets its size and digest in info.
 func (h Host) write(ctx context.Context, info *Info, state io.Reader) (err error) {
 	recipients, err := h.recipients(info)
 	if err != nil {
@@ -237,7 +239,7 @@ func (h Host) write(ctx context.Context, info *Info, state io.Reader) (err error
 		byPath[f.Path] = f
 	}
 	if err := complete(*info, byPath); err != nil {
-		return fmt.Errorf("a backup of this host could not be restored: %w; run \"kubewright apply\"", err)
+		return fmt.Errorf("a backup taken on this host would not be restorable: %w; run \"kubewright apply\"", err)
 	}
 	key, err := h.signingKey()
 	if err != nil {
@@ -258,8 +260,8 @@ func (h Host) write(ctx context.Context, info *Info, state io.Reader) (err error
 			_ = os.Remove(to.Name())
 		}
 	}()
-	// What was compressed takes less; that the disk of a control plane must not get full is worth more than this
-	// backup.
+	// Require space for the uncompressed snapshot, although the file will be smaller. Keeping the disk of a control
+	// plane node from filling up matters more than one backup.
 	if err := needRoom(h.Directory, info.State, "a backup"); err != nil {
 		return err
 	}
@@ -279,7 +281,7 @@ func (h Host) write(ctx context.Context, info *Info, state io.Reader) (err error
 	return dir.adopt(ctx, *info, to)
 }
 
-// needRoom fails if less is free in a directory than needed (bytes).
+// checkDiskSpace returns an error if dir has fewer than needed bytes free.
 func needRoom(dir string, needed int64, what string) error {
 	var fs unix.Statfs_t
 	if err := unix.Statfs(dir, &fs); err != nil {
@@ -287,14 +289,14 @@ func needRoom(dir string, needed int64, what string) error {
 	}
 	if free := int64(fs.Bavail) * fs.Bsize; free < needed {
 		return fmt.Errorf(
-			"%s needs up to %s in %s, where %s are free: make room, keep fewer (backup.retention), or say another "+
-				"directory (backup.directory)", what, units.BytesSize(float64(needed)), dir,
+			"not enough disk space: %s needs up to %s in %s, but only %s is free; free up space, keep fewer "+
+				"backups (backup.retention) or use another directory (backup.directory)", what, units.BytesSize(float64(needed)), dir,
 			units.BytesSize(float64(free)))
 	}
 	return nil
 }
 
-// recipients are those of the cluster file and the cluster itself.
+// recipients returns the cluster's own public key and the recipients from the cluster file, and records them in info.
 func (h Host) recipients(info *Info) ([]age.Recipient, error) {
 	own, err := h.own()
 	if err != nil {
@@ -304,7 +306,7 @@ func (h Host) recipients(info *Info) ([]age.Recipient, error) {
 	return recipientsOf(info.Recipients)
 }
 
-// own is the key of the cluster itself.
+// clusterKey returns the cluster's own age key.
 func (h Host) own() (*age.X25519Identity, error) {
 	content, err := os.ReadFile(h.Settings.Identity)
 	if err != nil {
@@ -312,12 +314,12 @@ func (h Host) own() (*age.X25519Identity, error) {
 	}
 	k, err := age.ParseX25519Identity(strings.TrimSpace(string(content)))
 	if err != nil {
-		return nil, fmt.Errorf("%s holds no key for backups", h.Settings.Identity) // the reason may quote it
+		return nil, fmt.Errorf("%s does not contain a valid backup key", h.Settings.Identity) // err may quote the key
 	}
 	return k, nil
 }
 
-// files are those that go with it, as far as they are here.
+// files reads the control plane files to include in a backup, skipping missing ones.
 func (h Host) files() ([]File, error) {
 	var list []File
 	for _, at := range h.Files {
@@ -337,11 +339,12 @@ func (h Host) files() ([]File, error) {
 	return list, nil
 }
 
-// copy copies a backup to all stores that have no new one from another control plane.
+// copy uploads a backup to the stores and records each attempt in done. A scheduled backup skips stores that already
+// have a recent one from another control plane node.
 func (h Host) copy(ctx context.Context, info Info, done map[string]Run) error {
 	var failed []error
 	for _, s := range h.Stores {
-		h.say("copying it to the store %s", s.Called)
+		h.say("copying the backup to store %s", s.Called)
 		made, err := h.copyTo(ctx, s, info)
 		if made || err != nil {
 			done[s.Called] = Run{Time: time.Now(), Backup: info.Name}.failed(err)
@@ -351,8 +354,8 @@ func (h Host) copy(ctx context.Context, info Info, done map[string]Run) error {
 	return errors.Join(failed...)
 }
 
-// together is how far apart the backups of one moment of the schedule may be: control planes take them one after the
-// other.
+// sameRunWindow is the maximum time between two backups that belong to the same scheduled run. Control plane nodes take
+// their backups one after another.
 const together = 30 * time.Minute
 
 func (h Host) copyTo(ctx context.Context, s Store, info Info) (made bool, err error) {
@@ -361,7 +364,7 @@ func (h Host) copyTo(ctx context.Context, s Store, info Info) (made bool, err er
 		return false, err
 	}
 	for _, i := range all {
-		// What is of a time to come was taken by a clock that was wrong.
+		// Ignore backups dated in the future, which were taken with a wrong clock.
 		if age := info.Time.Sub(i.Time); !info.Manual && i.Host != info.Host && age >= 0 &&
 			age < min(h.Every/2, together) {
 			return false, nil

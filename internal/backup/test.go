@@ -12,11 +12,11 @@ import (
 	"github.com/kubewright/kubewright/internal/etcd"
 )
 
-// testEvery is how old the last good test of a store may be before the host's own timer tests it again: a little less
-// than the week between two.
+// testEvery is the age at which a store's last successful test is repeated by the timer. It is slightly less than the
+// timer's weekly interval.
 const testEvery = 6 * 24 * time.Hour
 
-// place is a store with its name; that of the host's own directory is empty.
+// namedStore is a store and its name. The name is empty for the host's own directory.
 type place struct {
 	name string
 	Store
@@ -30,10 +30,9 @@ func (h Host) places() []place {
 	return list
 }
 
-// Test restores the newest backup of each place from there, into a cluster of its own that lives for seconds: etcd and
-// an API server, which count what there is and read the Secret that was written just before the backup. The result is
-// written beside the backup. Places that were tested of late are left out, unless all says otherwise: then it is an
-// error, too, if there is none.
+// Test restores the newest backup in each store into a short-lived etcd and API server, counts the objects and reads
+// back the marker Secret. It records the result in the backup's metadata. Recently tested stores are skipped unless all
+// is true, in which case it is also an error if there is no backup to test.
 func (h Host) Test(ctx context.Context, all bool) error {
 	return h.alone(ctx, func(ctx context.Context) error {
 		var failed []error
@@ -49,12 +48,12 @@ func (h Host) Test(ctx context.Context, all bool) error {
 		if h.Signing {
 			missing = "signed backup"
 		}
-		return fmt.Errorf("there is no %s to test, here or in a store; \"kubewright backup now\" takes one", missing)
+		return fmt.Errorf("no %s to test on this host or in any store; take one with \"kubewright backup now\"", missing)
 	})
 }
 
-// alone does something under the lock of the cluster. One that is down takes no backups, and its own want to be tested
-// all the more.
+// withLockIfAvailable calls do while holding the cluster-wide backup lock. If etcd has no quorum, it calls do without
+// the lock: a cluster that is down takes no backups, and testing its backups is then most important.
 func (h Host) alone(ctx context.Context, do func(ctx context.Context) error) error {
 	config, err := h.Etcd.credentials()
 	if err != nil {
@@ -67,17 +66,17 @@ func (h Host) alone(ctx context.Context, do func(ctx context.Context) error) err
 	return do(ctx)
 }
 
-// BadError is that a backup cannot be restored, by its own fault.
+// BadError reports that a backup cannot be restored because the backup itself is faulty.
 type BadError struct{ error }
 
 func (e BadError) Unwrap() error { return e.error }
 
-// hinderedError is that a test could not be done, which says nothing of the backup.
+// inconclusiveError reports that a test could not be carried out. The backup may still be good.
 type hinderedError struct{ error }
 
 func (e hinderedError) Unwrap() error { return e.error }
 
-// testNewest tests the newest backup of a place, if there is one.
+// testNewest tests the newest backup in a store, if there is one.
 func (h Host) testNewest(ctx context.Context, p place, always bool) (tested bool, err error) {
 	found, err := h.selectable(ctx, p)
 	if err != nil {
@@ -95,7 +94,7 @@ func (h Host) testNewest(ctx context.Context, p place, always bool) (tested bool
 	return true, h.testOne(ctx, p, Newest(found)[0])
 }
 
-// testOne tests a backup of a place.
+// testOne tests one backup and records the result.
 func (h Host) testOne(ctx context.Context, p place, i Info) error {
 	from := p.name
 	if from == "" {
@@ -104,15 +103,15 @@ func (h Host) testOne(ctx context.Context, p place, i Info) error {
 	h.say("testing %s from %s", i.Name, from)
 	objects, err := h.drill(ctx, p, i)
 	if ctx.Err() != nil {
-		return ctx.Err() // that says nothing of the backup
+		return ctx.Err() // an interrupted test is inconclusive
 	}
 	test := Test{Time: time.Now().UTC().Truncate(time.Second), Host: h.Settings.Host, Objects: int(objects)}
 	var noted error
 	if errors.As(err, &hinderedError{}) {
-		err = fmt.Errorf("the backup %s in %s could not be tested: %w", i.Name, from, err)
+		err = fmt.Errorf("backup %s in %s could not be tested: %w", i.Name, from, err)
 	} else {
 		if err != nil {
-			err = BadError{fmt.Errorf("the backup %s in %s cannot be restored: %w", i.Name, from, err)}
+			err = BadError{fmt.Errorf("backup %s in %s cannot be restored: %w", i.Name, from, err)}
 			test.Failed = err.Error()
 		}
 		noted = h.noteTest(ctx, p, i, test)
@@ -121,7 +120,7 @@ func (h Host) testOne(ctx context.Context, p place, i Info) error {
 		h.remember(func(r *Record) { r.Tested = Run{Time: test.Time, Backup: i.Name}.failed(err) }))
 }
 
-// drill starts the cluster of a backup, and looks at it.
+// testRestore starts a temporary cluster from a backup, checks the marker and returns the number of objects.
 func (h Host) drill(ctx context.Context, p place, i Info) (objects int64, err error) {
 	past, err := h.revive(ctx, p, i)
 	if err != nil {
@@ -129,19 +128,19 @@ func (h Host) drill(ctx context.Context, p place, i Info) (objects int64, err er
 	}
 	defer past.Close()
 	if i.Marker == "" {
-		return past.Objects, nil // the API did not answer when it was taken
+		return past.Objects, nil // the API server was unavailable during the backup
 	}
 	switch found, err := marked(ctx, past.client); {
 	case err != nil:
-		return past.Objects, fmt.Errorf("reading the Secret that was written before it: %w", err)
+		return past.Objects, fmt.Errorf("reading the marker Secret written before the backup: %w", err)
 	case found != i.Marker:
-		return past.Objects, errors.New("it lacks what was written just before it was taken")
+		return past.Objects, errors.New("the marker Secret does not have the value written just before the backup")
 	}
 	return past.Objects, nil
 }
 
-// named finds a backup by its name, in a store or, without one, in the host's own directory. It refuses a backup
-// with an invalid signature.
+// findBackup finds a backup by name in the given store or, if store is empty, in the host's own directory. It rejects a
+// backup with an invalid signature.
 func (h Host) named(ctx context.Context, store, name string) (place, Info, error) {
 	trust, err := h.trust()
 	if err != nil {
@@ -161,15 +160,15 @@ func (h Host) named(ctx context.Context, store, name string) (place, Info, error
 			}
 			return p, all[i], nil
 		}
-		return p, Info{}, fmt.Errorf("there is no backup %s in %s", name, cmp.Or(store, h.Directory))
+		return p, Info{}, fmt.Errorf("backup %s not found in %s", name, cmp.Or(store, h.Directory))
 	}
-	return place{}, Info{}, fmt.Errorf("%s knows no store %s; \"kubewright apply\" tells it what the cluster file says",
+	return place{}, Info{}, fmt.Errorf("host %s has no store named %s; run \"kubewright apply\" to update its settings from the cluster file",
 		h.Settings.Host, store)
 }
 
-// TestNamed tests one backup.
+// TestNamed tests the named backup.
 func (h Host) TestNamed(ctx context.Context, store, name string) error {
-	return h.alone(ctx, func(ctx context.Context) error { // or it might be deleted meanwhile
+	return h.alone(ctx, func(ctx context.Context) error { // the lock keeps it from being pruned
 		p, i, err := h.named(ctx, store, name)
 		if err != nil {
 			return err
@@ -178,7 +177,7 @@ func (h Host) TestNamed(ctx context.Context, store, name string) error {
 	})
 }
 
-// OpenNamed starts the cluster of one backup.
+// OpenNamed starts a temporary cluster from the named backup.
 func (h Host) OpenNamed(ctx context.Context, store, name string) (*Past, error) {
 	p, i, err := h.named(ctx, store, name)
 	if err != nil {
@@ -187,7 +186,7 @@ func (h Host) OpenNamed(ctx context.Context, store, name string) (*Past, error) 
 	return h.revive(ctx, p, i)
 }
 
-// File is that of one backup, encrypted as it is.
+// File opens the named backup without decrypting it.
 func (h Host) File(ctx context.Context, store, name string) (io.ReadCloser, error) {
 	p, _, err := h.named(ctx, store, name)
 	if err != nil {
@@ -196,7 +195,7 @@ func (h Host) File(ctx context.Context, store, name string) (io.ReadCloser, erro
 	return p.Open(ctx, name)
 }
 
-// revive starts the cluster of a backup on this host, by the cluster's own key.
+// startPast decrypts a backup with the cluster's own key and starts a temporary cluster from it on this host.
 func (h Host) revive(ctx context.Context, p place, i Info) (*Past, error) {
 	own, err := h.own()
 	if err != nil {
@@ -228,12 +227,12 @@ func (h Host) revive(ctx context.Context, p place, i Info) (*Past, error) {
 		return revive(ctx, a, h.Directory, h.say)
 	}()
 	if err != nil && came.failed {
-		err = hinderedError{err} // it did not come whole, and may be
+		err = hinderedError{err} // the download failed, so the backup may be intact
 	}
 	return past, err
 }
 
-// arriving is what is read, and whether that failed.
+// failureTracker is a reader that records whether any read failed.
 type arriving struct {
 	from   io.Reader
 	failed bool

@@ -8,11 +8,11 @@ import (
 	"github.com/kubewright/kubewright/internal/pki"
 )
 
-// Trust decides which backups come from a cluster. Encryption does not prove that: the public keys that a backup is
-// encrypted to are listed beside it.
+// Trust decides which backups come from a cluster. Encryption does not prove the origin, because the public keys that a
+// backup is encrypted to are listed in its metadata.
 type Trust struct {
-	// Signers are the cluster's signers, from control planes or from the user's key file, never from a store. Without
-	// any, the origin of a backup cannot be verified.
+	// Signers are the cluster's signers. They come from control plane nodes or the user's key file, never from a store.
+	// If there are none, the origin of a backup cannot be verified.
 	Signers []Signer
 	// Signing is true once the cluster signs its backups. An unsigned backup is then used only when a user names it.
 	Signing bool
@@ -54,8 +54,8 @@ func (t Trust) Selectable(v Verdict) bool { return v != Invalid && (v != Unsigne
 
 // InvalidSignature returns the error for a backup whose metadata is Invalid.
 func InvalidSignature(name string) error {
-	return fmt.Errorf("backup %s is refused: its metadata has no valid signature of this cluster. "+
-		"Choose a verified backup from \"kubewright backup list\", and check who can write to the store", name)
+	return fmt.Errorf("backup %s rejected: its metadata has no valid signature from this cluster. Choose a "+
+		"verified backup from \"kubewright backup list\", and check who can write to the store", name)
 }
 
 // Check returns an error if an opened backup is incomplete or does not come from a trusted cluster. It must pass before
@@ -65,7 +65,7 @@ func InvalidSignature(name string) error {
 // which the trusted signer is derived.
 func (t Trust) Check(a *Archive) (warning string, err error) {
 	if err := complete(a.Info, a.Files); err != nil {
-		return "", fmt.Errorf("backup %s is refused: %w", a.Name, err)
+		return "", fmt.Errorf("backup %s rejected: %w", a.Name, err)
 	}
 	switch origin := a.Origin(); {
 	case len(t.Signers) == 0:
@@ -77,11 +77,11 @@ func (t Trust) Check(a *Archive) (warning string, err error) {
 			"key file provides the cluster's signer. Use it only if you trust everyone who could write to its store",
 			a.Name, state), nil
 	case !slices.Contains(t.Signers, origin) && a.Signer == "":
-		return "", fmt.Errorf("backup %s is refused: it has no signature, and does not contain this cluster's "+
-			"backup key. It is forged or belongs to another cluster; choose another backup", a.Name)
+		return "", fmt.Errorf("backup %s rejected: it has no signature and does not contain this cluster's backup "+
+			"key. It is forged or belongs to another cluster; choose another backup", a.Name)
 	case !slices.Contains(t.Signers, origin):
-		return "", fmt.Errorf("backup %s is refused: its signature is by %s, but the cluster's signer is %s. "+
-			"It is forged or belongs to another cluster; choose another backup", a.Name, origin, t.Signers[0])
+		return "", fmt.Errorf("backup %s rejected: it is signed by %s, but the cluster's signer is %s. It is "+
+			"forged or belongs to another cluster; choose another backup", a.Name, origin, t.Signers[0])
 	case a.Signer == "":
 		return fmt.Sprintf("backup %s is unsigned; it is accepted because it contains this cluster's backup key",
 			a.Name), nil
@@ -93,7 +93,7 @@ func (t Trust) Check(a *Archive) (warning string, err error) {
 // another backup of the same cluster.
 func (t Trust) CheckListed(a *Archive, listed Info) (warning string, err error) {
 	if a.Name != listed.Name {
-		return "", fmt.Errorf("backup %s is refused: its file contains the backup %s", listed.Name, a.Name)
+		return "", fmt.Errorf("backup %s rejected: its file contains backup %s instead", listed.Name, a.Name)
 	}
 	return t.Check(a)
 }
@@ -111,7 +111,7 @@ func (a *Archive) Origin() Signer {
 	return key.Signer()
 }
 
-// complete returns an error if a backup lacks the cluster ID or a CA, which a restore compares with those of hosts.
+// checkComplete returns an error if a backup lacks the cluster ID or a CA. A restore compares both with the hosts.
 func complete(i Info, files map[string]File) error {
 	if i.ClusterID == "" {
 		return errors.New("it has no cluster ID")

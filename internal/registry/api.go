@@ -17,17 +17,18 @@ import (
 
 const (
 	versionHeader = "Docker-Distribution-Api-Version"
-	// Names as in the OCI distribution specification.
+	// Name syntax from the OCI distribution specification.
 	partForm   = `[a-z0-9]+(?:(?:\.|__?|-+)[a-z0-9]+)*`
 	digestForm = `sha256:[a-f0-9]+`
 	maxTag     = 128
 )
 
-// route splits a path into repository and one of: reference of a manifest, blob, upload, list of tags.
+// route matches an API path. It captures the repository and one of: a manifest reference, a blob digest, an upload or
+// the tag list.
 var route = regexp.MustCompile(`^/v2/(` + partForm + `(?:/` + partForm + `)*)/(?:manifests/(\w[\w.-]*|` + digestForm +
 	`)|blobs/(` + digestForm + `)|blobs/(uploads/[\w-]*)|(tags/list))$`)
 
-// serveClient is the API of a registry.
+// serveClient serves the OCI distribution API to clients.
 func (s *server) serveClient(ctx context.Context, w http.ResponseWriter, r *http.Request) error {
 	w.Header().Set(versionHeader, "registry/2.0")
 	parts := make([]string, route.NumSubexp()+1)
@@ -69,7 +70,8 @@ func unknown(k key) error {
 	return refusal(http.StatusNotFound, "MANIFEST_UNKNOWN", "manifest unknown: "+k.String())
 }
 
-// pullTag asks the peers each time: this host cannot know what it has missed.
+// pullTag serves a manifest by tag. It queries the peers on every request, because this host cannot know whether it has
+// missed a newer push.
 func (s *server) pullTag(w http.ResponseWriter, r *http.Request, k key) error {
 	e := s.known(r.Context(), query{Repository: k.Repository, References: []string{k.Reference}})[k]
 	if e.Digest == "" {
@@ -88,7 +90,7 @@ func (s *server) push(ctx context.Context, w http.ResponseWriter, r *http.Reques
 	case err != nil:
 		return refusal(http.StatusBadRequest, "MANIFEST_INVALID", err.Error())
 	case len(k.Reference) > maxTag || strings.HasPrefix(k.Reference, pinPrefix):
-		return refusal(http.StatusBadRequest, "TAG_INVALID", "the tag is too long, or begins with "+pinPrefix)
+		return refusal(http.StatusBadRequest, "TAG_INVALID", "the tag is too long or starts with the reserved prefix "+pinPrefix)
 	case !k.isTag() && k.Reference != sum:
 		return refusal(http.StatusBadRequest, "DIGEST_INVALID", "the manifest has the digest "+sum)
 	}
@@ -97,7 +99,7 @@ func (s *server) push(ctx context.Context, w http.ResponseWriter, r *http.Reques
 	}
 	known := s.known(ctx, query{Repository: k.Repository, References: []string{k.Reference, sum}})
 	if err := r.Context().Err(); err != nil {
-		return err // its client may have pushed something newer since
+		return err // the client may have pushed a newer image since
 	}
 	entries := known.push(k, sum, time.Now())
 	if err := s.take(ctx, entries...); err != nil {
@@ -133,7 +135,7 @@ func (s *server) remove(ctx context.Context, w http.ResponseWriter, k key, user 
 	return nil
 }
 
-// list answers with the tags of a repository, or with all repositories if none is named.
+// list responds with the tags of a repository, or with all repositories if repository is empty.
 func (s *server) list(w http.ResponseWriter, r *http.Request, repository string) error {
 	known, names := s.known(r.Context(), query{Repository: repository}), []string{}
 	for _, e := range known {

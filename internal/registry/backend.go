@@ -14,21 +14,21 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/types"
 )
 
-// maxManifest is distribution's limit, in bytes.
+// maxManifest is the manifest size limit of distribution, in bytes.
 const maxManifest = 4 << 20
 
-// manifestTypes are all that distribution stores.
+// manifestTypes lists all manifest media types that distribution stores.
 const manifestTypes = string(types.OCIManifestSchema1 + "," + types.OCIImageIndex + "," +
 	types.DockerManifestSchema2 + "," + types.DockerManifestList)
 
-// backend is the storage of one host, this one or a peer. Unlike a client for users, it neither logs in nor retries.
+// backend is a client for the storage of this host or of a peer. It does not log in or retry.
 type backend struct {
 	host      string
 	url       *url.URL
 	transport *http.Transport
 }
 
-// refusedError is an answer of a backend that is no success.
+// responseError is an unsuccessful HTTP response.
 type refusedError struct {
 	status int
 	body   []byte
@@ -55,7 +55,7 @@ type content struct {
 	io.Reader
 }
 
-// do sends a request. Read, which may be nil, gets an answer that is a success.
+// do sends a request and, if it succeeds and read is not nil, passes the response to read.
 func (b backend) do(ctx context.Context, method, path string, body content, read func(*http.Response) error) error {
 	r, err := http.NewRequestWithContext(ctx, method, b.url.String()+path, body.Reader)
 	if err != nil {
@@ -63,14 +63,14 @@ func (b backend) do(ctx context.Context, method, path string, body content, read
 	}
 	r.Header.Set("Accept", manifestTypes)
 	r.Header.Set("Content-Type", body.mediaType)
-	r.Header["Idempotency-Key"] = nil // it is sent again if an idle connection turns out to be closed
+	r.Header["Idempotency-Key"] = nil // lets net/http retry if an idle connection was closed
 	answer, err := b.transport.RoundTrip(r)
 	if err != nil {
 		return fmt.Errorf("%s: %w", b.host, err)
 	}
 	defer func() { _ = answer.Body.Close() }()
 	if answer.StatusCode >= http.StatusMultipleChoices {
-		said, _ := io.ReadAll(io.LimitReader(answer.Body, 64<<10)) // the status has to do without
+		said, _ := io.ReadAll(io.LimitReader(answer.Body, 64<<10)) // on failure, report the status alone
 		return fmt.Errorf("%s: %w", b.host, refusedError{answer.StatusCode, said})
 	}
 	if read == nil {
@@ -79,9 +79,9 @@ func (b backend) do(ctx context.Context, method, path string, body content, read
 	return read(answer)
 }
 
-var errTooLarge = errors.New("the answer is too large")
+var errTooLarge = errors.New("the response is too large")
 
-// readAnswer returns the body of an answer, or an error if it has more than limit bytes.
+// readResponse returns the body of a response, or an error if it is larger than limit bytes.
 func (b backend) readAnswer(r *http.Response, limit int64) ([]byte, error) {
 	body, err := io.ReadAll(io.LimitReader(r.Body, limit+1))
 	if int64(len(body)) > limit {
@@ -94,7 +94,7 @@ func (b backend) has(ctx context.Context, path string) bool {
 	return b.do(ctx, http.MethodHead, path, content{}, nil) == nil
 }
 
-// call sends JSON to a peer, and reads its answer.
+// call sends a JSON request to a peer and decodes the response.
 func (b backend) call(ctx context.Context, path string, question any) (answer listing, err error) {
 	text, err := json.Marshal(question)
 	if err != nil {
@@ -120,18 +120,19 @@ func (b backend) manifest(ctx context.Context, path string) (m manifest, err err
 	return m, err
 }
 
-// putManifest fails unless the backend has all that the manifest refers to.
+// putManifest stores a manifest. It fails unless the backend has everything that the manifest references.
 func (b backend) putManifest(ctx context.Context, path string, m manifest) error {
 	return b.do(ctx, http.MethodPut, path, content{m.mediaType, bytes.NewReader(m.raw)}, nil)
 }
 
-// putBlob fails unless the blob has the digest.
+// putBlob uploads a blob. It fails unless the content matches digest.
 func (b backend) putBlob(ctx context.Context, repository, digest string, blob io.Reader) error {
 	return b.do(ctx, http.MethodPost, blobPath(repository, "uploads/"), content{}, func(r *http.Response) error {
 		upload := r.Header.Get("Location")
 		err := b.do(ctx, http.MethodPut, upload+"&digest="+digest, content{"application/octet-stream", blob}, nil)
-		if err != nil { // or attempts would fill the disk; what this misses, distribution purges
-			_ = b.do(ctx, http.MethodGet, upload, content{}, func(r *http.Response) error { // its URL has its size
+		if err != nil { // cancel, or retries would fill the disk; distribution purges any that remain
+			// get the current upload URL, which encodes its size
+			_ = b.do(ctx, http.MethodGet, upload, content{}, func(r *http.Response) error {
 				return b.do(ctx, http.MethodDelete, r.Header.Get("Location"), content{}, nil)
 			})
 		}
@@ -139,10 +140,10 @@ func (b backend) putBlob(ctx context.Context, repository, digest string, blob io
 	})
 }
 
-// pinPrefix begins the tags by which the storage keeps the manifests of digests from garbage collection.
+// pinPrefix is the prefix of the internal tags that protect manifests pushed by digest from garbage collection.
 const pinPrefix = "_sha256-"
 
-// stored is the path of a key's tag in the storage.
+// storagePath returns the API path of the tag that represents k in the storage.
 func (k key) stored() string {
 	return manifestPath(k.Repository, strings.Replace(k.Reference, "sha256:", pinPrefix, 1))
 }

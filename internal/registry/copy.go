@@ -6,7 +6,8 @@ import (
 	"net/http"
 )
 
-// take makes entries this host's own, with their images, unless it has greater ones.
+// applyEntries copies the images of entries to this host and records the entries, except where it already has newer
+// ones.
 func (s *server) take(ctx context.Context, entries ...entry) error {
 	for _, e := range entries {
 		var m manifest
@@ -24,7 +25,8 @@ func (s *server) take(ctx context.Context, entries ...entry) error {
 	return nil
 }
 
-// commit goes in an order in which a crash leaves the storage with more than the ledger says, never with less.
+// commit writes an entry to the storage and the ledger. The order ensures that after a crash the storage may hold more
+// than the ledger lists, but never less.
 func (s *server) commit(ctx context.Context, e entry, m manifest) error {
 	ctx = context.WithoutCancel(ctx)
 	s.committing.Lock()
@@ -47,7 +49,7 @@ func (s *server) commit(ctx context.Context, e entry, m manifest) error {
 	return nil
 }
 
-// fetch returns a manifest once the local storage has it with all its parts.
+// fetch returns a manifest after making sure that the local storage has it and everything that it references.
 func (s *server) fetch(ctx context.Context, repository, digest string) (manifest, error) {
 	path := manifestPath(repository, digest)
 	from := s.holder(ctx, path)
@@ -58,7 +60,8 @@ func (s *server) fetch(ctx context.Context, repository, digest string) (manifest
 	return m, s.store(ctx, repository, digest, m)
 }
 
-// store copies the parts of a manifest that only peers have, and then stores it. The storage names what nobody has.
+// store copies any missing blobs and child manifests from peers, and then stores the manifest. If no host has one of
+// them, the storage rejects the manifest and names it.
 func (s *server) store(ctx context.Context, repository, digest string, m manifest) error {
 	children, blobs := m.parts()
 	for _, child := range children {

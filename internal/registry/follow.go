@@ -12,19 +12,19 @@ import (
 )
 
 const (
-	// followEvery is the pause between two comparisons with a peer.
+	// followEvery is the interval between comparisons with a peer.
 	followEvery = 5 * time.Second
 	// listTime is how long a peer may take to send its whole ledger.
 	listTime = 30 * time.Second
-	// copiesAtOnce keeps one large image from holding up all others.
+	// parallelCopies is the number of concurrent copies from a peer, so that one large image does not delay all others.
 	copiesAtOnce = 4
 )
 
-// follower copies from one peer what this host has missed.
+// follower replicates the entries that this host has missed from one peer.
 type follower struct {
 	*server
 	peer backend
-	// caughtUp is the version of the peer's ledger of which this host has everything.
+	// caughtUp is the last version of the peer's ledger that this host has fully replicated.
 	caughtUp string
 
 	mu                  sync.Mutex
@@ -36,7 +36,7 @@ type follower struct {
 func (f *follower) run(ctx context.Context) {
 	for {
 		f.round(ctx)
-		f.peer.transport.CloseIdleConnections() // none outlives its certificate
+		f.peer.transport.CloseIdleConnections() // so that no connection outlives its certificate
 		select {
 		case <-ctx.Done():
 			return
@@ -67,7 +67,8 @@ func (f *follower) round(ctx context.Context) {
 	}
 }
 
-// takeAll goes on after a failure, unless the peer is gone: each entry would wait for it.
+// applyAll copies the missing entries. It continues after a failure unless the peer is unreachable, in which case every
+// remaining entry would time out.
 func (f *follower) takeAll(ctx context.Context, missing []entry) error {
 	var copies errgroup.Group
 	var gone atomic.Bool
@@ -93,7 +94,8 @@ func (f *follower) peerServes(ctx context.Context) bool {
 	return f.peer.do(ctx, http.MethodGet, "/v2/", content{}, nil) == nil
 }
 
-// found notes the result of a comparison. A push that is being shared just now is not overdue.
+// recordComparison records the result of a comparison with the peer. An entry does not count as overdue while its push
+// may still be replicating.
 func (f *follower) found(missing []entry, unreachable error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -109,7 +111,7 @@ func (f *follower) found(missing []entry, unreachable error) {
 	}
 }
 
-// problem is why ReplicatedPath or PeersPath is unhealthy.
+// problem returns the reason why the health check at ReplicatedPath or PeersPath fails, or nil.
 func (f *follower) problem(path string) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -120,8 +122,8 @@ func (f *follower) problem(path string) error {
 		return fmt.Errorf("cannot reach %w", f.unreachable)
 	case path == PeersPath || behind == 0:
 		return nil
-	case f.failed != nil: // which names images, and anybody may ask
-		return fmt.Errorf("behind %s by %d tags and manifests, and copying fails: see \"kubewright logs %s registry\"",
+	case f.failed != nil: // omit the error: it names images, and this endpoint is public
+		return fmt.Errorf("behind %s by %d tags and manifests, and copying is failing: see \"kubewright logs %s registry\"",
 			f.peer.host, behind, f.Host)
 	default:
 		return fmt.Errorf("behind %s by %d tags and manifests, which are being copied", f.peer.host, behind)

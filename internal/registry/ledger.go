@@ -14,13 +14,14 @@ import (
 	"github.com/google/renameio/v2"
 )
 
-// ledger is the state of this host, with a file for each key. An entry comes only after all of its image.
+// ledger is this host's persistent state, with one file per key. An entry is recorded only after its image is
+// completely stored.
 type ledger struct {
 	dir string
 
 	mu      sync.RWMutex
 	state   state
-	version string // another after each change
+	version string // random value that changes on every write
 }
 
 func openLedger(dataDir string, logger *log.Logger) (*ledger, error) {
@@ -35,7 +36,7 @@ func openLedger(dataDir string, logger *log.Logger) (*ledger, error) {
 		}
 		var e entry
 		if err := readJSON(filepath.Join(l.dir, f.Name()), &e); err != nil {
-			logger.Printf("%v; it is copied again if a peer has it", err)
+			logger.Printf("%v; the entry will be copied again if a peer has it", err)
 			continue
 		}
 		l.state.merge(e)
@@ -43,7 +44,7 @@ func openLedger(dataDir string, logger *log.Logger) (*ledger, error) {
 	return l, err
 }
 
-// record returns when an entry is on the disk. Callers take turns.
+// record writes an entry and syncs it to disk. Callers must serialize their calls.
 func (l *ledger) record(e entry) error {
 	text, err := json.Marshal(e)
 	if err != nil {
@@ -72,15 +73,15 @@ func (l *ledger) missing(theirs ...entry) []entry {
 	return l.state.missing(theirs)
 }
 
-// query asks for entries: of some references, of a repository, or all.
+// query selects ledger entries: those for specific references, those of one repository, or all.
 type query struct {
 	Repository string   `json:"repository,omitempty"`
 	References []string `json:"references,omitempty"`
-	// Unless is a version of the ledger of which nothing is wanted.
+	// Unless is a ledger version that the caller already has. If it is still current, no entries are returned.
 	Unless string `json:"unless,omitempty"`
 }
 
-// listing answers a query.
+// listing is the response to a query.
 type listing struct {
 	Version string  `json:"version"`
 	Entries []entry `json:"entries"`

@@ -14,48 +14,49 @@ import (
 	"github.com/kubewright/kubewright/internal/cluster/source"
 )
 
-// Users may log in, by name.
+// Users holds the accounts that may log in, by name.
 type Users map[string]User
 
-// User is the same on all hosts and in every plan: its salt is not random.
+// User is a registry account. Its salt is deterministic, so that the value is identical on all hosts and in every plan.
 type User struct {
 	Salt string `json:"salt"`
 	Hash []byte `json:"hash"`
 	Push bool   `json:"push,omitempty"`
 }
 
-// NewUser hashes a password.
+// NewUser returns a User with the hash of password.
 func NewUser(salt, password string, push bool) User {
 	return User{salt, pbkdf2.Key([]byte(password), []byte(salt), 100_000, sha256.Size, sha256.New), push}
 }
 
-// Docker picks one way to log in for a whole registry, and only tokens allow for anonymous pulls beside pushes with a
-// password. That is why distribution's own htpasswd is not used.
+// The registry uses token authentication instead of distribution's htpasswd. Docker chooses one authentication method
+// per registry, and only tokens allow anonymous pulls together with password-protected pushes.
 const (
 	tokenPath = "/token"
 	tokenTime = time.Hour
 )
 
-// token is valid on all hosts, until a time or until the password changes.
+// token returns a bearer token that is valid on all hosts until the given Unix time, or until the user's password
+// changes.
 func (u Users) token(name string, until int64) string {
 	text, mac := fmt.Sprintf("%s~%d", name, until), hmac.New(sha256.New, u[name].Hash)
 	mac.Write([]byte(text))
 	return fmt.Sprintf("%s~%x", text, mac.Sum(nil))
 }
 
-// bearer is the user of a token; empty if it is invalid or anonymous.
+// bearer returns the user that a token belongs to, or "" if the token is invalid or anonymous.
 func (u Users) bearer(token string, now time.Time) string {
 	name, rest, _ := strings.Cut(token, "~")
 	expiry, _, _ := strings.Cut(rest, "~")
-	until, _ := strconv.ParseInt(expiry, 10, 64) // what is no number has expired
+	until, _ := strconv.ParseInt(expiry, 10, 64) // a non-numeric expiry counts as expired
 	if _, known := u[name]; !known || now.Unix() > until || !hmac.Equal([]byte(token), []byte(u.token(name, until))) {
 		return ""
 	}
 	return name
 }
 
-// byPassword is the user whose password a request has; empty if there is none. Nodes send theirs with each request,
-// so right ones are hashed once.
+// byPassword returns the user that a request authenticates as with basic auth, or "". Nodes send their password with
+// every request, so correct passwords are cached and hashed only once.
 func (s *server) byPassword(r *http.Request) string {
 	name, password, given := r.BasicAuth()
 	login := sha256.Sum256([]byte(name + ":" + password))
@@ -64,7 +65,7 @@ func (s *server) byPassword(r *http.Request) string {
 	}
 	client, verified := source.IP(r.RemoteAddr), false
 	s.hashing.do(r.Context(), client, func() {
-		if _, verified = s.logins.Load(login); verified { // by a request that was ahead in the queue
+		if _, verified = s.logins.Load(login); verified { // verified by an earlier request in the queue
 			return
 		}
 		u, known := s.users[name]
@@ -88,7 +89,7 @@ func (s *server) serveToken(w http.ResponseWriter, r *http.Request) error {
 		return refusal(http.StatusNotFound, "UNSUPPORTED", "tokens are issued by GET")
 	}
 	name := s.byPassword(r)
-	// Docker shows a mirror its login of Docker Hub, which must not fail a pull that needs none.
+	// Docker sends its Docker Hub credentials to mirrors. They must not fail a pull that needs no login.
 	anonymous := r.Header.Get("Authorization") == "" || strings.HasSuffix(r.URL.Query().Get("scope"), ":pull")
 	if name == "" && (s.Private || !anonymous) {
 		return refusal(http.StatusUnauthorized, "UNAUTHORIZED", "wrong user name or password")
@@ -98,7 +99,7 @@ func (s *server) serveToken(w http.ResponseWriter, r *http.Request) error {
 	return nil
 }
 
-// authorize returns the user of a request, who is empty if none is needed.
+// authorize checks that a request is allowed and returns its user, or "" for an anonymous request.
 func (s *server) authorize(w http.ResponseWriter, r *http.Request, writes bool) (string, error) {
 	name := s.byPassword(r)
 	token, hasToken := strings.CutPrefix(r.Header.Get("Authorization"), "Bearer ")

@@ -6,13 +6,14 @@ import (
 	v1 "github.com/opencontainers/image-spec/specs-go/v1"
 )
 
-// manifest is that of an image, or an index.
+// manifest is a raw image manifest or image index.
 type manifest struct {
 	mediaType string
 	raw       []byte
 }
 
-// parts are the digests that it refers to. What is invalid is left out: the storage refuses that, and says why.
+// parts returns the digests that the manifest references. It skips invalid ones, because the storage rejects those with
+// a better error.
 func (m manifest) parts() (children, blobs []string) {
 	var parsed struct {
 		Config            v1.Descriptor

@@ -12,16 +12,17 @@ import (
 	"github.com/kubewright/kubewright/internal/cluster/source"
 )
 
-// What peers serve each other besides their storage. Hosts of two versions talk during an upgrade.
+// API paths that peers serve to each other, in addition to their storage. They must stay compatible, because hosts run
+// different versions during an upgrade.
 const (
 	listPath = "/peer/v1/list"
 	takePath = "/peer/v1/take"
 )
 
 const (
-	// askTime is how long a client waits for a peer that is connected and does not answer.
+	// peerTimeout is how long a client request waits for a peer that is connected but unresponsive.
 	askTime = 5 * time.Second
-	// shareTime is how long a push waits for peers to copy it. containerd gives up after 30 s.
+	// shareTime is how long a push waits for the peers to replicate it. containerd times out after 30 s.
 	shareTime = 20 * time.Second
 )
 
@@ -32,7 +33,8 @@ const (
 	maxListing = 128 << 20 // a whole ledger
 )
 
-// askPeers asks all at once. None is skipped for having been down: it may be back, with what no other has.
+// forEachPeer calls ask for all peers concurrently. It does not skip peers that were down, because they may be back and
+// hold data that no other host has.
 func (s *server) askPeers(ctx context.Context, within time.Duration, ask func(context.Context, backend)) {
 	ctx, cancel := context.WithTimeout(ctx, within)
 	defer cancel()
@@ -43,7 +45,7 @@ func (s *server) askPeers(ctx context.Context, within time.Duration, ask func(co
 	asking.Wait()
 }
 
-// known is what this host and all reachable peers know.
+// mergedState returns the newest entries that match q, from this host and all reachable peers.
 func (s *server) known(ctx context.Context, q query) state {
 	var mu sync.Mutex
 	all := state{}
@@ -58,7 +60,8 @@ func (s *server) known(ctx context.Context, q query) state {
 	return all
 }
 
-// holder is a backend that has a blob or manifest. It is the local one if that has it, or if none has.
+// holder returns a backend that has the blob or manifest at path. It returns the local backend if that has it, or if no
+// backend does.
 func (s *server) holder(ctx context.Context, path string) backend {
 	found := s.local
 	if found.has(ctx, path) {
@@ -76,7 +79,7 @@ func (s *server) holder(ctx context.Context, path string) backend {
 	return found
 }
 
-// share has peers copy a write before it is acknowledged, so that it survives this host.
+// share replicates a write to the peers before it is acknowledged, so that it survives the loss of this host.
 func (s *server) share(ctx context.Context, entries []entry) {
 	s.askPeers(ctx, shareTime, func(ctx context.Context, peer backend) {
 		if _, err := peer.call(ctx, takePath, listing{Entries: entries}); err != nil {
@@ -85,14 +88,15 @@ func (s *server) share(ctx context.Context, entries []entry) {
 	})
 }
 
-// servePeer answers from this host alone, so that no request goes in a circle. Copies go on until ctx ends, even if
-// the peer stops waiting.
+// servePeer serves a peer's request from this host's data alone, so that requests cannot loop. Copies continue until
+// ctx is done, even if the peer stops waiting.
 func (s *server) servePeer(ctx context.Context, w http.ResponseWriter, r *http.Request) error {
-	// A removed host keeps a valid certificate. A new one has to copy before this host is told of it.
+	// Only listed peers may write, because a removed host keeps its valid certificate. Unlisted hosts may read, because
+	// a new host must replicate before this host learns about it.
 	host := r.TLS.PeerCertificates[0].Subject.CommonName
 	writes := r.URL.Path == takePath || r.URL.Path != listPath && !reads(r)
 	if _, listed := s.peers[host]; writes && !listed {
-		return refusal(http.StatusForbidden, "DENIED", host+" is no peer of "+s.Host+", and may only read")
+		return refusal(http.StatusForbidden, "DENIED", host+" is not a peer of "+s.Host+" and may only read")
 	}
 	if writes && !s.Sources.Allows(host, r.RemoteAddr) {
 		why := fmt.Sprintf("refusing a write by %s: it comes from %s, which is not an address of that host; "+
@@ -122,7 +126,7 @@ func (s *server) servePeer(ctx context.Context, w http.ResponseWriter, r *http.R
 	return nil
 }
 
-// readRequest decodes the JSON body of a request, which may have up to limit bytes.
+// readRequest decodes the JSON body of a request, which must not exceed limit bytes.
 func readRequest(w http.ResponseWriter, r *http.Request, limit int64, into any) error {
 	err := json.NewDecoder(http.MaxBytesReader(w, r.Body, limit)).Decode(into)
 	if _, tooLarge := errors.AsType[*http.MaxBytesError](err); tooLarge {

@@ -6,7 +6,8 @@ import (
 	"time"
 )
 
-// refusalsPerMinute keeps a flood of refused requests from pushing the record of pushes out of the journal.
+// refusalsPerMinute limits logging, so that a flood of refused requests cannot displace the log of pushes from the
+// journal.
 const refusalsPerMinute = 60
 
 // refusalLog logs refused requests at a limited rate. The zero value is ready to use.

@@ -16,10 +16,10 @@ import (
 	"time"
 )
 
-// drainTime is how long requests may go on once the registry is told to stop.
+// drainTime is how long in-flight requests may continue after the registry is told to stop.
 const drainTime = 30 * time.Second
 
-// Run serves until ctx ends, or distribution does.
+// Run serves the registry until ctx is done or the distribution process exits.
 func Run(ctx context.Context, settings Settings, out io.Writer) error {
 	s, err := newServer(settings, log.New(out, "", 0))
 	if err != nil {
@@ -27,10 +27,12 @@ func Run(ctx context.Context, settings Settings, out io.Writer) error {
 	}
 	var running sync.WaitGroup
 	defer running.Wait()
-	life, end := context.WithCancelCause(context.WithoutCancel(ctx)) // it outlasts ctx while requests are drained
+	life, end := context.WithCancelCause(context.WithoutCancel(ctx)) // outlives ctx while requests drain
 	defer end(nil)
-	running.Go(func() { end(cmp.Or(s.distribution(life, out, "serve"), errors.New("distribution has ended"))) })
-	for s.health(ctx, ReadyPath) != nil { // until then, the load balancer is refused and tries another host
+	running.Go(func() {
+		end(cmp.Or(s.distribution(life, out, "serve"), errors.New("the distribution process exited")))
+	})
+	for s.health(ctx, ReadyPath) != nil { // not listening yet, so the load balancer tries another host
 		select {
 		case <-ctx.Done():
 			return nil
@@ -61,7 +63,7 @@ func Run(ctx context.Context, settings Settings, out io.Writer) error {
 	case <-ctx.Done():
 		draining, cancel := context.WithTimeout(life, drainTime)
 		defer cancel()
-		_ = web.Shutdown(draining) // what is left is closed
+		_ = web.Shutdown(draining) // the deferred Close drops remaining connections
 	}
 	return context.Cause(life)
 }

@@ -13,7 +13,7 @@ import (
 	"golang.org/x/sync/singleflight"
 )
 
-// server is the registry of one host.
+// server is the registry server on one host.
 type server struct {
 	Settings
 	users     Users
@@ -32,7 +32,8 @@ type server struct {
 	copying    singleflight.Group
 }
 
-// serve answers a request. Copies that it begins are shared with other requests, so they last as long as ctx.
+// serve handles a request. Copies that it starts are shared with other requests, so they use ctx rather than the
+// request's context.
 func (s *server) serve(ctx context.Context, w http.ResponseWriter, r *http.Request) {
 	var err error
 	switch path := r.URL.Path; {
@@ -79,10 +80,10 @@ func (s *server) fail(w http.ResponseWriter, r *http.Request, err error) {
 	}
 	w.Header().Set("Content-Type", "application/json")
 	w.WriteHeader(refused.status)
-	_, _ = w.Write(refused.body) // the client may be gone
+	_, _ = w.Write(refused.body) // the client may have disconnected
 }
 
-// refusal is an error as the OCI distribution specification has it.
+// apiError returns an error response in the format of the OCI distribution specification.
 func refusal(status int, code, message string) refusedError {
 	body, _ := json.Marshal(map[string][]map[string]string{"errors": {{"code": code, "message": message}}})
 	return refusedError{status, body}
@@ -90,14 +91,14 @@ func refusal(status int, code, message string) refusedError {
 
 func reply(w http.ResponseWriter, answer any) {
 	w.Header().Set("Content-Type", "application/json")
-	_ = json.NewEncoder(w).Encode(answer) // the client may be gone
+	_ = json.NewEncoder(w).Encode(answer) // the client may have disconnected
 }
 
-// uploadHost is the parameter of an upload's URL that names the host where it began. It goes on there, whichever host
-// the load balancer picks next.
+// uploadHost is the URL parameter that names the host on which an upload started. The upload continues on that host,
+// regardless of which host the load balancer picks next.
 const uploadHost = "_host"
 
-// forward has a backend answer.
+// forward proxies a request to a backend.
 func (s *server) forward(w http.ResponseWriter, r *http.Request, to backend) {
 	(&httputil.ReverseProxy{Transport: to.transport, ErrorLog: s.log, ErrorHandler: s.fail,
 		Rewrite: func(p *httputil.ProxyRequest) {

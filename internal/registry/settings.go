@@ -1,6 +1,7 @@
-// Package registry is what runs on a host with the role registry. Images are stored by distribution, which listens on a
-// Unix socket. In front of it stands a server that adds TLS, logins and replication, so that every host gives the
-// answer of all that it can reach. It knows of the cluster only its Settings.
+// Package registry implements the service that runs on hosts with the registry role. Images are stored by distribution,
+// the CNCF registry, which listens on a Unix socket. A server in front of it adds TLS, authentication and replication,
+// so that every host serves the combined content of all reachable hosts. The package's only information about the
+// cluster is its Settings.
 package registry
 
 import (
@@ -11,36 +12,38 @@ import (
 	"github.com/kubewright/kubewright/internal/cluster/source"
 )
 
-// Settings are what a host is told.
+// Settings is the registry configuration of one host.
 type Settings struct {
 	Host string `json:"host"`
-	// Listen is its own address and port, Peers are those of the other registries by host.
+	// Listen is this registry's address and port. Peers holds the address and port of each other registry, by host
+	// name.
 	Listen string            `json:"listen"`
 	Peers  map[string]string `json:"peers,omitempty"`
 	// Sources are the addresses that each registry may write from, this one included.
 	Sources source.Addresses `json:"sources,omitempty"`
-	// Program is distribution's binary.
+	// Program is the path of the distribution binary.
 	Program string `json:"program"`
-	// DataDir holds the images, RunDir the socket and configuration of distribution.
+	// DataDir holds the images. RunDir holds the socket and configuration file of distribution.
 	DataDir string `json:"dataDir"`
 	RunDir  string `json:"runDir"`
-	// Certificate is a path without .crt and .key. It is read for each connection, as CA is.
+	// Certificate is the path of the key pair without the .crt or .key suffix, and CA is the path of the CA
+	// certificate. The files are read for each connection.
 	Certificate string `json:"certificate"`
 	CA          string `json:"ca"`
-	// Private says that pulls need a login.
+	// Private is true if pulls require a login.
 	Private bool `json:"private,omitempty"`
-	// UsersFile has Users.
+	// UsersFile is the path of a JSON file that contains Users.
 	UsersFile string `json:"usersFile"`
 }
 
-// Paths that say how a registry is. They need no login.
+// Health check paths. They require no login.
 const (
-	ReadyPath      = "/healthz/ready"      // it serves
-	ReplicatedPath = "/healthz/replicated" // it has all that reachable peers have
-	PeersPath      = "/healthz/peers"      // it reaches all peers
+	ReadyPath      = "/healthz/ready"      // the registry is serving
+	ReplicatedPath = "/healthz/replicated" // it has everything that reachable peers have
+	PeersPath      = "/healthz/peers"      // all peers are reachable
 )
 
-// ReadSettings reads their file.
+// ReadSettings reads Settings from a JSON file.
 func ReadSettings(path string) (s Settings, err error) {
 	err = readJSON(path, &s)
 	return s, err

@@ -15,8 +15,8 @@ import (
 	"github.com/gofrs/flock"
 )
 
-// storageConfig is distribution's. Its secret signs the URLs of uploads, which only users who may push can use; a
-// random one would fail uploads after a restart.
+// storageConfig is the configuration file for distribution. Its secret signs upload URLs. A fixed secret is safe
+// because only users with push access can use those URLs, and a random one would break uploads after a restart.
 const storageConfig = `version: 0.1
 log: {level: error, accesslog: {disabled: true}}
 storage:
@@ -36,13 +36,14 @@ func (s Settings) storage() backend {
 		}}}
 }
 
-// distribution runs one of its commands, and no other meanwhile: garbage collection would take the layers of a push.
+// distribution runs a distribution subcommand under an exclusive lock. Running garbage collection while serving would
+// delete the layers of a push in progress.
 func (s Settings) distribution(ctx context.Context, out io.Writer, args ...string) error {
 	lock := flock.New(filepath.Join(s.DataDir, "lock"))
 	if locked, err := lock.TryLock(); err != nil {
 		return err
 	} else if !locked {
-		return fmt.Errorf("%s is in use by the registry or its garbage collection: wait for that to stop", s.DataDir)
+		return fmt.Errorf("%s is in use by the registry or its garbage collection: wait until that has stopped", s.DataDir)
 	}
 	defer func() { _ = lock.Close() }()
 	config := filepath.Join(s.RunDir, "distribution.yaml")
@@ -58,7 +59,7 @@ func (s Settings) distribution(ctx context.Context, out io.Writer, args ...strin
 	return nil
 }
 
-// withoutMisses drops the line that distribution logs as an error for each 404. Every push causes several.
+// notFoundFilter drops the error line that distribution logs for each 404 response. Every push causes several.
 type withoutMisses struct {
 	to   io.Writer
 	rest []byte
@@ -69,16 +70,17 @@ func (w *withoutMisses) Write(p []byte) (int, error) {
 	end := bytes.LastIndexByte(text, '\n') + 1
 	for line := range bytes.Lines(text[:end]) {
 		if !bytes.Contains(line, []byte(" http.response.status=404 ")) {
-			_, _ = w.to.Write(line) // a broken log must not end the registry
+			_, _ = w.to.Write(line) // a logging failure must not stop the registry
 		}
 	}
 	w.rest = text[end:]
 	return len(p), nil
 }
 
-// CollectGarbage frees the disk space of deleted images. All others have a tag in the storage, or an index with one.
+// CollectGarbage frees the disk space of deleted images. Every other image is protected by a tag in the storage, either
+// directly or through a tagged index.
 func CollectGarbage(ctx context.Context, s Settings, out io.Writer) error {
-	// distribution fails where nothing was ever pushed.
+	// distribution fails if these directories are missing, as they are before the first push.
 	for _, dir := range []string{"repositories", "blobs"} {
 		if err := os.MkdirAll(filepath.Join(s.DataDir, "docker/registry/v2", dir), 0o755); err != nil {
 			return err

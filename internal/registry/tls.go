@@ -12,11 +12,12 @@ import (
 	"time"
 )
 
-// PeerName is in the certificates of registries. No host can have it, so no kubelet gets one with it.
+// PeerName is a DNS name in every registry's certificate. It is not a valid host name, so no kubelet certificate can
+// contain it.
 const PeerName = "_registry.kubewright"
 
-// VerifyPeer checks that a client is a registry. Registries show their serving certificates: one for clients would
-// also be a login to the Kubernetes API.
+// VerifyPeer checks that a client is a registry. Registries authenticate with their serving certificates, because a
+// client certificate from this CA would also grant access to the Kubernetes API.
 func VerifyPeer(chain []*x509.Certificate, roots *x509.CertPool, now time.Time) error {
 	if len(chain) == 0 {
 		return errors.New("the client has no certificate")
@@ -29,7 +30,7 @@ func VerifyPeer(chain []*x509.Certificate, roots *x509.CertPool, now time.Time) 
 	return err
 }
 
-// keys are read for each connection, so that neither renewal nor CA rotation needs a restart.
+// keys loads the TLS files for each connection, so that neither certificate renewal nor CA rotation requires a restart.
 type keys struct {
 	certificate, ca string
 	last            atomic.Pointer[tls.Certificate]
@@ -42,7 +43,8 @@ func (k *keys) roots() (*x509.CertPool, error) {
 	return pool, err
 }
 
-// config has the last pair that fitted: certificate and key are not replaced at the same moment.
+// config returns a TLS configuration with the current key pair. If the pair cannot be loaded, it uses the last valid
+// one, because the certificate and the key are not replaced atomically.
 func (k *keys) config() (*tls.Config, error) {
 	pair, err := tls.LoadX509KeyPair(k.certificate+".crt", k.certificate+".key")
 	if err == nil {
@@ -53,7 +55,8 @@ func (k *keys) config() (*tls.Config, error) {
 	return &tls.Config{Certificates: []tls.Certificate{*k.last.Load()}, MinVersion: tls.VersionTLS12}, nil
 }
 
-// serving asks only peers for a certificate. They alone get HTTP/2, for its pings.
+// serving returns the server TLS configuration for a connection. Only peers are asked for a client certificate, and
+// only peers get HTTP/2, which they need for its pings.
 func (k *keys) serving(hello *tls.ClientHelloInfo) (*tls.Config, error) {
 	c, err := k.config()
 	if err == nil && hello.ServerName == PeerName {
@@ -70,10 +73,11 @@ func (k *keys) verify(r *http.Request) error {
 	return VerifyPeer(r.TLS.PeerCertificates, roots, time.Now())
 }
 
-// connectTime is what a peer that is off costs a request. It allows for one lost packet.
+// connectTime is the dial timeout, and thus the delay that a powered-off peer adds to a request. It allows for one lost
+// packet.
 const connectTime = 1200 * time.Millisecond
 
-// transport leads to a peer. Pings end a copy from one that has lost its power.
+// transport returns the HTTP transport for a peer. HTTP/2 pings abort a copy from a peer that has lost power.
 func (s *server) transport() *http.Transport {
 	return &http.Transport{ForceAttemptHTTP2: true, DisableCompression: true, DialTLSContext: s.dial,
 		HTTP2: &http.HTTP2Config{SendPingTimeout: 2 * time.Second, PingTimeout: askTime}}

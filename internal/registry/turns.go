@@ -6,9 +6,9 @@ import (
 	"sync"
 )
 
-// turns runs one password check at a time, so that wrong passwords use one CPU at most. Each source has one place in
-// the queue, so a flood delays another source by one check. No source is locked out: all clients behind a load balancer
-// share its address. The zero value is ready to use.
+// fairQueue runs one password check at a time, so that wrong passwords use at most one CPU. Each source address has one
+// slot in the queue, so a flood delays other sources by only one check. No source is ever locked out, because all
+// clients behind a load balancer share its address. The zero value is ready to use.
 type turns struct {
 	running sync.Mutex
 
@@ -16,13 +16,13 @@ type turns struct {
 	sources map[netip.Addr]*sourceQueue
 }
 
-// sourceQueue holds the requests of one source.
+// sourceQueue holds the waiting requests from one source address.
 type sourceQueue struct {
-	place    chan struct{} // full while a request is in the common queue
+	place    chan struct{} // full while one of them is in the shared queue
 	requests int
 }
 
-// do calls check when it is the turn of a client, unless ctx ends first.
+// do waits for the client's turn and calls check, unless ctx is done first.
 func (t *turns) do(ctx context.Context, client netip.Addr, check func()) {
 	if client.Is6() { // one machine can use a whole /64
 		client = netip.PrefixFrom(client, 64).Masked().Addr()

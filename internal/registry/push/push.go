@@ -1,4 +1,5 @@
-// Package push copies the images of a bundle to any registry, under names by which that is a mirror of theirs.
+// Package push copies the images of a bundle to any registry, named so that the registry can serve as a mirror of their
+// original registries.
 package push
 
 import (
@@ -23,22 +24,22 @@ import (
 	"github.com/kubewright/kubewright/internal/bundle"
 )
 
-// Target is where images go.
+// Target is the registry and project to push images to.
 type Target struct {
 	Host, Project string
-	// PlainHTTP allows for a registry without TLS.
+	// PlainHTTP permits a registry without TLS.
 	PlainHTTP bool
-	// CAs are trusted besides those of the workstation; PEM.
+	// CAs holds PEM certificates that are trusted in addition to the workstation's CAs.
 	CAs []byte
-	// Username is empty for the login in Docker's credential file.
+	// Username and Password are the credentials. If Username is empty, Docker's credential file is used.
 	Username, Password string
 }
 
-// ParseTarget reads [http://]HOST[/PROJECT]. Its error does not repeat the text, which may hold a password.
+// ParseTarget parses [http://]HOST[/PROJECT]. Its error does not quote the input, which may contain a password.
 func ParseTarget(text string) (t Target, err error) {
 	text, t.PlainHTTP = strings.CutPrefix(strings.TrimPrefix(text, "https://"), "http://")
 	t.Host, t.Project, _ = strings.Cut(strings.TrimSuffix(text, "/"), "/")
-	// Without a dot or a port, the host would be taken for a user of Docker Hub.
+	// Without a dot or a port, the host would be interpreted as a Docker Hub user name.
 	if tag, err := t.tag("image:1"); err != nil || !strings.ContainsAny(t.Host, ".:") ||
 		tag.RepositoryStr() != strings.TrimPrefix(t.Project+"/image", "/") {
 		return t, errors.New("invalid registry: expected HOST/PROJECT, such as harbor.example.com/kubernetes")
@@ -54,7 +55,7 @@ func (t Target) tag(image string) (name.Tag, error) {
 	return name.NewTag(path.Join(t.Host, t.Project, image), options...)
 }
 
-// Mirror is the target as an entry of registries[].mirrors.
+// Mirror returns the target's URL for use in registries[].mirrors.
 func (t Target) Mirror() string {
 	address := "https://" + t.Host
 	if t.PlainHTTP {
@@ -66,14 +67,14 @@ func (t Target) Mirror() string {
 	return address
 }
 
-// Image is one that was pushed.
+// Image describes a pushed image.
 type Image struct {
 	Source string `json:"source"`
 	Target string `json:"target"`
 	Digest string `json:"digest"`
 }
 
-// Origins are the registries that images are named after, sorted.
+// Origins returns the sorted hosts of the registries that the images originally come from.
 func Origins(images []Image) (hosts []string) {
 	for _, i := range images {
 		host, _, _ := strings.Cut(i.Source, "/")
@@ -83,7 +84,8 @@ func Origins(images []Image) (hosts []string) {
 	return slices.Compact(hosts)
 }
 
-// Bundle pushes the images that Pods run, and tells of each. What the registry has is not sent again.
+// Bundle pushes the bundle's container images, excluding host images, and calls done after each. Blobs that the
+// registry already has are not uploaded again.
 func Bundle(ctx context.Context, store *bundle.Store, b *bundle.Bundle, to Target, done func(Image)) error {
 	pusher, err := to.pusher()
 	if err != nil {
@@ -110,13 +112,14 @@ func Bundle(ctx context.Context, store *bundle.Store, b *bundle.Bundle, to Targe
 	return nil
 }
 
-// Denied says whether a push failed for its login.
+// Denied reports whether a push failed because of authentication or authorization.
 func Denied(err error) bool {
 	e, is := errors.AsType[*transport.Error](err)
 	return is && (e.StatusCode == http.StatusUnauthorized || e.StatusCode == http.StatusForbidden)
 }
 
-// open goes by the bundle's index: in the store's own, the name may be that of another bundle's image.
+// open finds an image through the bundle's index, because in the store's index the same name may refer to another
+// bundle's image.
 func open(store *bundle.Store, b *bundle.Bundle, p bundle.Part) (v1.Image, error) {
 	var ofBundle, ofPart v1.Hash
 	index, err := layout.ImageIndexFromPath(store.Dir())
@@ -148,9 +151,10 @@ func (t Target) pusher() (*remote.Pusher, error) {
 	return remote.NewPusher(remote.WithTransport(web), login)
 }
 
-// noPlainHTTP keeps the library from sending a password in the clear, which it would to any private address.
+// noPlainHTTP blocks unencrypted requests. Without it, the registry library would send passwords in clear text to any
+// private address.
 type noPlainHTTP struct{}
 
 func (noPlainHTTP) RoundTrip(*http.Request) (*http.Response, error) {
-	return nil, errors.New("not tried without TLS")
+	return nil, errors.New("plain HTTP is disabled")
 }
