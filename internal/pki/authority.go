@@ -11,36 +11,36 @@ import (
 	"time"
 )
 
-// early is how long before it is made a certificate is valid already: clocks of machines are off by seconds. kubeadm
-// takes the time of the CA instead.
+// backdate is how far NotBefore is set in the past, to tolerate clock skew between hosts. kubeadm uses the CA's
+// NotBefore instead.
 const early = 5 * time.Minute
 
-// leafUsage is what keys of certificates are for, as kubeadm has it for both algorithms (NewSignedCert of
+// leafUsage is the key usage of leaf certificates. kubeadm uses the same for RSA and ECDSA (NewSignedCert in
 // cmd/kubeadm/app/util/pkiutil, v1.37.1).
 const leafUsage = x509.KeyUsageKeyEncipherment | x509.KeyUsageDigitalSignature
 
-// KeyPair is a CA: its certificate and its key, both in PEM form.
+// KeyPair is the certificate and private key of a CA, both in PEM form.
 type KeyPair struct {
 	Certificate []byte
 	Key         []byte
-	// Chain are certificates that its leaves come with; as a rule none.
+	// Chain holds intermediate certificates to append to each leaf certificate. It is usually empty.
 	Chain []byte
 }
 
-// NewCA makes a CA that signs itself. kubeadm calls them "kubernetes", "etcd-ca" and "front-proxy-ca", and has the name
-// among the DNS names, too (NewSelfSignedCACert of cmd/kubeadm/app/util/pkiutil, v1.37.1).
+// NewCA creates a self-signed CA. Like kubeadm, it also adds the common name as a DNS name (NewSelfSignedCACert in
+// cmd/kubeadm/app/util/pkiutil, v1.37.1). kubeadm's CAs are named "kubernetes", "etcd-ca" and "front-proxy-ca".
 func NewCA(commonName string, a Algorithm, validity time.Duration, now time.Time) (KeyPair, error) {
 	if commonName == "" {
-		return KeyPair{}, errors.New("a CA needs a name")
+		return KeyPair{}, errors.New("a CA needs a common name")
 	}
 	pair := KeyPair{}
 	var err error
 	if pair.Key, err = NewKey(a); err != nil {
-		return KeyPair{}, fmt.Errorf("making the CA %s: %w", commonName, err)
+		return KeyPair{}, fmt.Errorf("creating CA %s: %w", commonName, err)
 	}
 	key, err := parseKey(pair.Key)
 	if err != nil {
-		return KeyPair{}, fmt.Errorf("making the CA %s: %w", commonName, err)
+		return KeyPair{}, fmt.Errorf("creating CA %s: %w", commonName, err)
 	}
 	template := &x509.Certificate{
 		SerialNumber:          serial(),
@@ -54,20 +54,20 @@ func NewCA(commonName string, a Algorithm, validity time.Duration, now time.Time
 	}
 	der, err := x509.CreateCertificate(rand.Reader, template, template, key.Public(), key)
 	if err != nil {
-		return KeyPair{}, fmt.Errorf("making the CA %s: %w", commonName, err)
+		return KeyPair{}, fmt.Errorf("creating CA %s: %w", commonName, err)
 	}
 	pair.Certificate = encode(certificateBlock, der)
 	return pair, nil
 }
 
-// ParseCA makes sure that a certificate is that of a CA, and that the key is its.
+// ParseCA returns a KeyPair after checking that certificate is a CA certificate and that key matches it.
 func ParseCA(certificate, key []byte) (KeyPair, error) {
 	pair := KeyPair{Certificate: certificate, Key: key}
 	_, _, err := pair.parse()
 	return pair, err
 }
 
-// parse reads it. Of several certificates the first one counts, as for kubeadm.
+// parse decodes the certificate and key. Like kubeadm, it uses the first certificate if there are several.
 func (p KeyPair) parse() (*x509.Certificate, crypto.Signer, error) {
 	all, err := certificates(p.Certificate)
 	if err != nil {
@@ -75,14 +75,14 @@ func (p KeyPair) parse() (*x509.Certificate, crypto.Signer, error) {
 	}
 	c := all[0]
 	if !isCA(c) {
-		return nil, nil, fmt.Errorf("the certificate of %s is not that of a CA", c.Subject.CommonName)
+		return nil, nil, fmt.Errorf("certificate %s is not a CA certificate", c.Subject.CommonName)
 	}
 	key, err := parseKey(p.Key)
 	if err != nil {
-		return nil, nil, fmt.Errorf("the CA %s: %w", c.Subject.CommonName, err)
+		return nil, nil, fmt.Errorf("CA %s: %w", c.Subject.CommonName, err)
 	}
 	if !samePublic(c.PublicKey, key.Public()) {
-		return nil, nil, fmt.Errorf("the key does not belong to the certificate of the CA %s", c.Subject.CommonName)
+		return nil, nil, fmt.Errorf("the private key does not match the certificate of CA %s", c.Subject.CommonName)
 	}
 	return c, key, nil
 }
@@ -91,7 +91,7 @@ func isCA(c *x509.Certificate) bool {
 	return c.BasicConstraintsValid && c.IsCA && (c.KeyUsage == 0 || c.KeyUsage&x509.KeyUsageCertSign != 0)
 }
 
-// serial is a random number of 128 bits that is not 0.
+// serial returns a random, non-zero 128-bit serial number.
 func serial() *big.Int {
 	b := make([]byte, 16)
 	_, _ = rand.Read(b) // never fails

@@ -2,7 +2,7 @@ package pki
 
 import "filippo.io/age"
 
-// NewBackupKey makes a key that opens backups, of age.
+// NewBackupKey generates an age private key for encrypting backups.
 func NewBackupKey() ([]byte, error) {
 	k, err := age.GenerateX25519Identity()
 	if err != nil {

@@ -9,8 +9,9 @@ import (
 	"time"
 )
 
-// CrossSign has an old CA sign the key of a new one. A leaf of the new CA that comes with this cross certificate is
-// accepted by who knows only the old. There is none if the old one has expired, or may sign no CAs.
+// CrossSign signs the public key of a new CA with an old CA. Clients that trust only the old CA accept a leaf
+// certificate of the new CA if it is accompanied by this cross certificate. CrossSign returns nil if the old CA has
+// expired or may not sign other CAs.
 func CrossSign(old KeyPair, certificate []byte, now time.Time) ([]byte, error) {
 	ca, key, err := old.parse()
 	if err != nil {
@@ -21,15 +22,15 @@ func CrossSign(old KeyPair, certificate []byte, now time.Time) ([]byte, error) {
 		return nil, err
 	}
 	template := likeCA(all[0])
-	template.AuthorityKeyId = ca.SubjectKeyId // Go leaves it out where the names are the same, and OpenSSL needs it
+	template.AuthorityKeyId = ca.SubjectKeyId // Go omits it if the subjects are equal, but OpenSSL needs it
 	der, err := x509.CreateCertificate(rand.Reader, template, ca, all[0].PublicKey, key)
 	if err != nil {
-		return nil, fmt.Errorf("cross-signing the CA %s: %w", all[0].Subject.CommonName, err)
+		return nil, fmt.Errorf("cross-signing CA %s: %w", all[0].Subject.CommonName, err)
 	}
 	return encode(certificateBlock, der), nil
 }
 
-// likeCA is a template for another certificate of the same CA.
+// likeCA returns a template for a new certificate with the same subject, key ID and validity as the CA certificate c.
 func likeCA(c *x509.Certificate) *x509.Certificate {
 	return &x509.Certificate{
 		SerialNumber: serial(), RawSubject: c.RawSubject, SubjectKeyId: c.SubjectKeyId,
@@ -37,13 +38,13 @@ func likeCA(c *x509.Certificate) *x509.Certificate {
 	}
 }
 
-// HasChain says whether a leaf has these certificates behind it, and no others.
+// HasChain reports whether the certificates that follow the leaf certificate are exactly those in chain.
 func HasChain(leaf, chain []byte) bool {
 	has := Digests(leaf)
 	return len(has) > 0 && slices.Equal(has[1:], Digests(chain))
 }
 
-// SignedByFirst says whether a leaf is of the first of some CAs, which is the one that signs.
+// SignedByFirst reports whether a leaf certificate was signed by the first CA in cas, which is the current signer.
 func SignedByFirst(leaf, cas []byte) bool {
 	c, err := certificates(leaf)
 	if err != nil {

@@ -10,11 +10,12 @@ import (
 	"sigs.k8s.io/yaml"
 )
 
-// MergeEncryption is a configuration that writes as one does, and reads all that either wrote. Nil encrypts nothing.
+// MergeEncryption returns an EncryptionConfiguration that encrypts like writes and can decrypt data written with either
+// configuration. A nil configuration means no encryption.
 func MergeEncryption(writes, reads []byte) ([]byte, error) {
 	var w, r encryptionConfiguration
-	if yaml.Unmarshal(writes, &w) != nil || yaml.Unmarshal(reads, &r) != nil { // the reason may quote a key
-		return nil, errors.New("a configuration of encryption cannot be read")
+	if yaml.Unmarshal(writes, &w) != nil || yaml.Unmarshal(reads, &r) != nil { // the error may quote a key
+		return nil, errors.New("cannot parse an encryption configuration")
 	}
 	var names []string
 	for _, entry := range slices.Concat(w.Resources, r.Resources) {
@@ -23,7 +24,7 @@ func MergeEncryption(writes, reads []byte) ([]byte, error) {
 	if len(names) == 0 {
 		return nil, nil
 	}
-	// API servers refuse a name after a wildcard that covers it.
+	// Sort wildcards last, because the API server rejects a name that follows a wildcard covering it.
 	slices.SortFunc(names, func(a, b string) int {
 		return cmp.Or(cmp.Compare(strings.Count(a, "*"), strings.Count(b, "*")), cmp.Compare(a, b))
 	})
@@ -40,7 +41,7 @@ func MergeEncryption(writes, reads []byte) ([]byte, error) {
 	return writeEncryption(merged)
 }
 
-// providers are those of a resource, or of all that a wildcard stands for.
+// providers returns the providers that apply to a resource name or wildcard.
 func (c encryptionConfiguration) providers(name string) []map[string]any {
 	for _, entry := range c.Resources {
 		if Covers(entry.Resources, name) {
@@ -50,7 +51,7 @@ func (c encryptionConfiguration) providers(name string) []map[string]any {
 	return []map[string]any{identity()}
 }
 
-// Covers says whether some resources, wildcards among them, include another, or all that a wildcard stands for.
+// Covers reports whether resources, which may contain wildcards, includes the resource or wildcard name.
 func Covers(resources []string, name string) bool {
 	_, group, _ := strings.Cut(name, ".")
 	return slices.ContainsFunc(resources, func(r string) bool { return r == name || r == "*."+group || r == "*.*" })

@@ -12,11 +12,11 @@ import (
 	"time"
 )
 
-// fingerprintLength is how many bytes of a fingerprint users are shown: enough to tell a few CAs apart.
+// fingerprintLength is the number of fingerprint bytes shown to users, which is enough to distinguish a few CAs.
 const fingerprintLength = 8
 
-// Fingerprint is how users tell certificates apart: the first bytes of what "openssl x509 -noout -fingerprint -sha256"
-// shows; "unreadable" if there is none.
+// Fingerprint returns a short identifier of a certificate for display: the first bytes of the output of "openssl x509
+// -noout -fingerprint -sha256". It returns "unreadable" if there is no valid certificate.
 func Fingerprint(certificate []byte) string {
 	all, err := certificates(certificate)
 	if err != nil {
@@ -30,9 +30,8 @@ func Fingerprint(certificate []byte) string {
 	return strings.Join(parts, ":")
 }
 
-// Pins are the hashes of the public keys of certificates, by which kubeadm knows a CA again
-// (--discovery-token-ca-cert-hash; Hash of cmd/kubeadm/app/util/pubkeypin of Kubernetes v1.37): "sha256:…", of each
-// certificate in its order.
+// Pins returns the public key hash ("sha256:…") of each certificate in text, in order. kubeadm uses these hashes for
+// --discovery-token-ca-cert-hash (Hash in cmd/kubeadm/app/util/pubkeypin, Kubernetes v1.37).
 func Pins(text []byte) ([]string, error) {
 	all, err := certificates(text)
 	if err != nil {
@@ -45,7 +44,7 @@ func Pins(text []byte) ([]string, error) {
 	return pins, nil
 }
 
-// Same says whether two texts hold the same certificates, however they are written.
+// Same reports whether two PEM texts contain the same certificates, ignoring formatting.
 func Same(a, b []byte) bool {
 	one, err := certificates(a)
 	if err != nil {
@@ -57,7 +56,7 @@ func Same(a, b []byte) bool {
 	})
 }
 
-// Digests name the certificates of a text, in its order: "sha256:…". There are none if it cannot be read.
+// Digests returns the digest ("sha256:…") of each certificate in text, in order, or nil if text cannot be parsed.
 func Digests(text []byte) (digests []string) {
 	all, _ := certificates(text)
 	for _, c := range all {
@@ -66,8 +65,8 @@ func Digests(text []byte) (digests []string) {
 	return digests
 }
 
-// KeyID names a public key, or that of a certificate, as tokens of service accounts do (keyIDFromPublicKey in
-// pkg/serviceaccount of Kubernetes v1.37); empty if there is none.
+// KeyID returns the ID that service account tokens use for a public key or a certificate's key (keyIDFromPublicKey in
+// pkg/serviceaccount, Kubernetes v1.37). It returns "" if text has no PEM block.
 func KeyID(text []byte) string {
 	block, _ := pem.Decode(text)
 	if block == nil {
@@ -80,7 +79,7 @@ func KeyID(text []byte) string {
 	return base64.RawURLEncoding.EncodeToString(sum[:])
 }
 
-// Validity is that of the first certificate of a text; zero if there is none.
+// Validity returns the validity period of the first certificate in text, or zero times if there is none.
 func Validity(text []byte) (from, until time.Time) {
 	if all, err := certificates(text); err == nil {
 		return all[0].NotBefore, all[0].NotAfter

@@ -12,7 +12,7 @@ import (
 	"fmt"
 )
 
-// NewKey makes a private key, in PEM form as kubeadm writes it.
+// NewKey generates a private key in the PEM format that kubeadm writes.
 func NewKey(a Algorithm) ([]byte, error) {
 	var key any
 	var err error
@@ -28,10 +28,10 @@ func NewKey(a Algorithm) ([]byte, error) {
 	case RSA4096:
 		key, err = rsa.GenerateKey(rand.Reader, 4096)
 	default:
-		return nil, fmt.Errorf("there is no algorithm of keys %q; take %s", a, ECDSAP256)
+		return nil, fmt.Errorf("unknown key algorithm %q; use %s", a, ECDSAP256)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("making a key: %w", err)
+		return nil, fmt.Errorf("generating a key: %w", err)
 	}
 	if k, ok := key.(*rsa.PrivateKey); ok {
 		return encode(rsaKeyBlock, x509.MarshalPKCS1PrivateKey(k)), nil
@@ -43,7 +43,7 @@ func NewKey(a Algorithm) ([]byte, error) {
 	return encode(ecKeyBlock, der), nil
 }
 
-// NewServiceAccount makes the pair that tokens of service accounts are signed and checked with: sa.key and sa.pub.
+// NewServiceAccount generates the key pair for signing and verifying service account tokens: sa.key and sa.pub.
 func NewServiceAccount(a Algorithm) (private, public []byte, err error) {
 	if private, err = NewKey(a); err != nil {
 		return nil, nil, err
@@ -54,7 +54,7 @@ func NewServiceAccount(a Algorithm) (private, public []byte, err error) {
 	return private, public, nil
 }
 
-// PublicKeyOf is the public key of a private one, in PEM form (PKIX).
+// PublicKeyOf returns the public key of a private key, in PEM form (PKIX).
 func PublicKeyOf(key []byte) ([]byte, error) {
 	k, err := parseKey(key)
 	if err != nil {
@@ -67,7 +67,7 @@ func PublicKeyOf(key []byte) ([]byte, error) {
 	return encode(publicKeyBlock, der), nil
 }
 
-// parseKey reads the first private key of a text. Its errors say nothing of what is in it.
+// parseKey parses the first private key in text. Its errors never quote the content.
 func parseKey(text []byte) (crypto.Signer, error) {
 	for block, rest := pem.Decode(text); block != nil; block, rest = pem.Decode(rest) {
 		var key any
@@ -83,7 +83,7 @@ func parseKey(text []byte) (crypto.Signer, error) {
 			continue
 		}
 		if err != nil {
-			return nil, errors.New("the key is damaged")
+			return nil, errors.New("the private key is corrupt")
 		}
 		switch k := key.(type) {
 		case *ecdsa.PrivateKey:
@@ -91,12 +91,12 @@ func parseKey(text []byte) (crypto.Signer, error) {
 		case *rsa.PrivateKey:
 			return k, nil
 		}
-		return nil, errors.New("the key is neither for RSA nor for ECDSA")
+		return nil, errors.New("the private key is neither RSA nor ECDSA")
 	}
-	return nil, errors.New("there is no private key in PEM form")
+	return nil, errors.New("no PEM private key found")
 }
 
-// algorithmOf is that of a public key; empty if it is none of those that there are.
+// algorithmOf returns the algorithm of a public key, or "" if it is unsupported.
 func algorithmOf(public crypto.PublicKey) Algorithm {
 	switch k := public.(type) {
 	case *ecdsa.PublicKey:
@@ -119,7 +119,7 @@ func algorithmOf(public crypto.PublicKey) Algorithm {
 	return ""
 }
 
-// samePublic says whether two public keys are the same one.
+// samePublic reports whether two public keys are equal.
 func samePublic(a, b crypto.PublicKey) bool {
 	k, ok := a.(interface{ Equal(crypto.PublicKey) bool })
 	return ok && k.Equal(b)

@@ -11,7 +11,8 @@ import (
 	"strings"
 )
 
-// CheckOwnCA says why a CA of the user's cannot be one of a cluster. Its chain may follow it; the key may be nil.
+// CheckOwnCA returns an error if a user-supplied CA is unsuitable as a cluster CA. The certificate may be followed by
+// its chain, and key may be nil.
 func CheckOwnCA(certificate, key []byte) error {
 	all, err := certificates(certificate)
 	if err != nil {
@@ -22,33 +23,34 @@ func CheckOwnCA(certificate, key []byte) error {
 		allows := func(u x509.ExtKeyUsage) bool { return slices.Contains(c.ExtKeyUsage, u) }
 		switch {
 		case !isCA(c):
-			return fmt.Errorf("the certificate of %s is not that of a CA", name)
+			return fmt.Errorf("certificate %s is not a CA certificate", name)
 		case i > 0 && !signedBy(all[i-1], c):
-			return fmt.Errorf("%s did not sign %s: the cluster's CA comes first in the file, then its chain",
+			return fmt.Errorf("%s did not sign %s: the file must start with the cluster's CA, followed by its chain",
 				name, all[i-1].Subject.CommonName)
 		case len(c.PermittedDNSDomains)+len(c.ExcludedDNSDomains)+len(c.PermittedIPRanges)+len(c.ExcludedIPRanges) > 0:
-			return fmt.Errorf("%s has name constraints, and a cluster needs names such as kubernetes, localhost "+
-				"and those of future hosts", name)
+			return fmt.Errorf("%s has name constraints, but a cluster needs certificates for names such as "+
+				"kubernetes, localhost and future host names", name)
 		case len(c.ExtKeyUsage) > 0 && !allows(x509.ExtKeyUsageAny) &&
 			(!allows(x509.ExtKeyUsageServerAuth) || !allows(x509.ExtKeyUsageClientAuth)):
-			return fmt.Errorf("%s may not sign for both servers and clients (extended key usage)", name)
+			return fmt.Errorf("the extended key usage of %s does not allow both server and client authentication", name)
 		}
 	}
 	switch {
 	case algorithmOf(all[0].PublicKey) == "":
-		return errors.New("its key is not ECDSA P-256 or P-384, nor RSA of 2048, 3072 or 4096 bits")
+		return errors.New("unsupported key type: expected ECDSA P-256 or P-384, or RSA with 2048, 3072 or 4096 bits")
 	case key == nil:
 		return nil
 	case bytes.Contains(key, []byte("ENCRYPTED")):
-		return errors.New("its key has a passphrase; \"openssl pkey\" writes it without")
+		return errors.New("its key is protected by a passphrase; remove the passphrase with \"openssl pkey\"")
 	}
 	_, err = ParseCA(certificate, key)
 	return err
 }
 
-// Adopt makes a CA of the user's one that a cluster can trust alone. An intermediate gets a self-signed certificate of
-// the same name and key, and becomes the chain of its leaves: OpenSSL accepts no intermediate as a trust anchor, and
-// to trust its root would let in all that the root ever signed.
+// Adopt turns a user-supplied CA into one that the cluster can use as its only trust anchor. An intermediate CA gets a
+// self-signed certificate with the same name and key, and its original certificate becomes part of the chain for leaf
+// certificates. This is needed because OpenSSL does not accept an intermediate as a trust anchor, and trusting the root
+// would admit every certificate that the root ever signed.
 func Adopt(own KeyPair) (KeyPair, error) {
 	ca, key, err := own.parse()
 	if err != nil {
@@ -60,7 +62,7 @@ func Adopt(own KeyPair) (KeyPair, error) {
 	template := likeCA(ca)
 	der, err := x509.CreateCertificate(rand.Reader, template, template, key.Public(), key)
 	if err != nil {
-		return KeyPair{}, fmt.Errorf("making a trust anchor of the CA %s: %w", ca.Subject.CommonName, err)
+		return KeyPair{}, fmt.Errorf("creating a self-signed certificate for CA %s: %w", ca.Subject.CommonName, err)
 	}
 	adopted := KeyPair{Certificate: encode(certificateBlock, der), Key: keyAlone(own.Key)}
 	all, err := certificates(own.Certificate)
@@ -72,7 +74,7 @@ func Adopt(own KeyPair) (KeyPair, error) {
 	return adopted, err
 }
 
-// keyAlone leaves out what else a file holds.
+// keyAlone returns only the first private key block in text.
 func keyAlone(text []byte) []byte {
 	for block, rest := pem.Decode(text); block != nil; block, rest = pem.Decode(rest) {
 		if strings.HasSuffix(block.Type, pkcs8KeyBlock) {
@@ -82,7 +84,7 @@ func keyAlone(text []byte) []byte {
 	return nil
 }
 
-// Combined is one file with the certificate that signs and its key.
+// Combined returns the signing certificate followed by its key, for use as a single file.
 func (p KeyPair) Combined() []byte {
 	all, err := certificates(p.Certificate)
 	if err != nil {

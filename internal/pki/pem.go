@@ -7,8 +7,8 @@ import (
 	"fmt"
 )
 
-// Types of PEM blocks, as kubeadm writes and client-go reads them (cmd/kubeadm/app/util/pkiutil and
-// client-go/util/keyutil of v1.37.1).
+// PEM block types, as kubeadm writes and client-go reads them (cmd/kubeadm/app/util/pkiutil and client-go/util/keyutil,
+// v1.37.1).
 const (
 	certificateBlock = "CERTIFICATE"
 	requestBlock     = "CERTIFICATE REQUEST"
@@ -22,8 +22,8 @@ func encode(kind string, der []byte) []byte {
 	return pem.EncodeToMemory(&pem.Block{Type: kind, Bytes: der})
 }
 
-// certificates are those in PEM blocks, of which there is at least one. Other blocks are skipped: a kubelet has its
-// key in the same file.
+// certificates parses all PEM certificates in text and fails if there are none. It skips other blocks, because a
+// kubelet keeps its key in the same file.
 func certificates(text []byte) ([]*x509.Certificate, error) {
 	var all []*x509.Certificate
 	for block, rest := pem.Decode(text); block != nil; block, rest = pem.Decode(rest) {
@@ -32,12 +32,12 @@ func certificates(text []byte) ([]*x509.Certificate, error) {
 		}
 		c, err := x509.ParseCertificate(block.Bytes)
 		if err != nil {
-			return nil, fmt.Errorf("a certificate cannot be read: %w", err)
+			return nil, fmt.Errorf("cannot parse a certificate: %w", err)
 		}
 		all = append(all, c)
 	}
 	if len(all) == 0 {
-		return nil, errors.New("there is no certificate in PEM form")
+		return nil, errors.New("no PEM certificate found")
 	}
 	return all, nil
 }

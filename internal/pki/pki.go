@@ -1,5 +1,5 @@
-// Package pki makes keys, CAs and certificates, and reads them. It is pure but for randomness and the clock that it is
-// given: it knows nothing of machines, files or who may have what.
+// Package pki creates and parses keys, CAs and certificates. It does no I/O, apart from reading random numbers, and
+// callers pass in the current time. It does not decide which host receives which credential.
 package pki
 
 import (
@@ -7,10 +7,10 @@ import (
 	"time"
 )
 
-// Algorithm of a key, as kubeadm names it (encryptionAlgorithm of kubeadm.k8s.io/v1beta4).
+// Algorithm is a key algorithm, named as in kubeadm (encryptionAlgorithm in kubeadm.k8s.io/v1beta4).
 type Algorithm string
 
-// The algorithms.
+// The supported algorithms.
 const (
 	ECDSAP256 Algorithm = "ECDSA-P256"
 	ECDSAP384 Algorithm = "ECDSA-P384"
@@ -19,37 +19,38 @@ const (
 	RSA4096   Algorithm = "RSA-4096"
 )
 
-// Names of CAs, which are those of their files below /etc/kubernetes/pki, as kubeadm has them.
+// CA names. As with kubeadm, each is also the path of the CA's files below /etc/kubernetes/pki.
 const (
 	Kubernetes = "ca"
 	Etcd       = "etcd/ca"
 	FrontProxy = "front-proxy-ca"
-	// Kubelet is one that kubeadm has not, and that a cluster has only if it asks for it.
+	// Kubelet is an optional CA that kubeadm does not have.
 	Kubelet = "kubelet-ca"
 )
 
-// CAs are the names of the CAs that every cluster has.
+// CAs returns the names of the CAs that every cluster has.
 func CAs() []string { return []string{Kubernetes, Etcd, FrontProxy} }
 
-// Request is what a certificate shall say.
+// Request describes the desired content of a certificate.
 type Request struct {
-	// CA is the name of the one that signs.
+	// CA is the name of the signing CA.
 	CA string `json:"authority"`
-	// CommonName and Organizations are user and groups for Kubernetes.
+	// CommonName and Organizations are the user name and groups in Kubernetes.
 	CommonName    string   `json:"commonName"`
 	Organizations []string `json:"organizations,omitempty"`
-	// DNSNames and Addresses are those that a server is reached by.
+	// DNSNames and Addresses are the subject alternative names.
 	DNSNames  []string     `json:"dnsNames,omitempty"`
 	Addresses []netip.Addr `json:"addresses,omitempty"`
-	// Server and Client are what it may be used for.
+	// Server and Client select the extended key usages.
 	Server bool `json:"server,omitempty"`
 	Client bool `json:"client,omitempty"`
-	// Algorithm of the key.
+	// Algorithm is the required key algorithm.
 	Algorithm Algorithm `json:"algorithm"`
-	// Validity from now on.
+	// Validity is the lifetime of the certificate, from the time of signing.
 	Validity time.Duration `json:"validity"`
-	// Trust is what the CA's file holds at this stage of a rotation, and Chain what certificates come with; PEM. A plan
-	// is made before that file changes. Without Trust the file counts.
+	// Trust is the content of the CA file in the current rotation stage, and Chain holds the intermediate certificates
+	// to append, both in PEM form. They are needed because a plan is computed before the CA file changes. If Trust is
+	// empty, the file on disk is used.
 	Trust string `json:"trust,omitempty"`
 	Chain string `json:"chain,omitempty"`
 }

@@ -9,12 +9,12 @@ import (
 	"time"
 )
 
-// Superseded is the problem of a certificate whose CA signs no more.
-const Superseded = "another CA signs now"
+// Superseded is the result of Problem for a certificate whose CA is still trusted but no longer signs.
+const Superseded = "its CA has been superseded by a newer one"
 
-// Problem says in words why a certificate is not what a request asks for, or has to be renewed; nothing if it is fine.
-// Its key, and the certificate of the CA that shall have signed it, are in PEM form, too. Its algorithm does not count:
-// what is there stays until it is renewed.
+// Problem returns the reason why a certificate does not match r or is due for renewal, or "" if it is fine. The
+// certificate, its key and the expected CA are in PEM form. A different key algorithm is not a problem: an existing key
+// is kept until the certificate is renewed.
 func Problem(certificate, key, caPEM []byte, r Request, now time.Time) string {
 	if why := Invalid(certificate, key, caPEM, r.CommonName, now); why != "" {
 		return why
@@ -31,13 +31,13 @@ func Problem(certificate, key, caPEM []byte, r Request, now time.Time) string {
 		return why
 	}
 	if left := c.NotAfter.Sub(now); left < c.NotAfter.Sub(c.NotBefore)/3 {
-		return fmt.Sprintf("it expires on %s, and less than a third of its time is left", day(c.NotAfter))
+		return fmt.Sprintf("it expires on %s, and less than a third of its lifetime is left", day(c.NotAfter))
 	}
 	return ""
 }
 
-// Invalid says in words why a certificate and its key are invalid for a name with a CA; nothing if they are valid. Who
-// renews certificates by themselves, as kubelets do, needs no more.
+// Invalid returns the reason why a certificate and its key are not valid for commonName under the given CA, or "" if
+// they are. This check is sufficient for components that renew their own certificates, such as kubelets.
 func Invalid(certificate, key, caPEM []byte, commonName string, now time.Time) string {
 	all, err := certificates(certificate)
 	if err != nil {
@@ -49,36 +49,36 @@ func Invalid(certificate, key, caPEM []byte, commonName string, now time.Time) s
 		return err.Error()
 	}
 	if !samePublic(c.PublicKey, k.Public()) {
-		return "its key is another's"
+		return "it does not match its private key"
 	}
 	cas, err := certificates(caPEM)
 	if err != nil {
 		return "its CA: " + err.Error()
 	}
 	if !slices.ContainsFunc(cas, func(a *x509.Certificate) bool { return c.CheckSignatureFrom(a) == nil }) {
-		return "it is of another CA"
+		return "it was signed by a different CA"
 	}
 	switch {
 	case c.Subject.CommonName != commonName:
-		return fmt.Sprintf("it is for %s, not for %s", c.Subject.CommonName, commonName)
+		return fmt.Sprintf("it was issued for %s instead of %s", c.Subject.CommonName, commonName)
 	case now.After(c.NotAfter):
 		return fmt.Sprintf("it expired on %s", day(c.NotAfter))
 	case now.Before(c.NotBefore):
-		return fmt.Sprintf("it is not valid before %s; is the machine's clock right?",
+		return fmt.Sprintf("it is not valid before %s; check the host's clock",
 			c.NotBefore.UTC().Format("2006-01-02 15:04 MST"))
 	}
 	return ""
 }
 
-// differs says how what a certificate says is not what is asked for.
+// differs describes how the groups, names and usages of c differ from r, or returns "" if they match.
 func (r Request) differs(c *x509.Certificate) string {
 	if c.IsCA {
-		return "it is that of a CA"
+		return "it is a CA certificate"
 	}
 	var why []string
 	lacks, more := compare(sortedSet(c.Subject.Organization), sortedSet(r.Organizations))
-	why = say(why, "it is not in the group ", lacks)
-	why = say(why, "it is also in the group ", more)
+	why = say(why, "it lacks the group ", lacks)
+	why = say(why, "it has the extra group ", more)
 	says := slices.Clone(c.DNSNames)
 	for _, ip := range c.IPAddresses {
 		if a, ok := netip.AddrFromSlice(ip); ok {
@@ -90,15 +90,15 @@ func (r Request) differs(c *x509.Certificate) string {
 		wanted = append(wanted, a.String())
 	}
 	lacks, more = compare(sortedSet(says), sortedSet(wanted))
-	why = say(why, "it lacks ", lacks)
-	why = say(why, "it also says ", more)
+	why = say(why, "it lacks the name ", lacks)
+	why = say(why, "it has the extra name ", more)
 	lacks, more = compare(usageNames(c.ExtKeyUsage), usageNames(r.usages()))
-	why = say(why, "it is not for ", lacks)
-	why = say(why, "it is also for ", more)
+	why = say(why, "it is not valid for ", lacks)
+	why = say(why, "it is also valid for ", more)
 	return strings.Join(why, ", and ")
 }
 
-// compare tells what is missing of what is wanted, and what there is more.
+// compare returns the elements of wanted that are missing from got, and the elements of got that are not wanted.
 func compare(got, wanted []string) (lacks, more []string) {
 	lacks = slices.DeleteFunc(slices.Clone(wanted), func(s string) bool { return slices.Contains(got, s) })
 	more = slices.DeleteFunc(slices.Clone(got), func(s string) bool { return slices.Contains(wanted, s) })

@@ -13,12 +13,12 @@ import (
 	"time"
 )
 
-// NewRequest asks for a certificate for a key (PKCS #10, PEM). It says nothing but the public key, and proves that who
-// asks has the private one.
+// NewRequest returns a certificate signing request (PKCS #10, PEM) with an empty subject. It carries only the public
+// key and proves possession of the private key.
 func NewRequest(key []byte) ([]byte, error) { return newRequest(key, pkix.Name{}) }
 
-// NewUserRequest asks for a certificate by which Kubernetes knows a user and his groups, of who signs what requests
-// say, as its own API does.
+// NewUserRequest returns a certificate signing request for a Kubernetes user and groups. It is for signers that take
+// the subject from the request, as the Kubernetes certificates API does.
 func NewUserRequest(key []byte, user string, groups []string) ([]byte, error) {
 	return newRequest(key, pkix.Name{CommonName: user, Organization: groups})
 }
@@ -30,43 +30,43 @@ func newRequest(key []byte, subject pkix.Name) ([]byte, error) {
 	}
 	der, err := x509.CreateCertificateRequest(rand.Reader, &x509.CertificateRequest{Subject: subject}, k)
 	if err != nil {
-		return nil, fmt.Errorf("making a request for a certificate: %w", err)
+		return nil, fmt.Errorf("creating a certificate signing request: %w", err)
 	}
 	return encode(requestBlock, der), nil
 }
 
-// Sign makes the certificate of a request (PEM). What it says is r's alone; of the request it takes the public key,
-// once that is proved to be the asker's.
+// Sign issues a certificate for a PEM certificate signing request. All of the certificate's content comes from r. Only
+// the public key is taken from the request, after its signature has been verified.
 func Sign(issuer KeyPair, r Request, request []byte, now time.Time) ([]byte, error) {
 	ca, key, err := issuer.parse()
 	if err != nil {
-		return nil, fmt.Errorf("signing the certificate of %s: %w", r.CommonName, err)
+		return nil, fmt.Errorf("signing the certificate for %s: %w", r.CommonName, err)
 	}
 	switch {
 	case r.CommonName == "":
 		return nil, errors.New("a certificate needs a common name")
 	case !r.Server && !r.Client:
-		return nil, fmt.Errorf("the certificate of %s would be neither for a server nor for a client", r.CommonName)
+		return nil, fmt.Errorf("the certificate for %s needs server or client usage", r.CommonName)
 	case r.Validity <= 0:
-		return nil, fmt.Errorf("the certificate of %s would not be valid for any time", r.CommonName)
+		return nil, fmt.Errorf("the certificate for %s needs a positive validity period", r.CommonName)
 	case now.After(ca.NotAfter):
-		return nil, fmt.Errorf("the certificate of %s cannot be signed: the CA %s expired on %s", r.CommonName,
+		return nil, fmt.Errorf("cannot sign the certificate for %s: CA %s expired on %s", r.CommonName,
 			ca.Subject.CommonName, day(ca.NotAfter))
 	}
 	block, _ := pem.Decode(request)
 	if block == nil || block.Type != requestBlock {
-		return nil, fmt.Errorf("the request for the certificate of %s is none in PEM form", r.CommonName)
+		return nil, fmt.Errorf("the signing request for %s is not a PEM certificate request", r.CommonName)
 	}
 	asked, err := x509.ParseCertificateRequest(block.Bytes)
 	if err != nil {
-		return nil, fmt.Errorf("the request for the certificate of %s cannot be read: %w", r.CommonName, err)
+		return nil, fmt.Errorf("cannot parse the signing request for %s: %w", r.CommonName, err)
 	}
 	if err := asked.CheckSignature(); err != nil {
-		return nil, fmt.Errorf("who asks for the certificate of %s did not prove to have its key: %w", r.CommonName,
+		return nil, fmt.Errorf("the signing request for %s has an invalid signature: %w", r.CommonName,
 			err)
 	}
 	if got := algorithmOf(asked.PublicKey); got != r.Algorithm {
-		return nil, fmt.Errorf("the key for the certificate of %s is of %s, not of %s", r.CommonName, orUnknown(got),
+		return nil, fmt.Errorf("the key for certificate %s uses %s, expected %s", r.CommonName, orUnknown(got),
 			r.Algorithm)
 	}
 	template := &x509.Certificate{
@@ -85,24 +85,24 @@ func Sign(issuer KeyPair, r Request, request []byte, now time.Time) ([]byte, err
 	}
 	der, err := x509.CreateCertificate(rand.Reader, template, ca, asked.PublicKey, key)
 	if err != nil {
-		return nil, fmt.Errorf("signing the certificate of %s: %w", r.CommonName, err)
+		return nil, fmt.Errorf("signing the certificate for %s: %w", r.CommonName, err)
 	}
 	return append(encode(certificateBlock, der), issuer.Chain...), nil
 }
 
 func orUnknown(a Algorithm) string {
 	if a == "" {
-		return "an algorithm that is not allowed"
+		return "an unsupported algorithm"
 	}
 	return string(a)
 }
 
-// dnsNames are sorted, each once, as kubeadm has them.
+// dnsNames returns the DNS names sorted and without duplicates, as kubeadm does.
 func (r Request) dnsNames() []string {
 	return slices.Compact(slices.Sorted(slices.Values(r.DNSNames)))
 }
 
-// addresses are in the order of the request, each once.
+// addresses returns the IP addresses in their original order, without duplicates.
 func (r Request) addresses() []netip.Addr {
 	var list []netip.Addr
 	for _, a := range r.Addresses {

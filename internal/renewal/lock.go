@@ -10,22 +10,24 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/systemd"
 )
 
-// Lock is the key in etcd by which control planes take turns.
+// Lock describes the etcd lock that makes control plane nodes renew their certificates one at a time.
 type Lock struct {
 	Key     string   `json:"key"`
 	Servers []string `json:"servers"`
-	// CA is a file; Certificate is a path without ending.
+	// CA is the path of the CA certificate. Certificate is the path of the client key pair without the .crt or .key
+	// suffix.
 	CA          string `json:"ca"`
 	Certificate string `json:"certificate"`
 }
 
-// hold does something under the lock, by the first member that grants it. If none does, the error says why.
+// hold calls do while holding the lock, which it acquires through the first etcd member that grants it. If no member
+// does, held is false and the error lists each failure.
 func (l Lock) hold(ctx context.Context, env *resource.Env, host string, do func(context.Context) error) (
 	held bool, err error,
 ) {
 	config, err := systemd.HTTPAnswers{CA: l.CA, Certificate: l.Certificate}.TLS(env)
 	if err != nil {
-		return false, fmt.Errorf("cannot take the lock in etcd: %w", err)
+		return false, fmt.Errorf("cannot acquire the renewal lock in etcd: %w", err)
 	}
 	var why []string
 	for _, server := range l.Servers {
@@ -38,5 +40,5 @@ func (l Lock) hold(ctx context.Context, env *resource.Env, host string, do func(
 		}
 		why = append(why, fmt.Sprintf("%s: %v", server, err))
 	}
-	return false, fmt.Errorf("cannot take the lock in etcd: %s", strings.Join(why, "; "))
+	return false, fmt.Errorf("cannot acquire the renewal lock in etcd: %s", strings.Join(why, "; "))
 }

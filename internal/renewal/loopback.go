@@ -9,13 +9,14 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
-// maxUptime of an API server. It talks to itself by a certificate that it makes in memory when it starts, and that
-// lasts three years (pkg/server/options/serving_with_loopback.go of k8s.io/apiserver v0.35 to v0.37). Those that
-// started together would fail together.
+// maxUptime is the uptime after which an API server is restarted. The API server connects to itself with a loopback
+// certificate that it generates in memory at startup and that expires after three years
+// (pkg/server/options/serving_with_loopback.go in k8s.io/apiserver v0.35 to v0.37). API servers that started together
+// would all fail together.
 const maxUptime = 2 * 365 * 24 * time.Hour
 
-// ranTooLong says whether an API server has to restart for that. Errors count as no: the runtime may not be up yet,
-// which must not hold up renewal, and there is a year to ask again.
+// ranTooLong reports whether the API server has exceeded maxUptime. It reports false on errors: the container runtime
+// may not be up yet, which must not delay renewal, and there is a year left to check again.
 func ranTooLong(ctx context.Context, env *resource.Env, server resource.StaticPod) bool {
 	if server.Name == "" {
 		return false

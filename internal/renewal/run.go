@@ -12,14 +12,14 @@ import (
 )
 
 const (
-	// workTime is the longest that an apply waits for the machine's lock.
+	// workTimeout limits how long renewal holds the host lock, and thus how long an apply may have to wait for it.
 	workTime = 2 * time.Minute
-	// healthTime is how long what was restarted may take to be healthy.
+	// healthTimeout is how long restarted components may take to become healthy.
 	healthTime = 3 * time.Minute
 )
 
-// Run renews what is due on a machine. It takes no lock if nothing is. It waits for its turn and for health without the
-// machine's lock, so that an apply does not wait for either.
+// Run renews the certificates that are due on this host. It takes no lock if none are. It does not hold the host lock
+// while it waits for the etcd lock or for health checks, so that an apply is not blocked by those waits.
 func Run(ctx context.Context, env *resource.Env, machine agent.Locker) error {
 	w, err := look(ctx, env)
 	if err != nil || w.none() {
@@ -27,7 +27,7 @@ func Run(ctx context.Context, env *resource.Env, machine agent.Locker) error {
 	}
 	if w.Lock != nil {
 		held, err := w.Lock.hold(ctx, env, w.Host, func(ctx context.Context) error {
-			env.Tell("holding the lock in etcd")
+			env.Tell("acquired the renewal lock in etcd")
 			restarted, err := unlessBusy(ctx, env, machine, w.Host)
 			if restarted {
 				err = errors.Join(err, awaitHealth(ctx, env, w.Probes))
@@ -37,13 +37,14 @@ func Run(ctx context.Context, env *resource.Env, machine agent.Locker) error {
 		if held || !w.urgent {
 			return err
 		}
-		env.Tell(fmt.Sprintf("%v; going on without it, since renewal cannot wait", err))
+		env.Tell(fmt.Sprintf("%v; continuing without the lock, because renewal is urgent", err))
 	}
 	_, err = unlessBusy(ctx, env, machine, w.Host)
 	return err
 }
 
-// unlessBusy does the work under the machine's lock, or leaves it to the next run.
+// renewUnlessBusy renews certificates under the host lock. If the host is already locked, it leaves the work to the
+// next run.
 func unlessBusy(ctx context.Context, env *resource.Env, machine agent.Locker, host string) (restarted bool, err error) {
 	release, busy, err := machine.TryLock(agent.Holder{Run: "renewal", Who: "a timer", From: host,
 		Since: env.Kernel.Now(), Doing: "renew certificates"})
@@ -51,13 +52,13 @@ func unlessBusy(ctx context.Context, env *resource.Env, machine agent.Locker, ho
 		return false, err
 	}
 	if busy != nil {
-		env.Tell("renewal is put off: the host is locked by " + busy.String())
+		env.Tell("renewal postponed: the host is locked by " + busy.String())
 		return false, nil
 	}
 	defer release()
 	ctx, cancel := context.WithTimeout(ctx, workTime)
 	defer cancel()
-	w, err := look(ctx, env) // again: an apply may have come and gone
+	w, err := look(ctx, env) // check again: an apply may have run in the meantime
 	if err != nil {
 		return false, err
 	}
@@ -81,7 +82,7 @@ func awaitHealth(ctx context.Context, env *resource.Env, encoded []resource.Enco
 	case err != nil:
 		return err
 	case why != "":
-		return fmt.Errorf("the control plane is unhealthy %s after renewal: %s", healthTime, why)
+		return fmt.Errorf("the control plane is still unhealthy %s after certificate renewal: %s", healthTime, why)
 	}
 	env.Tell("the control plane is healthy")
 	return nil

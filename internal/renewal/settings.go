@@ -1,5 +1,5 @@
-// Package renewal is how a host renews its certificates between two applies. It runs on the host, and knows of the
-// cluster only what the last apply wrote into its settings.
+// Package renewal renews a host's certificates between applies. It runs on the host, and its only information about the
+// cluster is the Settings that the last apply wrote.
 package renewal
 
 import (
@@ -12,34 +12,37 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
-// SettingsPath is where a host has its Settings.
+// SettingsPath is the file on a host that holds its Settings.
 const SettingsPath = agent.RenewalFile
 
-// Settings are what a host is told. They hold no secrets.
+// Settings is the certificate renewal configuration of a host. It contains no secrets.
 type Settings struct {
 	Host string `json:"host"`
-	// Certificates are resources that are resource.Certified.
+	// Certificates lists the resources to renew. Each implements resource.Certified.
 	Certificates []resource.Encoded `json:"certificates"`
-	// Readers are the resources that these trigger, in the order in which they restart.
+	// Readers lists the resources that use the certificates and restart after a renewal, in restart order.
 	Readers []resource.Encoded `json:"readers,omitempty"`
-	// Probes prove the readers healthy.
+	// Probes check that the readers are healthy after a restart.
 	Probes []resource.Encoded `json:"probes,omitempty"`
 
-	// Lock is that of control planes. Other hosts take none: etcd reloads its certificates.
+	// Lock is set only on control plane nodes. Other hosts need no lock, because etcd reloads its certificates without
+	// a restart.
 	Lock *Lock `json:"lock,omitempty"`
-	// APIServer is that of a control plane.
+	// APIServer is the API server's static Pod on a control plane node.
 	APIServer resource.StaticPod `json:"apiServer,omitzero"`
-	// Grants are what a control plane signs for others, by host and resource ID.
+	// Grants lists the certificates that a control plane node may sign for other hosts, by host name and resource ID.
 	Grants map[string]map[string]pki.Request `json:"grants,omitempty"`
-	// Sources are the addresses that hosts may ask from. A host without CA keys has only its own entry. The agent
-	// reads Grants and Sources back as facts.Signer.
+	// Sources lists the addresses from which each host may send signing requests. A host without CA keys has only its
+	// own entry. The agent reads Grants and Sources back as facts.Signer.
 	Sources source.Addresses `json:"sources,omitempty"`
 
-	// Signers are the control planes that a host without CA keys asks: "10.0.0.11:10270".
+	// Signers lists the control plane endpoints to which a host without CA keys sends signing requests:
+	// "10.0.0.11:10270".
 	Signers []string `json:"signers,omitempty"`
-	// Identities are the certificates that it may show them, by their paths without ending.
+	// Identities lists the key pairs that the host may use to authenticate to the signers, as paths without the .crt or
+	// .key suffix.
 	Identities []string `json:"identities,omitempty"`
-	// AsRegistry says that these are of a registry, not of an etcd member.
+	// AsRegistry is true if Identities belong to a registry rather than an etcd member.
 	AsRegistry bool `json:"asRegistry,omitempty"`
 }
 
@@ -49,7 +52,7 @@ func readSettings(env *resource.Env) (s Settings, err error) {
 		err = json.Unmarshal(text, &s)
 	}
 	if err != nil {
-		return s, fmt.Errorf("reading %s: %w; \"kubewright apply\" writes it again", SettingsPath, err)
+		return s, fmt.Errorf("reading %s: %w; run \"kubewright apply\" to rewrite it", SettingsPath, err)
 	}
 	return s, nil
 }

@@ -23,20 +23,22 @@ import (
 )
 
 const (
-	// signerName is in the certificates of signers. No host can have it, so no etcd member passes for a signer.
+	// signerName is the DNS name in a signer's certificate. It is not a valid host name, so no etcd member can
+	// impersonate a signer.
 	signerName = "_signer.kubewright"
-	// etcdCA is what both sides know each other by.
+	// etcdCA is the CA with which an etcd host and a signer authenticate each other.
 	etcdCA = credential.PKIDir + "/" + pki.Etcd + ".crt"
-	// Registries ask for another name, and both sides go by the CA of Kubernetes then.
+	// Registries connect with this server name instead, and both sides then use the Kubernetes CA.
 	registrySignerName = "_registry-signer.kubewright"
-	// exchangeTime limits a connection, which carries one question and its answer; maxMessage either, in bytes.
+	// exchangeTime limits the duration of a connection, which carries one request and one response. maxMessage limits
+	// the size of each in bytes.
 	exchangeTime = 5 * time.Second
 	maxMessage   = 64 << 10
 )
 
 type question struct {
 	Of resource.ID `json:"of"`
-	// Request brings the public key. Nothing else of it counts.
+	// Request is a certificate signing request. Only its public key is used.
 	Request []byte `json:"request"`
 }
 
@@ -45,7 +47,7 @@ type answer struct {
 	Refused     string `json:"refused,omitempty"`
 }
 
-// sign uses the CA keys of the machine.
+// sign issues a certificate with the CA keys on this host.
 func sign(env *resource.Env, r pki.Request, request []byte) ([]byte, error) {
 	ca, err := credential.Signer(env, r.CA)
 	if err != nil {
@@ -54,7 +56,8 @@ func sign(env *resource.Env, r pki.Request, request []byte) ([]byte, error) {
 	return pki.Sign(ca, r, request, env.Kernel.Now())
 }
 
-// Serve answers one connection of an etcd or registry host on a control plane, and closes it.
+// Serve handles one signing request from an etcd or registry host and closes the connection. It runs on a control plane
+// node.
 func Serve(env *resource.Env, plain net.Conn) error {
 	defer func() { _ = plain.Close() }()
 	s, err := readSettings(env)
@@ -70,7 +73,7 @@ func Serve(env *resource.Env, plain net.Conn) error {
 	conn := tls.Server(plain, config)
 	var q question
 	if err := json.NewDecoder(io.LimitReader(conn, maxMessage)).Decode(&q); err != nil {
-		return fmt.Errorf("reading the request of %s: %w", plain.RemoteAddr(), err)
+		return fmt.Errorf("reading the request from %s: %w", plain.RemoteAddr(), err)
 	}
 	peer := conn.ConnectionState().PeerCertificates[0]
 	var a answer
@@ -89,18 +92,20 @@ func Serve(env *resource.Env, plain net.Conn) error {
 	return errors.Join(err, json.NewEncoder(conn).Encode(a))
 }
 
-// granted is what a peer may have signed. Only certificates of members name a host; those of etcd's clients do not.
-// That of a registry renews only itself.
+// granted returns the certificate that peer is allowed to request for a resource. The peer's certificate must list its
+// host among the DNS names, which is true for etcd members but not for etcd clients. A registry certificate may only
+// renew itself.
 func (s Settings) granted(peer *x509.Certificate, of resource.ID, asRegistry bool) (pki.Request, error) {
 	host := peer.Subject.CommonName
 	r, ok := s.Grants[host][of.String()]
 	if !ok || !slices.Contains(peer.DNSNames, host) || asRegistry && !slices.Contains(r.DNSNames, registry.PeerName) {
-		return pki.Request{}, fmt.Errorf("the last apply recorded no %q for %q", of, host)
+		return pki.Request{}, fmt.Errorf("the last apply did not authorize certificate %q for host %q", of, host)
 	}
 	return r, nil
 }
 
-// checkSource refuses a request that does not come from an address of the host: its key may be stolen.
+// checkSource rejects a request that does not come from one of the host's addresses, because the host's key may have
+// been stolen.
 func (s Settings) checkSource(host, remote string) error {
 	if s.Sources.Allows(host, remote) {
 		return nil
@@ -109,7 +114,8 @@ func (s Settings) checkSource(host, remote string) error {
 		"if its addresses have changed, run \"kubewright apply\"", host, source.IP(remote))
 }
 
-// signerFor is the CA that a host and its signer know each other by, and the signer's name.
+// signerFor returns the name and file of the CA with which a host and its signer authenticate each other, and the
+// signer's DNS name.
 func signerFor(asRegistry bool) (ca, file, name string) {
 	if asRegistry {
 		return pki.Kubernetes, cluster.RegistryCA, registrySignerName
@@ -117,7 +123,8 @@ func signerFor(asRegistry bool) (ca, file, name string) {
 	return pki.Etcd, etcdCA, signerName
 }
 
-// signerTLS has a certificate for this one connection, so that there is none to keep or renew.
+// signerTLS returns a server TLS configuration with a new certificate for this one connection, so that there is no
+// signer certificate to store or renew.
 func signerTLS(env *resource.Env, forRegistry bool) (*tls.Config, error) {
 	ca, file, name := signerFor(forRegistry)
 	trust, err := systemd.HTTPAnswers{CA: file}.TLS(env)
@@ -149,7 +156,7 @@ func signerTLS(env *resource.Env, forRegistry bool) (*tls.Config, error) {
 	return config, err
 }
 
-// askSigners asks one control plane after the other.
+// requestFromSigners sends a signing request to each control plane node in turn until one succeeds.
 func (s Settings) askSigners(ctx context.Context, env *resource.Env, q question) ([]byte, error) {
 	config, err := s.identity(env)
 	if err != nil {
@@ -163,10 +170,11 @@ func (s Settings) askSigners(ctx context.Context, env *resource.Env, q question)
 		}
 		why = append(why, fmt.Sprintf("%s: %v", address, err))
 	}
-	return nil, fmt.Errorf("no control plane signed it: %s", strings.Join(why, "; "))
+	return nil, fmt.Errorf("no control plane node signed the certificate: %s", strings.Join(why, "; "))
 }
 
-// identity is the first that can be used: a crash may have left one with the key of its successor.
+// identity returns a TLS configuration with the first usable entry of Identities. One may be unusable if a crash
+// replaced its key but not its certificate.
 func (s Settings) identity(env *resource.Env) (*tls.Config, error) {
 	var why []string
 	_, ca, name := signerFor(s.AsRegistry)
@@ -182,7 +190,7 @@ func (s Settings) identity(env *resource.Env) (*tls.Config, error) {
 			return config, nil
 		}
 	}
-	return nil, fmt.Errorf("the host cannot authenticate to a control plane: %s; run \"kubewright apply\"",
+	return nil, fmt.Errorf("the host cannot authenticate to a control plane node: %s; run \"kubewright apply\"",
 		strings.Join(why, ", "))
 }
 

@@ -12,29 +12,29 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/kinds"
 )
 
-// leaf is a resource with a certificate in one of its files.
+// leaf is a resource that manages a file with a leaf certificate.
 type leaf interface {
 	resource.Resource
 	resource.Certified
 	resource.Keeper
 }
 
-// work is what a host has to do at one moment.
+// work describes the renewals and restarts that are currently due on a host.
 type work struct {
 	Settings
 	leaves, readers []resource.Resource
 	restarts        agent.Restarts
 	due             []leaf
-	// urgent says that it cannot wait for etcd to come back: half of the time for renewal is over, or a program still
-	// runs with a certificate that was replaced.
+	// urgent is true if renewal cannot wait for etcd to become available: half of a certificate's renewal window has
+	// passed, or a process still uses a certificate that has been replaced.
 	urgent bool
-	// oldServer says that the API server has to restart.
+	// oldServer is true if the API server has exceeded maxUptime and must restart.
 	oldServer bool
 }
 
 func (w work) none() bool { return len(w.due) == 0 && !w.urgent && !w.oldServer }
 
-// look finds the work, and writes nothing.
+// findWork determines what is due, without changing anything.
 func look(ctx context.Context, env *resource.Env) (w work, err error) {
 	if w.Settings, err = readSettings(env); err != nil {
 		return w, err
@@ -60,8 +60,8 @@ func look(ctx context.Context, env *resource.Env) (w work, err error) {
 	return w, err
 }
 
-// findDue goes by age alone. Any other difference is for an apply: one that was interrupted may have changed a
-// certificate, and not yet the settings.
+// findDue selects certificates by remaining lifetime only. All other differences are left to apply, because an
+// interrupted apply may have changed a certificate without updating the settings.
 func (w *work) findDue(ctx context.Context, env *resource.Env) error {
 	found, err := credential.CertificatesReport{}.Look(ctx, env)
 	if err != nil {
@@ -85,7 +85,8 @@ func (w *work) findDue(ctx context.Context, env *resource.Env) error {
 	return nil
 }
 
-// owed is what a reader has to restart for, if a certificate is among it. Other restarts are for an apply.
+// pendingTriggers returns the changes that reader still has to restart for, but only if one of them is a certificate.
+// Other pending restarts are left to apply.
 func (w work) owed(reader resource.Resource) ([]resource.ID, error) {
 	by, err := w.restarts.Owed(reader)
 	if !slices.ContainsFunc(w.leaves, func(l resource.Resource) bool { return slices.Contains(by, l.ID()) }) {
@@ -94,7 +95,7 @@ func (w work) owed(reader resource.Resource) ([]resource.ID, error) {
 	return by, err
 }
 
-// do renews all that is due, and then restarts what has to. One that fails does not keep the others from it.
+// do renews all due certificates and then restarts their readers. It continues after a failure and returns all errors.
 func (w work) do(ctx context.Context, env *resource.Env) (restarted bool, failed error) {
 	for _, l := range w.due {
 		if err := w.renew(ctx, *env, l); err != nil {
@@ -132,7 +133,8 @@ func (w work) renew(ctx context.Context, env resource.Env, l leaf) error {
 		if err != nil {
 			return nil, err
 		}
-		// Before it is written, but no earlier: what cannot be signed must not restart its readers at every attempt.
+		// Record the pending restart before the certificate is written, but only after signing succeeded. Otherwise a
+		// certificate that cannot be signed would restart its readers on every attempt.
 		return certificate, w.restarts.Owe(of, w.readers)
 	}
 	return resource.Ensure(ctx, &env, l)

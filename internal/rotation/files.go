@@ -6,19 +6,21 @@ import (
 	"github.com/kubewright/kubewright/internal/pki"
 )
 
-// Where control planes have keys. The first three are kubeadm's.
+// Paths of key files on control plane nodes. The first three are the same as with kubeadm.
 const (
 	PKIDir               = "/etc/kubernetes/pki"
 	ServiceAccountKey    = PKIDir + "/sa.key"
 	ServiceAccountPublic = PKIDir + "/sa.pub"
 	EncryptionConfig     = "/etc/kubernetes/encryption.yaml"
-	// Signer is for controller managers while ca.crt may hold two CAs: they refuse to sign by such a file.
+	// Signer is the controller manager's signing certificate and key while ca.crt may contain two CAs. The controller
+	// manager refuses to sign with a file that contains more than one.
 	Signer = PKIDir + "/ca-signer.pem"
-	// RecordPath holds the Record.
+	// RecordPath is the file that holds the Record.
 	RecordPath = "/etc/kubernetes/keys.json"
 )
 
-// Path is the file that says what is accepted.
+// Path returns the file that defines which keys are trusted: the CA bundle, the public keys or the encryption
+// configuration.
 func (n Name) Path() string {
 	switch n {
 	case ServiceAccounts:
@@ -29,7 +31,7 @@ func (n Name) Path() string {
 	return PKIDir + "/" + n.CA() + ".crt"
 }
 
-// KeyPath is the file with the secret.
+// KeyPath returns the file that holds the private or secret key.
 func (n Name) KeyPath() string {
 	switch n {
 	case ServiceAccounts:
@@ -40,7 +42,7 @@ func (n Name) KeyPath() string {
 	return PKIDir + "/" + n.CA() + ".key"
 }
 
-// Contents are those of the files that the record decides on, by path.
+// Contents returns the desired content of each file that the record manages, by path.
 func (r Record) Contents() (map[string][]byte, error) {
 	files := map[string][]byte{}
 	for name, k := range r.Keys {

@@ -8,25 +8,25 @@ import (
 	"github.com/kubewright/kubewright/internal/pki"
 )
 
-// Wanted is what the cluster file says of keys.
+// Wanted holds the key settings from the cluster file.
 type Wanted struct {
 	Keys map[Name]WantedKey
-	// Algorithm and Validity are for CAs that are made.
+	// Algorithm and Validity apply to newly generated CAs.
 	Algorithm pki.Algorithm
 	Validity  time.Duration
-	// Provider encrypts Resources; both are empty for no encryption.
+	// Provider is the encryption provider for Resources. Both are empty if encryption at rest is off.
 	Provider  string
 	Resources []string
 }
 
-// WantedKey is what it says of one.
+// WantedKey holds the cluster file's settings for one key.
 type WantedKey struct {
 	Generation, Distrust, Forget int
-	// Own is a CA of the user's, if it has a certificate.
+	// Own is the user-supplied CA. Its Certificate is empty if there is none.
 	Own pki.KeyPair
 }
 
-// Source names the CA of the user's; empty if there is none.
+// Source returns the digest of the user-supplied CA certificate, or "" if there is none.
 func (w WantedKey) Source() string {
 	if all := pki.Digests(w.Own.Certificate); len(all) > 0 {
 		return all[0]
@@ -34,27 +34,31 @@ func (w WantedKey) Source() string {
 	return ""
 }
 
-// Distrusts says that the rotation of a key is to wait for nobody.
+// Distrusts reports whether the user has distrusted the old generation of k, in which case the rotation does not wait
+// for anything that still depends on it.
 func (w WantedKey) Distrusts(k Key) bool { return w.Distrust > 0 && w.Distrust >= k.From }
 
-// Move is the next thing that happens to a key.
+// Move is the next stage transition of a key.
 type Move struct {
 	Name       Name
 	Generation int
-	// From and To are stages. From Done a rotation begins; from Done to Done the bridge goes.
+	// From and To are the current and next stage. A move out of Done starts a rotation, and a move from Done to Done
+	// removes the bridge certificate.
 	From, To Stage
-	// Expired says that it skips stages: the old CA has expired, so nothing works that could be kept working.
+	// Expired is true if the move skips stages because the old CA has expired, so there is nothing left to keep
+	// working.
 	Expired bool
 }
 
-// Begins says that it makes a new key.
+// Begins reports whether the move starts a rotation by creating a new key.
 func (m Move) Begins() bool { return m.From == Done && m.To != Done }
 
-// Forgets says that it takes the bridge away.
+// Forgets reports whether the move removes the bridge certificate.
 func (m Move) Forgets() bool { return m.From == Done && m.To == Done }
 
-// Next is the move of a key once all hosts are in its stage. A rotation that has begun is finished, whatever the
-// cluster file says by then. changed asks for a new key of the same generation.
+// Next returns the move that a key makes once all hosts have reached its current stage. A rotation in progress is
+// always finished, even if the cluster file has changed since it began. changed requests a new key without a new
+// generation.
 func (s State) Next(name Name, w WantedKey, changed bool) (m Move, moves bool) {
 	k := s.Key(name)
 	m = Move{Name: name, Generation: k.Generation, From: k.Stage, To: Done}
@@ -69,14 +73,15 @@ func (s State) Next(name Name, w WantedKey, changed bool) (m Move, moves bool) {
 	return m, true
 }
 
-// Advance is the record after some moves. live reads a file of the control planes; nil if they have none.
+// Advance returns the record that results from applying moves. live reads a file from the control plane nodes and
+// returns nil if the file does not exist.
 func (r Record) Advance(moves []Move, w Wanted, live func(path string) ([]byte, error), now time.Time) (Record, error) {
 	next := r.successor()
 	for _, m := range moves {
 		switch k := next.Keys[m.Name]; {
 		case m.Begins():
 			if err := next.begin(m, w, live, now); err != nil {
-				return Record{}, fmt.Errorf("beginning to rotate %s: %w", m.Name.Title(), err)
+				return Record{}, fmt.Errorf("starting the rotation of %s: %w", m.Name.Title(), err)
 			}
 		case m.Forgets():
 			k.Bridge = ""
@@ -88,7 +93,7 @@ func (r Record) Advance(moves []Move, w Wanted, live func(path string) ([]byte, 
 	return next, err
 }
 
-// begin records the key that there is, and a new one.
+// begin records the current key as the old one and generates a new key.
 func (r *Record) begin(m Move, w Wanted, live func(path string) ([]byte, error), now time.Time) error {
 	was := r.Key(m.Name)
 	k, secret, err := newKey(m.Name, m.Generation, w, now)
@@ -99,7 +104,7 @@ func (r *Record) begin(m Move, w Wanted, live func(path string) ([]byte, error),
 	k.Retired = slices.DeleteFunc(slices.Clone(was.Retired), func(d string) bool { return d == k.Source })
 	var old pki.KeyPair
 	switch {
-	case k.From == 0: // kubelets accept the Kubernetes CA until they have their own
+	case k.From == 0: // kubelets trust the Kubernetes CA until they get a dedicated one
 		old.Certificate, err = live(Kubernetes.Path())
 	case m.Name == Encryption:
 		old.Key, err = live(EncryptionConfig)
@@ -112,7 +117,7 @@ func (r *Record) begin(m Move, w Wanted, live func(path string) ([]byte, error),
 		return err
 	}
 	k.Old = string(old.Certificate)
-	if m.Name == Kubernetes || m.Name == FrontProxy { // of the others, nobody outside the hosts has a copy
+	if m.Name == Kubernetes || m.Name == FrontProxy { // only these CAs are trusted outside the hosts
 		cross, err := pki.CrossSign(old, []byte(k.New), now)
 		if err != nil {
 			return err
@@ -125,7 +130,7 @@ func (r *Record) begin(m Move, w Wanted, live func(path string) ([]byte, error),
 	return r.settle()
 }
 
-// First is the record of a new cluster. Its Serial is 0 if the cluster needs none.
+// First returns the record for a new cluster. Its Serial is 0 if the cluster needs no record.
 func First(w Wanted, now time.Time) (Record, error) {
 	r := Record{}.successor()
 	for name, wanted := range w.Keys {

@@ -9,14 +9,15 @@ import (
 	"github.com/kubewright/kubewright/internal/pki"
 )
 
-// newKey makes a generation of a key, or takes the user's.
+// newKey generates the given generation of a key, or adopts the user-supplied CA.
 func newKey(name Name, generation int, w Wanted, now time.Time) (k Key, secret string, err error) {
 	k = Key{Generation: generation, Since: map[Stage]time.Time{}, Source: w.Keys[name].Source()}
 	var pair pki.KeyPair
 	switch {
 	case name == Encryption && w.Provider == "":
 	case name == Encryption:
-		// etcd's values name their key. A generation can come twice: with another provider, or after a restore.
+		// Values in etcd refer to their key by name. Add a random suffix, because a generation number can be reused
+		// with another provider or after a restore.
 		called := fmt.Sprintf("key-%d-%s", generation, strings.ToLower(rand.Text()[:6]))
 		k.Marker, k.Resources = "k8s:enc:"+w.Provider+":v1:"+called+":", w.Resources
 		pair.Key, err = pki.NewEncryption(w.Provider, called, w.Resources)
@@ -31,7 +32,7 @@ func newKey(name Name, generation int, w Wanted, now time.Time) (k Key, secret s
 	return k, string(pair.Key), err
 }
 
-// CommonName is that of a CA, as kubeadm has it (cmd/kubeadm/app/phases/certs/certlist.go of v1.37).
+// CommonName returns the common name that kubeadm uses for the CA (cmd/kubeadm/app/phases/certs/certlist.go in v1.37).
 func (n Name) CommonName() string {
 	if n == Kubernetes {
 		return string(n)

@@ -12,32 +12,32 @@ import (
 	"github.com/kubewright/kubewright/internal/pki"
 )
 
-// format is that of the record.
+// format is the version of the record's file format.
 const format = 1
 
-// Record is the one file of control planes from which all keys follow that were ever rotated. It is replaced as a
-// whole, so a run that is killed leaves a stage, and never a part of one.
+// Record is the file on control plane nodes from which the files of all rotated keys are derived. It is replaced
+// atomically, so an interrupted run always leaves it at a complete stage.
 type Record struct {
 	Format int `json:"format"`
 	State
 	Secrets map[Name]Secrets `json:"secrets,omitempty"`
 }
 
-// Secrets are private keys, or configurations of encryption. The old one is dropped when it is shut out.
+// Secrets holds the old and new private key, or encryption configuration. Old is dropped when the old key is retired.
 type Secrets struct {
 	Old string `json:"old,omitempty"`
 	New string `json:"new,omitempty"`
 }
 
-// Parse reads a record; nil is that of a cluster which has none.
+// Parse decodes a record. For nil content it returns the empty record of a cluster that has none.
 func Parse(content []byte) (Record, error) {
 	r := Record{Format: format}
 	if content == nil {
 		return r, nil
 	}
-	err := json.Unmarshal(content, &r) // its words may quote a key
+	err := json.Unmarshal(content, &r) // not reported: it may quote a key
 	if r.Format > format {
-		return Record{}, fmt.Errorf("%s was written by a later release of Kubewright: use that", RecordPath)
+		return Record{}, fmt.Errorf("%s was written by a later release of Kubewright: use that release", RecordPath)
 	}
 	unknown := slices.ContainsFunc(slices.Collect(maps.Keys(r.Keys)), func(name Name) bool {
 		k := r.Keys[name]
@@ -45,15 +45,16 @@ func Parse(content []byte) (Record, error) {
 			!k.Recorded() && (k.Stage != Done || k.Bridge != "")
 	})
 	if err != nil || r.Serial < 1 || unknown {
-		return Record{}, fmt.Errorf("%s is damaged. If another control plane has it, move it away and apply", RecordPath)
+		return Record{}, fmt.Errorf("%s is corrupt. If another control plane node has an intact copy, move this "+
+			"one aside and run \"kubewright apply\"", RecordPath)
 	}
 	return r, nil
 }
 
-// Encode is the file.
+// Encode returns the content of the record file.
 func (r Record) Encode() ([]byte, error) { return json.MarshalIndent(r, "", "  ") }
 
-// successor is a copy to be changed.
+// successor returns a modifiable copy of r with the next serial number.
 func (r Record) successor() Record {
 	next := Record{Format: format, Secrets: map[Name]Secrets{},
 		State: State{Serial: r.Serial + 1, Keys: map[Name]Key{}, Files: r.Files, Former: map[string][]string{}}}
@@ -66,7 +67,7 @@ func (r Record) successor() Record {
 	return next
 }
 
-// settle works out the files after a change, and remembers what they were.
+// updateDigests recomputes the file digests after a change, and adds the previous digests to Former.
 func (r *Record) settle() error {
 	contents, err := r.Contents()
 	before := r.Files
@@ -82,12 +83,12 @@ func (r *Record) settle() error {
 	return err
 }
 
-// enter has a key be in a stage.
+// enter moves a key to the given stage.
 func (r *Record) enter(name Name, stage Stage, now time.Time) {
 	k := r.Keys[name]
 	k.Stage, k.Since[stage] = stage, now.UTC()
 	if stage == Retiring {
-		// The user may bring a CA back.
+		// Never list the new CA as retired: the user may have reinstated an earlier CA.
 		k.Retired = slices.DeleteFunc(slices.Concat(k.Retired, pki.Digests([]byte(k.Old))), func(d string) bool {
 			return slices.Contains(pki.Digests([]byte(k.New)), d)
 		})
@@ -97,8 +98,9 @@ func (r *Record) enter(name Name, stage Stage, now time.Time) {
 	r.Keys[name] = k
 }
 
-// Restored is the record of a cluster whose etcd goes back to a backup with these files. The cluster keeps its keys:
-// an old one may have been stolen. What the backup has of them is replaced as in a rotation.
+// Restored returns the record for a cluster whose etcd is restored from a backup with the given files. The cluster
+// keeps its current keys, because an old key may have been stolen. Tokens and encrypted data that depend on the
+// backup's keys are replaced as in a rotation.
 func (r Record) Restored(backup map[string][]byte, now time.Time) (Record, error) {
 	contents, err := r.Contents()
 	if err != nil {
@@ -118,14 +120,14 @@ func (r Record) Restored(backup map[string][]byte, now time.Time) (Record, error
 			return Record{}, err
 		}
 		next.Secrets[Encryption] = Secrets{Old: string(old), New: s.New}
-		next.enter(Encryption, Issuing, now) // all API servers start at once
+		next.enter(Encryption, Issuing, now) // all API servers start at the same time
 	}
 	err = next.settle()
 	return next, err
 }
 
-// Yields is the record of a cluster whose configuration of encryption has this digest. If that was changed by hand
-// after the last rotation, the record no longer decides on it.
+// Yields returns the record for a cluster whose encryption configuration has the given digest. If that file was edited
+// manually after the last rotation, the returned record no longer manages it.
 func (r Record) Yields(digest string) (Record, error) {
 	k := r.Key(Encryption)
 	if !k.Recorded() || k.Stage != Done || digest == "" || r.Knows(EncryptionConfig, digest) {

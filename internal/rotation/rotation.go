@@ -1,5 +1,6 @@
-// Package rotation is how the keys that control planes share are replaced: the stages, the files of each, and when the
-// next may begin. It is pure but for randomness, and knows nothing of hosts.
+// Package rotation defines how the CAs and keys that control plane nodes share are rotated: the stages, the file
+// contents in each stage, and when the next stage may begin. It does no I/O, apart from generating random keys, and is
+// independent of hosts.
 package rotation
 
 import (
@@ -8,10 +9,10 @@ import (
 	"github.com/kubewright/kubewright/internal/pki"
 )
 
-// Name names a key. Records on hosts hold it.
+// Name identifies a key. The values are stored in records on hosts.
 type Name string
 
-// The keys.
+// The keys that can be rotated.
 const (
 	Kubernetes      Name = "kubernetes"
 	Etcd            Name = "etcd"
@@ -21,19 +22,19 @@ const (
 	Encryption      Name = "encryption"
 )
 
-// Names are all of them.
+// Names returns the names of all keys.
 func Names() []Name {
 	return []Name{Kubernetes, Etcd, FrontProxy, Kubelet, ServiceAccounts, Encryption}
 }
 
-// CA is its name in package pki; empty if it is no CA.
+// CA returns the key's CA name in package pki, or "" if the key is not a CA.
 func (n Name) CA() string {
 	return map[Name]string{
 		Kubernetes: pki.Kubernetes, Etcd: pki.Etcd, FrontProxy: pki.FrontProxy, Kubelet: pki.Kubelet,
 	}[n]
 }
 
-// Title is what messages call it.
+// Title returns the description of the key for use in messages.
 func (n Name) Title() string {
 	switch n {
 	case Kubernetes:
@@ -46,7 +47,7 @@ func (n Name) Title() string {
 	return "the " + string(n) + " CA"
 }
 
-// Field is where the cluster file has its generation.
+// Field returns the path of the cluster file section that holds the key's generation.
 func (n Name) Field() string {
 	switch n {
 	case FrontProxy:
@@ -59,7 +60,7 @@ func (n Name) Field() string {
 	return "certificates.authorities." + string(n)
 }
 
-// Flag chooses it in "kubewright certificates rotate".
+// Flag returns the flag that selects the key in "kubewright certificates rotate".
 func (n Name) Flag() string {
 	if n.CA() != "" {
 		return "--ca " + string(n)
@@ -67,24 +68,24 @@ func (n Name) Flag() string {
 	return "--" + string(n)
 }
 
-// Stage of a rotation. Hosts in neighbouring stages work together. All keys have the same stages, so that those which
-// are rotated at once share their restarts.
+// Stage is a stage of a rotation. Hosts in adjacent stages can communicate with each other. All keys go through the
+// same stages, so that keys rotated together share their restarts.
 type Stage string
 
-// The stages, in their order.
+// The stages, in order.
 const (
-	Made     Stage = "made"     // control planes keep the new key
-	Trusting Stage = "trusting" // all learn to accept it
-	Trusted  Stage = "trusted"  // all do
-	Issuing  Stage = "issuing"  // it begins to sign, or to encrypt
-	Issued   Stage = "issued"   // it does everywhere; what others have of the old one is replaced
-	Retiring Stage = "retiring" // the old one is shut out
+	Made     Stage = "made"     // the new key is stored on the control plane nodes
+	Trusting Stage = "trusting" // hosts are starting to trust the new key
+	Trusted  Stage = "trusted"  // all hosts trust the new key
+	Issuing  Stage = "issuing"  // hosts are starting to sign or encrypt with the new key
+	Issued   Stage = "issued"   // all hosts use it; dependents of the old key are being replaced
+	Retiring Stage = "retiring" // hosts are ceasing to trust the old key
 	Done     Stage = "done"
 )
 
 func stages() []Stage { return []Stage{Made, Trusting, Trusted, Issuing, Issued, Retiring, Done} }
 
-// Reached says whether it is another stage, or a later one. The empty stage has reached none.
+// Reached reports whether s is the stage other or a later one. The empty stage precedes all others.
 func (s Stage) Reached(other Stage) bool {
 	return slices.Index(stages(), s) >= slices.Index(stages(), other)
 }

@@ -7,43 +7,46 @@ import (
 	"time"
 )
 
-// State is how far the keys of a cluster have come. It holds no secret. The zero State is that of a cluster with the
-// keys that Kubewright made on its first day.
+// State is the rotation progress of all keys of a cluster. It contains no secrets. The zero State describes a cluster
+// that still has the keys it was created with.
 type State struct {
-	// Serial rises with each change: the highest on any control plane counts.
+	// Serial increases with each change. The highest serial on any control plane node is authoritative.
 	Serial int          `json:"serial"`
 	Keys   map[Name]Key `json:"keys,omitempty"`
-	// Files are the digests that files have now, and Former those that they had, by path. Only these are replaced.
+	// Files holds the current digest of each managed file, and Former its earlier digests, by path. A file is replaced
+	// only if it has one of these digests.
 	Files  map[string]string   `json:"files,omitempty"`
 	Former map[string][]string `json:"former,omitempty"`
 }
 
-// Key is the public part of one.
+// Key is the public part of a key's rotation state.
 type Key struct {
-	// Generation is that of the new key, and From that of the old; 0 if there was none.
+	// Generation is the generation of the new key. From is the generation of the old key, or 0 if there was none.
 	Generation int   `json:"generation"`
 	From       int   `json:"from,omitempty"`
 	Stage      Stage `json:"stage"`
-	// Since is when each stage began. It is nil of a key of which only the generation is recorded.
+	// Since holds the start time of each stage. It is nil if only the key's generation is recorded.
 	Since map[Stage]time.Time `json:"since,omitempty"`
-	// Old and New are certificates, or public keys, in PEM form.
+	// Old and New are the PEM certificates or public keys.
 	Old string `json:"old,omitempty"`
 	New string `json:"new,omitempty"`
-	// OldChain is what leaves of the old CA come with. Those of the new one come with Bridge, which leads to earlier
-	// generations, and Chain, which leads to the root of the user's.
+	// OldChain holds the intermediate certificates that accompany leaf certificates of the old CA. Leaf certificates of
+	// the new CA are accompanied by Bridge, which links to earlier CA generations, and Chain, which links to the user's
+	// root CA.
 	OldChain string `json:"oldChain,omitempty"`
 	Bridge   string `json:"bridge,omitempty"`
 	Chain    string `json:"chain,omitempty"`
-	// Source is the digest of the user's certificate that the new CA is made of.
+	// Source is the digest of the user-supplied certificate that the new CA is based on.
 	Source string `json:"source,omitempty"`
-	// Retired are the digests of the certificates of CAs that are shut out.
+	// Retired lists the digests of CA certificates that are no longer trusted.
 	Retired []string `json:"retired,omitempty"`
-	// Marker is what values in etcd begin with that the new key encrypts, and Resources are whose values these are.
+	// Marker is the prefix of etcd values that are encrypted with the new key, and Resources lists the resources that
+	// it encrypts.
 	Marker    string   `json:"marker,omitempty"`
 	Resources []string `json:"resources,omitempty"`
 }
 
-// Key is that of a name, also if it was never rotated.
+// Key returns the state of the named key, or its initial state if it was never rotated.
 func (s State) Key(name Name) Key {
 	if k, recorded := s.Keys[name]; recorded {
 		return k
@@ -54,7 +57,7 @@ func (s State) Key(name Name) Key {
 	return Key{Generation: 1, Stage: Done}
 }
 
-// OfCA is the key of a CA, by its name in package pki.
+// OfCA returns the state of a CA, given its name in package pki.
 func (s State) OfCA(ca string) Key {
 	for name, k := range s.Keys {
 		if name.CA() == ca {
@@ -64,18 +67,19 @@ func (s State) OfCA(ca string) Key {
 	return Key{}
 }
 
-// Knows says whether a file has, or had, the content of a digest.
+// Knows reports whether digest is the current or a former digest of the file at path.
 func (s State) Knows(path, digest string) bool {
 	return digest != "" && (s.Files[path] == digest || slices.Contains(s.Former[path], digest))
 }
 
-// Recorded says that the record holds the key, and so decides on its files.
+// Recorded reports whether the record holds the key and therefore manages its files.
 func (k Key) Recorded() bool { return k.Since != nil }
 
-// newSigns says which of the two does. The first kubelet CA takes over from a CA whose key is not its own.
+// newSigns reports whether the new key, rather than the old one, is used for signing. The first kubelet CA always
+// signs, because it takes over from the Kubernetes CA and has no old key of its own.
 func (k Key) newSigns() bool { return k.Stage.Reached(Issuing) || k.From == 0 }
 
-// Trust is all that is accepted, the one that signs first.
+// Trust returns all trusted certificates or public keys in PEM form, starting with the one that signs.
 func (k Key) Trust() string {
 	switch {
 	case k.Stage.Reached(Retiring):
@@ -88,7 +92,8 @@ func (k Key) Trust() string {
 	return strings.TrimSpace(k.Old) + "\n" + k.New
 }
 
-// LeafChain is what leaves come with now. The bridge is first: OpenSSL tries only one way up.
+// LeafChain returns the intermediate certificates that currently accompany leaf certificates. The bridge is first,
+// because OpenSSL tries only one path to a root.
 func (k Key) LeafChain() string {
 	if k.newSigns() {
 		return k.Bridge + k.Chain
@@ -96,16 +101,17 @@ func (k Key) LeafChain() string {
 	return k.OldChain
 }
 
-// HasKubeletCA says whether the cluster's first kubelet CA has reached a stage.
+// HasKubeletCA reports whether the cluster's first kubelet CA has reached the given stage.
 func (s State) HasKubeletCA(stage Stage) bool {
 	k := s.Key(Kubelet)
 	return k.Recorded() && (k.From > 0 || k.Stage.Reached(stage))
 }
 
-// Programs that read a key only when they start have a mark of it in their configuration. Marks are empty until the
-// first rotation changes what they stand for, so nothing restarts before.
+// The following methods return restart markers. A process that reads a key only at startup has a marker in its
+// configuration, so that it restarts when the marker changes. Markers are empty until the first rotation affects them,
+// so nothing restarts before then.
 
-// Accepts is a mark that changes when the new key is trusted, and when the old one is shut out.
+// Accepts returns a restart marker that changes when the new key becomes trusted and again when the old key is retired.
 func (s State) Accepts(name Name) string {
 	k := s.Key(name)
 	switch {
@@ -119,7 +125,7 @@ func (s State) Accepts(name Name) string {
 	return fmt.Sprintf("%s %d and %d", name, k.From, k.Generation)
 }
 
-// At is a mark that changes when a rotation reaches a stage.
+// At returns a restart marker that changes when a rotation reaches the given stage.
 func (s State) At(name Name, stage Stage) string {
 	k := s.Key(name)
 	generation := k.From
@@ -132,7 +138,8 @@ func (s State) At(name Name, stage Stage) string {
 	return fmt.Sprintf("%s %d", name, generation)
 }
 
-// Content is a mark that changes with the file that says what is accepted and what signs: three times in a rotation.
+// Content returns a restart marker that changes with the content of the file at name.Path(), which happens three times
+// per rotation.
 func (s State) Content(name Name) string {
 	digest := strings.TrimPrefix(s.Files[name.Path()], "sha256:")
 	if !s.changed(name) || digest == "" {
