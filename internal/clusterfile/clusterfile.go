@@ -1,6 +1,6 @@
-// Package clusterfile changes hosts or a number in a cluster file, and leaves the rest of its text as it is: comments,
-// order, and how things are written. What it makes is checked to be a valid file that says what it said before but for
-// what was to change. It works on text alone, and reads and writes no file.
+// Package clusterfile edits the hosts or a numeric field of a cluster file while preserving its comments, order and
+// formatting. Each result is checked to be valid and to differ from the original only in the requested change. The
+// package works on text and does no file I/O.
 package clusterfile
 
 import (
@@ -19,8 +19,9 @@ import (
 	"github.com/kubewright/kubewright/api/v1alpha1"
 )
 
-// Add adds hosts behind the last one that has one of their roles, written as that one is. Names and addresses may be
-// ranges. File is its name, for messages; what would come out invalid is an error that holds a v1alpha1.InvalidError.
+// Add inserts hosts after the last host that has one of the given roles, using the same formatting. Names and addresses
+// may be ranges. file is the file name for messages. If the result would be invalid, the error wraps a
+// v1alpha1.InvalidError.
 func Add(file string, content []byte, roles []v1alpha1.Role, hosts ...v1alpha1.Host) ([]byte, error) {
 	f, err := read(file, content)
 	if err != nil {
@@ -42,7 +43,7 @@ func Add(file string, content []byte, roles []v1alpha1.Role, hosts ...v1alpha1.H
 		}
 		for _, name := range names {
 			if _, taken := want[name]; taken {
-				return nil, fmt.Errorf("%s has a host %s already", file, name)
+				return nil, fmt.Errorf("%s already has a host named %s", file, name)
 			}
 			want[name] = v1alpha1.Host{Name: name}
 		}
@@ -51,7 +52,7 @@ func Add(file string, content []byte, roles []v1alpha1.Role, hosts ...v1alpha1.H
 	return f.checked(want)
 }
 
-// Remove takes hosts out, those that are in a range, too: it is split then.
+// Remove deletes the named hosts. If a host is part of a range, the range is split.
 func Remove(file string, content []byte, names ...string) ([]byte, error) {
 	f, err := read(file, content)
 	if err != nil {
@@ -68,11 +69,11 @@ func Remove(file string, content []byte, names ...string) ([]byte, error) {
 	if !slices.ContainsFunc(slices.Collect(maps.Values(want)), isPlane) {
 		return nil,
 			fmt.Errorf(
-				"%s: no control plane would be left, and without one there is no cluster; \"kubewright reset --all\" "+
-					"ends it", strings.Join(names, ", "))
+				"cannot remove %s: a cluster needs at least one control plane node; to delete the whole cluster, "+
+					"run \"kubewright reset --all\"", strings.Join(names, ", "))
 	}
 	for _, it := range f.items {
-		var kept []string // lines
+		var kept []string
 		begin := 0
 		for i := range len(it.names) + 1 {
 			if i < len(it.names) && !slices.Contains(names, it.names[i]) {
@@ -95,8 +96,7 @@ func Remove(file string, content []byte, names ...string) ([]byte, error) {
 	return f.checked(want)
 }
 
-// Replace has another machine take the place of a host: at another address, under another name if as is not empty. What
-// else is said of the host stays.
+// Replace changes the address of a host and, if as is not empty, its name. The host's other settings are kept.
 func Replace(file string, content []byte, name, address, as string) ([]byte, error) {
 	f, err := read(file, content)
 	if err != nil {
@@ -112,7 +112,7 @@ func Replace(file string, content []byte, name, address, as string) ([]byte, err
 	want := maps.Clone(f.hosts)
 	delete(want, name)
 	if _, taken := want[as]; taken {
-		return nil, fmt.Errorf("%s has a host %s already", file, as)
+		return nil, fmt.Errorf("%s already has a host named %s", file, as)
 	}
 	was := f.hosts[name]
 	if was.Address == address && as == name {
@@ -120,7 +120,7 @@ func Replace(file string, content []byte, name, address, as string) ([]byte, err
 	}
 	for _, key := range addressLists() {
 		if len(it.value(key).Content) > 0 {
-			return nil, fmt.Errorf("%s has %s, and those of the other machine are not known here: change both in %s",
+			return nil, fmt.Errorf("host %s has %s, which cannot be derived for the new machine: edit the address and this field manually in %s",
 				name, key, file)
 		}
 	}
@@ -145,26 +145,26 @@ func Replace(file string, content []byte, name, address, as string) ([]byte, err
 	return f.checked(want)
 }
 
-// text is a cluster file in pieces: its lines, those of hosts among them.
+// text is a cluster file split into lines and host entries.
 type text struct {
 	file  string
-	lines []string // each with its end
+	lines []string // including line endings
 	save  func(string) []byte
 	items []*item
-	hosts map[string]v1alpha1.Host // by name, as the file says
+	hosts map[string]v1alpha1.Host // parsed hosts, by name
 }
 
-// item is what stands behind one dash: a host, or a range of hosts.
+// item is one entry of the hosts list: a host or a range of hosts.
 type item struct {
 	node        *yaml.Node
 	names       []string
-	first, last int      // its lines: from first to before last
-	lines       []string // what shall stand in place of them
-	after       []string // and behind them
+	first, last int      // line range; last is exclusive
+	lines       []string // replacement lines
+	after       []string // lines to insert after the entry
 }
 
-// errByHand is that hosts are written in a way that is not changed here.
-var errByHand = errors.New("hosts are written there in a way that is not changed by this command: change them by hand")
+// errByHand reports that the hosts list uses YAML syntax that this package cannot edit.
+var errByHand = errors.New("this command cannot edit the YAML syntax used for hosts: edit them manually")
 
 func read(file string, content []byte) (*text, error) {
 	spec, err := v1alpha1.Parse(file, content)
@@ -187,7 +187,7 @@ func read(file string, content []byte) (*text, error) {
 	end := len(f.lines)
 	if i := slices.IndexFunc(f.lines[root.Line:],
 		func(l string) bool { return strings.HasPrefix(l, "---") || strings.HasPrefix(l, "...") }); i >= 0 {
-		end = root.Line + i // a file may end so
+		end = root.Line + i // end-of-document marker
 	}
 	var list *yaml.Node
 	for i := 0; i+1 < len(root.Content); i += 2 {
@@ -215,7 +215,7 @@ func read(file string, content []byte) (*text, error) {
 		if it.names, err = v1alpha1.Names(name.Value); err != nil {
 			return nil, fmt.Errorf("%s, line %d: %w", file, n.Line, err)
 		}
-		// Empty lines, and comments that do not stand further in than it, are not its.
+		// Trailing blank lines, and comments that are not indented more than the dash, do not belong to the entry.
 		for it.last-1 > it.first {
 			line := f.lines[it.last-1]
 			inside := strings.TrimLeft(line, " ")
@@ -230,10 +230,10 @@ func read(file string, content []byte) (*text, error) {
 	return f, nil
 }
 
-// addressLists are the fields of a host that list further addresses of its machine.
+// addressLists returns the host fields that list additional addresses of the machine.
 func addressLists() []string { return []string{"internalAddresses", "kubeletSANs"} }
 
-// value is that of a field of the host; an empty node if it is not said.
+// value returns the value of a field in the entry, or an empty node if the field is absent.
 func (it *item) value(key string) *yaml.Node {
 	for i := 0; i+1 < len(it.node.Content); i += 2 {
 		if it.node.Content[i].Value == key {
@@ -243,18 +243,18 @@ func (it *item) value(key string) *yaml.Node {
 	return &yaml.Node{}
 }
 
-// item is the one that a host stands in.
+// item returns the entry that contains the named host.
 func (f *text) item(name string) (*item, error) {
 	for _, it := range f.items {
 		if slices.Contains(it.names, name) {
 			return it, nil
 		}
 	}
-	return nil, fmt.Errorf("%s has no host %s", f.file, name)
+	return nil, fmt.Errorf("%s has no host named %s", f.file, name)
 }
 
-// part are the lines of an item for a part of its hosts, from number i to before j. Say has values of fields for one
-// host alone.
+// part returns the lines of an entry restricted to its hosts i to j, with j exclusive. overrides holds new field values
+// for a single host.
 func (f *text) part(it *item, i, j int, say map[string]string) ([]string, error) {
 	if i == 0 && j == len(it.names) && say == nil {
 		return f.lines[it.first:it.last], nil
@@ -282,7 +282,7 @@ func (f *text) part(it *item, i, j int, say map[string]string) ([]string, error)
 	if err != nil {
 		return nil, err
 	}
-	// From behind, so that places before stay what they are.
+	// Apply the changes from last to first, so that earlier positions stay valid.
 	slices.SortFunc(changes, func(a, b change) int {
 		if a.node.Line != b.node.Line {
 			return b.node.Line - a.node.Line
@@ -304,7 +304,7 @@ func (f *text) part(it *item, i, j int, say map[string]string) ([]string, error)
 	return lines, nil
 }
 
-// withScalar is a line with another value in place of one, in the quotes that it had.
+// withScalar replaces the scalar n in line with to, keeping the quoting style.
 func withScalar(line string, n *yaml.Node, to string) (string, bool) {
 	at, quote := offset(line, n.Column), ""
 	switch n.Style {
@@ -324,7 +324,7 @@ func withScalar(line string, n *yaml.Node, to string) (string, bool) {
 	return line[:at] + to + rest, true
 }
 
-// offset is that of a column of YAML, which counts characters from 1.
+// offset converts a YAML column, which counts characters from 1, to a byte offset.
 func offset(line string, column int) int {
 	for at := range line {
 		if column--; column == 0 {
@@ -334,7 +334,7 @@ func offset(line string, column int) int {
 	return len(line)
 }
 
-// written are the lines of a host, written as another one.
+// formatHost returns the lines for a new host, formatted like an existing entry.
 func (f *text) written(like *item, h v1alpha1.Host, roles []v1alpha1.Role) []string {
 	line := f.lines[like.first]
 	end := lineEnd(f.lines[0])
@@ -359,7 +359,7 @@ func (f *text) written(like *item, h v1alpha1.Host, roles []v1alpha1.Role) []str
 	return lines
 }
 
-// plain is what needs no quotes: names, and addresses of IPv4.
+// plain matches the values that need no quotes: names and IPv4 addresses.
 var plain = sync.OnceValue(func() *regexp.Regexp {
 	return regexp.MustCompile(`^([a-z][a-z0-9.-]*|[0-9]+(\.[0-9]+){3}(-[0-9]+(\.[0-9]+){3})?)$`)
 })
@@ -371,8 +371,8 @@ func quoted(s string) string {
 	return strconv.Quote(s)
 }
 
-// dropComment has the comment right above an item go with it, unless the next item follows at once: it may be about
-// both then.
+// dropComment extends an entry to include the comment directly above it, so that both are removed. It does not if the
+// next entry follows immediately, because the comment may then apply to both.
 func (f *text) dropComment(it *item) {
 	i := slices.Index(f.items, it)
 	if i+1 < len(f.items) && f.items[i+1].first == it.last {
@@ -387,8 +387,8 @@ func (f *text) dropComment(it *item) {
 	}
 }
 
-// checked puts the pieces together, and makes sure that they say what they shall: hosts that are wanted, by name, those
-// that were there before unchanged.
+// assemble joins the edited lines and verifies that the result has exactly the hosts in want, and that existing hosts
+// are unchanged.
 func (f *text) checked(want map[string]v1alpha1.Host) ([]byte, error) {
 	var b strings.Builder
 	at := 0
@@ -410,7 +410,7 @@ func (f *text) checked(want map[string]v1alpha1.Host) ([]byte, error) {
 	made := f.save(b.String())
 	spec, err := v1alpha1.Parse(f.file, made)
 	if err != nil {
-		return nil, fmt.Errorf("%s is left as it is, since it would not be valid:\n%w", f.file, err)
+		return nil, fmt.Errorf("%s was not changed, because the result would be invalid:\n%w", f.file, err)
 	}
 	is := map[string]v1alpha1.Host{}
 	for _, h := range spec.Hosts {

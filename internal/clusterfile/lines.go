@@ -7,14 +7,14 @@ import (
 	"github.com/kubewright/kubewright/api/v1alpha1"
 )
 
-// editable is the text of a file, and what saves a text as that was saved. It refuses one whose lines are others to
-// YAML than to editors: places in it would not be found.
+// editable decodes a file and returns its text and a function that encodes text in the same way. It rejects line breaks
+// that YAML recognizes but editors do not, because YAML positions would then not match the lines.
 func editable(file string, content []byte) (text string, save func(string) []byte, err error) {
 	text, save = v1alpha1.Text(content)
 	for i, line := range strings.Split(text, "\n") {
 		for _, r := range strings.TrimSuffix(line, "\r") {
 			if strings.ContainsRune("\r\u0085\u2028\u2029", r) {
-				return "", nil, fmt.Errorf("%s is left as it is: line %d has a line break (%U) within it; remove that",
+				return "", nil, fmt.Errorf("%s was not changed: line %d contains an unusual line break character (%U); remove it",
 					file, i+1, r)
 			}
 		}
@@ -22,7 +22,7 @@ func editable(file string, content []byte) (text string, save func(string) []byt
 	return text, save, nil
 }
 
-// lineEnd is how a line ends, and so how new ones shall.
+// lineEnd returns the line ending of line, for use in new lines.
 func lineEnd(line string) string {
 	if strings.HasSuffix(line, "\r\n") {
 		return "\r\n"

@@ -12,8 +12,8 @@ import (
 	"github.com/kubewright/kubewright/api/v1alpha1"
 )
 
-// Set has a number stand at a path such as "encryption.generation". What is missing of the path is added in the style
-// of what is around it.
+// Set sets the numeric field at a path such as "encryption.generation". Missing parent keys are added in the style of
+// the surrounding YAML.
 func Set(file string, content []byte, path string, number int) ([]byte, error) {
 	if _, err := v1alpha1.Parse(file, content); err != nil {
 		return nil, err
@@ -22,7 +22,7 @@ func Set(file string, content []byte, path string, number int) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	body := strings.TrimPrefix(whole, "\ufeff") // columns do not count it
+	body := strings.TrimPrefix(whole, "\ufeff") // YAML columns do not count the byte order mark
 	var document yaml.Node
 	if err := yaml.Unmarshal([]byte(body), &document); err != nil {
 		return nil, fmt.Errorf("%s: %w", file, err)
@@ -32,16 +32,16 @@ func Set(file string, content []byte, path string, number int) ([]byte, error) {
 	made := save(whole[:len(whole)-len(body)] + s.set(root, keys, s.documentEnd(root)))
 	var was, is any
 	if root.Decode(&was) != nil || yaml.Unmarshal(made, &is) != nil || !reflect.DeepEqual(is, with(was, keys, number)) {
-		return nil, fmt.Errorf("%s is written in a way that is not changed by this command: set %s to %d by hand",
+		return nil, fmt.Errorf("this command cannot edit the YAML syntax used in %s: set %s to %d manually",
 			file, path, number)
 	}
 	if _, err := v1alpha1.Parse(file, made); err != nil {
-		return nil, fmt.Errorf("%s is left as it is, since it would not be valid:\n%w", file, err)
+		return nil, fmt.Errorf("%s was not changed, because the result would be invalid:\n%w", file, err)
 	}
 	return made, nil
 }
 
-// with is a decoded value with a number at a path.
+// with returns a decoded YAML value with number set at the given path.
 func with(value any, keys []string, number int) any {
 	if len(keys) == 0 {
 		return number
@@ -54,11 +54,11 @@ func with(value any, keys []string, number int) any {
 	return fields
 }
 
-// setter writes a number into a text. Where it misreads that, Set finds out.
+// setter inserts a number into YAML text. It may misread unusual syntax, which Set detects by verifying the result.
 type setter struct {
 	text, number string
 	lines        []string
-	// how the file is written: its line ends, the quotes of its keys, its indentation
+	// The file's style: line ending, quote character for keys and indentation width.
 	end, quote string
 	step       int
 }
@@ -66,7 +66,7 @@ type setter struct {
 func newSetter(text string, root *yaml.Node, number int) setter {
 	s := setter{text: text, number: strconv.Itoa(number), lines: slices.Collect(strings.Lines(text)), step: 2}
 	s.end = lineEnd(s.lines[0])
-	if root.Content[0].Style == yaml.DoubleQuotedStyle { // JSON stays JSON
+	if root.Content[0].Style == yaml.DoubleQuotedStyle { // keep a JSON file valid JSON
 		s.quote = `"`
 	}
 	for _, n := range root.Content {
@@ -78,7 +78,7 @@ func newSetter(text string, root *yaml.Node, number int) setter {
 	return s
 }
 
-// documentEnd is the number of the last line of the document.
+// documentEnd returns the number of the last line of the YAML document.
 func (s setter) documentEnd(root *yaml.Node) int {
 	for i := root.Line; i < len(s.lines); i++ {
 		if strings.HasPrefix(s.lines[i], "---") || strings.HasPrefix(s.lines[i], "...") {
@@ -88,7 +88,7 @@ func (s setter) documentEnd(root *yaml.Node) int {
 	return len(s.lines)
 }
 
-// set is the text with the number below a mapping, which ends with the line last or before.
+// set returns the text with the number set at keys below mapping. The mapping ends no later than line last.
 func (s setter) set(mapping *yaml.Node, keys []string, last int) string {
 	flow, fields := mapping.Style&yaml.FlowStyle != 0, mapping.Content
 	for i := 0; i+1 < len(fields); i += 2 {
@@ -115,7 +115,7 @@ func (s setter) set(mapping *yaml.Node, keys []string, last int) string {
 		return s.intoFlow(mapping, keys)
 	}
 	indent := fields[0].Column - 1
-	// Empty lines, and comments that do not stand further in, belong to what follows.
+	// Blank lines, and comments that are not indented more than the mapping, belong to what follows.
 	for last = min(last, len(s.lines)); last > 1; last-- {
 		line := s.lines[last-1]
 		inside := strings.TrimSpace(line)
@@ -126,8 +126,8 @@ func (s setter) set(mapping *yaml.Node, keys []string, last int) string {
 	return s.block(last, indent, keys)
 }
 
-// intoFlow adds a field between braces: behind a last value that is plain, else in front, since only beginnings of
-// nodes are known.
+// intoFlow adds a field to a flow mapping. It appends the field if the last value is a plain scalar, and otherwise
+// prepends it, because the parser reports only where nodes start.
 func (s setter) intoFlow(mapping *yaml.Node, keys []string) string {
 	field := s.field(keys)
 	if n := len(mapping.Content); n > 0 {
@@ -143,17 +143,17 @@ func (s setter) intoFlow(mapping *yaml.Node, keys []string) string {
 	return before + strings.Replace(rest, "{", "{"+field, 1)
 }
 
-// cut is the text before a node, and from there on.
+// cut splits the text at the start of a node.
 func (s setter) cut(n *yaml.Node) (before, rest string) {
 	at := s.behind(n.Line - 1)
 	at += offset(s.text[at:], n.Column)
 	return s.text[:at], s.text[at:]
 }
 
-// behind is the offset at which a line has ended.
+// offsetAfter returns the byte offset just past the given line.
 func (s setter) behind(line int) int { return len(strings.Join(s.lines[:min(line, len(s.lines))], "")) }
 
-// flow is the number within braces for each key.
+// flow returns the number nested in one flow mapping for each key.
 func (s setter) flow(keys []string) string {
 	if len(keys) == 0 {
 		return s.number
@@ -165,7 +165,7 @@ func (s setter) field(keys []string) string {
 	return s.quote + keys[0] + s.quote + ": " + s.flow(keys[1:])
 }
 
-// block is the text with a line for each key behind a line.
+// block returns the text with one nested line per key inserted after the given line.
 func (s setter) block(line, indent int, keys []string) string {
 	at := s.behind(line)
 	before := s.text[:at]

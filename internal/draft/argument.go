@@ -7,8 +7,8 @@ import (
 	"strings"
 )
 
-// ParseHost reads a host as a command line has it: [NAME=][USER@]ADDRESS[:PORT]. An IPv6 address needs brackets before
-// a port. Whether name, user and address are valid, File says.
+// ParseHost parses a command-line host argument of the form [NAME=][USER@]ADDRESS[:PORT]. An IPv6 address needs
+// brackets if a port follows. The name, user and address are validated later, by File.
 func ParseHost(argument string) (Host, error) {
 	h := Host{Argument: strings.TrimSpace(argument)}
 	login := h.Argument
@@ -16,25 +16,25 @@ func ParseHost(argument string) (Host, error) {
 		h.Name, login = name, rest
 	}
 	if at := strings.LastIndex(login, "@"); at == 0 {
-		return h, errors.New("there is no user before the @")
+		return h, errors.New("missing user before the @")
 	} else if at > 0 {
 		h.User, login = login[:at], login[at+1:]
 	}
 	address, port, hasPort := splitPort(login)
 	if h.Address = address; address == "" {
-		return h, errors.New("there is no address")
+		return h, errors.New("missing address")
 	}
 	if hasPort {
 		n, err := strconv.ParseUint(port, 10, 16)
 		if err != nil || n == 0 {
-			return h, fmt.Errorf("there is no port %q", port)
+			return h, fmt.Errorf("invalid port %q", port)
 		}
 		h.Port = int(n)
 	}
 	return h, nil
 }
 
-// splitPort is net.SplitHostPort for addresses that may lack a port, and may have the brackets of a range.
+// splitPort is like net.SplitHostPort, but the port is optional and the address may contain the brackets of a range.
 func splitPort(s string) (address, port string, hasPort bool) {
 	if end := strings.LastIndex(s, "]"); strings.HasPrefix(s, "[") && end > 0 {
 		if port, hasPort = strings.CutPrefix(s[end+1:], ":"); hasPort || port == "" {

@@ -10,19 +10,19 @@ import (
 	"github.com/kubewright/kubewright/api/v1alpha1"
 )
 
-// Complete is a parsed cluster as YAML: with its defaults, and with ranges of hosts written out.
+// Complete returns a parsed cluster as YAML, with defaults filled in and host ranges expanded.
 func Complete(c *v1alpha1.Cluster) (string, error) {
 	shown := *c
-	if c.Network.Plugin != v1alpha1.Flannel { // its defaults are there all the same, and a file must not say them
+	if c.Network.Plugin != v1alpha1.Flannel { // flannel defaults are always set, but invalid with another plugin
 		shown.Network.Flannel = v1alpha1.FlannelOptions{}
 	}
 	content, err := json.Marshal(shown)
 	if err != nil {
 		return "", err
 	}
-	// A username is required where there are credentials, so it is there even where there are none.
+	// username is a required field, so it is marshalled even for empty credentials.
 	content = bytes.ReplaceAll(content, []byte(`"credentials":{"username":""}`), []byte(`"credentials":{}`))
-	var root yaml.Node // which keeps the order of fields
+	var root yaml.Node // a Node preserves the field order
 	if err := yaml.Unmarshal(content, &root); err != nil {
 		return "", err
 	}
@@ -37,8 +37,8 @@ func Complete(c *v1alpha1.Cluster) (string, error) {
 	return b.String(), err
 }
 
-// tidy turns JSON's style into YAML's, and prunes sections that say nothing. Within a config they stay: Kubernetes
-// tells an empty one from none.
+// tidy converts JSON style to YAML block style and, if prune is true, removes empty sections. It keeps them below
+// "config", because Kubernetes distinguishes an empty section from a missing one.
 func tidy(n *yaml.Node, prune bool) {
 	n.Style = 0
 	if n.Kind != yaml.MappingNode {

@@ -1,6 +1,6 @@
-// Package draft writes first cluster files: short ones that are right for most, with a word on what somebody may want
-// to change, or with all that could be said. It makes text of what it is given, which may be what was found on hosts,
-// and looks at nothing.
+// Package draft generates initial cluster files. A file is either short, with common settings and comments on what
+// users may want to change, or lists every available field. The package only formats its input, which may include facts
+// gathered from hosts, and does no I/O.
 package draft
 
 import (
@@ -20,42 +20,46 @@ import (
 	"github.com/kubewright/kubewright/internal/facts"
 )
 
-// Host is a machine that a file is to name, or a range of them. Without a name it gets the one that it calls itself, if
-// it was looked at, or one by its role.
+// Host is a machine, or a range of machines, to list in the file. A host without a name gets its own host name, if it
+// was inspected, or otherwise a name based on its role.
 type Host struct {
 	Name, Address string
-	// User and Port are how it is logged in to, if not as all others are; may be empty.
+	// User and Port are the SSH settings of this host, if they differ from the common ones.
 	User string
 	Port int
-	// Argument is what a command line said of it, for messages; may be empty.
+	// Argument is the command-line argument that the host came from, for use in messages. It may be empty.
 	Argument string
-	// Found is what it is; nil if it was not looked at, or did not answer.
+	// Found holds the facts gathered from the host. It is nil if the host was not inspected or is unreachable.
 	Found *facts.Host
-	// Unreachable is why it did not answer; empty if it did, or was not looked at.
+	// Unreachable is the reason why the host could not be reached. It is empty if the host was reached or not
+	// inspected.
 	Unreachable string
 }
 
-// Input is what is known of a cluster that is to be.
+// Input describes the cluster to generate a file for.
 type Input struct {
 	Name string
-	// Version of Kubernetes; may be empty.
+	// Version is the Kubernetes version. It may be empty.
 	Version string
-	// User and Key are how hosts are logged in to; may be empty.
+	// User and Key are the SSH settings for all hosts. They may be empty.
 	User, Key string
 	Hosts     []Host
-	// ControlPlanes is how many of the hosts are, a range counted as one; 0 leaves it to Split.
+	// ControlPlanes is the number of Hosts entries that are control plane nodes, counting a range as one entry. If it
+	// is 0, Split decides.
 	ControlPlanes int
-	// EtcdHosts is how many after them carry etcd and nothing else; by default control planes carry it.
+	// EtcdHosts is the number of entries after the control plane nodes that are dedicated etcd hosts. If it is 0, etcd
+	// runs on the control plane nodes.
 	EtcdHosts int
-	// Network and Kubelet are what the file says of them; may be empty.
+	// Network and Kubelet are written to the file's sections of the same name. They may be empty.
 	Network v1alpha1.Network
 	Kubelet v1alpha1.Kubelet
-	// Full adds all other fields, each with what is written of it and its default, as comments.
+	// Full appends all other fields as comments, each with its description and default.
 	Full bool
 }
 
-// Split says how many of so many hosts are control planes, and whether these are workers, too: three, of which one may
-// fail, as soon as there are three hosts; and with fewer than four hosts nobody else can carry what users run.
+// Split returns the number of control plane nodes for a cluster with the given number of hosts, and whether they are
+// also workers. With three or more hosts there are three control plane nodes, so that one can fail. They are also
+// workers if no other hosts remain.
 func Split(hosts int) (controlPlanes int, alsoWorkers bool) {
 	switch {
 	case hosts >= 4:
@@ -67,11 +71,11 @@ func Split(hosts int) (controlPlanes int, alsoWorkers bool) {
 	}
 }
 
-// File writes a cluster file: of hosts that were looked at with what they are, and how others reach them where that has
-// to be said. It is checked to be one; a mistake in what it was given is an error that says so (v1alpha1.InvalidError).
+// File generates a cluster file. For inspected hosts it adds a comment that describes them, and internalAddresses where
+// necessary. The result is validated, and invalid input is reported as a v1alpha1.InvalidError.
 func File(in Input) (string, error) {
 	if len(in.Hosts) == 0 {
-		return "", errors.New("a cluster needs hosts")
+		return "", errors.New("a cluster needs at least one host")
 	}
 	planes, workers := Split(len(in.Hosts))
 	if in.ControlPlanes != 0 {
@@ -85,46 +89,46 @@ func File(in Input) (string, error) {
 	inside := inside(hosts)
 	var b strings.Builder
 	line := func(format string, args ...any) { fmt.Fprintf(&b, format+"\n", args...) }
-	line("# A cluster file of Kubewright. \"kubewright explain\" says what else there is,")
-	line("# \"kubewright validate\" what is wrong, \"kubewright plan\" what would be done.")
+	line("# Kubewright cluster file. \"kubewright explain\" describes all fields,")
+	line("# \"kubewright validate\" checks this file, \"kubewright plan\" previews changes.")
 	line("apiVersion: %s\nkind: %s", v1alpha1.APIVersion, v1alpha1.Kind)
-	line("# endpoint.name, which is fixed at creation, is api.NAME.internal by default.")
+	line("# endpoint.name defaults to api.NAME.internal and is fixed at creation.")
 	line("name: %s", quoted(in.Name))
 	if in.Version != "" {
-		line("# Another version is an upgrade.")
+		line("# To upgrade, change this version and apply.")
 		line("kubernetesVersion: %s", in.Version)
 	}
 	common := commonLogin(in)
 	if common != (v1alpha1.SSH{}) {
 		line("ssh: %s", login(common))
 	} else {
-		line("# Hosts are logged in to as ~/.ssh/config says, or as root. Any user who may use")
-		line("# sudo will do.")
+		line("# SSH logins use the settings in ~/.ssh/config, or the user root. Any user with")
+		line("# sudo rights also works.")
 		line("#ssh: {user: root, key: ~/.ssh/id_ed25519}")
 	}
 	line("hosts:")
 	switch n := Machines(hosts[:planes]); {
 	case in.EtcdHosts > 0:
-		line("# They carry no etcd: of %d control planes, %d may fail.", n, n-1)
+		line("# With etcd on other hosts, %d control plane nodes tolerate the loss of %d.", n, n-1)
 	case n == 1:
-		line("# One control plane: when it is down, nothing can be changed in the cluster.")
-		line("# With three, one may fail.")
+		line("# One control plane node: while it is down, the cluster cannot be changed.")
+		line("# Three control plane nodes tolerate the loss of one.")
 	case n == 2:
-		line("# Two control planes are worse than one: neither may fail.")
+		line("# Two control plane nodes are worse than one: losing either breaks etcd quorum.")
 	default:
-		line("# Of %d control planes, %d may fail.", n, (n-1)/2)
+		line("# %d control plane nodes tolerate the loss of %d.", n, (n-1)/2)
 	}
 	if workers {
-		line("# They carry what you run, too: there is nobody else to.")
+		line("# The control plane also runs your workloads, as there are no other hosts.")
 	}
 	for i, h := range hosts {
 		carriesEtcd := i >= planes && i < planes+in.EtcdHosts
 		switch {
 		case carriesEtcd && i == planes:
 			n := Machines(hosts[planes : planes+in.EtcdHosts])
-			line("# Of %d members of etcd, %d may fail.", n, (n-1)/2)
+			line("# %d etcd members tolerate the loss of %d.", n, (n-1)/2)
 		case i == planes && Machines(hosts) == len(hosts):
-			line("# Ranges will do: {name: \"w[4-9]\", address: \"198.51.100.[4-9]\", roles: [worker]}")
+			line("# Ranges work too: {name: \"w[4-9]\", address: \"198.51.100.[4-9]\", roles: [worker]}")
 		}
 		moved := i >= planes && slices.ContainsFunc(in.Hosts[:planes],
 			func(o Host) bool { return o.Address == h.Address })
@@ -149,7 +153,7 @@ func File(in Input) (string, error) {
 		line("- {name: %s, address: %s%s, roles: [%s]}", quoted(h.Name), quoted(h.Address), more, roles)
 	}
 	if len(in.Network.PodRanges) == 0 && ofIPv6(hosts, inside) {
-		line("# Hosts have IPv6 addresses, so Pods and Services do. Fixed at creation.")
+		line("# IPv6 hosts get IPv6 Pod and Service CIDRs. These are fixed at creation.")
 		in.Network.PodRanges, in.Network.ServiceRanges = []string{"fd00:10:244::/56"}, []string{"fd00:10:96::/112"}
 	}
 	settings, err := object(struct {
@@ -180,10 +184,10 @@ func File(in Input) (string, error) {
 	return b.String(), nil
 }
 
-// ofIPv6 says whether hosts reach each other by IPv6, going by the first that has an IP address.
+// usesIPv6 reports whether the hosts communicate over IPv6, judging by the first host that has an IP address.
 func ofIPv6(hosts []Host, inside []string) bool {
 	for i, h := range hosts {
-		addresses, _ := v1alpha1.Addresses(cmp.Or(inside[i], h.Address)) // what is wrong with them, Parse says
+		addresses, _ := v1alpha1.Addresses(cmp.Or(inside[i], h.Address)) // Parse reports invalid addresses
 		for _, address := range addresses {
 			if a, err := netip.ParseAddr(address); err == nil {
 				return a.Unmap().Is6()
@@ -193,7 +197,7 @@ func ofIPv6(hosts []Host, inside []string) bool {
 	return false
 }
 
-// object is a part of the file as JSON has it.
+// toJSONObject converts a section of the file to its generic JSON representation.
 func object(v any) (fields map[string]any, err error) {
 	content, err := json.Marshal(v)
 	if err == nil {
@@ -202,7 +206,7 @@ func object(v any) (fields map[string]any, err error) {
 	return fields, err
 }
 
-// InLine is a value of JSON as YAML has it in a line, without objects that say nothing; empty if that is all.
+// InLine formats a JSON value as single-line YAML, omitting empty objects. It returns "" if nothing remains.
 func InLine(v any) string {
 	var parts []string
 	switch v := v.(type) {
@@ -224,20 +228,21 @@ func InLine(v any) string {
 	case string:
 		return quoted(v)
 	}
-	text, _ := json.Marshal(v) // a number, or true or false
+	text, _ := json.Marshal(v) // a number or a boolean
 	return string(text)
 }
 
-// quoted is a text as YAML has it in a line: plain where that is the same.
+// quoted formats a string for single-line YAML, adding quotes only where they are needed.
 func quoted(s string) string {
 	b, err := yaml.Marshal(s)
-	if err != nil || strings.ContainsAny(s, ",[]{}?\n") || strings.HasPrefix(s, ":") { // plain only outside of { }
+	// these need quotes inside { }
+	if err != nil || strings.ContainsAny(s, ",[]{}?\n") || strings.HasPrefix(s, ":") {
 		return fmt.Sprintf("%q", s)
 	}
 	return strings.TrimSpace(string(b))
 }
 
-// everything are all fields of a cluster but those that are said already, as comments, with its defaults.
+// remainingFields formats all top-level fields that are not in present as comments, with their defaults.
 func everything(c *v1alpha1.Cluster, said []string) (string, error) {
 	s, err := schema.Read(v1alpha1.Schema())
 	if err != nil {
@@ -258,7 +263,7 @@ func everything(c *v1alpha1.Cluster, said []string) (string, error) {
 	return strings.TrimPrefix(b.String(), "\n"), nil
 }
 
-// writer writes fields as comments: taking the # away from a field, and from those that it stands in, makes it one.
+// writer writes fields as comments. Removing the leading # from a field and its parents activates the field.
 type writer struct {
 	b      *strings.Builder
 	schema *schema.Node
@@ -277,14 +282,14 @@ func (w writer) field(indent, name string, n *schema.Node, value any) {
 	if value == nil {
 		value = empty(n)
 	}
-	text, err := json.Marshal(value) // which is YAML
+	text, err := json.Marshal(value) // JSON is valid YAML
 	if err != nil || value == nil {
 		text = nil
 	}
 	fmt.Fprintln(w.b, strings.TrimSpace(fmt.Sprintf("#%s%s: %s", indent, name, text)))
 }
 
-// empty is the value of a field that nothing is said of.
+// empty returns the value to show for a field that has no default.
 func empty(n *schema.Node) any {
 	switch n.Type {
 	case "array":

@@ -9,7 +9,7 @@ import (
 	"github.com/kubewright/kubewright/api/v1alpha1"
 )
 
-// commonLogin is what a file says of SSH for all hosts: a user or a port that all have is said once.
+// commonLogin returns the SSH settings for all hosts, including a user or port that every host shares.
 func commonLogin(in Input) v1alpha1.SSH {
 	common, first := v1alpha1.SSH{User: in.User, Key: in.Key}, in.Hosts[0]
 	if !slices.ContainsFunc(in.Hosts, func(h Host) bool { return h.User != first.User }) {
@@ -21,7 +21,7 @@ func commonLogin(in Input) v1alpha1.SSH {
 	return common
 }
 
-// ownLogin is what is left to say for one host.
+// ownLogin returns the SSH settings of a host that differ from the common ones.
 func (h Host) ownLogin(common v1alpha1.SSH) (own v1alpha1.SSH) {
 	if h.User != common.User {
 		own.User = h.User
@@ -32,7 +32,7 @@ func (h Host) ownLogin(common v1alpha1.SSH) (own v1alpha1.SSH) {
 	return own
 }
 
-// login is that in a line of YAML, the user first.
+// login formats SSH settings as single-line YAML, starting with the user.
 func login(s v1alpha1.SSH) string {
 	var fields []string
 	if s.User != "" {

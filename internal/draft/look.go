@@ -14,28 +14,28 @@ import (
 	"github.com/kubewright/kubewright/api/v1alpha1"
 )
 
-// What a control plane needs at least: kubeadm's (ControlPlaneMem and ControlPlaneNumCPU in cmd/kubeadm/app/constants
-// of v1.37).
+// Minimum resources of a control plane node, the same as in kubeadm (ControlPlaneMem and ControlPlaneNumCPU in
+// cmd/kubeadm/app/constants, v1.37).
 const (
 	leastMemory = 1700 << 20 // bytes
 	leastCPUs   = 2
 )
 
-// maxName is how long the name of a host may be: Kubernetes takes so many characters for the label that holds it.
+// maxName is the maximum length of a host name, which is the Kubernetes limit for the label value that holds it.
 const maxName = 63
 
-// IsName says whether a host may be called so.
+// IsName reports whether s is a valid host name.
 func IsName(s string) bool {
 	return len(s) <= maxName && len(validation.IsDNS1123Subdomain(s)) == 0
 }
 
-// small says whether a host is known to have less than a control plane needs.
+// tooSmall reports whether a host is known to have fewer resources than a control plane node needs.
 func (h Host) small() bool {
 	return h.Found != nil && (h.Found.Memory < leastMemory || h.Found.CPUs < leastCPUs)
 }
 
-// arranged are hosts, control planes first: the first ones that are not known to be too small. Whoever named hosts
-// knows what each is for: these stay as they are.
+// orderHosts moves hosts that are too small to the end, because the first hosts become control plane nodes. If any host
+// has a name, the user's order is assumed to be deliberate and is kept.
 func arranged(hosts []Host) []Host {
 	list := slices.Clone(hosts)
 	if !slices.ContainsFunc(list, func(h Host) bool { return h.Name != "" }) {
@@ -52,11 +52,12 @@ func arranged(hosts []Host) []Host {
 	return list
 }
 
-// named gives hosts names that have none: what they call themselves, if no other does, or else by their roles.
+// assignNames names the hosts that have no name. It uses the machine's own host name if that is unique, and otherwise a
+// name based on the role.
 func named(hosts []Host, planes int) {
 	taken, themselves := map[string]bool{}, map[string]int{}
 	for _, h := range hosts {
-		names, _ := v1alpha1.Names(h.Name) // what is wrong with a name, Parse says
+		names, _ := v1alpha1.Names(h.Name) // Parse reports invalid names
 		for _, name := range names {
 			taken[name] = true
 		}
@@ -85,8 +86,8 @@ func named(hosts []Host, planes int) {
 	}
 }
 
-// hostname is what a host calls itself, if it may be called so; empty if it was not looked at, or was never given a
-// name.
+// hostname returns the machine's own host name. It returns "" if the host was not inspected, or its name is invalid or
+// "localhost".
 func (h Host) hostname() string {
 	if h.Found == nil {
 		return ""
@@ -98,9 +99,9 @@ func (h Host) hostname() string {
 	return name
 }
 
-// inside are the addresses that other hosts reach each host by, where the file has to say them; empty for the others.
-// It has to for a host behind an address that is none of its own, and for one that is given by a name and has several
-// to choose from. Of these, the one that the default route leaves by is taken; of IPv4, as Pods are by default.
+// internalAddresses returns, for each host, the internal address to write to the file, or "" if none is needed. One is
+// needed if the given address is not on the host, as with NAT, or if the host is given by name and has several
+// addresses. It chooses the IPv4 address on the default route, because Pods use IPv4 by default.
 func inside(hosts []Host) []string {
 	list, times := make([]string, len(hosts)), map[string]int{}
 	for i, h := range hosts {
@@ -117,15 +118,15 @@ func inside(hosts []Host) []string {
 		times[list[i]]++
 	}
 	for i, a := range list {
-		if times[a] > 1 { // every one behind a router of its own: it cannot be the one
+		if times[a] > 1 { // a duplicate means that each host is behind its own NAT router
 			list[i] = ""
 		}
 	}
 	return list
 }
 
-// remarks are what was found of a host, each for a line. inside is what the file says of how others reach it, and may
-// be empty; moved says that it is no control plane because it is too small.
+// remarks returns the comment lines that describe a host. inside is the internal address written to the file, if any.
+// moved is true if the host was listed first but is too small to be a control plane node.
 func (h Host) remarks(inside string, controlPlane, moved bool) []string {
 	var list []string
 	if f := h.Found; f != nil {
@@ -134,28 +135,28 @@ func (h Host) remarks(inside string, controlPlane, moved bool) []string {
 			cpus = "1 CPU"
 		}
 		list = append(list, fmt.Sprintf("%s, Linux %s, %s, %s, %s of memory.",
-			cmp.Or(f.OS.Name, "An unknown distribution"), f.Kernel, f.Arch, cpus,
+			cmp.Or(f.OS.Name, "Unknown distribution"), f.Kernel, f.Arch, cpus,
 			units.BytesSize(float64(f.Memory))))
 		given, err := netip.ParseAddr(h.Address)
 		switch has := addresses(f.Addresses); {
 		case err == nil && !slices.Contains(f.Addresses, given.Unmap()) && inside == "":
 			list = append(list,
 				fmt.Sprintf(
-					"It is not known by which address others reach it: %s is none of its own, it has %s. Say "+
-						"internalAddresses.", h.Address, has))
+					"Set internalAddresses: %s is not assigned to this host, which has %s, so it is unknown "+
+						"how other hosts can reach it.", h.Address, has))
 		case err == nil && inside != "":
-			list = append(list, fmt.Sprintf("%s is none of its own addresses: it has %s.", h.Address, has))
+			list = append(list, fmt.Sprintf("%s is not assigned to this host, which has %s.", h.Address, has))
 		case inside != "":
-			list = append(list, fmt.Sprintf("It has several addresses: %s.", has))
+			list = append(list, fmt.Sprintf("This host has several addresses: %s.", has))
 		}
 	}
-	needs := fmt.Sprintf("a control plane needs %d CPUs and %s of memory", leastCPUs,
+	needs := fmt.Sprintf("a control plane node needs %d CPUs and %s of memory", leastCPUs,
 		units.BytesSize(leastMemory))
 	switch {
 	case controlPlane && h.small():
-		list = append(list, "It is too small: "+needs+".")
+		list = append(list, "This host is too small: "+needs+".")
 	case moved:
-		list = append(list, "It came first, and is too small for that: "+needs+".")
+		list = append(list, "This host was listed first, but is too small for the control plane: "+needs+".")
 	}
 	if w := h.Warning(); w != "" {
 		list = append(list, w)
@@ -177,7 +178,7 @@ func addresses(list []netip.Addr) string {
 	return strings.Join(texts, ", ")
 }
 
-// Warning is what blocks adding a host to a cluster, as far as it was looked at: a sentence, or nothing.
+// Warning returns a sentence that explains why the host cannot be added to a cluster, or "" if no reason is known.
 func (h Host) Warning() string {
 	switch f := h.Found; {
 	case h.Unreachable != "":
@@ -185,15 +186,15 @@ func (h Host) Warning() string {
 	case f == nil:
 	case f.Identity.Cluster != "":
 		return oneLine(fmt.Sprintf(
-			"It belongs to the cluster %s (%s) already; \"kubewright reset\" with that cluster's file makes it free.",
+			"This host already belongs to cluster %s (%s); to release it, run \"kubewright reset\" with that cluster's file.",
 			f.Identity.ClusterName, f.Identity.Cluster))
 	case len(f.Carries) > 0:
-		return oneLine(fmt.Sprintf("It already runs %s; a cluster wants fresh hosts.", strings.Join(f.Carries, ", ")))
+		return oneLine(fmt.Sprintf("This host already runs %s; a new cluster needs fresh hosts.", strings.Join(f.Carries, ", ")))
 	}
 	return ""
 }
 
-// oneLine is a text of hosts as a comment may have it.
+// oneLine makes text from a host safe for a one-line comment by collapsing whitespace and non-printable characters.
 func oneLine(s string) string {
 	return strings.Join(strings.FieldsFunc(s, func(r rune) bool { return unicode.IsSpace(r) || !unicode.IsPrint(r) }),
 		" ")

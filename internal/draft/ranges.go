@@ -7,13 +7,13 @@ import (
 	"github.com/kubewright/kubewright/api/v1alpha1"
 )
 
-// size is how many machines a host stands for. What is wrong with a range, File says.
+// size returns the number of machines in a host entry. An invalid range counts as one, and File reports it.
 func (h Host) size() int {
 	addresses, _ := v1alpha1.Addresses(h.Address)
 	return max(1, len(addresses))
 }
 
-// Machines is how many the hosts are, with ranges written out.
+// Machines returns the number of machines in hosts, with ranges expanded.
 func Machines(hosts []Host) int {
 	n := 0
 	for _, h := range hosts {
@@ -22,7 +22,8 @@ func Machines(hosts []Host) int {
 	return n
 }
 
-// cut is a range as two: its first n machines, and the others. What cannot be cut there stays one.
+// cut splits a range into its first n machines and the rest. It returns the entry unchanged if it cannot be split
+// there.
 func (h Host) cut(n int) []Host {
 	size := h.size()
 	if names, _ := v1alpha1.Names(h.Name); n <= 0 || n >= size || h.Name != "" && len(names) != size {
@@ -37,8 +38,8 @@ func (h Host) cut(n int) []Host {
 	return []Host{part(0, n), part(n, size)}
 }
 
-// ByMachines makes of an input whose ControlPlanes counts machines one for File, where it counts a range as one: a
-// range is cut where the control planes end.
+// ByMachines converts an Input whose ControlPlanes counts machines into one for File, which counts a range as one
+// entry. It splits a range that spans both control plane nodes and other hosts.
 func ByMachines(in Input) (Input, error) {
 	all := Machines(in.Hosts)
 	planes, _ := Split(all)
@@ -59,15 +60,15 @@ func ByMachines(in Input) (Input, error) {
 }
 
 func tooMany(hosts, planes int) error {
-	return fmt.Errorf("of %d hosts, %d cannot be control planes", hosts, planes)
+	return fmt.Errorf("cannot have %d control plane nodes with %d hosts", planes, hosts)
 }
 
-// byRole is a name such as w3, or w[3-7] for a range, and the names that it stands for.
+// byRole returns a name such as w3, or w[3-7] for a range, and the names that it expands to.
 func byRole(role string, first, size int) (string, []string) {
 	name := fmt.Sprintf("%s%d", role, first)
 	if size > 1 {
 		name = fmt.Sprintf("%s[%d-%d]", role, first, first+size-1)
 	}
-	names, _ := v1alpha1.Names(name) // it is valid
+	names, _ := v1alpha1.Names(name) // always valid
 	return name, names
 }

@@ -8,22 +8,24 @@ import (
 	"strings"
 )
 
-// field is a part of the cluster file. Asking for one does not write it: only fields with values are written.
+// field is a node in the tree of the cluster file being generated. Looking up a field does not add it to the output;
+// only fields with values are written.
 type field struct {
-	name   string // in a list: what tells the item from others
+	name   string // for a list item, a key that distinguishes it from the others
 	parent *field
-	typ    reflect.Type // what v1alpha1 has there
-	rank   int          // among the fields of its struct
+	typ    reflect.Type // the corresponding type in v1alpha1
+	rank   int          // position among the fields of its struct
 	isList bool
 	kids   []*field
 	byName map[string]*field
 
 	value any     // a string, a bool or a number
-	from  []*node // the keys that it came from
-	note  string  // for the report, if the field is written
+	from  []*node // the source keys that it came from
+	note  string  // added to the report if the field is written
 }
 
-// child is the field, entry or item of that name. A field that cluster files do not have is a mistake in a table.
+// child returns the struct field, map entry or list item with the given name, creating it if necessary. It panics if
+// the cluster file has no such struct field, which is a bug in a rule table.
 func (f *field) child(name string) *field {
 	if k := f.byName[name]; k != nil {
 		return k
@@ -49,7 +51,8 @@ func (f *field) child(name string) *field {
 	return k
 }
 
-// at is the field at a dotted path. Where the type does not tell, [] at the end makes it a list and {} a map.
+// at returns the field at a dotted path. If the field's type is free-form, the suffix [] makes it a list and {} makes
+// it a map.
 func (f *field) at(path string) *field {
 	for name := range strings.SplitSeq(strings.TrimRight(path, "[]{}"), ".") {
 		f = f.child(name)
@@ -61,10 +64,10 @@ func (f *field) at(path string) *field {
 	return f
 }
 
-// next is a new item of a list.
+// next appends a new item to a list and returns it.
 func (f *field) next() *field { return f.child("#" + strconv.Itoa(len(f.kids))) }
 
-// stated says whether the field will be written.
+// isSet reports whether the field or any descendant has a value and will be written.
 func (f *field) stated() bool {
 	for _, k := range f.kids {
 		if k.stated() {
@@ -76,7 +79,8 @@ func (f *field) stated() bool {
 
 func (f *field) String() string { text, _ := f.value.(string); return text }
 
-// set gives a field a value, in the field's type, or adds it to a list. The first value stays.
+// set converts text to the field's type and assigns it, or adds it to a list. If the field already has a value, that
+// value is kept.
 func (f *field) set(text string, from ...*node) {
 	if f.isList {
 		f.child(text).set(text, from...)
@@ -91,9 +95,9 @@ func (f *field) set(text string, from ...*node) {
 		case f.value == nil || f.value == value:
 			f.from = append(f.from, n)
 		case len(f.from) == 0:
-			n.refuse("the command line overrides it")
+			n.refuse("overridden on the command line")
 		default:
-			n.refuse("the cluster file has one such setting, and %s:%d gives it another value", f.from[0].file,
+			n.refuse("conflicts with %s:%d, and the cluster file allows only one value for this setting", f.from[0].file,
 				f.from[0].line)
 		}
 	}
@@ -117,17 +121,17 @@ func (f *field) typed(text string, quoted bool) (value any, want string) {
 	case reflect.Bool:
 		return nil, "true or false"
 	case reflect.Int:
-		return nil, "a whole number"
+		return nil, "an integer"
 	case reflect.Interface:
 		if x, err := strconv.ParseFloat(text, 64); err == nil && !math.IsNaN(x) && !math.IsInf(x, 0) {
 			return x, ""
 		}
 		return text, ""
 	}
-	return nil, "keys with values"
+	return nil, "a map"
 }
 
-// say sets fields to constants: "path=value path=value".
+// setAll sets fields to constants, given as "path=value path=value".
 func (f *field) say(settings string, from ...*node) {
 	for setting := range strings.FieldsSeq(settings) {
 		path, value, _ := strings.Cut(setting, "=")
@@ -135,7 +139,8 @@ func (f *field) say(settings string, from ...*node) {
 	}
 }
 
-// take carries a node over, in the form that the field has: "a,b" may be a list and "a=1,b<2" a map.
+// take copies a source node into the field, converting it to the field's type: "a,b" may become a list and "a=1,b<2" a
+// map.
 func (f *field) take(n *node) {
 	kind := f.typ.Kind()
 	switch {
@@ -149,19 +154,19 @@ func (f *field) take(n *node) {
 			}
 		}
 	case n.kind == mapping:
-		n.refuse("expected a value or a list, not keys with values")
+		n.refuse("expected a value or a list, not a map")
 	case kind == reflect.Map:
 		for _, item := range n.items() {
 			text, ok := item.text()
 			if i := strings.IndexAny(text, "=<"); i > 0 {
-				item.quoted = false // they were around name and value
+				item.quoted = false // the quotes enclosed the whole name=value pair
 				f.child(text[:i]).set(text[i+1:], item)
 			} else if ok && text != "" {
 				item.refuse("expected name=value")
 			}
 		}
 	case f.isList || n.kind == list && f.value == nil && (kind == reflect.Interface || f.parent.name == "extraArgs"):
-		f.isList = true // where the field is text, it is written with commas
+		f.isList = true // a string field gets the items joined by commas
 		for _, item := range n.items() {
 			if item.kind == mapping && kind == reflect.Interface {
 				f.next().take(item)
@@ -176,7 +181,7 @@ func (f *field) take(n *node) {
 	}
 }
 
-// remove takes a field out of the file, and gives the keys that it came from the reason.
+// remove deletes a field from the output and reports its source keys as not carried over, with the given reason.
 func (f *field) remove(reason string) (fromSource bool) {
 	for _, n := range f.from {
 		n.refuse("%s", reason)
@@ -189,7 +194,7 @@ func (f *field) remove(reason string) (fromSource bool) {
 	return fromSource
 }
 
-// absorb takes the place of a field with the same value.
+// absorb merges another field with the same value into f and removes the other field.
 func (f *field) absorb(other *field) {
 	f.set(fmt.Sprint(other.value), other.from...)
 	other.value, other.from = nil, nil

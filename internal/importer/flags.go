@@ -7,8 +7,9 @@ import (
 
 var flagForm = form(`(?s)^--?([a-z][a-z0-9_-]*)(?:[= ]\s*(.*))?$`)
 
-// flags applies rules to flags, however they are written: as a map, as a list of name and value, as a list of
-// --name=value, or as a command line. Each flag becomes a node, so it has its own outcome.
+// flags returns an action that applies rules to command-line flags. The flags may be a map, a list of name and value
+// objects, a list of --name=value strings or a single command line. Each flag becomes its own node, so that the report
+// lists it separately.
 func flags(rules ...rule) action {
 	return func(f *field, n *node) {
 		if n.kind == scalar {
@@ -25,9 +26,9 @@ func flags(rules ...rule) action {
 			}
 		}
 		for _, flag := range all {
-			flag.quoted = false // all flags are text, and the field decides the type
+			flag.quoted = false // flags are always text; the target field decides the type
 			if flag.kind == scalar && flag.empty() {
-				flag.refuse("a flag without a value is not carried over: add it by hand if it is meant")
+				flag.refuse("flags with an empty value are not carried over: add it manually if it is intended")
 			}
 		}
 		apply(f, group(all), rules...)
@@ -38,7 +39,7 @@ func splitCommandLine(n *node) {
 	text, _ := n.text()
 	all, ok := words(text)
 	if !ok {
-		n.refuse("a quote is not closed")
+		n.refuse("unclosed quote")
 	}
 	if n.refused {
 		return
@@ -53,7 +54,7 @@ func splitCommandLine(n *node) {
 	}
 }
 
-// nameFlag turns an item of a list into a mapping of the flag's name to its value.
+// nameFlag converts a list item into a mapping from the flag's name to its value.
 func nameFlag(item *node) {
 	name, value := item.get("name"), item.get("value")
 	switch m := flagForm().FindStringSubmatch(item.raw); {
@@ -75,10 +76,11 @@ func nameFlag(item *node) {
 const (
 	flagGone = "supported versions of Kubernetes no longer have this flag"
 	perNode  = "node-labels register-with-taints node-ip hostname-override"
-	notOwn   = "Kubewright sets up the kubelet's files, runtime and identity itself"
+	notOwn   = "Kubewright configures the kubelet's files, container runtime and credentials itself"
 )
 
-// extraArgs are the flags of a component. Rules map those that have fields; validation names others that it owns.
+// extraArgs returns the action for a component's flags. rules map the flags that have dedicated fields, and the rest go
+// to extraArgs. Validation later rejects the flags that Kubewright manages itself.
 func extraArgs(component string, rules ...rule) action {
 	return flags(append(rules,
 		rule{"port address insecure-port insecure-bind-address logtostderr alsologtostderr log-dir log-file",
@@ -129,7 +131,8 @@ func etcdFlags() action {
 		rule{"enable-v2 experimental-*", not("etcd 3.7 no longer has this flag; see its --feature-gates")})
 }
 
-// compactionRetention gives a plain number the unit that etcd takes it in.
+// compactionRetention appends "h" to a plain number, which etcd interprets as hours, unless the compaction mode is
+// "revision".
 func compactionRetention(f *field, n *node) {
 	text, ok := n.text()
 	if strings.Trim(text, "0123456789") == "" && f.at("etcd.compactionMode").String() != "revision" {
@@ -140,7 +143,8 @@ func compactionRetention(f *field, n *node) {
 	}
 }
 
-// nodeFlags are the kubelet's flags that belong to a host. kubeletFlags leaves them alone.
+// nodeFlags returns the action for the kubelet flags that are specific to one host. kubeletFlags does not carry those
+// over.
 func nodeFlags() action {
 	return flags(rule{"node-labels", to("labels")}, rule{"register-with-taints", taints},
 		rule{"node-ip", internalAddresses}, rule{"hostname-override", hostName})
@@ -148,7 +152,7 @@ func nodeFlags() action {
 
 func kubeletFlags() action {
 	return flags(
-		rule{perNode, not("it belongs to a host: set its labels, taints, internalAddresses or name")},
+		rule{perNode, not("this is a per-host setting: set the host's labels, taints, internalAddresses or name")},
 		rule{"max-pods", to("kubelet.maxPods")},
 		rule{"kube-reserved", to("kubelet.kubeReserved")},
 		rule{"system-reserved", to("kubelet.systemReserved")},
@@ -163,7 +167,7 @@ func kubeletFlags() action {
 		rule{"event-qps", to("kubelet.config.eventRecordQPS")},
 		rule{"registry-qps", to("kubelet.config.registryPullQPS")},
 		rule{"reserved-cpus", func(f *field, n *node) {
-			n.quoted = true // text, even if it is one number
+			n.quoted = true // keep it a string, even if it is a single number
 			f.at("kubelet.config.reservedSystemCPUs").take(n)
 		}},
 		rule{"feature-gates eviction-soft eviction-soft-grace-period eviction-minimum-reclaim",
@@ -188,8 +192,8 @@ func kubeProxyFlags() action {
 		rule{"*", configField("kubeProxy", "")})
 }
 
-// configField carries a flag over to the field that is called like it: kube-api-qps to kubeAPIQPS. Validation names
-// the flag if there is no such field.
+// configField returns an action that maps a flag to the configuration field with the corresponding name, such as
+// kube-api-qps to kubeAPIQPS. If there is no such field, validation reports the flag.
 func configField(component, shape string) action {
 	return func(f *field, n *node) {
 		parts := strings.FieldsFunc(n.name, func(r rune) bool { return r < '0' || r > '9' && r < 'a' || r > 'z' })
@@ -203,7 +207,7 @@ func configField(component, shape string) action {
 	}
 }
 
-// config carries keys over to the fields of the same name in a component's configuration.
+// config returns an action that copies a key to the field with the same name in a component's configuration.
 func config(component string) action {
 	return func(f *field, n *node) { f.at(component + ".config").child(n.name).take(n) }
 }
@@ -220,7 +224,7 @@ func kubeletConfiguration() action {
 	return func(f *field, n *node) {
 		for _, k := range n.find("evictionHard enforceNodeAllocatable resolvConf") {
 			if k.empty() && (k.kind != scalar || k.quoted) {
-				k.refuse("it is empty, which turns the kubelet's default off; Kubewright keeps that")
+				k.refuse("an empty value disables the kubelet's default, which is not supported; the default stays in effect")
 			}
 		}
 		carry(f, n)

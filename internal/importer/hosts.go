@@ -9,14 +9,15 @@ import (
 
 var notInName = form(`[^a-z0-9.-]+`)
 
-// dnsName makes a name one that Kubernetes takes.
+// dnsName converts a name into one that is valid in Kubernetes.
 func dnsName(name string) string {
 	return strings.Trim(notInName().ReplaceAllString(strings.ToLower(name), "-"), "-.")
 }
 
 func isIP(text string) bool { _, err := netip.ParseAddr(text); return err == nil }
 
-// nodeName is a name in lower case and without underscores; empty if that is not enough, or it is an IP address.
+// nodeName converts text to lower case and replaces underscores with hyphens. It returns "" if the result is still not
+// a valid name, or if text is an IP address.
 func nodeName(text string) string {
 	if name := dnsName(text); !isIP(text) && name == strings.ReplaceAll(strings.ToLower(text), "_", "-") {
 		return name
@@ -28,7 +29,7 @@ func hostName(h *field, n *node) {
 	switch text, ok := n.text(); {
 	case !ok:
 	case nodeName(text) == "":
-		n.refuse("it cannot be a host name, so the host is named by its address or role")
+		n.refuse("not a valid host name, so the host is named after its address or role")
 	default:
 		h.at("name").set(nodeName(text), n)
 	}
@@ -44,7 +45,7 @@ func internalAddresses(h *field, n *node) {
 	}
 }
 
-// taints takes objects, or texts such as key=value:NoSchedule.
+// taints converts taints that are given as objects or as strings such as key=value:NoSchedule.
 func taints(h *field, n *node) {
 	for _, item := range n.items() {
 		t := h.at("taints").next()
@@ -62,7 +63,7 @@ func taints(h *field, n *node) {
 	}
 }
 
-// bastion joins the address, user and port in a section. Any of them may be missing.
+// bastion sets ssh.bastion from an address, a user and a port. Any of them may be nil.
 func bastion(f *field, address, user, port *node) {
 	text, _ := address.text()
 	if text == "" {
@@ -88,9 +89,9 @@ func bastionSection(f *field, n *node) {
 
 func hasRole(h *field, role string) bool { return h.at("roles").child(role).stated() }
 
-// shared picks the value that a setting has for the cluster, given the one that each host has, or nil. It has to be set
-// for all hosts of some role; the most common value wins. It returns all definitions with that value, and
-// tells lose of the others.
+// shared chooses the cluster-wide value of a per-host setting. of holds each host's definition, or nil. The setting
+// must be defined for all hosts of at least one role, and the most common value wins. shared returns the definitions
+// that have the winning value and calls lose for the others.
 func (c *conversion) shared(hosts []*field, of []*node, lose func(n *node, why string)) []*node {
 	var all []*node
 	values, votes := map[*node]string{}, map[string]int{}
@@ -114,13 +115,13 @@ func (c *conversion) shared(hosts []*field, of []*node, lose func(n *node, why s
 	return slices.DeleteFunc(all, func(n *node) bool {
 		switch {
 		case !whole:
-			lose(n, "only some hosts have it, and a cluster file has one such setting for all")
+			lose(n, "set for only some hosts, but this setting is cluster-wide in the cluster file")
 		case values[n] != values[winner]:
-			lose(n, "other hosts have another value, and a cluster file has one such setting for all")
+			lose(n, "other hosts have a different value, but this setting is cluster-wide in the cluster file")
 		default:
 			if lacks["control-plane"] && !strings.HasPrefix(n.name, "etcd") ||
 				lacks["worker"] && strings.Contains(n.name, "kubelet") {
-				c.note("%s is set for hosts of some roles only; what is carried over of it holds for all.", n.name)
+				c.note("%s is set only for hosts with some roles; the imported value applies to all hosts.", n.name)
 			}
 			return false
 		}
@@ -128,7 +129,7 @@ func (c *conversion) shared(hosts []*field, of []*node, lose func(n *node, why s
 	})
 }
 
-// fingerprint is equal for equal values.
+// fingerprint returns a string that is equal for nodes with equal content.
 func (n *node) fingerprint() string {
 	if n == nil {
 		return ""
@@ -140,7 +141,7 @@ func (n *node) fingerprint() string {
 	return "(" + strings.Join(parts, " ") + ")"
 }
 
-// finishHosts names the hosts that have no name, and says once what all hosts have in common.
+// finishHosts names the hosts that have no name, and moves SSH settings that all hosts share to the top level.
 func (c *conversion) finishHosts() {
 	hosts := slices.DeleteFunc(slices.Clone(c.file.at("hosts").kids), func(h *field) bool { return !h.stated() })
 	taken, numbers := map[string]bool{}, map[string]int{}
@@ -152,8 +153,8 @@ func (c *conversion) finishHosts() {
 		if len(internal.kids) == 1 && internal.kids[0].value == address.value {
 			address.absorb(internal.kids[0])
 		}
-		if c.User != "" && len(h.at("ssh.user").from) > 0 { // one that a flag gave this host stays
-			h.at("ssh.user").remove("the command line overrides it")
+		if c.User != "" && len(h.at("ssh.user").from) > 0 { // keep a user that a flag set for this host
+			h.at("ssh.user").remove("overridden on the command line")
 		}
 		if !name.stated() && nodeName(address.String()) != "" {
 			name.set(nodeName(address.String()))
@@ -167,8 +168,8 @@ func (c *conversion) finishHosts() {
 			}
 			if numbers[role]++; !taken[role+strconv.Itoa(numbers[role])] {
 				name.set(role + strconv.Itoa(numbers[role]))
-				name.note = "Hosts without a name are named by their role. A host's name becomes its host name and " +
-					"that of its node: change it now if it matters."
+				name.note = "Hosts without a name were named after their role. The name becomes the machine's host " +
+					"name and its Node name, so change it now if it matters."
 			}
 		}
 	}
@@ -186,7 +187,7 @@ func (c *conversion) finishHosts() {
 				all.absorb(f)
 			}
 			if path == "ssh.key" && strings.IndexAny(f.String(), "/~") != 0 {
-				f.note = "The path of an SSH key is relative. Kubewright looks for it from the cluster file."
+				f.note = "An SSH key path is relative. Kubewright resolves it relative to the cluster file."
 			}
 		}
 	}

@@ -1,9 +1,9 @@
-// Package importer converts what other installers read (RKE, kubeadm, k0sctl, kubespray) to a cluster file. It knows
-// files only: no host, and no running cluster.
+// Package importer converts the configuration of other installers (RKE, kubeadm, k0sctl, kubespray) to a cluster file.
+// It works only on files and never contacts a host or a running cluster.
 //
-// The source becomes a tree of nodes, the cluster file a tree of fields, and each field remembers the nodes that it
-// came from. Validation removes the fields that Kubewright refuses. The report then walks the source: a key counts as
-// carried over only if a field that was written came from it, so no key can be forgotten.
+// The source is parsed into a tree of nodes, and the cluster file is built as a tree of fields. Each field records the
+// nodes that it came from. Validation then removes the fields that Kubewright rejects. Finally, the report walks the
+// source: a key counts as carried over only if a written field came from it, so no key is dropped silently.
 package importer
 
 import (
@@ -18,52 +18,52 @@ import (
 	"github.com/kubewright/kubewright/api/v1alpha1"
 )
 
-// Host is one that the source does not name. All but its address may be empty.
+// Host is a host given on the command line because the source does not list it. Only Address is required.
 type Host struct {
 	Name, User, Address string
 	Port                int
 }
 
-// Input is what is converted.
+// Input holds the source and the options for a conversion.
 type Input struct {
-	// File is the path of the source, for messages, and Content is what it holds.
+	// File is the path of the source, used in messages, and Content is its content.
 	File    string
 	Content []byte
-	// Beside is the directory of the source, for group_vars and host_vars; may be nil.
+	// Beside is the directory that contains the source, used for group_vars and host_vars. It may be nil.
 	Beside fs.FS
-	// Format is one of Formats; detected if it is empty.
+	// Format is one of Formats, or empty to detect the format.
 	Format string
 	// Name and User override the cluster's name and the SSH user of the source.
 	Name, User string
 	// ControlPlanes and Workers are the hosts of a kubeadm configuration.
 	ControlPlanes, Workers []Host
-	// Versions of Kubernetes that a cluster can have, newest first.
+	// Versions lists the supported Kubernetes versions, newest first.
 	Versions []string
-	// Output is the name of the cluster file, for messages.
+	// Output is the name of the cluster file, used in messages.
 	Output string
 }
 
-// Formats are the sources that can be converted.
+// Formats returns the names of the supported source formats.
 func Formats() []string { return []string{"rke", "kubeadm", "k0sctl", "kubespray"} }
 
-// conversion is the state of one Convert.
+// conversion holds the state of one call to Convert.
 type conversion struct {
 	Input
 	reader
-	file  *field  // the cluster file
+	file  *field  // root of the cluster file
 	roots []*node // all documents of all files
 	notes []string
 }
 
-// Convert makes a cluster file and says what became of each key. An error means that the source cannot be read; a
-// source that holds too little gives a file with Problems.
+// Convert generates a cluster file and reports the outcome of each source key. It returns an error only if the source
+// cannot be read. An incomplete source yields a report with Problems.
 func Convert(in Input) (*Report, error) {
 	c := &conversion{Input: in, file: &field{typ: reflect.TypeFor[v1alpha1.Cluster]()}}
 	if err := c.load(); err != nil {
 		return nil, err
 	}
 	if c.Format != "kubeadm" && len(c.ControlPlanes)+len(c.Workers) > 0 {
-		return nil, fmt.Errorf("%s names its own hosts: --control-plane and --worker are only for kubeadm", c.File)
+		return nil, fmt.Errorf("%s lists its own hosts: --control-plane and --worker apply only to kubeadm configurations", c.File)
 	}
 	c.file.say("apiVersion=" + v1alpha1.APIVersion + " kind=" + v1alpha1.Kind)
 	if c.Name != "" {
@@ -86,7 +86,7 @@ func Convert(in Input) (*Report, error) {
 	return c.report()
 }
 
-// load reads the source and settles its format.
+// load parses the source and determines its format.
 func (c *conversion) load() error {
 	formats := strings.Join(Formats(), ", ")
 	if c.Format != "" && !slices.Contains(Formats(), c.Format) {
@@ -96,7 +96,7 @@ func (c *conversion) load() error {
 	switch {
 	case err != nil:
 	case isVault(text):
-		err = fmt.Errorf("%s is encrypted by Ansible Vault; convert a decrypted copy", c.File)
+		err = fmt.Errorf("%s is encrypted with Ansible Vault; import a decrypted copy", c.File)
 	case cmp.Or(c.Format, "kubespray") == "kubespray" && isINI(text):
 		c.Format = "kubespray"
 		c.roots, err = c.ini(c.File, text)
@@ -112,12 +112,12 @@ func (c *conversion) load() error {
 	for _, doc := range c.roots {
 		c.Format = cmp.Or(c.Format, formatOf(doc))
 		if strings.HasPrefix(doc.get("apiVersion").peek(), "kubewright.dev/") {
-			return errors.New(c.File + " is a cluster file of Kubewright already")
+			return errors.New(c.File + " is already a Kubewright cluster file")
 		}
 	}
 	if c.Format == "" {
-		return fmt.Errorf("%s: cannot tell what it is: it has neither RKE's nodes, nor an apiVersion of kubeadm or "+
-			"k0sctl, nor Ansible's groups; name the format with --format (%s)", c.File, formats)
+		return fmt.Errorf("%s: cannot detect the format: found no RKE nodes, no kubeadm or k0sctl apiVersion and "+
+			"no Ansible groups; specify the format with --format (%s)", c.File, formats)
 	}
 	return nil
 }

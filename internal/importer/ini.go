@@ -8,25 +8,26 @@ import (
 var (
 	iniSection  = form(`^\[([^:\]\s]+)(?::(vars|children|hosts))?\]\s*([#;].*)?$`)
 	iniVariable = form(`^([A-Za-z_][\w.-]*)\s*=\s*(.*)$`)
-	// Ansible takes a quoted value before a comment; after one without quotes, only if that is a number or boolean.
+	// Ansible strips a trailing comment after a quoted value. After an unquoted value, it does so only for a number or
+	// a boolean.
 	iniLiteral = form(`^(?:"([^"]*)"|'([^']*)'|(\d+|True|False))\s*(?:#.*)?$`)
 )
 
-// isINI says whether a text has the sections of an inventory.
+// isINI reports whether text looks like an Ansible inventory in INI format.
 func isINI(text string) bool {
 	for line := range strings.Lines(text) {
 		if iniSection().MatchString(strings.TrimSpace(line)) {
 			return true
 		} else if name, _, _ := strings.Cut(line, " "); strings.HasSuffix(strings.TrimSpace(name), ":") &&
 			!strings.ContainsAny(name, "#;") {
-			return false // a key of YAML
+			return false // a YAML key
 		}
 	}
 	return false
 }
 
-// ini reads an inventory into the tree that it would have in YAML: groups with hosts, vars and children. Errors quote
-// nothing, as the line may hold a password.
+// ini parses an INI inventory into the same tree as a YAML inventory: groups with hosts, vars and children. Errors do
+// not quote the line, which may contain a password.
 func (r *reader) ini(file, text string) ([]*node, error) {
 	root, at := group(nil), place{file: file}
 	var section *node
@@ -53,7 +54,7 @@ func (r *reader) ini(file, text string) ([]*node, error) {
 		if section.name != "vars" {
 			all, ok := words(line)
 			if !ok || len(all) == 0 {
-				return nil, at.errorf("a quote is not closed")
+				return nil, at.errorf("unclosed quote")
 			}
 			if strings.Contains(all[0], "=") || line[0] == '[' && strings.HasSuffix(line, "]") {
 				return nil, at.errorf("expected a host, a group, or [GROUP], [GROUP:vars] or [GROUP:children]")
@@ -82,7 +83,7 @@ func (r *reader) iniVariable(at place, assignment string) (*node, error) {
 	if literal := iniLiteral().FindStringSubmatch(v.raw); literal != nil {
 		v.raw = literal[1] + literal[2] + literal[3]
 	}
-	// Python's lists and dictionaries are YAML, too. What does not parse stays text, as in Ansible.
+	// Python lists and dictionaries are also valid YAML. As in Ansible, a value that does not parse remains a string.
 	if strings.IndexAny(v.raw, "[{") == 0 && v.withheld() == "" {
 		if docs, err := r.yaml(at.file, "v: "+v.raw); err == nil && len(docs) == 1 {
 			v.kind, v.kids, v.raw = docs[0].kids[0].kind, docs[0].kids[0].kids, ""
@@ -92,7 +93,7 @@ func (r *reader) iniVariable(at place, assignment string) (*node, error) {
 	return v, r.spend(at, 1)
 }
 
-// moveInto gives a node that was parsed alone its name and its line.
+// moveInto sets the name and source position of a node that was parsed separately.
 func (n *node) moveInto(name string, at place) {
 	n.name, n.place = name, at
 	for _, k := range n.kids {

@@ -14,28 +14,28 @@ import (
 	"strings"
 )
 
-// inventory is what Ansible makes of groups, hosts and variables.
+// inventory holds the groups, hosts and variables of an Ansible inventory.
 type inventory struct {
 	hosts   []*ansibleHost
 	byName  map[string]*ansibleHost
-	parents map[string][]string // of groups
-	vars    map[string][]*node  // of groups, in the inventory itself
-	files   map[string][]*node  // variables by group_vars/NAME and host_vars/NAME
+	parents map[string][]string // parent groups, by group
+	vars    map[string][]*node  // variables defined in the inventory file, by group
+	files   map[string][]*node  // variables from files, by group_vars/NAME or host_vars/NAME
 }
 
 type ansibleHost struct {
 	name     string
-	mentions map[string][]*node // its keys, by group
-	vars     []*node            // in the inventory itself
+	mentions map[string][]*node // the keys that list this host, by group
+	vars     []*node            // variables defined in the inventory file
 }
 
-// groupName takes the names that kubespray had before v2.16 for those that it has now.
+// groupName maps the group names of kubespray before v2.16 to the current names.
 func groupName(name string) string {
 	return cmp.Or(cases{"kube-master": "kube_control_plane", "kube-node": "kube_node", "k8s-cluster": "k8s_cluster",
 		"calico-rr": "calico_rr"}[name], name)
 }
 
-// readGroup adds a group and those in it.
+// readGroup adds a group and its child groups to inv.
 func (c *conversion) readGroup(inv *inventory, g *node, parent string) error {
 	name := groupName(g.name)
 	inv.parents[name] = append(inv.parents[name], parent)
@@ -53,7 +53,7 @@ func (c *conversion) readGroup(inv *inventory, g *node, parent string) error {
 			return n.errorf("expected hosts as keys (\"node1:\"), as Ansible does, not as a list")
 		}
 		if template().MatchString(n.name) || n.secretKey() {
-			n.refuse("the host's name is a template or looks like a secret: add the host by hand")
+			n.refuse("the host name is a template or looks like a secret: add the host manually")
 			continue
 		}
 		pattern, port := n.name, ""
@@ -79,13 +79,14 @@ func (c *conversion) readGroup(inv *inventory, g *node, parent string) error {
 			h.mentions[name], h.vars = append(h.mentions[name], n), append(h.vars, variables(n)...)
 		}
 		if len(inv.hosts) > maxHosts {
-			return n.errorf("there are more than %d hosts", maxHosts)
+			return n.errorf("more than %d hosts", maxHosts)
 		}
 	}
 	return nil
 }
 
-// variables are those in a node. One from Ansible Vault is among them, as it overrides others.
+// variables returns the variables defined in n. It includes values encrypted with Ansible Vault, because they still
+// override other definitions.
 func variables(n *node) []*node {
 	if n == nil || n.kind != mapping {
 		return nil
@@ -98,14 +99,14 @@ var (
 	hostRange   = form(`^([^\[]*)\[(?:(\d{0,9}):(\d{1,9})|([a-zA-Z]):([a-zA-Z]))(?::([1-9]\d{0,3}))?\](.*)$`)
 )
 
-// expand writes out Ansible's ranges: node[01:10], rack[a:c], node[1:9:2].
+// expand expands Ansible host ranges: node[01:10], rack[a:c], node[1:9:2].
 func expand(pattern string) (names []string, err error) {
 	if !strings.Contains(pattern, "[") {
 		return []string{pattern}, nil
 	}
 	m := hostRange().FindStringSubmatch(pattern)
 	if m == nil || len(pattern) > 253 {
-		return nil, errors.New("invalid range of hosts; expected one such as node[01:10] or node-[a:f]")
+		return nil, errors.New("invalid host range; expected a range such as node[01:10] or node-[a:f]")
 	}
 	from, _ := strconv.Atoi(m[2])
 	last, _ := strconv.Atoi(m[3])
@@ -121,7 +122,7 @@ func expand(pattern string) (names []string, err error) {
 	case err != nil:
 		return nil, err
 	case last < from:
-		return nil, errors.New("the range of hosts ends before it begins")
+		return nil, errors.New("the end of the host range is before its start")
 	case ((last-from)/step+1)*len(rests) > maxHosts:
 		return nil, fmt.Errorf("the range has more than %d hosts", maxHosts)
 	}
@@ -133,15 +134,16 @@ func expand(pattern string) (names []string, err error) {
 	return names, nil
 }
 
-// readVariables reads group_vars or host_vars, or a directory in them. owner is whose variables those are.
+// readVariables reads group_vars, host_vars or a subdirectory of either. For a subdirectory, owner is the group or host
+// that the variables belong to.
 func (c *conversion) readVariables(inv *inventory, dir, owner string) error {
 	entries, err := fs.ReadDir(c.Beside, dir)
 	if owner == "" && errors.Is(err, fs.ErrNotExist) {
 		return nil
 	} else if err != nil {
-		return fmt.Errorf("beside %s: %w", c.File, err)
+		return fmt.Errorf("reading the variables next to %s: %w", c.File, err)
 	}
-	// Of NAME, NAME.yml, NAME.yaml and NAME.json, Ansible reads the first that is there.
+	// Ansible reads only the first of NAME, NAME.yml, NAME.yaml and NAME.json that exists.
 	extensions, first := []string{"", ".yml", ".yaml", ".json"}, map[string]string{}
 	for _, ext := range slices.Backward(extensions) {
 		for _, e := range entries {
@@ -166,13 +168,13 @@ func (c *conversion) readVariables(inv *inventory, dir, owner string) error {
 		info, err := fs.Stat(c.Beside, dir+"/"+e.Name())
 		switch err = cmp.Or(err, c.spend(at, 10)); {
 		case err != nil:
-			return fmt.Errorf("beside %s: %w", c.File, err)
+			return fmt.Errorf("reading the variables next to %s: %w", c.File, err)
 		case known && info.IsDir() && strings.Count(dir, "/") < 8:
 			err = c.readVariables(inv, dir+"/"+e.Name(), whose)
 		case known && info.Mode().IsRegular():
 			err = c.readVariableFile(inv, dir+"/"+e.Name(), whose, at)
 		default:
-			c.roots = append(c.roots, &node{place: at, outcome: NotNeeded, reason: "Ansible does not read it"})
+			c.roots = append(c.roots, &node{place: at, outcome: NotNeeded, reason: "Ansible ignores this file"})
 		}
 		if err != nil {
 			return err
@@ -184,16 +186,16 @@ func (c *conversion) readVariables(inv *inventory, dir, owner string) error {
 func (c *conversion) readVariableFile(inv *inventory, name, owner string, at place) error {
 	file, err := c.Beside.Open(name)
 	if err != nil {
-		return fmt.Errorf("beside %s: %w", c.File, err)
+		return fmt.Errorf("reading the variables next to %s: %w", c.File, err)
 	}
 	content, err := io.ReadAll(io.LimitReader(file, MaxBytes+1))
 	if err = errors.Join(err, file.Close()); err != nil {
-		return fmt.Errorf("beside %s: %w", c.File, err)
+		return fmt.Errorf("reading the variables next to %s: %w", c.File, err)
 	}
 	text, err := c.decode(at.file, content)
 	if isVault(text) {
 		c.roots = append(c.roots, &node{place: at, outcome: NotCarried,
-			reason: "it is encrypted by Ansible Vault; if it has settings besides secrets, import a decrypted copy"})
+			reason: "encrypted with Ansible Vault; if it contains settings other than secrets, import a decrypted copy"})
 		return nil
 	} else if err != nil {
 		return err
@@ -205,13 +207,13 @@ func (c *conversion) readVariableFile(inv *inventory, name, owner string, at pla
 	return err
 }
 
-// groups are all that a host is in, with how deep each is below all.
+// groups returns all groups that a host belongs to, with each group's depth below the group "all".
 func (inv *inventory) groups(h *ansibleHost) map[string]int {
 	depths := map[string]int{"all": 0}
 	var depth func(name string) int
 	depth = func(name string) int {
 		if _, seen := depths[name]; !seen {
-			depths[name] = 1 // also ends a cycle
+			depths[name] = 1 // also breaks cycles
 			for _, parent := range inv.parents[name] {
 				depths[name] = max(depths[name], depth(parent)+1)
 			}
@@ -224,7 +226,7 @@ func (inv *inventory) groups(h *ansibleHost) map[string]int {
 	return depths
 }
 
-// layers are the variables of a host from the weakest to the strongest, as Ansible orders them.
+// layers returns the variables of a host in Ansible's order of precedence, from lowest to highest.
 func (inv *inventory) layers(h *ansibleHost, groups map[string]int) []*node {
 	var inline, files []*node
 	for _, name := range slices.SortedFunc(maps.Keys(groups), func(a, b string) int {

@@ -6,7 +6,8 @@ import (
 	"strings"
 )
 
-// k0sctl converts k0sctl.k0sproject.io/v1beta1. The configuration of k0s is in it, or is a document beside it.
+// k0sctl converts k0sctl.k0sproject.io/v1beta1. The k0s configuration is either embedded or a separate document in the
+// same file.
 func (c *conversion) k0sctl() {
 	for _, doc := range c.roots {
 		switch strings.ToLower(doc.get("kind").peek()) {
@@ -17,7 +18,7 @@ func (c *conversion) k0sctl() {
 			apply(c.file, doc,
 				rule{"apiVersion kind", needless(isFormat)},
 				rule{"metadata.name", clusterName()},
-				rule{"metadata.user", not("\"kubewright kubeconfig\" names users")},
+				rule{"metadata.user", not("set the user name when you run \"kubewright kubeconfig\"")},
 				rule{"spec.k0s.version", c.version},
 				rule{"spec.k0s.config", c.k0sConfig},
 				rule{"spec.options spec.k0s.dynamicConfig spec.k0s.versionChannel", needless(ownRollout)})
@@ -26,8 +27,7 @@ func (c *conversion) k0sctl() {
 		}
 	}
 	c.assumeCIDRs("", "10.96.0.0/12")
-	c.assume("network.plugin=flannel network.policy=true", "in place of kube-router, k0s's default, which Kubewright "+
-		"does not have; it enforces NetworkPolicies too")
+	c.assume("network.plugin=flannel network.policy=true", "replaces kube-router, the k0s default, which Kubewright does not support; it also enforces NetworkPolicies")
 }
 
 func (c *conversion) k0sHosts(all []*node) {
@@ -35,7 +35,7 @@ func (c *conversion) k0sHosts(all []*node) {
 	var kubelets []*node
 	for _, n := range all {
 		if n.get("reset").isTrue() || n.get("winRM") != nil {
-			n.explain(NotCarried, "the host is marked for reset or runs Windows, and is left out")
+			n.explain(NotCarried, "the host is skipped because it is marked for reset or runs Windows")
 			continue
 		}
 		h := c.file.at("hosts").next()
@@ -45,11 +45,11 @@ func (c *conversion) k0sHosts(all []*node) {
 				strings.Contains(n.get("installFlags").fingerprint(), "enable-worker")) {
 				h.say("roles=worker", flag)
 			}
-			flag.explain(NotNeeded, "the roles of a host decide on this taint")
+			flag.explain(NotNeeded, "the host's roles determine this taint")
 		}
 		apply(h, n, append(k0sHost(), rule{"noTaints", untaint}, rule{"installFlags", flags(
 			rule{"no-taints", untaint},
-			rule{"enable-worker", needless("control planes are nodes, unless controlPlane.standalone is true")},
+			rule{"enable-worker", needless("control plane hosts are registered as Nodes unless controlPlane.standalone is true")},
 			rule{"labels", to("labels")},
 			rule{"taints", taints},
 			rule{"kubelet-extra-args", func(h *field, args *node) { nodeFlags()(h, args); kubelet = args }},
@@ -58,8 +58,9 @@ func (c *conversion) k0sHosts(all []*node) {
 			rule{"profile", not(k0sProfiles)},
 			rule{"data-dir kubelet-root-dir", not(ownPaths)})})...)
 		if n.get("role").peek() == "controller" {
-			c.note("Controllers of k0s are not nodes. Here they are nodes with a taint, so that API servers reach " +
-				"webhooks without konnectivity; controlPlane.standalone is the closer match.")
+			c.note("k0s controllers have no Node objects. In the imported cluster they are tainted Nodes, so that " +
+				"API servers can reach webhooks without konnectivity; controlPlane.standalone is closer to the " +
+				"k0s behaviour.")
 		}
 		hosts, kubelets = append(hosts, h), append(kubelets, withoutNodeFlags(kubelet))
 	}
@@ -74,7 +75,7 @@ func (c *conversion) k0sHosts(all []*node) {
 	}
 }
 
-// withoutNodeFlags are the kubelet's flags that hosts may have in common; nil if there are none.
+// withoutNodeFlags returns the kubelet flags that are not specific to one host, or nil if there are none.
 func withoutNodeFlags(args *node) *node {
 	var common []*node
 	for _, item := range args.children() {
@@ -88,11 +89,11 @@ func withoutNodeFlags(args *node) *node {
 	return &node{name: args.name, kind: mapping, kids: common}
 }
 
-const k0sProfiles = "all kubelets have one configuration: put what all need into kubelet.config"
+const k0sProfiles = "all kubelets share one configuration: put the settings that all of them need in kubelet.config"
 
 func k0sHost() []rule {
 	return []rule{
-		// A controller+worker has the taint of a control plane, unless noTaints says otherwise.
+		// A controller+worker has the control plane taint unless noTaints is set.
 		{"role", choose(cases{"controller": "roles=control-plane", "controller+worker": "roles=control-plane",
 			"single": "roles=control-plane roles=worker", "worker": "roles=worker"},
 			"expected controller, controller+worker, single or worker")},
@@ -105,9 +106,9 @@ func k0sHost() []rule {
 		{"ssh.keyPath openSSH.keyPath", to("ssh.key")},
 		{"ssh.bastion", bastionSection},
 		{"ssh openSSH", not("Kubewright reads SSH options from ~/.ssh/config, and host keys from known_hosts")},
-		{"localhost", not("Kubewright reaches all hosts by SSH: give this one an address")},
-		{"files", not("list them in files, which go to hosts by role")},
-		{"hooks", not("Kubewright runs no commands of the cluster file on hosts")},
+		{"localhost", not("Kubewright connects to all hosts over SSH: give this host an address")},
+		{"files", not("list them under files, which are copied to hosts by role")},
+		{"hooks", not("Kubewright does not run hook commands on hosts")},
 		{"environment", not(noEnv)},
 		{"dataDir kubeletRootDir", not(ownPaths)},
 		{"uploadBinary useExistingK0s k0sBinaryPath k0sDownloadURL k0sInstallPath", needless(fromBundle)},
@@ -120,7 +121,7 @@ func k0sDisabled(f *field, n *node) {
 		choose(cases{"kube-proxy": "kubeProxy.disabled=true", "coredns": "addons.coreDNS.disabled=true",
 			"metrics-server": "addons.metricsServer.disabled=true", "konnectivity-server": "",
 			"helm": "", "autopilot": ""},
-			"Kubewright cannot leave this component out")(f, component)
+			"this component cannot be disabled in Kubewright")(f, component)
 	}
 }
 
@@ -140,8 +141,8 @@ func (c *conversion) k0sConfig(f *field, doc *node) {
 		{"api.address storage.etcd.peerAddress", not(byAddress)},
 		{"controllerManager.extraArgs", controllerManagerFlags()},
 		{"scheduler.extraArgs", extraArgs("scheduler")},
-		{"storage.type", only("etcd", "Kubewright stores the cluster in etcd")},
-		{"storage.kine", not("Kubewright stores the cluster in etcd")},
+		{"storage.type", only("etcd", "Kubewright supports only etcd as the datastore")},
+		{"storage.kine", not("Kubewright supports only etcd as the datastore")},
 		{"storage.etcd.extraArgs", etcdFlags()},
 		{"storage.etcd.externalCluster.endpoints", externalEtcd},
 		{"storage.etcd.externalCluster.etcdPrefix", changed("etcd.external.prefix",
@@ -153,7 +154,7 @@ func (c *conversion) k0sConfig(f *field, doc *node) {
 		{"images", not(fromBundle)},
 		{"podSecurityPolicy", not(noPSP)},
 		{"installConfig", not(ownPaths)},
-		{"api.k0sApiPort konnectivity telemetry", needless("it is for a part of k0s that Kubewright does without")},
+		{"api.k0sApiPort konnectivity telemetry", needless("it configures a k0s component that Kubewright does not use")},
 	}...)})
 }
 
@@ -164,19 +165,19 @@ func (c *conversion) k0sNetwork(f *field, n *node) {
 		{"serviceCIDR", to("network.serviceRanges")},
 		{"clusterDomain", to("network.dnsDomain")},
 		{"dualStack", ifEnabled(func(f *field, n *node) {
-			c.assume("network.podRanges=10.244.0.0/16", "the default of k0s and of Kubewright")
+			c.assume("network.podRanges=10.244.0.0/16", "the default in both k0s and Kubewright")
 			c.assumeCIDRs("", "10.96.0.0/12")
 			c.assume("network.nodeMaskIPv6=117", "Kubewright's default, 64, does not fit a small Pod CIDR such as a /108")
 			apply(f, n, rule{"IPv6podCIDR", to("network.podRanges")},
 				rule{"IPv6serviceCIDR", to("network.serviceRanges")},
-				rule{"enabled", needless("a CIDR of each family says so")})
+				rule{"enabled", needless("implied by having both IPv4 and IPv6 CIDRs")})
 		})},
 		{"kubeProxy", in(
 			rule{"disabled", either("kubeProxy.disabled=true", "")},
 			rule{"mode", to("kubeProxy.mode")},
 			rule{"extraArgs", kubeProxyFlags()},
 			rule{"*", config("kubeProxy")})},
-		{"kuberouter", not("it is for kube-router, which Kubewright does not have")},
+		{"kuberouter", not("it configures kube-router, which Kubewright does not support")},
 		{"calico", func(f *field, n *node) {
 			if !c.uses("calico") {
 				n.explain(NotNeeded, otherPlugin)
@@ -188,12 +189,12 @@ func (c *conversion) k0sNetwork(f *field, n *node) {
 			apply(f, n, rule{"mtu", unlessZero(to("network.mtu"))}, rule{"ipAutodetectionMethod", not(byAddress)},
 				rule{"wireguard", only("false", noWireGuard)})
 		}},
-		{"nodeLocalLoadBalancing", needless("workers have their own load balancers, unless endpoint.kind is set")},
+		{"nodeLocalLoadBalancing", needless("each worker runs a local load balancer unless endpoint.kind is set")},
 		{"controlPlaneLoadBalancing", ifEnabled(k0sVirtualIP)},
 	}...)
 }
 
-// k0sVirtualIP takes the first virtual IP. Kubewright has one.
+// k0sVirtualIP converts the first virtual IP, because Kubewright supports only one.
 func k0sVirtualIP(f *field, n *node) {
 	n.explain(NotCarried, "Kubewright configures keepalived itself, with one virtual IP: see endpoint.keepalived")
 	for _, instance := range n.get("keepalived.vrrpInstances").children() {
@@ -202,7 +203,7 @@ func k0sVirtualIP(f *field, n *node) {
 				address, _, _ := strings.Cut(text, "/")
 				f.at("endpoint.address").set(address, ip)
 				f.say("endpoint.kind=keepalived", n.get("enabled"))
-				apply(f, n, rule{"type", only("keepalived", "Kubewright has keepalived")})
+				apply(f, n, rule{"type", only("keepalived", "Kubewright supports only keepalived")})
 				apply(f, instance, rule{"virtualRouterID", to("endpoint.keepalived.routerID")})
 				return
 			}

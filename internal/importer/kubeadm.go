@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// kubeadm converts the documents of kubeadm.k8s.io/v1beta2 to v1beta4, and those of the kubelet and kube-proxy.
+// kubeadm converts kubeadm.k8s.io/v1beta2 to v1beta4 documents, and the kubelet and kube-proxy configurations.
 func (c *conversion) kubeadm() {
 	c.hostsFromFlags()
 	for _, doc := range c.roots {
@@ -22,16 +22,16 @@ func (c *conversion) kubeadm() {
 			apply(c.file, doc, rule{"apiVersion kind", needless(isFormat)}, rule{"mode", to("kubeProxy.mode")},
 				rule{"clusterCIDR", to("network.podRanges")}, rule{"*", config("kubeProxy")})
 		default:
-			doc.explain(NotCarried, "documents of this kind say nothing that a cluster file has")
+			doc.explain(NotCarried, "documents of this kind have no equivalent in a cluster file")
 		}
 	}
 	c.assumeCIDRs("", "10.96.0.0/12")
 	c.assume("network.podRanges=10.244.0.0/16", "Kubewright's default; kubeadm has none")
-	c.assume("network.plugin=flannel", "Kubewright's default, which enforces no NetworkPolicies; kubeadm leaves the "+
-		"plugin to you. Choose calico, or none to install your own")
+	c.assume("network.plugin=flannel", "Kubewright's default, which does not enforce NetworkPolicies; kubeadm "+
+		"installs no network plugin. You can also choose calico, or none to install your own")
 	if len(c.ControlPlanes) == 0 {
-		c.note("A kubeadm configuration names few hosts or none, and no SSH user. Add the missing ones to the file, " +
-			"or import again with --control-plane, --worker and --user.")
+		c.note("A kubeadm configuration lists few or no hosts, and no SSH user. Add the missing ones to the " +
+			"cluster file, or import again with --control-plane, --worker and --user.")
 	}
 }
 
@@ -55,13 +55,14 @@ func (c *conversion) hostsFromFlags() {
 	}
 }
 
-// kubeadmHost converts what a document says of its own host. Flags name all hosts of a role, so with them it only adds
-// to the host of the same name or address.
+// kubeadmHost converts the host-specific settings of an InitConfiguration or JoinConfiguration. If flags list the hosts
+// of that role, it adds no new host and only extends the one with the same name or address.
 func (c *conversion) kubeadmHost(doc *node, controlPlane bool) {
 	name, address := doc.get("nodeRegistration.name"),
 		doc.get("localAPIEndpoint.advertiseAddress controlPlane.localAPIEndpoint.advertiseAddress")
-	if text, _ := address.text(); !isIP(text) || text == "1.2.3.4" || text == "0.0.0.0" { // kubeadm prints these
-		address.refuse("it is a placeholder, not the address of a host")
+	// kubeadm's placeholders
+	if text, _ := address.text(); !isIP(text) || text == "1.2.3.4" || text == "0.0.0.0" {
+		address.refuse("this is a placeholder, not a real host address")
 		address = nil
 	}
 	hosts, role, flagged := c.file.at("hosts"), "worker", c.Workers
@@ -80,7 +81,7 @@ func (c *conversion) kubeadmHost(doc *node, controlPlane bool) {
 	}
 	if h == nil {
 		for _, n := range append(doc.find("nodeRegistration.name nodeRegistration.taints"), address) {
-			n.explain(NotCarried, "its host is not in the cluster file: name it by --"+role+" NAME=ADDRESS")
+			n.explain(NotCarried, "its host is not in the cluster file: add it with --"+role+" NAME=ADDRESS")
 		}
 		return
 	}
@@ -94,14 +95,15 @@ func (c *conversion) kubeadmHost(doc *node, controlPlane bool) {
 	}
 }
 
-// kubeadmTaints converts those of a control plane: without the usual taint, it is a worker too.
+// kubeadmTaints converts the taints of a control plane node. A node without the standard control plane taint also gets
+// the worker role.
 func kubeadmTaints(h *field, list *node) {
 	tainted := false
 	for _, t := range list.children() {
 		if key := t.get("key").peek(); key == "node-role.kubernetes.io/control-plane" ||
 			key == "node-role.kubernetes.io/master" {
 			t.ignored, tainted = true, tainted || t.get("effect").peek() == "NoSchedule"
-			t.explain(NotNeeded, "the roles of a host decide on this taint")
+			t.explain(NotNeeded, "the host's roles determine this taint")
 		}
 	}
 	if taints(h, list); !tainted {
@@ -115,9 +117,9 @@ func kubeadmNode() []rule {
 		{"localAPIEndpoint.bindPort controlPlane.localAPIEndpoint.bindPort", unlessZero(to("apiServer.port"))},
 		{"nodeRegistration.kubeletExtraArgs", func(f *field, n *node) {
 			kubeletFlags()(f, n)
-			f.at("kubelet").note = "kubeletExtraArgs are for one host; what is carried over of them holds for all."
+			f.at("kubelet").note = "kubeletExtraArgs apply to a single host in kubeadm; the imported values apply to all hosts."
 		}},
-		{"nodeRegistration.criSocket", changed("runtime.name", runtimeOf, "choose runtime.name")},
+		{"nodeRegistration.criSocket", changed("runtime.name", runtimeOf, "unknown container runtime: set runtime.name")},
 		{"bootstrapTokens certificateKey controlPlane.certificateKey discovery caCertPath",
 			needless("Kubewright joins hosts with its own tokens and certificates")},
 		{"skipPhases", func(f *field, n *node) {
@@ -127,12 +129,12 @@ func kubeadmNode() []rule {
 					"Kubewright has no phases to skip")(f, phase)
 			}
 		}},
-		{"patches", not("Kubewright writes the manifests itself: use extraArgs and kubelet.config")},
+		{"patches", not("Kubewright generates the static Pod manifests itself: use extraArgs and kubelet.config")},
 		{"timeouts dryRun nodeRegistration.ignorePreflightErrors nodeRegistration.imagePull*", needless(ownRollout)},
 	}
 }
 
-// extraMounts takes the volumes that are directories, and have the same path on the host and in the container.
+// extraMounts converts the volumes that are directories and have the same path on the host and in the container.
 func extraMounts(component string) action {
 	return func(f *field, n *node) {
 		for _, v := range n.children() {
@@ -151,7 +153,7 @@ func extraMounts(component string) action {
 	}
 }
 
-// runtimeOf is the runtime that listens at a socket.
+// runtimeForSocket returns the name of the container runtime that uses a CRI socket, or "" if it is unknown.
 func runtimeOf(socket string) string {
 	for _, r := range [][2]string{{"docker", "docker"}, {"containerd", "containerd"}, {"crio", "cri-o"}} {
 		if strings.Contains(socket, r[0]) {
@@ -176,11 +178,11 @@ func (c *conversion) kubeadmCluster() []rule {
 		{"scheduler.extraArgs", extraArgs("scheduler")},
 		{"etcd.local.dataDir", to("etcd.dataDir")},
 		{"etcd.local.extraArgs", etcdFlags()},
-		{"etcd.local.*CertSANs", not("etcd's certificates have the names and addresses of its hosts")},
+		{"etcd.local.*CertSANs", not("etcd certificates automatically include the names and addresses of the etcd hosts")},
 		{"etcd.external.endpoints", externalEtcd},
 		{"etcd.external.*File", not(etcdFiles)},
 		{"dns.disabled", either("addons.coreDNS.disabled=true", "")},
-		{"dns.type", only("coredns", "Kubewright has CoreDNS")},
+		{"dns.type", only("coredns", "Kubewright supports only CoreDNS")},
 		{"proxy.disabled", either("kubeProxy.disabled=true", "")},
 		{"encryptionAlgorithm", to("certificates.algorithm")},
 		{"certificateValidityPeriod", to("certificates.validity")},
@@ -191,7 +193,7 @@ func (c *conversion) kubeadmCluster() []rule {
 		{"scheduler.extraVolumes", extraMounts("scheduler")},
 		{"*.extraEnvs etcd.local.extraEnvs", not(noEnv)},
 		{"imageRepository dns.image* etcd.local.image* useHyperKubeImage", not(fromBundle)},
-		{"featureGates", not("these are kubeadm's own; Kubernetes' go into extraArgs and kubelet.config")},
+		{"featureGates", not("these feature gates are specific to kubeadm; set Kubernetes feature gates in extraArgs and kubelet.config")},
 		{"apiServer.timeoutForControlPlane", needless(ownRollout)},
 	}
 }

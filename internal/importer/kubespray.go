@@ -8,13 +8,13 @@ import (
 	"strings"
 )
 
-// maxLookups bounds hosts times their groups and variables.
+// maxLookups limits the work of resolving variables, which is the number of hosts times their groups and variables.
 const maxLookups = 5_000_000
 
-// kubespray converts an inventory, with group_vars and host_vars beside it.
+// kubespray converts an inventory together with the group_vars and host_vars in its directory.
 func (c *conversion) kubespray(doc *node) error {
 	inv := &inventory{byName: map[string]*ansibleHost{}, vars: map[string][]*node{}, files: map[string][]*node{},
-		// kubespray makes this group itself if the inventory lacks it.
+		// kubespray creates the k8s_cluster group itself if the inventory lacks it.
 		parents: map[string][]string{"kube_control_plane": {"k8s_cluster"}, "kube_node": {"k8s_cluster"}}}
 	for _, g := range doc.children() {
 		if err := c.readGroup(inv, g, "all"); err != nil {
@@ -34,7 +34,7 @@ func (c *conversion) kubespray(doc *node) error {
 		groups := inv.groups(h)
 		layers := inv.layers(h, groups)
 		if lookups += len(layers) + len(groups) + len(byName); lookups > maxLookups {
-			return fmt.Errorf("%s: hosts times variables are more than %d; import a part", c.File, maxLookups)
+			return fmt.Errorf("%s: the inventory is too large (hosts times variables exceeds %d); import only a part of it", c.File, maxLookups)
 		}
 		vars := map[string]*node{}
 		for _, v := range layers {
@@ -69,14 +69,15 @@ func (c *conversion) kubespray(doc *node) error {
 	}
 	for _, v := range all {
 		if !counts[v] {
-			v.explain(NotNeeded, "it counts for no host of the cluster: it is overridden, or is for other hosts")
+			v.explain(NotNeeded, "it applies to no host in the cluster: it is overridden, or is meant for other hosts")
 		}
 	}
 	c.kubesprayCluster(group(common))
 	return nil
 }
 
-// kubesprayHost adds a host if it has a role, and returns the variables that are about the host alone.
+// kubesprayHost adds a host if it has a role. It returns the host's field and the variables that are specific to that
+// host.
 func (c *conversion) kubesprayHost(inv *inventory, h *ansibleHost, vars map[string]*node) (*field, []*node) {
 	var own, mentions []*node
 	for name, v := range vars {
@@ -99,13 +100,13 @@ func (c *conversion) kubesprayHost(inv *inventory, h *ansibleHost, vars map[stri
 	if h.name == "bastion" && !f.stated() {
 		bastion(c.file, address, v.get("ansible_user ansible_ssh_user"), v.get("ansible_port ansible_ssh_port"))
 		for _, n := range slices.Concat(mentions, h.vars) {
-			n.explain(NotCarried, "ssh.bastion is [user@]address[:port]; put the rest into ~/.ssh/config")
+			n.explain(NotCarried, "ssh.bastion accepts only [user@]address[:port]; put other options in ~/.ssh/config")
 		}
 		return nil, nil
 	}
 	if !f.stated() {
 		for _, n := range slices.Concat(mentions, h.vars) {
-			n.explain(NotCarried, "the host is in none of the groups kube_control_plane, kube_node and etcd")
+			n.explain(NotCarried, "the host is not in the group kube_control_plane, kube_node or etcd")
 		}
 		return nil, nil
 	}
@@ -123,7 +124,7 @@ func (c *conversion) kubesprayHost(inv *inventory, h *ansibleHost, vars map[stri
 		{"ip", internalAddresses},
 		{"ip6", func(f *field, n *node) {
 			if !vars["enable_dual_stack_networks"].isTrue() && !vars["ipv6_stack"].isTrue() {
-				n.explain(NotNeeded, "the cluster has no IPv6")
+				n.explain(NotNeeded, "the cluster does not use IPv6")
 				return
 			}
 			if first := f.at("address").String(); isIP(first) && !f.at("internalAddresses").stated() {
@@ -136,16 +137,16 @@ func (c *conversion) kubesprayHost(inv *inventory, h *ansibleHost, vars map[stri
 				n.peek() == f.at("address").String() {
 				internalAddresses(f, n)
 			}
-			n.explain(NotCarried, "hosts reach each other at their internalAddresses, without NAT")
+			n.explain(NotCarried, "hosts connect to each other directly at their internalAddresses, without NAT")
 		}},
-		{"etcd_member_name", needless("members of etcd are named like their hosts")},
+		{"etcd_member_name", needless("etcd members are named after their hosts")},
 		{"node_labels", to("labels")},
 		{"node_taints", taints},
-		{"ansible_*pass ansible_*password", not("Kubewright asks for passwords; \"kubewright authorize\" installs a key")},
-		{"ansible_ssh_*_args ansible_ssh_args", not("set ssh.bastion, or put the options into ~/.ssh/config")},
-		{"ansible_connection", only("ssh", "Kubewright reaches all hosts by SSH")},
-		{"ansible_group_priority", not("it is not applied: check the variables that several groups set")},
-		{"ansible_become* ansible_python_interpreter", needless("Kubewright uses sudo by itself, and no Python")},
+		{"ansible_*pass ansible_*password", not("Kubewright prompts for passwords; \"kubewright authorize\" installs an SSH key")},
+		{"ansible_ssh_*_args ansible_ssh_args", not("set ssh.bastion, or put the options in ~/.ssh/config")},
+		{"ansible_connection", only("ssh", "Kubewright connects to all hosts over SSH")},
+		{"ansible_group_priority", not("the importer ignores group priorities: check variables that are set in several groups")},
+		{"ansible_become* ansible_python_interpreter", needless("Kubewright uses sudo automatically and does not need Python")},
 	}...)
 	return f, own
 }
@@ -154,11 +155,11 @@ func (c *conversion) kubesprayCluster(vars *node) {
 	f := c.file
 	apply(f, vars, c.kubespraySettings(vars)...)
 	c.assumeCIDRs("10.233.64.0/18", "10.233.0.0/18")
-	c.assume("network.plugin=calico", "kubespray's default, kept in place of Kubewright's flannel")
+	c.assume("network.plugin=calico", "kubespray's default, kept instead of Kubewright's flannel")
 	if !f.at("kubeProxy.disabled").stated() {
-		c.assume("kubeProxy.mode=ipvs", "kubespray's default, kept in place of Kubewright's nftables")
+		c.assume("kubeProxy.mode=ipvs", "kubespray's default, kept instead of Kubewright's nftables")
 	}
-	c.assume("addons.nodeLocalDNS.enabled=true", "kubespray's default; Kubewright's is no DNS cache")
+	c.assume("addons.nodeLocalDNS.enabled=true", "kubespray's default; Kubewright has no DNS cache by default")
 	if vars.get("ipv6_stack").isTrue() || vars.get("enable_dual_stack_networks").isTrue() {
 		apply(f, vars, rule{"kube_pods_subnet_ipv6", to("network.podRanges")},
 			rule{"kube_service_addresses_ipv6", to("network.serviceRanges")},
@@ -171,7 +172,7 @@ func (c *conversion) kubesprayCluster(vars *node) {
 		}
 		c.assume("network.nodeMaskIPv6=120", "kubespray's default")
 	} else {
-		apply(f, vars, rule{"kube_*_ipv6", needless("the cluster has no IPv6")})
+		apply(f, vars, rule{"kube_*_ipv6", needless("the cluster does not use IPv6")})
 	}
 	if c.uses("calico") {
 		ipip, vxlan := vars.get("calico_ipip_mode"), vars.get("calico_vxlan_mode")
@@ -179,12 +180,12 @@ func (c *conversion) kubesprayCluster(vars *node) {
 			encapsulate(f, encapsulation("vxlan", cmp.Or(vxlan.peek(), "Always")), ipip, vxlan)
 		} else {
 			encapsulate(f, encapsulation("ipip", ipip.peek()), ipip)
-			only("never", "calico_ipip_mode is set too, and Calico takes one of them")(f, vxlan)
+			only("never", "calico_ipip_mode is also set, and Calico can use only one of the two")(f, vxlan)
 		}
 		apply(f, vars, rule{"calico_pool_blocksize", to("network.calico.blockSize")},
 			rule{"calico_veth_mtu calico_mtu", unlessZero(to("network.mtu"))},
 			rule{"calico_wireguard_enabled", only("false", noWireGuard)},
-			rule{"calico_*", not("Kubewright configures Calico by network.calico; apply the rest as Calico's resources")})
+			rule{"calico_*", not("Kubewright configures Calico through network.calico; apply other settings as Calico resources")})
 	}
 	if c.uses("flannel") {
 		apply(f, vars, rule{"flannel_backend_type", to("network.flannel.backend")},
@@ -193,22 +194,22 @@ func (c *conversion) kubesprayCluster(vars *node) {
 	}
 	if vars.get("kube_vip_enabled").isTrue() && vars.get("kube_vip_controlplane_enabled").isTrue() &&
 		vars.get("kube_vip_address").peek() != "" {
-		f.at("endpoint").remove("the virtual IP of kube_vip_address is the endpoint")
+		f.at("endpoint").remove("the virtual IP in kube_vip_address is used as the endpoint instead")
 		f.say("endpoint.kind=keepalived", vars.find("kube_vip_enabled kube_vip_controlplane_enabled")...)
 		apply(f, vars, rule{"kube_vip_address", to("endpoint.address")})
 	}
 	c.kubesprayRuntime(vars)
 	plugins := needless(otherPlugin)
 	if c.uses("none") {
-		plugins = not("give it to the network plugin, which you install")
+		plugins = not("configure this in the network plugin that you install")
 	}
 	for _, n := range vars.find("*_enabled enable_* deploy_* kube_network_plugin_multus") {
 		if on, ok := truth(n.peek()); ok && !on {
-			n.explain(NotNeeded, "it is switched off")
+			n.explain(NotNeeded, "it is disabled")
 		}
 	}
 	apply(f, vars,
-		rule{"kube_vip_*", not("Kubewright has keepalived for the API's virtual IP; for Services, install kube-vip")},
+		rule{"kube_vip_*", not("Kubewright uses keepalived for the API server's virtual IP; for Services, install kube-vip yourself")},
 		rule{"calico_* flannel_* cilium_* kube_ovn_* kube_router_* weave_* macvlan_*", plugins},
 		rule{"helm_* ingress_* metallb_* cert_manager_* dashboard_* argocd_* registry_* local_*_provisioner_* " +
 			"*_csi_* gateway_api_* krew_* node_feature_discovery_* kube_network_plugin_multus", not(notAnAddon)},
@@ -216,15 +217,15 @@ func (c *conversion) kubesprayCluster(vars *node) {
 		rule{"*_dir kube_owner kube_cert_group nodelocaldns_*_port loadbalancer_apiserver_*", not(ownPaths)})
 }
 
-// kubesprayRuntime takes the settings of the runtime that is in use.
+// kubesprayRuntime converts the settings of the selected container runtime.
 func (c *conversion) kubesprayRuntime(vars *node) {
 	mirror := func(f, r *field, n *node) {
-		apply(r, n, rule{"host", to("mirrors")}, rule{"capabilities", needless("mirrors serve pulls")})
+		apply(r, n, rule{"host", to("mirrors")}, rule{"capabilities", needless("mirrors are used only for pulls")})
 		if host := n.get("host"); n.get("skip_verify").isTrue() && host.peek() != "" {
-			r = registry(f, host.peek(), host) // it is the mirror that is not verified, and it has an entry for that
+			r = registry(f, host.peek(), host) // skip_verify applies to the mirror, so give it its own entry
 			apply(r, n, rule{"skip_verify", either("insecure=true", "")})
 		} else {
-			apply(r, n, rule{"skip_verify", only("false", "the mirror has no name")})
+			apply(r, n, rule{"skip_verify", only("false", "the mirror has no host")})
 		}
 	}
 	byRuntime := map[string][]rule{
@@ -260,8 +261,8 @@ func (c *conversion) kubesprayRuntime(vars *node) {
 	}
 	name := cmp.Or(c.file.at("runtime.name").String(), "containerd")
 	apply(c.file, vars, append(byRuntime[name],
-		rule{strings.ReplaceAll(name, "-", "") + "_*", not("Kubewright configures the runtime; add drop-ins with files")},
-		rule{"containerd_* crio_* docker_*", needless("it is for another container runtime")})...)
+		rule{strings.ReplaceAll(name, "-", "") + "_*", not("Kubewright configures the container runtime itself; add drop-in files under files")},
+		rule{"containerd_* crio_* docker_*", needless("it applies to a different container runtime")})...)
 }
 
 func (c *conversion) kubespraySettings(vars *node) []rule {
@@ -274,10 +275,10 @@ func (c *conversion) kubespraySettings(vars *node) []rule {
 		{"kube_pods_subnet", to("network.podRanges")},
 		{"kube_service_addresses", to("network.serviceRanges")},
 		{"kube_network_node_prefix", to("network.nodeMask")},
-		{"ipv6_stack enable_dual_stack_networks", needless("the families of the CIDRs say so")},
-		{"ipv4_stack", only("true", "remove the IPv4 CIDRs from network by hand")},
+		{"ipv6_stack enable_dual_stack_networks", needless("implied by the IP families of the CIDRs")},
+		{"ipv4_stack", only("true", "remove the IPv4 CIDRs from network manually")},
 		{"container_manager", choose(cases{"containerd": "runtime.name=containerd", "crio": "runtime.name=cri-o",
-			"docker": "runtime.name=docker"}, "Kubewright has containerd, CRI-O and Docker")},
+			"docker": "runtime.name=docker"}, "Kubewright supports containerd, CRI-O and Docker")},
 		{"https_proxy http_proxy", to("runtime.proxy.url")},
 		{"no_proxy additional_no_proxy", to("runtime.proxy.noProxy")},
 		{"cloud_provider", cloudProvider()},
@@ -288,7 +289,7 @@ func (c *conversion) kubespraySettings(vars *node) []rule {
 			if f.at("endpoint").stated() {
 				either("endpoint.local=true", "")(f, n)
 			}
-			n.explain(NotNeeded, "workers have their own load balancers, unless endpoint.kind is set")
+			n.explain(NotNeeded, "each worker runs a local load balancer unless endpoint.kind is set")
 		}},
 		{"apiserver_loadbalancer_domain_name supplementary_addresses_in_ssl_keys", to("apiServer.extraSANs")},
 		{"kube_apiserver_port", to("apiServer.port")},
@@ -300,13 +301,13 @@ func (c *conversion) kubespraySettings(vars *node) []rule {
 		{"kube_kubeadm_controller_extra_args", controllerManagerFlags()},
 		{"kube_kubeadm_scheduler_extra_args", extraArgs("scheduler")},
 		{"kube_feature_gates", to(gates)},
-		{"kube_api_anonymous_auth", not("anonymous requests reach only health endpoints and what hosts need to join")},
-		{"kube_oidc_*", not("write an AuthenticationConfiguration, install it with files, and name it in " +
+		{"kube_api_anonymous_auth", not("anonymous requests are limited to health endpoints and the data that hosts need to join")},
+		{"kube_oidc_*", not("write an AuthenticationConfiguration, list it under files, and set its path in " +
 			"apiServer.extraArgs.authentication-config")},
-		{"kube_encrypt_secret_data", only("true", "Secrets are encrypted, unless encryption.provider is none")},
+		{"kube_encrypt_secret_data", only("true", "Secrets are encrypted unless encryption.provider is none")},
 		{"kube_encryption_algorithm", to("encryption.provider")},
 		{"kube_encryption_resources", to("encryption.resources")},
-		{"kubernetes_audit", only("true", "Kubewright keeps an audit log, unless audit.disabled is true")},
+		{"kubernetes_audit", only("true", "Kubewright writes an audit log unless audit.disabled is true")},
 		{"audit_log_maxage", to("audit.maxAge")},
 		{"audit_log_maxbackups", to("audit.maxBackup")},
 		{"audit_log_maxsize", to("audit.maxSize")},
@@ -318,10 +319,10 @@ func (c *conversion) kubespraySettings(vars *node) []rule {
 					rule{"kube_pod_security_exemptions_namespaces", to("apiServer.podSecurity.exemptNamespaces")})
 				c.assume("apiServer.podSecurity.enforce=baseline", "kubespray's default with kube_pod_security_use_default")
 			}
-			n.explain(NotNeeded, "apiServer.podSecurity says so")
+			n.explain(NotNeeded, "implied by apiServer.podSecurity")
 		}},
 		{"podsecuritypolicy_enabled", only("false", noPSP)},
-		{"auto_renew_certificates*", needless("hosts renew their certificates by themselves")},
+		{"auto_renew_certificates*", needless("hosts renew their certificates automatically")},
 
 		{"etcd_data_dir", to("etcd.dataDir")},
 		{"etcd_quota_backend_bytes", to("etcd.quota")},
@@ -330,7 +331,7 @@ func (c *conversion) kubespraySettings(vars *node) []rule {
 		{"etcd_election_timeout", to("etcd.extraArgs.election-timeout")},
 		{"etcd_snapshot_count", to("etcd.extraArgs.snapshot-count")},
 		{"etcd_deployment_type", needless("etcd runs as a static Pod")},
-		{"etcd_events_cluster_enabled", only("false", "name its hosts in etcd.events.hosts")},
+		{"etcd_events_cluster_enabled", only("false", "list the hosts of the events etcd cluster in etcd.events.hosts")},
 
 		{"kubelet_max_pods", to("kubelet.maxPods")},
 		{"kubelet_enforce_node_allocatable", to("kubelet.enforceNodeAllocatable")},
@@ -356,7 +357,7 @@ func (c *conversion) kubespraySettings(vars *node) []rule {
 			if f.at("addons.nodeLocalDNS.enabled").value != false {
 				to("addons.nodeLocalDNS.address")(f, n)
 			}
-			n.explain(NotNeeded, "it is switched off")
+			n.explain(NotNeeded, "it is disabled")
 		}},
 		{"metrics_server_enabled", either("", "addons.metricsServer.disabled=true")},
 		{"ntp_timezone", to("hostPreparation.timeZone")},

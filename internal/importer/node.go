@@ -16,40 +16,41 @@ const (
 	mapping
 )
 
-// place is where a key stands.
+// place is the position of a key in a source file.
 type place struct {
 	file         string
 	line, column int
 }
 
-// node is a key of the source with its value. Methods that read take nil for a key that is not there.
+// node is a key in the source and its value. Read-only methods accept a nil node, which stands for a missing key.
 type node struct {
 	place
-	name   string // of a list item: that of its list
+	name   string // a list item has the name of its list
 	kind   kind
-	raw    string // may be a secret: read it by text or peek
-	quoted bool   // it is text, whatever it looks like
+	raw    string // may be a secret: access it through text or peek
+	quoted bool   // always a string, even if it looks like a number
 	kids   []*node
-	copied bool // it stands elsewhere, and came here by an alias
+	copied bool // copied here from elsewhere by a YAML alias
 
-	// What the report says if no field came from it. A node passes it on to those in it.
+	// outcome and reason are reported if no field came from the node. Descendants inherit them.
 	outcome Outcome
 	reason  string
-	refused bool // it holds even if some field came from it
-	ignored bool // rules do not see it
+	refused bool // report outcome even if a field came from the node
+	ignored bool // hidden from rules
 }
 
-// group holds nodes of several places, for rules to run on. It is no part of the source.
+// group wraps nodes from different places in a mapping, so that rules can be applied to them. The mapping is not part
+// of the source.
 func group(kids []*node) *node { return &node{kind: mapping, kids: kids} }
 
-// explain says why no field comes from a node. The first reason stays.
+// explain records why no field comes from a node. The first reason is kept.
 func (n *node) explain(o Outcome, reason string) {
 	if n != nil && n.reason == "" {
 		n.outcome, n.reason = o, reason
 	}
 }
 
-// refuse says why a node that was meant for a field is not carried over.
+// refuse records why a node that maps to a field is not carried over. It overrides a reason from explain.
 func (n *node) refuse(format string, a ...any) {
 	if n != nil && !n.refused {
 		n.outcome, n.reason, n.refused = NotCarried, fmt.Sprintf(format, a...), true
@@ -58,7 +59,7 @@ func (n *node) refuse(format string, a ...any) {
 
 func (n *node) empty() bool { return n == nil || n.raw == "" && len(n.kids) == 0 }
 
-// children are the keys or items in a node that count.
+// children returns the keys or items of a node, except for ignored ones.
 func (n *node) children() (kids []*node) {
 	if n != nil {
 		for _, k := range n.kids {
@@ -70,7 +71,7 @@ func (n *node) children() (kids []*node) {
 	return kids
 }
 
-// find returns the nodes at dotted paths, separated by spaces, whose names may have wildcards.
+// find returns the nodes that match patterns, a space-separated list of dotted paths that may contain wildcards.
 func (n *node) find(patterns string) (found []*node) {
 	for pattern := range strings.FieldsSeq(patterns) {
 		first, rest, deeper := strings.Cut(pattern, ".")
@@ -87,7 +88,7 @@ func (n *node) find(patterns string) (found []*node) {
 	return found
 }
 
-// get is the first that find finds, or nil.
+// get returns the first result of find, or nil.
 func (n *node) get(patterns string) *node {
 	if found := n.find(patterns); len(found) > 0 {
 		return found[0]
@@ -95,7 +96,7 @@ func (n *node) get(patterns string) *node {
 	return nil
 }
 
-// peek is the text of a node; empty if it has none that may be used.
+// peek returns the value of a node, or "" if the value must not be used (see withheld).
 func (n *node) peek() string {
 	if n == nil || n.withheld() != "" {
 		return ""
@@ -103,7 +104,8 @@ func (n *node) peek() string {
 	return n.raw
 }
 
-// text is peek for a node that is to be carried over: if it has no text that may be used, the report says why.
+// text returns the value of a node that is being carried over. If the node has no usable scalar value, text records the
+// reason for the report and returns false.
 func (n *node) text() (string, bool) {
 	switch {
 	case n == nil:
@@ -117,7 +119,7 @@ func (n *node) text() (string, bool) {
 	return "", false
 }
 
-// truth reads a boolean as YAML 1.1 and Ansible write it.
+// parseBool parses a boolean in YAML 1.1 and Ansible syntax.
 func truth(text string) (value, ok bool) {
 	switch strings.ToLower(text) {
 	case "true", "yes", "on":
@@ -130,7 +132,8 @@ func truth(text string) (value, ok bool) {
 
 func (n *node) isTrue() bool { value, _ := truth(n.peek()); return value }
 
-// items are those of a list, or the parts of a text with commas. These become nodes, so each has its own outcome.
+// items returns the items of a list or of a comma-separated string. The parts of a string become nodes, so that the
+// report lists each separately.
 func (n *node) items() []*node {
 	if n.empty() || n.kind != scalar {
 		return n.children()
@@ -149,7 +152,8 @@ func (n *node) items() []*node {
 	return n.kids
 }
 
-// form is a regular expression that is compiled on first use: the agent is this program too, and starts often.
+// lazyRegexp returns a regular expression that is compiled on first use. The agent is the same binary and starts often,
+// so startup must be cheap.
 func form(expression string) func() *regexp.Regexp {
 	return sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(expression) })
 }
@@ -157,33 +161,34 @@ func form(expression string) func() *regexp.Regexp {
 var (
 	secretName = form(`(?i)((^|[-_.]|auth)pass|passw(or)?d|passphrase|secret|token|datasource|` +
 		`(secret|access|private|ssh|api|certificate|encryption)[-_]?key([-_]?id)?)$`)
-	// A private key, a login in a URL, a bootstrap token, a JWT, or an assignment within the text.
+	// Matches a private key, credentials in a URL, a bootstrap token, a JWT or an embedded assignment of a secret.
 	secretValue = form(`PRIVATE KEY|://[^/\s]*@|[^\s/:@]+:[^\s@]+@|\b[a-z0-9]{6}\.[a-z0-9]{16}($|[^-.\w])|` +
 		`\beyJ[\w-]{8,}\.|(?i:passw(or)?d|_pass|secret|token|_key)=`)
 	template = form(`\{\{|\{%|\$\{|\$[A-Za-z_]`)
 )
 
-// secret says whether a node is one by its name or its value. Nothing in it is shown, not even keys.
+// secret reports whether a node's name or value looks like a secret. Nothing inside such a node is shown, not even its
+// keys.
 func (n *node) secret() bool {
 	_, isSwitch := truth(n.raw)
 	return !n.empty() && !isSwitch && (secretName().MatchString(n.name) || secretValue().MatchString(n.raw))
 }
 
-// secretKey says whether a key has a secret in it, as that of {password:abc} has.
+// secretKey reports whether the key itself contains a secret, as happens when YAML parses {password:abc}.
 func (n *node) secretKey() bool {
 	return strings.ContainsAny(n.name, ":= ") && (secretValue().MatchString(n.name) ||
 		secretValue().MatchString(strings.ReplaceAll(n.name, ":", "=")))
 }
 
-// withheld is why the value of a node must not be used; empty if it may.
+// withheld returns the reason why a node's value must not be used, or "" if it may be.
 func (n *node) withheld() string {
 	switch both := n.name + " " + n.raw; {
 	case template().MatchString(both):
-		return "it is a template or refers to a variable, and these are not evaluated: set the value by hand"
+		return "templates and variable references are not evaluated: set the value manually"
 	case n.secret() || n.secretKey():
-		return "it is or holds a secret; a cluster file takes passwords from a file, a variable or a command"
+		return "it contains a secret; a cluster file reads passwords from a file, an environment variable or a command"
 	case strings.ContainsRune(both, '\uFFFD'):
-		return "it is not UTF-8: save the file as UTF-8 and import it again"
+		return "it is not valid UTF-8: save the file as UTF-8 and import it again"
 	}
 	return ""
 }

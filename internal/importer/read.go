@@ -13,7 +13,7 @@ import (
 	"golang.org/x/text/transform"
 )
 
-// Limits of a source: all of its files, and what aliases and ranges make of them.
+// Limits for a source. They apply to all of its files together, after aliases and ranges have been expanded.
 const (
 	MaxBytes = 4 << 20
 	maxNodes = 300_000
@@ -21,13 +21,13 @@ const (
 	maxHosts = 10_000
 )
 
-// reader makes trees of files, within the limits.
+// reader parses files into node trees and enforces the limits.
 type reader struct{ bytes, nodes int }
 
-// spend counts nodes against the limit.
+// spend counts nodes against maxNodes.
 func (r *reader) spend(at place, nodes int) error {
 	if r.nodes += nodes; r.nodes > maxNodes {
-		return at.errorf("the source has more than %d values, with aliases and ranges written out", maxNodes)
+		return at.errorf("the source has more than %d values after expanding aliases and ranges", maxNodes)
 	}
 	return nil
 }
@@ -38,11 +38,11 @@ func (p place) errorf(format string, a ...any) error {
 
 var codeFence = form("(?m)^```.*$")
 
-// decode undoes what editors and web pages do to a file. Lines keep their numbers. A byte that is not UTF-8 becomes
-// U+FFFD: harmless in a comment, and a value with it is named.
+// decode normalizes a file that was saved by an editor or copied from a web page, preserving line numbers. Invalid
+// UTF-8 becomes U+FFFD, which is harmless in a comment and is reported in a value.
 func (r *reader) decode(file string, content []byte) (string, error) {
 	if r.bytes += len(content); r.bytes > MaxBytes {
-		return "", fmt.Errorf("%s: the source is larger than %d MiB; is it the right file?", printable(file),
+		return "", fmt.Errorf("%s: the source is larger than %d MiB; check that this is the right file", printable(file),
 			MaxBytes>>20)
 	}
 	content, _, err := transform.Bytes(encoding.BOMOverride(encoding.UTF8.NewDecoder()), content)
@@ -54,14 +54,14 @@ func (r *reader) decode(file string, content []byte) (string, error) {
 	control := func(r rune) bool { return unicode.IsControl(r) && r != '\n' && r != '\t' }
 	if i := strings.IndexFunc(text, control); i >= 0 {
 		return "", place{file: file, line: 1 + strings.Count(text[:i], "\n")}.errorf(
-			"it has a control character; save the file as text in UTF-8")
+			"unexpected control character; save the file as plain UTF-8 text")
 	}
 	return codeFence().ReplaceAllString(text, ""), nil
 }
 
 func isVault(text string) bool { return strings.HasPrefix(text, "$ANSIBLE_VAULT;") }
 
-// yaml reads the documents of a file that are not empty.
+// yaml parses the non-empty YAML documents in a file.
 func (r *reader) yaml(file, text string) (docs []*node, err error) {
 	decoder := yaml.NewDecoder(strings.NewReader(text))
 	for {
@@ -79,7 +79,7 @@ func (r *reader) yaml(file, text string) (docs []*node, err error) {
 			continue
 		}
 		if root.kind != mapping {
-			return nil, root.errorf("expected keys with values (key: value)")
+			return nil, root.errorf("expected a map (key: value)")
 		}
 		docs = append(docs, root)
 	}
@@ -90,26 +90,27 @@ var (
 	yamlAnchor = form(`unknown anchor '(.*)' referenced`)
 )
 
-// syntaxError gives the line and the likely cause. It quotes nothing: an unknown anchor may be a password.
+// syntaxError returns an error with the line number and the likely cause. It quotes nothing from the source, because an
+// unknown anchor may be a password.
 func syntaxError(file, text string, err error) error {
 	at, cause := place{file: file, line: 1}, strings.TrimPrefix(err.Error(), "yaml: ")
 	if m := yamlAnchor().FindStringSubmatch(cause); m != nil {
 		before, _, _ := strings.Cut(text, "*"+m[1])
 		at.line += strings.Count(before, "\n")
-		return at.errorf("invalid YAML: an alias has no anchor; put a value that begins with * in quotes")
+		return at.errorf("invalid YAML: alias to an undefined anchor; quote values that start with *")
 	}
 	if m := yamlLine().FindStringSubmatch(err.Error()); m != nil {
 		at.line, _ = strconv.Atoi(m[1])
 		cause = m[2]
 	}
-	// The parser may name the line before the mistake.
+	// The parser may report the line before the actual mistake.
 	lines := strings.Split(text, "\n")
 	for i := max(0, at.line-1); i < min(len(lines), at.line+2); i++ {
 		switch line := strings.TrimLeft(lines[i], " "); {
 		case strings.HasPrefix(line, "\t"):
-			return place{file: file, line: i + 1}.errorf("invalid YAML: it is indented with a tab; use spaces")
+			return place{file: file, line: i + 1}.errorf("invalid YAML: the line is indented with a tab; use spaces")
 		case strings.Contains(line, "：") && !strings.Contains(line, "#"):
-			return place{file: file, line: i + 1}.errorf("invalid YAML: it has a full-width colon; use \": \"")
+			return place{file: file, line: i + 1}.errorf("invalid YAML: the line has a full-width colon; use \": \"")
 		}
 	}
 	if template().MatchString(text) {
@@ -118,20 +119,20 @@ func syntaxError(file, text string, err error) error {
 	return at.errorf("invalid YAML at or after this line: %s", cause)
 }
 
-// fill gives a node its value, with aliases and merges written out.
+// fill sets the value of n from a YAML node, expanding aliases and merge keys.
 func (r *reader) fill(n *node, y *yaml.Node, depth int) error {
 	if err := r.spend(n.place, 1+(len(n.name)+len(y.Value))/32); err != nil {
 		return err
 	}
 	switch {
 	case depth > maxDepth:
-		return n.errorf("it is nested more than %d deep, or an alias refers to itself", maxDepth)
+		return n.errorf("nested more than %d levels deep, or an alias refers to itself", maxDepth)
 	case y.Kind == yaml.AliasNode:
 		n.copied = true
 		return r.fill(n, y.Alias, depth+1)
 	case !strings.HasPrefix(y.ShortTag(), "!!") || y.ShortTag() == "!!binary":
 		n.ignored = true
-		n.refuse("it is encrypted by Ansible Vault, or has another YAML tag: set the value by hand")
+		n.refuse("it is encrypted with Ansible Vault or has another unsupported YAML tag: set the value manually")
 	case y.Kind == yaml.SequenceNode:
 		n.kind = list
 		for _, item := range y.Content {
@@ -141,7 +142,7 @@ func (r *reader) fill(n *node, y *yaml.Node, depth int) error {
 			}
 		}
 	case y.Kind == yaml.MappingNode && len(y.Content) == 2 && y.Content[0].Kind == yaml.MappingNode:
-		n.raw = "{{ }}" // YAML takes a template without quotes for a mapping
+		n.raw = "{{ }}" // YAML parses an unquoted template as a mapping
 	case y.Kind == yaml.MappingNode:
 		return r.fillMapping(n, y, depth)
 	case y.ShortTag() != "!!null":
@@ -169,12 +170,12 @@ func (r *reader) fillMapping(n *node, y *yaml.Node, depth int) error {
 		case key.ShortTag() == "!!merge" && k.kind == list:
 			for _, from := range k.kids {
 				if from.kind != mapping {
-					return from.errorf("<< merges only keys with values")
+					return from.errorf("<< can merge only maps")
 				}
 				merged = append(merged, from.kids...)
 			}
 		default:
-			byName[k.name].overriddenBy(k) // as in Ansible and RKE, the last one counts
+			byName[k.name].overriddenBy(k) // as in Ansible and RKE, the last duplicate wins
 			byName[k.name], n.kids = k, append(n.kids, k)
 		}
 	}
@@ -192,11 +193,12 @@ func (r *reader) fillMapping(n *node, y *yaml.Node, depth int) error {
 func (n *node) overriddenBy(other *node) {
 	if n != nil {
 		n.ignored = true
-		n.explain(NotNeeded, fmt.Sprintf("line %d overrides it", other.line))
+		n.explain(NotNeeded, fmt.Sprintf("overridden by line %d", other.line))
 	}
 }
 
-// words splits a line as a shell does, up to a comment. It fails if a quote is not closed.
+// words splits a line into words as a shell does, ignoring a trailing comment. It reports false if a quote is not
+// closed.
 func words(line string) (all []string, ok bool) {
 	var word strings.Builder
 	var quote rune

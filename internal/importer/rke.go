@@ -7,21 +7,21 @@ import (
 	"time"
 )
 
-// rke converts cluster.yml of RKE 1 (RancherKubernetesEngineConfig).
+// rke converts an RKE 1 cluster.yml (RancherKubernetesEngineConfig).
 func (c *conversion) rke(doc *node) {
 	for _, n := range doc.get("nodes").children() {
 		apply(c.file.at("hosts").next(), n, rkeNode()...)
 	}
 	apply(c.file, doc, c.rkeCluster()...)
 	c.assumeCIDRs("10.42.0.0/16", "10.43.0.0/16")
-	c.assume("network.plugin=flannel network.policy=true", "the same as Canal, RKE's default")
+	c.assume("network.plugin=flannel network.policy=true", "equivalent to Canal, RKE's default")
 	if c.uses("calico") {
-		c.assume("network.calico.encapsulation=ipip", "RKE's default, kept in place of Kubewright's vxlan")
+		c.assume("network.calico.encapsulation=ipip", "RKE's default, kept instead of Kubewright's vxlan")
 	}
-	c.note("The container runtime is containerd, Kubewright's default, in place of Docker. To keep the Docker that " +
-		"hosts have, set runtime: {name: docker, docker: {external: true}}.")
+	c.note("The container runtime is containerd, Kubewright's default, instead of Docker. To keep using the Docker " +
+		"installed on the hosts, set runtime: {name: docker, docker: {external: true}}.")
 	if doc.get("ingress.provider").peek() != "none" {
-		c.note("RKE installs ingress-nginx. Kubewright installs no ingress controller.")
+		c.note("RKE installs ingress-nginx, but Kubewright does not install an ingress controller.")
 	}
 }
 
@@ -29,8 +29,8 @@ func rkeSSH() []rule {
 	return []rule{
 		{"ssh_key_path", to("ssh.key")},
 		{"ssh_key", not(inlineKey)},
-		{"ssh_cert ssh_cert_path", not("name the certificate by CertificateFile in ~/.ssh/config")},
-		{"ssh_agent_auth", needless("Kubewright asks ssh-agent by itself")},
+		{"ssh_cert ssh_cert_path", not("specify the certificate with CertificateFile in ~/.ssh/config")},
+		{"ssh_agent_auth", needless("Kubewright uses ssh-agent automatically")},
 	}
 }
 
@@ -54,7 +54,7 @@ func rkeNode() []rule {
 	}...)
 }
 
-const rkeDocker = "Kubewright does not work through Docker"
+const rkeDocker = "Kubewright does not use Docker to install the cluster"
 
 func (c *conversion) rkeCluster() []rule {
 	service := func(name string) string { return "services." + name + ".extra_args*" }
@@ -71,7 +71,7 @@ func (c *conversion) rkeCluster() []rule {
 			}
 		}},
 		{"authentication.strategy", only("x509", "set authentication-token-webhook-config-file in apiServer.extraArgs")},
-		{"authorization.mode", only("rbac", "Kubewright always has RBAC")},
+		{"authorization.mode", only("rbac", "Kubewright always enables RBAC")},
 
 		{"network.plugin", plugin},
 		{"network.mtu", unlessZero(to("network.mtu"))},
@@ -79,7 +79,7 @@ func (c *conversion) rkeCluster() []rule {
 		{"network.options.*_backend_port", to("network.flannel.port")},
 		{"network.options.*_iface", not(byAddress)},
 		{"dns.provider", choose(cases{"coredns": "", "none": "addons.coreDNS.disabled=true"},
-			"Kubewright has CoreDNS")},
+			"Kubewright supports only CoreDNS")},
 		{"dns.upstreamnameservers", to("addons.coreDNS.upstream")},
 		{"dns.nodelocal.ip_address", func(f *field, n *node) {
 			if text, _ := n.text(); isIP(text) {
@@ -87,9 +87,9 @@ func (c *conversion) rkeCluster() []rule {
 				f.at("addons.nodeLocalDNS.address").take(n)
 			}
 		}},
-		{"dns.stubdomains dns.reversecidrs", not("write a Corefile, and name it in addons.coreDNS.corefile")},
+		{"dns.stubdomains dns.reversecidrs", not("write a Corefile and set its path in addons.coreDNS.corefile")},
 		{"monitoring.provider", choose(cases{"metrics-server": "", "none": "addons.metricsServer.disabled=true"},
-			"Kubewright has metrics-server")},
+			"Kubewright supports only metrics-server")},
 		{"monitoring.replicas", to("addons.metricsServer.replicas")},
 		{"ingress.provider", only("none", notAnAddon)},
 		{"ingress addons addons_include", not(notAnAddon)},
@@ -100,7 +100,7 @@ func (c *conversion) rkeCluster() []rule {
 		{"services.kube-controller.service_cluster_ip_range", to("network.serviceRanges")},
 		{"services.kubelet.cluster_domain", to("network.dnsDomain")},
 		{"services.kubelet.cluster_dns_server", not(clusterDNS)},
-		{"services.kubelet.fail_swap_on", needless("Kubewright turns swap off, unless hostPreparation.swap is true")},
+		{"services.kubelet.fail_swap_on", needless("Kubewright turns swap off unless hostPreparation.swap is true")},
 		{"services.kubelet.generate_serving_certificate", needless("kubelets always get serving certificates")},
 		{service("etcd"), etcdFlags()},
 		{service("kube-api"), apiServerFlags()},
@@ -108,10 +108,10 @@ func (c *conversion) rkeCluster() []rule {
 		{service("scheduler"), extraArgs("scheduler")},
 		{service("kubelet"), kubeletFlags()},
 		{service("kubeproxy"), kubeProxyFlags()},
-		{"services.kubelet.extra_binds", needless("the kubelet runs on the host, and sees all of its files")},
+		{"services.kubelet.extra_binds", needless("the kubelet runs directly on the host and can access all of its files")},
 		{"services.*.extra_binds", not(mounts)},
 		{"services.*.extra_env", not(noEnv)},
-		{"services.*.win_* win_*", not("Kubewright has no Windows nodes")},
+		{"services.*.win_* win_*", not("Kubewright does not support Windows nodes")},
 
 		{"system_images services.*.image services.kubelet.infra_container_image", not(fromBundle)},
 		{"prefix_path services.etcd.uid services.etcd.gid", not(ownPaths)},
@@ -121,15 +121,15 @@ func (c *conversion) rkeCluster() []rule {
 }
 
 func rkeAPIServer() []rule {
-	const eventRateLimit = "Kubewright always limits events by namespace: see apiServer.eventRateLimit"
+	const eventRateLimit = "Kubewright always rate-limits events per namespace: see apiServer.eventRateLimit"
 	return []rule{
 		{"service_cluster_ip_range", to("network.serviceRanges")},
 		{"service_node_port_range", to("apiServer.extraArgs.service-node-port-range")},
 		{"always_pull_images", either("apiServer.extraArgs.enable-admission-plugins[]=AlwaysPullImages", "")},
 		{"pod_security_policy", only("false", noPSP)},
 		{"pod_security_configuration", to("apiServer.podSecurity.enforce")},
-		{"secrets_encryption_config.enabled", only("true", "Secrets are encrypted, unless encryption.provider is none")},
-		{"secrets_encryption_config.custom_config", not("Kubewright makes its own keys: see the field encryption")},
+		{"secrets_encryption_config.enabled", only("true", "Secrets are encrypted unless encryption.provider is none")},
+		{"secrets_encryption_config.custom_config", not("Kubewright generates its own encryption keys: see the encryption section")},
 		{"audit_log.enabled", either("", "audit.disabled=true")},
 		{"audit_log.configuration.max_age", unlessZero(to("audit.maxAge"))},
 		{"audit_log.configuration.max_backup", unlessZero(to("audit.maxBackup"))},
@@ -139,8 +139,8 @@ func rkeAPIServer() []rule {
 		{"audit_log.configuration.policy", not(auditPolicy)},
 		{"event_rate_limit.enabled", only("true", eventRateLimit)},
 		{"event_rate_limit.configuration", not(eventRateLimit)},
-		{"admission_configuration", not("set apiServer.podSecurity; or install it as a file with files, and name that " +
-			"in apiServer.extraArgs.admission-control-config-file")},
+		{"admission_configuration", not("set apiServer.podSecurity, or list the configuration under files and set " +
+			"its path in apiServer.extraArgs.admission-control-config-file")},
 	}
 }
 
@@ -156,16 +156,16 @@ func rkeEtcd() []rule {
 		}},
 		{"backup_config.enabled", either("", "backup.disabled=true")},
 		{"backup_config.interval_hours", changed("backup.schedule", everyHours, byHand)},
-		{"backup_config.retention", to("backup.retention.hourly")}, // both count backups
+		{"backup_config.retention", to("backup.retention.hourly")}, // both are numbers of backups
 		{"backup_config.s3backupconfig", rkeS3},
 		{"backup_config.safe_timestamp backup_config.timeout", needless(ownRollout)},
-		{"snapshot", only("true", "Kubewright takes backups, unless backup.disabled is true")},
+		{"snapshot", only("true", "Kubewright takes backups unless backup.disabled is true")},
 		{"creation", changed("backup.schedule", everyHours, byHand)},
-		{"retention", not("Kubewright keeps a number of backups, not a span of time: set backup.retention")},
+		{"retention", not("Kubewright retains backups by count, not by age: set backup.retention")},
 	}
 }
 
-// everyHours is the schedule for an interval such as 6 or 6h; empty if cron cannot say it.
+// everyHours returns the cron schedule for an interval such as 6 or 6h, or "" if cron cannot express it.
 func everyHours(interval string) string {
 	d, err := time.ParseDuration(interval)
 	if hours, notHours := strconv.ParseUint(interval, 10, 8); notHours == nil {
@@ -192,11 +192,12 @@ func rkeS3(f *field, n *node) {
 			}
 			return "https://" + s
 		}, "")},
-		rule{"custom_ca", not("put it into a file, and name that in backup.s3[].ca")},
-		rule{"access_key secret_key", not("keys stay out of what import writes: see the notes")})
+		rule{"custom_ca", not("save the certificate to a file and set its path in backup.s3[].ca")},
+		rule{"access_key secret_key", not("credentials are never copied to the cluster file: see the notes")})
 	if s3.stated() {
 		s3.say("credentials.username=ACCESS-KEY credentials.passwordEnv=S3_SECRET_KEY")
-		s3.note = "In backup.s3, replace ACCESS-KEY by the access key, and set S3_SECRET_KEY to the secret key when " +
-			"you run Kubewright. Add backup.recipients, or nobody can open the copies once the control planes are lost."
+		s3.note = "In backup.s3, replace ACCESS-KEY with the access key, and set the environment variable " +
+			"S3_SECRET_KEY to the secret key when you run Kubewright. Add backup.recipients; otherwise the " +
+			"backups cannot be decrypted if the control plane nodes are lost."
 	}
 }

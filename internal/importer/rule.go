@@ -5,16 +5,17 @@ import (
 	"strings"
 )
 
-// rule says what becomes of keys: dotted paths with wildcards, separated by spaces.
+// rule applies an action to source keys. keys is a space-separated list of dotted paths that may contain wildcards.
 type rule struct {
 	keys string
 	do   action
 }
 
-// action carries a node over to fields within f, or says why not.
+// action copies a source node to fields below f, or records why it does not.
 type action func(f *field, n *node)
 
-// apply runs rules in their order. A key gets the first rule that matches it; an empty one gets none.
+// apply runs rules on the keys of n, in order. Each key is handled by the first rule that matches it. Empty keys are
+// skipped.
 func apply(f *field, n *node, rules ...rule) {
 	done := map[*node]bool{}
 	for _, r := range rules {
@@ -27,10 +28,10 @@ func apply(f *field, n *node, rules ...rule) {
 	}
 }
 
-// in applies rules to the keys in a key.
+// in returns an action that applies rules to a node's children.
 func in(rules ...rule) action { return func(f *field, n *node) { apply(f, n, rules...) } }
 
-// to carries a value over to fields, separated by spaces.
+// to returns an action that copies a value to each of the space-separated field paths.
 func to(paths string) action {
 	return func(f *field, n *node) {
 		for path := range strings.FieldsSeq(paths) {
@@ -39,7 +40,8 @@ func to(paths string) action {
 	}
 }
 
-// changed carries a value over in another form. change returns "" if it has none; then the reason holds.
+// transformed returns an action that copies a value to path after passing it through change. If change returns "", the
+// key is reported with reason.
 func changed(path string, change func(string) string, reason string) action {
 	return func(f *field, n *node) {
 		if text, ok := n.text(); ok && change(text) != "" {
@@ -50,18 +52,19 @@ func changed(path string, change func(string) string, reason string) action {
 	}
 }
 
-// not names a key as not carried over.
+// notCarried returns an action that reports a key as not carried over.
 func not(reason string) action { return func(_ *field, n *node) { n.explain(NotCarried, reason) } }
 
-// needless names a key that the new cluster does not miss.
+// notNeeded returns an action that reports a key as unnecessary in the new cluster.
 func needless(reason string) action { return func(_ *field, n *node) { n.explain(NotNeeded, reason) } }
 
-const asItIs = "Kubewright does the same without it"
+const asItIs = "Kubewright does this by default"
 
-// cases are settings for field.say by value, in lower case. No settings: it is so anyway.
+// cases maps a lower-case source value to settings for field.setAll. Empty settings mean that Kubewright already
+// behaves that way.
 type cases map[string]string
 
-// choose carries a value over by a table. For other values the reason holds.
+// choose returns an action that looks up a value in table. Any other value is reported with reason.
 func choose(table cases, reason string) action {
 	return func(f *field, n *node) {
 		text, ok := n.text()
@@ -80,15 +83,15 @@ func choose(table cases, reason string) action {
 	}
 }
 
-// only is for a key that Kubewright has one value of.
+// only returns an action for a setting of which Kubewright supports only the given value.
 func only(value, reason string) action { return choose(cases{value: ""}, reason) }
 
-// either is choose for true and false.
+// either is like choose for a boolean: it applies on for true and off for false.
 func either(on, off string) action {
 	return choose(cases{"true": on, "false": off}, "expected true or false")
 }
 
-// unlessZero is for numbers that the other tool writes as 0 when they are not set.
+// unlessZero wraps an action for a number that the source tool writes as 0 when it is unset.
 func unlessZero(do action) action {
 	return func(f *field, n *node) {
 		if n.peek() == "0" {
@@ -99,13 +102,13 @@ func unlessZero(do action) action {
 	}
 }
 
-// ifEnabled is for a section that counts only with enabled: true.
+// ifEnabled wraps an action for a section that takes effect only with enabled: true.
 func ifEnabled(do action) action {
 	return func(f *field, n *node) {
 		if _, ok := n.get("enabled").text(); n.get("enabled").isTrue() {
 			do(f, n)
 		} else if ok || n.get("enabled") == nil {
-			n.explain(NotNeeded, "it is switched off")
+			n.explain(NotNeeded, "it is disabled")
 		}
 	}
 }

@@ -14,15 +14,15 @@ import (
 	"github.com/kubewright/kubewright/api/v1alpha1"
 )
 
-// written is a cluster file as text, and the fields that it has.
+// written is a rendered cluster file and the fields that it contains.
 type written struct {
 	text   string
-	byPath map[string]*field  // by the paths that validation uses
-	went   map[*node][]string // the paths that each key went to
+	byPath map[string]*field  // by field path, as reported by validation
+	went   map[*node][]string // the field paths that each source key was copied to
 	notes  []string
 }
 
-// write makes YAML of the fields. Values go through the encoder, so that text stays text.
+// write renders the fields as YAML. It uses the YAML encoder so that strings are quoted where necessary.
 func write(file *field) (*written, error) {
 	w := &written{byPath: map[string]*field{}, went: map[*node][]string{}}
 	var b strings.Builder
@@ -62,7 +62,7 @@ func (w *written) node(f *field, path string) *yaml.Node {
 		}
 	}
 	if joined != nil {
-		w.byPath[path] = f // in place of its items
+		w.byPath[path] = f // the path refers to the field, not to its items
 		return scalarNode(strings.Join(joined, ","))
 	}
 	if short := width(y) <= 90; short && (f.parent != nil && f.parent.isList || f.isList && kids[0].value != nil ||
@@ -72,7 +72,7 @@ func (w *written) node(f *field, path string) *yaml.Node {
 	return y
 }
 
-// width is about how long a node is in one line.
+// width estimates the length of a node when it is written on one line.
 func width(y *yaml.Node) int {
 	n := len(y.Value) + 2
 	for _, c := range y.Content {
@@ -92,7 +92,7 @@ func scalarNode(value any) *yaml.Node {
 	return y
 }
 
-// printable is a text of the source for one line of a comment or a terminal.
+// printable replaces non-printable characters, so that source text is safe in a one-line comment or on a terminal.
 func printable(text string) string {
 	return strings.Map(func(r rune) rune {
 		if unicode.IsPrint(r) {
@@ -102,11 +102,11 @@ func printable(text string) string {
 	}, text)
 }
 
-// maxRounds bounds settle. One removal may cause the next, but chains are short.
+// maxRounds limits the iterations of removeInvalid. One removal may cause another, but such chains are short.
 const maxRounds = 8
 
-// settle removes what validation refuses or warns of, until the rest passes or only the user can help. So the importer
-// needs no copy of the rules, and follows them when they change.
+// removeInvalid repeatedly removes the fields that validation rejects or warns about, until the file is valid or only
+// the user can fix it. This way the importer does not duplicate the validation rules and follows changes to them.
 func (c *conversion) settle() (*written, error) {
 	for round := 0; ; round++ {
 		w, err := write(c.file)
@@ -121,10 +121,10 @@ func (c *conversion) settle() (*written, error) {
 			}
 			reason := strings.TrimPrefix(p.String(), fmt.Sprintf("%s:%d:%d: ", p.File, p.Line, p.Column))
 			if f.parent.parent != nil && f.parent.parent.name == "taints" {
-				f = f.parent // a part of a taint means something else
+				f = f.parent // remove the whole taint, because a partial one has another meaning
 			}
 			if removed = true; !f.remove(reason) {
-				c.note("A value that %s implies is left out: %s.", c.Format, reason)
+				c.note("A value implied by %s was omitted: %s.", c.Format, reason)
 			}
 		}
 		if !removed {
@@ -133,7 +133,7 @@ func (c *conversion) settle() (*written, error) {
 	}
 }
 
-// validate returns what is wrong with a cluster file, and what has no effect in it.
+// validate returns the errors in a cluster file, and the warnings about settings that have no effect.
 func validate(name, text string) []v1alpha1.Problem {
 	_, warnings, err := v1alpha1.ParseWithWarnings(name, []byte(text))
 	var invalid v1alpha1.InvalidError
@@ -142,14 +142,15 @@ func validate(name, text string) []v1alpha1.Problem {
 }
 
 var (
-	// Without these the file would have other machines, CIDRs or another etcd: the user has to correct them.
+	// essential matches fields that are never removed, because the file would then describe different hosts, CIDRs or
+	// etcd. The user has to correct them.
 	essential = form(`^(|name|hosts|hosts\[\d+\](\.(name|address|roles|internalAddresses).*)?|etcd\.external.*|` +
 		`network\.(pod|service)Ranges.*)$`)
-	// These go as a whole if a required field is missing.
+	// whole matches sections that are removed entirely if one of their required fields is missing.
 	whole = form(`(\]|^endpoint|\.credentials|\.proxy)$`)
 )
 
-// culprit is the field to remove for a problem; nil if that would not help.
+// culprit returns the field to remove to fix a problem at path, or nil if no removal would help.
 func (w *written) culprit(path string) *field {
 	if essential().MatchString(path) {
 		return nil

@@ -1,5 +1,5 @@
-// Package sizing says what machines and address ranges a cluster of so many nodes wants, and what a node has left for
-// Pods. It calculates with tables of others, which it names, and looks at nothing.
+// Package sizing recommends machine sizes and address ranges for a cluster with a given number of nodes, and computes a
+// node's allocatable resources. It uses published tables, which it cites, and does no I/O.
 package sizing
 
 import (
@@ -11,35 +11,36 @@ import (
 	"k8s.io/apimachinery/pkg/api/resource"
 )
 
-// MaxNodes is the largest cluster that Kubernetes is tested with ("Considerations for large clusters" in its
-// documentation).
+// MaxNodes is the largest cluster size that Kubernetes is tested with ("Considerations for large clusters" in the
+// Kubernetes documentation).
 const MaxNodes = 5000
 
-// Machine is what a machine has at least.
+// Machine is the minimum CPU and memory of a machine.
 type Machine struct {
 	CPUs   int `json:"cpus"`
 	Memory int `json:"memoryGB"` // gigabytes
 }
 
-// Disk is what a disk gives at least.
+// Disk is the minimum size and performance of a disk.
 type Disk struct {
 	Size      int `json:"sizeGB"`        // gigabytes
-	IOPS      int `json:"iops"`          // operations a second, many at once
-	Bandwidth int `json:"bandwidthMBps"` // megabytes a second
+	IOPS      int `json:"iops"`          // concurrent operations per second
+	Bandwidth int `json:"bandwidthMBps"` // megabytes per second
 }
 
-// EtcdHost is a host of a member of etcd.
+// EtcdHost is the minimum hardware for a host that runs an etcd member.
 type EtcdHost struct {
 	Machine
 	Disk
 }
 
-// Sources are where the values for machines come from, in lines of 80 columns.
+// Sources cites the origin of the machine sizes, wrapped to 80 columns.
 const Sources = "https://etcd.io/docs/v3.6/op-guide/hardware/ and, for API\n" +
 	"servers, \"Size of master and master components\" in Kubernetes' documentation\nuntil v1.22"
 
-// etcdHosts are by the nodes of the cluster: "Example hardware configurations" in etcd's documentation (v3.6,
-// op-guide/hardware), which count small to extra large clusters by 50, 250, 1,000 and 3,000 nodes.
+// etcdHosts lists etcd hardware by maximum node count. It follows "Example hardware configurations" in the etcd
+// documentation (v3.6, op-guide/hardware), which defines small to extra-large clusters as 50, 250, 1,000 and 3,000
+// nodes.
 var etcdHosts = []struct {
 	nodes int
 	EtcdHost
@@ -50,9 +51,9 @@ var etcdHosts = []struct {
 	{MaxNodes, EtcdHost{Machine{16, 64}, Disk{500, 15000, 250}}},
 }
 
-// controlPlanes are by the nodes of the cluster: what kube-up gave them on Google Compute Engine, which Kubernetes'
-// documentation listed as "Size of master and master components" until v1.22. Kubewright's own least is two CPUs,
-// as kubeadm's.
+// controlPlanes lists control plane hardware by maximum node count. It follows the sizes that kube-up used on Google
+// Compute Engine, which the Kubernetes documentation listed under "Size of master and master components" until v1.22.
+// Like kubeadm, Kubewright requires at least two CPUs.
 var controlPlanes = []struct {
 	nodes int
 	Machine
@@ -64,15 +65,15 @@ var controlPlanes = []struct {
 	{MaxNodes, Machine{32, 128}},
 }
 
-// stackedNodes is up to how many nodes etcd members can share hosts with API servers. With more, both need the memory
-// and the disk at the same moments.
+// stackedNodes is the largest node count at which etcd members can share hosts with API servers. In larger clusters the
+// two compete for memory and disk at the same times.
 const stackedNodes = 500
 
-// Size is what a cluster wants.
+// Size is the recommended sizing of a cluster.
 type Size struct {
 	Nodes int `json:"nodes"`
-	// ControlPlanes and EtcdHosts are how many; no hosts of etcd's own are 0: its members are on control planes, which
-	// want the disk and the memory of both.
+	// ControlPlanes and EtcdHosts are host counts. If EtcdHosts is 0, etcd runs on the control plane nodes, which then
+	// need enough disk and memory for both.
 	ControlPlanes int      `json:"controlPlanes"`
 	ControlPlane  Machine  `json:"controlPlane"`
 	EtcdHosts     int      `json:"etcdHosts"`
@@ -82,14 +83,15 @@ type Size struct {
 	PodRange netip.Prefix `json:"podRange"`
 }
 
-// For says what a cluster of so many nodes wants, control planes counted, each with at most so many Pods.
+// For returns the recommended sizing for a number of nodes, including control plane nodes, with at most podsPerNode
+// Pods each.
 func For(nodes, podsPerNode int) (Size, error) {
 	if nodes < 1 || nodes > MaxNodes {
-		return Size{}, fmt.Errorf("%d nodes: expected 1 to %d, which Kubernetes is tested with", nodes, MaxNodes)
+		return Size{}, fmt.Errorf("%d nodes: expected 1 to %d, the largest size that Kubernetes is tested with", nodes, MaxNodes)
 	}
 	const mostPods = 1000
 	if podsPerNode < 1 || podsPerNode > mostPods {
-		return Size{}, fmt.Errorf("%d Pods on a node: expected 1 to %d", podsPerNode, mostPods)
+		return Size{}, fmt.Errorf("%d Pods per node: expected 1 to %d", podsPerNode, mostPods)
 	}
 	s := Size{Nodes: nodes, ControlPlanes: 3}
 	if nodes < 3 {
@@ -103,25 +105,25 @@ func For(nodes, podsPerNode int) (Size, error) {
 	}
 	if nodes > stackedNodes {
 		s.EtcdHosts = 5
-	} else if s.ControlPlane.Memory < s.Etcd.Memory+4 { // beside an API server
+	} else if s.ControlPlane.Memory < s.Etcd.Memory+4 { // leave 4 GB for the API server
 		s.ControlPlane.Memory = s.Etcd.Memory + 4
 	}
-	// An address for each Pod and for those that are on their way out, as twice as many; network, gateway and broadcast
-	// addresses besides.
+	// Allow two addresses per Pod, to cover terminating Pods, plus the network, gateway and broadcast addresses.
 	s.NodeMask = 32 - bits.Len(uint(2*podsPerNode+3-1))
 	nodeBits := bits.Len(uint(2*nodes - 1))
 	length := s.NodeMask - nodeBits
 	if length < 9 { // the other half of 10.0.0.0/8 is for hosts and Services
 		return Size{},
 			fmt.Errorf(
-				"%d nodes with %d Pods each, and capacity for twice as many, are more addresses than 10.128.0.0/9 has",
+				"%d nodes with %d Pods each do not fit in 10.128.0.0/9 with room for twice as many nodes",
 				nodes, podsPerNode)
 	}
 	s.PodRange = netip.PrefixFrom(netip.AddrFrom4([4]byte{10, 244}), min(length, 16)).Masked()
 	return s, nil
 }
 
-// ControlPlane is what a control plane of a cluster of so many nodes wants that carries no member of etcd.
+// ControlPlane returns the recommended size of a control plane node that does not run etcd, for the given number of
+// nodes.
 func ControlPlane(nodes int) (m Machine) {
 	for _, row := range controlPlanes {
 		if m = row.Machine; nodes <= row.nodes {
@@ -131,17 +133,17 @@ func ControlPlane(nodes int) (m Machine) {
 	return m
 }
 
-// Node is what a node has, and what is kept of it.
+// Node describes the capacity of a node and the resources reserved on it.
 type Node struct {
 	CPU, Memory, Disk resource.Quantity
-	// KubeReserved, SystemReserved and EvictionHard are as in the kubelet's configuration, by resource and by signal. A
-	// threshold may be a percentage.
+	// KubeReserved and SystemReserved are keyed by resource name, as in the kubelet configuration. EvictionMemory and
+	// EvictionDisk are the hard eviction thresholds.
 	KubeReserved, SystemReserved map[string]resource.Quantity
 	EvictionMemory, EvictionDisk resource.Quantity
 }
 
-// Allocatable is what is left for Pods: what there is, less what is reserved and what eviction keeps free (Kubernetes'
-// documentation, "Node Allocatable").
+// Allocatable returns the resources available to Pods: the capacity minus the reservations and the eviction thresholds
+// ("Node Allocatable" in the Kubernetes documentation).
 func (n Node) Allocatable() (cpu, memory, disk resource.Quantity, err error) {
 	left := func(there resource.Quantity, name string, threshold resource.Quantity) resource.Quantity {
 		q := there.DeepCopy()
@@ -154,7 +156,7 @@ func (n Node) Allocatable() (cpu, memory, disk resource.Quantity, err error) {
 	memory = left(n.Memory, "memory", n.EvictionMemory)
 	disk = left(n.Disk, "ephemeral-storage", n.EvictionDisk)
 	if cpu.Sign() <= 0 || memory.Sign() <= 0 || disk.Sign() <= 0 {
-		err = errors.New("more is kept than there is")
+		err = errors.New("the reserved resources and eviction thresholds leave nothing for Pods")
 	}
 	return cpu, memory, disk, err
 }
