@@ -13,17 +13,17 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
-// CalicoAddresses is that no Pod has an address that Calico gave it between a backup and its restore. Calico records
-// addresses in the API, so it has forgotten these, and would give them to other Pods, too.
+// CalicoAddresses restarts the Pods that Calico assigned an address to between a backup and its restore. Calico records
+// allocations in the API, so the restore loses these, and Calico would assign the same addresses to other Pods.
 type CalicoAddresses struct {
 	From time.Time `json:"from"`
 	To   time.Time `json:"to"`
 }
 
-// ID is the same everywhere.
+// ID returns the same ID on every host.
 func (CalicoAddresses) ID() resource.ID { return resource.ID{Kind: "calico-addresses", Name: "Pods"} }
 
-// Observe finds such Pods: their names by the IDs of their sandboxes.
+// Observe returns the names of the affected Pods, keyed by sandbox ID.
 func (a CalicoAddresses) Observe(ctx context.Context, env *resource.Env) (resource.Observed, error) {
 	links, err := env.Kernel.Links()
 	if err != nil {
@@ -40,16 +40,16 @@ func (a CalicoAddresses) Observe(ctx context.Context, env *resource.Env) (resour
 	return o, err
 }
 
-// Diff names them.
+// Diff lists the Pods to restart.
 func (CalicoAddresses) Diff(o resource.Observed) []resource.Change {
 	if len(o.Values) == 0 {
 		return nil
 	}
 	return []resource.Change{{What: "restart of " + strings.Join(slices.Sorted(maps.Values(o.Values)), ", "),
-		Why: "their addresses are newer than the backup, so Calico takes them for free", Disturbs: true}}
+		Why: "their addresses were assigned after the backup, so Calico considers them free", Disturbs: true}}
 }
 
-// Apply stops their sandboxes. The kubelet makes new ones.
+// Apply stops the affected sandboxes. The kubelet creates new ones.
 func (a CalicoAddresses) Apply(ctx context.Context, env *resource.Env, o resource.Observed) error {
 	for id, name := range o.Values {
 		err := resource.StopContainers(ctx, env, []*cri.PodSandbox{{Id: id}}, resource.StopTime)
@@ -57,7 +57,7 @@ func (a CalicoAddresses) Apply(ctx context.Context, env *resource.Env, o resourc
 			_, err = env.Output(ctx, "crictl", "--timeout", "1m", "stopp", id)
 		}
 		if err != nil {
-			return resource.TransientError{Err: fmt.Errorf("restarting the Pod %s: %w", name, err)}
+			return resource.TransientError{Err: fmt.Errorf("restarting Pod %s: %w", name, err)}
 		}
 	}
 	return nil

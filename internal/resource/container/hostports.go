@@ -15,14 +15,15 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/files"
 )
 
-// HostPorts is that running Pods have the rules of their host ports. The CNI plugin portmap writes them once, when a
-// Pod starts, so nothing brings them back after a flush. It is called again as the runtime called it; no Pod restarts.
+// HostPorts restores the hostPort rules of running Pods. The portmap CNI plugin writes them only when a Pod starts, so
+// nothing restores them after a firewall flush. HostPorts repeats the runtime's call to portmap; no Pod restarts.
 type HostPorts struct{}
 
-// cniBin is where CNI plugins are.
+// cniBin is the directory of the CNI plugins.
 const cniBin = "/opt/cni/bin"
 
-// attachment is what runtimes cache of a Pod's network (cachedInfo in libcni/api.go of containernetworking/cni).
+// attachment is the runtime's cached record of a Pod's network (cachedInfo in libcni/api.go of
+// containernetworking/cni).
 type attachment struct {
 	Sandbox      string          `json:"containerId"`
 	Config       []byte          `json:"config"`
@@ -37,7 +38,8 @@ type attachment struct {
 	pod string // "shop/web-0"
 }
 
-// portmap is what that plugin was told; nil if the Pod has no host port, or another plugin provides it.
+// portmap returns the configuration that the portmap plugin was called with. It returns nil if the Pod has no host port
+// or if another plugin provides it.
 func (a attachment) portmap() []byte {
 	var list struct{ Plugins []map[string]any }
 	var result struct{ CNIVersion string }
@@ -49,14 +51,15 @@ func (a attachment) portmap() []byte {
 		if p["type"] == "portmap" {
 			p["name"], p["cniVersion"] = a.Network, result.CNIVersion
 			p["prevResult"], p["runtimeConfig"] = a.Result, a.Capabilities
-			config, _ := json.Marshal(p) // all of it came from JSON
+			config, _ := json.Marshal(p) // cannot fail: all values were decoded from JSON
 			return config
 		}
 	}
 	return nil
 }
 
-// withHostPorts are the attachments of running Pods that portmap wrote rules for. The cache outlives Pods.
+// withHostPorts returns the attachments of running Pods for which portmap wrote rules. The cache also holds Pods that
+// no longer exist.
 func withHostPorts(ctx context.Context, env *resource.Env) []attachment {
 	var list []attachment
 	for _, dir := range []string{"/var/lib/cni/results", "/var/lib/cni/cache/results"} { // the second is cri-dockerd's
@@ -85,8 +88,9 @@ func withHostPorts(ctx context.Context, env *resource.Env) []attachment {
 	return running
 }
 
-// withoutRules are those that are known to have none. Both backends of portmap name the sandbox in a comment. Its own
-// CHECK cannot tell: it also fails for rules that another version of it wrote.
+// withoutRules returns the attachments whose rules are known to be missing. Both portmap backends put the sandbox ID in
+// a rule comment. portmap's CHECK command is unsuitable, because it also fails for rules written by another portmap
+// version.
 func withoutRules(ctx context.Context, env *resource.Env) []attachment {
 	list := withHostPorts(ctx, env)
 	if len(list) == 0 {
@@ -98,16 +102,17 @@ func withoutRules(ctx context.Context, env *resource.Env) []attachment {
 	}
 	for _, command := range [][]string{{"ip6tables-save", "-t", "nat"}, {"nft", "list", "table", "ip", "cni_hostport"},
 		{"nft", "list", "table", "ip6", "cni_hostport"}} {
-		more, _ := env.Output(ctx, command[0], command[1:]...) // they fail where there is no such table
+		more, _ := env.Output(ctx, command[0], command[1:]...) // fails if the table does not exist
 		rules += more
 	}
 	return slices.DeleteFunc(list, func(a attachment) bool { return strings.Contains(rules, a.Sandbox) })
 }
 
-// ID is the same on all hosts.
+// ID returns the same ID on every host.
 func (HostPorts) ID() resource.ID { return resource.ID{Kind: "host-ports", Name: "of Pods"} }
 
-// Observe finds the Pods without rules: "pods". A broken runtime must not hold up its own repair, so nothing fails.
+// Observe lists the Pods without rules in the value "pods". It never fails, so that a broken runtime does not block its
+// own repair.
 func (HostPorts) Observe(ctx context.Context, env *resource.Env) (resource.Observed, error) {
 	var pods []string
 	for _, a := range withoutRules(ctx, env) {
@@ -120,25 +125,25 @@ func (HostPorts) Observe(ctx context.Context, env *resource.Env) (resource.Obser
 	return resource.Observed{State: resource.Absent, Values: map[string]string{"pods": strings.Join(pods, ", ")}}, nil
 }
 
-// Diff names them.
+// Diff lists the Pods whose rules are missing.
 func (HostPorts) Diff(o resource.Observed) []resource.Change {
 	if o.State != resource.Absent {
 		return nil
 	}
-	return []resource.Change{{What: "rules", Why: "those of " + o.Value("pods") + " were flushed"}}
+	return []resource.Change{{What: "rules", Why: "the hostPort rules of " + o.Value("pods") + " were flushed"}}
 }
 
-// Apply has portmap write them.
+// Apply calls portmap to write the missing rules.
 func (HostPorts) Apply(ctx context.Context, env *resource.Env, _ resource.Observed) error {
 	for _, a := range withoutRules(ctx, env) {
 		said, err := env.Exec.Run(ctx, resource.Command{Name: cniBin + "/portmap", Stdin: bytes.NewReader(a.portmap()),
 			Env: []string{"CNI_COMMAND=ADD", "CNI_CONTAINERID=" + a.Sandbox, "CNI_NETNS=" + a.Namespace,
 				"CNI_IFNAME=" + a.Interface, "CNI_PATH=" + cniBin}})
 		if err == nil && said.Code != 0 {
-			err = fmt.Errorf("portmap says %s", strings.Join(strings.Fields(said.Stdout+said.Stderr), " "))
+			err = fmt.Errorf("portmap failed: %s", strings.Join(strings.Fields(said.Stdout+said.Stderr), " "))
 		}
 		if err != nil {
-			return fmt.Errorf("restoring the host ports of the Pod %s: %w; delete the Pod to get them back", a.pod, err)
+			return fmt.Errorf("restoring the host ports of Pod %s: %w; delete the Pod to restore them", a.pod, err)
 		}
 	}
 	return nil

@@ -17,37 +17,40 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/files"
 )
 
-// HostsCopies is that Pods which share the machine's network and ask the API by its name know names by the addresses
-// that /etc/hosts has for them. When the kubelet creates a container of such a Pod, it gives it a copy of that file,
-// and never writes it again (ensureHostsFile in pkg/kubelet/kubelet_pods.go of Kubernetes): the Pod would ask the old
-// address for ever, while the node looks healthy. So its containers are stopped. The kubelet starts them again at once,
-// with the file as it is then, and with the node's address as it is then.
+// HostsCopies restarts host-network Pods that reach the API server by name and have a stale copy of /etc/hosts.
+//
+// The kubelet copies /etc/hosts when it creates a container of such a Pod and never updates the copy (ensureHostsFile
+// in pkg/kubelet/kubelet_pods.go of Kubernetes). The Pod would keep using the old address while the node looks healthy.
+// HostsCopies stops the containers, and the kubelet restarts them immediately with the current file and the node's
+// current address.
 type HostsCopies struct {
-	// Addresses by name: {"api.prod.internal": "127.0.0.1"}. Of several it is the first; it is empty if name servers
-	// know it.
+	// Addresses maps names to addresses: {"api.prod.internal": "127.0.0.1"}. If a name has several addresses, the value
+	// is the first one. It is empty if the name is resolved by DNS.
 	Addresses map[string]string `json:"addresses"`
 }
 
 const (
-	podsDir = "/var/lib/kubelet/pods" // what the kubelet keeps of Pods, by UID
-	// ofHostNetwork begins the copies of Pods that share the machine's network; files of others are of their own.
+	podsDir = "/var/lib/kubelet/pods" // the kubelet's per-Pod directories, named by UID
+	// hostNetworkHeader starts the hosts file of a host-network Pod. Other Pods get a generated file rather than a
+	// copy.
 	ofHostNetwork = "# Kubernetes-managed hosts file (host network)."
 )
 
-// askers are Pods that ask the API by its name, by the label k8s-app: Kubewright's, and network plugins of others,
-// which are told that name because they have to work without Services. Packets find their way while these restart.
+// apiClients lists the k8s-app labels of the Pods that reach the API server by name: Kubewright's own add-ons, and
+// third-party network plugins, which are given that name because they must work without Services. Traffic keeps flowing
+// while these Pods restart.
 var askers = []string{"kube-proxy", "flannel", "kubewright-approver", "metrics-server", "cilium", "calico-node",
 	"calico-typha"}
 
-// appOf is that label; the Pods of flannel call it app.
+// appLabel returns a Pod's k8s-app label, or its app label, which flannel uses instead.
 func appOf(p *cri.PodSandbox) string { return cmp.Or(p.GetLabels()["k8s-app"], p.GetLabels()["app"]) }
 
-// ID are the names.
+// ID identifies the resource by its host names.
 func (h HostsCopies) ID() resource.ID {
 	return resource.ID{Kind: "hosts-copies", Name: strings.Join(slices.Sorted(maps.Keys(h.Addresses)), " ")}
 }
 
-// Observe finds those that run with an old copy, and what that says.
+// Observe returns, for each app that runs with a stale copy, how the copy differs.
 func (h HostsCopies) Observe(ctx context.Context, env *resource.Env) (resource.Observed, error) {
 	o := resource.Observed{State: resource.Present, Values: map[string]string{}}
 	old, err := h.old(ctx, env)
@@ -57,11 +60,11 @@ func (h HostsCopies) Observe(ctx context.Context, env *resource.Env) (resource.O
 	return o, err
 }
 
-// old are Pods that run with an old copy, and what that says.
+// stalePods returns the Pods that run with a stale copy, each with a description of the difference.
 func (h HostsCopies) old(ctx context.Context, env *resource.Env) (map[*cri.PodSandbox]string, error) {
 	uids, err := env.Files.List(podsDir)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return nil, fmt.Errorf("looking for Pods: %w", err)
+		return nil, fmt.Errorf("listing Pod directories: %w", err)
 	}
 	var suspects []string
 	for _, uid := range uids {
@@ -74,7 +77,7 @@ func (h HostsCopies) old(ctx context.Context, env *resource.Env) (map[*cri.PodSa
 		}
 	}
 	if len(suspects) == 0 {
-		return nil, nil // as nearly always: the runtime need not be asked, nor be there
+		return nil, nil // the usual case, which works without a container runtime
 	}
 	pods, err := env.CRI.Pods(ctx, nil)
 	if err != nil {
@@ -90,13 +93,13 @@ func (h HostsCopies) old(ctx context.Context, env *resource.Env) (map[*cri.PodSa
 		if err != nil {
 			return nil, resource.TransientError{Err: err}
 		}
-		// One that is to start gets a new copy.
+		// A Pod without a running container gets a fresh copy when it starts.
 		if !slices.ContainsFunc(containers, func(c *cri.Container) bool {
 			return c.GetState() == cri.ContainerState_CONTAINER_RUNNING
 		}) {
 			continue
 		}
-		// One that has started since its copy was read has a new one by now.
+		// Read the copy again: the Pod may have restarted since the first read.
 		is, err := h.says(env, uid)
 		if err != nil {
 			return nil, err
@@ -108,13 +111,15 @@ func (h HostsCopies) old(ctx context.Context, env *resource.Env) (map[*cri.PodSa
 	return old, nil
 }
 
-// says is how the copy of a Pod differs from what shall be; nothing if it does not, or there is none.
+// diffPodCopy describes how a Pod's copy differs from the desired addresses. It returns "" if the copy matches or does
+// not exist.
 func (h HostsCopies) says(env *resource.Env, uid string) (string, error) {
 	f, err := files.ReadText(env, path.Join(podsDir, uid, "etc-hosts"))
 	return h.differs(f.Text), err
 }
 
-// differs says how a copy differs from what shall be; nothing if it does not, or is none.
+// diffCopy describes how a hosts file differs from the desired addresses. It returns "" if the file matches or is not a
+// host-network copy.
 func (h HostsCopies) differs(copied string) string {
 	if !strings.HasPrefix(copied, ofHostNetwork) {
 		return ""
@@ -123,15 +128,16 @@ func (h HostsCopies) differs(copied string) string {
 		want, has := h.Addresses[name], addressesOf(copied, name)
 		switch {
 		case want == "" && len(has) > 0, want != "" && len(has) > 0 && !slices.Contains(has, want):
-			return "it knows " + name + " by " + strings.Join(has, " ")
+			return "it resolves " + name + " to " + strings.Join(has, " ")
 		case want != "" && len(has) == 0:
-			return "it does not know " + name
+			return "it has no entry for " + name
 		}
 	}
 	return ""
 }
 
-// addressesOf are those that a name has in the blocks of a text like /etc/hosts. Other lines are the user's.
+// managedAddresses returns the addresses of name in Kubewright's blocks of a hosts file. Other lines belong to the user
+// and are ignored.
 func addressesOf(text, name string) []string {
 	var list []string
 	ours := false
@@ -148,17 +154,17 @@ func addressesOf(text, name string) []string {
 	return list
 }
 
-// Diff says that they are restarted.
+// Diff lists the apps to restart.
 func (h HostsCopies) Diff(o resource.Observed) []resource.Change {
 	var changes []resource.Change
 	for _, app := range slices.Sorted(maps.Keys(o.Values)) {
 		changes = append(changes, resource.Change{What: "restart of " + app, Disturbs: true,
-			Why: o.Value(app) + ", as /etc/hosts had it when it started"})
+			Why: o.Value(app) + " (stale copy of /etc/hosts)"})
 	}
 	return changes
 }
 
-// Apply stops their containers.
+// Apply stops the containers of the Pods that have a stale copy.
 func (h HostsCopies) Apply(ctx context.Context, env *resource.Env, _ resource.Observed) error {
 	old, err := h.old(ctx, env)
 	if err != nil {
@@ -168,7 +174,7 @@ func (h HostsCopies) Apply(ctx context.Context, env *resource.Env, _ resource.Ob
 		resource.StopTime); err != nil {
 		return resource.TransientError{
 			Err: fmt.Errorf(
-				"stopping containers that have an old copy of /etc/hosts, so that the kubelet restarts them: %w",
+				"stopping containers with a stale copy of /etc/hosts, so that the kubelet restarts them: %w",
 				err)}
 	}
 	return nil

@@ -11,32 +11,32 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
-// ImagesCopied is that containerd has all of Docker's images that have a name. Some are in no registry, and an
-// air-gapped node could pull none.
+// ImagesCopied copies all named images from Docker to containerd. Some may not exist in any registry, and an air-gapped
+// node cannot pull images at all.
 type ImagesCopied struct {
-	// Root is containerd's.
+	// Root is containerd's data directory.
 	Root string `json:"root"`
-	// Ctr is the path of its client.
+	// Ctr is the path of containerd's ctr client.
 	Ctr string `json:"ctr"`
-	// Own are names of images that come from the bundle.
+	// Own lists the images that the bundle provides, which need no copy.
 	Own []string `json:"own,omitempty"`
 }
 
-// dockerImage is as "docker image inspect" prints it.
+// dockerImage is an image in the output of "docker image inspect".
 type dockerImage struct {
 	ID                    string
 	RepoTags, RepoDigests []string
 	Size                  int64
-	lacking               []string // names that containerd does not know
+	lacking               []string // names that containerd does not have
 }
 
-// dockerHost is named, since root may have chosen a context that leads elsewhere.
+// dockerHost selects the local daemon explicitly, because root's Docker context may point elsewhere.
 const dockerHost = "--host=unix:///run/docker.sock"
 
-// ID is the same everywhere.
+// ID returns the same ID on every host.
 func (ImagesCopied) ID() resource.ID { return resource.ID{Kind: "images-copied", Name: "docker"} }
 
-// Observe finds the bytes of each image that containerd lacks, by its first name.
+// Observe returns the size in bytes of each image that containerd lacks, keyed by its first missing name.
 func (c ImagesCopied) Observe(ctx context.Context, env *resource.Env) (resource.Observed, error) {
 	images, err := c.missing(ctx, env)
 	o := resource.Observed{State: resource.Present, Values: map[string]string{}}
@@ -49,20 +49,20 @@ func (c ImagesCopied) Observe(ctx context.Context, env *resource.Env) (resource.
 func (c ImagesCopied) missing(ctx context.Context, env *resource.Env) ([]dockerImage, error) {
 	ids, err := env.Output(ctx, "docker", dockerHost, "image", "ls", "--quiet", "--no-trunc")
 	if err != nil {
-		return nil, fmt.Errorf("asking Docker for its images: %w; it has to run until they are copied", err)
+		return nil, fmt.Errorf("listing Docker's images: %w; Docker must keep running until they are copied", err)
 	}
-	// A containerd that is not there yet has none.
+	// If containerd is not installed yet, it has no images.
 	known, _ := env.Output(ctx, c.Ctr, "--connect-timeout=2s", "--namespace=k8s.io", "images", "list", "--quiet")
 	has := append(strings.Fields(known), c.Own...)
 	var list []dockerImage
 	for some := range slices.Chunk(slices.Compact(slices.Sorted(strings.FieldsSeq(ids))), 20) {
 		out, err := env.Output(ctx, "docker", append([]string{dockerHost, "image", "inspect"}, some...)...)
-		if err != nil { // the kubelet may just have removed one
-			return nil, resource.TransientError{Err: fmt.Errorf("asking Docker for its images: %w", err)}
+		if err != nil { // the kubelet may have just removed an image
+			return nil, resource.TransientError{Err: fmt.Errorf("inspecting Docker's images: %w", err)}
 		}
 		var images []dockerImage
 		if err := json.Unmarshal([]byte(out), &images); err != nil {
-			return nil, fmt.Errorf("reading what Docker says of its images: %w", err)
+			return nil, fmt.Errorf("parsing the output of \"docker image inspect\": %w", err)
 		}
 		for _, i := range images {
 			for _, short := range slices.Concat(i.RepoTags, i.RepoDigests) {
@@ -78,7 +78,7 @@ func (c ImagesCopied) missing(ctx context.Context, env *resource.Env) ([]dockerI
 	return list, nil
 }
 
-// fullName is how containerd names what Docker calls "nginx:1".
+// fullName expands a short Docker image name such as "nginx:1" to the fully qualified name that containerd uses.
 func fullName(short string) string {
 	first, _, nested := strings.Cut(short, "/")
 	switch {
@@ -90,7 +90,7 @@ func fullName(short string) string {
 	return short
 }
 
-// Diff names none: nodes pull images all the time, which would make a saved plan stale.
+// Diff does not list the images: nodes pull images all the time, which would make a saved plan stale.
 func (ImagesCopied) Diff(o resource.Observed) []resource.Change {
 	if len(o.Values) == 0 {
 		return nil
@@ -98,7 +98,7 @@ func (ImagesCopied) Diff(o resource.Observed) []resource.Change {
 	return []resource.Change{{What: "images", Old: "in Docker", New: "copied to containerd"}}
 }
 
-// Apply copies them, and then those that came meanwhile.
+// Apply copies the missing images, and then any that were pulled in the meantime.
 func (c ImagesCopied) Apply(ctx context.Context, env *resource.Env, _ resource.Observed) error {
 	if err := c.copyMissing(ctx, env); err != nil {
 		return err
@@ -106,24 +106,25 @@ func (c ImagesCopied) Apply(ctx context.Context, env *resource.Env, _ resource.O
 	return c.copyMissing(ctx, env)
 }
 
-// copyMissing takes one after the other. Docker keeps no manifests, so a digest goes along as one more name.
+// copyMissing copies the missing images one at a time. Docker keeps no manifests, so a repository digest is copied as
+// an additional name.
 func (c ImagesCopied) copyMissing(ctx context.Context, env *resource.Env) error {
 	images, err := c.missing(ctx, env)
 	if err != nil {
 		return err
 	}
-	// It gets its names when it is unpacked, so that an interrupted import is not taken for a whole one.
+	// An image is tagged only after it is unpacked, so that an interrupted import is not mistaken for a complete one.
 	const copyOne = `ctr=$0 id=$1 new=kubewright.invalid/copying:latest; shift; export CONTAINERD_NAMESPACE=k8s.io
 docker ` + dockerHost + ` image save "$id" | "$ctr" images import --local --all-platforms --index-name $new - &&
 "$ctr" images tag --local --force $new "$@" && "$ctr" images remove $new`
 	for n, i := range images {
 		env.Tell(fmt.Sprintf("copying %s (%d of %d)", i.lacking[0], n+1, len(images)))
-		// containerd keeps layers both packed and unpacked
+		// containerd stores layers both compressed and unpacked.
 		if err := needSpareRoom(env, c.Root, 2*i.Size, "the copy of "+i.lacking[0]); err != nil {
-			return fmt.Errorf("%w, or remove images that nobody needs (\"docker image rm\")", err)
+			return fmt.Errorf("%w, or remove unused images (\"docker image rm\")", err)
 		}
 		if _, err := env.Output(ctx, "sh", append([]string{"-c", copyOne, c.Ctr, i.ID}, i.lacking...)...); err != nil {
-			return fmt.Errorf("copying %s from Docker: %w; if nobody needs it, remove it (\"docker image rm\")",
+			return fmt.Errorf("copying %s from Docker: %w; if the image is not needed, remove it (\"docker image rm\")",
 				i.lacking[0], err)
 		}
 	}

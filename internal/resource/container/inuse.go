@@ -8,16 +8,17 @@ import (
 	"github.com/kubewright/kubewright/internal/facts"
 )
 
-// kubeletConfig names the runtime that a machine uses, and CrictlConfig does before there is a kubelet.
+// The files that name a machine's container runtime. CrictlConfig is used until the kubelet is configured.
 const (
 	kubeletConfig = "/var/lib/kubelet/config.yaml"
 	CrictlConfig  = "/etc/crictl.yaml"
 )
 
-// InUse is the name of that runtime; empty if Kubewright set up none. Read gives nothing for a missing file.
+// InUse returns the name of the machine's container runtime, or "" if Kubewright has not set one up. The read function
+// must return nothing for a missing file.
 func InUse(read func(path string) []byte) string {
 	var configs [][]byte
-	if len(read(facts.KubeletVersionFile)) > 0 { // otherwise it is of an earlier life of the machine
+	if len(read(facts.KubeletVersionFile)) > 0 { // otherwise it is left over from an earlier installation
 		configs = append(configs, read(kubeletConfig))
 	}
 	if config := read(CrictlConfig); bytes.HasPrefix(config, []byte("# Kubewright wrote this")) {

@@ -21,23 +21,25 @@ import (
 )
 
 const (
-	// maxCRIMessage is how many bytes a runtime may say at once, as kubelets let it (maxMsgSize in k8s.io/cri-client).
+	// maxCRIMessage is the size limit of a CRI response in bytes, the same as the kubelet's (maxMsgSize in
+	// k8s.io/cri-client).
 	maxCRIMessage = 16 << 20
-	// criRetry is how long after a failed attempt a runtime is connected to again: it may be starting, and to ask a
-	// socket costs nothing.
+	// criRetry is the delay before reconnecting to a runtime. It is short because the runtime may be starting and
+	// connecting to a socket is cheap.
 	criRetry = 200 * time.Millisecond
 )
 
-// Local are the container runtimes of this machine. Each is connected to when it is first asked, once.
+// Local is a CRI client for this machine's container runtimes. It connects to each runtime once, on first use.
 type Local struct {
-	// InUse gives the endpoint for each question: a machine may change its runtime between two.
+	// InUse returns the current endpoint. It is called for every request, because the machine may switch runtimes
+	// between requests.
 	InUse func() string
 
 	mu    sync.Mutex
-	conns map[string]*grpc.ClientConn // by endpoint
+	conns map[string]*grpc.ClientConn // keyed by endpoint
 }
 
-// Conn gives the connection to a runtime, which is made while it is waited for.
+// Conn returns the connection to a runtime. The connection is established lazily, by the first call on it.
 func (l *Local) Conn(endpoint string) (*grpc.ClientConn, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -46,19 +48,18 @@ func (l *Local) Conn(endpoint string) (*grpc.ClientConn, error) {
 	}
 	if !strings.HasPrefix(endpoint, "unix://") {
 		return nil,
-			fmt.Errorf("the container runtime at %q cannot be asked: only sockets of this machine can (unix://…)",
+			fmt.Errorf("unsupported container runtime endpoint %q: expected a local socket (unix://…)",
 				endpoint)
 	}
 	c, err := grpc.NewClient(endpoint, grpc.WithTransportCredentials(insecure.NewCredentials()),
 		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(maxCRIMessage)),
 		grpc.WithConnectParams(grpc.ConnectParams{
 			Backoff: backoff.Config{BaseDelay: criRetry, Multiplier: 1, MaxDelay: criRetry},
-			// Unless it is said, an attempt gets no longer than the time between two: too short for a machine that has
-			// much to do.
+			// Without this, a connection attempt times out after the retry delay, which is too short on a busy machine.
 			MinConnectTimeout: resource.AnswerTime,
 		}))
 	if err != nil {
-		return nil, fmt.Errorf("the container runtime at %s cannot be asked: %w", endpoint, err)
+		return nil, fmt.Errorf("cannot connect to the container runtime at %s: %w", endpoint, err)
 	}
 	if l.conns == nil {
 		l.conns = map[string]*grpc.ClientConn{}
@@ -67,7 +68,7 @@ func (l *Local) Conn(endpoint string) (*grpc.ClientConn, error) {
 	return c, nil
 }
 
-// Close ends the connections.
+// Close closes all connections.
 func (l *Local) Close() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -77,7 +78,7 @@ func (l *Local) Close() {
 	l.conns = nil
 }
 
-// askCRI asks a runtime one question.
+// callCRI sends one request to a runtime.
 func askCRI[Q, A any](ctx context.Context, l *Local, endpoint string, ask func(cri.RuntimeServiceClient,
 	context.Context, Q, ...grpc.CallOption) (A, error), q Q) (A, error) {
 	c, err := l.Conn(endpoint)
@@ -92,21 +93,21 @@ func askCRI[Q, A any](ctx context.Context, l *Local, endpoint string, ask func(c
 	return a, nil
 }
 
-// EndpointInUse is that of the runtime that this machine uses now.
+// EndpointInUse returns the endpoint of this machine's current container runtime.
 func EndpointInUse() string {
 	return facts.RuntimeNamed(InUse(func(path string) []byte {
-		config, _ := os.ReadFile(path) // a machine without it names none
+		config, _ := os.ReadFile(path) // a missing file names no runtime
 		return config
 	})).Endpoint()
 }
 
-// CRIError is why a runtime did not answer as it was asked.
+// CRIError is a failed request to a container runtime.
 type CRIError struct {
 	Endpoint string
 	Err      error
 }
 
-// Error leaves out what gRPC says around it.
+// Error returns the message without gRPC's wrapping.
 func (e CRIError) Error() string {
 	said := status.Convert(e.Err).Message()
 	if _, dial, ok := strings.Cut(said, "Error while dialing: "); ok {
@@ -117,7 +118,7 @@ func (e CRIError) Error() string {
 
 func (e CRIError) Unwrap() error { return e.Err }
 
-// Version asks for what the kubelet asks for first.
+// Version returns the runtime's name and version. It makes the same request that the kubelet makes first.
 func (l *Local) Version(ctx context.Context, endpoint string) (string, error) {
 	v, err := askCRI(ctx, l, cmp.Or(endpoint, l.InUse()), cri.RuntimeServiceClient.Version,
 		&cri.VersionRequest{})
@@ -127,15 +128,15 @@ func (l *Local) Version(ctx context.Context, endpoint string) (string, error) {
 	return v.GetRuntimeName() + " " + v.GetRuntimeVersion(), nil
 }
 
-// Pods asks for all at once.
+// Pods lists the Pod sandboxes that have the given labels.
 func (l *Local) Pods(ctx context.Context, labels map[string]string) ([]*cri.PodSandbox, error) {
 	list, err := askCRI(ctx, l, l.InUse(), cri.RuntimeServiceClient.ListPodSandbox,
 		&cri.ListPodSandboxRequest{Filter: &cri.PodSandboxFilter{LabelSelector: labels}})
 	return list.GetItems(), err
 }
 
-// Network is in what runtimes add when they are asked for more: the specification of the Pod's sandbox (runtime-spec),
-// as containerd and CRI-O name it.
+// Network returns the path of a Pod's network namespace. It reads the sandbox's runtime-spec, which containerd and
+// CRI-O include in the verbose status.
 func (l *Local) Network(ctx context.Context, pod string) (string, error) {
 	s, err := askCRI(ctx, l, l.InUse(), cri.RuntimeServiceClient.PodSandboxStatus,
 		&cri.PodSandboxStatusRequest{PodSandboxId: pod, Verbose: true})
@@ -148,7 +149,8 @@ func (l *Local) Network(ctx context.Context, pod string) (string, error) {
 	return networkOf(s)
 }
 
-// networkOfProcess is for cri-dockerd, which adds nothing. But its sandboxes are containers, whose processes it names.
+// networkOfProcess returns the network namespace of a sandbox's process. cri-dockerd has no verbose sandbox status, but
+// its sandboxes are containers, and it reports their PIDs.
 func (l *Local) networkOfProcess(ctx context.Context, pod string) (string, error) {
 	s, err := askCRI(ctx, l, l.InUse(), cri.RuntimeServiceClient.ContainerStatus,
 		&cri.ContainerStatusRequest{ContainerId: pod, Verbose: true})
@@ -157,9 +159,9 @@ func (l *Local) networkOfProcess(ctx context.Context, pod string) (string, error
 	}
 	var info struct{ PID int }
 	if err := json.Unmarshal([]byte(s.GetInfo()["info"]), &info); err != nil {
-		return "", fmt.Errorf("reading what the container runtime says of a Pod: %w", err)
+		return "", fmt.Errorf("parsing the container runtime's Pod status: %w", err)
 	}
-	if info.PID == 0 { // it has ended
+	if info.PID == 0 { // the sandbox has exited
 		return "", nil
 	}
 	return fmt.Sprintf("/proc/%d/ns/net", info.PID), nil
@@ -181,7 +183,7 @@ func networkOf(s *cri.PodSandboxStatusResponse) (string, error) {
 		}
 	}
 	if err := json.Unmarshal([]byte(s.GetInfo()["info"]), &info); err != nil {
-		return "", fmt.Errorf("reading what the container runtime says of a Pod: %w", err)
+		return "", fmt.Errorf("parsing the container runtime's Pod status: %w", err)
 	}
 	for _, n := range info.RuntimeSpec.Linux.Namespaces {
 		if n.Type == "network" {
@@ -191,21 +193,21 @@ func networkOf(s *cri.PodSandboxStatusResponse) (string, error) {
 	return "", nil
 }
 
-// Containers asks for those of one Pod.
+// Containers lists the containers of one Pod.
 func (l *Local) Containers(ctx context.Context, pod string) ([]*cri.Container, error) {
 	list, err := askCRI(ctx, l, l.InUse(), cri.RuntimeServiceClient.ListContainers,
 		&cri.ListContainersRequest{Filter: &cri.ContainerFilter{PodSandboxId: pod}})
 	return list.GetContainers(), err
 }
 
-// Container asks for one.
+// Container returns the status of one container.
 func (l *Local) Container(ctx context.Context, container string) (*cri.ContainerStatus, error) {
 	s, err := askCRI(ctx, l, l.InUse(), cri.RuntimeServiceClient.ContainerStatus,
 		&cri.ContainerStatusRequest{ContainerId: container})
 	return s.GetStatus(), err
 }
 
-// StopContainer has the runtime ask it to end, and kill it after a time.
+// StopContainer stops a container. The runtime kills it if it has not exited within the grace period.
 func (l *Local) StopContainer(ctx context.Context, container string, within time.Duration) error {
 	_, err := askCRI(ctx, l, l.InUse(), cri.RuntimeServiceClient.StopContainer,
 		&cri.StopContainerRequest{ContainerId: container, Timeout: int64(within.Seconds())})

@@ -7,12 +7,12 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
-// logTail is how many bytes at the end of a container's log are read to explain how it ended: programs of Kubernetes
-// that do not know a flag write all that they know before they say so.
+// logTail is the number of bytes read from the end of a container's log to explain why it exited. It is large because
+// Kubernetes binaries print their whole usage text when given an unknown flag.
 const logTail = 16 << 10
 
-// containerSaid are the lines at the end of a container's log that say why it ended. One that cannot be read has none:
-// logs are rotated, and go with their containers.
+// exitLogLines returns the lines at the end of a container's log that explain why it exited. It returns nil if the log
+// is unreadable, since logs are rotated and are deleted with their containers.
 func containerSaid(env *resource.Env, path string) []string {
 	all, _, err := readContainerLog(env, path, 0, logTail)
 	if err != nil {
@@ -21,10 +21,10 @@ func containerSaid(env *resource.Env, path string) []string {
 	return resource.Telling(all)
 }
 
-// parseLogLine is the text of a line, after what its stream had begun, and whether it goes on in the next of its
-// stream.
+// parseLogLine returns a log line's text, appended to the partial text in begun for the same stream. It also reports
+// whether the text continues in the stream's next line.
 func parseLogLine(line string, begun map[string]string) (text, stream string, goesOn bool) {
-	var docker struct{ Log, Stream string } // its log driver json-file
+	var docker struct{ Log, Stream string } // Docker's json-file log driver
 	if strings.HasPrefix(line, `{"log":`) && json.Unmarshal([]byte(line), &docker) == nil {
 		text, ends := strings.CutSuffix(docker.Log, "\n")
 		return begun[docker.Stream] + text, docker.Stream, !ends

@@ -19,39 +19,41 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
-// LogReport looks at what something on the machine said: a unit of systemd, the kernel, or a container, whether an API
-// server knows of it or not. It finds a LogFound.
+// LogReport reads the log of a systemd unit, the kernel or a container. It works whether or not an API server knows the
+// container. Its result is a LogFound.
 type LogReport struct {
-	// Name of it: "kubelet.service", "kernel", or that of a container: "etcd", "coredns".
+	// Name selects the log: "kubelet.service", "kernel", or a container name such as "etcd" or "coredns".
 	Name string `json:"name"`
-	// Lines are how many at most, the last ones; at least 1. Of lines after a cursor, the first ones.
+	// Lines is the maximum number of lines to return from the end of the log, at least 1. It is ignored if After is
+	// set.
 	Lines int `json:"lines"`
-	// Previous is the container that ended last, as of "kubectl logs --previous": the one before the one that runs, or,
-	// of one that crashes again and again, the newest.
+	// Previous selects the container that exited last, like "kubectl logs --previous". That is the predecessor of the
+	// running container or, in a crash loop, the newest container.
 	Previous bool `json:"previous,omitempty"`
-	// After is the cursor that was found before: only what was said since.
+	// After is the cursor from an earlier result. If it is set, only newer lines are returned.
 	After string `json:"after,omitempty"`
 }
 
-// LogFound is what something said.
+// LogFound is an excerpt of a log.
 type LogFound struct {
-	// Source is what it is: "unit kubelet.service", "container etcd of Pod kube-system/etcd-m1 (running, attempt 2)".
+	// Source describes the log: "unit kubelet.service", "container etcd of Pod kube-system/etcd-m1 (running, attempt
+	// 2)".
 	Source string   `json:"source"`
 	Lines  []string `json:"lines"`
-	// Cursor is where it ended.
+	// Cursor marks the end of the excerpt.
 	Cursor string `json:"cursor,omitempty"`
 }
 
 // KernelLog is the name of the kernel's log.
 const KernelLog = "kernel"
 
-// ID is the name.
+// ID identifies the report by the log's name.
 func (r LogReport) ID() resource.ID { return resource.ID{Kind: "log", Name: r.Name} }
 
-// maxLog is how many bytes of a log are read at once.
+// maxLog is the maximum number of bytes read from a log at once.
 const maxLog = 8 << 20
 
-// Look reads it.
+// Look reads the log.
 func (r LogReport) Look(ctx context.Context, env *resource.Env) (any, error) {
 	switch {
 	case r.Name == KernelLog:
@@ -62,15 +64,15 @@ func (r LogReport) Look(ctx context.Context, env *resource.Env) (any, error) {
 			return nil, err
 		}
 		found, err := r.journal(ctx, env, "unit "+r.Name, "--unit="+r.Name)
-		if u.Load == "not-found" && len(found.Lines) == 0 { // one that was removed may have said something
-			return nil, fmt.Errorf("systemd knows no unit %s, and none of that name said anything", r.Name)
+		if u.Load == "not-found" && len(found.Lines) == 0 { // a removed unit may still have log entries
+			return nil, fmt.Errorf("systemd has no unit %s, and the journal has no entries for it", r.Name)
 		}
 		return found, err
 	}
 	return r.container(ctx, env)
 }
 
-// journal asks systemd's. It says where it ended on a line of its own ("-- cursor: …", journalctl(1)).
+// journal reads the systemd journal. journalctl prints the cursor on a separate line ("-- cursor: …", journalctl(1)).
 func (r LogReport) journal(ctx context.Context, env *resource.Env, source string, of string) (LogFound, error) {
 	args := []string{of, "--output=short-iso", "--no-pager", "--quiet", "--show-cursor"}
 	if r.After == "" {
@@ -82,7 +84,7 @@ func (r LogReport) journal(ctx context.Context, env *resource.Env, source string
 	if err != nil {
 		return LogFound{}, err
 	}
-	if o.Code != 0 && strings.TrimSpace(o.Stderr) != "" { // of what said nothing, the code is 1, too
+	if o.Code != 0 && strings.TrimSpace(o.Stderr) != "" { // an empty result also exits with code 1
 		return LogFound{}, fmt.Errorf("reading the log of %s: %s", source, o.Last())
 	}
 	f := LogFound{Source: source, Lines: []string{}, Cursor: r.After}
@@ -97,7 +99,7 @@ func (r LogReport) journal(ctx context.Context, env *resource.Env, source string
 	return f, nil
 }
 
-// container reads the log of the newest container of a name.
+// container reads the log of the newest container with the requested name.
 func (r LogReport) container(ctx context.Context, env *resource.Env) (LogFound, error) {
 	all, err := containers(ctx, env)
 	if err != nil {
@@ -105,7 +107,7 @@ func (r LogReport) container(ctx context.Context, env *resource.Env) (LogFound, 
 	}
 	list := slices.DeleteFunc(slices.Clone(all),
 		func(c containerOf) bool { return c.GetMetadata().GetName() != r.Name })
-	// Anybody may call a container kube-proxy: those of the system come first.
+	// Any workload can name a container kube-proxy, so prefer the system namespaces.
 	rank := func(c containerOf) int { return slices.Index([]bool{true, false}, c.ofSystem()) }
 	slices.SortFunc(list, func(a, b containerOf) int {
 		return cmp.Or(cmp.Compare(rank(a), rank(b)), cmp.Compare(b.GetCreatedAt(), a.GetCreatedAt()))
@@ -118,7 +120,7 @@ func (r LogReport) container(ctx context.Context, env *resource.Env) (LogFound, 
 		})
 		if len(list) == 0 {
 			return LogFound{},
-				fmt.Errorf("no container of %s has ended, or it is cleared away; there is one that is %s", r.Name,
+				fmt.Errorf("no previous container of %s found: none has exited, or it was garbage-collected; the current container is %s", r.Name,
 					state(newest.Container))
 		}
 	}
@@ -127,7 +129,7 @@ func (r LogReport) container(ctx context.Context, env *resource.Env) (LogFound, 
 		for _, c := range all {
 			names[c.GetMetadata().GetName()] = true
 		}
-		return LogFound{}, fmt.Errorf("there is no container %s; there are %s", r.Name,
+		return LogFound{}, fmt.Errorf("container %s not found; available containers: %s", r.Name,
 			cmp.Or(strings.Join(slices.Sorted(maps.Keys(names)), ", "), "none"))
 	}
 	c := list[0]
@@ -136,10 +138,10 @@ func (r LogReport) container(ctx context.Context, env *resource.Env) (LogFound, 
 		return LogFound{}, err
 	}
 	f := LogFound{Source: c.source()}
-	from := int64(0) // of a container that was not there before, all is new
+	from := int64(0) // read a new container's log from the start
 	if id, offset, ok := strings.Cut(r.After, " "); ok && id == c.GetId() {
 		if from, err = strconv.ParseInt(offset, 10, 64); err != nil {
-			return f, fmt.Errorf("%q is no cursor", r.After)
+			return f, fmt.Errorf("invalid cursor %q", r.After)
 		}
 	}
 	lines, end, err := readContainerLog(env, status.GetLogPath(), from, maxLog)
@@ -158,21 +160,21 @@ type containerOf struct {
 	pod *cri.PodSandbox
 }
 
-// systemNamespaces are those in which Kubernetes, its add-ons and its network run.
+// systemNamespaces lists the namespaces in which Kubernetes, its add-ons and the Pod network run.
 var systemNamespaces = []string{"kube-system", "kube-flannel"}
 
 func (c containerOf) ofSystem() bool {
 	return slices.Contains(systemNamespaces, c.pod.GetMetadata().GetNamespace())
 }
 
-// source says for humans whose log it is.
+// source returns a human-readable description of the container.
 func (c containerOf) source() string {
 	return fmt.Sprintf("container %s of Pod %s/%s (%s, attempt %d)", c.GetMetadata().GetName(),
 		c.pod.GetMetadata().GetNamespace(), c.pod.GetMetadata().GetName(), state(c.Container),
 		c.GetMetadata().GetAttempt()+1)
 }
 
-// containers are all of a machine.
+// containers lists all containers on the machine.
 func containers(ctx context.Context, env *resource.Env) ([]containerOf, error) {
 	pods, err := env.CRI.Pods(ctx, nil)
 	if err != nil {
@@ -201,16 +203,16 @@ func state(c *cri.Container) string {
 	return "not started yet"
 }
 
-// readContainerLog reads a log from an offset, or as much of its end as is told, and says where it ended. A log that is
-// shorter than that was rotated.
+// readContainerLog reads a log starting at offset from, but no more than its last most bytes, and returns the offset of
+// the end. A log shorter than the offset was rotated and is read from the start.
 func readContainerLog(env *resource.Env, path string, from, most int64) (lines []string, end int64, err error) {
 	i, err := env.Files.Stat(path)
-	if err == nil && strings.HasPrefix(i.Link, "/") { // to the file that Docker writes
+	if err == nil && strings.HasPrefix(i.Link, "/") { // a symlink to Docker's log file
 		path = i.Link
 		i, err = env.Files.Stat(path)
 	}
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil, 0, fmt.Errorf("its log %s is not there: logs go with their containers", path)
+		return nil, 0, fmt.Errorf("log file %s does not exist: logs are deleted with their containers", path)
 	}
 	if err != nil {
 		return nil, 0, err
@@ -240,7 +242,7 @@ func readContainerLog(env *resource.Env, path string, from, most int64) (lines [
 	if err != nil {
 		return nil, 0, err
 	}
-	// What is being written is read the next time.
+	// Leave an incomplete last line for the next read.
 	whole := bytes.LastIndexByte(b, '\n') + 1
 	b = b[:whole]
 	if cut {
@@ -249,14 +251,14 @@ func readContainerLog(env *resource.Env, path string, from, most int64) (lines [
 	return containerLines(bytes.NewReader(b)), start + int64(whole), nil
 }
 
-// containerLines are those of a log: a file in the format that the CRI asks of runtimes ("TIME STREAM TAG TEXT", where
-// a line whose tag begins with P goes on in the next of its stream; kubelets read it by pkg/kubelet/kuberuntime/logs).
-// Lines of another format are left as they are.
+// containerLines returns the lines of a log in the CRI format, "TIME STREAM TAG TEXT" (see
+// pkg/kubelet/kuberuntime/logs). A line whose tag starts with P continues in the next line of the same stream. Lines in
+// other formats are returned unchanged.
 func containerLines(r io.Reader) []string {
 	lines := []string{}
-	begun := map[string]string{} // by stream
+	begun := map[string]string{} // partial lines, keyed by stream
 	scanner := bufio.NewScanner(r)
-	scanner.Buffer(nil, maxLog+1) // no line is longer than what was read
+	scanner.Buffer(nil, maxLog+1) // no line can exceed the amount read
 	for scanner.Scan() {
 		line, stream, goesOn := parseLogLine(scanner.Text(), begun)
 		if goesOn {

@@ -9,25 +9,26 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
-// LogsReport looks at what everything on the machine said that carries a cluster: some units of systemd, the kernel,
-// and all containers of the system's namespaces. It finds a list of NamedLog; what cannot be read says why instead.
+// LogsReport collects a machine's cluster-related logs: the given systemd units, the kernel, and all containers in the
+// system namespaces. Its result is a list of NamedLog. An unreadable log is included with the reason in Problem.
 type LogsReport struct {
 	Units []string `json:"units"`
-	// Lines of each, at most.
+	// Lines is the maximum number of lines per log.
 	Lines int `json:"lines"`
 }
 
-// NamedLog is a log, and a name for it that is a file's: "kubelet.service", "etcd", "etcd.1" for the container before.
+// NamedLog is a log with a name that is usable as a file name: "kubelet.service", "etcd", or "etcd.1" for the previous
+// container.
 type NamedLog struct {
 	Name string `json:"name"`
 	LogFound
 	Problem string `json:"problem,omitempty"`
 }
 
-// ID is the same everywhere.
+// ID returns the same ID on every host.
 func (r LogsReport) ID() resource.ID { return resource.ID{Kind: "logs", Name: "machine"} }
 
-// Look reads them, one after the other.
+// Look reads the logs one at a time.
 func (r LogsReport) Look(ctx context.Context, env *resource.Env) (any, error) {
 	list := []NamedLog{}
 	for _, name := range append([]string{KernelLog}, r.Units...) {
@@ -50,7 +51,7 @@ func (r LogsReport) Look(ctx context.Context, env *resource.Env) (any, error) {
 		if !c.ofSystem() {
 			continue
 		}
-		// Static Pods are alone of their kind on a machine.
+		// A static Pod has only one instance per machine, so its container name is unique.
 		name := c.GetMetadata().GetName()
 		if c.pod.GetAnnotations()["kubernetes.io/config.source"] != "file" {
 			name = c.pod.GetMetadata().GetName() + "_" + name

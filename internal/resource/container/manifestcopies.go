@@ -16,24 +16,27 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/files"
 )
 
-// ManifestCopies is that no other file holds a second manifest of a static Pod. The kubelet reads every file in the
-// directory whose name does not begin with a dot, whatever its ending (pkg/kubelet/config/file.go of Kubernetes
-// v1.37): a backup such as kube-scheduler.yaml.bak is a Pod of the same name, and which of the two runs changes with
-// each event. Such files are set aside outside the directory and never deleted. Pods with other names stay.
+// ManifestCopies ensures that no second file holds a manifest for the same static Pod.
+//
+// The kubelet reads every file in the directory whose name does not start with a dot, regardless of its extension
+// (pkg/kubelet/config/file.go in Kubernetes v1.37). A backup such as kube-scheduler.yaml.bak therefore defines a Pod
+// with the same name, and each file event can change which of the two runs. Such files are moved out of the directory
+// and never deleted. Manifests of other Pods are left alone.
 type ManifestCopies struct {
-	// Manifest is the one that counts: "/etc/kubernetes/manifests/kube-scheduler.yaml". The Pod is called like it.
+	// Manifest is the path of the authoritative manifest, which is named after the Pod:
+	// "/etc/kubernetes/manifests/kube-scheduler.yaml".
 	Manifest string `json:"manifest"`
 }
 
-// ManifestCopiesKind is the kind of its IDs.
+// ManifestCopiesKind is the resource kind of ManifestCopies.
 const ManifestCopiesKind = "manifest-copies"
 
-// ID is the path of the manifest that counts.
+// ID identifies the resource by the path of the authoritative manifest.
 func (m ManifestCopies) ID() resource.ID {
 	return resource.ID{Kind: ManifestCopiesKind, Name: m.Manifest}
 }
 
-// Observe finds the names of the copies. It is Present whatever it finds.
+// Observe returns the file names of the copies. The state is always Present.
 func (m ManifestCopies) Observe(_ context.Context, env *resource.Env) (resource.Observed, error) {
 	copies, err := m.copies(env)
 	return resource.Observed{State: resource.Present,
@@ -42,8 +45,8 @@ func (m ManifestCopies) Observe(_ context.Context, env *resource.Env) (resource.
 
 func (m ManifestCopies) pod() string { return strings.TrimSuffix(path.Base(m.Manifest), ".yaml") }
 
-// copies are the names of other files that hold a Pod of the same name and namespace. Files that cannot be read as a
-// Pod are none to the kubelet either.
+// copies returns the names of other files that define a Pod with the same name and namespace. Files that do not parse
+// as a Pod are ignored, as they are by the kubelet.
 func (m ManifestCopies) copies(env *resource.Env) ([]string, error) {
 	dir := path.Dir(m.Manifest)
 	names, err := manifestFiles(env, dir)
@@ -63,7 +66,7 @@ func (m ManifestCopies) copies(env *resource.Env) ([]string, error) {
 	return copies, nil
 }
 
-// manifestFiles are the names of what the kubelet reads in the directory of static Pods.
+// manifestFiles returns the names of the files that the kubelet reads in the static Pod directory.
 func manifestFiles(env *resource.Env, dir string) ([]string, error) {
 	names, err := env.Files.List(dir)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -82,7 +85,7 @@ func manifestFiles(env *resource.Env, dir string) ([]string, error) {
 	return manifests, nil
 }
 
-// readStaticPod is the Pod in a file; nil if there is none in it.
+// readStaticPod returns the Pod that a file defines, or nil if it defines none.
 func readStaticPod(env *resource.Env, file string) *corev1.Pod {
 	text, err := resource.ReadFile(env, file)
 	if err != nil {
@@ -96,19 +99,19 @@ func readStaticPod(env *resource.Env, file string) *corev1.Pod {
 	return &pod
 }
 
-// Diff says which files go where, and why.
+// Diff lists the files to move, with the destination and the reason.
 func (m ManifestCopies) Diff(o resource.Observed) []resource.Change {
 	var changes []resource.Change
 	dir := path.Dir(m.Manifest)
 	for name := range strings.FieldsFuncSeq(o.Value("copies"), func(r rune) bool { return r == '\n' }) {
-		why := "it is a second manifest of " + m.pod() + ": the kubelet reads every file there, whatever its ending"
+		why := "duplicate manifest of " + m.pod() + ": the kubelet reads every file in this directory, regardless of its extension"
 		changes = append(changes,
 			resource.Change{What: name, Old: dir, New: dir + files.Aside + "TIME", Disturbs: true, Why: why})
 	}
 	return changes
 }
 
-// Apply sets the copies aside.
+// Apply moves the copies out of the directory.
 func (m ManifestCopies) Apply(_ context.Context, env *resource.Env, o resource.Observed) error {
 	dir := path.Dir(m.Manifest)
 	to := dir + files.Aside + env.Kernel.Now().UTC().Format(files.AsideTime)
@@ -117,14 +120,15 @@ func (m ManifestCopies) Apply(_ context.Context, env *resource.Env, o resource.O
 	}
 	for name := range strings.SplitSeq(o.Value("copies"), "\n") {
 		if err := env.Files.Move(path.Join(dir, name), path.Join(to, name)); err != nil {
-			return fmt.Errorf("setting %s aside in %s: %w", path.Join(dir, name), to, err)
+			return fmt.Errorf("moving %s to %s: %w", path.Join(dir, name), to, err)
 		}
 	}
 	return m.touch(env)
 }
 
-// touch writes the manifest that counts again, as it is. A kubelet that sees a file go forgets the Pod of that name,
-// whichever file it runs by, until it reads the directory again 20 seconds later, or until a file changes.
+// touch rewrites the authoritative manifest unchanged. When a file is removed, the kubelet drops the Pod with that
+// name, whichever file the Pod came from. It recovers only when a file changes, or when it rereads the directory 20
+// seconds later.
 func (m ManifestCopies) touch(env *resource.Env) error {
 	i, err := env.Files.Stat(m.Manifest)
 	if errors.Is(err, fs.ErrNotExist) {

@@ -12,28 +12,29 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
-// PodNetwork is what the kubelet, kube-proxy and network plugins make of a machine's network while they run, and leave
-// when they are stopped. There is nothing to apply. A machine has one such resource.
+// PodNetwork represents the network state that the kubelet, kube-proxy and network plugins create on a machine and
+// leave behind when they stop. It only cleans up; there is nothing to apply. A machine has one such resource.
 type PodNetwork struct {
-	// Links are network interfaces.
+	// Links lists network interfaces.
 	Links []string `json:"links,omitempty"`
-	// Ranges are those of Pods, to which there are routes.
+	// Ranges lists the Pod CIDRs whose routes are removed.
 	Ranges []string `json:"ranges,omitempty"`
-	// Tables of nftables, with their family: "ip kube-proxy".
+	// Tables lists nftables tables with their family: "ip kube-proxy".
 	Tables []string `json:"tables,omitempty"`
-	// Chains of iptables, by what their names begin with: "KUBE-". What ends with a colon begins comments of rules.
+	// Chains lists prefixes of iptables chain names: "KUBE-". An entry that ends with a colon is a prefix of rule
+	// comments.
 	Chains []string `json:"chains,omitempty"`
-	// Cleanup is a command that takes away what else there is; may be empty.
+	// Cleanup is an optional command that removes any other state.
 	Cleanup []string `json:"cleanup,omitempty"`
 }
 
-// ID is the same everywhere.
+// ID returns the same ID on every host.
 func (PodNetwork) ID() resource.ID { return resource.ID{Kind: "pod-network", Name: "kubelet"} }
 
-// Runs says that it goes first, with Pods, while the programs of Cleanup are still there.
+// Runs marks the resource to be undone first, together with the Pods, while the binaries for Cleanup still exist.
 func (PodNetwork) Runs() {}
 
-// Observe looks which interfaces are there already. Those that were before Kubewright came are somebody else's.
+// Observe reports which interfaces already exist. Interfaces that predate Kubewright belong to other software.
 func (n PodNetwork) Observe(_ context.Context, env *resource.Env) (resource.Observed, error) {
 	links, err := env.Kernel.Links()
 	if err != nil {
@@ -48,31 +49,32 @@ func (n PodNetwork) Observe(_ context.Context, env *resource.Env) (resource.Obse
 	return o, nil
 }
 
-// Diff has nothing to say.
+// Diff reports no changes.
 func (PodNetwork) Diff(resource.Observed) []resource.Change { return nil }
 
-// Apply has nothing to do.
+// Apply does nothing.
 func (PodNetwork) Apply(context.Context, *resource.Env, resource.Observed) error { return nil }
 
-// Undo does what Empty does.
+// Undo calls Empty.
 func (n PodNetwork) Undo(ctx context.Context, env *resource.Env, previous resource.Observed) error {
 	return n.Empty(ctx, env, previous)
 }
 
-// Empty takes it all away. It leaves everything if interfaces of those names were there before: so are rules, then.
+// Empty removes the interfaces, routes and rules. If any of the interfaces predates Kubewright, it removes nothing,
+// because the rules then belong to other software too.
 func (n PodNetwork) Empty(ctx context.Context, env *resource.Env, previous resource.Observed) error {
 	if previous.State == resource.Present {
 		return nil
 	}
 	if len(n.Cleanup) > 0 {
-		// It also fails on machines where there is nothing that it could take away.
+		// A failure is only reported, because the command also fails when there is nothing to clean up.
 		if _, err := env.Output(ctx, n.Cleanup[0], n.Cleanup[1:]...); err != nil {
 			env.Tell(err.Error())
 		}
 	}
 	for _, l := range n.Links {
 		if err := env.Kernel.RemoveLink(l); err != nil {
-			return fmt.Errorf("removing the network interface %s: %w", l, err)
+			return fmt.Errorf("removing network interface %s: %w", l, err)
 		}
 	}
 	for _, r := range n.Ranges {
@@ -90,12 +92,12 @@ func (n PodNetwork) Empty(ctx context.Context, env *resource.Env, previous resou
 	return n.removeTables(ctx, env)
 }
 
-// iptablesPrograms are all that there may be: rules of one kind are not seen by programs of the other, and what has no
-// kind in its name is of one of them.
+// iptablesPrograms lists every iptables variant that may be installed. The nft and legacy backends cannot see each
+// other's rules, and a name without a suffix uses one of the two.
 var iptablesPrograms = []string{"iptables-nft", "iptables-legacy", "iptables", "ip6tables-nft", "ip6tables-legacy",
 	"ip6tables"}
 
-// removeChains removes chains of iptables with their rules, and those of others that lead to them.
+// removeChains removes the iptables chains, their rules, and the rules in other chains that jump to them.
 func (n PodNetwork) removeChains(ctx context.Context, env *resource.Env) error {
 	for _, program := range iptablesPrograms {
 		saved, err := env.Output(ctx, program+"-save")
@@ -121,8 +123,9 @@ func (n PodNetwork) removeChains(ctx context.Context, env *resource.Env) error {
 	return nil
 }
 
-// chainsRemoval is what has iptables-restore(8) remove chains, made of what iptables-save(8) says; empty if there are
-// none. A chain is emptied, left by all, and removed, in this order.
+// chainsRemoval turns iptables-save(8) output into iptables-restore(8) input that removes the matching chains. It
+// returns "" if no chain matches. The input first flushes the chains, then deletes the jumps to them, and then deletes
+// the chains.
 func chainsRemoval(saved string, prefixes []string) string {
 	ours := func(chain string) bool {
 		return slices.ContainsFunc(prefixes, func(p string) bool { return strings.HasPrefix(chain, p) })
@@ -155,7 +158,7 @@ func chainsRemoval(saved string, prefixes []string) string {
 	return all.String()
 }
 
-// target is the chain that a rule leads to.
+// target returns the chain that a rule jumps to.
 func target(rule []string) string {
 	for i, f := range slices.Backward(rule) {
 		if (f == "-j" || f == "-g") && i+1 < len(rule) {
@@ -165,8 +168,8 @@ func target(rule []string) string {
 	return ""
 }
 
-// removeTables removes tables of nftables, and those of iptables that nothing is in any more: they came with the first
-// rule.
+// removeTables removes the listed nftables tables. It also removes empty iptables tables, which were created implicitly
+// with their first rule.
 func (n PodNetwork) removeTables(ctx context.Context, env *resource.Env) error {
 	listed, err := env.Output(ctx, "nft", "list", "tables")
 	if errors.Is(err, fs.ErrNotExist) {
@@ -199,8 +202,7 @@ func (n PodNetwork) removeTables(ctx context.Context, env *resource.Env) error {
 	return nil
 }
 
-// doesNothing says whether a table, as nft(8) lists it, has nothing but chains without rules that let everything
-// through.
+// doesNothing reports whether a table, as listed by nft(8), contains only empty chains that accept all packets.
 func doesNothing(table string) bool {
 	for line := range strings.Lines(table) {
 		line = strings.TrimSpace(line)

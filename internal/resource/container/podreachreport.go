@@ -13,31 +13,33 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
-// PodReachReport tries targets from the network of a Pod on the machine, as its containers would. It finds a
-// PodReachFound.
+// PodReachReport probes targets from the network namespace of a Pod on the machine, as the Pod's containers would. Its
+// result is a PodReachFound.
 type PodReachReport struct {
-	// Restricted are namespaces whose Pods may be kept from targets on purpose: none of them is taken.
+	// Restricted lists namespaces whose Pods may be blocked from the targets on purpose. Their Pods are never used.
 	Restricted []string         `json:"restricted,omitempty"`
 	Targets    []measure.Target `json:"targets"`
 }
 
-// PodReachFound is what a Pod reaches.
+// PodReachFound describes which targets a Pod can reach.
 type PodReachFound struct {
-	// Namespace and Pod are whose network it was tried from; empty if no Pod has one of its own.
+	// Namespace and Pod identify the Pod that the probes ran from. They are empty if no Pod has its own network
+	// namespace.
 	Namespace string `json:"namespace,omitempty"`
 	Pod       string `json:"pod,omitempty"`
-	// Reached are the targets, in their order.
+	// Reached holds one result per target, in the same order.
 	Reached []measure.Reached `json:"reached,omitempty"`
 }
 
-// maxReachPods are how many Pods of a machine are tried: the network of one may be special, such as that of a VPN.
+// maxReachPods is the number of Pods tried per machine. One Pod is not enough, because it may have special networking,
+// such as a VPN.
 const maxReachPods = 2
 
-// ID is the same everywhere.
+// ID returns the same ID on every host.
 func (r PodReachReport) ID() resource.ID { return resource.ID{Kind: "pod-reach", Name: "machine"} }
 
-// Look tries from the cluster's own Pods first, then from the oldest. If one does not reach everything, another one is
-// tried, and the one counts that reaches more.
+// Look probes from kube-system Pods first, and otherwise from the oldest Pod. If a Pod cannot reach every target, Look
+// tries another and returns the better result.
 func (r PodReachReport) Look(ctx context.Context, env *resource.Env) (any, error) {
 	pods, err := env.CRI.Pods(ctx, nil)
 	if err != nil {
@@ -49,7 +51,7 @@ func (r PodReachReport) Look(ctx context.Context, env *resource.Env) (any, error
 	})
 	slices.SortStableFunc(pods, func(a, b *cri.PodSandbox) int {
 		others := func(p *cri.PodSandbox) int {
-			// Nobody keeps those from the cluster's network.
+			// kube-system Pods are unlikely to be cut off from the cluster network.
 			if p.GetMetadata().GetNamespace() == metav1.NamespaceSystem {
 				return 0
 			}
@@ -69,7 +71,7 @@ func (r PodReachReport) Look(ctx context.Context, env *resource.Env) (any, error
 		switch {
 		case ctx.Err() != nil:
 			return nil, ctx.Err()
-		case err != nil: // it may have ended meanwhile
+		case err != nil: // the Pod may have exited in the meantime
 			failed = append(failed, err)
 			continue
 		case network == "":

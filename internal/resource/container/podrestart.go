@@ -10,23 +10,23 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
-// PodRestart has the containers of a static Pod restarted when something changes that they read only when they start,
-// and that its manifest does not say: a certificate that is renewed. It stands before the manifest: a Pod that is not
-// there yet needs none, and one whose manifest changes is restarted by the kubelet.
+// PodRestart restarts a static Pod's containers after a change to a file that they read only at startup and that the
+// manifest does not track, such as a renewed certificate. It is ordered before the manifest: a Pod that does not exist
+// yet needs no restart, and the kubelet restarts a Pod whose manifest changes.
 type PodRestart struct {
-	// Name of the Pod without the node's: "kube-scheduler".
+	// Name is the Pod's name without the node suffix: "kube-scheduler".
 	Name string `json:"name"`
-	// Manifest is the file that the kubelet runs it by.
+	// Manifest is the path of the Pod's manifest.
 	Manifest string `json:"manifest"`
-	// RestartOn are resources of the same step.
+	// RestartOn lists the resources in the same step whose changes trigger the restart.
 	RestartOn []resource.ID `json:"restartOn"`
 }
 
-// ID names the Pod.
+// ID identifies the resource by the Pod's name.
 func (p PodRestart) ID() resource.ID { return resource.ID{Kind: "pod-restart", Name: p.Name} }
 
-// Observe looks whether there is a manifest. By which certificate its Pod was started is not to be seen; the machine
-// remembers what changed since.
+// Observe reports whether the manifest exists. It cannot tell which certificate the Pod started with; instead, the host
+// records which resources have changed since.
 func (p PodRestart) Observe(_ context.Context, env *resource.Env) (resource.Observed, error) {
 	_, err := env.Files.Stat(p.Manifest)
 	switch {
@@ -38,16 +38,16 @@ func (p PodRestart) Observe(_ context.Context, env *resource.Env) (resource.Obse
 	return resource.Observed{State: resource.Present}, nil
 }
 
-// Diff says nothing: it is only ever triggered.
+// Diff reports no changes, because the restart happens only when it is triggered.
 func (p PodRestart) Diff(resource.Observed) []resource.Change { return nil }
 
 // Apply does nothing.
 func (p PodRestart) Apply(context.Context, *resource.Env, resource.Observed) error { return nil }
 
-// TriggeredBy is what its containers read when they start.
+// TriggeredBy returns the resources that the containers read at startup.
 func (p PodRestart) TriggeredBy() []resource.ID { return p.RestartOn }
 
-// Trigger is the restart, if there is a Pod.
+// Trigger returns the restart, or no change if the Pod does not exist.
 func (p PodRestart) Trigger(o resource.Observed, by []resource.ID) resource.Change {
 	if o.State == resource.Absent {
 		return resource.Change{}
@@ -56,12 +56,12 @@ func (p PodRestart) Trigger(o resource.Observed, by []resource.ID) resource.Chan
 	for _, id := range by {
 		names = append(names, id.Name)
 	}
-	return resource.Change{What: "restart", Why: "it reads " + strings.Join(names, ", ") + " only when it starts",
+	return resource.Change{What: "restart", Why: "it reads " + strings.Join(names, ", ") + " only at startup",
 		Disturbs: true}
 }
 
-// Fire stops the containers that run. The kubelet starts them again at once, and they see the files that are there now:
-// what is mounted alone stays what it was in a container that runs.
+// Fire stops the running containers, and the kubelet restarts them immediately with the current files. A running
+// container never sees the replacement of a file that is mounted individually.
 func (p PodRestart) Fire(ctx context.Context, env *resource.Env, _ []resource.ID) error {
 	if o, err := p.Observe(ctx, env); err != nil || o.State == resource.Absent {
 		return err
@@ -69,7 +69,7 @@ func (p PodRestart) Fire(ctx context.Context, env *resource.Env, _ []resource.ID
 	return resource.EndStaticPod(ctx, env, resource.StaticPod{Name: p.Name})
 }
 
-// Ran says that nothing is started again when what it reads goes.
+// Ran returns false: the Pod is not restarted when the files that it reads are removed.
 func (p PodRestart) Ran(resource.Observed) bool { return false }
 
 // Refire does nothing.

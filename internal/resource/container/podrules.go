@@ -12,23 +12,26 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
-// PodRules is that a Pod which runs has its rules of nftables. After "nft flush ruleset", with which /etc/nftables.conf
-// begins, kube-proxy and flannel run on without them. So its containers are stopped, and the kubelet restarts them.
+// PodRules restarts a running Pod that has lost its nftables rules. After "nft flush ruleset", the first command in
+// /etc/nftables.conf, kube-proxy and flannel keep running without their rules. PodRules stops the containers, and the
+// kubelet restarts them.
 type PodRules struct {
-	// App is the value of its Label, with which the names of its tables begin.
+	// Label and App are the key and value of the label that selects the Pod. The names of its nftables tables start
+	// with App.
 	Label string `json:"label"`
 	App   string `json:"app"`
-	// Chain is what it has instead as long as it runs with iptables.
+	// Chain is the chain that the Pod creates instead of tables when it runs in iptables mode.
 	Chain string `json:"chain"`
 }
 
-// rulesTime is how long after its start a container may take to write them.
+// rulesTime is how long a new container may take to write its rules.
 const rulesTime = 30 * time.Second
 
-// ID is the label.
+// ID identifies the resource by the label value.
 func (r PodRules) ID() resource.ID { return resource.ID{Kind: "pod-rules", Name: r.App} }
 
-// without are the Pods that are known to run without rules. A broken nft or runtime must not hold up its own repair.
+// podsWithoutRules returns the Pods that are known to run without their rules. It ignores errors, so that a broken nft
+// or runtime does not block its own repair.
 func (r PodRules) without(ctx context.Context, env *resource.Env) []*cri.PodSandbox {
 	for _, q := range [][2]string{{"tables", r.App}, {"chains", r.Chain}} {
 		if list, err := env.Output(ctx, "nft", "list", q[0]); err != nil || strings.Contains(list, " "+q[1]) {
@@ -45,7 +48,7 @@ func (r PodRules) without(ctx context.Context, env *resource.Env) []*cri.PodSand
 	})
 }
 
-// Observe finds them absent if there is such a Pod.
+// Observe returns Absent if a Pod runs without its rules.
 func (r PodRules) Observe(ctx context.Context, env *resource.Env) (resource.Observed, error) {
 	if len(r.without(ctx, env)) > 0 {
 		return resource.Observed{State: resource.Absent}, nil
@@ -53,18 +56,19 @@ func (r PodRules) Observe(ctx context.Context, env *resource.Env) (resource.Obse
 	return resource.Observed{State: resource.Present}, nil
 }
 
-// Diff is the restart. It goes by the rule of the group, in case Pods are only slow to start.
+// Diff reports the restart. It is marked as disruptive, so that the group's rollout limit applies in case the Pods are
+// merely slow to start.
 func (r PodRules) Diff(o resource.Observed) []resource.Change {
 	if o.State != resource.Absent {
 		return nil
 	}
-	return []resource.Change{{What: "restart of " + r.App, Why: "its rules of nftables are gone", Disturbs: true}}
+	return []resource.Change{{What: "restart of " + r.App, Why: "its nftables rules are missing", Disturbs: true}}
 }
 
-// Apply stops its containers.
+// Apply stops the containers of the affected Pods.
 func (r PodRules) Apply(ctx context.Context, env *resource.Env, _ resource.Observed) error {
 	if err := resource.StopContainers(ctx, env, r.without(ctx, env), resource.StopTime); err != nil {
-		return resource.TransientError{Err: fmt.Errorf("stopping %s, so that it writes its rules again: %w", r.App, err)}
+		return resource.TransientError{Err: fmt.Errorf("stopping %s so that it re-creates its nftables rules: %w", r.App, err)}
 	}
 	return nil
 }

@@ -1,5 +1,5 @@
-// Package container is what can be true of the Pods and containers of a machine. It asks the container runtime,
-// whichever that is, and never the Kubernetes API.
+// Package container provides resources, checks and reports for the Pods and containers on a machine. It works with any
+// container runtime and never calls the Kubernetes API.
 package container
 
 import (
@@ -14,33 +14,34 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/systemd"
 )
 
-// Pods are what runs in containers for the kubelet. There is nothing to apply: the kubelet has them run. It stands for
-// them, so that they stop when what they run by goes. A machine has one such resource.
+// Pods represents all containers that the kubelet runs. There is nothing to apply, because the kubelet starts them. The
+// resource exists so that they are stopped before the files and services they depend on are removed. A machine has one
+// such resource.
 type Pods struct {
-	// Kubelet is the unit that would start them again.
+	// Kubelet is the kubelet's unit, which would restart the Pods.
 	Kubelet string `json:"kubelet"` // "kubelet.service"
-	// Runtime is the unit of the container runtime, which has to run to stop them.
+	// Runtime is the container runtime's unit, which must be running to stop the Pods.
 	Runtime string `json:"runtime"` // "containerd.service"
-	// Remove is the command that has the runtime stop and remove all Pods.
+	// Remove is the command that makes the runtime stop and remove all Pods.
 	Remove []string `json:"remove"`
-	// Tasks is the directory that holds something for each container that runs.
+	// Tasks is the directory that has an entry for each running container.
 	Tasks string `json:"tasks"`
-	// Mounts are the directories below which containers and volumes are mounted.
+	// Mounts lists the directories below which containers and volumes are mounted.
 	Mounts []string `json:"mounts"`
-	// Namespaces is how paths begin at which their network namespaces are mounted: "/run/netns/cni-".
+	// Namespaces is the path prefix of the Pods' network namespace mounts: "/run/netns/cni-".
 	Namespaces string `json:"namespaces"`
-	// Slice is the unit of their control groups.
+	// Slice is the systemd slice that contains the Pods' cgroups.
 	Slice string `json:"slice"` // "kubepods.slice"
 }
 
-// ID is the same everywhere.
+// ID returns the same ID on every host.
 func (Pods) ID() resource.ID { return resource.ID{Kind: "pods", Name: "kubelet"} }
 
-// Runs says that they go first.
+// Runs marks the resource to be undone first.
 func (Pods) Runs() {}
 
-// Observe looks whether some run already, and what is mounted. What is remembered of it was there before Kubewright
-// came: it is somebody else's.
+// Observe reports whether containers are already running and what is mounted. The recorded first observation predates
+// Kubewright, so everything in it belongs to other software.
 func (p Pods) Observe(_ context.Context, env *resource.Env) (resource.Observed, error) {
 	tasks, err := p.tasks(env)
 	if err != nil {
@@ -60,7 +61,7 @@ func (p Pods) Observe(_ context.Context, env *resource.Env) (resource.Observed, 
 	return o, nil
 }
 
-// mounted is what is mounted for Pods, in order.
+// mounted returns the Pods' mount points in mount order.
 func (p Pods) mounted(env *resource.Env) ([]string, error) {
 	mounts, err := env.Kernel.Mounts()
 	return slices.DeleteFunc(mounts, func(m string) bool {
@@ -69,10 +70,10 @@ func (p Pods) mounted(env *resource.Env) ([]string, error) {
 	}), err
 }
 
-// namespace says whether a path is one at which a network namespace is mounted.
+// isNamespaceMount reports whether path is the mount point of a Pod's network namespace.
 func (p Pods) namespace(path string) bool { return strings.HasPrefix(path, p.Namespaces) }
 
-// tasks are the containers that run.
+// tasks lists the running containers.
 func (p Pods) tasks(env *resource.Env) ([]string, error) {
 	list, err := env.Files.List(p.Tasks)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -81,20 +82,20 @@ func (p Pods) tasks(env *resource.Env) ([]string, error) {
 	return list, err
 }
 
-// Diff has nothing to say.
+// Diff reports no changes.
 func (Pods) Diff(resource.Observed) []resource.Change { return nil }
 
-// Apply has nothing to do.
+// Apply does nothing.
 func (Pods) Apply(context.Context, *resource.Env, resource.Observed) error { return nil }
 
-// Undo does what Empty does.
+// Undo calls Empty.
 func (p Pods) Undo(ctx context.Context, env *resource.Env, previous resource.Observed) error {
 	return p.Empty(ctx, env, previous)
 }
 
-// Empty stops and removes them all, and what the kubelet and the runtime leave: mounts and control groups. The kubelet
-// is stopped first, and disabled: should the machine restart before all else has gone, it would start Pods of what is
-// left.
+// Empty stops and removes all Pods, and the mounts and cgroups that the kubelet and the runtime leave behind. It stops
+// and disables the kubelet first. Otherwise, after a reboot in the middle of a reset, the kubelet would start Pods from
+// the remaining files.
 func (p Pods) Empty(ctx context.Context, env *resource.Env, previous resource.Observed) error {
 	if previous.State == resource.Present {
 		return nil
@@ -110,7 +111,7 @@ func (p Pods) Empty(ctx context.Context, env *resource.Env, previous resource.Ob
 	}
 	slice, err := env.Systemd.Unit(ctx, p.Slice)
 	if err != nil {
-		return fmt.Errorf("asking systemd for %s: %w", p.Slice, err)
+		return fmt.Errorf("querying systemd for %s: %w", p.Slice, err)
 	}
 	if slice.Runs() {
 		if err := env.Systemd.Stop(ctx, p.Slice); err != nil {
@@ -120,23 +121,23 @@ func (p Pods) Empty(ctx context.Context, env *resource.Env, previous resource.Ob
 	return env.Kernel.RemoveCgroup(p.Slice)
 }
 
-// stop has the runtime stop and remove all Pods. Whether it could is told by what still runs: it also fails where a
-// network plugin cannot tidy up, which does not matter.
+// stop makes the runtime stop and remove all Pods. Success is judged by which containers still run, because the command
+// also fails, harmlessly, when a network plugin cannot clean up.
 func (p Pods) stop(ctx context.Context, env *resource.Env) error {
 	tasks, err := p.tasks(env)
 	if err != nil {
 		return err
 	}
-	const remedy = "a restart of the machine ends them, too, and none start after it"
+	const remedy = "rebooting the machine also stops them, and they will not start again"
 	runtime, err := env.Systemd.Unit(ctx, p.Runtime)
 	switch {
 	case err != nil:
-		return fmt.Errorf("asking systemd for %s: %w", p.Runtime, err)
+		return fmt.Errorf("querying systemd for %s: %w", p.Runtime, err)
 	case len(tasks) == 0 && runtime.Active != "active":
 		return nil
 	case runtime.Active != "active":
 		if err := env.Systemd.Start(ctx, p.Runtime); err != nil {
-			return fmt.Errorf("%d containers run, and what could stop them does not: %w; %s", len(tasks), err, remedy)
+			return fmt.Errorf("cannot stop %d running containers, because the container runtime does not start: %w; %s", len(tasks), err, remedy)
 		}
 	}
 	if len(tasks) > 0 {
@@ -147,23 +148,23 @@ func (p Pods) stop(ctx context.Context, env *resource.Env) error {
 		return ctx.Err()
 	}
 	if err := p.endFrozen(ctx, env); err != nil {
-		return fmt.Errorf("ending frozen containers: %w; %s", err, remedy)
+		return fmt.Errorf("stopping frozen containers: %w; %s", err, remedy)
 	}
 	tasks, err = p.tasks(env)
 	switch {
 	case err != nil:
 		return err
 	case len(tasks) > 0 && failed != nil:
-		return fmt.Errorf("%d containers run on: %w; %s", len(tasks), failed, remedy)
+		return fmt.Errorf("%d containers are still running: %w; %s", len(tasks), failed, remedy)
 	case len(tasks) > 0:
-		return fmt.Errorf("%d containers run that are of no Pod: %s; stop them, or restart the machine", len(tasks),
+		return fmt.Errorf("%d running containers belong to no Pod: %s; stop them, or reboot the machine", len(tasks),
 			strings.Join(tasks, ", "))
 	}
 	return nil
 }
 
-// endFrozen ends what is left of containers whose start a restart of the kubelet cut off. With cgroup v1 they can stay
-// frozen, and the runtime has forgotten them. It clears such remains away when it starts.
+// killFrozen kills the remains of containers whose start was interrupted by a kubelet restart. With cgroup v1 they can
+// stay frozen after the runtime has lost track of them. The runtime cleans up such remains when it starts.
 func (p Pods) endFrozen(ctx context.Context, env *resource.Env) error {
 	if some, err := env.Kernel.Thaw(p.Slice); err != nil || !some {
 		return err
@@ -174,7 +175,7 @@ func (p Pods) endFrozen(ctx context.Context, env *resource.Env) error {
 	return env.Systemd.Restart(ctx, p.Runtime)
 }
 
-// unmount takes away what is mounted for Pods, the last first. Volumes lose nothing: only what is mounted here goes.
+// unmount unmounts the Pods' mounts in reverse order. Volumes lose no data, because only the mounts are removed.
 func (p Pods) unmount(env *resource.Env, previous resource.Observed) error {
 	mounts, err := p.mounted(env)
 	if err != nil {

@@ -11,12 +11,12 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
-// whileGone ends and removes all Pods, and does something while the kubelet cannot start them. Whatever fails, the
-// kubelet is started again.
+// withPodsRemoved stops the kubelet, removes all Pods, and calls do. If the kubelet was running, it is started again
+// even after an error.
 func (p Pods) whileGone(ctx context.Context, env *resource.Env, do func() error) (err error) {
 	kubelet, err := env.Systemd.Unit(ctx, p.Kubelet)
 	if err != nil {
-		return fmt.Errorf("asking systemd for %s: %w", p.Kubelet, err)
+		return fmt.Errorf("querying systemd for %s: %w", p.Kubelet, err)
 	}
 	if kubelet.Runs() || kubelet.MayStart() {
 		defer func() { err = errors.Join(err, env.Systemd.Start(context.WithoutCancel(ctx), p.Kubelet)) }()
@@ -31,11 +31,11 @@ func (p Pods) whileGone(ctx context.Context, env *resource.Env, do func() error)
 	return do()
 }
 
-// maxGrace bounds how long one container keeps all others of its host down.
+// maxGrace caps a container's grace period, during which all other containers on the host are down.
 const maxGrace = 2 * time.Minute
 
-// endContainers gives containers their grace period; etcd comes last, since an API server hangs without it. Errors do
-// not matter: what is left is removed by force, and that is checked.
+// stopGracefully stops all containers with their grace periods. etcd stops last, because an API server hangs without
+// it. Errors are ignored: the caller removes the remaining containers by force and checks the result.
 func endContainers(ctx context.Context, env *resource.Env) {
 	env.Tell("stopping Pods")
 	ctx, cancel := context.WithTimeout(ctx, 2*maxGrace)

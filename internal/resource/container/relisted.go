@@ -9,27 +9,27 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/systemd"
 )
 
-// Relisted is that the components of a control plane have read the cluster's state again since etcd went back in time.
-// A watch that resumes at a revision which etcd has yet to reach misses all changes until then, and only a restart
-// ends it.
+// Relisted restarts a control plane node's components so that they relist the cluster state after etcd's revision went
+// backwards. A watch that resumes at a revision that etcd has not reached yet misses all changes up to that revision,
+// and only a restart ends the watch.
 type Relisted struct {
-	// Since names the event.
+	// Since identifies the event that set the revision back.
 	Since string `json:"since"`
-	// Pods are the static Pods that watch. The kubelet and kube-proxy restart besides.
+	// Pods lists the static Pods that watch the API. The kubelet and kube-proxy are restarted as well.
 	Pods []string `json:"pods"`
 }
 
 func (r Relisted) noticed() files.Noticed { return files.Noticed{Event: r.Since} }
 
-// ID is the same on all hosts.
+// ID returns the same ID on every host.
 func (r Relisted) ID() resource.ID { return resource.ID{Kind: "relisted", Name: "watches"} }
 
-// Observe reads the last event that the host took notice of.
+// Observe reads the last event that the host has handled.
 func (r Relisted) Observe(ctx context.Context, env *resource.Env) (resource.Observed, error) {
 	return r.noticed().Observe(ctx, env)
 }
 
-// Diff is the restart.
+// Diff reports the restart if the host has not handled the event yet.
 func (r Relisted) Diff(o resource.Observed) []resource.Change {
 	if len(r.noticed().Diff(o)) == 0 {
 		return nil
@@ -37,7 +37,8 @@ func (r Relisted) Diff(o resource.Observed) []resource.Change {
 	return []resource.Change{{What: "restart", Why: r.Since, Disturbs: true}}
 }
 
-// Apply stops the containers. The kubelet restarts last: that ends the back-off of those that crashed without etcd.
+// Apply stops the containers. It restarts the kubelet last, which resets the back-off of containers that crashed while
+// etcd was down.
 func (r Relisted) Apply(ctx context.Context, env *resource.Env, o resource.Observed) error {
 	watchers, err := env.CRI.Pods(ctx, map[string]string{"k8s-app": "kube-proxy"})
 	if err != nil {

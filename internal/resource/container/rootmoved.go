@@ -14,15 +14,15 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
-// ConfigPath is the configuration of containerd.
+// ConfigPath is the path of containerd's configuration file.
 const ConfigPath = "/etc/containerd/config.toml"
 
-// RootIn is the root that a configuration names, if Kubewright wrote it.
+// RootIn returns the root directory in a containerd configuration, or "" if Kubewright did not write the configuration.
 func RootIn(config []byte) string {
 	if !bytes.HasPrefix(config, []byte("# Kubewright wrote this")) {
 		return ""
 	}
-	root, _ := strconv.Unquote(quotedRoot(config)) // empty if there is none
+	root, _ := strconv.Unquote(quotedRoot(config)) // empty if no root is set
 	return root
 }
 
@@ -34,32 +34,34 @@ func quotedRoot(config []byte) string {
 	return quoted
 }
 
-// RootMoved is that containerd has its data in another directory than before. A containerd that is merely restarted
-// with an empty one has no images, and knows nothing of the containers that still run and hold their ports.
+// RootMoved moves containerd's data to a new root directory. If containerd were simply restarted with an empty root, it
+// would have no images and would lose track of the containers that still run and hold their ports.
 //
-// Pods stop, the data is copied, and only then the configuration names the copy: wherever that is interrupted, the
-// configured root is complete. The old directory is left to the resource that made it.
+// The Pods are stopped, the data is copied, and only then is the configuration switched to the copy. The configured
+// root is therefore complete wherever the move is interrupted. The old directory is left to the resource that created
+// it.
 type RootMoved struct {
-	// To is the new root, which exists by the time this is applied.
+	// To is the new root. It must exist before this resource is applied.
 	To string `json:"to"`
-	// Pods are what runs from the old one.
+	// Pods represents the Pods that run from the old root.
 	Pods Pods `json:"pods"`
 }
 
-// spare marks a directory that a move may empty: an unfinished copy, or a root that was left. So there is a way back.
+// spareMarker is the file that marks a directory that a move may empty: an unfinished copy or a former root. This
+// allows moving back to the former root.
 const spare = "/kubewright-spare-copy"
 
 func markSpare(env *resource.Env, dir string) error {
 	return env.Files.Write(dir+spare, resource.Attributes{Mode: 0o600}, strings.NewReader(""))
 }
 
-// ID is the same everywhere.
+// ID returns the same ID on every host.
 func (RootMoved) ID() resource.ID { return resource.ID{Kind: "runtime-root", Name: "containerd"} }
 
 // Destructive implements resource.Destructive.
 func (RootMoved) Destructive() {}
 
-// Observe finds the root that data has to be moved "from", if there is one.
+// Observe returns the old root in the value "from" if data has to be moved.
 func (r RootMoved) Observe(_ context.Context, env *resource.Env) (resource.Observed, error) {
 	o := resource.Observed{State: resource.Present}
 	config, err := resource.ReadIfThere(env, ConfigPath)
@@ -76,14 +78,14 @@ func (r RootMoved) Observe(_ context.Context, env *resource.Env) (resource.Obser
 		return o, err
 	}
 	if _, unmarked := env.Files.Stat(r.To + spare); taken && unmarked != nil || strings.HasPrefix(r.To, from+"/") {
-		o.Blocked = fmt.Sprintf("the data of containerd cannot move to %s, which is not an empty directory outside "+
-			"of %s; name one that is in runtime.root, or %[2]s again", r.To, from)
+		o.Blocked = fmt.Sprintf("cannot move containerd's data to %s: the target must be an empty directory "+
+			"outside %s; set runtime.root to such a directory, or back to %[2]s", r.To, from)
 	}
-	namespaces, _ := env.Files.List(path.Dir(r.Pods.Tasks)) // none while containerd has not run
+	namespaces, _ := env.Files.List(path.Dir(r.Pods.Tasks)) // empty if containerd has never run
 	for _, name := range namespaces {
 		dir := path.Join(path.Dir(r.Pods.Tasks), name)
 		if used, _ := holdsData(env, dir); used && r.Pods.Tasks != "" && dir != r.Pods.Tasks {
-			o.Blocked = fmt.Sprintf("containers in the namespace %s of containerd run from %s; stop them", name, from)
+			o.Blocked = fmt.Sprintf("containers in containerd namespace %s are running from %s; stop them", name, from)
 		}
 	}
 	return o, nil
@@ -97,7 +99,7 @@ func holdsData(env *resource.Env, dir string) (bool, error) {
 	return slices.ContainsFunc(names, func(name string) bool { return name != "lost+found" }), err
 }
 
-// Diff is the move.
+// Diff reports the move.
 func (r RootMoved) Diff(o resource.Observed) []resource.Change {
 	if o.Value("from") == "" {
 		return nil
@@ -106,7 +108,7 @@ func (r RootMoved) Diff(o resource.Observed) []resource.Change {
 		Disturbs: true}}
 }
 
-// Apply moves the data. Whatever fails, the runtime and the kubelet are started again.
+// Apply moves the data. The runtime and the kubelet are started again even after an error.
 func (r RootMoved) Apply(ctx context.Context, env *resource.Env, o resource.Observed) error {
 	from := o.Value("from")
 	if err := r.makeRoom(ctx, env, from); err != nil {
@@ -124,12 +126,12 @@ func (r RootMoved) Apply(ctx context.Context, env *resource.Env, o resource.Obse
 	})
 }
 
-// makeRoom removes a spare copy, and fails before anything stops if a whole one does not fit.
+// makeRoom removes a spare copy from the new root. It fails, before anything is stopped, if a full copy does not fit.
 func (r RootMoved) makeRoom(ctx context.Context, env *resource.Env, from string) error {
 	if err := env.Files.Clear(r.To); err != nil {
 		return err
 	}
-	// Its exit code is ignored: files of running containers vanish while it counts.
+	// The exit code is ignored, because files of running containers disappear while du counts.
 	out, err := env.Exec.Run(ctx, resource.Command{Name: "du", Args: []string{"-sk", from + "/."}})
 	if err != nil {
 		return fmt.Errorf("measuring %s: %w", from, err)
@@ -141,20 +143,20 @@ func (r RootMoved) makeRoom(ctx context.Context, env *resource.Env, from string)
 	return needSpareRoom(env, r.To, kib<<10, "the copy of "+from)
 }
 
-// needSpareRoom fails unless some bytes fit without alarming the kubelet.
+// needSpareRoom fails unless the needed bytes fit in dir without causing disk pressure for the kubelet.
 func needSpareRoom(env *resource.Env, dir string, needed int64, what string) error {
 	rooms, err := env.Measure.Rooms(dir)
 	if err != nil {
 		return err
 	}
-	for _, room := range rooms { // or the kubelet evicts Pods and deletes images, of which none is in use by then
+	for _, room := range rooms { // otherwise the kubelet evicts Pods and then deletes the unused images
 		needed += int64(room.Size / 100 * 15)
 	}
 	return resource.NeedRoom(env, dir, needed, what+", with 15 % of the disk left free,")
 }
 
-// tryOverlay fails if containers could not start from the new root, as on NFS. containerd itself runs there without a
-// complaint.
+// tryOverlay fails if containers could not start from the new root, for example on NFS. containerd itself would run
+// there without an error.
 func (r RootMoved) tryOverlay(ctx context.Context, env *resource.Env, from string) (err error) {
 	if used, err := holdsData(env, from+"/io.containerd.snapshotter.v1.overlayfs/snapshots"); err != nil || !used {
 		return err
@@ -163,30 +165,29 @@ func (r RootMoved) tryOverlay(ctx context.Context, env *resource.Env, from strin
 		return err
 	}
 	defer func() { err = errors.Join(err, env.Files.Clear(r.To)) }()
-	// The mount ends with its namespace.
+	// The mount disappears with its mount namespace.
 	const try = `cd "$0" && mkdir l u w m && mount -t overlay -o lowerdir=l,upperdir=u,workdir=w overlay m && : >m/f`
 	out, err := env.Exec.Run(ctx, resource.Command{Name: "unshare", Args: []string{"--mount", "sh", "-c", try, r.To}})
 	if err != nil {
-		return fmt.Errorf("trying an overlay mount in %s: %w", r.To, err)
+		return fmt.Errorf("testing an overlay mount in %s: %w", r.To, err)
 	}
 	if out.Code != 0 {
 		why, _, _ := strings.Cut(out.Stderr, "\n")
-		return resource.BlockedError{Reason: fmt.Sprintf("containers need overlay mounts, which fail in %s (%s); "+
-			"name a directory on ext4 or XFS in runtime.root", r.To, why)}
+		return resource.BlockedError{Reason: fmt.Sprintf("containers need overlay mounts, which fail in %s (%s); set runtime.root to a directory on ext4 or XFS", r.To, why)}
 	}
 	return nil
 }
 
-// move copies the data of a stopped runtime, and has the configuration name the copy.
+// move copies the data of the stopped runtime and switches the configuration to the copy.
 func (r RootMoved) move(ctx context.Context, env *resource.Env, from string) error {
 	if err := markSpare(env, r.To); err != nil {
 		return err
 	}
 	env.Tell("copying " + from + " to " + r.To)
-	// Layers have hard links, whiteouts and extended attributes.
+	// cp -a preserves the layers' hard links, whiteouts and extended attributes.
 	for _, command := range [][]string{{"cp", "-a", from + "/.", r.To}, {"sync", "-f", r.To}} {
 		if _, err := env.Output(ctx, command[0], command[1:]...); err != nil {
-			return errors.Join(fmt.Errorf("%w; containerd stays in %s", err, from), env.Files.Clear(r.To))
+			return errors.Join(fmt.Errorf("%w; containerd keeps using %s", err, from), env.Files.Clear(r.To))
 		}
 	}
 	config, err := resource.ReadFile(env, ConfigPath)

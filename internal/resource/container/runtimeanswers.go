@@ -7,18 +7,19 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
-// RuntimeAnswers asks whether the container runtime answers as a kubelet would ask it.
+// RuntimeAnswers checks that the container runtime responds to CRI requests, as the kubelet would send them.
 type RuntimeAnswers struct {
-	// Name is who answers: "containerd".
+	// Name is the runtime's name: "containerd".
 	Name string `json:"name"`
-	// Socket is where it listens: "unix:///run/containerd/containerd.sock".
+	// Socket is the runtime's endpoint: "unix:///run/containerd/containerd.sock".
 	Socket string `json:"socket"`
 }
 
-// ID names who answers.
+// ID identifies the check by the runtime's name.
 func (p RuntimeAnswers) ID() resource.ID { return resource.ID{Kind: "runtime-answers", Name: p.Name} }
 
-// Check asks for its version, for 5 s at most. It may be starting, so nothing that it says is without hope.
+// Check requests the runtime's version and waits at most 5 s. The runtime may be starting, so no failure is treated as
+// permanent.
 func (p RuntimeAnswers) Check(ctx context.Context, env *resource.Env) (string, error) {
 	limited, cancel := context.WithTimeout(ctx, resource.AnswerTime)
 	defer cancel()
@@ -27,7 +28,7 @@ func (p RuntimeAnswers) Check(ctx context.Context, env *resource.Env) (string, e
 	case ctx.Err() != nil:
 		return "", ctx.Err()
 	case limited.Err() != nil:
-		return fmt.Sprintf("%s does not answer within %v", p.Name, resource.AnswerTime), nil
+		return fmt.Sprintf("%s did not respond within %v", p.Name, resource.AnswerTime), nil
 	case err != nil:
 		return err.Error(), nil
 	}

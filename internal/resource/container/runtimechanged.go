@@ -10,26 +10,26 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
-// RuntimeChanged is that the kubelet uses another container runtime, which runs by the time this is applied. The new
-// one knows nothing of the old one's containers, which would hold their ports and data. So they end first, and only
-// then the kubelet's configuration names the new one: wherever that is interrupted, no Pod runs twice.
+// RuntimeChanged switches the kubelet to another container runtime, which must already be running. The new runtime does
+// not know the old runtime's containers, which would keep holding their ports and data. They are therefore stopped
+// before the kubelet's configuration is switched, so that no Pod runs twice wherever the switch is interrupted.
 type RuntimeChanged struct {
-	// From and To are names of runtimes.
+	// From and To are the names of the old and the new runtime.
 	From string `json:"from"`
 	To   string `json:"to"`
-	// Pods are what the old one runs.
+	// Pods represents the Pods of the old runtime.
 	Pods Pods `json:"pods"`
-	// Unmount is how the paths of network namespaces begin that it leaves mounted; may be empty.
+	// Unmount is the path prefix of the network namespaces that the old runtime leaves mounted. It may be empty.
 	Unmount string `json:"unmount,omitempty"`
 }
 
-// ID is the same everywhere.
+// ID returns the same ID on every host.
 func (RuntimeChanged) ID() resource.ID { return resource.ID{Kind: "runtime-change", Name: "kubelet"} }
 
 // Destructive implements resource.Destructive.
 func (RuntimeChanged) Destructive() {}
 
-// Observe finds the "runtime" in use.
+// Observe returns the runtime in use in the value "runtime".
 func (RuntimeChanged) Observe(_ context.Context, env *resource.Env) (resource.Observed, error) {
 	var failed error
 	name := InUse(func(path string) []byte {
@@ -40,22 +40,22 @@ func (RuntimeChanged) Observe(_ context.Context, env *resource.Env) (resource.Ob
 	return resource.Observed{State: resource.Present, Values: map[string]string{"runtime": name}}, failed
 }
 
-// Diff is the change.
+// Diff reports the switch if the old runtime is still in use.
 func (r RuntimeChanged) Diff(o resource.Observed) []resource.Change {
 	if o.Value("runtime") != r.From {
 		return nil
 	}
 	return []resource.Change{{What: "container runtime", Old: r.From, New: r.To,
-		Why: "all Pods that are left restart", Disturbs: true}}
+		Why: "all remaining Pods restart", Disturbs: true}}
 }
 
-// Apply removes the Pods, and has the kubelet start them by the new runtime.
+// Apply removes the Pods and reconfigures the kubelet to start them with the new runtime.
 func (r RuntimeChanged) Apply(ctx context.Context, env *resource.Env, _ resource.Observed) error {
 	from, to := facts.RuntimeNamed(r.From).Endpoint(), facts.RuntimeNamed(r.To).Endpoint()
 	limited, cancel := context.WithTimeout(ctx, resource.AnswerTime)
 	defer cancel()
 	if _, err := env.CRI.Version(limited, to); err != nil {
-		return resource.TransientError{Err: fmt.Errorf("%w; the Pods stay with %s", err, r.From)}
+		return resource.TransientError{Err: fmt.Errorf("%w; the Pods keep running in %s", err, r.From)}
 	}
 	return r.Pods.whileGone(ctx, env, func() error {
 		if r.Unmount != "" {
@@ -69,11 +69,11 @@ func (r RuntimeChanged) Apply(ctx context.Context, env *resource.Env, _ resource
 		if o, err := r.Observe(ctx, env); err != nil || r.Diff(o) == nil {
 			return err
 		}
-		return replaceIn(env, CrictlConfig, from, to) // there is no kubelet yet
+		return replaceIn(env, CrictlConfig, from, to) // the kubelet is not configured yet
 	})
 }
 
-// replaceIn edits a file, if it is there.
+// replaceIn replaces text in a file, if the file exists.
 func replaceIn(env *resource.Env, path, from, to string) error {
 	content, err := resource.ReadIfThere(env, path)
 	if err != nil || len(content) == 0 {

@@ -14,34 +14,34 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/systemd"
 )
 
-// StaticPodRuns asks whether the Pod of a manifest runs as the manifest says now: a ready sandbox bears the manifest's
-// annotation (resource.ManifestAnnotation), and all of its containers run. If they do not, it says why, with the last
-// lines that the container wrote.
+// StaticPodRuns checks that a static Pod runs with its current manifest: a ready sandbox has the manifest's annotation
+// (resource.ManifestAnnotation), and all of its containers are running. Otherwise it reports the reason, with the
+// container's last log lines.
 type StaticPodRuns struct {
-	// Name of the Pod without the node's: "etcd".
+	// Name is the Pod's name without the node suffix: "etcd".
 	Name string `json:"name"`
-	// Digest is the value of the annotation.
+	// Digest is the expected value of the annotation.
 	Digest string `json:"digest"`
 	// Manifest is the path of the manifest: "/etc/kubernetes/manifests/etcd.yaml".
 	Manifest string `json:"manifest"`
 }
 
-// MaybeNoImage is said of a static Pod without containers. Whoever knows that an image is missing knows by it what that
-// explains.
-const MaybeNoImage = "its image may be missing: \"journalctl -u kubelet\" says more"
+// MaybeNoImage is the hint reported for a static Pod without containers. A caller that knows that an image is missing
+// uses it to recognize the failures that the missing image explains.
+const MaybeNoImage = "its image may be missing; see \"journalctl -u kubelet\""
 
-// ID names the Pod.
+// ID identifies the check by the Pod's name.
 func (p StaticPodRuns) ID() resource.ID { return resource.ID{Kind: "static-pod", Name: p.Name} }
 
-// Remediation is that the kubelet is helped to start it.
+// Remediation returns the resource that makes the kubelet start the Pod.
 func (p StaticPodRuns) Remediation() resource.Resource {
 	return StaticPodStarted{Name: p.Name, Digest: p.Digest}
 }
 
-// Follows is the manifest: as long as that is another, so is the Pod.
+// Follows returns the manifest's ID: the check cannot pass until the manifest is up to date.
 func (p StaticPodRuns) Follows() resource.ID { return resource.ID{Kind: "file", Name: p.Manifest} }
 
-// Check asks the container runtime.
+// Check queries the container runtime.
 func (p StaticPodRuns) Check(ctx context.Context, env *resource.Env) (string, error) {
 	limited, cancel := context.WithTimeout(ctx, resource.AnswerTime)
 	defer cancel()
@@ -50,7 +50,7 @@ func (p StaticPodRuns) Check(ctx context.Context, env *resource.Env) (string, er
 	case ctx.Err() != nil:
 		return "", ctx.Err()
 	case limited.Err() != nil:
-		return fmt.Sprintf("the container runtime does not say within %v how %s is", resource.AnswerTime, p.Name), nil
+		return fmt.Sprintf("the container runtime did not respond within %v to a status query for %s", resource.AnswerTime, p.Name), nil
 	case err != nil:
 		return err.Error(), nil
 	}
@@ -65,7 +65,7 @@ func (p StaticPodRuns) check(ctx context.Context, env *resource.Env) (string, er
 	old := false
 	var now *cri.PodSandbox
 	for _, s := range pods {
-		// Sandboxes of Pods that go are still there for a while, not ready; the newest is the one that counts.
+		// Sandboxes of terminating Pods linger for a while, not ready. Only the newest sandbox counts.
 		switch {
 		case s.GetAnnotations()[resource.ManifestAnnotation] != p.Digest:
 			old = old || s.GetState() == cri.PodSandboxState_SANDBOX_READY
@@ -75,29 +75,30 @@ func (p StaticPodRuns) check(ctx context.Context, env *resource.Env) (string, er
 	}
 	switch {
 	case now == nil && old:
-		return p.Name + " still runs by an older manifest", nil
+		return p.Name + " is still running with an older manifest", nil
 	case now == nil:
-		return fmt.Sprintf("the kubelet has not started %s; \"journalctl -u kubelet\" says why", p.Name), nil
+		return fmt.Sprintf("the kubelet has not started %s; see \"journalctl -u kubelet\"", p.Name), nil
 	case now.GetState() != cri.PodSandboxState_SANDBOX_READY:
-		return fmt.Sprintf("the Pod of %s stopped, and the kubelet has not started it again", p.Name), nil
+		return fmt.Sprintf("the %s Pod stopped, and the kubelet has not restarted it", p.Name), nil
 	}
 	return p.containers(ctx, env, now.GetId())
 }
 
-// containers looks at those of a sandbox: the last attempt of each has to run, and if it is not the first one in this
-// sandbox, for longer than the pause before the next would be. After a reboot there is a new sandbox.
+// checkContainers checks the containers of a sandbox. The latest attempt of each must be running. If it is not the
+// first attempt in this sandbox, it must also have run for longer than the restart back-off. A reboot creates a new
+// sandbox.
 func (p StaticPodRuns) containers(ctx context.Context, env *resource.Env, pod string) (string, error) {
 	list, err := env.CRI.Containers(ctx, pod)
 	if err != nil {
 		return "", err
 	}
-	// The newest of each name come first.
+	// Sort by name, with the newest attempt first.
 	slices.SortFunc(list, func(a, b *cri.Container) int {
 		x, y := a.GetMetadata(), b.GetMetadata()
 		return cmp.Or(cmp.Compare(x.GetName(), y.GetName()), cmp.Compare(y.GetAttempt(), x.GetAttempt()))
 	})
 	if len(list) == 0 {
-		return fmt.Sprintf("no container of %s was started yet; %s", p.Name, MaybeNoImage), nil
+		return fmt.Sprintf("no container of %s has started yet; %s", p.Name, MaybeNoImage), nil
 	}
 	for i, c := range list {
 		name := c.GetMetadata().GetName()
@@ -114,19 +115,20 @@ func (p StaticPodRuns) containers(ctx context.Context, env *resource.Env, pod st
 		case c.GetState() == cri.ContainerState_CONTAINER_EXITED:
 			return p.ended(ctx, env, c, ""), nil
 		case running && (before == nil || age < 0 || age > systemd.CrashPause):
-			// a clock that was set back says nothing
+			// healthy; a negative age only means that the clock was set back
 		case before != nil:
-			return p.ended(ctx, env, before, ", and was restarted just now"), nil
+			return p.ended(ctx, env, before, ", and has just been restarted"), nil
 		default:
-			return fmt.Sprintf("the container %s of %s is being started", name, p.Name), nil
+			return fmt.Sprintf("container %s of %s is starting", name, p.Name), nil
 		}
 	}
 	return "", nil
 }
 
-// ended says how a container ended, and what came of it. What cannot be found out about that is left out.
+// describeExit describes how a container exited, followed by since and the last log lines. Details that are unavailable
+// are omitted.
 func (p StaticPodRuns) ended(ctx context.Context, env *resource.Env, c *cri.Container, since string) string {
-	why := fmt.Sprintf("the container %s of %s ended", c.GetMetadata().GetName(), p.Name)
+	why := fmt.Sprintf("container %s of %s exited", c.GetMetadata().GetName(), p.Name)
 	status, err := env.CRI.Container(ctx, c.GetId())
 	if err == nil {
 		why += fmt.Sprintf(" with code %d", status.GetExitCode())
@@ -135,7 +137,7 @@ func (p StaticPodRuns) ended(ctx context.Context, env *resource.Env, c *cri.Cont
 		}
 	}
 	if attempt := c.GetMetadata().GetAttempt(); attempt > 0 {
-		why += fmt.Sprintf(", for the %d. time", attempt+1)
+		why += fmt.Sprintf(" on attempt %d", attempt+1)
 	}
 	why += since
 	if path := status.GetLogPath(); path != "" {

@@ -14,27 +14,28 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
-// StaticPodsGone is that some static Pods are no more: their manifests are gone, and the kubelet has ended them, all at
-// once. It is for Pods that have to end before something else does; what put the manifests there still has them to
-// undo.
+// StaticPodsGone removes the manifests of some static Pods and waits until the kubelet has stopped them, all at the
+// same time. It is for Pods that must stop before something else does. The resources that wrote the manifests still
+// have to be undone.
 type StaticPodsGone struct {
-	// Names of the Pods without the node's: "kube-apiserver".
+	// Names lists the Pods' names without the node suffix: "kube-apiserver".
 	Names []string `json:"names"`
-	// Dir is where their manifests are, by their names.
+	// Dir is the directory of the manifests, which are named after the Pods.
 	Dir string `json:"dir"`
-	// AtOnce says that they are not given time to end by themselves: what they would still write is thrown away.
+	// AtOnce kills the containers without a grace period. It is used when anything they might still write will be
+	// discarded.
 	AtOnce bool `json:"atOnce,omitempty"`
 }
 
 const (
-	// endTime is how long a kubelet may take to end Pods: half a minute, which static Pods have by default to end by
-	// themselves, and what it takes to notice.
+	// stopTimeout is how long the kubelet may take to stop the Pods: the default grace period of 30 seconds, plus the
+	// time to notice the removal.
 	endTime = time.Minute
-	// endPause is between looking and looking again.
+	// pollInterval is the delay between two checks of a Pod's state.
 	endPause = 200 * time.Millisecond
 )
 
-// ID has the names.
+// ID identifies the resource by the Pods' names.
 func (p StaticPodsGone) ID() resource.ID {
 	return resource.ID{Kind: "static-pods-gone",
 		Name: strings.Join(p.Names, ",")}
@@ -45,7 +46,8 @@ func (p StaticPodsGone) manifest(name string) string { return path.Join(p.Dir, n
 // Destructive implements resource.Destructive.
 func (StaticPodsGone) Destructive() {}
 
-// Observe finds which have a "manifest NAME", and which have "runs NAME". It is Present whatever it finds.
+// Observe sets "manifest NAME" for each Pod that has a manifest and "runs NAME" for each Pod that is running. The state
+// is always Present.
 func (p StaticPodsGone) Observe(ctx context.Context, env *resource.Env) (resource.Observed, error) {
 	values := map[string]string{}
 	for _, name := range p.Names {
@@ -66,7 +68,7 @@ func (p StaticPodsGone) Observe(ctx context.Context, env *resource.Env) (resourc
 	return resource.Observed{State: resource.Present, Values: values}, nil
 }
 
-// ready are the sandboxes of a Pod that run.
+// ready returns a Pod's running sandboxes.
 func (p StaticPodsGone) ready(ctx context.Context, env *resource.Env, name string) ([]*cri.PodSandbox, error) {
 	limited, cancel := context.WithTimeout(ctx, resource.AnswerTime)
 	defer cancel()
@@ -83,7 +85,7 @@ func (p StaticPodsGone) ready(ctx context.Context, env *resource.Env, name strin
 	return ready, nil
 }
 
-// Diff says what ends.
+// Diff lists the Pods to stop or remove.
 func (p StaticPodsGone) Diff(o resource.Observed) []resource.Change {
 	var changes []resource.Change
 	for _, name := range p.Names {
@@ -97,10 +99,11 @@ func (p StaticPodsGone) Diff(o resource.Observed) []resource.Change {
 	return changes
 }
 
-// Apply takes the manifests away and waits until the Pods have ended. If no kubelet does that, the runtime is told to.
+// Apply removes the manifests and waits until the Pods have stopped. If the kubelet does not stop them, Apply stops
+// them through the runtime.
 func (p StaticPodsGone) Apply(ctx context.Context, env *resource.Env, _ resource.Observed) error {
 	for _, name := range p.Names {
-		// or the kubelet runs the Pod by them
+		// Move copies away too, or the kubelet would run the Pod from them.
 		if err := resource.Ensure(ctx, env, ManifestCopies{Manifest: p.manifest(name)}); err != nil {
 			return err
 		}
@@ -108,7 +111,7 @@ func (p StaticPodsGone) Apply(ctx context.Context, env *resource.Env, _ resource
 			return err
 		}
 	}
-	var running []*cri.PodSandbox // when it was last known
+	var running []*cri.PodSandbox // as of the last successful query
 	var unseen error
 	why, err := resource.Patiently(ctx, env, endPause, endTime, func(ctx context.Context) (string, error) {
 		left, err := p.left(ctx, env)
@@ -116,7 +119,7 @@ func (p StaticPodsGone) Apply(ctx context.Context, env *resource.Env, _ resource
 			if ctx.Err() == nil {
 				unseen = err
 			}
-			return err.Error(), nil // a runtime that does not answer may yet
+			return err.Error(), nil // the runtime may still recover
 		}
 		running, unseen = left, nil
 		if len(left) == 0 {
@@ -125,19 +128,19 @@ func (p StaticPodsGone) Apply(ctx context.Context, env *resource.Env, _ resource
 		if p.AtOnce {
 			err = resource.StopContainers(ctx, env, left, 0)
 		}
-		return "waiting for " + namesOf(left) + " to end", err
+		return "waiting for " + namesOf(left) + " to stop", err
 	})
 	switch {
 	case err != nil || why == "":
 		return err
 	case unseen != nil:
-		return resource.TransientError{Err: fmt.Errorf("whether %s ended is not known: %w", strings.Join(p.Names, ", "),
+		return resource.TransientError{Err: fmt.Errorf("cannot determine whether %s stopped: %w", strings.Join(p.Names, ", "),
 			unseen)}
 	}
 	return p.end(ctx, env, running)
 }
 
-// namesOf are the names of Pods, with the node's.
+// joinPodNames returns the Pods' full names, including the node suffix, separated by commas.
 func namesOf(pods []*cri.PodSandbox) string {
 	var names []string
 	for _, s := range pods {
@@ -146,7 +149,7 @@ func namesOf(pods []*cri.PodSandbox) string {
 	return strings.Join(names, ", ")
 }
 
-// left are the sandboxes that still run.
+// remaining returns the sandboxes that are still running.
 func (p StaticPodsGone) left(ctx context.Context, env *resource.Env) ([]*cri.PodSandbox, error) {
 	var all []*cri.PodSandbox
 	for _, name := range p.Names {
@@ -159,13 +162,13 @@ func (p StaticPodsGone) left(ctx context.Context, env *resource.Env) ([]*cri.Pod
 	return all, nil
 }
 
-// end has the runtime end what the kubelet did not.
+// forceStop stops, through the runtime, the containers that the kubelet did not stop.
 func (p StaticPodsGone) end(ctx context.Context, env *resource.Env, left []*cri.PodSandbox) error {
 	if err := resource.StopContainers(ctx, env, left, resource.StopTime); err != nil {
 		return err
 	}
 	return resource.TransientError{
 		Err: fmt.Errorf(
-			"the kubelet did not end %s within %s after their manifests went, so their containers were stopped; "+
-				"\"journalctl -u kubelet\" says why", namesOf(left), endTime)}
+			"the kubelet did not stop %s within %s after the manifests were removed, so the containers were "+
+				"stopped directly; see \"journalctl -u kubelet\"", namesOf(left), endTime)}
 }

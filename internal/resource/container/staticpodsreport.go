@@ -9,51 +9,52 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
-// StaticPodsReport looks at the static Pods that the machine shall run, and whether they do. It needs no API. It finds
-// a list of StaticPodFound.
+// StaticPodsReport lists the machine's static Pods and whether they are running. It does not need the API server. Its
+// result is a list of StaticPodFound.
 type StaticPodsReport struct {
 }
 
-// StaticPodFound is a static Pod as its manifest says.
+// StaticPodFound describes a file in the static Pod directory and the state of its Pod.
 type StaticPodFound struct {
-	// Name of the Pod without the node's: "kube-apiserver".
+	// Name is the Pod's name without the node suffix: "kube-apiserver".
 	Name string `json:"name"`
-	// Image of its first container: "registry.k8s.io/kube-apiserver:v1.37.1".
+	// Image is the image of the first container: "registry.k8s.io/kube-apiserver:v1.37.1".
 	Image string `json:"image,omitempty"`
-	// Unhealthy is why it does not run as the manifest says, with what it said last; empty if it runs.
+	// Unhealthy explains why the Pod is not running with this manifest, including its last log lines. It is empty for a
+	// healthy Pod.
 	Unhealthy string `json:"unwell,omitempty"`
-	// File is the name of its manifest.
+	// File is the manifest's file name.
 	File string `json:"file"`
-	// None says that the file holds no Pod. Name is then that of the file.
+	// None is true if the file does not define a Pod. Name is then derived from the file name.
 	None bool `json:"none,omitempty"`
-	// Copy says that the file is a second manifest of a Pod whose own is there, too (ManifestCopies). Whether it runs
-	// is not looked at.
+	// Copy is true if the file duplicates another manifest in the directory (see ManifestCopies). The Pod's health is
+	// then not checked.
 	Copy bool `json:"copy,omitempty"`
-	// Ours says that it is a copy of a manifest that Kubewright wrote, so that applying sets it aside.
+	// Ours is true if the file duplicates a manifest that Kubewright wrote, in which case apply moves it away.
 	Ours bool `json:"ours,omitempty"`
 }
 
-// staticPodsDir is where the kubelet finds them, as kubeadm tells it.
+// staticPodsDir is the kubelet's static Pod directory, the same as with kubeadm.
 const staticPodsDir = "/etc/kubernetes/manifests"
 
-// ID is the same everywhere.
+// ID returns the same ID on every host.
 func (r StaticPodsReport) ID() resource.ID { return resource.ID{Kind: "static-pods", Name: "machine"} }
 
-// Look reads the manifests, and asks the container runtime for each.
+// Look reads the manifests and queries the container runtime for each Pod.
 func (r StaticPodsReport) Look(ctx context.Context, env *resource.Env) (any, error) {
 	names, err := manifestFiles(env, staticPodsDir)
 	if err != nil {
 		return nil, err
 	}
 	if _, err := env.CRI.Version(ctx, resource.RuntimeInUse); err != nil {
-		return nil, err // how they are cannot be known
+		return nil, err // the Pods' state is unknown without the runtime
 	}
 	found := []StaticPodFound{}
 	for _, name := range names {
 		p := StaticPodFound{Name: strings.TrimSuffix(name, ".yaml"), File: name}
 		pod := readStaticPod(env, path.Join(staticPodsDir, name))
 		if pod == nil {
-			p.Unhealthy, p.None = name+" is no Pod", true
+			p.Unhealthy, p.None = name+" is not a Pod manifest", true
 			found = append(found, p)
 			continue
 		}

@@ -11,27 +11,28 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/systemd"
 )
 
-// StaticPodStarted is that the kubelet has started the Pod of a manifest as the manifest says now. It is what cures
-// StaticPodRuns: what an older manifest left is ended, and the kubelet is restarted, which ends no Pod. A kubelet whose
-// manifests change within seconds of its start may never start them (kubernetes/kubernetes#134908, seen with 1.37.1),
-// and one that cannot reach the API ends no Pod that it did not start.
+// StaticPodStarted makes the kubelet start a static Pod with its current manifest. It is the remediation for
+// StaticPodRuns: it stops containers left from older manifests and restarts the kubelet, which does not stop any Pod.
+//
+// A kubelet may never start manifests that change within seconds of its own start (kubernetes/kubernetes#134908, seen
+// with 1.37.1). A kubelet that cannot reach the API server does not stop Pods that it did not start.
 type StaticPodStarted struct {
-	// Name of the Pod without the node's: "etcd".
+	// Name is the Pod's name without the node suffix: "etcd".
 	Name string `json:"name"`
-	// Digest is the value of its annotation (resource.ManifestAnnotation).
+	// Digest is the expected value of the Pod's annotation (resource.ManifestAnnotation).
 	Digest string `json:"digest"`
 }
 
-// startTime is how long a kubelet may take after its restart to start a static Pod: 62 s were seen beside an API server
-// that hangs.
+// startTimeout is how long a restarted kubelet may take to start a static Pod. With a hanging API server, 62 s were
+// measured.
 const startTime = 75 * time.Second
 
-// ID names the Pod.
+// ID identifies the resource by the Pod's name.
 func (p StaticPodStarted) ID() resource.ID {
 	return resource.ID{Kind: "static-pod-started", Name: p.Name}
 }
 
-// Observe finds whether it is "started". It is Present whatever it finds.
+// Observe sets the value "started" if the Pod runs with the current manifest. The state is always Present.
 func (p StaticPodStarted) Observe(ctx context.Context, env *resource.Env) (resource.Observed, error) {
 	_, now, err := p.pods(ctx, env)
 	if err != nil {
@@ -44,7 +45,8 @@ func (p StaticPodStarted) Observe(ctx context.Context, env *resource.Env) (resou
 	return o, nil
 }
 
-// pods are those of older manifests that run, and whether the one of this manifest does.
+// pods returns the running sandboxes of older manifests and reports whether a sandbox of the current manifest is
+// running.
 func (p StaticPodStarted) pods(ctx context.Context, env *resource.Env) (old []*cri.PodSandbox, now bool, err error) {
 	limited, cancel := context.WithTimeout(ctx, resource.AnswerTime)
 	defer cancel()
@@ -61,7 +63,7 @@ func (p StaticPodStarted) pods(ctx context.Context, env *resource.Env) (old []*c
 	return old, now, err
 }
 
-// Diff says that the kubelet is restarted.
+// Diff reports a kubelet restart if the Pod has not started.
 func (p StaticPodStarted) Diff(o resource.Observed) []resource.Change {
 	if o.Value("started") != "" {
 		return nil
@@ -70,13 +72,13 @@ func (p StaticPodStarted) Diff(o resource.Observed) []resource.Change {
 		Disturbs: true}}
 }
 
-// Apply ends what older manifests left, restarts the kubelet, and waits until it has started the Pod.
+// Apply stops the containers of older manifests, restarts the kubelet, and waits until it has started the Pod.
 func (p StaticPodStarted) Apply(ctx context.Context, env *resource.Env, _ resource.Observed) error {
 	old, _, err := p.pods(ctx, env)
 	if err != nil {
 		return err
 	}
-	env.Tell("ending what is left of older manifests, and restarting the kubelet")
+	env.Tell("stopping containers of older manifests and restarting the kubelet")
 	if err := resource.StopContainers(ctx, env, old, resource.StopTime); err != nil {
 		return err
 	}
@@ -87,11 +89,11 @@ func (p StaticPodStarted) Apply(ctx context.Context, env *resource.Env, _ resour
 		if _, now, err := p.pods(ctx, env); err == nil && now {
 			return "", nil
 		}
-		return "waiting for the kubelet to start " + p.Name, nil // a runtime that does not answer may yet
+		return "waiting for the kubelet to start " + p.Name, nil // the runtime may still recover
 	})
 	if err == nil && why != "" {
 		err = fmt.Errorf(
-			"the kubelet did not start %s within %s of its restart, either; \"journalctl -u kubelet\" says why",
+			"the kubelet still has not started %s, %s after it was restarted; see \"journalctl -u kubelet\"",
 			p.Name, startTime)
 	}
 	return err

@@ -1,4 +1,4 @@
-// Package containerd is what can be true of containerd alone, and of no other container runtime: which images it holds.
+// Package containerd manages the images in containerd. It holds the code that applies to no other container runtime.
 package containerd
 
 import (
@@ -21,58 +21,62 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/files"
 )
 
-// Images are images of a bundle that containerd has for the kubelet: complete, and kept from garbage collection. They
-// are one resource, because containerd tells of all at once, and what they share travels once. A machine has one such
-// resource.
+// Images ensures that containerd has a bundle's images for the kubelet, complete and pinned against garbage collection.
+// All images form one resource, because containerd lists them in one call and shared layers are transferred only once.
+// A machine has one such resource.
 type Images struct {
 	Images []Image `json:"images"`
-	// Socket of containerd; /run/containerd/containerd.sock if empty.
+	// Socket is containerd's socket. The default is /run/containerd/containerd.sock.
 	Socket string `json:"socket,omitempty"`
-	// Root is where containerd has its data; /var/lib/containerd if empty.
+	// Root is containerd's data directory. The default is /var/lib/containerd.
 	Root string `json:"root,omitempty"`
-	// Snapshotter is that of the kubelet's containers, where it is not containerd's own choice.
+	// Snapshotter is the snapshotter for the kubelet's containers. If it is empty, containerd's default is used.
 	Snapshotter string `json:"snapshotter,omitempty"`
 }
 
-// Image is an image of a bundle.
+// Image is a container image in a bundle.
 type Image struct {
-	Name string `json:"name"` // in full: "registry.k8s.io/pause:3.10.2"
-	// Manifest is the digest ("sha256:…") of its manifest, which names the rest. All are blobs.
+	Name string `json:"name"` // fully qualified: "registry.k8s.io/pause:3.10.2"
+	// Manifest is the digest ("sha256:…") of the image manifest, which references the configuration and the layers. All
+	// of them are blobs.
 	Manifest string `json:"manifest"`
 }
 
 const (
-	// criNamespace is where the kubelet's images are (containerd's internal/cri/constants).
+	// criNamespace is the containerd namespace of the kubelet's images (containerd's internal/cri/constants).
 	criNamespace = "k8s.io"
-	// pinnedLabel keeps an image from the kubelet's garbage collection (containerd's internal/cri/labels).
+	// pinnedLabel protects an image from the kubelet's garbage collection (containerd's internal/cri/labels).
 	pinnedLabel = "io.cri-containerd.pinned"
 	pinned      = "pinned"
-	// UnpackedFactor is how much disk space a layer takes, as a multiple of what travels (Go binaries compressed by
-	// zstd are a quarter of their size).
+	// UnpackedFactor is the disk space that a layer needs, as a multiple of its compressed size. (zstd compresses Go
+	// binaries to a quarter of their size.)
 	UnpackedFactor = 4
 )
 
-// imagesRecord is what Undo needs to know.
+// imagesRecord stores the information that Undo needs.
 var imagesRecord = resource.Record[broughtImages]{
-	Path: resource.Dir + "/images.json", IfRemoved: "the images in containerd will be left alone when Kubewright goes",
+	Path: resource.Dir + "/images.json", IfRemoved: "the images will be left in containerd when the host is reset",
 }
 
-// broughtImages is written before an image comes or is pinned.
+// imageChanges lists what Kubewright changed in containerd. It is written before an image is loaded or pinned.
 type broughtImages struct {
-	// Brought are names that containerd did not have before.
+	// Brought lists the images that containerd did not have before.
 	Brought []string `json:"brought,omitempty"`
-	// Pinned are names that it had, but not pinned.
+	// Pinned lists the images that containerd already had, but unpinned.
 	Pinned []string `json:"pinned,omitempty"`
-	// Loaded are the digests of manifests, by name, that it had when it was looked at last.
+	// Loaded maps image names to the manifest digests that containerd had after the last Apply.
 	Loaded map[string]string `json:"loaded,omitempty"`
 }
 
-// ID is the same everywhere.
+// ID returns the same ID on every host.
 func (Images) ID() resource.ID { return resource.ID{Kind: "images", Name: "containerd"} }
 
-// Observe finds for each image that containerd has the digest of its manifest, by name; "NAME pinned", and "NAME
-// state": "complete", or what containerd says instead. Those of other bundles that are still pinned are "NAME
-// needless".
+// Observe returns these values for each desired image that containerd has:
+//   - NAME: the manifest digest
+//   - "NAME pinned": set if the image is pinned
+//   - "NAME state": "complete", or the reason why the image is unusable
+//
+// An image from another bundle that is still pinned is reported as "NAME needless".
 func (i Images) Observe(ctx context.Context, env *resource.Env) (resource.Observed, error) {
 	there, err := i.list(ctx, env)
 	stopped := errors.Is(err, errNoContainerd)
@@ -105,15 +109,14 @@ func (i Images) Observe(ctx context.Context, env *resource.Env) (resource.Observ
 	return o, nil
 }
 
-// unseen is what is known where containerd does not run: what it had when it did, as long as its data is there. It is
-// looked at again when it runs.
+// lastKnown returns the recorded images for use while containerd is not running, provided its data directory still
+// exists. The images are checked again once containerd runs.
 func (i Images) unseen(env *resource.Env, r broughtImages) resource.Observed {
 	if _, err := env.Files.Stat(cmp.Or(i.Root, "/var/lib/containerd")); err != nil || len(r.Loaded) == 0 {
 		return resource.Observed{State: resource.Absent}
 	}
 	o := resource.Observed{State: resource.Present, Values: map[string]string{},
-		Note: "containerd does not run, so its images are taken to be those that it had; they are looked at when it " +
-			"does"}
+		Note: "containerd is not running, so its images are assumed to be unchanged; they are checked once it runs"}
 	for _, want := range i.Images {
 		if is := r.Loaded[want.Name]; is != "" {
 			o.Values[want.Name], o.Values[want.Name+" state"], o.Values[want.Name+" pinned"] = is, "complete", pinned
@@ -126,22 +129,21 @@ func (i Images) wants(name string) bool {
 	return slices.ContainsFunc(i.Images, func(w Image) bool { return w.Name == name })
 }
 
-// heldImage is what containerd has under a name.
+// storedImage describes an image in containerd.
 type heldImage struct {
-	digest string // of the manifest
-	state  string // "complete", "incomplete", "unavailable", "not unpacked"; empty for those that are not wanted
+	digest string // manifest digest
+	state  string // "complete", "incomplete", "unavailable" or "not unpacked"; empty if the image is not desired
 	pinned bool
 }
 
-// errNoContainerd says that containerd is not installed or does not run.
-var errNoContainerd = errors.New("containerd does not run")
+// errNoContainerd means that containerd is not installed or not running.
+var errNoContainerd = errors.New("containerd is not running")
 
-// listTime is how long containerd may take to say what it has. It does in a fraction of a second.
+// listTimeout limits how long containerd may take to list its images. It normally needs less than a second.
 const listTime = 30 * time.Second
 
-// list asks containerd for all images it has for the kubelet. How those are that are wanted is looked at as "ctr images
-// check" does (containerd's images.Check and image.IsUnpacked): a program that is executed for it costs more than all
-// questions together.
+// list returns all of containerd's images for the kubelet. It checks the desired images the way "ctr images check" does
+// (containerd's images.Check and image.IsUnpacked), because running ctr would cost more than all API calls together.
 func (i Images) list(ctx context.Context, env *resource.Env) (map[string]heldImage, error) {
 	if _, err := env.Files.Stat(i.socket()); errors.Is(err, fs.ErrNotExist) {
 		return nil, errNoContainerd
@@ -157,13 +159,12 @@ func (i Images) list(ctx context.Context, env *resource.Env) (map[string]heldIma
 	case limited.Err() != nil:
 		return nil,
 			fmt.Errorf(
-				"containerd at %s does not say within %v which images it has; "+
-					"\"journalctl -u containerd\" may say more",
+				"containerd at %s did not list its images within %v; see \"journalctl -u containerd\"",
 				i.socket(), listTime)
 	case errors.Is(err, fs.ErrNotExist):
 		return nil, errNoContainerd
 	case err != nil:
-		return nil, fmt.Errorf("asking for images: %w; \"journalctl -u containerd\" may say more", err)
+		return nil, fmt.Errorf("listing images: %w; see \"journalctl -u containerd\"", err)
 	}
 	return there, nil
 }
@@ -174,7 +175,7 @@ func (i Images) ask(ctx context.Context, env *resource.Env) (map[string]heldImag
 		return nil, err
 	}
 	there := map[string]heldImage{}
-	chains := map[string]string{} // of complete images, by name
+	chains := map[string]string{} // chain IDs of complete images, by image name
 	for _, image := range images {
 		h := heldImage{digest: image.Digest, pinned: image.Labels[pinnedLabel] == pinned}
 		if i.wants(image.Name) {
@@ -198,8 +199,9 @@ func (i Images) ask(ctx context.Context, env *resource.Env) (map[string]heldImag
 	return there, nil
 }
 
-// state says whether what describes an image is there, and the chain of its layers if it is. Layers need not be kept as
-// they travelled. What is no manifest, an index for one, is not what a bundle has.
+// state reports whether an image's manifest and configuration are present and, if so, returns the chain ID of its
+// layers. The compressed layers need not be present. A blob that is not an image manifest, such as an index, cannot
+// come from a bundle and counts as unavailable.
 func (i Images) state(ctx context.Context, env *resource.Env, manifest string) (state, chain string, err error) {
 	b, err := env.Containerd.Blob(ctx, i.socket(), manifest)
 	if err != nil || b == nil {
@@ -219,7 +221,7 @@ func (i Images) state(ctx context.Context, env *resource.Env, manifest string) (
 	return "complete", chainID(config.RootFS.DiffIDs), nil
 }
 
-// chainID names layers on top of each other (OCI image specification, "Layer ChainID").
+// chainID returns the identifier of a stack of layers (OCI image specification, "Layer ChainID").
 func chainID(layers []digest.Digest) string {
 	chain := ""
 	for n, l := range layers {
@@ -234,16 +236,17 @@ func chainID(layers []digest.Digest) string {
 
 func (i Images) socket() string { return cmp.Or(i.Socket, "/run/containerd/containerd.sock") }
 
-// What an image becomes that cannot be used as it is.
+// Values of Change.New for an image that is not usable yet.
 const (
 	imageThere = "present"
 	imageWhole = "complete"
 )
 
-// LacksImage says of a change of Images that containers of the image cannot be started before it.
+// LacksImage reports whether c, a change of Images, must be applied before containers can start from the image.
 func LacksImage(c resource.Change) bool { return c.New == imageThere || c.New == imageWhole }
 
-// Diff names each image that is not there as it shall be, and those that are pinned and that nothing asks for.
+// Diff lists the images that are missing, different, incomplete or unpinned, and the pinned images that are no longer
+// needed.
 func (i Images) Diff(o resource.Observed) []resource.Change {
 	var changes []resource.Change
 	for _, want := range i.Images {
@@ -263,17 +266,17 @@ func (i Images) Diff(o resource.Observed) []resource.Change {
 	for _, name := range slices.Sorted(maps.Keys(o.Values)) {
 		if name, ok := strings.CutSuffix(name, " needless"); ok {
 			changes = append(changes, resource.Change{What: name, Old: pinned, New: "not pinned",
-				Why: "nothing asks for it any more"})
+				Why: "no longer needed"})
 		}
 	}
 	return changes
 }
 
-// Apply loads, all at once, what is missing, and pins.
+// Apply loads all missing images in one pass and pins them.
 func (i Images) Apply(ctx context.Context, env *resource.Env, _ resource.Observed) error {
 	err := i.apply(ctx, env)
 	if errors.Is(err, errNoContainerd) {
-		return resource.TransientError{Err: fmt.Errorf("images cannot be loaded: %w", err)}
+		return resource.TransientError{Err: fmt.Errorf("cannot load images: %w", err)}
 	}
 	return err
 }
@@ -329,7 +332,7 @@ func (i Images) apply(ctx context.Context, env *resource.Env) error {
 		return err
 	}
 	if left := i.Diff(o); len(left) > 0 {
-		return fmt.Errorf("containerd took the images, but not all is as it shall be: %s", left[0])
+		return fmt.Errorf("containerd loaded the images, but they still differ from the bundle: %s", left[0])
 	}
 	r.Loaded = map[string]string{}
 	for _, want := range i.Images {
@@ -338,12 +341,12 @@ func (i Images) apply(ctx context.Context, env *resource.Env) error {
 	return imagesRecord.Write(env, r)
 }
 
-// label says of an image whether it is pinned.
+// label sets an image's pinned label to value.
 func (i Images) label(ctx context.Context, env *resource.Env, name, value string) error {
 	return lost(env.Containerd.Label(ctx, i.socket(), name, pinnedLabel, value))
 }
 
-// lost says that containerd ended while it was worked with, if that is so.
+// checkStopped returns errNoContainerd if err shows that containerd stopped during a call, and err otherwise.
 func lost(err error) error {
 	if errors.Is(err, fs.ErrNotExist) {
 		return errNoContainerd
@@ -351,8 +354,8 @@ func lost(err error) error {
 	return err
 }
 
-// load has containerd take images in. Layers that it has unpacked do not travel, and neither do those of which a
-// program was installed.
+// load imports images into containerd. A layer is not transferred if containerd has already unpacked it, or if a binary
+// on the host was installed from it.
 func (i Images) load(ctx context.Context, env *resource.Env, images []Image) error {
 	var manifests []resource.ImageManifest
 	var chains []string
@@ -393,29 +396,29 @@ func (i Images) load(ctx context.Context, env *resource.Env, images []Image) err
 	return nil
 }
 
-// readManifest gets the manifest of an image, and what that names but layers.
+// readManifest fetches an image's manifest and configuration, but not its layers.
 func readManifest(ctx context.Context, env *resource.Env, image Image) (resource.ImageManifest, error) {
 	m := resource.ImageManifest{Name: image.Name, Digest: image.Manifest,
 		Labels: map[string]string{pinnedLabel: pinned}}
 	var err error
 	if m.Content, err = readBlob(ctx, env.Blob, image.Manifest, maxManifest); err != nil {
-		return m, fmt.Errorf("getting its manifest: %w", err)
+		return m, fmt.Errorf("fetching the manifest: %w", err)
 	}
 	var manifest imagespec.Manifest
 	if err := json.Unmarshal(m.Content, &manifest); err != nil || manifest.Config.Digest == "" {
-		return m, fmt.Errorf("the blob %s is no manifest of an image", image.Manifest)
+		return m, fmt.Errorf("blob %s is not an image manifest", image.Manifest)
 	}
 	m.MediaType, m.Config = manifest.MediaType, manifest.Config
 	if m.Configuration, err = readBlob(ctx, env.Blob, m.Config.Digest.String(), maxManifest); err != nil {
-		return m, fmt.Errorf("getting its configuration: %w", err)
+		return m, fmt.Errorf("fetching the image configuration: %w", err)
 	}
 	var config imagespec.Image
 	if err := json.Unmarshal(m.Configuration, &config); err != nil {
-		return m, fmt.Errorf("reading its configuration: %w", err)
+		return m, fmt.Errorf("parsing the image configuration: %w", err)
 	}
 	layers := config.RootFS.DiffIDs
 	if len(layers) != len(manifest.Layers) {
-		return m, fmt.Errorf("its configuration names %d layers, its manifest %d", len(layers), len(manifest.Layers))
+		return m, fmt.Errorf("the image configuration lists %d layers, but the manifest lists %d", len(layers), len(manifest.Layers))
 	}
 	for n, l := range manifest.Layers {
 		m.Layers = append(m.Layers, resource.ImageLayer{Digest: l.Digest.String(), MediaType: l.MediaType, Size: l.Size,
@@ -424,7 +427,8 @@ func readManifest(ctx context.Context, env *resource.Env, image Image) (resource
 	return m, nil
 }
 
-// maxManifest is more than registries accept for a manifest (4 MiB, OCI distribution specification).
+// maxManifest is the size limit for a manifest. Registries need not accept more (4 MiB, OCI distribution
+// specification).
 const maxManifest = 4 << 20
 
 // readBlob reads a small blob.
@@ -436,13 +440,13 @@ func readBlob(ctx context.Context, blob resource.BlobSource, digest string, limi
 	defer func() { _ = r.Close() }()
 	b, err := io.ReadAll(io.LimitReader(r, limit+1))
 	if err == nil && int64(len(b)) > limit {
-		err = fmt.Errorf("the blob %s has more than %d bytes", digest, limit)
+		err = fmt.Errorf("blob %s is larger than %d bytes", digest, limit)
 	}
 	return b, err
 }
 
-// Undo removes the images that containerd did not have before. One that it had with another content stays as it is, no
-// longer pinned: what it was is gone. Where containerd does not run, nothing can be removed from it.
+// Undo removes the images that containerd did not have before. An image that existed with different content is only
+// unpinned, because its original content is gone. If containerd is not running, no images can be removed.
 func (i Images) Undo(ctx context.Context, env *resource.Env, _ resource.Observed) error {
 	r, err := imagesRecord.Read(env)
 	if err != nil {
@@ -470,8 +474,8 @@ func (i Images) Undo(ctx context.Context, env *resource.Env, _ resource.Observed
 	return env.Files.Remove(imagesRecord.Path)
 }
 
-// removable are those of the brought images that are there, and the names that containerd's CRI gave them, by digest of
-// their configuration, where no other name leads to the same image.
+// removable returns the images that Kubewright loaded and that still exist. It includes the aliases that containerd's
+// CRI plugin gave them (the configuration digest), unless another name refers to the same image.
 func removable(there map[string]heldImage, brought []string) []string {
 	var gone []string
 	digests := map[string]bool{}

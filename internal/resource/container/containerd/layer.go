@@ -12,22 +12,22 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/files"
 )
 
-// layerSource gives layers of images of a bundle: from a binary that was installed of the same blob, or from the
-// bundle.
+// layerSource provides the layers of a bundle's images, either from a binary that was installed from the same blob or
+// from the bundle.
 type layerSource struct {
 	env       *resource.Env
-	installed map[string]files.Stamp // by digest of the blob
-	progress  resource.Counted       // of all that travel: they come one after the other, and are told of as one
+	installed map[string]files.Stamp // keyed by blob digest
+	progress  resource.Counted       // combined progress of all transferred layers, which are read in sequence
 }
 
-// open is a resource.LayerSource.
+// open implements resource.LayerSource.
 func (s *layerSource) open(ctx context.Context, l resource.ImageLayer) (io.ReadCloser, error) {
 	if p, ok := s.installed[l.Digest]; ok {
 		return p.Archive(ctx, s.env)
 	}
 	blob, err := s.env.Blob(ctx, l.Digest)
 	if err != nil {
-		return nil, fmt.Errorf("getting the blob %s: %w", l.Digest, err)
+		return nil, fmt.Errorf("fetching blob %s: %w", l.Digest, err)
 	}
 	s.progress.From = resource.Interruptible(ctx, blob)
 	layer, err := decompress(s.env.Decompressors, l.MediaType, &s.progress)
@@ -38,7 +38,7 @@ func (s *layerSource) open(ctx context.Context, l resource.ImageLayer) (io.ReadC
 	return &blobLayer{layer, &s.progress, blob}, nil
 }
 
-// blobLayer ends without an error only after the blob did, which is verified by then.
+// blobLayer returns io.EOF only after it has read the compressed blob to its end, which verifies the blob.
 type blobLayer struct {
 	io.ReadCloser
 	compressed io.Reader
@@ -60,7 +60,8 @@ func (l *blobLayer) Close() error {
 	return l.blob.Close()
 }
 
-// decompress reads a layer of an image (OCI image specification, "application/vnd.oci.image.layer.v1.tar").
+// decompress returns a reader for the tar archive of a layer (OCI image specification,
+// "application/vnd.oci.image.layer.v1.tar").
 func decompress(d *resource.Decompressors, mediaType string, r io.Reader) (io.ReadCloser, error) {
 	switch {
 	case strings.HasSuffix(mediaType, "zstd"):
@@ -70,5 +71,5 @@ func decompress(d *resource.Decompressors, mediaType string, r io.Reader) (io.Re
 	case strings.HasSuffix(mediaType, "tar"):
 		return io.NopCloser(r), nil
 	}
-	return nil, fmt.Errorf("it is %s, which nobody here can read", mediaType)
+	return nil, fmt.Errorf("unsupported layer media type %s", mediaType)
 }

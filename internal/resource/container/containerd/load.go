@@ -35,30 +35,33 @@ import (
 )
 
 const (
-	// leaseHeader names the lease of what a call makes (GRPCHeader in containerd's core/leases).
+	// leaseHeader names the lease that owns the objects a call creates (GRPCHeader in containerd's core/leases).
 	leaseHeader = "containerd-lease"
-	// leaseExpires says when a lease ends that nobody deleted, and leaseTime after how long (core/metadata, gc.go).
+	// leaseExpires is the label that sets when an undeleted lease expires, and leaseTime is the lease's lifetime
+	// (core/metadata, gc.go).
 	leaseExpires = "containerd.io/gc.expire"
 	leaseTime    = 24 * time.Hour
-	// referenceLabel begins the labels by which content keeps other content and snapshots from garbage collection
-	// (core/metadata, gc.go).
+	// referenceLabel is the prefix of the labels with which content protects other content and snapshots from garbage
+	// collection (core/metadata, gc.go).
 	referenceLabel = "containerd.io/gc.ref."
 )
 
-// loading is what images are taken in by.
+// loader holds the state of one image import.
 type loading struct {
 	content     content.Store
 	snapshots   snapshots.Snapshotter
 	snapshotter string
 	layer       resource.LayerSource
-	unpacked    string         // a directory of the file system that layers were unpacked to; empty if none were
-	syncing     errgroup.Group // writes it to its disk, once at a time
+	unpacked    string         // a directory on the file system that layers were unpacked to; empty if none were
+	syncing     errgroup.Group // syncs that file system, one sync at a time
 }
 
-// Load does what containerd's own client does when it unpacks (core/unpack), and has containerd keep no layer as it
-// travelled besides (its discard_unpacked_layers, WithDiscardUnpackedLayers): nothing runs from that. To have it import
-// an archive costs a host many times as much, most of it for handing pieces on. Layers are not compared with the
-// digests of what they are unpacked, by which the configuration names them: the manifest vouches for both.
+// Load unpacks images the way containerd's own client does (core/unpack). It does not store the compressed layers,
+// since containers do not need them (compare discard_unpacked_layers and WithDiscardUnpackedLayers). Importing an
+// archive through containerd would cost the host many times as much, mostly for passing chunks along.
+//
+// Layers are not checked against the uncompressed digests in the image configuration, because the manifest
+// authenticates both the layers and the configuration.
 func (l Local) Load(ctx context.Context, socket, snapshotter string, all []resource.ImageManifest,
 	layer resource.LayerSource) error {
 	c, ctx, err := l.open(ctx, socket)
@@ -68,7 +71,7 @@ func (l Local) Load(ctx context.Context, socket, snapshotter string, all []resou
 	if snapshotter, err = snapshotterOf(ctx, c, socket, snapshotter); err != nil {
 		return lost(err)
 	}
-	// What comes is nobody's until an image names it.
+	// The lease protects new content from garbage collection until an image references it.
 	lease, err := leaseOfBoot(ctx, leasesapi.NewLeasesClient(c))
 	if err != nil {
 		return lost(containerdError(socket, err))
@@ -80,7 +83,7 @@ func (l Local) Load(ctx context.Context, socket, snapshotter string, all []resou
 	}
 	in.syncing.SetLimit(1)
 	leased := metadata.AppendToOutgoingContext(ctx, leaseHeader, lease)
-	defer func() { _ = in.syncing.Wait() }() // also if something fails before that is asked for
+	defer func() { _ = in.syncing.Wait() }() // also wait on an early error return
 	for _, image := range all {
 		err := in.load(leased, image)
 		if errdefs.IsUnavailable(err) {
@@ -90,7 +93,7 @@ func (l Local) Load(ctx context.Context, socket, snapshotter string, all []resou
 			return fmt.Errorf("%s: %w", image.Name, err)
 		}
 	}
-	// containerd remembers what it has through a power failure, so the files have to be there then.
+	// containerd's metadata survives a power failure, so the unpacked files must be on disk too.
 	if err := in.syncing.Wait(); err != nil {
 		return err
 	}
@@ -110,9 +113,9 @@ func (l Local) Load(ctx context.Context, socket, snapshotter string, all []resou
 	return nil
 }
 
-// leaseOfBoot gives the lease of what is loaded since the machine started. What an interrupted load left is there
-// for the next one, unless the machine lost its power meanwhile: containerd remembers layers then whose files may never
-// have come to the disk. So what another boot left goes.
+// leaseOfBoot returns the lease for everything loaded since the machine booted. A later load can thus reuse the layers
+// of an interrupted one. That is unsafe after a power failure, because containerd may list layers whose files never
+// reached the disk, so leases from other boots are deleted.
 func leaseOfBoot(ctx context.Context, c leasesapi.LeasesClient) (id string, err error) {
 	const prefix = "kubewright-"
 	boot, err := os.ReadFile("/proc/sys/kernel/random/boot_id")
@@ -140,7 +143,7 @@ func leaseOfBoot(ctx context.Context, c leasesapi.LeasesClient) (id string, err 
 	return id, err
 }
 
-// name has a name lead to an image that is there.
+// tagImage points an image name at content that is already stored.
 func name(ctx context.Context, c images.ImagesClient, i resource.ImageManifest) error {
 	image := &images.Image{Name: i.Name, Labels: i.Labels, Target: &types.Descriptor{MediaType: i.MediaType,
 		Digest: i.Digest, Size: int64(len(i.Content))}}
@@ -156,20 +159,21 @@ func name(ctx context.Context, c images.ImagesClient, i resource.ImageManifest) 
 		UpdateMask: &fieldmaskpb.FieldMask{Paths: paths}}); err != nil {
 		return err
 	}
-	// The kubelet's part of containerd keeps another record, named after the configuration (UpdateImage in
-	// internal/cri/server/images). It stays with the manifest that it was made of, and keeps that with all it names,
-	// though another manifest has the same configuration: that of the same binaries, compressed otherwise.
+	// containerd's CRI plugin keeps a second image record, named after the configuration digest (UpdateImage in
+	// internal/cri/server/images). That record keeps pointing at its original manifest, and so retains the manifest and
+	// everything it references. Update it, because the new manifest can have the same configuration (the same binaries,
+	// compressed differently).
 	twin := &images.Image{Name: i.Config.Digest.String(), Target: image.Target}
 	_, err = c.Update(ctx, &images.UpdateImageRequest{Image: twin,
 		UpdateMask: &fieldmaskpb.FieldMask{Paths: []string{"target"}}})
 	if status.Code(err) == codes.NotFound {
-		return nil // it was not made yet, or the image had another configuration
+		return nil // the record does not exist yet, or the image had a different configuration
 	}
 	return err
 }
 
-// load takes in what an image consists of. What describes it is kept, and keeps what was unpacked (containerd's
-// core/images, ChildGCLabelsFilterLayers).
+// load unpacks an image's layers and stores its manifest and configuration. Their labels protect the unpacked layers
+// from garbage collection (containerd's core/images, ChildGCLabelsFilterLayers).
 func (in *loading) load(ctx context.Context, image resource.ImageManifest) error {
 	chain := ""
 	for _, l := range image.Layers {
@@ -188,14 +192,14 @@ func (in *loading) load(ctx context.Context, image resource.ImageManifest) error
 		map[string]string{referenceLabel + "content.config": image.Config.Digest.String()})
 }
 
-// keep stores a small blob with labels.
+// storeBlob stores a small blob with labels.
 func (in *loading) keep(ctx context.Context, d imagespec.Descriptor, b []byte, labels map[string]string) error {
 	err := content.WriteBlob(ctx, in.content, "kubewright-"+d.Digest.String(), bytes.NewReader(b), d,
 		content.WithLabels(labels))
 	if err != nil {
 		return fmt.Errorf("storing %s: %w", d.Digest, err)
 	}
-	// One that was there has the labels of who stored it.
+	// A blob that already existed still has its old labels.
 	var paths []string
 	for label := range labels {
 		paths = append(paths, "labels."+label)
@@ -207,18 +211,18 @@ func (in *loading) keep(ctx context.Context, d imagespec.Descriptor, b []byte, l
 // unpack unpacks a layer on top of its parent.
 func (in *loading) unpack(ctx context.Context, l resource.ImageLayer) (err error) {
 	key := fmt.Sprintf(snapshots.UnpackKeyFormat, rand.Text(), l.Chain)
-	// The label has containerd say whether the layer is unpacked already, and lease it then.
+	// With this label, containerd reports whether the layer is already unpacked, and if so adds it to the lease.
 	labels := snapshots.WithLabels(map[string]string{snapshots.LabelSnapshotRef: l.Chain})
 	mounts, err := in.snapshots.Prepare(ctx, key, l.Parent, labels)
 	if errdefs.IsAlreadyExists(err) {
 		return nil
 	}
 	if err != nil {
-		return fmt.Errorf("preparing to unpack it: %w", err)
+		return fmt.Errorf("preparing the snapshot: %w", err)
 	}
 	defer func() {
 		if err != nil {
-			_ = in.snapshots.Remove(context.WithoutCancel(ctx), key) // containerd collects it otherwise
+			_ = in.snapshots.Remove(context.WithoutCancel(ctx), key) // on failure, containerd garbage-collects it
 		}
 	}()
 	from, err := in.layer(ctx, l)
@@ -227,25 +231,25 @@ func (in *loading) unpack(ctx context.Context, l resource.ImageLayer) (err error
 	}
 	defer func() { _ = from.Close() }()
 	if err := in.unpackTo(ctx, mounts, from); err != nil {
-		return fmt.Errorf("unpacking it: %w", err)
+		return fmt.Errorf("unpacking: %w", err)
 	}
 	if err := in.snapshots.Commit(ctx, l.Chain, key, labels); err != nil && !errdefs.IsAlreadyExists(err) {
-		return fmt.Errorf("keeping what was unpacked: %w", err)
+		return fmt.Errorf("committing the snapshot: %w", err)
 	}
 	return nil
 }
 
-// unpackTo unpacks an archive to where a snapshotter wants it, as containerd does (core/diff/apply).
+// unpackTo unpacks an archive into a snapshotter's mounts, as containerd does (core/diff/apply).
 func (in *loading) unpackTo(ctx context.Context, mounts []mount.Mount, layer io.Reader) error {
 	into := func(dir string, options ...archive.ApplyOpt) error {
 		if _, err := archive.Apply(ctx, dir, layer, options...); err != nil {
 			return err
 		}
-		// Whether it is the right one is known at its very end.
+		// The layer is verified only once it has been read to the end.
 		_, err := io.Copy(io.Discard, layer)
 		return err
 	}
-	// The disk has something to do while the next layer comes.
+	// Sync in the background while the next layer is transferred.
 	directly := func(dir string, options ...archive.ApplyOpt) error {
 		in.unpacked = dir
 		err := into(dir, options...)
@@ -264,7 +268,7 @@ func (in *loading) unpackTo(ctx context.Context, mounts []mount.Mount, layer io.
 	})
 }
 
-// overlaid are the directory that an overlay is written to, and those below it.
+// overlayDirs returns the upper and lower directories of an overlay mount.
 func overlaid(m mount.Mount) (upper string, lower []string) {
 	for _, o := range m.Options {
 		if dir, ok := strings.CutPrefix(o, "upperdir="); ok {
@@ -276,7 +280,7 @@ func overlaid(m mount.Mount) (upper string, lower []string) {
 	return upper, lower
 }
 
-// syncFileSystem writes the file system that holds a directory to its disk.
+// syncFileSystem flushes the file system that contains dir to disk.
 func syncFileSystem(dir string) error {
 	d, err := os.Open(dir)
 	if err != nil {
@@ -284,7 +288,7 @@ func syncFileSystem(dir string) error {
 	}
 	defer func() { _ = d.Close() }()
 	if err := unix.Syncfs(int(d.Fd())); err != nil {
-		return fmt.Errorf("writing what was unpacked in %s to its disk: %w", dir, err)
+		return fmt.Errorf("syncing the unpacked files in %s to disk: %w", dir, err)
 	}
 	return nil
 }

@@ -25,24 +25,25 @@ import (
 )
 
 const (
-	// namespaceHeader says whose images are meant (GRPCHeader in containerd's pkg/namespaces).
+	// namespaceHeader selects the containerd namespace of a call (GRPCHeader in containerd's pkg/namespaces).
 	namespaceHeader = "containerd-namespace"
-	// snapshotterLabel of a namespace names its snapshotter; without it, it is defaultSnapshotter (containerd's
-	// defaults and client.getSnapshotter).
+	// snapshotterLabel is the namespace label that selects the snapshotter. Without the label, defaultSnapshotter is
+	// used (containerd's defaults and client.getSnapshotter).
 	snapshotterLabel   = "containerd.io/defaults/snapshotter"
 	defaultSnapshotter = "overlayfs"
 )
 
-// Local is the containerd of this machine, asked by the connection of kubelets.
+// Local is a client for this machine's containerd. It shares the CRI connection.
 type Local struct{ CRI *container.Local }
 
-// open gives the connection, and the context in which to ask.
+// open returns the connection, and a context that selects the kubelet's namespace.
 func (l Local) open(ctx context.Context, socket string) (*grpc.ClientConn, context.Context, error) {
 	c, err := l.CRI.Conn("unix://" + socket)
 	return c, metadata.AppendToOutgoingContext(ctx, namespaceHeader, criNamespace), err
 }
 
-// containerdError is what went wrong. A socket that nobody listens to is what containerd leaves when it is killed.
+// containerdError wraps an error from containerd. The result matches fs.ErrNotExist if the socket is missing or refuses
+// connections, as it does after containerd was killed.
 func containerdError(socket string, err error) error {
 	failed := container.CRIError{Endpoint: "unix://" + socket, Err: err}
 	said := failed.Error()
@@ -53,7 +54,7 @@ func containerdError(socket string, err error) error {
 	return failed
 }
 
-// Images asks for all at once.
+// Images lists all images in one call.
 func (l Local) Images(ctx context.Context, socket string) ([]resource.ContainerdImage, error) {
 	c, ctx, err := l.open(ctx, socket)
 	if err != nil {
@@ -71,14 +72,14 @@ func (l Local) Images(ctx context.Context, socket string) ([]resource.Containerd
 	return all, nil
 }
 
-// Blob reads one.
+// Blob returns the content of a small blob, or nil if containerd does not have it.
 func (l Local) Blob(ctx context.Context, socket, digest string) ([]byte, error) {
 	c, ctx, err := l.open(ctx, socket)
 	if err != nil {
 		return nil, err
 	}
 	ctx, cancel := context.WithCancel(ctx)
-	defer cancel() // of a blob that is too big, the rest is not wanted
+	defer cancel() // abandons the rest of an oversized blob
 	r, err := content.NewContentClient(c).Read(ctx, &content.ReadContentRequest{Digest: digest})
 	if err != nil {
 		return nil, containerdError(socket, err)
@@ -94,13 +95,13 @@ func (l Local) Blob(ctx context.Context, socket, digest string) ([]byte, error) 
 		case err != nil:
 			return nil, containerdError(socket, err)
 		case len(b)+len(some.GetData()) > maxManifest:
-			return nil, fmt.Errorf("the blob %s in containerd has more than %d bytes", digest, maxManifest)
+			return nil, fmt.Errorf("blob %s in containerd is larger than %d bytes", digest, maxManifest)
 		}
 		b = append(b, some.GetData()...)
 	}
 }
 
-// Unpacked asks for each.
+// Unpacked reports for each chain ID whether its snapshot exists.
 func (l Local) Unpacked(ctx context.Context, socket, snapshotter string, chains []string) (map[string]bool, error) {
 	c, ctx, err := l.open(ctx, socket)
 	if err != nil {
@@ -121,14 +122,14 @@ func (l Local) Unpacked(ctx context.Context, socket, snapshotter string, chains 
 	return there, nil
 }
 
-// Label changes one, and leaves the others.
+// Label sets one label of an image and leaves the other labels unchanged.
 func (l Local) Label(ctx context.Context, socket, image, label, value string) error {
 	c, ctx, err := l.open(ctx, socket)
 	if err != nil {
 		return err
 	}
 	_, err = images.NewImagesClient(c).Update(ctx, &images.UpdateImageRequest{
-		// The target is not changed, and without one containerd 2.4 ends (DescriptorFromProto in pkg/oci).
+		// The target is not updated, but containerd 2.4 crashes if it is nil (DescriptorFromProto in pkg/oci).
 		Image:      &images.Image{Name: image, Labels: map[string]string{label: value}, Target: &types.Descriptor{}},
 		UpdateMask: &fieldmaskpb.FieldMask{Paths: []string{"labels." + label}},
 	})
@@ -138,7 +139,7 @@ func (l Local) Label(ctx context.Context, socket, image, label, value string) er
 	return nil
 }
 
-// Remove waits for what nothing needs to be gone, once.
+// Remove deletes images and waits for one garbage collection at the end.
 func (l Local) Remove(ctx context.Context, socket string, names []string) error {
 	c, ctx, err := l.open(ctx, socket)
 	if err != nil {
@@ -153,7 +154,7 @@ func (l Local) Remove(ctx context.Context, socket string, names []string) error 
 	return nil
 }
 
-// snapshotterOf is the one that containerd chooses if none is named.
+// resolveSnapshotter returns named or, if that is empty, the snapshotter that containerd would choose.
 func snapshotterOf(ctx context.Context, c *grpc.ClientConn, socket, named string) (string, error) {
 	if named != "" {
 		return named, nil

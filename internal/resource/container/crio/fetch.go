@@ -14,17 +14,17 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/container/containerd"
 )
 
-// maxManifest is what registries accept for a manifest (OCI distribution specification).
+// maxManifest is the largest manifest that registries must accept (OCI distribution specification).
 const maxManifest = 4 << 20
 
-// fetch gives the manifests of images by name, and writes their blobs, each once, as the transport "dir" of
-// containers/image reads them. Unlike an OCI layout, that takes Docker's manifests, too.
+// fetch returns the images' manifests, keyed by image name, and writes each of their blobs once to dir. It uses the
+// layout of the "dir" transport of containers/image, which, unlike an OCI layout, also accepts Docker manifests.
 func fetch(ctx context.Context, env *resource.Env, dir string, images []containerd.Image) (map[string][]byte, error) {
 	manifests, sizes := map[string][]byte{}, map[digest.Digest]int64{}
 	for _, image := range images {
 		content, blobs, err := readManifest(ctx, env, image.Manifest)
 		if err != nil {
-			return nil, fmt.Errorf("getting the manifest of %s: %w", image.Name, err)
+			return nil, fmt.Errorf("fetching the manifest of %s: %w", image.Name, err)
 		}
 		manifests[image.Name] = content
 		for _, b := range blobs {
@@ -46,13 +46,13 @@ func fetch(ctx context.Context, env *resource.Env, dir string, images []containe
 			_ = blob.Close()
 		}
 		if err != nil {
-			return nil, fmt.Errorf("getting the blob %s: %w", d, err)
+			return nil, fmt.Errorf("fetching blob %s: %w", d, err)
 		}
 	}
 	return manifests, nil
 }
 
-// readManifest gets a manifest, and says which blobs it names.
+// readManifest fetches a manifest and returns it with the blobs that it references.
 func readManifest(ctx context.Context, env *resource.Env, manifest string) ([]byte, []imagespec.Descriptor, error) {
 	r, err := env.Blob(ctx, manifest)
 	if err != nil {
@@ -65,7 +65,7 @@ func readManifest(ctx context.Context, env *resource.Env, manifest string) ([]by
 	}
 	var m imagespec.Manifest
 	if err := json.Unmarshal(content, &m); err != nil || m.Config.Digest == "" {
-		return nil, nil, fmt.Errorf("the blob %s is no manifest of an image", manifest)
+		return nil, nil, fmt.Errorf("blob %s is not an image manifest", manifest)
 	}
 	return content, append(m.Layers, m.Config), nil
 }

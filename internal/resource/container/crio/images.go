@@ -1,4 +1,4 @@
-// Package crio is what can be true of CRI-O alone, and of no other container runtime: which images it holds.
+// Package crio manages the images in CRI-O. It holds the code that applies to no other container runtime.
 package crio
 
 import (
@@ -16,30 +16,30 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/container/containerd"
 )
 
-// ConfigPath is the configuration of CRI-O.
+// ConfigPath is the path of CRI-O's configuration file.
 const ConfigPath = "/etc/crio/crio.conf"
 
-// RunRoot is where its storage has what a boot ends.
+// RunRoot is the directory for CRI-O's storage state that does not survive a reboot.
 const RunRoot = "/run/crio/storage"
 
-// Images are images of a bundle in the storage of CRI-O. Its configuration pins them, and they go with its root. A
-// machine has one such resource.
+// Images ensures that CRI-O's storage has a bundle's images. CRI-O's configuration pins them, and they are removed
+// together with its storage root. A machine has one such resource.
 type Images struct {
 	Images []containerd.Image `json:"images"`
-	// Root is the directory of the storage.
+	// Root is the storage directory.
 	Root string `json:"root"`
 	// Importer is the path of crio-import.
 	Importer string `json:"importer"`
 }
 
-// maxImageList is in bytes; an image takes about 1,500.
+// maxImageList is the size limit of the image list in bytes. One image takes about 1,500 bytes.
 const maxImageList = 64 << 20
 
-// ID is the same everywhere.
+// ID returns the same ID on every host.
 func (Images) ID() resource.ID { return resource.ID{Kind: "crio-images", Name: "cri-o"} }
 
-// Observe finds the digest of the manifest of each image, by name. It reads the storage's list (images.go of
-// containers/storage), which is replaced atomically, and is also there while CRI-O is down.
+// Observe returns each image's manifest digest, keyed by image name. It reads the storage's image list (images.go in
+// containers/storage), which is replaced atomically and is readable while CRI-O is down.
 func (i Images) Observe(_ context.Context, env *resource.Env) (resource.Observed, error) {
 	o := resource.Observed{State: resource.Absent, Values: map[string]string{}}
 	file := path.Join(i.Root, "overlay-images/images.json")
@@ -55,12 +55,12 @@ func (i Images) Observe(_ context.Context, env *resource.Env) (resource.Observed
 		err = json.Unmarshal(b, &held)
 	}
 	if err != nil {
-		return resource.Observed{}, fmt.Errorf("reading the images of CRI-O in %s: %w", file, err)
+		return resource.Observed{}, fmt.Errorf("reading CRI-O's image list %s: %w", file, err)
 	}
 	for _, want := range i.Images {
 		for _, is := range held {
 			if slices.Contains(is.Names, want.Name) {
-				// The same content has a manifest for each way in which it came.
+				// The same image has one manifest for each form in which it was imported.
 				o.Values[want.Name] = cmp.Or(is.Data["manifest-"+want.Manifest], is.Data["manifest"])
 				o.State = resource.Present
 			}
@@ -69,7 +69,7 @@ func (i Images) Observe(_ context.Context, env *resource.Env) (resource.Observed
 	return o, nil
 }
 
-// Diff names each image that is absent, or has other content.
+// Diff lists the images that are missing or have different content.
 func (i Images) Diff(o resource.Observed) []resource.Change {
 	var changes []resource.Change
 	for _, want := range i.missing(o) {
@@ -87,7 +87,7 @@ func (i Images) missing(o resource.Observed) []containerd.Image {
 		func(want containerd.Image) bool { return o.Value(want.Name) == want.Manifest })
 }
 
-// Apply imports those from files, which are on the machine only meanwhile.
+// Apply imports the missing images from temporary files.
 func (i Images) Apply(ctx context.Context, env *resource.Env, before resource.Observed) (err error) {
 	dir, missing := path.Join(i.Root, "kubewright-import"), i.missing(before)
 	defer func() { err = errors.Join(err, env.Files.RemoveAll(dir)) }()

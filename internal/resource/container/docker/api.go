@@ -1,4 +1,4 @@
-// Package docker is what can be true of Docker alone, and of no other container runtime: which images it holds.
+// Package docker manages the images in Docker. It holds the code that applies to no other container runtime.
 package docker
 
 import (
@@ -15,20 +15,21 @@ import (
 	"github.com/kubewright/kubewright/internal/facts"
 )
 
-// API is the path of the socket of a Docker Engine API. It is asked directly: a host's own Docker may lack the CLI.
+// API is the socket path of a Docker Engine API. Kubewright calls the API directly, because a preinstalled Docker may
+// lack the CLI.
 type API string
 
-// askTime is how long Docker may take to say what it has. It does in a fraction of a second.
+// queryTimeout limits how long Docker may take to answer a query. It normally needs less than a second.
 const askTime = 30 * time.Second
 
-// refusal is an answer with a status that is no success.
+// statusError is a response with an unsuccessful HTTP status.
 type refusal struct {
 	Message string
 	status  int
 }
 
 func (r refusal) Error() string {
-	return fmt.Sprintf("the Docker daemon says: %s (HTTP %d)", r.Message, r.status)
+	return fmt.Sprintf("error from the Docker daemon: %s (HTTP %d)", r.Message, r.status)
 }
 
 func refusedWith(err error, status int) bool {
@@ -36,7 +37,7 @@ func refusedWith(err error, status int) bool {
 	return is && r.status == status
 }
 
-// call sends a request, and has read decode the answer.
+// call sends a request and passes the response body to read.
 func (a API) call(ctx context.Context, method, path string, body io.Reader, read func(*json.Decoder) error) error {
 	request, err := http.NewRequestWithContext(ctx, method, "http://docker"+path, body)
 	if err != nil {
@@ -47,25 +48,25 @@ func (a API) call(ctx context.Context, method, path string, body io.Reader, read
 	}
 	answer, err := (&http.Transport{DialContext: dial, DisableKeepAlives: true}).RoundTrip(request)
 	if err != nil {
-		return fmt.Errorf("asking Docker at %s: %w", a, err)
+		return fmt.Errorf("calling Docker at %s: %w", a, err)
 	}
 	defer func() { _ = answer.Body.Close() }()
 	if answer.StatusCode >= http.StatusMultipleChoices {
 		r := refusal{status: answer.StatusCode}
-		_ = json.NewDecoder(answer.Body).Decode(&r) // the status says enough
+		_ = json.NewDecoder(answer.Body).Decode(&r) // the status alone is enough if this fails
 		return r
 	}
 	return read(json.NewDecoder(answer.Body))
 }
 
-// ask is a call that takes no time.
+// query makes a call that is expected to return quickly and decodes the response into answer.
 func (a API) ask(ctx context.Context, method, path string, answer any) error {
 	ctx, cancel := context.WithTimeout(ctx, askTime)
 	defer cancel()
 	return a.call(ctx, method, path, nil, func(d *json.Decoder) error { return d.Decode(answer) })
 }
 
-// Describe asks a Docker that is the host's own.
+// Describe gathers facts about a Docker that Kubewright did not install.
 func (a API) Describe(ctx context.Context) facts.Docker {
 	var about struct{ APIVersion, MinAPIVersion, DockerRootDir, CgroupDriver, LoggingDriver string }
 	var networks []struct {
@@ -88,7 +89,7 @@ func (a API) Describe(ctx context.Context) facts.Docker {
 	return d
 }
 
-// imageID is empty if Docker has no image of that name.
+// imageID returns the ID of the named image, or "" if Docker has no such image.
 func (a API) imageID(ctx context.Context, name string) (string, error) {
 	var image struct{ ID string }
 	err := a.ask(ctx, http.MethodGet, "/images/"+name+"/json", &image)
@@ -98,7 +99,7 @@ func (a API) imageID(ctx context.Context, name string) (string, error) {
 	return image.ID, err
 }
 
-// remove leaves an image that a container uses.
+// remove deletes an image, unless a container uses it.
 func (a API) remove(ctx context.Context, name string) error {
 	err := a.ask(ctx, http.MethodDelete, "/images/"+name, new(any))
 	if refusedWith(err, http.StatusNotFound) || refusedWith(err, http.StatusConflict) {
@@ -107,7 +108,7 @@ func (a API) remove(ctx context.Context, name string) error {
 	return err
 }
 
-// load is "docker load". Docker tells of failures among its progress, with the status 200.
+// load does the same as "docker load". Docker reports failures in the progress stream, with HTTP status 200.
 func (a API) load(ctx context.Context, archive io.Reader) error {
 	return a.call(ctx, http.MethodPost, "/images/load?quiet=1", archive, func(d *json.Decoder) error {
 		for {

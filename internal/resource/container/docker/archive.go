@@ -14,17 +14,17 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/container/containerd"
 )
 
-// maxManifest is what registries accept for a manifest (OCI distribution specification).
+// maxManifest is the largest manifest that registries must accept (OCI distribution specification).
 const maxManifest = 4 << 20
 
-// archive is images in the format of "docker save". Layers stay compressed, and those that images share come once.
+// archive is a set of images in the "docker save" format. Layers stay compressed, and shared layers are included once.
 type archive struct {
 	images []archived
 	blobs  []imagespec.Descriptor
-	size   int64 // of the blobs
+	size   int64 // total size of the blobs
 }
 
-// archived is an entry of manifest.json.
+// archiveEntry is an entry of manifest.json.
 type archived struct {
 	Config           string
 	RepoTags, Layers []string
@@ -42,12 +42,12 @@ func (a *archive) add(ctx context.Context, env *resource.Env, image containerd.I
 	}
 	var m imagespec.Manifest
 	if err := json.Unmarshal(content, &m); err != nil {
-		return fmt.Errorf("the blob %s is no manifest of an image: %w", image.Manifest, err)
+		return fmt.Errorf("blob %s is not an image manifest: %w", image.Manifest, err)
 	}
 	var names []string
 	for _, b := range slices.Insert(m.Layers, 0, m.Config) {
 		if err := b.Digest.Validate(); err != nil {
-			return fmt.Errorf("the manifest %s: %w", image.Manifest, err)
+			return fmt.Errorf("invalid manifest %s: %w", image.Manifest, err)
 		}
 		names = append(names, b.Digest.Encoded())
 		if !slices.ContainsFunc(a.blobs, func(d imagespec.Descriptor) bool { return d.Digest == b.Digest }) {
@@ -58,7 +58,8 @@ func (a *archive) add(ctx context.Context, env *resource.Env, image containerd.I
 	return nil
 }
 
-// write puts manifest.json last: Docker loads nothing unless all blobs were verified.
+// write writes the archive to w. manifest.json is written last, so that Docker loads nothing unless all blobs were
+// verified.
 func (a *archive) write(ctx context.Context, env *resource.Env, w io.Writer) error {
 	t, progress := tar.NewWriter(w), resource.Counted{What: "images", Total: a.size, Env: env}
 	for _, b := range a.blobs {
@@ -67,7 +68,7 @@ func (a *archive) write(ctx context.Context, env *resource.Env, w io.Writer) err
 		}
 		blob, err := env.Blob(ctx, b.Digest.String())
 		if err != nil {
-			return fmt.Errorf("getting the blob %s: %w", b.Digest, err)
+			return fmt.Errorf("fetching blob %s: %w", b.Digest, err)
 		}
 		progress.From = resource.Interruptible(ctx, blob)
 		_, err = io.Copy(t, &progress)

@@ -16,41 +16,42 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/container/containerd"
 )
 
-// Images are images of a bundle that Docker has. Docker cannot keep them from the kubelet's garbage collection. A
+// Images ensures that Docker has a bundle's images. Docker cannot pin them against the kubelet's garbage collection. A
 // machine has one such resource.
 type Images struct {
 	Images []containerd.Image `json:"images"`
 	API    API                `json:"api"`
-	// Root is where Docker has its data.
+	// Root is Docker's data directory.
 	Root string `json:"root"`
-	// External says that images which Kubewright did not bring are the user's: none of them loses its name.
+	// External is true if Docker belongs to the user. Images that Kubewright did not load then never lose their tags.
 	External bool `json:"external,omitempty"`
 }
 
-// imagesRecord has the images that Kubewright brought, by name. Docker does not keep the manifests of what it loads.
+// imagesRecord stores the images that Kubewright loaded, keyed by name. It is needed because Docker does not keep the
+// manifests of loaded images.
 var imagesRecord = resource.Record[map[string]loaded]{
 	Path:      resource.Dir + "/docker-images.json",
-	IfRemoved: "the images in Docker will be left alone when Kubewright goes",
+	IfRemoved: "the images will be left in Docker when the host is reset",
 }
 
-// loaded is zero while an image is being loaded.
+// loadedImage identifies an image that Kubewright loaded. It is the zero value while the load is in progress.
 type loaded struct {
 	Manifest string `json:"manifest,omitempty"`
-	ID       string `json:"id,omitempty"` // Docker's
+	ID       string `json:"id,omitempty"` // Docker's image ID
 }
 
-// ID is the same everywhere.
+// ID returns the same ID on every host.
 func (Images) ID() resource.ID { return resource.ID{Kind: "docker-images", Name: "docker"} }
 
-var errStopped = errors.New(facts.DockerUnit + " does not run")
+var errStopped = errors.New(facts.DockerUnit + " is not running")
 
-// ids are those of the images that Docker has under some names.
+// ids returns Docker's image ID for each name.
 func (i Images) ids(ctx context.Context, env *resource.Env, names []string) (map[string]string, error) {
 	unit, err := env.Systemd.Unit(ctx, facts.DockerUnit)
 	if err != nil {
-		return nil, fmt.Errorf("asking systemd for %s: %w", facts.DockerUnit, err)
+		return nil, fmt.Errorf("querying systemd for %s: %w", facts.DockerUnit, err)
 	}
-	if unit.Active != "active" { // a question might start it, by docker.socket
+	if unit.Active != "active" { // a request could start Docker through docker.socket
 		return nil, errStopped
 	}
 	ids := map[string]string{}
@@ -59,13 +60,14 @@ func (i Images) ids(ctx context.Context, env *resource.Env, names []string) (map
 		case errors.Is(err, fs.ErrNotExist), errors.Is(err, syscall.ECONNREFUSED):
 			return nil, errStopped
 		case err != nil:
-			return nil, fmt.Errorf("looking for %s: %w; \"journalctl -u docker\" may say more", name, err)
+			return nil, fmt.Errorf("looking up image %s: %w; see \"journalctl -u docker\"", name, err)
 		}
 	}
 	return ids, nil
 }
 
-// Observe finds, by name, the digest of the manifest that an image was loaded from, or the ID of another image.
+// Observe returns, for each image name, the digest of the manifest that Kubewright loaded, or the image ID if the name
+// refers to a different image.
 func (i Images) Observe(ctx context.Context, env *resource.Env) (resource.Observed, error) {
 	o := resource.Observed{State: resource.Absent, Values: map[string]string{}}
 	brought, err := imagesRecord.Read(env)
@@ -86,14 +88,14 @@ func (i Images) Observe(ctx context.Context, env *resource.Env) (resource.Observ
 		switch id := ids[name]; {
 		case stopped && was.ID != "":
 			o.Values[name] = was.Manifest
-			o.Note = "Docker does not run, so its images are taken to be those that it had"
+			o.Note = "Docker is not running, so its images are assumed to be unchanged"
 		case id == "":
 			continue
 		case id == was.ID:
 			o.Values[name] = was.Manifest
 		case i.External && !ours:
-			o.Blocked = fmt.Sprintf("Docker has an image %s that the bundle's would replace; keep it under another "+
-				"name with \"docker tag\" if you need it, then run \"docker rmi %[1]s\"", name)
+			o.Blocked = fmt.Sprintf("Docker already has an image %s, which the bundle's image would replace; if "+
+				"you need it, save it under another name with \"docker tag\", then run \"docker rmi %[1]s\"", name)
 			fallthrough
 		default:
 			o.Values[name] = id
@@ -103,7 +105,7 @@ func (i Images) Observe(ctx context.Context, env *resource.Env) (resource.Observ
 	return o, nil
 }
 
-// Diff names each image that is missing, or another.
+// Diff lists the images that are missing or different.
 func (i Images) Diff(o resource.Observed) (changes []resource.Change) {
 	for _, want := range i.Images {
 		switch is := o.Value(want.Name); is {
@@ -118,10 +120,10 @@ func (i Images) Diff(o resource.Observed) (changes []resource.Change) {
 	return changes
 }
 
-// Apply loads those, all at once.
+// Apply loads all missing or different images in one pass.
 func (i Images) Apply(ctx context.Context, env *resource.Env, before resource.Observed) error {
 	if _, err := i.ids(ctx, env, nil); err != nil {
-		return resource.TransientError{Err: fmt.Errorf("images cannot be loaded: %w", err)}
+		return resource.TransientError{Err: fmt.Errorf("cannot load images: %w", err)}
 	}
 	brought, err := imagesRecord.Read(env)
 	if err != nil {
@@ -159,7 +161,7 @@ func (i Images) load(ctx context.Context, env *resource.Env, images []containerd
 		}
 	}
 	// Docker keeps the archive until it has unpacked all of it.
-	if err := resource.NeedRoom(env, i.Root, a.size*(containerd.UnpackedFactor+1), "it"); err != nil {
+	if err := resource.NeedRoom(env, i.Root, a.size*(containerd.UnpackedFactor+1), "the import"); err != nil {
 		return err
 	}
 	r, w := io.Pipe()
@@ -168,13 +170,13 @@ func (i Images) load(ctx context.Context, env *resource.Env, images []containerd
 	err := i.API.load(ctx, r)
 	_ = r.Close()
 	writer.Wait()
-	if err == nil { // Docker does not sync layers: after a power failure it would have images of empty files
+	if err == nil { // Docker does not sync layers, so a power failure would leave empty files in the images
 		_, err = env.Output(ctx, "sync", "-f", i.Root)
 	}
 	return err
 }
 
-// Undo removes the images that Kubewright brought, unless their names were given to others since.
+// Undo removes the images that Kubewright loaded, unless their names now refer to other images.
 func (i Images) Undo(ctx context.Context, env *resource.Env, _ resource.Observed) error {
 	brought, err := imagesRecord.Read(env)
 	if err != nil {
@@ -187,7 +189,7 @@ func (i Images) Undo(ctx context.Context, env *resource.Env, _ resource.Observed
 	for name, id := range ids {
 		if was := brought[name].ID; was == id || was == "" {
 			if err := i.API.remove(ctx, name); err != nil {
-				return fmt.Errorf("removing the image %s: %w", name, err)
+				return fmt.Errorf("removing image %s: %w", name, err)
 			}
 		}
 	}
