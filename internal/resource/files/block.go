@@ -10,22 +10,22 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/systemd"
 )
 
-// Block is some lines in a text file that belongs to the user: /etc/hosts. They stand between two comments, and the
-// rest stays as it is.
+// Block is a group of managed lines in a text file that belongs to the user, such as /etc/hosts. The lines are enclosed
+// in two marker comments, and the rest of the file is left unchanged.
 type Block struct {
 	Path string `json:"path"`
-	// Name tells apart the blocks of a file: "# BEGIN kubewright NAME".
+	// Name distinguishes the blocks in a file: "# BEGIN kubewright NAME".
 	Name string `json:"name"`
-	// Text is its lines.
+	// Text is the content between the markers.
 	Text string `json:"text"`
-	// Last keeps it at the end of a file in which later lines win.
+	// Last keeps the block at the end of the file, for formats in which later lines take precedence.
 	Last bool `json:"last,omitempty"`
-	// Once is what has to answer before they are written; nil if nothing has to.
+	// Once is an optional endpoint that must respond before the block is written.
 	Once *systemd.HTTPAnswers `json:"once,omitempty"`
 }
 
-// HostsBlocks are a block in /etc/hosts, and the same in the template of which cloud-init rewrites that file at each
-// boot; template is the path, or empty where it does not.
+// HostsBlocks returns b as a block in /etc/hosts and as a block in the template from which cloud-init regenerates that
+// file at each boot. template is the template's path, or "" if cloud-init does not manage /etc/hosts.
 func HostsBlocks(b Block, template string) []resource.Resource {
 	b.Path = "/etc/hosts"
 	if template == "" {
@@ -35,16 +35,16 @@ func HostsBlocks(b Block, template string) []resource.Resource {
 }
 
 const (
-	// onceTime is how long a block waits for what has to answer before: an API server may be starting in the same run.
+	// onceTimeout is how long a block waits for its Once endpoint. An API server may be starting in the same run.
 	onceTime = 2 * time.Minute
-	// oncePause is between asking and asking again.
+	// oncePause is the delay between two probes of the Once endpoint.
 	oncePause = 200 * time.Millisecond
 )
 
-// ID is the file's path and its name.
+// ID identifies the block by the file's path and the block's name.
 func (b Block) ID() resource.ID { return resource.ID{Kind: "block", Name: b.Path + " " + b.Name} }
 
-// How the lines before and after a block begin; its name follows.
+// Prefixes of the marker lines around a block. The block's name follows the prefix.
 const (
 	BlockBegin = "# BEGIN kubewright "
 	BlockEnd   = "# END kubewright "
@@ -54,7 +54,7 @@ func (b Block) begin() string { return BlockBegin + b.Name + "\n" }
 
 func (b Block) end() string { return BlockEnd + b.Name + "\n" }
 
-// whole is the block with its comments.
+// withMarkers returns the block's text including the marker lines.
 func (b Block) whole() string {
 	text := b.Text
 	if text != "" && !strings.HasSuffix(text, "\n") {
@@ -63,7 +63,8 @@ func (b Block) whole() string {
 	return b.begin() + text + b.end()
 }
 
-// cut splits a text at the block. Of several of its name it is the first; the others are taken out of what is after it.
+// cut splits text around the block. If several blocks have the same name, it returns the first and removes the others
+// from after.
 func (b Block) cut(text string) (before, block, after string, err error) {
 	start := lineIndex(text, b.begin())
 	if start < 0 {
@@ -76,7 +77,7 @@ func (b Block) cut(text string) (before, block, after string, err error) {
 	if length < 0 {
 		return text, "", "", b.damaged(b.begin(), b.end())
 	}
-	stop := min(start+length+len(b.end()), len(text)) // the last line of a file may have no end
+	stop := min(start+length+len(b.end()), len(text)) // the file may lack a final newline
 	before, block = text[:start], text[start:stop]
 	rest, _, more, err := b.cut(text[stop:])
 	return before, block, rest + more, err
@@ -84,11 +85,11 @@ func (b Block) cut(text string) (before, block, after string, err error) {
 
 func (b Block) damaged(has, lacks string) error {
 	return resource.BlockedError{
-		Reason: fmt.Sprintf("%s has the line %q without %q; restore that, or remove what is left of the block",
+		Reason: fmt.Sprintf("%s contains the line %q but not %q; restore the missing line, or remove the rest of the block",
 			b.Path, strings.TrimSpace(has), strings.TrimSpace(lacks))}
 }
 
-// lineIndex is where a line starts in a text, or -1. The line ends in a newline, which the text may lack at its end.
+// lineIndex returns the offset of line in text, or -1. line ends in a newline, which the last line of text may lack.
 func lineIndex(text, line string) int {
 	for at := 0; at < len(text); {
 		length := strings.IndexByte(text[at:], '\n') + 1
@@ -103,7 +104,7 @@ func lineIndex(text, line string) int {
 	return -1
 }
 
-// into is a text with the block in its place, or at the end.
+// insertInto returns text with the block replaced or, if text has no such block, appended.
 func (b Block) into(text string) (string, error) {
 	before, block, after, err := b.cut(text)
 	if err != nil {
@@ -163,19 +164,19 @@ func (b Block) Diff(o resource.Observed) []resource.Change {
 	return []resource.Change{c}
 }
 
-// wait waits until what has to answer does.
+// wait waits until the Once endpoint responds.
 func (b Block) wait(ctx context.Context, env *resource.Env) error {
 	why, err := resource.Patiently(ctx, env, oncePause, onceTime, func(ctx context.Context) (string, error) {
 		return b.Once.Check(ctx, env)
 	})
 	if err == nil && why != "" {
-		err = fmt.Errorf("%s is left as it is, since nobody may be led where nothing answers: after %s, %s", b.Path,
+		err = fmt.Errorf("%s was not changed, because it would direct clients to an endpoint that does not respond: after %s, %s", b.Path,
 			onceTime, why)
 	}
 	return err
 }
 
-// Apply puts it into the file.
+// Apply writes the block into the file.
 func (b Block) Apply(ctx context.Context, env *resource.Env, _ resource.Observed) error {
 	if b.Once != nil {
 		if err := b.wait(ctx, env); err != nil {
@@ -193,7 +194,7 @@ func (b Block) Apply(ctx context.Context, env *resource.Env, _ resource.Observed
 	return f.Write(env, text)
 }
 
-// Undo takes it out of the file. A file that it made goes with it, unless somebody wrote more into it.
+// Undo removes the block. If Apply created the file and it has no other content, Undo removes the file too.
 func (b Block) Undo(_ context.Context, env *resource.Env, previous resource.Observed) error {
 	f, err := ReadText(env, b.Path)
 	if err != nil || !f.Present {

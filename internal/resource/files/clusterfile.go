@@ -9,36 +9,36 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
-// ClusterFilePath is where control planes remember the cluster file that was applied last, byte by byte.
+// ClusterFilePath is where control plane nodes store an exact copy of the last applied cluster file.
 const ClusterFilePath = resource.Dir + "/cluster.yaml"
 
-// HealthyFilePath is where control planes remember the cluster file of the last run after which all was healthy.
+// HealthyFilePath is where control plane nodes store the cluster file of the last run that left the cluster healthy.
 const HealthyFilePath = resource.Dir + "/cluster-healthy.yaml"
 
-// maxClusterFile is how large a cluster file may be to be read again, in bytes.
+// maxClusterFile is the size limit, in bytes, for reading a stored cluster file.
 const maxClusterFile = 16 << 20
 
-// ClusterFileReport looks at a cluster file that the machine remembers, and at nothing else. It finds a
+// ClusterFileReport reads a cluster file that is stored on the machine. It cannot read any other file. Its result is a
 // ClusterFileFound.
 type ClusterFileReport struct {
-	// Healthy asks for that of the last run after which all was healthy, and not for the last one.
+	// Healthy selects the file of the last run that left the cluster healthy, instead of the last applied file.
 	Healthy bool `json:"healthy,omitempty"`
 }
 
-// ClusterFileFound is a cluster file that a machine remembers.
+// ClusterFileFound is a cluster file that is stored on a machine.
 type ClusterFileFound struct {
-	// Content is what was in it; empty if the machine remembers none.
+	// Content is the file's content. It is empty if the machine has no stored cluster file.
 	Content []byte `json:"content,omitempty"`
-	// Written is when it was remembered, by the machine's clock.
+	// Written is when the file was stored, according to the machine's clock.
 	Written time.Time `json:"written,omitzero"`
 }
 
-// ID is the same everywhere.
+// ID returns the same ID on every host.
 func (r ClusterFileReport) ID() resource.ID {
 	return resource.ID{Kind: "cluster-file", Name: "machine"}
 }
 
-// Look reads it.
+// Look reads the stored file.
 func (r ClusterFileReport) Look(_ context.Context, env *resource.Env) (any, error) {
 	path := ClusterFilePath
 	if r.Healthy {

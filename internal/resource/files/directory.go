@@ -14,30 +14,30 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
-// Directory is a directory that exists. A link that leads to one will do, too: users put large ones elsewhere; then
-// mode and owner are theirs.
+// Directory ensures that a directory exists. A symlink to a directory is accepted too, because users move large
+// directories elsewhere; its mode and owner are then left alone.
 type Directory struct {
 	Path string `json:"path"`
-	// Mode is its permissions; 0755 if 0. fs.ModeSetgid is set with them, and not compared.
+	// Mode holds the permission bits. The default is 0755. fs.ModeSetgid is applied but not compared.
 	Mode fs.FileMode `json:"mode,omitempty"`
-	// Owner and Group by name; root if empty.
+	// Owner and Group are names. The default is root.
 	Owner string `json:"owner,omitempty"`
 	Group string `json:"group,omitempty"`
-	// Purge says that undoing it takes away all that it holds by then, if there was nothing in it, or no directory.
-	// Otherwise what it holds stays, and it goes only if it is empty.
+	// Purge makes Undo delete the directory's contents, provided the directory was originally missing or empty.
+	// Otherwise the contents are kept, and the directory is removed only if it is empty.
 	Purge bool `json:"purge,omitempty"`
 }
 
-// ID is its path.
+// ID identifies the directory by its path.
 func (d Directory) ID() resource.ID { return resource.ID{Kind: "directory", Name: d.Path} }
 
 func (d Directory) mode() fs.FileMode { return cmp.Or(d.Mode, 0o755) }
 
-// wasEmpty is the value that says that a directory that is there holds nothing. It is looked for where that counts.
+// wasEmpty is the key of the observed value that marks an existing directory as empty. It is set only with Purge.
 const wasEmpty = "empty"
 
-// Observe looks at the directory itself. Of one that is absent it finds the first one above that is missing, too, since
-// that goes with it.
+// Observe inspects the directory. If the directory is missing, Observe also records its topmost missing ancestor, which
+// Undo removes with it.
 func (d Directory) Observe(_ context.Context, env *resource.Env) (resource.Observed, error) {
 	i, err := env.Files.Stat(d.Path)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -69,22 +69,22 @@ func (d Directory) Observe(_ context.Context, env *resource.Env) (resource.Obser
 			o.Values[wasEmpty] = "yes"
 		case err != nil:
 			o.Blocked = fmt.Sprintf(
-				"%s is a link to %s, where there is no directory; make one there, or remove the link", d.Path, i.Link)
+				"%s is a symlink to %s, which is not a directory; create the directory, or remove the symlink", d.Path, i.Link)
 		}
 	default:
-		o.Blocked = fmt.Sprintf("%s is a %s; move it away if nobody needs it", d.Path, TypeName(i.Type))
+		o.Blocked = fmt.Sprintf("%s is a %s, not a directory; move it away if it is not needed", d.Path, TypeName(i.Type))
 	}
 	return o, nil
 }
 
-// lostAndFound is what ext4 has in the root of each file system; it belongs to that.
+// lostAndFound is the directory that ext4 creates in the root of every file system. It does not count as content.
 const lostAndFound = "lost+found"
 
 func holdsNothing(names []string) bool {
 	return !slices.ContainsFunc(names, func(name string) bool { return name != lostAndFound })
 }
 
-// firstMissing is the topmost directory that is missing on the way to a path that is missing.
+// firstMissing returns the topmost missing directory on the way to a missing path.
 func firstMissing(env *resource.Env, missing string) (string, error) {
 	for above := path.Dir(missing); above != "/"; above = path.Dir(above) {
 		switch _, err := env.Files.Stat(above); {
@@ -104,7 +104,7 @@ func (d Directory) Diff(o resource.Observed) []resource.Change {
 		return []resource.Change{{What: "present", Old: "absent", New: "present"}}
 	}
 	if o.Value("type") != "directory" {
-		return nil // a link to one, or it is blocked
+		return nil // a symlink to a directory, or blocked
 	}
 	var changes []resource.Change
 	if want := ModeName(d.mode()); o.Value("mode") != want {
@@ -116,7 +116,7 @@ func (d Directory) Diff(o resource.Observed) []resource.Change {
 	return changes
 }
 
-// Apply makes it, or gives it its mode and owner.
+// Apply creates the directory, or sets its mode and owner.
 func (d Directory) Apply(_ context.Context, env *resource.Env, o resource.Observed) error {
 	a := resource.Attributes{Mode: d.mode(), Owner: d.Owner, Group: d.Group}
 	if o.State == resource.Absent {
@@ -125,8 +125,8 @@ func (d Directory) Apply(_ context.Context, env *resource.Env, o resource.Observ
 	return env.Files.SetAttributes(d.Path, a)
 }
 
-// Undo takes it away if it was not there, or puts its mode and owner back, and empties it if it was empty and nothing
-// in it is anybody else's.
+// Undo removes the directory if it did not exist before. Otherwise it restores the mode and owner and, with Purge,
+// empties a directory that was originally empty.
 func (d Directory) Undo(ctx context.Context, env *resource.Env, previous resource.Observed) error {
 	if previous.State == resource.Absent {
 		if d.Purge {
@@ -144,17 +144,17 @@ func (d Directory) Undo(ctx context.Context, env *resource.Env, previous resourc
 	}
 	mode, err := strconv.ParseUint(previous.Value("mode"), 8, 32)
 	if err != nil {
-		return fmt.Errorf("what is remembered of %s has the mode %q", d.Path, previous.Value("mode"))
+		return fmt.Errorf("the recorded original state of %s has the invalid mode %q", d.Path, previous.Value("mode"))
 	}
 	owner, group, _ := strings.Cut(previous.Value("owner"), ":")
 	err = env.Files.SetAttributes(d.Path, resource.Attributes{Mode: fs.FileMode(mode), Owner: owner, Group: group})
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil // somebody removed it meanwhile
+		return nil // already removed
 	}
 	return err
 }
 
-// Empty takes away what it holds, if it was there and held nothing.
+// Empty deletes the directory's contents if Purge is set and the directory originally existed and was empty.
 func (d Directory) Empty(_ context.Context, env *resource.Env, previous resource.Observed) error {
 	if !d.Purge || previous.Value(wasEmpty) == "" {
 		return nil
@@ -162,7 +162,7 @@ func (d Directory) Empty(_ context.Context, env *resource.Env, previous resource
 	return env.Files.Clear(d.Path)
 }
 
-// RemoveEmpty removes a directory and those above it up to top, as far as they are empty.
+// RemoveEmpty removes dir and its ancestors up to and including top. It stops at the first directory that is not empty.
 func RemoveEmpty(env *resource.Env, dir, top string) error {
 	for ; ; dir = path.Dir(dir) {
 		holds, err := env.Files.List(dir)

@@ -1,5 +1,5 @@
-// Package files is what can be true of the paths of a machine: files, directories, links, blocks of lines in files of
-// the user's, binaries. It knows nothing of what reads them.
+// Package files provides resources for a machine's file system: files, directories, symlinks, managed blocks in the
+// user's files, and binaries. It knows nothing about the programs that read them.
 package files
 
 import (
@@ -20,35 +20,37 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
-// File is a regular file with some content.
+// File is a regular file with a given content.
 type File struct {
 	Path string `json:"path"`
-	// Mode is its permissions; 0644 if 0.
+	// Mode holds the permission bits. The default is 0644.
 	Mode fs.FileMode `json:"mode,omitempty"`
-	// Owner and Group by name; root if empty.
+	// Owner and Group are names. The default is root.
 	Owner string `json:"owner,omitempty"`
 	Group string `json:"group,omitempty"`
-	// Digest of the content ("sha256:…"), by which it travels.
+	// Digest is the digest of the content ("sha256:…"). The agent fetches the content by this digest.
 	Digest string `json:"digest"`
-	// Secret keeps the content out of plans, and what was there before. What not everybody on the machine may read is
-	// kept out of them in any case, but for ShowMasked.
+	// Secret keeps both the old and the new content out of plans. The content of a file that is not world-readable is
+	// kept out of plans anyway, unless ShowMasked is set.
 	Secret bool `json:"secret,omitempty"`
-	// ShowMasked says that Kubewright writes no secrets into it: plans show the content although not everybody on the
-	// machine may read it, without what looks like a secret, since the user or somebody on the machine may have written
-	// one into it. That is left out on the machine already.
+	// ShowMasked declares that Kubewright writes no secrets to the file, so plans show its content even if it is not
+	// world-readable. Anything that looks like a secret is masked, because the user or an administrator of the host may
+	// have added one. The masking happens on the host.
 	ShowMasked bool `json:"showMasked,omitempty"`
-	// Disturbs says that what runs by it notices at once: a manifest, whose Pod is restarted when it changes.
+	// Disturbs is true if a content change is disruptive immediately, as with a static Pod manifest, whose Pod
+	// restarts.
 	Disturbs bool `json:"disturbs,omitempty"`
-	// EndsFirst is a static Pod that ends before other content comes, since it hangs without what runs by this file: an
-	// API server beside its etcd member. While that answers, it ends what it was asked, and tells its clients to go
-	// elsewhere. The kubelet starts it again at once.
+	// EndsFirst is a static Pod to stop before the content changes, because it would hang without the service that this
+	// file defines. An example is an API server next to its etcd member: while etcd still responds, the API server can
+	// finish its requests and send its clients elsewhere. The kubelet restarts the Pod immediately.
 	EndsFirst resource.StaticPod `json:"endsFirst,omitzero"`
-	// Content is known where the file is asked for, to show what changes, and does not travel: the agent fetches it by
-	// Digest. A resource that computes its content on the machine, or gets it as a secret, sets it there.
+	// Content is set where the resource is declared, so that plans can show a diff. It is not serialized; the agent
+	// fetches it by Digest. A resource that computes the content on the host, or receives it as a secret, sets it
+	// there.
 	Content []byte `json:"-"`
 }
 
-// NewFile is a file with 0644 root:root.
+// NewFile returns a File with mode 0644 and owner root:root.
 func NewFile(path, content string) File {
 	return File{Path: path, Digest: resource.DigestOf([]byte(content)), Content: []byte(content)}
 }
@@ -57,7 +59,7 @@ func (f File) ID() resource.ID { return resource.ID{Kind: "file", Name: f.Path} 
 
 func (f File) mode() fs.FileMode { return cmp.Or(f.Mode, 0o644) }
 
-// Keeps is what the file held before.
+// Keeps returns the file's path, so that its original content is backed up.
 func (f File) Keeps() []string { return []string{f.Path} }
 
 func (f File) Observe(_ context.Context, env *resource.Env) (resource.Observed, error) {
@@ -91,7 +93,8 @@ func (f File) Observe(_ context.Context, env *resource.Env) (resource.Observed, 
 	return o, nil
 }
 
-// shown is a content that the file has or shall have with these permissions as users may see it, and whether they may.
+// displayText returns content in the form that users may see, given the file's permissions. It returns false if the
+// content must not be shown.
 func (f File) shown(content []byte, mode fs.FileMode) (string, bool) {
 	switch {
 	case f.Secret || len(content) > resource.MaxText || !isText(content):
@@ -104,11 +107,11 @@ func (f File) shown(content []byte, mode fs.FileMode) (string, bool) {
 	return string(content), true
 }
 
-// public says whether everybody on the machine may read a file with these permissions; what is in others may be a
-// secret, whoever wrote it.
+// worldReadable reports whether mode lets all users read a file. Any other file may contain a secret, regardless of who
+// wrote it.
 func public(mode fs.FileMode) bool { return mode&0o004 != 0 }
 
-// limited keeps the first bytes of what is written to it.
+// prefixWriter keeps the first max bytes written to it and discards the rest.
 type limited struct {
 	b   *bytes.Buffer
 	max int
@@ -137,7 +140,8 @@ func (f File) Diff(o resource.Observed) []resource.Change {
 		changes = append(changes, f.contentChange(o))
 	}
 	if want := ModeName(f.mode()); o.Value("mode") != want {
-		// A restart helps a program that may read the file only now. It helps none when permissions are taken away.
+		// A restart helps a program that has just gained access to the file. It is pointless when permissions are only
+		// removed.
 		is, _ := strconv.ParseUint(o.Value("mode"), 8, 32)
 		changes = append(changes, resource.Change{What: "mode", Old: o.Value("mode"), New: want,
 			Inert: f.mode()&^fs.FileMode(is) == 0})
@@ -148,33 +152,33 @@ func (f File) Diff(o resource.Observed) []resource.Change {
 	return changes
 }
 
-// contentChange is another content.
+// contentChange describes a change of the file's content.
 func (f File) contentChange(o resource.Observed) resource.Change {
 	c := resource.Change{What: "content", Disturbs: f.Disturbs}
 	text, ok := f.shown(f.Content, f.mode())
 	switch {
 	case f.Secret:
-		c.Why = "it is secret and not shown"
+		c.Why = "secret content is not shown"
 	case f.Content == nil || !ok || o.Text == "" && o.Value("digest") != resource.DigestOf(nil):
 		c.Old, c.New = resource.ShortDigest(o.Value("digest")), resource.ShortDigest(f.Digest)
 	default:
 		c.Lines, c.Why = f.lines(o.Text, text)
 		if f.ShowMasked && strings.Contains(o.Text+text, resource.Hidden) {
-			// Digests would let users try what is hidden.
-			c.Why = "what looks like a secret is not shown, and may be another"
+			// Show no digests, since they would allow guessing the masked values.
+			c.Why = "values that look like secrets are hidden and may also differ"
 			if len(c.Lines) == 0 {
-				c.Why = "only what looks like a secret is another, and is not shown"
+				c.Why = "only values that look like secrets differ; they are hidden"
 			}
 		}
 	}
 	if c.Why == "" && f.EndsFirst.Name != "" {
-		c.Why = f.EndsFirst.Name + " restarts, too"
+		c.Why = f.EndsFirst.Name + " also restarts"
 	}
 	return c
 }
 
-// lines are resource.DiffLines, but for the digest in a manifest, which changes whenever anything else does. Only if
-// nothing else does it is shown, and why says what it means.
+// lines is like resource.DiffLines but omits a manifest's digest annotation, which changes with every other change. The
+// digest is shown only if it is the only difference, and why then explains it.
 func (f File) lines(old, updated string) (lines []string, why string) {
 	if !f.ShowMasked {
 		return resource.DiffLines(old, updated), ""
@@ -183,7 +187,7 @@ func (f File) lines(old, updated string) (lines []string, why string) {
 		return lines, ""
 	}
 	if lines = resource.DiffLines(old, updated); len(lines) > 0 {
-		why = "as its digest says, what the Pod reads when it starts is another"
+		why = "the digest shows that a file the Pod reads at startup has changed"
 	}
 	return lines, why
 }
@@ -192,13 +196,13 @@ func (f File) Apply(ctx context.Context, env *resource.Env, o resource.Observed)
 	attributes := resource.Attributes{Mode: f.mode(), Owner: f.Owner, Group: f.Group}
 	switch {
 	case o.Value("type") == "directory":
-		return resource.BlockedError{Reason: fmt.Sprintf("%s is a directory; move it away if nobody needs it", f.Path)}
+		return resource.BlockedError{Reason: fmt.Sprintf("%s is a directory; move it away if it is not needed", f.Path)}
 	case o.Value("digest") == f.Digest:
 		return env.Files.SetAttributes(f.Path, attributes)
 	}
 	r, err := f.source(ctx, env)
 	if err != nil {
-		return fmt.Errorf("getting the content of %s: %w", f.Path, err)
+		return fmt.Errorf("fetching the content of %s: %w", f.Path, err)
 	}
 	defer func() { _ = r.Close() }()
 	if f.EndsFirst.Name != "" && o.State == resource.Present {
@@ -209,7 +213,7 @@ func (f File) Apply(ctx context.Context, env *resource.Env, o resource.Observed)
 	return env.Files.Write(f.Path, attributes, r)
 }
 
-// source opens the content.
+// source opens the desired content.
 func (f File) source(ctx context.Context, env *resource.Env) (io.ReadCloser, error) {
 	if f.Content != nil {
 		return io.NopCloser(bytes.NewReader(f.Content)), nil
@@ -221,8 +225,8 @@ func (f File) Undo(_ context.Context, env *resource.Env, previous resource.Obser
 	return PutBack(env, f.Path, previous)
 }
 
-// PutBack restores what a path led to. Where its directory has gone, nothing is restored: a package that brought both
-// was purged.
+// PutBack restores the original file or symlink at path. It does nothing if the parent directory no longer exists,
+// which happens when the package that provided both was purged.
 func PutBack(env *resource.Env, path string, previous resource.Observed) error {
 	if _, err := env.Files.Stat(filepath.Dir(path)); errors.Is(err, fs.ErrNotExist) {
 		return nil
@@ -237,21 +241,21 @@ func PutBack(env *resource.Env, path string, previous resource.Observed) error {
 	}
 	mode, err := strconv.ParseUint(previous.Value("mode"), 8, 32)
 	if err != nil {
-		return fmt.Errorf("what is remembered of %s has the mode %q", path, previous.Value("mode"))
+		return fmt.Errorf("the recorded original state of %s has the invalid mode %q", path, previous.Value("mode"))
 	}
 	owner, group, _ := strings.Cut(previous.Value("owner"), ":")
 	r, err := env.Kept(previous.Value("digest"))
 	if err != nil {
-		return fmt.Errorf("looking for what %s held before: %w", path, err)
+		return fmt.Errorf("opening the backup of %s: %w", path, err)
 	}
 	defer func() { _ = r.Close() }()
 	return env.Files.Write(path, resource.Attributes{Mode: fs.FileMode(mode), Owner: owner, Group: group}, r)
 }
 
-// ModeName is how permissions are written and remembered: "0644".
+// ModeName formats permissions as they are displayed and recorded: "0644".
 func ModeName(m fs.FileMode) string { return fmt.Sprintf("%04o", m.Perm()) }
 
-// TypeName is what users call what a path leads to.
+// TypeName returns the user-facing name of a file type.
 func TypeName(m fs.FileMode) string {
 	switch {
 	case m == 0:

@@ -16,43 +16,45 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
-// HostImage is an image of a bundle, unpacked into a directory from which the host runs it without a container runtime.
-// Each content has a directory of its own, so what runs keeps its files until it is restarted.
+// HostImage is a bundle image that is unpacked into a directory, from which the host runs it without a container
+// runtime. Each version has its own directory, so a running process keeps its files until it is restarted.
 type HostImage struct {
 	Name string `json:"name"` // "haproxy"
-	// Content is the digest of the image's configuration: the same however its layers are compressed.
+	// Content is the digest of the image configuration, which does not depend on how the layers are compressed.
 	Content string `json:"content"`
-	// Layers are digests of tar archives compressed by zstd, the lowest first.
+	// Layers lists the digests of zstd-compressed tar archives, starting with the lowest layer.
 	Layers []string `json:"layers"`
 }
 
-// hostImagesDir is below /opt, where SELinux lets systemd run programs, and which is rarely mounted noexec.
+// hostImagesDir is below /opt, because SELinux lets systemd run binaries there and /opt is rarely mounted noexec.
 const hostImagesDir = "/opt/kubewright/images"
 
-// maxHostLayer is how many bytes a compressed layer may have; those of bundles have 10 MB at most.
+// maxHostLayer is the size limit of a compressed layer in bytes. Bundle layers are at most 10 MB.
 const maxHostLayer = 256 << 20
 
-// Dir is its root directory.
+// Dir returns the root directory of the unpacked image.
 func (h HostImage) Dir() string {
 	hex := strings.TrimPrefix(h.Content, "sha256:")
 	return path.Join(hostImagesDir, h.Name+"-"+hex[:min(len(hex), 12)])
 }
 
-// ID is by the directory.
+// ID identifies the image by its directory.
 func (h HostImage) ID() resource.ID { return resource.ID{Kind: "host-image", Name: h.Dir()} }
 
-// Keeps has the directories above it go with it.
+// Keeps returns the image's directory, so that parent directories created for it are removed with it.
 func (h HostImage) Keeps() []string { return []string{h.Dir()} }
 
-// UndoneLast is so because units stop, and rules are removed, by its programs.
+// UndoneLast marks the image to be removed last, because stopping units and removing rules needs its binaries.
 func (HostImage) UndoneLast() {}
 
-// unpacked says what each file was like when it was written, by its name in the image. It is written last.
+// unpacked returns the record of each file's fingerprint at the time it was unpacked, keyed by its name in the image.
+// The record is written last.
 func (h HostImage) unpacked() resource.Record[map[string]string] {
 	return resource.Record[map[string]string]{Path: path.Join(h.Dir(), ".unpacked.json")}
 }
 
-// look says what a file of the image is like, without reading it; nothing if it is not there.
+// fingerprint summarizes the metadata of a file in the image without reading the file. It returns "" if the file does
+// not exist.
 func (h HostImage) look(env *resource.Env, name string) (string, error) {
 	i, err := env.Files.Stat(path.Join(h.Dir(), name))
 	switch {
@@ -64,7 +66,7 @@ func (h HostImage) look(env *resource.Env, name string) (string, error) {
 	return fmt.Sprint(i.Type|i.Mode, i.Link), err
 }
 
-// Observe finds the first file that is not as it was unpacked: "changed".
+// Observe sets the value "changed" to the first file that has changed since it was unpacked.
 func (h HostImage) Observe(_ context.Context, env *resource.Env) (resource.Observed, error) {
 	was, err := h.unpacked().Read(env)
 	if err != nil || len(was) == 0 {
@@ -78,18 +80,18 @@ func (h HostImage) Observe(_ context.Context, env *resource.Env) (resource.Obser
 	return resource.Observed{State: resource.Present}, nil
 }
 
-// Diff says whether it has to be unpacked.
+// Diff reports whether the image has to be unpacked.
 func (h HostImage) Diff(o resource.Observed) []resource.Change {
 	if o.State == resource.Absent {
 		return []resource.Change{{What: "present", Old: "absent", New: "present"}}
 	}
 	if name := o.Value("changed"); name != "" {
-		return []resource.Change{{What: "content", Why: name + " in it is not what Kubewright unpacked"}}
+		return []resource.Change{{What: "content", Why: name + " has changed since Kubewright unpacked the image"}}
 	}
 	return nil
 }
 
-// Apply unpacks all of it.
+// Apply unpacks all layers.
 func (h HostImage) Apply(ctx context.Context, env *resource.Env, _ resource.Observed) error {
 	if err := env.Files.Mkdir(h.Dir(), resource.Attributes{Mode: 0o755}); err != nil {
 		return err
@@ -97,7 +99,7 @@ func (h HostImage) Apply(ctx context.Context, env *resource.Env, _ resource.Obse
 	types := map[string]byte{".": tar.TypeDir}
 	for _, layer := range h.Layers {
 		if err := h.unpack(ctx, env, layer, types); err != nil {
-			return fmt.Errorf("unpacking the image %s: %w", h.Name, err)
+			return fmt.Errorf("unpacking image %s: %w", h.Name, err)
 		}
 	}
 	if err := relabel(ctx, env, h.Dir()); err != nil {
@@ -114,20 +116,21 @@ func (h HostImage) Apply(ctx context.Context, env *resource.Env, _ resource.Obse
 	return h.unpacked().Write(env, looks)
 }
 
-// unpack writes the files of a layer, and adds their types to those of the layers below.
+// unpack writes the files of a layer and adds their types to types, which also covers the lower layers.
 func (h HostImage) unpack(ctx context.Context, env *resource.Env, layer string, types map[string]byte) error {
 	blob, err := env.Blob(ctx, layer)
 	if err != nil {
 		return err
 	}
 	defer func() { _ = blob.Close() }()
-	// A blob is verified at its end, and a unit may start a file as soon as it is written.
+	// Read the whole blob first: it is verified only at its end, and a unit may execute a file as soon as it is
+	// written.
 	verified, err := io.ReadAll(io.LimitReader(resource.Interruptible(ctx, blob), maxHostLayer+1))
 	if err != nil {
 		return err
 	}
 	if len(verified) > maxHostLayer {
-		return fmt.Errorf("its layer %s has more than %d MiB", resource.ShortDigest(layer), maxHostLayer>>20)
+		return fmt.Errorf("layer %s is larger than %d MiB", resource.ShortDigest(layer), maxHostLayer>>20)
 	}
 	z, err := env.Decompressors.Open(bytes.NewReader(verified))
 	if err != nil {
@@ -143,8 +146,9 @@ func (h HostImage) unpack(ctx context.Context, env *resource.Env, layer string, 
 			return err
 		}
 		name := path.Clean(e.Name)
-		if !fs.ValidPath(name) || types[path.Dir(name)] != tar.TypeDir { // a link could lead out of it
-			return fmt.Errorf("%q is in no directory of the image", e.Name)
+		// a symlink could point outside the image
+		if !fs.ValidPath(name) || types[path.Dir(name)] != tar.TypeDir {
+			return fmt.Errorf("%q is not inside a directory of the image", e.Name)
 		}
 		if err := writeEntry(env, path.Join(h.Dir(), name), e, t); err != nil {
 			return err
@@ -153,7 +157,8 @@ func (h HostImage) unpack(ctx context.Context, env *resource.Env, layer string, 
 	}
 }
 
-// writeEntry writes what belongs to root, and lets nobody else write or gain rights.
+// writeEntry writes one archive entry, owned by root, without group or world write permission and without setuid or
+// setgid bits.
 func writeEntry(env *resource.Env, to string, e *tar.Header, content io.Reader) error {
 	a := resource.Attributes{Mode: fs.FileMode(e.Mode & 0o755)}
 	switch e.Typeflag {
@@ -167,10 +172,11 @@ func writeEntry(env *resource.Env, to string, e *tar.Header, content io.Reader) 
 		}
 		return env.Files.Write(to, a, content)
 	}
-	return fmt.Errorf("%q is neither a file, a directory nor a symbolic link", e.Name)
+	return fmt.Errorf("%q is not a regular file, directory or symlink", e.Name)
 }
 
-// relabel gives files the labels that SELinux has for their paths; new ones have that of their directory.
+// relabel applies the SELinux labels that the policy defines for the paths below dir. New files would otherwise inherit
+// their directory's label.
 func relabel(ctx context.Context, env *resource.Env, dir string) error {
 	_, err := env.Files.Stat("/sys/fs/selinux/enforce")
 	if err == nil {
@@ -182,7 +188,7 @@ func relabel(ctx context.Context, env *resource.Env, dir string) error {
 	return err
 }
 
-// Undo removes it.
+// Undo removes the image's directory.
 func (h HostImage) Undo(_ context.Context, env *resource.Env, _ resource.Observed) error {
 	return env.Files.RemoveAll(h.Dir())
 }

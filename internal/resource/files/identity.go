@@ -10,18 +10,19 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
-// IdentityPath is where a machine keeps who and whose it is: facts.Identity.
+// IdentityPath is the file in which a machine stores its facts.Identity, which names the cluster it belongs to.
 const IdentityPath = resource.Dir + "/identity.json"
 
-// Identity is whose the machine is. Who it is, it says itself: facts.Identity.Machine.
+// Identity records which cluster a machine belongs to. The machine's own identity is not stored; the machine reports it
+// in facts.Identity.Machine.
 type Identity struct {
-	// Cluster is the random name of the cluster.
+	// Cluster is the cluster's random ID.
 	Cluster string `json:"cluster"`
-	// ClusterName is what users call it.
+	// ClusterName is the cluster's user-facing name.
 	ClusterName string `json:"clusterName"`
 }
 
-// ID is the same everywhere.
+// ID returns the same ID on every host.
 func (Identity) ID() resource.ID { return resource.ID{Kind: "identity", Name: "machine"} }
 
 func readIdentity(env *resource.Env) (id facts.Identity, present bool, err error) {
@@ -31,13 +32,13 @@ func readIdentity(env *resource.Env) (id facts.Identity, present bool, err error
 	}
 	if err := json.Unmarshal([]byte(f.Text), &id); err != nil {
 		return id, true,
-			fmt.Errorf("%s is damaged (%w); find out which cluster the machine belongs to, and remove the file",
+			fmt.Errorf("%s is corrupt (%w); find out which cluster the machine belongs to, then remove the file",
 				IdentityPath, err)
 	}
 	return id, true, nil
 }
 
-// Observe reads it. A machine of another cluster is left alone.
+// Observe reads the identity. The resource is blocked if the machine belongs to another cluster.
 func (i Identity) Observe(_ context.Context, env *resource.Env) (resource.Observed, error) {
 	id, present, err := readIdentity(env)
 	if err != nil || !present {
@@ -46,13 +47,13 @@ func (i Identity) Observe(_ context.Context, env *resource.Env) (resource.Observ
 	o := resource.Observed{State: resource.Present,
 		Values: map[string]string{"cluster": id.Cluster, "clusterName": id.ClusterName}}
 	if id.Cluster != "" && id.Cluster != i.Cluster {
-		o.Blocked = fmt.Sprintf("the machine belongs to the cluster %s (%s); reset it there first", id.ClusterName,
+		o.Blocked = fmt.Sprintf("the machine belongs to cluster %s (%s); reset it with that cluster's file first", id.ClusterName,
 			id.Cluster)
 	}
 	return o, nil
 }
 
-// Diff shows what users call the cluster; random names are nobody's concern.
+// Diff shows the cluster's name rather than its random ID, which means nothing to users.
 func (i Identity) Diff(o resource.Observed) []resource.Change {
 	switch {
 	case o.State == resource.Absent || o.Value("cluster") == "":
@@ -63,7 +64,7 @@ func (i Identity) Diff(o resource.Observed) []resource.Change {
 	return nil
 }
 
-// Apply writes it.
+// Apply writes the identity.
 func (i Identity) Apply(_ context.Context, env *resource.Env, _ resource.Observed) error {
 	id := facts.Identity{Cluster: i.Cluster, ClusterName: i.ClusterName}
 	b, err := json.MarshalIndent(id, "", "  ")
@@ -73,7 +74,7 @@ func (i Identity) Apply(_ context.Context, env *resource.Env, _ resource.Observe
 	return env.Files.Write(IdentityPath, resource.Attributes{Mode: 0o644}, strings.NewReader(string(b)+"\n"))
 }
 
-// Undo removes it: the machine is nobody's. One that meanwhile belongs to another cluster stays as it is.
+// Undo removes the identity, unless the machine now belongs to another cluster.
 func (i Identity) Undo(_ context.Context, env *resource.Env, _ resource.Observed) error {
 	id, present, err := readIdentity(env)
 	if err != nil || !present || id.Cluster != i.Cluster {

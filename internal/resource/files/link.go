@@ -13,27 +13,27 @@ import (
 // Link is a symbolic link.
 type Link struct {
 	Path string `json:"path"`
-	// Target is where it points; relative ones start at the directory of Path.
+	// Target is the link's target. A relative target is resolved from the directory of Path.
 	Target string `json:"target"`
-	// MustExist says that the machine has to have the target already: a time zone.
+	// MustExist requires the target to exist on the machine already, as for a time zone.
 	MustExist bool `json:"mustExist,omitempty"`
 }
 
-// ID is its path.
+// ID identifies the link by its path.
 func (l Link) ID() resource.ID { return resource.ID{Kind: "link", Name: l.Path} }
 
-// Keeps is the file that it may replace.
+// Keeps returns the link's path, so that a file that it replaces is backed up.
 func (l Link) Keeps() []string { return []string{l.Path} }
 
-// Observe looks where it points.
+// Observe reads the link's target.
 func (l Link) Observe(ctx context.Context, env *resource.Env) (resource.Observed, error) {
-	// What is replaced has to be remembered as a file is; its text is nobody's concern.
+	// Record a replaced file the way File does, but never show its content.
 	o, err := File{Path: l.Path, Secret: true}.Observe(ctx, env)
 	if err != nil {
 		return resource.Observed{}, err
 	}
 	if o.Value("type") == "directory" {
-		o.Blocked = fmt.Sprintf("%s is a directory; move it away if nobody needs it", l.Path)
+		o.Blocked = fmt.Sprintf("%s is a directory; move it away if it is not needed", l.Path)
 	}
 	if l.MustExist {
 		switch _, err := env.Files.Stat(l.leadsTo(l.Target)); {
@@ -48,7 +48,7 @@ func (l Link) Observe(ctx context.Context, env *resource.Env) (resource.Observed
 	return o, nil
 }
 
-// leadsTo is the absolute path of a target.
+// resolve returns the absolute path of a link target.
 func (l Link) leadsTo(target string) string {
 	if path.IsAbs(target) {
 		return path.Clean(target)
@@ -56,7 +56,7 @@ func (l Link) leadsTo(target string) string {
 	return path.Join(path.Dir(l.Path), target)
 }
 
-// Diff compares where it leads; how that is written does not matter.
+// Diff compares the resolved targets, so relative and absolute forms are equivalent.
 func (l Link) Diff(o resource.Observed) []resource.Change {
 	switch {
 	case o.State == resource.Absent:
@@ -69,12 +69,12 @@ func (l Link) Diff(o resource.Observed) []resource.Change {
 	return nil
 }
 
-// Apply points it there.
+// Apply creates or replaces the link.
 func (l Link) Apply(_ context.Context, env *resource.Env, _ resource.Observed) error {
 	return env.Files.Link(l.Target, l.Path)
 }
 
-// Undo restores what was there.
+// Undo restores the original file or link.
 func (l Link) Undo(_ context.Context, env *resource.Env, previous resource.Observed) error {
 	return PutBack(env, l.Path, previous)
 }

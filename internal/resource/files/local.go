@@ -20,14 +20,15 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
-// Local are the files of this machine, or those below another root directory.
+// Local accesses the files of this machine, or the files below another root directory.
 type Local struct {
 	tree   tree
-	whole  bool // the root is "/"
+	whole  bool // true if the root is "/"
 	owners *localOwners
 }
 
-// tree is what os.Root does. There, links with absolute targets are broken; so the machine itself needs another one.
+// tree is the subset of os.Root that Local uses. os.Root cannot follow symlinks with absolute targets, so the real root
+// needs another implementation.
 type tree interface {
 	Lstat(name string) (fs.FileInfo, error)
 	Readlink(name string) (string, error)
@@ -42,7 +43,7 @@ type tree interface {
 	Close() error
 }
 
-// machine is the tree at "/".
+// hostTree implements tree for "/".
 type machine struct{}
 
 func (machine) Lstat(name string) (fs.FileInfo, error)    { return os.Lstat(name) }
@@ -59,8 +60,8 @@ func (machine) OpenFile(name string, flag int, mode fs.FileMode) (*os.File, erro
 	return os.OpenFile(name, flag, mode)
 }
 
-// NewLocal are those of the machine, or those below another root directory, which they do not leave. Close them when
-// they are done with.
+// NewLocal returns a Local for the given root directory. Paths cannot escape from that directory. The caller must close
+// the Local.
 func NewLocal(root string) (Local, error) {
 	if filepath.Clean(root) == "/" {
 		return Local{machine{}, true, &localOwners{}}, nil
@@ -72,10 +73,10 @@ func NewLocal(root string) (Local, error) {
 	return Local{r, false, &localOwners{}}, nil
 }
 
-// Close lets go of the root directory.
+// Close releases the root directory.
 func (l Local) Close() error { return l.tree.Close() }
 
-// in is a path as the tree wants it.
+// treePath converts an absolute path to the form that l.tree expects.
 func (l Local) in(name string) string {
 	if l.whole {
 		return path.Clean(name)
@@ -83,7 +84,7 @@ func (l Local) in(name string) string {
 	return cmp.Or(strings.TrimPrefix(path.Clean("/"+name), "/"), ".")
 }
 
-// Stat does not follow links.
+// Stat returns a file's metadata. It does not follow symlinks.
 func (l Local) Stat(name string) (resource.Info, error) {
 	fi, err := l.tree.Lstat(l.in(name))
 	if err != nil {
@@ -97,7 +98,7 @@ func (l Local) Stat(name string) (resource.Info, error) {
 	}
 	st, ok := fi.Sys().(*syscall.Stat_t)
 	if !ok {
-		return resource.Info{}, fmt.Errorf("%s has no owner", name)
+		return resource.Info{}, fmt.Errorf("cannot determine the owner of %s", name)
 	}
 	i.ModTime, i.Changed, i.Inode = fi.ModTime(), time.Unix(st.Ctim.Unix()), st.Ino
 	if i.Owner, err = l.nameOf("/etc/passwd", st.Uid); err != nil {
@@ -107,7 +108,7 @@ func (l Local) Stat(name string) (resource.Info, error) {
 	return i, err
 }
 
-// notThere makes of a path that leads through a file one that is not there.
+// notDirAsNotExist makes ENOTDIR, the error for a path that passes through a regular file, match fs.ErrNotExist.
 func notThere(err error) error {
 	if errors.Is(err, syscall.ENOTDIR) {
 		return fmt.Errorf("%w: %w", fs.ErrNotExist, err)
@@ -115,7 +116,7 @@ func notThere(err error) error {
 	return err
 }
 
-// Open opens a file; links are followed.
+// Open opens a file for reading. It follows symlinks.
 func (l Local) Open(name string) (io.ReadCloser, error) {
 	f, err := l.tree.OpenFile(l.in(name), os.O_RDONLY, 0)
 	if err != nil {
@@ -124,13 +125,14 @@ func (l Local) Open(name string) (io.ReadCloser, error) {
 	return f, nil
 }
 
-// beside is the name under which something is made before it takes its place. It is always the same, so that what a
-// killed process left is found and taken by the next one; programs that read all files of a directory skip it.
+// tempPath returns the temporary path at which a file is created before it is renamed to name. The path is
+// deterministic, so the next process replaces any leftover of a killed one. It starts with a dot, so programs that read
+// a whole directory skip it.
 func beside(name string) string {
 	return path.Join(path.Dir(name), "."+path.Base(name)+".kubewright")
 }
 
-// Write writes a file beside, and renames it.
+// Write replaces a file atomically, by writing a temporary file and renaming it.
 func (l Local) Write(name string, a resource.Attributes, content io.Reader) (err error) {
 	if err := l.mkdirAll(path.Dir(name)); err != nil {
 		return err
@@ -167,7 +169,7 @@ func (l Local) Write(name string, a resource.Attributes, content io.Reader) (err
 	return l.sync(path.Dir(name))
 }
 
-// sync has what changed in a directory written to the disk.
+// sync flushes a directory's entries to disk.
 func (l Local) sync(dir string) error {
 	d, err := l.tree.OpenFile(l.in(dir), os.O_RDONLY, 0)
 	if err != nil {
@@ -176,7 +178,7 @@ func (l Local) sync(dir string) error {
 	return errors.Join(d.Sync(), d.Close())
 }
 
-// own gives a file (in the tree) its owner and mode.
+// setOwnerAndMode sets the owner and mode of a file, given by its tree path.
 func (l Local) own(in string, a resource.Attributes) error {
 	uid, err := l.numberOf("/etc/passwd", a.Owner)
 	if err != nil {
@@ -196,23 +198,23 @@ func (l Local) own(in string, a resource.Attributes) error {
 		}
 	}
 	if fi.Mode()&fs.ModeSymlink != 0 || fi.Mode().Perm() == a.Mode.Perm() && a.Mode&fs.ModeSetgid == 0 {
-		return nil // links have no mode of their own
+		return nil // symlinks have no mode
 	}
 	return l.tree.Chmod(in, a.Mode&(fs.ModePerm|fs.ModeSetgid))
 }
 
-// SetAttributes changes what differs.
+// SetAttributes sets a file's owner and mode if they differ.
 func (l Local) SetAttributes(name string, a resource.Attributes) error { return l.own(l.in(name), a) }
 
-// mkdirAll makes a directory, and those above it that are missing, for all to read.
+// mkdirAll creates a directory and its missing parents, with mode 0755.
 func (l Local) mkdirAll(dir string) error {
 	fi, err := l.tree.Lstat(l.in(dir))
 	switch {
 	case err == nil && fi.Mode()&fs.ModeSymlink != 0:
-		_, err := l.List(dir) // it has to lead to a directory
+		_, err := l.List(dir) // the symlink must point to a directory
 		return err
 	case err == nil && !fi.IsDir():
-		return fmt.Errorf("%s is not a directory; move it away if nobody needs it", dir)
+		return fmt.Errorf("%s is not a directory; move it away if it is not needed", dir)
 	case err == nil:
 		return nil
 	case !errors.Is(notThere(err), fs.ErrNotExist):
@@ -221,7 +223,7 @@ func (l Local) mkdirAll(dir string) error {
 	return l.Mkdir(dir, resource.Attributes{Mode: 0o755})
 }
 
-// Mkdir makes a directory. If it is there, it gets the attributes.
+// Mkdir creates a directory. If the directory exists, Mkdir sets its attributes.
 func (l Local) Mkdir(name string, a resource.Attributes) error {
 	if name := path.Clean(name); name != "/" {
 		if err := l.mkdirAll(path.Dir(name)); err != nil {
@@ -240,12 +242,12 @@ func (l Local) Mkdir(name string, a resource.Attributes) error {
 	if fi, err := l.tree.Lstat(l.in(name)); err != nil {
 		return err
 	} else if !fi.IsDir() {
-		return fmt.Errorf("%s is a %s; move it away if nobody needs it", name, TypeName(fi.Mode().Type()))
+		return fmt.Errorf("%s is a %s, not a directory; move it away if it is not needed", name, TypeName(fi.Mode().Type()))
 	}
 	return l.own(l.in(name), a)
 }
 
-// Link makes a link beside, and renames it.
+// Link replaces a symlink atomically, by creating a temporary link and renaming it.
 func (l Local) Link(target, name string) error {
 	if err := l.mkdirAll(path.Dir(name)); err != nil {
 		return err
@@ -276,8 +278,8 @@ func (l Local) Remove(name string) error {
 	return l.sync(path.Dir(name))
 }
 
-// RemoveAll removes all below a path, too. It never goes into other file systems: what is mounted there may be other
-// users' data. Of a path that is a mount point itself it leaves the empty directory.
+// RemoveAll removes a path and everything below it. It never descends into other file systems, which may hold other
+// users' data. If the path is itself a mount point, the empty directory remains.
 func (l Local) RemoveAll(name string) error {
 	if l.whole {
 		if done, err := l.clearMounted(name); done || err != nil {
@@ -293,7 +295,8 @@ func (l Local) RemoveAll(name string) error {
 	return nil
 }
 
-// clearMounted refuses if something is mounted below a path, and clears a path that is a mount point itself.
+// clearMounted fails if anything is mounted below a path. If the path is itself a mount point, it empties the
+// directory.
 func (l Local) clearMounted(name string) (done bool, err error) {
 	above, err := filepath.EvalSymlinks(path.Dir(path.Clean(name)))
 	if errors.Is(err, fs.ErrNotExist) {
@@ -309,15 +312,16 @@ func (l Local) clearMounted(name string) (done bool, err error) {
 	return true, l.empty(name)
 }
 
-// mountedBelow refuses if something is mounted below a path without links, and says whether it is a mount point itself.
+// mountedBelow fails if anything is mounted below name, which must not contain symlinks. It reports whether name is
+// itself a mount point.
 func (l Local) mountedBelow(name string) (itself bool, err error) {
 	mounts, err := mountinfo.GetMounts(mountinfo.PrefixFilter(name))
 	if err != nil {
-		return false, fmt.Errorf("looking for mounts below %s: %w", name, err)
+		return false, fmt.Errorf("listing mounts below %s: %w", name, err)
 	}
 	for _, m := range mounts {
 		if m.Mountpoint != name {
-			return false, fmt.Errorf("%s is not removed, since something is mounted at %s; unmount that", name,
+			return false, fmt.Errorf("cannot remove %s, because a file system is mounted at %s; unmount it", name,
 				m.Mountpoint)
 		}
 		itself = true
@@ -325,7 +329,8 @@ func (l Local) mountedBelow(name string) (itself bool, err error) {
 	return itself, nil
 }
 
-// Clear removes all that a directory holds but lost+found, and nothing if anything is mounted below it.
+// Clear removes a directory's contents except lost+found. It removes nothing if anything is mounted below the
+// directory.
 func (l Local) Clear(name string) error {
 	if l.whole {
 		real, err := filepath.EvalSymlinks(name)
@@ -361,7 +366,7 @@ func (l Local) empty(name string) error {
 	return l.sync(name)
 }
 
-// List names what a directory holds.
+// List returns the sorted names of a directory's entries.
 func (l Local) List(name string) ([]string, error) {
 	d, err := l.tree.OpenFile(l.in(name), os.O_RDONLY|unix.O_DIRECTORY|unix.O_NONBLOCK, 0)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -378,7 +383,7 @@ func (l Local) List(name string) ([]string, error) {
 	return names, nil
 }
 
-// Move renames, and never over something that is there.
+// Move renames a file or directory. It fails if the destination exists.
 func (l Local) Move(from, to string) error {
 	if _, err := l.tree.Lstat(l.in(to)); err == nil {
 		return &fs.PathError{Op: "move", Path: to, Err: fs.ErrExist}
@@ -396,7 +401,7 @@ func (l Local) Move(from, to string) error {
 	return l.sync(path.Dir(to))
 }
 
-// Free asks the file system that a path is on, or will be.
+// Free returns the available bytes on the file system that contains, or would contain, a path.
 func (l Local) Free(name string) (uint64, error) {
 	for dir := path.Clean(name); ; dir = path.Dir(dir) {
 		f, err := l.tree.OpenFile(l.in(dir), os.O_RDONLY|unix.O_NONBLOCK, 0)
@@ -409,7 +414,7 @@ func (l Local) Free(name string) (uint64, error) {
 		var st unix.Statfs_t
 		err = unix.Fstatfs(int(f.Fd()), &st)
 		if err := errors.Join(err, f.Close()); err != nil {
-			return 0, fmt.Errorf("asking for the free disk space below %s: %w", name, err)
+			return 0, fmt.Errorf("checking free disk space for %s: %w", name, err)
 		}
 		return st.Bavail * uint64(st.Bsize), nil
 	}

@@ -6,16 +6,16 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
-// Noticed is that a machine took notice of an event since it booted, so that what restarts on it does so once. Unlike
-// a file it is not undone, and so leaves no difference when nothing asks for it any more.
+// Noticed records that a machine has handled an event since it booted, so that restarts triggered by the event happen
+// only once. Unlike a File, it is never undone, so it causes no diff when it is no longer declared.
 type Noticed struct {
-	// What changed by the event: "the state of the API".
+	// What describes what the event changed: "the state of the API".
 	What string `json:"what"`
-	// Event names it. Only the last one is remembered.
+	// Event identifies the event. Only the last event is recorded.
 	Event string `json:"event"`
 }
 
-// ID is what changed.
+// ID identifies the resource by What.
 func (n Noticed) ID() resource.ID { return resource.ID{Kind: "noticed", Name: n.What} }
 
 func (n Noticed) file() File { return NewFile("/run/kubewright-noticed", n.Event+"\n") }
@@ -25,7 +25,7 @@ func (n Noticed) Observe(ctx context.Context, env *resource.Env) (resource.Obser
 	return n.file().Observe(ctx, env)
 }
 
-// Diff names the event, if it is a new one.
+// Diff reports the event if it has not been recorded yet.
 func (n Noticed) Diff(o resource.Observed) []resource.Change {
 	if len(n.file().Diff(o)) == 0 {
 		return nil
@@ -33,7 +33,7 @@ func (n Noticed) Diff(o resource.Observed) []resource.Change {
 	return []resource.Change{{What: "changed", Why: n.Event}}
 }
 
-// Apply remembers it.
+// Apply records the event.
 func (n Noticed) Apply(ctx context.Context, env *resource.Env, o resource.Observed) error {
 	return n.file().Apply(ctx, env, o)
 }

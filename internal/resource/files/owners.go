@@ -13,14 +13,14 @@ import (
 	"syscall"
 )
 
-// localOwners are the users and groups that passwd(5) and group(5) named when they were last read. Each look at a file
-// asks for one of either, so they are kept. It is safe for use by several goroutines.
+// localOwners caches the users and groups from passwd(5) and group(5), because every Stat looks up one of each. It is
+// safe for concurrent use.
 type localOwners struct {
 	mu   sync.Mutex
-	read map[string]ownersRead // by path
+	read map[string]ownersRead // keyed by path
 }
 
-// ownersRead is what was read of one of the files.
+// cachedOwners is the parsed content of one of the two files.
 type ownersRead struct {
 	file   fileState
 	owners []localOwner
@@ -32,14 +32,14 @@ type localOwner struct {
 	id   uint32
 }
 
-// fileState is what is another if a file has changed.
+// fileState is the metadata that reveals whether a file has changed.
 type fileState struct {
 	device, inode uint64
 	size          int64
 	mtime, ctime  syscall.Timespec
 }
 
-// stateOf is known of real files.
+// statFileState extracts the fileState from fi. It returns false if fi does not describe a real file.
 func stateOf(fi fs.FileInfo) (s fileState, ok bool) {
 	st, ok := fi.Sys().(*syscall.Stat_t)
 	if !ok {
@@ -48,13 +48,13 @@ func stateOf(fi fs.FileInfo) (s fileState, ok bool) {
 	return fileState{uint64(st.Dev), st.Ino, st.Size, st.Mtim, st.Ctim}, true
 }
 
-// named are the entries of passwd(5) or group(5), in order. The machine's libraries may know others from the network;
-// those have to be given by number.
+// readOwners returns the entries of passwd(5) or group(5) in order. Users and groups from a network directory are not
+// included and must be given by numeric ID.
 func (l Local) named(file string) ([]localOwner, error) {
 	l.owners.mu.Lock()
 	defer l.owners.mu.Unlock()
-	// Where the path is a link, this is the state of the link, which is never that of what was read; so that is read
-	// each time.
+	// For a symlink, this is the state of the link, which never matches the cached file, so the file is read every
+	// time.
 	if fi, err := l.tree.Lstat(l.in(file)); err == nil {
 		read, there := l.owners.read[file]
 		if now, ok := stateOf(fi); ok && there && now == read.file {
@@ -69,7 +69,8 @@ func (l Local) named(file string) ([]localOwner, error) {
 		return nil, err
 	}
 	defer func() { _ = f.Close() }()
-	// The state comes first: of what changes while it is read, it is an old one, and the next look finds another.
+	// Take the state before reading. If the file changes during the read, the cached state is then outdated and the
+	// next call reads the file again.
 	fi, err := f.Stat()
 	if err != nil {
 		return nil, err
@@ -88,7 +89,7 @@ func (l Local) named(file string) ([]localOwner, error) {
 	return owners, nil
 }
 
-// parseOwners reads passwd(5) or group(5). Lines that are none of theirs are skipped.
+// parseOwners parses passwd(5) or group(5). It skips malformed lines.
 func parseOwners(text string) []localOwner {
 	var owners []localOwner
 	for line := range strings.Lines(text) {
@@ -103,7 +104,7 @@ func parseOwners(text string) []localOwner {
 	return owners
 }
 
-// nameOf is the name of a number, or the number where it has none.
+// ownerName returns the name for a numeric ID, or the number itself if the ID has no name.
 func (l Local) nameOf(file string, id uint32) (string, error) {
 	owners, err := l.named(file)
 	for _, o := range owners {
@@ -114,7 +115,7 @@ func (l Local) nameOf(file string, id uint32) (string, error) {
 	return strconv.FormatUint(uint64(id), 10), err
 }
 
-// numberOf is the number of a name, or of root.
+// ownerID returns the numeric ID for a name. An empty name means root.
 func (l Local) numberOf(file, name string) (int, error) {
 	name = cmp.Or(name, "root")
 	if id, err := strconv.ParseUint(name, 10, 31); err == nil {
@@ -127,7 +128,7 @@ func (l Local) numberOf(file, name string) (int, error) {
 		}
 	}
 	if err == nil {
-		err = fmt.Errorf("%s has no %s; create it, or give a number", file, name)
+		err = fmt.Errorf("%s has no entry for %s; create one, or use a numeric ID", file, name)
 	}
 	return -1, err
 }

@@ -11,24 +11,24 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
-// OwnProgram is a copy of the binary that the agent is, for what a machine does by itself. It stays what it is until
-// somebody applies by another version.
+// OwnProgram is a copy of the agent's binary, for tasks that a machine runs on its own. It changes only when another
+// version of Kubewright applies the cluster.
 type OwnProgram struct {
 	Path string `json:"path"`
 }
 
-// ID is the path.
+// ID identifies the copy by its path.
 func (p OwnProgram) ID() resource.ID { return resource.ID{Kind: "own-program", Name: p.Path} }
 
-// Keeps is what was there before.
+// Keeps returns the path, so that a file that the copy replaces is backed up.
 func (p OwnProgram) Keeps() []string { return []string{p.Path} }
 
-// file is what shall be there.
+// file returns the desired file.
 func (p OwnProgram) file(digest string) File {
 	return File{Path: p.Path, Mode: programMode, Digest: digest}
 }
 
-// Observe compares it with the agent's own.
+// Observe compares the copy with the agent's binary.
 func (p OwnProgram) Observe(ctx context.Context, env *resource.Env) (resource.Observed, error) {
 	own, err := env.Program()
 	if err != nil {
@@ -47,7 +47,7 @@ func (p OwnProgram) Observe(ctx context.Context, env *resource.Env) (resource.Ob
 	return o, err
 }
 
-// Diff says that it is of another version.
+// Diff reports a version change if the copy differs from the agent's binary.
 func (p OwnProgram) Diff(o resource.Observed) []resource.Change {
 	if o.State == resource.Present && o.Value("type") == "file" && o.Value("digest") != o.Value("wanted") {
 		return []resource.Change{{What: "version", Old: "another", New: "this one"}}
@@ -55,7 +55,7 @@ func (p OwnProgram) Diff(o resource.Observed) []resource.Change {
 	return p.file(o.Value("wanted")).Diff(o)
 }
 
-// Apply copies it.
+// Apply copies the agent's binary.
 func (p OwnProgram) Apply(_ context.Context, env *resource.Env, _ resource.Observed) error {
 	own, err := env.Program()
 	if err != nil {
@@ -65,7 +65,7 @@ func (p OwnProgram) Apply(_ context.Context, env *resource.Env, _ resource.Obser
 	return env.Files.Write(p.Path, resource.Attributes{Mode: programMode}, own)
 }
 
-// Undo restores what was there.
+// Undo restores the original file.
 func (p OwnProgram) Undo(_ context.Context, env *resource.Env, previous resource.Observed) error {
 	return PutBack(env, p.Path, previous)
 }

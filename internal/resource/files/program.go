@@ -17,47 +17,48 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
-// Program is a binary of a bundle, in its place and with the links by which it is called.
+// Program is an installed binary from a bundle, together with the symlinks through which it is invoked.
 type Program struct {
 	Name string `json:"name"` // unique on a machine: "kubernetes"
-	// Path of the file: "/usr/local/bin/kubernetes". It is 0755 root:root.
+	// Path is the binary's path: "/usr/local/bin/kubernetes". Its mode is 0755 and its owner root:root.
 	Path string `json:"path"`
-	// Blob is the digest ("sha256:…") of a tar archive compressed by zstd that holds one regular file, at Path.
+	// Blob is the digest ("sha256:…") of a zstd-compressed tar archive that contains one regular file, at Path.
 	Blob string `json:"blob"`
-	// Content is the digest of that archive before it was compressed; empty in bundles that do not say it.
+	// Content is the digest of the uncompressed archive. It is empty if the bundle does not provide it.
 	Content string `json:"content,omitempty"`
-	// Size of the blob in bytes, to say how far it is; 0 if unknown.
+	// Size is the blob's size in bytes, for progress reports, or 0 if it is unknown.
 	Size int64 `json:"size,omitempty"`
-	// Commands are names that are links to it, beside it.
+	// Commands lists the names of symlinks to the binary, in the same directory.
 	Commands []string `json:"commands,omitempty"`
-	// Replaceable says that others may install commands of these names, which then stay. Commands are scripts instead
-	// of links then: cp writes through a link, and would replace all commands with one.
+	// Replaceable is true if other software may install commands with these names; those are then left alone. The
+	// commands are wrapper scripts instead of symlinks, because cp writes through a symlink and would replace all
+	// commands at once.
 	Replaceable bool `json:"replaceable,omitempty"`
 }
 
 const programMode fs.FileMode = 0o755
 
-// stampsDir holds what is known of each binary that was installed.
+// stampsDir holds a Stamp for each installed binary.
 const stampsDir = resource.Dir + "/programs"
 
-// Stamp says which blob a file came from, and what the file was like then: while it is still like that, nobody has to
-// read it.
+// Stamp records which blob a file was installed from, and the file's metadata at that time. While the metadata is
+// unchanged, the file need not be read.
 type Stamp struct {
 	Path    string    `json:"path"`
 	Blob    string    `json:"blob"`
-	Digest  string    `json:"digest"` // of the file's content
+	Digest  string    `json:"digest"` // digest of the file's content
 	Size    int64     `json:"size"`
 	ModTime time.Time `json:"modTime"`
 	Changed time.Time `json:"changed"`
 	Inode   uint64    `json:"inode"`
-	Content string    `json:"content,omitempty"` // of the blob, before it was compressed
+	Content string    `json:"content,omitempty"` // digest of the uncompressed blob
 }
 
 func (s Stamp) fits(i resource.Info) bool {
 	return s.Size == i.Size && s.Inode == i.Inode && s.ModTime.Equal(i.ModTime) && s.Changed.Equal(i.Changed)
 }
 
-// ID is by the name.
+// ID identifies the binary by its name.
 func (p Program) ID() resource.ID { return resource.ID{Kind: "program", Name: p.Name} }
 
 func (p Program) stamp() resource.Record[Stamp] {
@@ -66,7 +67,7 @@ func (p Program) stamp() resource.Record[Stamp] {
 
 func (p Program) link(command string) string { return path.Join(path.Dir(p.Path), command) }
 
-// Keeps are the file and those in whose place links come.
+// Keeps returns the paths of the binary and its commands, so that the files they replace are backed up.
 func (p Program) Keeps() []string {
 	paths := []string{p.Path}
 	for _, c := range p.Commands {
@@ -75,8 +76,8 @@ func (p Program) Keeps() []string {
 	return paths
 }
 
-// Observe finds type, mode, owner and digest of the file, and "blob" if the file is what came of one. What stands where
-// the links belong is in values that begin with the command's name: "kubelet target".
+// Observe returns the file's type, mode, owner and digest, and "blob" if the file was installed from a blob. The files
+// at the commands' paths are described by values prefixed with the command name: "kubelet target".
 func (p Program) Observe(ctx context.Context, env *resource.Env) (resource.Observed, error) {
 	s, err := p.stamp().Read(env)
 	if err != nil {
@@ -109,8 +110,8 @@ func (p Program) Observe(ctx context.Context, env *resource.Env) (resource.Obser
 	return o, nil
 }
 
-// observePath says what a path leads to, in the values that PutBack reads; nothing if it is a broken link. It reads the
-// file only if the stamp is not of it.
+// observePath describes the file at a path with the values that PutBack reads. It returns nil if the path does not
+// exist. It reads the file only if the stamp does not match it.
 func observePath(ctx context.Context, env *resource.Env, name string, s Stamp) (map[string]string, error) {
 	i, err := env.Files.Stat(name)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -142,12 +143,13 @@ func observePath(ctx context.Context, env *resource.Env, name string, s Stamp) (
 	return v, nil
 }
 
-// installed says whether the file is what comes of the blob: the same binary may have been compressed in another way.
+// installed reports whether the file was installed from this blob, or from one with the same content compressed
+// differently.
 func (p Program) installed(o resource.Observed) bool {
 	return o.Value("blob") == p.Blob || p.Content != "" && o.Value("content") == p.Content
 }
 
-// Diff names what is not as the blob has it, and links that are not there.
+// Diff reports how the file differs from the blob, and lists the missing commands.
 func (p Program) Diff(o resource.Observed) []resource.Change {
 	var changes []resource.Change
 	switch {
@@ -157,11 +159,11 @@ func (p Program) Diff(o resource.Observed) []resource.Change {
 		changes = append(changes, resource.Change{What: "type", Old: o.Value("type"), New: "file"})
 	case o.Value("blob") == "":
 		now := resource.ShortDigest(o.Value("digest"))
-		changes = append(changes, resource.Change{What: "content", Old: now, New: "of blob " +
-			resource.ShortDigest(p.Blob), Why: "it is not what Kubewright installed"})
+		changes = append(changes, resource.Change{What: "content", Old: now, New: "from blob " +
+			resource.ShortDigest(p.Blob), Why: "the file is not the one that Kubewright installed"})
 	case !p.installed(o):
-		changes = append(changes, resource.Change{What: "content", Old: "of blob " +
-			resource.ShortDigest(o.Value("blob")), New: "of blob " + resource.ShortDigest(p.Blob)})
+		changes = append(changes, resource.Change{What: "content", Old: "from blob " +
+			resource.ShortDigest(o.Value("blob")), New: "from blob " + resource.ShortDigest(p.Blob)})
 	default:
 		if want := ModeName(programMode); o.Value("mode") != want {
 			changes = append(changes, resource.Change{What: "mode", Old: o.Value("mode"), New: want})
@@ -182,7 +184,7 @@ func (p Program) Diff(o resource.Observed) []resource.Change {
 	return changes
 }
 
-// has says whether a command may stay as it is.
+// hasCommand reports whether the file at a command's path is acceptable.
 func (p Program) has(o resource.Observed, command string) bool {
 	linked := linkName(o, command) == "link to "+path.Base(p.Path)
 	if t := o.Value(command + " type"); p.Replaceable {
@@ -191,7 +193,7 @@ func (p Program) has(o resource.Observed, command string) bool {
 	return linked
 }
 
-// put makes a command lead to the binary.
+// installCommand creates the symlink or script through which a command runs the binary.
 func (p Program) put(env *resource.Env, command string) error {
 	if !p.Replaceable {
 		return env.Files.Link(path.Base(p.Path), p.link(command))
@@ -200,7 +202,7 @@ func (p Program) put(env *resource.Env, command string) error {
 	return env.Files.Write(p.link(command), resource.Attributes{Mode: programMode}, strings.NewReader(script))
 }
 
-// linkName says in words what stands in the place of a link.
+// linkName describes the file at a command's path.
 func linkName(o resource.Observed, command string) string {
 	switch t := o.Value(command + " type"); t {
 	case "":
@@ -212,7 +214,7 @@ func linkName(o resource.Observed, command string) string {
 	}
 }
 
-// Apply installs what differs. A binary that runs goes on with the file it was started from.
+// Apply installs whatever differs. A running process keeps using the file that it was started from.
 func (p Program) Apply(ctx context.Context, env *resource.Env, o resource.Observed) error {
 	for _, place := range append([]string{""}, p.Commands...) {
 		name, t := p.Path, o.Value("type")
@@ -220,7 +222,7 @@ func (p Program) Apply(ctx context.Context, env *resource.Env, o resource.Observ
 			name, t = p.link(place), o.Value(place+" type")
 		}
 		if t == "directory" || t == "special file" {
-			return resource.BlockedError{Reason: fmt.Sprintf("%s is a %s; move it away if nobody needs it", name, t)}
+			return resource.BlockedError{Reason: fmt.Sprintf("%s is a %s; move it away if it is not needed", name, t)}
 		}
 	}
 	var err error
@@ -246,7 +248,7 @@ func (p Program) Apply(ctx context.Context, env *resource.Env, o resource.Observ
 func (p Program) install(ctx context.Context, env *resource.Env) error {
 	blob, err := env.Blob(ctx, p.Blob)
 	if err != nil {
-		return fmt.Errorf("getting program %s: %w", p.Name, err)
+		return fmt.Errorf("fetching program %s: %w", p.Name, err)
 	}
 	defer func() { _ = blob.Close() }()
 	r, err := openProgram(env.Decompressors, &resource.Counted{From: resource.Interruptible(ctx, blob),
@@ -264,7 +266,7 @@ func (p Program) install(ctx context.Context, env *resource.Env) error {
 	return p.writeStamp(env, resource.HashDigest(r.sum))
 }
 
-// repair gives the file its attributes, and a stamp that fits it again.
+// fixAttributes resets the file's mode and owner, and updates its stamp.
 func (p Program) fixAttributes(env *resource.Env, digest string) error {
 	if err := env.Files.SetAttributes(p.Path, resource.Attributes{Mode: programMode}); err != nil {
 		return err
@@ -280,14 +282,14 @@ func (p Program) writeStamp(env *resource.Env, digest string) error {
 	return p.stamp().Write(env, Stamp{p.Path, p.Blob, digest, i.Size, i.ModTime, i.Changed, i.Inode, p.Content})
 }
 
-// programReader reads the one file of an archive. It ends without an error only after the blob did, which is verified
-// by then.
+// programReader reads the single file in an archive. It returns io.EOF only after it has read the blob to its end,
+// which verifies the blob.
 type programReader struct {
 	blob io.Reader
 	zstd io.ReadCloser
 	tar  *tar.Reader
 	name string
-	size int64 // bytes of the file
+	size int64 // file size in bytes
 	sum  hash.Hash
 }
 
@@ -299,10 +301,10 @@ func openProgram(d *resource.Decompressors, blob io.Reader, name string) (*progr
 	r := &programReader{blob: blob, zstd: z, tar: tar.NewReader(z), name: name, sum: sha256.New()}
 	h, err := nextFile(r.tar)
 	if err == nil && path.Clean(h.Name) != name {
-		err = fmt.Errorf("the blob holds %s, not %s", h.Name, name)
+		err = fmt.Errorf("the blob contains %s instead of %s", h.Name, name)
 	}
 	if errors.Is(err, io.EOF) {
-		err = errors.New("the blob holds no file")
+		err = errors.New("the blob contains no file")
 	}
 	if err != nil {
 		r.close()
@@ -312,7 +314,7 @@ func openProgram(d *resource.Decompressors, blob io.Reader, name string) (*progr
 	return r, nil
 }
 
-// nextFile goes to the next regular file of an archive; io.EOF if there is none.
+// nextFile advances to the next regular file in an archive. It returns io.EOF if there is none.
 func nextFile(t *tar.Reader) (*tar.Header, error) {
 	for {
 		h, err := t.Next()
@@ -324,7 +326,7 @@ func nextFile(t *tar.Reader) (*tar.Header, error) {
 			return h, nil
 		case tar.TypeDir:
 		default:
-			return nil, fmt.Errorf("%s in the archive is neither file nor directory", h.Name)
+			return nil, fmt.Errorf("%s in the archive is not a regular file or directory", h.Name)
 		}
 	}
 }
@@ -336,11 +338,11 @@ func (r *programReader) Read(b []byte) (int, error) {
 		return n, err
 	}
 	if h, err := nextFile(r.tar); err == nil {
-		return n, fmt.Errorf("the blob holds %s besides %s", h.Name, r.name)
+		return n, fmt.Errorf("the blob contains %s in addition to %s", h.Name, r.name)
 	} else if !errors.Is(err, io.EOF) {
 		return n, err
 	}
-	// Whether it is the right blob is known at its very end.
+	// The blob is verified only once it has been read to the end.
 	if _, err := io.Copy(io.Discard, r.zstd); err != nil {
 		return n, err
 	}
@@ -350,18 +352,18 @@ func (r *programReader) Read(b []byte) (int, error) {
 	return n, io.EOF
 }
 
-// programPiece is how many bytes of a binary are written at once: a file system that gets much at once takes a third
-// less for it (ext4, Linux 6.18).
+// programChunk is the write size for binaries, in bytes. Large writes cost the file system a third less (ext4, Linux
+// 6.18).
 const programPiece = 256 << 10
 
-// WriteTo is how io.Copy reads it.
+// WriteTo implements io.WriterTo, so that io.Copy writes large chunks.
 func (r *programReader) WriteTo(w io.Writer) (int64, error) {
 	return io.CopyBuffer(struct{ io.Writer }{w}, struct{ io.Reader }{r}, make([]byte, programPiece))
 }
 
 func (r *programReader) close() { _ = r.zstd.Close() }
 
-// Undo restores what was at each of its places before.
+// Undo restores the original files at the paths of the binary and its commands.
 func (p Program) Undo(_ context.Context, env *resource.Env, previous resource.Observed) error {
 	var errs []error
 	for _, c := range p.Commands {
@@ -383,8 +385,8 @@ func (p Program) Undo(_ context.Context, env *resource.Env, previous resource.Ob
 	return errors.Join(errs...)
 }
 
-// InstalledPrograms are the stamps of binaries that are as they were installed, by digest of their blob. One of which
-// nothing can be learned travels.
+// InstalledPrograms returns the stamps of the binaries that are unchanged since their installation, keyed by blob
+// digest. A binary whose state cannot be read is omitted, so its blob is transferred.
 func InstalledPrograms(env *resource.Env) map[string]Stamp {
 	all := map[string]Stamp{}
 	names, err := env.Files.List(stampsDir)
@@ -403,7 +405,8 @@ func InstalledPrograms(env *resource.Env) map[string]Stamp {
 	return all
 }
 
-// Archive is the archive that a binary was installed of: it held this one file, as bundles have it.
+// Archive reconstructs the tar archive that a binary was installed from. As in a bundle, the archive contains only this
+// file.
 func (s Stamp) Archive(ctx context.Context, env *resource.Env) (io.ReadCloser, error) {
 	var head bytes.Buffer
 	h := &tar.Header{Typeflag: tar.TypeReg, Name: s.Path[1:], Mode: int64(programMode), Size: s.Size,

@@ -9,26 +9,26 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
-// Required is a file that somebody else puts on the machine, and without which a program does not start.
+// Required is a file that a program needs in order to start and that Kubewright does not provide.
 type Required struct {
 	Path string `json:"path"`
-	// Reader is that program.
+	// Reader is the program that needs the file.
 	Reader string `json:"reader"`
-	// By is the field of the cluster file that names it.
+	// By is the cluster file field that references the file.
 	By string `json:"by"`
 }
 
-// ID names the reader, too: each of several needs it in its own step.
+// ID includes the reader, because each reader requires the file in its own step.
 func (r Required) ID() resource.ID {
 	return resource.ID{Kind: "required-file", Name: r.Path + " of " + r.Reader}
 }
 
-// Observe finds it blocked unless the path leads to a file.
+// Observe blocks the resource unless the path resolves to a file.
 func (r Required) Observe(_ context.Context, env *resource.Env) (resource.Observed, error) {
-	f, err := env.Files.Open(r.Path) // it follows links
+	f, err := env.Files.Open(r.Path) // follows symlinks
 	if errors.Is(err, fs.ErrNotExist) {
-		return resource.Observed{State: resource.Absent, Blocked: fmt.Sprintf("%s names %s, which is neither on the "+
-			"host nor in \"files\" of the cluster file for its roles; add it there", r.By, r.Path)}, nil
+		return resource.Observed{State: resource.Absent, Blocked: fmt.Sprintf("%s refers to %s, which is neither on the host nor "+
+			"in the cluster file's \"files\" for the host's roles; add it to \"files\"", r.By, r.Path)}, nil
 	}
 	if err != nil {
 		return resource.Observed{}, err
@@ -38,13 +38,12 @@ func (r Required) Observe(_ context.Context, env *resource.Env) (resource.Observ
 	}
 	if _, err := env.Files.List(r.Path); err == nil {
 		return resource.Observed{State: resource.Present,
-			Blocked: fmt.Sprintf("%s names %s, which is a directory; expected a file", r.By, r.Path)}, nil
+			Blocked: fmt.Sprintf("%s refers to %s, which is a directory; expected a file", r.By, r.Path)}, nil
 	}
-	return resource.Observed{State: resource.Present, Note: "it is not in \"files\" of the cluster file, so apply " +
-		"restarts nothing when it changes"}, nil
+	return resource.Observed{State: resource.Present, Note: "the file is not in the cluster file's \"files\", so apply restarts nothing when it changes"}, nil
 }
 
-// Diff says nothing: it is there, or blocked.
+// Diff reports no changes: either the file exists or the resource is blocked.
 func (r Required) Diff(resource.Observed) []resource.Change { return nil }
 
 // Apply does nothing.

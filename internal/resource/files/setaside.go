@@ -11,24 +11,24 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
-// SetAside is that a directory or file is not where it was: it lies beside, under a name that ends with when that was
-// done, and is never deleted. It is for data that must not be used any more, and that somebody may still want.
+// SetAside renames a directory or file by appending a timestamp to its name, and never deletes it. It is for data that
+// must no longer be used but that the user may still want.
 type SetAside struct {
 	Path string `json:"path"`
-	// Unless is a directory in it: while that holds something, all stays where it is.
+	// Unless names a subdirectory of Path. While that subdirectory is not empty, nothing is moved.
 	Unless string `json:"unless,omitempty"`
 }
 
-// Aside is between the name that a directory had and the time, which is written as AsideTime.
+// Aside separates the original name from the timestamp, whose format is AsideTime.
 const (
 	Aside     = ".aside-"
 	AsideTime = "20060102-150405"
 )
 
-// ID is the path.
+// ID identifies the resource by its path.
 func (d SetAside) ID() resource.ID { return resource.ID{Kind: "set-aside", Name: d.Path} }
 
-// Observe finds whether something is "there" that has to go. It is Present whatever it finds.
+// Observe sets the value "there" if there is data to move. The state is always Present.
 func (d SetAside) Observe(_ context.Context, env *resource.Env) (resource.Observed, error) {
 	there, err := d.there(env)
 	if err != nil {
@@ -64,20 +64,20 @@ func holdsSomething(env *resource.Env, dir string) (bool, error) {
 	return len(names) > 0, nil
 }
 
-// Diff says where it goes.
+// Diff reports the new name.
 func (d SetAside) Diff(o resource.Observed) []resource.Change {
 	if o.Value("there") == "" {
 		return nil
 	}
 	return []resource.Change{{What: "data", Old: d.Path, New: d.Path + Aside + "TIME",
-		Why: "it must not be used any more, and is kept"}}
+		Why: "the data must no longer be used, but is kept"}}
 }
 
-// Apply gives it another name.
+// Apply renames the directory or file.
 func (d SetAside) Apply(_ context.Context, env *resource.Env, _ resource.Observed) error {
 	to := strings.TrimSuffix(d.Path, "/") + Aside + env.Kernel.Now().UTC().Format(AsideTime)
 	if err := env.Files.Move(d.Path, to); err != nil {
-		return fmt.Errorf("setting %s aside as %s: %w", d.Path, to, err)
+		return fmt.Errorf("renaming %s to %s: %w", d.Path, to, err)
 	}
 	return nil
 }

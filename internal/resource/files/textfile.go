@@ -11,21 +11,21 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
-// maxEdited is how large a text file may be that is edited in place, in bytes; those of /etc have a few KB.
+// maxEdited is the size limit, in bytes, of a text file that is edited in place. Files in /etc are a few KB.
 const maxEdited = 1 << 20
 
-// TextFile is a file of the user's that is edited, with all but some lines left as they are.
+// TextFile is a user-owned file in which Kubewright edits some lines and leaves the rest unchanged.
 type TextFile struct {
-	path       string // of the file itself, not of links to it
+	path       string // with symlinks resolved
 	Present    bool
 	Text       string
 	Attributes resource.Attributes
 }
 
-// ReadText reads the file that a path leads to. One that is absent has no text, and 0644 if it is written.
+// ReadText reads a file, following symlinks. A missing file has no text, and gets mode 0644 if it is written.
 func ReadText(env *resource.Env, name string) (TextFile, error) {
 	f := TextFile{path: name, Attributes: resource.Attributes{Mode: 0o644}}
-	// As many links as Linux follows.
+	// Linux follows at most 40 symlinks.
 	for range 40 {
 		i, err := env.Files.Stat(f.path)
 		if errors.Is(err, fs.ErrNotExist) {
@@ -44,11 +44,11 @@ func ReadText(env *resource.Env, name string) (TextFile, error) {
 		case i.Type != 0:
 			return f, fmt.Errorf("%s is a %s, not a file", f.path, TypeName(i.Type))
 		case i.Size > maxEdited:
-			return f, fmt.Errorf("%s has %d bytes, which is too much for a file of its kind", f.path, i.Size)
+			return f, fmt.Errorf("%s is too large for a configuration file (%d bytes)", f.path, i.Size)
 		}
 		r, err := env.Files.Open(f.path)
 		if errors.Is(err, fs.ErrNotExist) {
-			return f, nil // it went just now
+			return f, nil // removed since the Stat
 		}
 		if err != nil {
 			return f, err
@@ -62,7 +62,7 @@ func ReadText(env *resource.Env, name string) (TextFile, error) {
 		f.Text = string(b)
 		return f, nil
 	}
-	return f, fmt.Errorf("%s leads in a circle of links", name)
+	return f, fmt.Errorf("%s: too many levels of symbolic links", name)
 }
 
 // Write replaces the text.
@@ -73,8 +73,8 @@ func (f TextFile) Write(env *resource.Env, text string) error {
 	return env.Files.Write(f.path, f.Attributes, strings.NewReader(text))
 }
 
-// Observe is the text for users, if it is one, not too long, and nothing that only some may read: fstab(5) may hold
-// passwords.
+// Observe stores the text in o for display. It does so only for a world-readable text file of limited size, because a
+// file such as fstab(5) may contain passwords.
 func (f TextFile) Observe(o *resource.Observed) {
 	if public(f.Attributes.Mode) && len(f.Text) <= resource.MaxText && isText([]byte(f.Text)) {
 		o.Text = f.Text

@@ -101,7 +101,7 @@ func (f FirewallPorts) zone(ctx context.Context, env *resource.Env, command, rec
 	case strings.Contains(out.Stdout+out.Stderr, "no zone"):
 		zone = ""
 	case out.Code != 0:
-		return "", fmt.Errorf("asking firewalld for the zone of %s: %s", f.Interface, out.Last())
+		return "", fmt.Errorf("querying firewalld for the zone of %s: %s", f.Interface, out.Last())
 	}
 	if command == firewallOfflineCmd {
 		// Network services assign zones when firewalld starts, so its files may not name one. That is no reason to
@@ -130,7 +130,8 @@ func networkManagerZone(ctx context.Context, env *resource.Env, device string) s
 	return strings.TrimSpace(zone)
 }
 
-// firewalld adds or removes rules as far as they were not open.
+// firewalld adds or removes rules. It changes the runtime and the permanent configuration only where was shows the rule
+// as closed.
 func firewalld(ctx context.Context, env *resource.Env, command, zone, verb string, rules []rule,
 	was map[string]string) error {
 	for _, permanent := range []bool{true, false} {
@@ -148,7 +149,7 @@ func firewalld(ctx context.Context, env *resource.Env, command, zone, verb strin
 			all := append([]string{"--zone=" + zone}, args[kind]...)
 			switch {
 			case command == firewallOfflineCmd && !permanent:
-				continue // nothing of it runs
+				continue // a stopped firewalld has no runtime configuration
 			case command == firewallCmd && permanent:
 				all = append([]string{"--permanent"}, all...)
 			}

@@ -17,21 +17,23 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/files"
 )
 
-// FirewallPorts is what a firewall of the machine lets in. Where the firewall is not there, everything is let in. What
-// Kubewright let in and is not wanted any more is blocked again; what others let in stays, wanted or not.
+// FirewallPorts opens ports in a machine's firewall. If the firewall is not installed, there is nothing to open. Rules
+// that Kubewright added are removed once they are no longer wanted. Rules that others added are never removed.
 type FirewallPorts struct {
 	Tool string `json:"tool"` // "firewalld" or "ufw"
-	// Ports that all may reach: "6443/tcp", "30000-32767/tcp".
+	// Ports lists the ports to open to all sources: "6443/tcp", "30000-32767/tcp".
 	Ports []string `json:"ports,omitempty"`
-	// Protocols that all may use which have no ports: "vrrp".
+	// Protocols lists the protocols without ports to allow from all sources: "vrrp".
 	Protocols []string `json:"protocols,omitempty"`
-	// Sources are addresses or ranges (CIDR) that may reach all ports, and what the machine forwards from and to them.
+	// Sources lists addresses or CIDRs that may reach all ports. Traffic that the machine forwards from or to them is
+	// allowed too.
 	Sources []string `json:"sources,omitempty"`
-	// Interface has firewalld let them in by the zone of that interface, and do nothing if that is the default zone.
+	// Interface makes firewalld add the rules to that interface's zone. If that is the default zone, the resource does
+	// nothing.
 	Interface string `json:"interface,omitempty"`
 }
 
-// ID is the tool.
+// ID identifies the resource by the firewall tool.
 func (f FirewallPorts) ID() resource.ID { return resource.ID{Kind: "firewall", Name: f.name()} }
 
 func (f FirewallPorts) name() string {
@@ -41,7 +43,7 @@ func (f FirewallPorts) name() string {
 	return f.Tool
 }
 
-// within is what is wanted in the zone that was found.
+// forZone returns the rules that are wanted, given the observed zone.
 func (f FirewallPorts) within(zone string) FirewallPorts {
 	if f.Interface != "" && zone == "" {
 		f.Ports, f.Protocols, f.Sources = nil, nil, nil
@@ -49,7 +51,7 @@ func (f FirewallPorts) within(zone string) FirewallPorts {
 	return f
 }
 
-// How far something is let in, as observed.
+// The observed states of a rule.
 const (
 	firewallOpen   = "open"
 	firewallClosed = "closed"
@@ -57,20 +59,20 @@ const (
 	firewallBoot   = "open after a restart"
 )
 
-// rule is one port, protocol or source that is let in, or a range from or to which packets are forwarded.
+// rule allows one port, protocol or source, or forwarding from or to one CIDR.
 type rule struct {
 	kind string // "port", "protocol", "source", forwardedFrom or forwardedTo
 	what string // "6443/tcp", "vrrp", "10.0.0.0/8"
 }
 
-// What ufw forwards has rules of its own; without them it drops the packets of Pods. firewalld forwards what comes from
-// its zone "trusted".
+// ufw needs separate rules for forwarded traffic, and drops Pod traffic without them. firewalld forwards all traffic
+// from its "trusted" zone.
 const (
 	forwardedFrom = "forwarded-from"
 	forwardedTo   = "forwarded-to"
 )
 
-// key is its name among what is observed.
+// key returns the rule's key in the observed values.
 func (r rule) key() string { return r.kind + " " + r.what }
 
 func (f FirewallPorts) rules() []rule {
@@ -90,7 +92,7 @@ func (f FirewallPorts) rules() []rule {
 	return rules
 }
 
-// sourceName is a source as firewalls write it: a range of one address is that address.
+// sourceName formats a source the way firewalls print it: a single-address CIDR becomes the bare address.
 func sourceName(s string) string {
 	p, err := netip.ParsePrefix(s)
 	if err != nil {
@@ -102,7 +104,7 @@ func sourceName(s string) string {
 	return p.Masked().String()
 }
 
-// Observe asks the firewall for each port and source.
+// Observe queries the firewall for the state of each rule.
 func (f FirewallPorts) Observe(ctx context.Context, env *resource.Env) (resource.Observed, error) {
 	var o resource.Observed
 	var err error
@@ -112,7 +114,7 @@ func (f FirewallPorts) Observe(ctx context.Context, env *resource.Env) (resource
 	case "ufw":
 		o, err = f.observeUFW(ctx, env)
 	default:
-		return o, fmt.Errorf("the firewall %q is none that this program knows", f.Tool)
+		return o, fmt.Errorf("unsupported firewall %q", f.Tool)
 	}
 	if errors.Is(err, fs.ErrNotExist) {
 		return resource.Observed{State: resource.Absent}, nil
@@ -120,21 +122,21 @@ func (f FirewallPorts) Observe(ctx context.Context, env *resource.Env) (resource
 	return o, err
 }
 
-// letIn is what Kubewright let in through a firewall. It is written before that happens.
+// addedRules records the rules that Kubewright added to a firewall. It is written before they are added.
 type letIn struct {
-	// Zone of firewalld that has the ports.
+	// Zone is the firewalld zone in which the ports were opened.
 	Zone string `json:"zone,omitempty"`
-	// Was is how far each was open before, by rule.key.
+	// Was holds each rule's original state, keyed by rule.key.
 	Was map[string]string `json:"was"`
 }
 
 func (f FirewallPorts) record() resource.Record[letIn] {
 	return resource.Record[letIn]{
-		Path: resource.Dir + "/firewall-" + f.name() + ".json", IfRemoved: "what was let in stays so",
+		Path: resource.Dir + "/firewall-" + f.name() + ".json", IfRemoved: "the ports that Kubewright opened stay open",
 	}
 }
 
-// writeRecord removes it when there is nothing to remember.
+// writeRecord writes the record, or removes it if it is empty.
 func (f FirewallPorts) writeRecord(env *resource.Env, in letIn) error {
 	if len(in.Was) == 0 {
 		return env.Files.Remove(f.record().Path)
@@ -142,7 +144,7 @@ func (f FirewallPorts) writeRecord(env *resource.Env, in letIn) error {
 	return f.record().Write(env, in)
 }
 
-// rulesOf are the rules that are remembered, sorted.
+// rules returns the recorded rules in sorted order.
 func (in letIn) rulesOf() []rule {
 	var rules []rule
 	for _, key := range slices.Sorted(maps.Keys(in.Was)) {
@@ -152,16 +154,16 @@ func (in letIn) rulesOf() []rule {
 	return rules
 }
 
-// unwanted are rules that Kubewright let in and that are not wanted any more.
+// unwanted returns the rules that Kubewright added and that are no longer wanted.
 func (f FirewallPorts) unwanted(in letIn) []rule {
 	wanted := f.rules()
 	return slices.DeleteFunc(in.rulesOf(), func(r rule) bool { return slices.Contains(wanted, r) })
 }
 
-// noMore begins the names of values that say how far something is open that is not wanted any more.
+// obsoletePrefix starts the keys of the observed values for rules that are no longer wanted.
 const noMore = "no more "
 
-// howFar a port or source is open, by what firewalld lists now and for its next start.
+// firewalldState returns the rule's state, given firewalld's runtime and permanent configuration.
 func (r rule) howFar(now, boot []string) string {
 	switch now, boot := r.among(now), r.among(boot); {
 	case now && boot:
@@ -174,7 +176,8 @@ func (r rule) howFar(now, boot []string) string {
 	return firewallClosed
 }
 
-// among says whether ports or sources that are let in hold this one. firewalld merges neighbouring ports into ranges.
+// coveredBy reports whether the open ports, protocols and sources include this rule. firewalld merges adjacent ports
+// into ranges.
 func (r rule) among(open []string) bool {
 	if r.kind == "protocol" {
 		return slices.Contains(open, r.what)
@@ -202,13 +205,13 @@ func (r rule) among(open []string) bool {
 	return next > want.last
 }
 
-// portRange is some ports of a protocol, both ends included.
+// portRange is an inclusive range of ports of one protocol.
 type portRange struct {
 	first, last int
 	protocol    string
 }
 
-// parsePorts reads "6443/tcp" and "30000-32767/tcp".
+// parsePorts parses "6443/tcp" and "30000-32767/tcp".
 func parsePorts(s string) (portRange, bool) {
 	ports, protocol, ok := strings.Cut(s, "/")
 	first, last, isRange := strings.Cut(ports, "-")
@@ -244,7 +247,7 @@ func (f FirewallPorts) observeUFW(ctx context.Context, env *resource.Env) (resou
 	return o, nil
 }
 
-// observeVRRP is for ufw before 0.36.2, which has no command for that protocol: it takes a rule by hand.
+// observeVRRP handles ufw before 0.36.2, which has no command for VRRP, so the user must add the rule manually.
 func (r rule) observeVRRP(ctx context.Context, env *resource.Env, o *resource.Observed) error {
 	said, err := env.Exec.Run(ctx, resource.Command{Name: "ufw", Args: append([]string{"--dry-run"}, r.ufw()...)})
 	if err != nil || !strings.Contains(said.Stderr, "Unsupported protocol") {
@@ -255,13 +258,12 @@ func (r rule) observeVRRP(ctx context.Context, env *resource.Env, o *resource.Ob
 	if regexp.MustCompile(`(?m)^-[AI] ufw-before-input .*-p (112|vrrp) .*-j ACCEPT`).MatchString(before.Text) {
 		o.Values[r.key()] = firewallOpen
 	} else {
-		o.Blocked = "this ufw is too old to let VRRP in: add \"-A ufw-before-input -p 112 -j ACCEPT\" before COMMIT " +
-			"in " + path + " (for IPv6 also with ufw6-before-input in before6.rules), and run \"ufw reload\""
+		o.Blocked = "this version of ufw cannot allow VRRP: add \"-A ufw-before-input -p 112 -j ACCEPT\" before COMMIT in " + path + " (for IPv6, add the same rule with ufw6-before-input to before6.rules), then run \"ufw reload\""
 	}
 	return err
 }
 
-// amongUFW says whether a rule is among those that "ufw show added" lists.
+// ufwState returns the rule's state, given the output of "ufw show added".
 func (r rule) amongUFW(added string) string {
 	want := "ufw " + strings.Join(r.ufw(), " ")
 	for line := range strings.Lines(added) {
@@ -273,7 +275,7 @@ func (r rule) amongUFW(added string) string {
 	return firewallClosed
 }
 
-// ufw is the rule as ufw(8) writes it.
+// ufw returns the rule in ufw(8) syntax.
 func (r rule) ufw() []string {
 	switch r.kind {
 	case "source":
@@ -283,12 +285,12 @@ func (r rule) ufw() []string {
 	case forwardedTo:
 		return []string{"route", "allow", "to", r.what}
 	case "protocol":
-		return []string{"allow", "to", "any", "proto", r.what} // "show added" lists it so, whatever it was added by
+		return []string{"allow", "to", "any", "proto", r.what} // the form in which "show added" always lists it
 	}
 	return []string{"allow", strings.ReplaceAll(r.what, "-", ":")}
 }
 
-// Diff names what is not let in, and what is to be blocked again.
+// Diff lists the rules to add and the rules to remove.
 func (f FirewallPorts) Diff(o resource.Observed) []resource.Change {
 	if o.State == resource.Absent {
 		return nil
@@ -302,13 +304,13 @@ func (f FirewallPorts) Diff(o resource.Observed) []resource.Change {
 	for _, name := range slices.Sorted(maps.Keys(o.Values)) {
 		if key, ok := strings.CutPrefix(name, noMore); ok {
 			changes = append(changes, resource.Change{What: key, Old: o.Value(name), New: firewallClosed,
-				Why: "Kubewright let it in, and nothing needs it any more"})
+				Why: "opened by Kubewright and no longer needed"})
 		}
 	}
 	return changes
 }
 
-// Apply lets them in, now and after a restart of the firewall.
+// Apply adds and removes rules, in both the runtime and the permanent configuration.
 func (f FirewallPorts) Apply(ctx context.Context, env *resource.Env, o resource.Observed) error {
 	in, err := f.record().Read(env)
 	if err != nil {
@@ -317,9 +319,9 @@ func (f FirewallPorts) Apply(ctx context.Context, env *resource.Env, o resource.
 	f = f.within(o.Value("zone"))
 	gone := f.unwanted(in)
 	if in.Zone != "" && in.Zone != o.Value("zone") {
-		gone = in.rulesOf() // all of it is in a zone that does not count any more
+		gone = in.rulesOf() // the zone changed, so all recorded rules are obsolete
 	}
-	// What goes goes first: it may have been what let in others, as ranges do.
+	// Remove first: an obsolete rule, such as a port range, may cover wanted rules, which then have to be added.
 	if len(gone) > 0 {
 		if err := f.shut(ctx, env, gone, in, o); err != nil {
 			return err
@@ -361,12 +363,12 @@ func (f FirewallPorts) Apply(ctx context.Context, env *resource.Env, o resource.
 	return firewalld(ctx, env, firewalldCommand(o), o.Value("zone"), "add", missing, o.Values)
 }
 
-// shut undoes what was let in, as far as it was not open before.
+// removeRules removes rules that Kubewright added. A rule that was already open before stays open.
 func (f FirewallPorts) shut(ctx context.Context, env *resource.Env, rules []rule, in letIn, o resource.Observed) error {
 	if f.Tool != "ufw" {
 		err := firewalld(ctx, env, firewalldCommand(o), in.Zone, "remove", rules, in.Was)
 		if errors.Is(err, fs.ErrNotExist) {
-			return nil // firewalld is not installed any more
+			return nil // firewalld is no longer installed
 		}
 		return err
 	}
@@ -379,9 +381,9 @@ func (f FirewallPorts) shut(ctx context.Context, env *resource.Env, rules []rule
 	}
 	for _, r := range rules {
 		if r.amongUFW(added) != firewallOpen {
-			continue // ufw asks to be told what is there
+			continue // only rules that exist can be deleted
 		}
-		command := r.ufw() // "delete" stands before "allow"
+		command := r.ufw() // "delete" goes before "allow"
 		command = slices.Insert(command, slices.Index(command, "allow"), "delete")
 		if _, err := env.Output(ctx, "ufw", command...); err != nil {
 			return err
@@ -390,7 +392,7 @@ func (f FirewallPorts) shut(ctx context.Context, env *resource.Env, rules []rule
 	return nil
 }
 
-// Undo blocks again what Kubewright let in, now or when more was wanted.
+// Undo removes all rules that Kubewright added, in this or any earlier run.
 func (f FirewallPorts) Undo(ctx context.Context, env *resource.Env, _ resource.Observed) error {
 	in, err := f.record().Read(env)
 	if err != nil || len(in.Was) == 0 {
@@ -406,7 +408,7 @@ func (f FirewallPorts) Undo(ctx context.Context, env *resource.Env, _ resource.O
 	return env.Files.Remove(f.record().Path)
 }
 
-// Empty is Undo where there was nothing to do at first: rules may have come since.
+// Empty calls Undo. It covers a resource that needed no change at first but has added rules since.
 func (f FirewallPorts) Empty(ctx context.Context, env *resource.Env, previous resource.Observed) error {
 	return f.Undo(ctx, env, previous)
 }

@@ -10,14 +10,14 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
-// Forwarding is that packets from and to a range pass the chain FORWARD of iptables where its policy is DROP. Docker
-// leaves it so until the next boot, and what other tables accept is dropped there all the same. The policy stays, and
-// the rules come last, after those of others.
+// Forwarding lets packets from and to a CIDR pass the iptables FORWARD chain when its policy is DROP. Docker leaves
+// that policy in place until the next boot, and it drops packets even if other tables accept them. The policy is not
+// changed, and the rules are appended after all others.
 type Forwarding struct {
 	Range string `json:"range"` // "10.244.0.0/16"
 }
 
-// ID is the range.
+// ID identifies the resource by its CIDR.
 func (f Forwarding) ID() resource.ID { return resource.ID{Kind: "forwarding", Name: f.Range} }
 
 func (f Forwarding) program() string {
@@ -27,7 +27,8 @@ func (f Forwarding) program() string {
 	return "iptables"
 }
 
-// look finds the policy, and which rules are there. A machine whose iptables cannot list the chain has none.
+// inspect reports whether the policy is DROP, and which rules are present and missing. If iptables cannot list the
+// chain, the machine is assumed to have none.
 func (f Forwarding) look(ctx context.Context, env *resource.Env) (drops bool, has, lacks []string, err error) {
 	said, err := env.Exec.Run(ctx, resource.Command{Name: f.program(), Args: []string{"-w", "5", "-S", "FORWARD"}})
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -45,7 +46,7 @@ func (f Forwarding) look(ctx context.Context, env *resource.Env) (drops bool, ha
 	return slices.Contains(lines, "-P FORWARD DROP"), has, lacks, nil
 }
 
-// Observe finds it absent where packets are dropped.
+// Observe returns Absent if the packets are dropped.
 func (f Forwarding) Observe(ctx context.Context, env *resource.Env) (resource.Observed, error) {
 	drops, _, lacks, err := f.look(ctx, env)
 	if drops && len(lacks) > 0 {
@@ -54,13 +55,13 @@ func (f Forwarding) Observe(ctx context.Context, env *resource.Env) (resource.Ob
 	return resource.Observed{State: resource.Present}, err
 }
 
-// Diff says so.
+// Diff reports that the packets will be accepted.
 func (f Forwarding) Diff(o resource.Observed) []resource.Change {
 	if o.State != resource.Absent {
 		return nil
 	}
-	return []resource.Change{{What: "packets of Pods", Old: "dropped", New: "accepted",
-		Why: "the chain FORWARD of " + f.program() + " has the policy DROP, as Docker leaves it"}}
+	return []resource.Change{{What: "Pod traffic", Old: "dropped", New: "accepted",
+		Why: "the FORWARD chain of " + f.program() + " has the policy DROP, which Docker sets"}}
 }
 
 // Apply appends the rules.
@@ -69,7 +70,7 @@ func (f Forwarding) Apply(ctx context.Context, env *resource.Env, _ resource.Obs
 	return errors.Join(err, f.change(ctx, env, "-A", lacks))
 }
 
-// Undo deletes them.
+// Undo deletes the rules.
 func (f Forwarding) Undo(ctx context.Context, env *resource.Env, _ resource.Observed) error {
 	_, has, _, err := f.look(ctx, env)
 	return errors.Join(err, f.change(ctx, env, "-D", has))
@@ -84,7 +85,7 @@ func (f Forwarding) change(ctx context.Context, env *resource.Env, verb string, 
 	return nil
 }
 
-// Empty is Undo where there was nothing to do at first: rules may have come since.
+// Empty calls Undo. It covers a resource that needed no change at first but has added rules since.
 func (f Forwarding) Empty(ctx context.Context, env *resource.Env, previous resource.Observed) error {
 	return f.Undo(ctx, env, previous)
 }

@@ -14,19 +14,19 @@ const (
 	fstabComment = "#kubewright# "
 )
 
-// FstabSwap is that no line of /etc/fstab turns swap on. Those that do become comments.
+// FstabSwap comments out the lines in /etc/fstab that enable swap.
 type FstabSwap struct{}
 
-// ID is the same everywhere.
+// ID returns the same ID on every host.
 func (FstabSwap) ID() resource.ID { return resource.ID{Kind: "fstab", Name: "swap"} }
 
-// turnsSwapOn says whether a line of fstab(5) does.
+// turnsSwapOn reports whether a line of fstab(5) enables swap.
 func turnsSwapOn(line string) bool {
 	fields := strings.Fields(line)
 	return len(fields) >= 3 && fields[2] == "swap" && !strings.HasPrefix(fields[0], "#")
 }
 
-// withoutSwap makes comments of lines that turn swap on.
+// withoutSwap comments out the lines that enable swap.
 func withoutSwap(text string) string {
 	var s strings.Builder
 	for line := range strings.Lines(text) {
@@ -50,7 +50,7 @@ func withSwap(text string) string {
 	return s.String()
 }
 
-// Observe reads the file. A machine without one is as it shall be.
+// Observe reads the file. A machine without one needs no change.
 func (FstabSwap) Observe(_ context.Context, env *resource.Env) (resource.Observed, error) {
 	f, err := files.ReadText(env, fstabPath)
 	if err != nil {
@@ -64,7 +64,7 @@ func (FstabSwap) Observe(_ context.Context, env *resource.Env) (resource.Observe
 	return o, nil
 }
 
-// Diff shows the lines that become comments.
+// Diff shows the lines to comment out.
 func (FstabSwap) Diff(o resource.Observed) []resource.Change {
 	if o.Value("swap") == "" {
 		return nil
@@ -72,7 +72,7 @@ func (FstabSwap) Diff(o resource.Observed) []resource.Change {
 	return []resource.Change{{What: "content", Lines: resource.DiffLines(o.Text, withoutSwap(o.Text))}}
 }
 
-// Apply makes comments of them. systemd forgets the units that it made of them.
+// Apply comments out the swap lines and makes systemd drop the units that it generated from them.
 func (FstabSwap) Apply(ctx context.Context, env *resource.Env, _ resource.Observed) error {
 	f, err := files.ReadText(env, fstabPath)
 	if err != nil || !f.Present {
@@ -84,7 +84,7 @@ func (FstabSwap) Apply(ctx context.Context, env *resource.Env, _ resource.Observ
 	return reloadSwaps(ctx, env)
 }
 
-// Undo makes lines of them again.
+// Undo uncomments the swap lines.
 func (FstabSwap) Undo(ctx context.Context, env *resource.Env, previous resource.Observed) error {
 	f, err := files.ReadText(env, fstabPath)
 	if err != nil || !f.Present || previous.Value("swap") == "" {
@@ -96,7 +96,7 @@ func (FstabSwap) Undo(ctx context.Context, env *resource.Env, previous resource.
 	return reloadSwaps(ctx, env)
 }
 
-// reloadSwaps has systemd re-create its swap units. In containers it makes none (systemd-fstab-generator(8)).
+// reloadSwaps makes systemd regenerate its swap units. In containers it generates none (systemd-fstab-generator(8)).
 func reloadSwaps(ctx context.Context, env *resource.Env) error {
 	if env.Kernel.Shared() {
 		return nil

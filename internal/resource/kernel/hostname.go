@@ -13,19 +13,19 @@ import (
 
 const hostnamePath = "/etc/hostname"
 
-// Hostname is the name of the machine: the kernel's, and the one in /etc/hostname.
+// Hostname sets the machine's hostname, both in the kernel and in /etc/hostname.
 type Hostname struct {
 	Name string `json:"name"`
 }
 
-// ID is the same everywhere: a machine has one name.
+// ID returns the same ID on every host, since a machine has one hostname.
 func (Hostname) ID() resource.ID { return resource.ID{Kind: "hostname", Name: "static"} }
 
 // Observe reads both names.
 func (Hostname) Observe(_ context.Context, env *resource.Env) (resource.Observed, error) {
 	kernel, err := env.Kernel.Hostname()
 	if err != nil {
-		return resource.Observed{}, fmt.Errorf("asking the kernel for the machine's name: %w", err)
+		return resource.Observed{}, fmt.Errorf("reading the kernel's hostname: %w", err)
 	}
 	f, err := files.ReadText(env, hostnamePath)
 	if err != nil {
@@ -34,7 +34,7 @@ func (Hostname) Observe(_ context.Context, env *resource.Env) (resource.Observed
 	o := resource.Observed{State: resource.Present,
 		Values: map[string]string{"kernel": kernel, "file": staticName(f.Text)}}
 	if f.Present {
-		// All that it takes to restore it: comments, and an end of line or none.
+		// Record enough to restore the file exactly, including comments and the final newline.
 		o.Values["text"] = f.Text
 		o.Values["mode"] = files.ModeName(f.Attributes.Mode)
 		o.Values["owner"] = f.Attributes.Owner + ":" + f.Attributes.Group
@@ -42,7 +42,7 @@ func (Hostname) Observe(_ context.Context, env *resource.Env) (resource.Observed
 	return o, nil
 }
 
-// staticName is what hostname(5) takes from the file.
+// staticName returns the hostname in the text of a hostname(5) file.
 func staticName(text string) string {
 	for line := range strings.Lines(text) {
 		if line = strings.TrimSpace(line); line != "" && !strings.HasPrefix(line, "#") {
@@ -64,7 +64,7 @@ func (h Hostname) Diff(o resource.Observed) []resource.Change {
 	return changes
 }
 
-// Apply sets both.
+// Apply sets both names.
 func (h Hostname) Apply(_ context.Context, env *resource.Env, o resource.Observed) error {
 	if o.Value("file") != h.Name {
 		f, err := files.ReadText(env, hostnamePath)
@@ -83,12 +83,12 @@ func setHostname(env *resource.Env, was, name string) error {
 		return nil
 	}
 	if err := env.Kernel.SetHostname(name); err != nil {
-		return fmt.Errorf("setting the machine's name to %s: %w", name, err)
+		return fmt.Errorf("setting the hostname to %s: %w", name, err)
 	}
 	return nil
 }
 
-// Undo restores both.
+// Undo restores both names.
 func (h Hostname) Undo(ctx context.Context, env *resource.Env, previous resource.Observed) error {
 	o, err := h.Observe(ctx, env)
 	if err != nil {
@@ -110,7 +110,7 @@ func (h Hostname) Undo(ctx context.Context, env *resource.Env, previous resource
 	}
 	mode, err := strconv.ParseUint(previous.Value("mode"), 8, 32)
 	if err != nil {
-		return fmt.Errorf("what is remembered of %s has the mode %q", hostnamePath, previous.Value("mode"))
+		return fmt.Errorf("the recorded original state of %s has the invalid mode %q", hostnamePath, previous.Value("mode"))
 	}
 	owner, group, _ := strings.Cut(previous.Value("owner"), ":")
 	f.Attributes = resource.Attributes{Mode: fs.FileMode(mode), Owner: owner, Group: group}

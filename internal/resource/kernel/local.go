@@ -20,11 +20,10 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
-// Local is the kernel of this machine.
+// Local accesses the kernel of this machine.
 type Local struct{ Exec resource.Exec }
 
-// sysctlPath is where a kernel parameter lies. As with sysctl(8), dots in the names of interfaces are written as
-// slashes.
+// sysctlPath returns the path of a kernel parameter. As with sysctl(8), dots in interface names are written as slashes.
 func sysctlPath(name string) string {
 	swap := strings.NewReplacer(".", "/", "/", ".")
 	if i := strings.IndexAny(name, "./"); i >= 0 && name[i] == '/' {
@@ -33,31 +32,32 @@ func sysctlPath(name string) string {
 	return filepath.Join("/proc/sys", swap.Replace(name))
 }
 
-// Sysctl reads a value.
+// Sysctl reads a kernel parameter.
 func (Local) Sysctl(name string) (string, error) {
 	b, err := os.ReadFile(sysctlPath(name))
 	return strings.TrimSpace(string(b)), err
 }
 
-// SysctlSettable looks at permissions and mounts. Files of /proc/sys keep to their permissions for root, too.
+// SysctlSettable reports whether a kernel parameter is writable, and if not, why. It checks permissions and mount
+// flags. Permissions in /proc/sys apply to root as well.
 func (Local) SysctlSettable(name string) (bool, string) {
 	p := sysctlPath(name)
 	switch err := unix.Access(p, unix.W_OK); {
 	case errors.Is(err, unix.EROFS):
-		return false, "it is mounted read-only here"
+		return false, "/proc/sys is mounted read-only"
 	case errors.Is(err, fs.ErrPermission):
-		return false, "it is read-only here"
+		return false, "the parameter is read-only on this machine"
 	case err != nil:
 		return false, err.Error()
 	}
 	var st unix.Statfs_t
 	if err := unix.Statfs(p, &st); err == nil && st.Flags&unix.ST_RDONLY != 0 {
-		return false, "it is mounted read-only here"
+		return false, "/proc/sys is mounted read-only"
 	}
 	return true, ""
 }
 
-// SetSysctl writes a value.
+// SetSysctl writes a kernel parameter.
 func (Local) SetSysctl(name, value string) error {
 	f, err := os.OpenFile(sysctlPath(name), os.O_WRONLY|os.O_TRUNC, 0)
 	if err != nil {
@@ -67,18 +67,18 @@ func (Local) SetSysctl(name, value string) error {
 	return errors.Join(err, f.Close())
 }
 
-// builtInSigns are files that tell that something is in the kernel that has neither parameters (/sys/module) nor an
-// entry in modules.builtin, or whose list is not on this machine: containers have none.
+// builtInSigns maps modules to files that exist when the module is in the kernel. They detect a built-in module that
+// has no entry in /sys/module, when modules.builtin does not list it or is missing, as it is in containers.
 var builtInSigns = map[string]string{
 	"br_netfilter": "/proc/sys/net/bridge/bridge-nf-call-iptables",
 	"nf_conntrack": "/proc/sys/net/netfilter/nf_conntrack_count",
 }
 
-// Module looks among loaded modules, those built in, and files.
+// Module reports whether a module is loaded or built in, available, or missing.
 func (Local) Module(name string) (resource.ModuleState, error) {
 	name = strings.ReplaceAll(name, "-", "_")
 	if _, err := os.Stat(filepath.Join("/sys/module", name)); err == nil {
-		// A module that is just coming or going is there, too.
+		// The directory also exists while a module is being loaded or unloaded.
 		if state, err := os.ReadFile(filepath.Join("/sys/module", name, "initstate")); err != nil ||
 			strings.TrimSpace(string(state)) == "live" {
 			return resource.ModuleLoaded, nil
@@ -105,7 +105,7 @@ func (Local) Module(name string) (resource.ModuleState, error) {
 	}
 	var u unix.Utsname
 	if err := unix.Uname(&u); err != nil {
-		return "", fmt.Errorf("asking for the kernel's release: %w", err)
+		return "", fmt.Errorf("reading the kernel release: %w", err)
 	}
 	dir := filepath.Join("/lib/modules", unix.ByteSliceToString(u.Release[:]))
 	for _, list := range []struct {
@@ -123,7 +123,7 @@ func (Local) Module(name string) (resource.ModuleState, error) {
 	return resource.ModuleMissing, nil
 }
 
-// moduleUsers is how many use a module, and whether it is loaded, by what /proc/modules says.
+// moduleUsers returns a module's use count and whether it is loaded, given the content of /proc/modules.
 func moduleUsers(modules []byte, name string) (users int, loaded bool) {
 	for line := range bytes.Lines(modules) {
 		fields := strings.Fields(string(line))
@@ -135,7 +135,8 @@ func moduleUsers(modules []byte, name string) (users int, loaded bool) {
 	return 0, false
 }
 
-// listsModule looks for a module in a list whose lines begin with paths ("kernel/fs/overlayfs/overlay.ko.xz: …").
+// listsModule reports whether a module is in a list whose lines start with paths ("kernel/fs/overlayfs/overlay.ko.xz:
+// …").
 func listsModule(file, name string) (bool, error) {
 	f, err := os.Open(file)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -157,7 +158,7 @@ func listsModule(file, name string) (bool, error) {
 	return false, lines.Err()
 }
 
-// mayLoadModules says whether modules may be loaded at all.
+// mayLoadModules reports whether this process is allowed to load modules.
 func mayLoadModules() bool {
 	if disabled, err := os.ReadFile("/proc/sys/kernel/modules_disabled"); err != nil ||
 		strings.TrimSpace(string(disabled)) != "0" {
@@ -171,7 +172,7 @@ func mayLoadModules() bool {
 	return caps[0].Effective&(1<<unix.CAP_SYS_MODULE) != 0
 }
 
-// LoadModule asks modprobe(8), which knows what a module depends on.
+// LoadModule loads a module with modprobe(8), which resolves its dependencies.
 func (k Local) LoadModule(ctx context.Context, name string) error {
 	return k.modprobe(ctx, name)
 }
@@ -193,12 +194,12 @@ func (k Local) modprobe(ctx context.Context, args ...string) error {
 	}
 }
 
-// UnloadModule leaves one that something uses.
+// UnloadModule unloads a module, unless it is in use.
 func (k Local) UnloadModule(ctx context.Context, name string) error {
 	name = strings.ReplaceAll(name, "-", "_")
 	inUse := func() (bool, error) {
 		modules, err := os.ReadFile("/proc/modules")
-		if err != nil && !errors.Is(err, fs.ErrNotExist) { // a kernel without modules has none
+		if err != nil && !errors.Is(err, fs.ErrNotExist) { // missing without module support
 			return false, err
 		}
 		users, loaded := moduleUsers(modules, name)
@@ -211,14 +212,15 @@ func (k Local) UnloadModule(ctx context.Context, name string) error {
 	if err == nil {
 		return nil
 	}
-	// Somebody may have begun to use it meanwhile.
+	// The module may have come into use in the meantime.
 	if used, useErr := inUse(); useErr == nil && used {
 		return nil
 	}
 	return err
 }
 
-// Shared looks for what container managers tell systemd, and for what Docker and Podman leave.
+// Shared reports whether the machine is a container that shares its kernel. It checks the markers that container
+// managers set for systemd, and the files that Docker and Podman create.
 func (Local) Shared() bool {
 	for _, sign := range []string{"/run/systemd/container", "/.dockerenv", "/run/.containerenv"} {
 		if _, err := os.Stat(sign); err == nil {
@@ -230,11 +232,11 @@ func (Local) Shared() bool {
 		func(v string) bool { return strings.HasPrefix(v, "container=") })
 }
 
-// Swaps are those of /proc/swaps.
+// Swaps returns the swap areas in /proc/swaps.
 func (Local) Swaps() ([]resource.SwapArea, error) {
 	b, err := os.ReadFile("/proc/swaps")
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil, nil // a kernel without swap
+		return nil, nil // the kernel has no swap support
 	}
 	if err != nil {
 		return nil, err
@@ -242,8 +244,8 @@ func (Local) Swaps() ([]resource.SwapArea, error) {
 	return parseSwaps(string(b))
 }
 
-// parseSwaps reads proc_swaps(5): a heading, then path, type, size and use in KiB, and priority, with spaces in paths
-// as "\040".
+// parseSwaps parses proc_swaps(5): a header, then lines of path, type, size and usage in KiB, and priority. Spaces in
+// paths are written as "\040".
 func parseSwaps(text string) ([]resource.SwapArea, error) {
 	var areas []resource.SwapArea
 	unescape := strings.NewReplacer(`\040`, " ", `\011`, "\t", `\012`, "\n", `\134`, `\`)
@@ -253,22 +255,22 @@ func parseSwaps(text string) ([]resource.SwapArea, error) {
 			continue
 		}
 		if len(fields) < 5 {
-			return nil, fmt.Errorf("/proc/swaps has the line %q", line)
+			return nil, fmt.Errorf("malformed line in /proc/swaps: %q", line)
 		}
 		kib, err := strconv.ParseUint(fields[2], 10, 64)
 		if err != nil {
-			return nil, fmt.Errorf("/proc/swaps has the line %q: %w", line, err)
+			return nil, fmt.Errorf("malformed line in /proc/swaps: %q: %w", line, err)
 		}
 		priority, err := strconv.Atoi(fields[4])
 		if err != nil {
-			return nil, fmt.Errorf("/proc/swaps has the line %q: %w", line, err)
+			return nil, fmt.Errorf("malformed line in /proc/swaps: %q: %w", line, err)
 		}
 		areas = append(areas, resource.SwapArea{Path: unescape.Replace(fields[0]), Size: kib << 10, Priority: priority})
 	}
 	return areas, nil
 }
 
-// SwapOff returns when nothing is left there.
+// SwapOff calls swapoff(2), which returns once the swap area is empty.
 func (Local) SwapOff(name string) error { return swapCall(unix.SYS_SWAPOFF, name, 0) }
 
 // SwapOn calls swapon(2).
@@ -276,7 +278,7 @@ func (Local) SwapOn(a resource.SwapArea) error {
 	return swapCall(unix.SYS_SWAPON, a.Path, swapFlags(a.Priority))
 }
 
-// swapFlags ask for a priority (SWAP_FLAG_PREFER and SWAP_FLAG_PRIO_MASK of linux/swap.h).
+// swapFlags returns the flags that request a priority (SWAP_FLAG_PREFER and SWAP_FLAG_PRIO_MASK in linux/swap.h).
 func swapFlags(priority int) uintptr {
 	const prefer, mask = 0x8000, 0x7fff
 	if priority < 0 {
@@ -296,11 +298,11 @@ func swapCall(number uintptr, name string, flags uintptr) error {
 	return nil
 }
 
-// Hostname is the kernel's.
+// Hostname returns the kernel's hostname.
 func (Local) Hostname() (string, error) { return os.Hostname() }
 
-// SetHostname sets the kernel's.
+// SetHostname sets the kernel's hostname.
 func (Local) SetHostname(name string) error { return unix.Sethostname([]byte(name)) }
 
-// Now is the clock's time.
+// Now returns the current time.
 func (Local) Now() time.Time { return time.Now() }

@@ -14,7 +14,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Mounts are those of this machine.
+// Mounts returns the mount points of this machine.
 func (Local) Mounts() ([]string, error) {
 	mounts, err := mountinfo.GetMounts(nil)
 	if err != nil {
@@ -27,16 +27,16 @@ func (Local) Mounts() ([]string, error) {
 	return paths, nil
 }
 
-// Unmount does not wait for those who use it (MNT_DETACH).
+// Unmount unmounts lazily (MNT_DETACH), without waiting for processes that use the mount.
 func (Local) Unmount(path string) error {
 	err := unix.Unmount(path, unix.MNT_DETACH|unix.UMOUNT_NOFOLLOW)
 	if errors.Is(err, unix.EINVAL) || errors.Is(err, unix.ENOENT) {
-		return nil // it went by itself meanwhile
+		return nil // already unmounted
 	}
 	return err
 }
 
-// Links asks the kernel by netlink(7).
+// Links returns the names of the network interfaces, using netlink(7).
 func (Local) Links() ([]string, error) {
 	links, err := whole(netlink.LinkList)
 	if err != nil {
@@ -49,7 +49,7 @@ func (Local) Links() ([]string, error) {
 	return names, nil
 }
 
-// RemoveLink fails on those of hardware.
+// RemoveLink deletes a network interface. It fails for physical interfaces.
 func (Local) RemoveLink(name string) error {
 	l, err := netlink.LinkByName(name)
 	if _, ok := errors.AsType[netlink.LinkNotFoundError](err); ok {
@@ -61,7 +61,7 @@ func (Local) RemoveLink(name string) error {
 	return netlink.LinkDel(l)
 }
 
-// Addresses leaves out those that the kernel gives by itself.
+// Addresses returns an interface's addresses, except the link-local ones that the kernel assigns.
 func (Local) Addresses(link string) ([]netip.Prefix, error) {
 	l, err := netlink.LinkByName(link)
 	if _, ok := errors.AsType[netlink.LinkNotFoundError](err); ok {
@@ -84,7 +84,7 @@ func (Local) Addresses(link string) ([]netip.Prefix, error) {
 	return list, nil
 }
 
-// RemoveAddress does nothing where it has gone.
+// RemoveAddress removes an address from an interface. A missing address is not an error.
 func (Local) RemoveAddress(link string, address netip.Prefix) error {
 	l, err := netlink.LinkByName(link)
 	if err != nil {
@@ -101,7 +101,7 @@ func (Local) RemoveAddress(link string, address netip.Prefix) error {
 	return err
 }
 
-// RemoveRoutes looks at the main table alone.
+// RemoveRoutes removes the routes to destinations within a CIDR, from the main table only.
 func (Local) RemoveRoutes(to netip.Prefix) error {
 	family := unix.AF_INET6
 	if to.Addr().Is4() {
@@ -127,7 +127,7 @@ func (Local) RemoveRoutes(to netip.Prefix) error {
 	return nil
 }
 
-// RemoveIPSets has nothing to do on a kernel without IP sets.
+// RemoveIPSets destroys the IP sets whose names have a prefix. It does nothing on a kernel without IP sets.
 func (Local) RemoveIPSets(prefix string) error {
 	sets, err := netlink.IpsetListAll()
 	if errors.Is(err, unix.EINVAL) || errors.Is(err, unix.EOPNOTSUPP) {
@@ -135,7 +135,7 @@ func (Local) RemoveIPSets(prefix string) error {
 	}
 	for _, s := range sets {
 		if strings.HasPrefix(s.SetName, prefix) {
-			// A long set is listed in parts.
+			// A large set is listed more than once, so it may already be gone.
 			if failed := netlink.IpsetDestroy(s.SetName); failed != nil && !errors.Is(failed, unix.ENOENT) {
 				return fmt.Errorf("%s: %w", s.SetName, failed)
 			}
@@ -144,7 +144,7 @@ func (Local) RemoveIPSets(prefix string) error {
 	return err
 }
 
-// whole asks for a list again if it changed while the kernel told it.
+// retryDump repeats a netlink dump that was interrupted by a concurrent change.
 func whole[T any](list func() ([]T, error)) (found []T, err error) {
 	for range 10 {
 		if found, err = list(); !errors.Is(err, netlink.ErrDumpInterrupted) {
@@ -154,14 +154,15 @@ func whole[T any](list func() ([]T, error)) (found []T, err error) {
 	return found, err
 }
 
-// cgroups is where control groups are: the hierarchy of version 2, or a directory for each hierarchy of version 1.
+// cgroups is the cgroup mount point. It holds the v2 hierarchy, or one directory for each v1 hierarchy.
 const cgroups = "/sys/fs/cgroup"
 
-// Thaw looks in the freezer of version 1. With version 2, frozen processes can be killed.
+// Thaw thaws a cgroup and its children in the v1 freezer, and reports whether any was frozen. With cgroup v2, frozen
+// processes can be killed without thawing.
 func (Local) Thaw(name string) (some bool, err error) {
 	err = filepath.WalkDir(filepath.Join(cgroups, "freezer", name), func(path string, d fs.DirEntry, err error) error {
 		if err != nil || d.Name() != "freezer.state" {
-			return nil // groups come and go
+			return nil // cgroups can disappear during the walk
 		}
 		if state, err := os.ReadFile(path); err != nil || string(state) == "THAWED\n" {
 			return nil
@@ -172,8 +173,8 @@ func (Local) Thaw(name string) (some bool, err error) {
 	return some, err
 }
 
-// RemoveCgroup looks in all hierarchies: systemd knows but some of version 1, and who makes a group there makes it in
-// all.
+// RemoveCgroup removes a cgroup from all hierarchies. systemd manages only some v1 hierarchies, but other programs
+// create their cgroups in all of them.
 func (Local) RemoveCgroup(name string) error {
 	found, err := filepath.Glob(filepath.Join(cgroups, "*", name))
 	if err != nil {
@@ -181,13 +182,13 @@ func (Local) RemoveCgroup(name string) error {
 	}
 	for _, dir := range append(found, filepath.Join(cgroups, name)) {
 		if err := removeCgroup(dir); err != nil {
-			return fmt.Errorf("removing a control group: %w", err)
+			return fmt.Errorf("removing a cgroup: %w", err)
 		}
 	}
 	return nil
 }
 
-// removeCgroup removes the innermost first. The files in a group go with it.
+// removeCgroup removes a cgroup depth-first. A cgroup's files disappear with its directory.
 func removeCgroup(dir string) error {
 	entries, err := os.ReadDir(dir)
 	if errors.Is(err, fs.ErrNotExist) {

@@ -9,25 +9,24 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
-// LogReport looks for what the kernel complained of in the last hours that matters to a cluster. It finds a list of
-// Complaint.
+// LogReport searches the recent kernel log for problems that matter to a cluster. Its result is a list of Complaint.
 type LogReport struct {
-	// Hours back, at least 1.
+	// Hours is how far back to search, at least 1.
 	Hours int `json:"hours"`
 }
 
-// Complaint is something that the kernel complained of.
+// Complaint summarizes the kernel's messages about one kind of problem.
 type Complaint struct {
 	Kind Trouble `json:"kind"`
-	// Times it did, and the line that it said last.
+	// Times is the number of messages, and Last is the most recent one.
 	Times int    `json:"times"`
 	Last  string `json:"last"`
 }
 
-// Trouble is a kind of complaints.
+// Trouble is a kind of problem in the kernel log.
 type Trouble string
 
-// The kinds.
+// The kinds of problem.
 const (
 	OutOfMemory    Trouble = "out of memory"
 	DiskErrors     Trouble = "disk errors"
@@ -36,9 +35,9 @@ const (
 	Stalls         Trouble = "stalls"
 )
 
-// complaints are by words of the kernel's (Linux 6.12: mm/oom_kill.c, block/blk-core.c, fs/ext4/super.c,
-// fs/xfs/xfs_message.c, net/netfilter/nf_conntrack_core.c, net/core/neighbour.c, kernel/watchdog.c, kernel/hung_task.c,
-// kernel/rcu/tree_stall.h). Some of them it says as mere information.
+// complaints maps phrases in kernel messages to kinds of problem (Linux 6.12: mm/oom_kill.c, block/blk-core.c,
+// fs/ext4/super.c, fs/xfs/xfs_message.c, net/netfilter/nf_conntrack_core.c, net/core/neighbour.c, kernel/watchdog.c,
+// kernel/hung_task.c, kernel/rcu/tree_stall.h). The kernel logs some of them only at info level.
 var complaints = []struct {
 	words string
 	kind  Trouble
@@ -51,16 +50,16 @@ var complaints = []struct {
 	{"soft lockup", Stalls}, {"blocked for more than", Stalls}, {"self-detected stall", Stalls},
 }
 
-// harmlessComplaints are of containers that took more than their limit, and of drives that have nothing in them.
+// harmlessComplaints matches messages about containers that exceeded their memory limit and about empty drives.
 var harmlessComplaints = []string{"memory cgroup out of memory", "dev fd", "dev sr", "dev loop"}
 
-// ID is the same everywhere.
+// ID returns the same ID on every host.
 func (r LogReport) ID() resource.ID { return resource.ID{Kind: "kernel-log", Name: "machine"} }
 
-// maxKernelLines of the log are read, the last.
+// maxKernelLines is the number of lines read from the end of the log.
 const maxKernelLines = 5000
 
-// Look asks the journal.
+// Look reads the kernel log from the journal.
 func (r LogReport) Look(ctx context.Context, env *resource.Env) (any, error) {
 	o, err := env.Exec.Run(ctx, resource.Command{Name: "journalctl", Args: []string{
 		"--dmesg", fmt.Sprintf("--since=-%dh", max(r.Hours, 1)), fmt.Sprintf("--lines=%d", maxKernelLines),
@@ -69,8 +68,8 @@ func (r LogReport) Look(ctx context.Context, env *resource.Env) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	if o.Code != 0 && strings.TrimSpace(o.Stderr) != "" { // of what said nothing, the code is 1, too
-		return nil, fmt.Errorf("reading the kernel's log: %s", o.Last())
+	if o.Code != 0 && strings.TrimSpace(o.Stderr) != "" { // an empty result also exits with code 1
+		return nil, fmt.Errorf("reading the kernel log: %s", o.Last())
 	}
 	return kernelComplaints(o.Stdout), nil
 }

@@ -8,23 +8,24 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
-// LoopbackAddress is an address that a unit added to lo. The unit stays active when somebody deletes it. As a probe it
-// says so, as a resource it has the unit add it again. Whether the unit runs is for others to see to.
+// LoopbackAddress watches an address that a unit added to lo. The unit stays active if the address is deleted. As a
+// probe, LoopbackAddress reports the missing address; as a resource, it makes the unit add the address again. Other
+// resources ensure that the unit runs.
 type LoopbackAddress struct {
 	Unit    string `json:"unit"`
 	Address string `json:"address"`
 }
 
-// ID is the address.
+// ID identifies the resource by its address.
 func (a LoopbackAddress) ID() resource.ID {
 	return resource.ID{Kind: "loopback-address", Name: a.Address}
 }
 
-// Observe finds it absent if it is gone though the unit is active.
+// Observe returns Absent if the address is missing although the unit is active.
 func (a LoopbackAddress) Observe(ctx context.Context, env *resource.Env) (resource.Observed, error) {
 	u, err := env.Systemd.Unit(ctx, a.Unit)
 	if err != nil {
-		return resource.Observed{}, fmt.Errorf("asking systemd for %s: %w", a.Unit, err)
+		return resource.Observed{}, fmt.Errorf("querying systemd for %s: %w", a.Unit, err)
 	}
 	if u.Active != "active" {
 		return resource.Observed{State: resource.Present}, nil
@@ -36,12 +37,12 @@ func (a LoopbackAddress) Observe(ctx context.Context, env *resource.Env) (resour
 	return resource.Observed{State: resource.Present}, err
 }
 
-// Diff says that it comes back.
+// Diff reports that the address will be restored.
 func (a LoopbackAddress) Diff(o resource.Observed) []resource.Change {
 	if o.State != resource.Absent {
 		return nil
 	}
-	return []resource.Change{{What: "present", Old: "absent", New: "present", Why: "somebody deleted it"}}
+	return []resource.Change{{What: "present", Old: "absent", New: "present", Why: "the address was deleted"}}
 }
 
 // Apply reloads the unit.
@@ -49,10 +50,10 @@ func (a LoopbackAddress) Apply(ctx context.Context, env *resource.Env, _ resourc
 	return env.Systemd.Reload(ctx, a.Unit)
 }
 
-// Check says that it is gone.
+// Check reports a missing address.
 func (a LoopbackAddress) Check(ctx context.Context, env *resource.Env) (string, error) {
 	if o, err := a.Observe(ctx, env); err != nil || o.State != resource.Absent {
 		return "", err
 	}
-	return fmt.Sprintf("%s is active, but somebody deleted %s from lo", a.Unit, a.Address), nil
+	return fmt.Sprintf("%s is active, but %s was deleted from lo", a.Unit, a.Address), nil
 }

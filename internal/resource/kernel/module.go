@@ -7,24 +7,25 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
-// Module is a module that is loaded, or built into the kernel. That it is loaded at boot, too, is a File of
+// Module ensures that a kernel module is loaded or built in. Loading it at boot needs a separate File in
 // /etc/modules-load.d.
 type Module struct {
 	Name string `json:"name"`
-	// Optional is why it is harmless not to have it. Where the machine has none, users are told so, and that is all.
+	// Optional, if set, explains why the module can be missing without harm. A machine without the module then only
+	// gets a note.
 	Optional string `json:"optional,omitempty"`
 }
 
-// ID is its name.
+// ID identifies the module by its name.
 func (m Module) ID() resource.ID { return resource.ID{Kind: "module", Name: m.Name} }
 
-// Observe asks the kernel.
+// Observe queries the module's state.
 func (m Module) Observe(_ context.Context, env *resource.Env) (resource.Observed, error) {
 	state, err := env.Kernel.Module(m.Name)
 	if err != nil {
-		return resource.Observed{}, fmt.Errorf("asking for the kernel module %s: %w", m.Name, err)
+		return resource.Observed{}, fmt.Errorf("querying kernel module %s: %w", m.Name, err)
 	}
-	why := "this kernel has no module " + m.Name + ", or may not load it here"
+	why := "this kernel has no module " + m.Name + ", or is not allowed to load it"
 	switch {
 	case state == resource.ModuleLoaded:
 		return resource.Observed{State: resource.Present}, nil
@@ -39,10 +40,10 @@ func (m Module) Observe(_ context.Context, env *resource.Env) (resource.Observed
 		return resource.Observed{State: resource.Absent}, nil
 	}
 	return impossible(env, resource.Absent, why, m.Optional,
-		"install the modules of the kernel that runs, or boot a kernel that has it"), nil
+		"install the modules for the running kernel, or boot a kernel that has this module"), nil
 }
 
-// Diff says whether it is loaded.
+// Diff reports that the module will be loaded, if it is not.
 func (m Module) Diff(o resource.Observed) []resource.Change {
 	if o.State == resource.Present || o.Note != "" {
 		return nil
@@ -50,7 +51,7 @@ func (m Module) Diff(o resource.Observed) []resource.Change {
 	return []resource.Change{{What: "state", Old: "not loaded", New: "loaded"}}
 }
 
-// Apply loads it. Where that turns out to be impossible and it is optional, this is remembered for Observe.
+// Apply loads the module. If an optional module cannot be loaded, Apply records that for Observe.
 func (m Module) Apply(ctx context.Context, env *resource.Env, _ resource.Observed) error {
 	err := env.Kernel.LoadModule(ctx, m.Name)
 	switch {
@@ -59,10 +60,10 @@ func (m Module) Apply(ctx context.Context, env *resource.Env, _ resource.Observe
 	case m.Optional != "" && cannot(err):
 		return markUnsupported(env, m.ID(), "", err)
 	}
-	return fmt.Errorf("loading the kernel module %s: %w", m.Name, err)
+	return fmt.Errorf("loading kernel module %s: %w", m.Name, err)
 }
 
-// Undo unloads it if it was not loaded, and nothing uses it.
+// Undo unloads the module if it was not loaded originally and is not in use.
 func (m Module) Undo(ctx context.Context, env *resource.Env, previous resource.Observed) error {
 	if err := forgetUnsupported(env, m.ID()); err != nil {
 		return err
@@ -75,7 +76,7 @@ func (m Module) Undo(ctx context.Context, env *resource.Env, previous resource.O
 		err = env.Kernel.UnloadModule(ctx, m.Name)
 	}
 	if err != nil {
-		return fmt.Errorf("unloading the kernel module %s: %w", m.Name, err)
+		return fmt.Errorf("unloading kernel module %s: %w", m.Name, err)
 	}
 	return nil
 }

@@ -6,10 +6,11 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/systemd"
 )
 
-// NftablesRules are a file with rules of nftables, and a unit that loads them, at boot as well, and again when
-// nftables.service took them away with all others. Tables are what the unit takes away when it ends, each with its
-// family: "ip kubewright_endpoint". The file has to be of a kind that can be loaded twice. Nft is the path of the
-// program.
+// NftablesRules returns the resources for an nftables rules file and a unit that loads it. The unit also runs at boot,
+// and after nftables.service has flushed the ruleset. The file must be safe to load twice.
+//
+// nft is the path of the nft binary. tables lists the tables that the unit deletes when it stops, each with its family:
+// "ip kubewright_endpoint".
 func NftablesRules(nft, unit, description string, rules files.File, tables ...string) []resource.Resource {
 	end := ""
 	for _, t := range tables {

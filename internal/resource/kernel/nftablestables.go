@@ -8,23 +8,23 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
-// NftablesTables are tables of nftables that a unit loaded and that nothing keeps: the unit stays active when somebody
-// flushes all rules, as /etc/nftables.conf does, whoever loads it. As a probe it says which of them are gone, as a
-// resource it has the unit load them again. Whether the unit runs is for others to see to.
+// NftablesTables watches the nftables tables that a unit loaded. The unit stays active if the ruleset is flushed, which
+// happens whenever /etc/nftables.conf is loaded. As a probe, NftablesTables reports the missing tables; as a resource,
+// it makes the unit load them again. Other resources ensure that the unit runs.
 type NftablesTables struct {
 	Unit string `json:"unit"` // "kubewright-pod-network.service"
-	// Tables have their family before their name: "ip kubewright_pods".
+	// Tables lists the tables with their family: "ip kubewright_pods".
 	Tables []string `json:"tables"`
 }
 
-// ID is the unit's name.
+// ID identifies the resource by the unit's name.
 func (t NftablesTables) ID() resource.ID { return resource.ID{Kind: "nftables", Name: t.Unit} }
 
-// Observe lists those that are gone though the unit is active.
+// Observe lists the tables that are missing although the unit is active.
 func (t NftablesTables) Observe(ctx context.Context, env *resource.Env) (resource.Observed, error) {
 	u, err := env.Systemd.Unit(ctx, t.Unit)
 	if err != nil {
-		return resource.Observed{}, fmt.Errorf("asking systemd for %s: %w", t.Unit, err)
+		return resource.Observed{}, fmt.Errorf("querying systemd for %s: %w", t.Unit, err)
 	}
 	o := resource.Observed{State: resource.Present, Values: map[string]string{}}
 	if u.Active != "active" {
@@ -42,24 +42,24 @@ func (t NftablesTables) Observe(ctx context.Context, env *resource.Env) (resourc
 	return o, nil
 }
 
-// Diff names them.
+// Diff lists the missing tables.
 func (t NftablesTables) Diff(o resource.Observed) []resource.Change {
 	var changes []resource.Change
 	for _, table := range t.Tables {
 		if was := o.Value(table); was != "" {
 			changes = append(changes, resource.Change{What: "table " + table, Old: was, New: "loaded",
-				Why: "somebody flushed the rules of nftables since " + t.Unit + " loaded it"})
+				Why: "the nftables ruleset was flushed after " + t.Unit + " loaded the table"})
 		}
 	}
 	return changes
 }
 
-// Apply has the unit load its rules again, which can be done twice.
+// Apply reloads the unit, which loads its rules again. Loading them twice is safe.
 func (t NftablesTables) Apply(ctx context.Context, env *resource.Env, _ resource.Observed) error {
 	return env.Systemd.Reload(ctx, t.Unit)
 }
 
-// Check says which are gone.
+// Check reports the missing tables.
 func (t NftablesTables) Check(ctx context.Context, env *resource.Env) (string, error) {
 	o, err := t.Observe(ctx, env)
 	if err != nil {
@@ -73,6 +73,6 @@ func (t NftablesTables) Check(ctx context.Context, env *resource.Env) (string, e
 		return "", nil
 	}
 	return fmt.Sprintf(
-		"%s is active, but somebody flushed its rules of nftables: %s is gone; \"kubewright apply\" loads them again",
+		"%s is active, but its nftables rules were flushed (missing: %s); run \"kubewright apply\" to load them again",
 		t.Unit, strings.Join(gone, ", ")), nil
 }

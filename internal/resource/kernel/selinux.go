@@ -15,13 +15,13 @@ const (
 	selinuxEnforce = "/sys/fs/selinux/enforce"
 )
 
-// SELinux is the mode that SELinux is in, now and after a boot. A machine without SELinux, or where it is off, is as it
-// shall be.
+// SELinux sets the SELinux mode, both now and at boot. A machine on which SELinux is missing or disabled needs no
+// change.
 type SELinux struct {
 	Mode string `json:"mode"` // "permissive" or "enforcing"
 }
 
-// ID is the same everywhere.
+// ID returns the same ID on every host.
 func (SELinux) ID() resource.ID { return resource.ID{Kind: "selinux", Name: "mode"} }
 
 // Observe reads the mode from the kernel and from the configuration.
@@ -49,7 +49,8 @@ func (SELinux) Observe(_ context.Context, env *resource.Env) (resource.Observed,
 	return o, nil
 }
 
-// cutSELinuxMode finds the mode that the configuration sets, and gives the configuration with another one.
+// cutSELinuxMode returns the mode that the configuration sets, and a function that returns the configuration with
+// another mode.
 func cutSELinuxMode(config string) (mode string, with func(string) string, ok bool) {
 	at := 0
 	for line := range strings.Lines(config) {
@@ -64,19 +65,19 @@ func cutSELinuxMode(config string) (mode string, with func(string) string, ok bo
 	return "", nil, false
 }
 
-// Diff compares both modes. Where SELinux is off after a boot, that is left alone.
+// Diff compares the running mode and the boot mode. A boot mode of "disabled" is left alone.
 func (s SELinux) Diff(o resource.Observed) []resource.Change {
 	var changes []resource.Change
 	if was := o.Value("running"); was != "" && was != s.Mode {
 		changes = append(changes, resource.Change{What: "mode", Old: was, New: s.Mode})
 	}
 	if was := o.Value("boot"); was != "" && was != s.Mode && was != "disabled" {
-		changes = append(changes, resource.Change{What: "mode after a boot", Old: was, New: s.Mode})
+		changes = append(changes, resource.Change{What: "mode at boot", Old: was, New: s.Mode})
 	}
 	return changes
 }
 
-// Apply sets both.
+// Apply sets the running mode and the boot mode.
 func (s SELinux) Apply(ctx context.Context, env *resource.Env, o resource.Observed) error {
 	boot := s.Mode
 	if o.Value("boot") == "disabled" {
@@ -102,7 +103,7 @@ func setSELinux(ctx context.Context, env *resource.Env, o resource.Observed, run
 	return err
 }
 
-// Undo restores both.
+// Undo restores the running mode and the boot mode.
 func (s SELinux) Undo(ctx context.Context, env *resource.Env, previous resource.Observed) error {
 	o, err := s.Observe(ctx, env)
 	if err != nil || o.State == resource.Absent || previous.State == resource.Absent {

@@ -16,42 +16,42 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
-// Swap is that no swap area is in use, and that no unit turns one on. Areas of a computer that the machine shares with
-// others are its owner's.
+// Swap turns off all swap areas and the units that would turn them on. In a container, the swap areas belong to the
+// container's host and are left alone.
 type Swap struct{}
 
-// ID is the same everywhere.
+// ID returns the same ID on every host.
 func (Swap) ID() resource.ID { return resource.ID{Kind: "swap", Name: "all"} }
 
-// swapUnits turn swap on: patterns of units that systemd makes of fstab, of partitions and of zram-generator's
-// configuration, and the services of Debian, Ubuntu and Raspberry Pi OS.
+// swapUnits returns the units that may turn swap on: those that systemd generates from fstab, from partitions and from
+// zram-generator's configuration, and the swap services of Debian, Ubuntu and Raspberry Pi OS.
 func swapUnits(ctx context.Context, env *resource.Env) ([]string, error) {
 	names, err := env.Systemd.Loaded(ctx, "*.swap", "systemd-zram-setup@*.service")
 	if err != nil {
-		return nil, fmt.Errorf("asking systemd for units that turn swap on: %w", err)
+		return nil, fmt.Errorf("querying systemd for swap units: %w", err)
 	}
 	return append(names, "dphys-swapfile.service", "zramswap.service", "zram-config.service"), nil
 }
 
-// Prefixes of the names of what is observed.
+// Prefixes of the keys of observed values.
 const (
-	swapArea = "area "             // and its path; the value is its size in bytes
-	swapPrio = "priority of area " // and its path
-	// and its name; the value is its state and whether something may start it: "active generated"
+	swapArea = "area "             // followed by the path; the value is the size in bytes
+	swapPrio = "priority of area " // followed by the path
+	// followed by the unit's name; the value is its active state and its unit file state: "active generated"
 	swapUnit = "unit "
 )
 
-// Observe finds the areas in use, and the units that run or may be started.
+// Observe returns the swap areas in use, and the swap units that are running or could be started.
 func (Swap) Observe(ctx context.Context, env *resource.Env) (resource.Observed, error) {
 	areas, err := env.Kernel.Swaps()
 	if err != nil {
-		return resource.Observed{}, fmt.Errorf("asking the kernel for swap areas: %w", err)
+		return resource.Observed{}, fmt.Errorf("listing swap areas: %w", err)
 	}
 	o := resource.Observed{State: resource.Present, Values: map[string]string{}}
 	if env.Kernel.Shared() {
 		if len(areas) > 0 {
 			o.Note = fmt.Sprintf(
-				"the computer that this machine runs on swaps to %s; whether it should is for its owner to say",
+				"this machine is a container, and its host swaps to %s; only the host's owner can change that",
 				areas[0].Path)
 		}
 		return o, nil
@@ -76,12 +76,12 @@ func (Swap) Observe(ctx context.Context, env *resource.Env) (resource.Observed, 
 	return o, nil
 }
 
-// Diff names areas and units.
+// Diff lists the areas and units to turn off.
 func (Swap) Diff(o resource.Observed) []resource.Change {
 	var changes []resource.Change
 	for _, key := range slices.Sorted(maps.Keys(o.Values)) {
 		if area, ok := strings.CutPrefix(key, swapArea); ok {
-			size, _ := strconv.ParseFloat(o.Values[key], 64) // what is no number is shown as 0B
+			size, _ := strconv.ParseFloat(o.Values[key], 64) // an invalid size is shown as 0B
 			changes = append(changes, resource.Change{What: area, Old: units.BytesSize(size) + " of swap", New: "off"})
 		}
 		if unit, ok := strings.CutPrefix(key, swapUnit); ok {
@@ -91,9 +91,10 @@ func (Swap) Diff(o resource.Observed) []resource.Change {
 	return changes
 }
 
-// Apply stops and masks the units, then turns off the areas that are left.
+// Apply stops and masks the units, then turns off the remaining areas.
 func (s Swap) Apply(ctx context.Context, env *resource.Env, _ resource.Observed) error {
-	// Units that systemd made of lines of fstab that have gone since go first: masks of them would stay.
+	// Reload first to drop units generated from fstab lines that no longer exist. Masking them would leave the masks
+	// behind.
 	if err := env.Systemd.DaemonReload(ctx); err != nil {
 		return err
 	}
@@ -110,18 +111,18 @@ func (s Swap) Apply(ctx context.Context, env *resource.Env, _ resource.Observed)
 	}
 	areas, err := env.Kernel.Swaps()
 	if err != nil {
-		return fmt.Errorf("asking the kernel for swap areas: %w", err)
+		return fmt.Errorf("listing swap areas: %w", err)
 	}
 	for _, a := range areas {
 		env.Tell("turning off swap on " + a.Path)
 		if err := env.Kernel.SwapOff(a.Path); err != nil {
-			return fmt.Errorf("turning off swap on %s (is there memory enough for what lies there?): %w", a.Path, err)
+			return fmt.Errorf("turning off swap on %s (is there enough free memory for the swapped-out pages?): %w", a.Path, err)
 		}
 	}
 	return nil
 }
 
-// stopForGood stops a unit and sees to it that nothing starts it again.
+// stopAndMask stops a unit and masks or disables it, so that nothing starts it again.
 func stopForGood(ctx context.Context, env *resource.Env, unit string) error {
 	if err := env.Systemd.Stop(ctx, unit); err != nil {
 		return err
@@ -134,18 +135,18 @@ func stopForGood(ctx context.Context, env *resource.Env, unit string) error {
 	if masked == nil {
 		return nil
 	}
-	// One whose file is where the mask would be cannot have one.
+	// A unit whose file is in /etc/systemd/system cannot be masked, so disable it.
 	if err := env.Systemd.Disable(ctx, unit); err != nil {
 		return errors.Join(masked, err)
 	}
 	if u, err = env.Systemd.Unit(ctx, unit); err != nil || !u.MayStart() {
 		return err
 	}
-	return resource.BlockedError{Reason: fmt.Sprintf("%s can be neither masked nor disabled (%v); remove its file",
+	return resource.BlockedError{Reason: fmt.Sprintf("cannot mask or disable %s (%v); remove its unit file",
 		unit, masked)}
 }
 
-// Undo lets the units start again, and turns on what was on.
+// Undo restores the units and turns the original swap areas back on.
 func (Swap) Undo(ctx context.Context, env *resource.Env, previous resource.Observed) error {
 	keys := slices.Sorted(maps.Keys(previous.Values))
 	for _, key := range keys {
@@ -160,7 +161,7 @@ func (Swap) Undo(ctx context.Context, env *resource.Env, previous resource.Obser
 	}
 	areas, err := env.Kernel.Swaps()
 	if err != nil {
-		return fmt.Errorf("asking the kernel for swap areas: %w", err)
+		return fmt.Errorf("listing swap areas: %w", err)
 	}
 	for _, a := range areasOf(previous) {
 		if slices.ContainsFunc(areas, func(on resource.SwapArea) bool { return on.Path == a.Path }) {
@@ -173,15 +174,15 @@ func (Swap) Undo(ctx context.Context, env *resource.Env, previous resource.Obser
 	return nil
 }
 
-// areasOf are the areas that were on, in the order in which to turn them on: the kernel gives those to which nobody
-// gave a priority lower and lower ones.
+// observedAreas returns the swap areas in o in the order in which to turn them on. The order matters because the kernel
+// assigns decreasing priorities to areas without an explicit one.
 func areasOf(o resource.Observed) []resource.SwapArea {
 	var areas []resource.SwapArea
 	for _, key := range slices.Sorted(maps.Keys(o.Values)) {
 		if name, ok := strings.CutPrefix(key, swapArea); ok {
 			priority, err := strconv.Atoi(o.Value(swapPrio + name))
 			if err != nil {
-				priority = -1 // it was not remembered
+				priority = -1 // not recorded
 			}
 			areas = append(areas, resource.SwapArea{Path: name, Priority: priority})
 		}
@@ -190,7 +191,7 @@ func areasOf(o resource.Observed) []resource.SwapArea {
 	return areas
 }
 
-// letStart is the reverse of stopForGood.
+// restoreUnit is the reverse of stopAndMask.
 func letStart(ctx context.Context, env *resource.Env, unit, active, file string) error {
 	u, err := env.Systemd.Unit(ctx, unit)
 	if err != nil {
@@ -208,7 +209,7 @@ func letStart(ctx context.Context, env *resource.Env, unit, active, file string)
 		}
 	}
 	if u.Load == "not-found" {
-		return nil // it comes back with its line in fstab
+		return nil // the unit returns when its fstab line is restored
 	}
 	if file == "enabled" && u.File != "enabled" {
 		if err := env.Systemd.Enable(ctx, unit); err != nil {

@@ -1,5 +1,5 @@
-// Package kernel is what can be true of the kernel of a machine, now and after a boot: parameters, modules, swap, host
-// name, SELinux, firewall. It also measures what depends on the kernel, and reads what it logs.
+// Package kernel provides resources for a machine's kernel settings, both now and at boot: sysctls, modules, swap,
+// hostname, SELinux and firewall. It also provides reports that take measurements and read the kernel log.
 package kernel
 
 import (
@@ -15,28 +15,30 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
-// Sysctl is the value of a kernel parameter now. That it is there after a boot, too, is a SysctlFile.
+// Sysctl sets the current value of a kernel parameter. Setting it at boot needs a separate SysctlFile.
 type Sysctl struct {
-	// with dots, as in sysctl.d(5): "net.ipv4.ip_forward", "net.ipv4.conf.eth0/100.rp_filter" of the interface eth0.100
+	// Name uses dots, as in sysctl.d(5): "net.ipv4.ip_forward", or "net.ipv4.conf.eth0/100.rp_filter" for the interface
+	// eth0.100.
 	Name  string `json:"name"`
 	Value string `json:"value"`
-	// AtLeast says that more will do, too: a limit, of which a machine may have more by itself. It counts for single
-	// whole numbers that are not negative; other values, such as the three of net.ipv4.tcp_rmem, have to be the same.
+	// AtLeast accepts a higher value too, for limits that a machine may already have raised. It applies only to single
+	// non-negative integers. Other values, such as the three numbers of net.ipv4.tcp_rmem, must match exactly.
 	AtLeast bool `json:"atLeast,omitempty"`
-	// Optional is why it is harmless not to have it. Where the machine has not got it or may not set it, users are
-	// told so, and that is all.
+	// Optional, if set, explains why the parameter can be skipped without harm. A machine that lacks it or cannot set
+	// it then only gets a note.
 	Optional string `json:"optional,omitempty"`
-	// Module is the kernel module that brings it; loading it may be planned.
+	// Module is the kernel module that provides the parameter. The same plan may be about to load it.
 	Module string `json:"module,omitempty"`
 }
 
-// ID is its name.
+// ID identifies the parameter by its name.
 func (s Sysctl) ID() resource.ID { return resource.ID{Kind: "sysctl", Name: s.Name} }
 
-// normal is a value as it is compared: the kernel separates with tabs what users separate with spaces.
+// normalize returns a value in the form used for comparison. The kernel separates fields with tabs, and users with
+// spaces.
 func normal(value string) string { return strings.Join(strings.Fields(value), " ") }
 
-// enough says whether a value is at least another, or the same where they are no single numbers.
+// atLeast reports whether is >= want. Values that are not single numbers must be equal.
 func enough(is, want string) bool {
 	a, errA := strconv.ParseUint(normal(is), 10, 64)
 	b, errB := strconv.ParseUint(normal(want), 10, 64)
@@ -46,7 +48,7 @@ func enough(is, want string) bool {
 	return a >= b
 }
 
-// holds says whether a value is as it shall be.
+// satisfiedBy reports whether value is acceptable.
 func (s Sysctl) holds(value string) bool {
 	if s.AtLeast {
 		return enough(value, s.Value)
@@ -61,7 +63,7 @@ func (s Sysctl) Observe(_ context.Context, env *resource.Env) (resource.Observed
 		return s.observeMissing(env)
 	}
 	if err != nil {
-		return resource.Observed{}, fmt.Errorf("reading the kernel parameter %s: %w", s.Name, err)
+		return resource.Observed{}, fmt.Errorf("reading kernel parameter %s: %w", s.Name, err)
 	}
 	values := map[string]string{"value": normal(value)}
 	o := resource.Observed{State: resource.Present, Values: values}
@@ -73,7 +75,7 @@ func (s Sysctl) Observe(_ context.Context, env *resource.Env) (resource.Observed
 		return resource.Observed{}, err
 	}
 	for _, name := range moves {
-		if v, err := env.Kernel.Sysctl(name); err == nil { // an interface that has gone meanwhile has none
+		if v, err := env.Kernel.Sysctl(name); err == nil { // the interface may have been removed in the meantime
 			values[moved+name] = normal(v)
 		}
 	}
@@ -85,19 +87,20 @@ func (s Sysctl) Observe(_ context.Context, env *resource.Env) (resource.Observed
 		settable = why == ""
 	}
 	if !settable {
-		why = fmt.Sprintf("it is %s and cannot be set to %s: %s", normal(value), normal(s.Value), why)
-		o = impossible(env, resource.Present, why, s.Optional, "allow it, or ask for the value that it has")
+		why = fmt.Sprintf("the value is %s and cannot be set to %s: %s", normal(value), normal(s.Value), why)
+		o = impossible(env, resource.Present, why, s.Optional, "make the parameter writable, or configure its current value")
 		o.Values = values
 	}
 	return o, nil
 }
 
-// moved and the name of another parameter is the value that it has before the kernel changes it along with this one.
+// sideEffectPrefix starts the keys that record the original values of other parameters, which the kernel changes along
+// with this one.
 const moved = "moved "
 
-// moves are the parameters that the kernel sets along with this one: whether packets are forwarded becomes so on all
-// interfaces, and who forwards accepts no redirects (inet_forward_change in net/ipv4/devinet.c, addrconf_forward_change
-// in net/ipv6/addrconf.c).
+// sideEffects returns the parameters that the kernel changes along with this one. The forwarding setting is copied to
+// all interfaces, and enabling it disables accept_redirects (inet_forward_change in net/ipv4/devinet.c,
+// addrconf_forward_change in net/ipv6/addrconf.c).
 func (s Sysctl) moves(env *resource.Env) ([]string, error) {
 	var names []string
 	family := "net.ipv4.conf."
@@ -112,7 +115,7 @@ func (s Sysctl) moves(env *resource.Env) ([]string, error) {
 	dir := "/proc/sys/" + strings.ReplaceAll(strings.TrimSuffix(family, "."), ".", "/")
 	interfaces, err := env.Files.List(dir)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return nil, fmt.Errorf("listing the kernel parameters of interfaces: %w", err)
+		return nil, fmt.Errorf("listing per-interface kernel parameters: %w", err)
 	}
 	for _, i := range interfaces {
 		if i != "all" {
@@ -123,16 +126,16 @@ func (s Sysctl) moves(env *resource.Env) ([]string, error) {
 }
 
 func (s Sysctl) observeMissing(env *resource.Env) (resource.Observed, error) {
-	why, remedy := "this kernel has no "+s.Name, "boot one that has it"
+	why, remedy := "this kernel has no parameter "+s.Name, "boot a kernel that has it"
 	if s.Module != "" {
 		state, err := env.Kernel.Module(s.Module)
 		if err != nil {
-			return resource.Observed{}, fmt.Errorf("asking for the kernel module %s: %w", s.Module, err)
+			return resource.Observed{}, fmt.Errorf("querying kernel module %s: %w", s.Module, err)
 		}
 		if state == resource.ModuleAvailable {
 			return resource.Observed{State: resource.Absent}, nil
 		}
-		why += fmt.Sprintf(" (the module %s is %s)", s.Module, state)
+		why += fmt.Sprintf(" (module %s is %s)", s.Module, state)
 	}
 	return impossible(env, resource.Absent, why, s.Optional, remedy), nil
 }
@@ -140,7 +143,7 @@ func (s Sysctl) observeMissing(env *resource.Env) (resource.Observed, error) {
 // Diff compares the values.
 func (s Sysctl) Diff(o resource.Observed) []resource.Change {
 	switch {
-	case o.Note != "": // it cannot be set, which is harmless
+	case o.Note != "": // optional, and cannot be set
 		return nil
 	case o.State == resource.Absent:
 		return []resource.Change{{What: "value", Old: "unset", New: normal(s.Value)}}
@@ -150,38 +153,38 @@ func (s Sysctl) Diff(o resource.Observed) []resource.Change {
 	return nil
 }
 
-// Apply sets it. Where that turns out to be impossible and it is optional, this is remembered for Observe.
+// Apply sets the parameter. If an optional parameter cannot be set, Apply records that for Observe.
 func (s Sysctl) Apply(_ context.Context, env *resource.Env, _ resource.Observed) error {
 	err := env.Kernel.SetSysctl(s.Name, s.Value)
 	if err == nil {
 		value, readErr := env.Kernel.Sysctl(s.Name)
 		switch {
 		case readErr != nil:
-			return fmt.Errorf("reading the kernel parameter %s: %w", s.Name, readErr)
+			return fmt.Errorf("reading kernel parameter %s: %w", s.Name, readErr)
 		case s.holds(value):
 			return forgetUnsupported(env, s.ID())
 		}
 		err = resource.BlockedError{Reason: "it stays " + normal(value)}
 	}
 	if _, refused := errors.AsType[resource.BlockedError](err); !refused && !cannot(err) {
-		return fmt.Errorf("setting the kernel parameter %s to %s: %w", s.Name, s.Value, err)
+		return fmt.Errorf("setting kernel parameter %s to %s: %w", s.Name, s.Value, err)
 	}
 	if s.Optional != "" {
 		return markUnsupported(env, s.ID(), normal(s.Value), err)
 	}
-	return resource.BlockedError{Reason: fmt.Sprintf("the kernel parameter %s cannot be set to %s here: %v", s.Name,
+	return resource.BlockedError{Reason: fmt.Sprintf("cannot set kernel parameter %s to %s on this machine: %v", s.Name,
 		s.Value, err)}
 }
 
-// Undo puts its value back, where it had one. Where somebody raised a limit further since, it stays: that is not what
-// Apply did.
+// Undo restores the original value, if the parameter had one. A limit that has been raised further since Apply is left
+// alone.
 func (s Sysctl) Undo(_ context.Context, env *resource.Env, previous resource.Observed) error {
 	if err := forgetUnsupported(env, s.ID()); err != nil {
 		return err
 	}
 	was, ok := previous.Values["value"]
 	if !ok {
-		return nil // it goes with its module
+		return nil // the parameter disappears with its module
 	}
 	if value, err := env.Kernel.Sysctl(s.Name); err == nil && s.AtLeast && normal(value) != normal(s.Value) &&
 		enough(value, s.Value) {
@@ -200,7 +203,7 @@ func (s Sysctl) Undo(_ context.Context, env *resource.Env, previous resource.Obs
 	return nil
 }
 
-// putBackSysctl sets a parameter to what it was, if it is still there.
+// restoreSysctl restores a parameter's original value, if the parameter still exists.
 func putBackSysctl(env *resource.Env, name, was string) error {
 	value, err := env.Kernel.Sysctl(name)
 	if errors.Is(err, fs.ErrNotExist) || err == nil && normal(value) == normal(was) {
@@ -210,7 +213,7 @@ func putBackSysctl(env *resource.Env, name, was string) error {
 		err = env.Kernel.SetSysctl(name, was)
 	}
 	if err != nil {
-		return fmt.Errorf("setting the kernel parameter %s back to %s: %w", name, was, err)
+		return fmt.Errorf("restoring kernel parameter %s to %s: %w", name, was, err)
 	}
 	return nil
 }

@@ -12,38 +12,39 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/files"
 )
 
-// SysctlFile is a file of sysctl.d(5): the values of kernel parameters after a boot. It says nothing of those that are
-// to have at least a value and have more now: the kernel or another file gave it to them and will again, and a line
-// here would lower it. Should that be gone after a boot, Sysctl finds the value too low and raises it, and from then on
-// the line is here. So what a line says depends on nothing but the values that run.
+// SysctlFile is a sysctl.d(5) file, which sets kernel parameters at boot.
+//
+// It omits AtLeast parameters whose current value is higher: the kernel or another file set that value and will do so
+// again, and a line here would lower it. If the higher value is gone after a reboot, Sysctl raises the parameter, and
+// from then on the file includes it. The file's content thus depends only on the running values.
 type SysctlFile struct {
 	Path string `json:"path"`
-	// Header are the first lines, each a comment.
+	// Header holds the comment lines at the top of the file.
 	Header     string       `json:"header,omitempty"`
 	Parameters []SysctlLine `json:"parameters"`
 }
 
-// SysctlLine is a kernel parameter in a file.
+// SysctlLine is one kernel parameter in a SysctlFile.
 type SysctlLine struct {
-	Name    string `json:"name"` // as Sysctl has it
+	Name    string `json:"name"` // see Sysctl.Name
 	Value   string `json:"value"`
-	AtLeast bool   `json:"atLeast,omitempty"` // as Sysctl has it
-	// Optional says that it is no fault at boot if it cannot be set.
+	AtLeast bool   `json:"atLeast,omitempty"` // see Sysctl.AtLeast
+	// Optional makes the boot ignore a failure to set the parameter.
 	Optional bool `json:"optional,omitempty"`
-	// Why is a sentence for the comment above it.
+	// Why is the text of the comment above the line.
 	Why string `json:"why,omitempty"`
 }
 
-// ID is its path.
+// ID identifies the file by its path.
 func (s SysctlFile) ID() resource.ID { return resource.ID{Kind: "sysctl-file", Name: s.Path} }
 
-// Keeps is what the file held before.
+// Keeps returns the file's path, so that its original content is backed up.
 func (s SysctlFile) Keeps() []string { return []string{s.Path} }
 
-// hasMore is the value that names the parameters of which the machine has more.
+// hasMore is the key of the observed value that lists the parameters whose current value exceeds the minimum.
 const hasMore = "has more"
 
-// file is what it is, without the parameters that the machine has more of.
+// file returns the desired file, with the parameters in more replaced by comments.
 func (s SysctlFile) file(more []string) files.File {
 	var text strings.Builder
 	text.WriteString(s.Header)
@@ -64,7 +65,7 @@ func (s SysctlFile) file(more []string) files.File {
 	return files.NewFile(s.Path, text.String())
 }
 
-// Observe looks at the file, and at the values of the parameters that are to have at least one.
+// Observe reads the file and the current values of the AtLeast parameters.
 func (s SysctlFile) Observe(ctx context.Context, env *resource.Env) (resource.Observed, error) {
 	var more []string
 	for _, p := range s.Parameters {
@@ -76,7 +77,7 @@ func (s SysctlFile) Observe(ctx context.Context, env *resource.Env) (resource.Ob
 			continue
 		}
 		if err != nil {
-			return resource.Observed{}, fmt.Errorf("reading the kernel parameter %s: %w", p.Name, err)
+			return resource.Observed{}, fmt.Errorf("reading kernel parameter %s: %w", p.Name, err)
 		}
 		if normal(is) != normal(p.Value) && enough(is, p.Value) {
 			more = append(more, p.Name)
@@ -93,17 +94,17 @@ func (s SysctlFile) Observe(ctx context.Context, env *resource.Env) (resource.Ob
 	return o, nil
 }
 
-// Diff is that of the file.
+// Diff compares the file.
 func (s SysctlFile) Diff(o resource.Observed) []resource.Change {
 	return s.file(strings.Fields(o.Value(hasMore))).Diff(o)
 }
 
-// Apply writes it. Parameters are not set by it.
+// Apply writes the file. It does not change the running values.
 func (s SysctlFile) Apply(ctx context.Context, env *resource.Env, o resource.Observed) error {
 	return s.file(strings.Fields(o.Value(hasMore))).Apply(ctx, env, o)
 }
 
-// Undo restores what was there.
+// Undo restores the original file.
 func (s SysctlFile) Undo(_ context.Context, env *resource.Env, previous resource.Observed) error {
 	return files.PutBack(env, s.Path, previous)
 }

@@ -12,10 +12,10 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/files"
 )
 
-// accounts are names of users and groups of the system.
+// accounts holds the names of system users and groups.
 type accounts struct{ Users, Groups []string }
 
-// noteAccounts remembers the accounts that are there before packages are installed.
+// noteAccounts records the accounts that exist before packages are installed.
 func (j *job) noteAccounts() error {
 	now, err := readAccounts(j.env)
 	if err != nil {
@@ -25,7 +25,7 @@ func (j *job) noteAccounts() error {
 	return j.save()
 }
 
-// settleAccounts notes those that came since, unless no package was on its way.
+// settleAccounts records the accounts created since noteAccounts, provided that any package was being installed.
 func (j *job) settleAccounts() error {
 	r := &j.record
 	now, err := readAccounts(j.env)
@@ -40,7 +40,8 @@ func (j *job) settleAccounts() error {
 	return nil
 }
 
-// removeAccounts removes those that came, once all packages are gone: which of them an account is for is not known.
+// removeAccounts removes the accounts that packages created. It does so only once all those packages are removed,
+// because it is unknown which account belongs to which package.
 func (j *job) removeAccounts(ctx context.Context) error {
 	if len(j.record.Brought) > 0 {
 		return nil
@@ -52,15 +53,15 @@ func (j *job) removeAccounts(ctx context.Context) error {
 			del = "groupdel"
 		}
 		if out, err := run(ctx, j.env, del, name); err != nil && out.Code != noSuchAccount {
-			j.env.Tell(fmt.Sprintf("the account %s stays: %v", name, err))
+			j.env.Tell(fmt.Sprintf("cannot remove account %s: %v", name, err))
 		}
 	}
 	j.record.Users, j.record.Groups = nil, nil
 	return ctx.Err()
 }
 
-// maxSystemAccount is the highest number that Debian gives to what packages make (policy 9.2.2; 1000 and above are
-// people).
+// maxSystemAccount is the highest ID that Debian assigns to accounts created by packages (Debian policy 9.2.2). Regular
+// users start at 1000.
 const maxSystemAccount = 999
 
 func readAccounts(env *resource.Env) (accounts, error) {
@@ -72,7 +73,7 @@ func readAccounts(env *resource.Env) (accounts, error) {
 	return accounts{users, groups}, err
 }
 
-// systemNames are the names in passwd(5) or group(5) with numbers of the system's.
+// systemNames returns the names in passwd(5) or group(5) that have system IDs.
 func systemNames(env *resource.Env, file string) ([]string, error) {
 	f, err := files.ReadText(env, file)
 	if err != nil {

@@ -17,7 +17,7 @@ const systemPath = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin
 
 // installDebs installs Kubewright's own packages, then the user's.
 func (j *job) installDebs(ctx context.Context) error {
-	// The bundle has stand-ins for the programs by which packages start their services.
+	// The bundle provides stubs for the commands with which packages start their services.
 	noStart := path.Join(j.Dir, "no-start") + ":" + systemPath
 	interrupted := noStart
 	if missing := j.missing(); len(j.Names) > 0 && len(without(missing, j.Requested)) == 0 {
@@ -35,9 +35,9 @@ func (j *job) installDebs(ctx context.Context) error {
 	return j.Source.failed(names, j.aptInstall(ctx, names, j.Source, systemPath))
 }
 
-// recoverDpkg finishes what was interrupted, since apt does nothing before. Packages that came and cannot be finished
-// are removed, to be installed again if they are still asked for. Of other broken packages apt complains, if they
-// matter.
+// recoverDpkg completes an interrupted dpkg run, because apt refuses to work until then. Packages that Kubewright
+// installed and that cannot be configured are removed, and are installed again if they are still wanted. apt reports
+// other broken packages if they matter.
 func (j *job) recoverDpkg(ctx context.Context, programs string) error {
 	configure := program{env: j.env, name: "dpkg", vars: []string{"PATH=" + programs}}
 	if _, err := configure.run(ctx, "--force-confdef", "--force-confold", "--configure", "-a"); isTransient(err) {
@@ -54,8 +54,9 @@ func (j *job) recoverDpkg(ctx context.Context, programs string) error {
 	return errors.Join(j.db.remove(ctx, broken, nil), j.look(ctx))
 }
 
-// aptGet uses the machine's sources. Its notes of what came as a dependency are kept apart from the machine's, so that
-// nobody's autoremove takes it. The scripts of packages have programs for PATH.
+// aptGet returns an apt-get that uses the machine's package sources. It keeps its list of automatically installed
+// packages separate from the machine's, so that autoremove does not remove them. programs is the PATH for maintainer
+// scripts.
 func (j *job) aptGet(programs string) program {
 	return program{env: j.env, name: "apt-get", args: []string{"--quiet", "--yes",
 		"-oAPT::Install-Recommends=false", "-oAPT::Get::AutomaticRemove=false", "-oDPkg::Path=" + programs,
@@ -63,7 +64,7 @@ func (j *job) aptGet(programs string) program {
 		"-oDir::State::extended_states=" + path.Join(j.Dir, "extended_states")}}
 }
 
-// aptFrom is aptGet for a source.
+// aptFrom is like aptGet but uses the given source.
 func (j *job) aptFrom(ctx context.Context, s *Source, programs string) (program, error) {
 	apt := j.aptGet(programs)
 	switch {
@@ -81,8 +82,8 @@ func (j *job) aptFrom(ctx context.Context, s *Source, programs string) (program,
 		fmt.Sprintf("deb [signed-by=%s] %s %s\n", j.sourceFile(keyFile), s.URL, cmp.Or(s.Suite, "./")))
 }
 
-// simulate updates apt's lists and asks what it would do. A source that fails matters only if the others lack
-// something.
+// simulate updates apt's package lists and returns what installing names would do. A failing source matters only if the
+// other sources lack a package.
 func simulate(ctx context.Context, apt program, names ...string) (transaction, error) {
 	update, err := apt.run(ctx, "update")
 	if isTransient(err) {
@@ -95,7 +96,7 @@ func simulate(ctx context.Context, apt program, names ...string) (transaction, e
 	return parseApt(out.Stdout), err
 }
 
-// parseApt reads lines such as "Inst NAME (VERSION …)" and "Remv NAME [VERSION]".
+// parseApt parses lines such as "Inst NAME (VERSION …)" and "Remv NAME [VERSION]".
 func parseApt(out string) (t transaction) {
 	for line := range strings.Lines(out) {
 		switch f := strings.Fields(line); {
@@ -128,7 +129,7 @@ func (j *job) aptInstall(ctx context.Context, names []string, s *Source, program
 	apt.args = slices.Concat(apt.args, []string{"install"}, names)
 	if s == nil {
 		err = j.fetch(ctx, t.comes)
-	} else if len(t.goes) > 0 { // nothing goes before its replacement is here
+	} else if len(t.goes) > 0 { // download the replacements before removing anything
 		_, err = apt.run(ctx, "--download-only")
 	}
 	if err != nil {

@@ -20,16 +20,16 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
-// maxList is far more than a list of packages takes, in bytes: Debian's own has 50 MB for 60,000.
+// maxList is a generous size limit for a package list, in bytes. Debian's list of 60,000 packages is 50 MB.
 const maxList = 64 << 20
 
-// unpackRepository puts the bundle's repository in place, without its packages.
+// unpackRepository unpacks the metadata of the bundle's repository, without the packages.
 func (j *job) unpackRepository(ctx context.Context) error {
 	blob, err := j.env.Blob(ctx, j.Repository)
 	if err != nil {
-		return fmt.Errorf("getting the package repository: %w", err)
+		return fmt.Errorf("fetching the package repository: %w", err)
 	}
-	packed, err := io.ReadAll(blob) // it is verified at its end, so nothing is written before
+	packed, err := io.ReadAll(blob) // verify the whole blob before writing anything
 	if err := errors.Join(err, blob.Close()); err != nil {
 		return fmt.Errorf("reading the package repository: %w", err)
 	}
@@ -51,7 +51,7 @@ func (j *job) unpackRepository(ctx context.Context) error {
 		case below && h.Typeflag == tar.TypeReg:
 			err = j.env.Files.Write(name, a, t)
 		case h.Typeflag != tar.TypeDir:
-			err = fmt.Errorf("the package repository holds %s, which is no file below %s", name, j.Dir)
+			err = fmt.Errorf("the package repository contains %s, which is not a regular file below %s", name, j.Dir)
 		case below:
 			err = j.env.Files.Mkdir(name, a)
 		}
@@ -61,13 +61,14 @@ func (j *job) unpackRepository(ctx context.Context) error {
 	}
 }
 
-// fetch gets the files of some packages that the repository lists, unless an interrupted run did.
+// fetch downloads the files of the named packages in the repository. It skips files that an interrupted run already
+// downloaded.
 func (j *job) fetch(ctx context.Context, names []string) error {
 	list, err := resource.ReadUpTo(j.env, path.Join(j.Dir, "Packages"), maxList)
 	if err != nil {
 		return err
 	}
-	digests := map[string]string{} // by file
+	digests := map[string]string{} // keyed by file path
 	var size, installed int64
 	for stanza := range strings.SplitSeq(string(list), "\n\n") {
 		if !slices.Contains(names, field(stanza, "Package")) {
@@ -94,7 +95,7 @@ func (j *job) fetch(ctx context.Context, names []string) error {
 				r.Close())
 		}
 		if err != nil {
-			return fmt.Errorf("getting the package %s: %w", path.Base(file), err)
+			return fmt.Errorf("fetching package %s: %w", path.Base(file), err)
 		}
 	}
 	return nil

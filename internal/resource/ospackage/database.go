@@ -7,13 +7,14 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
-// database is dpkg or rpm. It knows what is installed and what depends on it, and needs no package source.
+// database is the package database, dpkg or rpm. It knows the installed packages and their dependents, and needs no
+// package source.
 type database interface {
-	// list has packages by name without architecture.
+	// list returns the known packages, keyed by name without architecture.
 	list(ctx context.Context) (map[string]packageState, error)
-	// refuses tries the removal of packages without doing it, and names those of them that it would not remove.
+	// refuses simulates removing the named packages and returns those that cannot be removed.
 	refuses(ctx context.Context, names []string) ([]string, error)
-	// remove removes packages, and the configuration of some of them.
+	// remove removes the named packages, and the configuration files of those in purge.
 	remove(ctx context.Context, names, purge []string) error
 }
 
@@ -24,11 +25,11 @@ func databaseOf(manager string, env *resource.Env) database {
 	return dpkg{env}
 }
 
-// packageState is what a database knows of a package; zero if nothing.
+// packageState is a package's entry in the database. The zero value means that there is no entry.
 type packageState struct {
 	version string
-	status  string // in dpkg's words: "installed", "config-files", "half-installed", "unpacked", …
-	// pinned says that somebody put it on hold, or installed it for a second architecture.
+	status  string // as in dpkg: "installed", "config-files", "half-installed", "unpacked", …
+	// pinned is true if the package is on hold or is installed for a second architecture.
 	pinned bool
 }
 
@@ -36,10 +37,10 @@ func (s packageState) installed() bool {
 	return s.status == "installed" || strings.HasPrefix(s.status, "triggers-")
 }
 
-// present says whether there is more of it than its configuration.
+// present reports whether more than the package's configuration files is on the machine.
 func (s packageState) present() bool { return s.status != "" && s.status != "config-files" }
 
-// remains says whether there is more of it than before it came.
+// remains reports whether anything is left of the package that was not there before Kubewright installed it.
 func (s packageState) remains(hadConfig bool) bool {
 	return s.present() || s.status != "" && !hadConfig
 }

@@ -11,7 +11,7 @@ import (
 	"strings"
 )
 
-// installRPMs installs what is missing with dnf or zypper.
+// installRPMs installs the missing packages with dnf or zypper.
 func (j *job) installRPMs(ctx context.Context) error {
 	names := j.missing()
 	if len(names) == 0 {
@@ -27,18 +27,18 @@ func (j *job) installRPMs(ctx context.Context) error {
 	if err == nil {
 		t, err = install(ctx, names)
 	}
-	// The key is trusted for this installation alone, however it ended.
+	// Trust the key only for this installation, whether or not it succeeded.
 	if err := cmp.Or(err, j.remove(ctx, only(j.unasked(), isKey))); err != nil {
 		return j.Source.failed(names, err)
 	}
-	// Presets enable sockets such as iscsid's for the next boot, but nothing starts them.
+	// Presets enable sockets such as iscsid's for the next boot, but nothing starts them now.
 	came := only(t.comes, func(name string) bool { return !j.there[name].present() })
 	out, err := run(ctx, j.env, "rpm", append([]string{"--query", "--list"}, came...)...)
 	return errors.Join(err, eachEnabled(ctx, j.env, out.Stdout, ".socket", j.env.Systemd.Start))
 }
 
-// writeRepo describes a URL as both read it, and has rpm trust its key. The key counts as a package that came, so
-// it is also removed after an interruption.
+// writeRepo writes a .repo file for the source URL, which both dnf and zypper read, and imports its key into rpm. The
+// key is recorded as an installed package, so it is removed even after an interruption.
 func (j *job) writeRepo(ctx context.Context) error {
 	if j.Source.URL == "" {
 		return nil
@@ -77,8 +77,8 @@ func (j *job) dnfInstall(ctx context.Context, names []string) (transaction, erro
 	return t, err
 }
 
-// parseDnf reads dnf's table: headings, a row for each package behind one space, and further in what it replaces and
-// what did not fit into its row.
+// parseDnf parses dnf's transaction table. Below each heading, a package's row is indented by one space. Replaced
+// packages and wrapped columns are indented further.
 func parseDnf(out string) (t transaction) {
 	var section *[]string
 	for line := range strings.Lines(out) {
@@ -112,7 +112,7 @@ func (j *job) zypperInstall(ctx context.Context, names []string) (t transaction,
 		return t, cmp.Or(readable, err)
 	}
 	if t, err = parseZypper(out.Stdout); err != nil {
-		return t, fmt.Errorf("reading what zypper would do: %w", err)
+		return t, fmt.Errorf("parsing zypper's dry run: %w", err)
 	}
 	if err := j.admit(names, t, nil); err != nil {
 		return t, err

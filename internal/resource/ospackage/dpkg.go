@@ -9,11 +9,11 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
-// dpkg is the database of Debian and its relatives.
+// dpkg is the package database of Debian and its derivatives.
 type dpkg struct{ env *resource.Env }
 
-// list reads dpkg's file, which costs much less than to start dpkg-query. What changes while dpkg works is in
-// "updates" first, and stays there if it is killed; only then dpkg-query knows more.
+// list reads dpkg's status file, which is much cheaper than running dpkg-query. dpkg first writes changes to the
+// "updates" directory, where they remain if it is killed. Only in that case is dpkg-query needed.
 func (d dpkg) list(ctx context.Context) (map[string]packageState, error) {
 	if updates, err := d.env.Files.List("/var/lib/dpkg/updates"); err == nil && len(updates) == 0 {
 		b, err := resource.ReadUpTo(d.env, "/var/lib/dpkg/status", maxList)
@@ -41,7 +41,7 @@ func parseDpkgStatus(list string) map[string]packageState {
 	return all
 }
 
-// field is the first line of a value in a stanza (deb822(5)).
+// field returns the first line of a field's value in a stanza (deb822(5)).
 func field(stanza, name string) string {
 	for line := range strings.Lines(stanza) {
 		if key, value, _ := strings.Cut(line, ":"); key == name {
@@ -51,13 +51,13 @@ func field(stanza, name string) string {
 	return ""
 }
 
-// withoutArch is the name in "libc6:amd64".
+// withoutArch strips the architecture from a name such as "libc6:amd64".
 func withoutArch(name string) string {
 	name, _, _ = strings.Cut(name, ":")
 	return name
 }
 
-// removal also removes packages whose unpacking was interrupted.
+// removal returns a dpkg command that can also remove packages whose unpacking was interrupted.
 func (d dpkg) removal(how ...string) program {
 	return program{env: d.env, name: "dpkg", args: append([]string{"--force-remove-reinstreq"}, how...)}
 }
@@ -76,7 +76,7 @@ func (d dpkg) refuses(ctx context.Context, names []string) ([]string, error) {
 
 func (d dpkg) remove(ctx context.Context, names, purge []string) error {
 	if len(purge) > 0 {
-		// Packages remove only those links to their units that they made themselves.
+		// Disable the units first: a package removes only the unit symlinks that it created itself.
 		out, err := run(ctx, d.env, "dpkg-query", append([]string{"--listfiles"}, purge...)...)
 		if err := errors.Join(err, eachEnabled(ctx, d.env, out.Stdout, "", d.env.Systemd.Disable)); err != nil {
 			return err

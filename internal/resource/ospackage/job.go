@@ -13,7 +13,8 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
-// job is one Observe, Apply or Undo: what is asked for, what is remembered, and what is there.
+// job holds the state of one Observe, Apply or Undo: the desired packages, the record, and the package database's
+// content.
 type job struct {
 	Packages
 	env    *resource.Env
@@ -24,7 +25,7 @@ type job struct {
 
 func (p Packages) begin(ctx context.Context, env *resource.Env) (*job, error) {
 	if !path.IsAbs(p.Dir) || path.Clean(p.Dir) == "/" {
-		return nil, fmt.Errorf("packages: %q is no directory for a repository", p.Dir)
+		return nil, fmt.Errorf("packages: invalid repository directory %q", p.Dir)
 	}
 	r, err := p.recordFile().Read(env)
 	if err != nil {
@@ -47,7 +48,7 @@ func (j *job) look(ctx context.Context) (err error) {
 
 func (j *job) save() error { return j.recordFile().Write(j.env, j.record) }
 
-// converge installs before it removes, so that what both old and new names need stays.
+// converge installs and removes packages. It installs first, so that dependencies shared by old and new packages stay.
 func (j *job) converge(ctx context.Context) error {
 	j.record.Unfinished = true
 	if err := j.noteAccounts(); err != nil {
@@ -77,7 +78,8 @@ func (j *job) converge(ctx context.Context) error {
 	return j.save()
 }
 
-// settle forgets packages that did not come or are gone: whoever installs them later owns them.
+// settle drops packages from the record that were never installed or have been removed. If they are installed later,
+// they are not Kubewright's.
 func (j *job) settle(ctx context.Context) error {
 	if err := errors.Join(j.look(ctx), j.settleAccounts()); err != nil {
 		return err
@@ -90,21 +92,23 @@ func (j *job) missing() []string {
 	return only(j.Names, func(name string) bool { return !j.there[name].installed() })
 }
 
-// transaction is what a package manager says it would do. What comes may be there in another version.
+// transaction lists the packages that a package manager would install and remove. A package to install may already
+// exist in another version.
 type transaction struct{ comes, goes []string }
 
-// admit refuses a transaction for some names that removes more than it may, and otherwise remembers what it brings.
+// admit rejects a transaction that would remove packages other than those in mayGo and Kubewright's own leftovers.
+// Otherwise it records the packages that the transaction installs.
 func (j *job) admit(names []string, t transaction, mayGo []string) error {
 	if others := without(t.goes, slices.Concat(mayGo, j.unasked())); len(others) > 0 {
 		return resource.BlockedError{Reason: fmt.Sprintf(
-			"installing %s would remove %s from this machine; remove it yourself if nobody needs it, "+
-				"or take what it blocks out of the cluster file",
+			"installing %s would remove %s from this machine; remove the conflicting packages yourself if they are "+
+				"not needed, or remove the setting that needs the new packages from the cluster file",
 			strings.Join(names, ", "), strings.Join(others, ", "))}
 	}
-	// A name that another package only provides would be missing for ever.
+	// A virtual package name would never count as installed.
 	if virtual := without(names, t.comes); len(virtual) > 0 {
 		return resource.BlockedError{Reason: fmt.Sprintf(
-			"no package is called %s (%s would install %s); use the package's own name in hostPreparation",
+			"there is no package named %s (%s would install %s); use the real package name in hostPreparation",
 			strings.Join(virtual, ", "), j.ID().Name, cmp.Or(strings.Join(t.comes, ", "), "nothing"))}
 	}
 	for _, name := range t.comes {
@@ -116,13 +120,14 @@ func (j *job) admit(names []string, t transaction, mayGo []string) error {
 	return j.save()
 }
 
-// unasked are the packages that came, remain, and are not among Names, sorted.
+// leftovers returns, sorted, the packages that Kubewright installed, that still remain, and that are not in Names.
 func (j *job) unasked() []string {
 	return only(without(slices.Sorted(maps.Keys(j.record.Brought)), j.Names),
 		func(name string) bool { return j.there[name].remains(j.record.Brought[name]) })
 }
 
-// removable are those of some packages that can go together. One that has to stay may keep others in turn.
+// removable returns those of the named packages that can be removed together. A package that must stay can in turn keep
+// others installed.
 func (j *job) removable(ctx context.Context, names []string) ([]string, error) {
 	names = only(names, func(name string) bool { return !j.there[name].pinned })
 	for len(names) > 0 {
@@ -135,7 +140,8 @@ func (j *job) removable(ctx context.Context, names []string) ([]string, error) {
 	return nil, nil
 }
 
-// remove removes those of some packages that came and that nothing needs. Configuration that was there before stays.
+// remove removes those of the named packages that nothing depends on. Configuration files that existed before
+// Kubewright installed a package are kept.
 func (j *job) remove(ctx context.Context, names []string) error {
 	names, err := j.removable(ctx, names)
 	if err != nil || len(names) == 0 {

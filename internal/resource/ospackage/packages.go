@@ -1,5 +1,5 @@
-// Package ospackage is what can be true of the packages of a machine's distribution. It remembers which packages it
-// brought and which they replaced. It knows nothing of what depends on what: the machine's package manager is asked.
+// Package ospackage manages a machine's distribution packages. It records which packages it installed and which ones
+// they replaced. It leaves dependency resolution to the machine's package manager.
 package ospackage
 
 import (
@@ -14,51 +14,52 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
-// Packages are packages that are installed. A machine has one such resource. What came for names that are no longer
-// among Names is removed, unless something else on the machine came to need it.
+// Packages ensures that packages are installed. A machine has one such resource. Packages that were installed for a
+// name that is no longer in Names are removed, unless something else on the machine now depends on them.
 type Packages struct {
-	// Manager is "apt", "dnf" or "zypper"; apt if empty.
+	// Manager is "apt", "dnf" or "zypper". The default is apt.
 	Manager string   `json:"manager,omitempty"`
 	Names   []string `json:"names"`
-	// Requested are those of Names that the user asks for. Their services start as the distribution has it. The others
-	// are Kubewright's own: they come from the bundle, and their services are neither started nor enabled.
+	// Requested lists the Names that the user asked for. Their services start according to the distribution's defaults.
+	// The other Names are Kubewright's own: they come from the bundle, and their services are neither started nor
+	// enabled.
 	Requested []string `json:"requested,omitempty"`
-	// Source of Requested; the bundle if nil.
+	// Source is where Requested is installed from. If it is nil, the bundle is used.
 	Source *Source `json:"source,omitempty"`
-	// Repository is the digest of the bundle's, which is for apt: a tar archive compressed by zstd, of files below Dir.
-	// It lists packages with their SHA-256, by which they travel as blobs.
+	// Repository is the digest of the bundle's apt repository, a zstd-compressed tar archive of files below Dir. The
+	// repository lists each package's SHA-256, by which the package is fetched as a blob.
 	Repository string `json:"repository"`
-	// Dir holds what the package manager is told about sources.
+	// Dir is the directory for the package manager's source configuration.
 	Dir string `json:"dir"`
-	// Replace are packages that apt may remove, by the one of Names that takes their place. Their configuration stays,
-	// and they come back when it goes. No other package that the machine had is ever removed.
+	// Replace maps an entry of Names to the packages that apt may remove to install it. Their configuration is kept,
+	// and they are reinstalled when their replacement is removed. No other pre-existing package is ever removed.
 	Replace map[string][]string `json:"replace,omitempty"`
 }
 
-// Source is one repository, or without a URL those that the machine is configured with.
+// Source is a package repository. Without a URL, it stands for the repositories configured on the machine.
 type Source struct {
 	URL string `json:"url,omitempty"`
-	// Suite is what follows the URL in sources.list(5): "bookworm main". It is empty for a flat repository.
+	// Suite is the text after the URL in sources.list(5): "bookworm main". It is empty for a flat repository.
 	Suite string `json:"suite,omitempty"`
-	// Key is the armored OpenPGP public key that signatures are checked with.
+	// Key is the armored OpenPGP public key that verifies the repository's signatures.
 	Key string `json:"key,omitempty"`
 }
 
-// ID names the package manager.
+// ID identifies the resource by the package manager.
 func (p Packages) ID() resource.ID {
 	return resource.ID{Kind: "packages", Name: cmp.Or(p.Manager, "apt")}
 }
 
-// Names of observed values besides those of packages, or how they begin.
+// Keys, or key prefixes, of the observed values other than package versions.
 const (
-	inPlace    = "in place of "    // the one of Names that replaces a package
-	unwanted   = "not asked for: " // a package that is to be removed
-	due        = "to come back: "  // what had replaced a package
+	inPlace    = "in place of "    // the value is the entry of Names that replaces the package
+	unwanted   = "not asked for: " // a package to remove
+	due        = "to come back: "  // a package to reinstall; the value is its replacement
 	unfinished = "last change"
 )
 
-// Observe finds the version of each package that is installed, what has to go or come back, and whether an Apply was
-// interrupted. It asks no package source.
+// Observe returns the version of each installed package, the packages to remove or reinstall, and whether an Apply was
+// interrupted. It does not contact any package source.
 func (p Packages) Observe(ctx context.Context, env *resource.Env) (resource.Observed, error) {
 	j, err := p.begin(ctx, env)
 	if err != nil {
@@ -96,7 +97,7 @@ func (p Packages) Observe(ctx context.Context, env *resource.Env) (resource.Obse
 	return o, nil
 }
 
-// Diff names the packages that are missing, without what they depend on; all that go; and those that come back.
+// Diff lists the missing packages (without their dependencies), all packages to remove, and the packages to reinstall.
 func (p Packages) Diff(o resource.Observed) []resource.Change {
 	var changes []resource.Change
 	add := func(what, from, to, why string) {
@@ -109,11 +110,11 @@ func (p Packages) Diff(o resource.Observed) []resource.Change {
 	}
 	for _, key := range slices.Sorted(maps.Keys(o.Values)) {
 		if name, ok := strings.CutPrefix(key, inPlace); ok {
-			add(name, "installed", "removed", o.Value(key)+" takes its place")
+			add(name, "installed", "removed", o.Value(key)+" replaces it")
 		} else if name, ok := strings.CutPrefix(key, unwanted); ok {
-			add(name, o.Value(key), "removed", "nothing asks for it any more")
+			add(name, o.Value(key), "removed", "no longer needed")
 		} else if name, ok := strings.CutPrefix(key, due); ok {
-			add(name, "removed", "installed", o.Value(key)+" made way")
+			add(name, "removed", "installed", o.Value(key)+" is removed")
 		}
 	}
 	if len(changes) == 0 && o.Value(unfinished) != "" {
@@ -122,7 +123,8 @@ func (p Packages) Diff(o resource.Observed) []resource.Change {
 	return changes
 }
 
-// Apply installs what is missing, removes what is no longer needed, and restores what that had replaced.
+// Apply installs the missing packages, removes those that are no longer needed, and reinstalls the packages that those
+// had replaced.
 func (p Packages) Apply(ctx context.Context, env *resource.Env, _ resource.Observed) error {
 	j, err := p.begin(ctx, env)
 	if err != nil {
@@ -131,15 +133,16 @@ func (p Packages) Apply(ctx context.Context, env *resource.Env, _ resource.Obser
 	return j.converge(ctx)
 }
 
-// Undo removes the packages that came by Apply, but for those that others came to need, and restores what they
-// replaced.
+// Undo removes the packages that Apply installed, except those that other packages now depend on, and reinstalls the
+// packages that they replaced.
 func (p Packages) Undo(ctx context.Context, env *resource.Env, _ resource.Observed) error {
 	p.Names = nil
 	j, err := p.begin(ctx, env)
 	if err != nil {
 		return err
 	}
-	// Nobody tries a reset again, as steps are. The limit is for the waiting: it must not kill a package manager.
+	// Retry here, because a reset is not retried the way steps are. The timeout limits only the waiting; it must not
+	// kill a package manager.
 	_, interrupted := resource.Patiently(ctx, env, 2*time.Second, 10*time.Minute,
 		func(context.Context) (string, error) {
 			if err = j.converge(ctx); isTransient(err) {
@@ -151,7 +154,7 @@ func (p Packages) Undo(ctx context.Context, env *resource.Env, _ resource.Observ
 		return err
 	}
 	if stay := j.unasked(); len(stay) > 0 {
-		env.Tell("packages that others need by now stay: " + strings.Join(stay, ", "))
+		env.Tell("keeping packages that others now depend on: " + strings.Join(stay, ", "))
 	}
 	return errors.Join(env.Files.RemoveAll(p.Dir), env.Files.RemoveAll(replacedDir),
 		env.Files.Remove(p.recordFile().Path))

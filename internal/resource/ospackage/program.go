@@ -13,36 +13,37 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
-// program is a package manager with the arguments and environment that all its calls have.
+// program is a package manager command, with the arguments and environment common to all its calls.
 type program struct {
 	env        *resource.Env
 	name       string
 	args, vars []string
 }
 
-// noQuestions keeps apt and dpkg from asking, and from restarting other services.
+// noQuestions keeps apt and dpkg from prompting and from restarting other services.
 var noQuestions = []string{
 	"DEBIAN_FRONTEND=noninteractive", "DEBCONF_NOWARNINGS=yes", "APT_LISTCHANGES_FRONTEND=none", "NEEDRESTART_MODE=l",
 }
 
-// locked is what apt, dpkg, rpm, dnf and zypper say of a lock that another program holds.
+// lockMessages lists the phrases with which apt, dpkg, rpm, dnf and zypper report a lock held by another process.
 var locked = []string{"Could not get lock", "locked by another", "was locked by", "create transaction lock",
 	"already locked by", "Failed to obtain rpm transaction lock", "System management is locked"}
 
-// run returns what the program said, also if it failed. A lock is a transient error: the step is tried again.
+// run runs the command and returns its output, even if it failed. A held lock is a transient error, so the step is
+// retried.
 func (p program) run(ctx context.Context, args ...string) (resource.Output, error) {
 	out, err := p.env.Exec.Run(ctx, resource.Command{Name: p.name, Args: slices.Concat(p.args, args),
 		Env: slices.Concat(noQuestions, p.vars)})
 	if err != nil {
 		return out, fmt.Errorf("running %s: %w", p.name, err)
 	}
-	// zypper(8) has codes for successes: a reboot is due, zypper was updated, a repository was skipped.
+	// These zypper(8) exit codes mean success: a reboot is needed, zypper was updated, a repository was skipped.
 	if out.Code == 0 || p.name == "zypper" && slices.Contains([]int{102, 103, 106}, out.Code) {
 		return out, nil
 	}
 	for line := range strings.Lines(out.Stderr + out.Stdout) {
 		if slices.ContainsFunc(locked, func(s string) bool { return strings.Contains(line, s) }) {
-			return out, resource.TransientError{Err: fmt.Errorf("another program%s installs packages: %s",
+			return out, resource.TransientError{Err: fmt.Errorf("another process%s holds the package manager lock: %s",
 				lockHolder(p.env, line), strings.TrimSpace(line))}
 		}
 	}
@@ -55,7 +56,8 @@ func run(ctx context.Context, env *resource.Env, name string, args ...string) (r
 
 func isTransient(err error) bool { return errors.As(err, &resource.TransientError{}) }
 
-// complaint is why a program failed, in one line. Conflicts and failed scripts are reported on standard output.
+// failureReason summarizes in one line why a command failed. It includes standard output, where conflicts and failed
+// scripts are reported.
 func complaint(out resource.Output) string {
 	const most = 800
 	said := ""
@@ -72,7 +74,8 @@ func complaint(out resource.Output) string {
 	return strings.TrimSuffix(said, ".")
 }
 
-// lockHolder is the name of the process that dpkg names by its number, in brackets; nothing if it is gone.
+// lockHolder returns, in parentheses, the name of the process whose PID is in a dpkg lock message. It returns "" if the
+// process has exited.
 func lockHolder(env *resource.Env, line string) string {
 	_, pid, _ := strings.Cut(strings.TrimSpace(line), "another process with pid ")
 	name, err := resource.ReadFile(env, path.Join("/proc", pid, "comm"))
@@ -82,7 +85,8 @@ func lockHolder(env *resource.Env, line string) string {
 	return " (" + strings.TrimSpace(string(name)) + ")"
 }
 
-// eachEnabled does something to the enabled units of a kind (".socket"; all if empty) among files, one a line.
+// eachEnabled calls do for each enabled unit in list, which has one file path per line. kind restricts the unit type
+// (".socket"); if it is empty, all types match.
 func eachEnabled(ctx context.Context, env *resource.Env, list, kind string,
 	do func(context.Context, string) error) error {
 	unit := regexp.MustCompile(`(?m)/lib/systemd/system/([^/@\n]+\.(?:service|socket|timer|path|target|mount))$`)

@@ -9,37 +9,40 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
-// recordFile is one for each package manager, since a machine may come to have another.
+// recordFile returns the record for this package manager. Each has its own, because a machine's package manager may
+// change.
 func (p Packages) recordFile() resource.Record[record] {
 	name := strings.TrimSuffix("/packages-"+p.ID().Name, "-apt") + ".json"
 	return resource.Record[record]{Path: resource.Dir + name,
-		IfRemoved: "packages will be left alone when Kubewright goes"}
+		IfRemoved: "the packages will stay installed when the host is reset"}
 }
 
-// record is what Undo needs to know. It is written before anything is installed or removed.
+// record stores the information that Undo needs. It is written before anything is installed or removed.
 type record struct {
-	// Brought are packages that were not there, and whether their configuration was.
+	// Brought holds the packages that Kubewright installed. The value is true if the package's configuration files
+	// already existed.
 	Brought map[string]bool `json:"brought"`
-	// Names are those of the last Apply that ended; the first release did not note them.
+	// Names holds the Names of the last completed Apply. The first release did not record them.
 	Names []string `json:"names,omitempty"`
-	// Users and Groups are accounts that came with packages, which mostly leave them behind.
+	// Users and Groups list the accounts that the packages created. Most packages leave their accounts behind when they
+	// are removed.
 	Users  []string `json:"users,omitempty"`
 	Groups []string `json:"groups,omitempty"`
-	// Before is set while packages are being installed.
+	// Before holds the pre-existing accounts. It is set only while packages are being installed.
 	Before *accounts `json:"before,omitempty"`
-	// Replaced are packages that had to go.
+	// Replaced holds the packages that had to be removed.
 	Replaced map[string]replacedPackage `json:"replaced,omitempty"`
 	// Unfinished is set while an Apply is in progress.
 	Unfinished bool `json:"unfinished,omitempty"`
 }
 
-// prunedFor says that no name was dropped since unneeded packages were last removed, so that a plan need not ask the
-// package manager again.
+// prunedFor reports whether no name has been dropped since unneeded packages were last removed. A plan then need not
+// query the package manager.
 func (r record) prunedFor(names []string) bool {
 	return !r.Unfinished && len(r.Names) > 0 && len(without(r.Names, names)) == 0
 }
 
-// Brought are the packages that came by Packages and are still installed, sorted.
+// Brought returns, sorted, the packages that Packages installed and that are still installed.
 func Brought(ctx context.Context, env *resource.Env) ([]string, error) {
 	for _, manager := range []string{"apt", "dnf", "zypper"} {
 		r, err := Packages{Manager: manager}.recordFile().Read(env)

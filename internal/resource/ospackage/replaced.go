@@ -13,19 +13,19 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
-// replacedPackage is what is remembered of a package that apt had to remove.
+// replacedPackage records a package that apt had to remove.
 type replacedPackage struct {
 	Version string `json:"version"`
-	// Auto says that it was installed because others needed it (apt-mark(8)).
+	// Auto is true if the package was installed automatically, as a dependency (apt-mark(8)).
 	Auto bool `json:"auto,omitempty"`
-	// By is the package that took its place; empty in records of versions that did not note it.
+	// By is the package that replaced it. It is empty in records written by older releases.
 	By string `json:"by,omitempty"`
 }
 
-// replacedDir is where the first release kept replaced packages as files.
+// replacedDir is where the first release stored replaced packages as .deb files.
 const replacedDir = resource.Dir + "/replaced"
 
-// takers are those of some names that may replace a package, by that package.
+// replacements maps each package that one of names may replace to that name.
 func (p Packages) takers(names []string) map[string]string {
 	by := map[string]string{}
 	for _, name := range names {
@@ -36,8 +36,9 @@ func (p Packages) takers(names []string) map[string]string {
 	return by
 }
 
-// replace removes the packages that apt says have to go. It is not left to apt, whose PATH may keep their services from
-// being stopped. What needs them is satisfied by what comes, or apt would have named it, too.
+// replace removes the packages that apt would have to remove. apt does not do it itself, because its PATH may prevent
+// their services from being stopped. Forcing the removal is safe: the new packages satisfy all dependents, or apt would
+// have listed those too.
 func (j *job) replace(ctx context.Context, goes []string, takers map[string]string) error {
 	if len(goes) == 0 {
 		return nil
@@ -57,7 +58,8 @@ func (j *job) replace(ctx context.Context, goes []string, takers map[string]stri
 	return err
 }
 
-// due are replaced packages whose place is free once some others are gone.
+// dueForReinstall returns the replaced packages whose replacement is gone, or will be once the packages in goes are
+// removed.
 func (j *job) due(goes []string) []string {
 	return only(slices.Sorted(maps.Keys(j.record.Replaced)), func(name string) bool {
 		by := j.record.Replaced[name].By
@@ -66,8 +68,9 @@ func (j *job) due(goes []string) []string {
 	})
 }
 
-// restore installs the packages that are due. If one cannot be had, that is an error, since nothing does its work; but
-// only once, so that a host without package sources can be reset.
+// restore reinstalls the replaced packages whose replacement is gone. An unavailable package is an error, because
+// nothing provides its function any more. The error is returned only once, so that a host without package sources can
+// still be reset.
 func (j *job) restore(ctx context.Context) error {
 	for _, name := range j.due(nil) {
 		file := path.Join(replacedDir, name+".deb")
@@ -80,11 +83,11 @@ func (j *job) restore(ctx context.Context) error {
 		}
 		delete(j.record.Replaced, name)
 		if err != nil {
-			return errors.Join(fmt.Errorf("the package %s, which was replaced, could not be installed again: %w. "+
-				"Install it yourself, and run this command again: it goes on with or without it", name, err), j.save())
+			return errors.Join(fmt.Errorf("cannot reinstall the replaced package %s: %w. Install it yourself, then "+
+				"run this command again; it will continue with or without the package", name, err), j.save())
 		}
 		if !back {
-			j.env.Tell("the package " + name + " is not installed again: another has its place by now")
+			j.env.Tell("not reinstalling package " + name + ": another package has replaced it")
 		}
 		if err := errors.Join(j.save(), j.env.Files.Remove(file)); err != nil {
 			return err
@@ -93,8 +96,8 @@ func (j *job) restore(ctx context.Context) error {
 	return nil
 }
 
-// reinstall installs a package from its file if there is one, and otherwise from the machine's sources. It is not back,
-// without an error, where it conflicts with another.
+// reinstall installs a package from its stored file if there is one, and otherwise from the machine's sources. It
+// returns false and no error if the package conflicts with an installed one.
 func (j *job) reinstall(ctx context.Context, name, file string) (back bool, err error) {
 	if j.there[name].installed() {
 		return true, nil
@@ -105,7 +108,7 @@ func (j *job) reinstall(ctx context.Context, name, file string) (back bool, err 
 		if strings.Contains(out.Stderr, "conflicting packages - not installing") {
 			return false, nil
 		}
-		// The file may need another version of a package that has been updated since.
+		// The stored file may depend on a version of another package that has been upgraded since.
 		if err == nil || isTransient(err) {
 			return err == nil, err
 		}

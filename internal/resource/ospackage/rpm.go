@@ -8,15 +8,15 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
-// rpm is the database of hosts with dnf or zypper.
+// rpm is the package database of hosts with dnf or zypper.
 type rpm struct{ env *resource.Env }
 
-// rpmKey is the name under which rpm lists each key that it trusts.
+// rpmKey is the package name under which rpm lists every trusted key.
 const rpmKey = "gpg-pubkey"
 
 func isKey(name string) bool { return strings.HasPrefix(name, rpmKey) }
 
-// list has keys by name and version, as they are removed.
+// list returns the installed packages. Keys are listed by name and version, the form needed to remove them.
 func (r rpm) list(ctx context.Context) (map[string]packageState, error) {
 	out, err := run(ctx, r.env, "rpm", "--query", "--all", "--nodigest", "--nosignature", "--queryformat",
 		`%{NAME} %{VERSION}-%{RELEASE}\n`)
@@ -37,7 +37,7 @@ func (r rpm) refuses(ctx context.Context, names []string) ([]string, error) {
 	if len(needed) == 0 {
 		return nil, failed
 	}
-	// This fails for words that nothing provides, and still answers for the others.
+	// Ignore the error: the query fails for words that no package provides, but still prints the other providers.
 	out, _ = run(ctx, r.env, "rpm",
 		append([]string{"--query", "--queryformat", `%{NAME}\n`, "--whatprovides"}, needed...)...)
 	providers := strings.Split(out.Stdout, "\n")
@@ -47,7 +47,8 @@ func (r rpm) refuses(ctx context.Context, names []string) ([]string, error) {
 	return nil, failed
 }
 
-// neededCapabilities are the words in lines such as "(libx.so.1()(64bit) or y >= 2) is needed by (installed) z".
+// neededCapabilities returns the words before "is needed by" in lines such as "(libx.so.1()(64bit) or y >= 2) is needed
+// by (installed) z".
 func neededCapabilities(stderr string) []string {
 	var words []string
 	for line := range strings.Lines(stderr) {
@@ -61,7 +62,7 @@ func neededCapabilities(stderr string) []string {
 	return words
 }
 
-// remove leaves it to rpm which configuration stays: changed files do, as NAME.rpmsave.
+// remove lets rpm decide which configuration files to keep. It keeps modified files as NAME.rpmsave.
 func (r rpm) remove(ctx context.Context, names, _ []string) error {
 	_, err := run(ctx, r.env, "rpm", append([]string{"--erase"}, names...)...)
 	return err

@@ -10,13 +10,15 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
-// keyFile holds Source.Key; apt knows an armored key by the ending.
+// keyFile is the file that holds Source.Key. apt recognizes an armored key by its extension.
 const keyFile = "key.asc"
 
-// sourceFile is a file that the package manager needs for a URL. The machine's own configuration is not changed.
+// sourceFile returns the path of a file that the package manager needs for a source URL. The machine's own
+// configuration is not changed.
 func (p Packages) sourceFile(name string) string { return path.Join(p.Dir, "source", name) }
 
-// writeSource writes the key and a file that describes the source. Nothing stays that another key has verified.
+// writeSource writes the key and a file that describes the source. It first removes everything that an earlier key
+// verified.
 func (j *job) writeSource(name, text string) error {
 	public := resource.Attributes{Mode: 0o644}
 	return errors.Join(j.env.Files.RemoveAll(j.sourceFile("")),
@@ -25,7 +27,7 @@ func (j *job) writeSource(name, text string) error {
 		j.env.Files.Write(j.sourceFile(name), public, strings.NewReader(text)))
 }
 
-// failed adds to an error what was to be installed from where, and what to look at.
+// wrapError adds the package names, the source and a hint to an installation error.
 func (s *Source) failed(names []string, err error) error {
 	if err == nil || isTransient(err) || errors.As(err, &resource.BlockedError{}) {
 		return err
@@ -34,6 +36,6 @@ func (s *Source) failed(names []string, err error) error {
 	if s == nil {
 		return fmt.Errorf("installing %s from the bundle: %w", what, err)
 	}
-	return fmt.Errorf("installing %s from %s: %w; check names, source and key in hostPreparation.packageManagers",
-		what, cmp.Or(s.URL, "the host's sources"), err)
+	return fmt.Errorf("installing %s from %s: %w; check the package names, source and key in hostPreparation.packageManagers",
+		what, cmp.Or(s.URL, "the host's package sources"), err)
 }

@@ -9,31 +9,31 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
-// Activates asks whether a timer or a socket is on, and whether the last run of its service went well. Nothing is down
-// yet if not, so it is a warning.
+// Activates checks that a timer or socket unit is active and that the last run of its service succeeded. A failure is
+// only a warning, because nothing is down yet.
 type Activates struct {
-	Name string `json:"name"` // in full: "kubewright-renewal.timer"
+	Name string `json:"name"` // full unit name: "kubewright-renewal.timer"
 }
 
-// ID names the unit.
+// ID identifies the check by the unit's name.
 func (p Activates) ID() resource.ID { return resource.ID{Kind: "unit-activates", Name: p.Name} }
 
-// service is the unit that it starts.
+// service returns the name of the service that the unit activates.
 func (p Activates) service() string { return strings.TrimSuffix(p.Name, path.Ext(p.Name)) + ".service" }
 
-// Check asks systemd.
+// Check queries systemd.
 func (p Activates) Check(ctx context.Context, env *resource.Env) (string, error) {
 	u, err := env.Systemd.Unit(ctx, p.Name)
 	switch {
 	case err != nil:
-		return "", fmt.Errorf("asking systemd for %s: %w", p.Name, err)
+		return "", fmt.Errorf("querying systemd for %s: %w", p.Name, err)
 	case !u.Runs():
-		return p.Name + " is off", nil
+		return p.Name + " is not active", nil
 	case !u.MayStart():
-		return p.Name + " will be off after a reboot", nil
+		return p.Name + " is not enabled and will not start after a reboot", nil
 	}
 	if u, err = env.Systemd.Unit(ctx, p.service()); err != nil {
-		return "", fmt.Errorf("asking systemd for %s: %w", p.service(), err)
+		return "", fmt.Errorf("querying systemd for %s: %w", p.service(), err)
 	}
 	if u.Active != "failed" {
 		return "", nil

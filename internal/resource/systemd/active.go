@@ -9,41 +9,41 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
-// UnitActive asks whether a unit of systemd runs.
+// UnitActive checks that a systemd unit is running.
 type UnitActive struct {
-	Name string `json:"name"` // in full: "containerd.service"
+	Name string `json:"name"` // full unit name: "containerd.service"
 }
 
-// ID names the unit.
+// ID identifies the check by the unit's name.
 func (p UnitActive) ID() resource.ID { return resource.ID{Kind: "unit-active", Name: p.Name} }
 
-// Check looks at its state. What is unhealthy is that, how often it ended, and what it said. One that systemd restarted
-// is healthy when it has run for longer than the pause before the next time.
+// Check reports an unhealthy unit with its state, how often it has exited, and its last log lines. A unit that systemd
+// restarted counts as healthy once it has run for longer than CrashPause.
 func (p UnitActive) Check(ctx context.Context, env *resource.Env) (string, error) {
 	u, err := env.Systemd.Unit(ctx, p.Name)
 	switch {
 	case err != nil:
-		return "", fmt.Errorf("asking systemd for %s: %w", p.Name, err)
+		return "", fmt.Errorf("querying systemd for %s: %w", p.Name, err)
 	case u.Load == "not-found":
-		return "", fmt.Errorf("systemd knows no unit %s", p.Name)
+		return "", fmt.Errorf("systemd unit %s not found", p.Name)
 	}
 	active := u.Active == "active" || u.Active == "reloading" || u.Active == "refreshing"
-	// A clock that was set back says nothing.
+	// A negative age only means that the clock was set back.
 	if age := env.Kernel.Now().Sub(u.Since); active && (age < 0 || age > CrashPause) {
 		return "", nil
 	}
 	var s resource.ServiceState
 	if strings.HasSuffix(p.Name, ".service") {
-		s, _ = env.Systemd.Service(ctx, p.Name) // without it, the state has to do
+		s, _ = env.Systemd.Service(ctx, p.Name) // on error, report only the state
 	}
 	why := p.Name + " is " + u.Active
 	switch {
 	case active && s.Restarts == 0:
 		return "", nil
 	case active:
-		why = fmt.Sprintf("%s ended, for the %d. time, and was restarted just now", p.Name, s.Restarts)
+		why = fmt.Sprintf("%s is crash-looping (restart count %d) and has just been restarted", p.Name, s.Restarts)
 	case s.Code != 0:
-		why += fmt.Sprintf(", and ended with code %d, for the %d. time", s.Code, s.Restarts+1)
+		why += fmt.Sprintf(" and exited with code %d on attempt %d", s.Code, s.Restarts+1)
 	}
 	if said := Said(ctx, env.Systemd, p.Name); len(said) > 0 {
 		why += ": " + strings.Join(said, " | ")
@@ -51,7 +51,8 @@ func (p UnitActive) Check(ctx context.Context, env *resource.Env) (string, error
 	return why, nil
 }
 
-// Said are the lines at the end of a unit's log that say why it ended. One that cannot be read has none.
+// FailureLog returns the lines at the end of a unit's log that explain why it exited. It returns nil if the log is
+// unreadable.
 func Said(ctx context.Context, s interface {
 	Log(ctx context.Context, name string, lines int) ([]string, error)
 }, name string) []string {
@@ -62,6 +63,7 @@ func Said(ctx context.Context, s interface {
 	return resource.Telling(lines)
 }
 
-// CrashPause is after how long kubelets restart a container that crashed for the first time, and systemd the kubelet
-// (RestartSec). What was restarted and has not run longer than that may only happen to run: it is not healthy yet.
+// CrashPause is the delay before the kubelet restarts a container after its first crash, and before systemd restarts
+// the kubelet (RestartSec). A restarted process that has not run longer than this may be about to crash again, so it
+// does not count as healthy yet.
 const CrashPause = 10 * time.Second

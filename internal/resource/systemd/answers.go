@@ -9,23 +9,23 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
-// Answers asks whether a command succeeds.
+// Answers checks that a command succeeds.
 type Answers struct {
-	// Name is who answers: "containerd".
+	// Name is the name of the service that the command checks: "containerd".
 	Name string `json:"name"`
 	// Command is the program and its arguments.
 	Command []string `json:"command"`
-	// IfInstalled says that a host without the program is healthy.
+	// IfInstalled makes the check pass on a host that does not have the program.
 	IfInstalled bool `json:"ifInstalled,omitempty"`
 }
 
-// ID names who answers.
+// ID identifies the check by the service's name.
 func (p Answers) ID() resource.ID { return resource.ID{Kind: "answers", Name: p.Name} }
 
-// Check runs the command, for 5 s at most. What is unhealthy is the last line that it says.
+// Check runs the command for at most 5 s. If the command fails, Check reports its last line of output.
 func (p Answers) Check(ctx context.Context, env *resource.Env) (string, error) {
 	if len(p.Command) == 0 {
-		return "", fmt.Errorf("there is no command to ask %s with", p.Name)
+		return "", fmt.Errorf("the health check for %s has no command", p.Name)
 	}
 	limited, cancel := context.WithTimeout(ctx, resource.AnswerTime)
 	defer cancel()
@@ -34,13 +34,13 @@ func (p Answers) Check(ctx context.Context, env *resource.Env) (string, error) {
 	case ctx.Err() != nil:
 		return "", ctx.Err()
 	case limited.Err() != nil:
-		return fmt.Sprintf("%s does not answer within %v", p.Name, resource.AnswerTime), nil
+		return fmt.Sprintf("%s did not respond within %v", p.Name, resource.AnswerTime), nil
 	case errors.Is(err, fs.ErrNotExist) && p.IfInstalled:
 		return "", nil
 	case errors.Is(err, fs.ErrNotExist):
-		return "", fmt.Errorf("there is no program %s to ask %s with: %w", p.Command[0], p.Name, err)
+		return "", fmt.Errorf("%s, which is needed to check %s, is not installed: %w", p.Command[0], p.Name, err)
 	case err != nil:
-		return fmt.Sprintf("asking %s: %v", p.Name, err), nil
+		return fmt.Sprintf("checking %s: %v", p.Name, err), nil
 	case o.Code != 0:
 		return p.Name + ": " + o.Last(), nil
 	}

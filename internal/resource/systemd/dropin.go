@@ -7,8 +7,8 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
-// ReadsAtStart says whether a unit takes settings from a file that users may add. It goes by the unit's name alone, so
-// it also holds of units that a host remembers from before the file came.
+// ReadsAtStart reports whether a unit reads settings at startup from a file that users may add. It depends only on the
+// unit's name, so it also works for units that the host recorded before the file was added.
 func ReadsAtStart(unit, file string) bool {
 	dropIns := "/etc/systemd/system/" + unit + ".d/*.conf"
 	patterns := map[string][]string{
@@ -25,16 +25,16 @@ func ReadsAtStart(unit, file string) bool {
 	})
 }
 
-// KubeadmDropIn is the drop-in of the kubelet that is Kubewright's own.
+// KubeadmDropIn is the kubelet drop-in that Kubewright manages.
 const KubeadmDropIn = "/etc/systemd/system/" + KubeletUnit + ".d/10-kubeadm.conf"
 
-// MountsDropIn is the name of the drop-ins that make units depend on mounts. They need no restart.
+// MountsDropIn is the file name of the drop-ins that make units depend on mounts. Changing them needs no restart.
 const MountsDropIn = "10-kubewright-mounts.conf"
 
-// CRIOPinned is the drop-in of CRI-O that is Kubewright's own. A reload reads it.
+// CRIOPinned is the CRI-O drop-in that Kubewright manages. CRI-O rereads it on reload.
 const CRIOPinned = "/etc/crio/crio.conf.d/00-kubewright-pinned.conf"
 
-// Reads says whether a resource is such a file of a unit that shall run.
+// Reads reports whether the unit should be running and id is a file that it reads at startup (see ReadsAtStart).
 func (u Unit) Reads(id resource.ID) bool {
 	return u.Active && id.Kind == "file" && ReadsAtStart(u.Name, id.Name)
 }

@@ -16,35 +16,36 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
-// HTTPAnswers asks whether a server on the machine says that it is healthy: whether GET has the status 200.
+// HTTPAnswers checks that a server on the machine reports itself healthy, that is, that a GET request returns status
+// 200.
 type HTTPAnswers struct {
-	// Name is who answers: "etcd".
+	// Name is the server's name: "etcd".
 	Name string `json:"name"`
-	// URL to get: "https://127.0.0.1:6443/readyz".
+	// URL is the health endpoint: "https://127.0.0.1:6443/readyz".
 	URL string `json:"url"`
-	// CA is the file of the CA that its certificate has to be of, for https.
+	// CA is the path of the CA certificate that verifies the server, for HTTPS.
 	CA string `json:"ca,omitempty"`
-	// SelfSigned says that its certificate is of its own making, so nobody can verify it: as kubelets do, it is asked
-	// at an address of the machine, is told nothing, and says nothing but how it is.
+	// SelfSigned skips the verification of a self-signed server certificate, as the kubelet's probes do. This is safe
+	// because the request goes to a local address, sends no data, and returns only health information.
 	SelfSigned bool `json:"selfSigned,omitempty"`
-	// ServerName that its certificate has to be for, if not the URL's.
+	// ServerName is the name to verify in the server's certificate, if it differs from the URL's host.
 	ServerName string `json:"serverName,omitempty"`
-	// Certificate is the path of a certificate and key to show, without ending; none if empty.
+	// Certificate is the path, without extension, of an optional client certificate and key.
 	Certificate string `json:"certificate,omitempty"`
 }
 
 const (
-	// httpTime is how long a server may take to answer. Those that are healthy do in a fraction of it.
+	// httpTimeout is how long a server may take to respond. A healthy server needs a fraction of it.
 	httpTime = 3 * time.Second
-	// maxSaid is how many bytes are read of what a server says of its health; an API server has about 3 KB to say.
+	// maxHealthBody is the number of bytes read from a health response. An API server sends about 3 KB.
 	maxSaid = 64 << 10
 )
 
-// ID names who answers.
+// ID identifies the check by the server's name.
 func (p HTTPAnswers) ID() resource.ID { return resource.ID{Kind: "http-answers", Name: p.Name} }
 
-// Check asks once, over a connection of its own, for 3 s at most. What is unhealthy is the status, and which of its
-// checks fail.
+// Check sends one request over a new connection and waits at most 3 s. For an unhealthy server, it reports the HTTP
+// status and the server's failing checks.
 func (p HTTPAnswers) Check(ctx context.Context, env *resource.Env) (string, error) {
 	t := &http.Transport{DisableKeepAlives: true}
 	if p.SelfSigned {
@@ -52,23 +53,23 @@ func (p HTTPAnswers) Check(ctx context.Context, env *resource.Env) (string, erro
 	} else if p.CA != "" {
 		var err error
 		if t.TLSClientConfig, err = p.TLS(env); errors.Is(err, fs.ErrNotExist) {
-			return fmt.Sprintf("%s cannot be asked yet: %v", p.Name, err), nil
+			return fmt.Sprintf("cannot check %s yet: %v", p.Name, err), nil
 		} else if err != nil {
-			return "", fmt.Errorf("%s cannot be asked: %w", p.Name, err)
+			return "", fmt.Errorf("cannot check %s: %w", p.Name, err)
 		}
 	}
 	limited, cancel := context.WithTimeout(ctx, httpTime)
 	defer cancel()
 	r, err := http.NewRequestWithContext(limited, http.MethodGet, p.URL, nil)
 	if err != nil {
-		return "", fmt.Errorf("%s cannot be asked: %w", p.Name, err)
+		return "", fmt.Errorf("cannot check %s: %w", p.Name, err)
 	}
 	answer, err := t.RoundTrip(r)
 	switch {
 	case ctx.Err() != nil:
 		return "", ctx.Err()
 	case limited.Err() != nil:
-		return fmt.Sprintf("%s does not answer within %v", p.Name, httpTime), nil
+		return fmt.Sprintf("%s did not respond within %v", p.Name, httpTime), nil
 	case err != nil:
 		if u, ok := errors.AsType[*url.Error](err); ok {
 			err = u.Err
@@ -79,11 +80,11 @@ func (p HTTPAnswers) Check(ctx context.Context, env *resource.Env) (string, erro
 	if answer.StatusCode == http.StatusOK {
 		return "", nil
 	}
-	said, _ := io.ReadAll(io.LimitReader(answer.Body, maxSaid)) // the status has to do without
+	said, _ := io.ReadAll(io.LimitReader(answer.Body, maxSaid)) // on error, report only the status
 	return p.Name + ": " + kube.Unhealthy(answer.Status, said), nil
 }
 
-// TLS is how the connection is made sure of.
+// TLS returns the client TLS configuration for the server.
 func (p HTTPAnswers) TLS(env *resource.Env) (*tls.Config, error) {
 	ca, err := resource.ReadFile(env, p.CA)
 	if err != nil {
@@ -91,7 +92,7 @@ func (p HTTPAnswers) TLS(env *resource.Env) (*tls.Config, error) {
 	}
 	c := &tls.Config{RootCAs: x509.NewCertPool(), ServerName: p.ServerName, MinVersion: tls.VersionTLS12}
 	if !c.RootCAs.AppendCertsFromPEM(ca) {
-		return nil, fmt.Errorf("%s holds no certificate", p.CA)
+		return nil, fmt.Errorf("%s contains no certificate", p.CA)
 	}
 	if p.Certificate == "" {
 		return c, nil

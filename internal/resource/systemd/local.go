@@ -15,22 +15,22 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
-// systemdIdle is how long a connection to systemd is kept that nobody asks by. Systemd tells it of each change of each
-// unit, which are many while Pods start, and all are read for nothing.
+// systemdIdle is how long an unused connection to systemd stays open. It is short because systemd sends the connection
+// a signal for every unit change. There are many while Pods start, and reading them is wasted work.
 const systemdIdle = 300 * time.Millisecond
 
-// Local is the systemd of this machine. It is connected to while it is asked.
+// Local is a client for this machine's systemd. It stays connected only while it is in use.
 type Local struct {
 	Exec resource.Exec
 
 	mu    sync.Mutex
 	conn  *dbus.Conn
-	users int         // that ask by it now
-	idle  *time.Timer // ends the connection
+	users int         // number of calls in progress
+	idle  *time.Timer // closes the idle connection
 }
 
-// connect gives the connection, and what says that it is not asked by any more. Systemd's own socket comes first: it
-// needs no message bus, which may be missing or about to be restarted.
+// connect returns the connection and a function that releases it. It tries systemd's private socket first, because the
+// D-Bus daemon may be missing or about to restart.
 func (l *Local) connect(ctx context.Context) (*dbus.Conn, func(), error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -38,7 +38,7 @@ func (l *Local) connect(ctx context.Context) (*dbus.Conn, func(), error) {
 		l.end()
 	}
 	if l.conn == nil {
-		// The connection outlives the question that opened it, which may end while there is none yet.
+		// The connection outlives the call that opened it, but that call's cancellation must still abort the dial.
 		lasting, cancel := context.WithCancel(context.WithoutCancel(ctx))
 		defer context.AfterFunc(ctx, cancel)()
 		conn, err := dbus.NewSystemdConnectionContext(lasting)
@@ -47,8 +47,8 @@ func (l *Local) connect(ctx context.Context) (*dbus.Conn, func(), error) {
 			if conn, busErr = dbus.NewSystemConnectionContext(lasting); busErr != nil {
 				return nil, nil,
 					fmt.Errorf(
-						"connecting to systemd: %w (and by the message bus: %w); does this machine run systemd, and "+
-							"is this root?", err, busErr)
+						"connecting to systemd: %w (and through D-Bus: %w); check that this machine runs systemd "+
+							"and that this process runs as root", err, busErr)
 			}
 		}
 		l.conn = conn
@@ -57,7 +57,7 @@ func (l *Local) connect(ctx context.Context) (*dbus.Conn, func(), error) {
 	return l.conn, l.release, nil
 }
 
-// release is what a user calls who asked.
+// release ends one use of the connection, and starts the idle timer after the last.
 func (l *Local) release() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -76,7 +76,7 @@ func (l *Local) release() {
 	})
 }
 
-// end ends the connection, if there is one. The lock is held.
+// disconnect closes the connection, if there is one. The caller must hold l.mu.
 func (l *Local) end() {
 	if l.conn != nil {
 		l.conn.Close()
@@ -84,7 +84,7 @@ func (l *Local) end() {
 	}
 }
 
-// Close ends the connection, if there is one.
+// Close closes the connection, if there is one.
 func (l *Local) Close() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -94,8 +94,8 @@ func (l *Local) Close() {
 	l.end()
 }
 
-// Unit asks for the properties of a unit: all, in one question. To ask for those that are wanted is one question each,
-// and each wakes systemd.
+// Unit returns the state of a unit. It fetches all properties in one call, because fetching only the needed ones takes
+// one call each, and every call wakes systemd.
 func (l *Local) Unit(ctx context.Context, name string) (resource.UnitState, error) {
 	conn, done, err := l.connect(ctx)
 	if err != nil {
@@ -104,7 +104,7 @@ func (l *Local) Unit(ctx context.Context, name string) (resource.UnitState, erro
 	defer done()
 	properties, err := conn.GetUnitPropertiesContext(ctx, name)
 	if err != nil {
-		return resource.UnitState{}, fmt.Errorf("asking systemd for %s: %w", name, err)
+		return resource.UnitState{}, fmt.Errorf("querying systemd for %s: %w", name, err)
 	}
 	text := func(property string) string {
 		s, _ := properties[property].(string)
@@ -113,7 +113,7 @@ func (l *Local) Unit(ctx context.Context, name string) (resource.UnitState, erro
 	u := resource.UnitState{Name: text("Id"), Load: text("LoadState"), Active: text("ActiveState"),
 		File: text("UnitFileState")}
 	u.Reload, _ = properties["NeedDaemonReload"].(bool)
-	// systemd looks only at the file that it read, and misses one that has come to stand before a package's.
+	// systemd checks only the file that it loaded, and misses a new file in /etc that overrides a package's unit file.
 	if from := text("FragmentPath"); strings.HasPrefix(strings.TrimPrefix(from, "/usr"), "/lib/") {
 		before, err := os.Lstat("/etc/systemd/system/" + u.Name)
 		u.Reload = u.Reload || err == nil && before.Mode().IsRegular()
@@ -124,7 +124,7 @@ func (l *Local) Unit(ctx context.Context, name string) (resource.UnitState, erro
 	return u, nil
 }
 
-// Service asks for the properties that only services have, all in one question, too.
+// Service returns the service-specific properties of a unit, also in one call.
 func (l *Local) Service(ctx context.Context, name string) (resource.ServiceState, error) {
 	conn, done, err := l.connect(ctx)
 	if err != nil {
@@ -133,14 +133,14 @@ func (l *Local) Service(ctx context.Context, name string) (resource.ServiceState
 	defer done()
 	properties, err := conn.GetUnitTypePropertiesContext(ctx, name, "Service")
 	if err != nil {
-		return resource.ServiceState{}, fmt.Errorf("asking systemd for %s: %w", name, err)
+		return resource.ServiceState{}, fmt.Errorf("querying systemd for %s: %w", name, err)
 	}
 	restarts, _ := properties["NRestarts"].(uint32)
 	code, _ := properties["ExecMainStatus"].(int32)
 	return resource.ServiceState{Restarts: int(restarts), Code: int(code)}, nil
 }
 
-// Loaded asks for units by pattern.
+// Loaded returns the sorted names of the loaded units that match the patterns.
 func (l *Local) Loaded(ctx context.Context, patterns ...string) ([]string, error) {
 	conn, done, err := l.connect(ctx)
 	if err != nil {
@@ -149,7 +149,7 @@ func (l *Local) Loaded(ctx context.Context, patterns ...string) ([]string, error
 	defer done()
 	found, err := conn.ListUnitsByPatternsContext(ctx, nil, patterns)
 	if err != nil {
-		return nil, fmt.Errorf("asking systemd for units: %w", err)
+		return nil, fmt.Errorf("listing systemd units: %w", err)
 	}
 	var names []string
 	for _, u := range found {
@@ -159,7 +159,7 @@ func (l *Local) Loaded(ctx context.Context, patterns ...string) ([]string, error
 	return names, nil
 }
 
-// Units asks for all units at once.
+// Units returns the states of several units in one call.
 func (l *Local) Units(ctx context.Context, names ...string) ([]resource.UnitState, error) {
 	conn, done, err := l.connect(ctx)
 	if err != nil {
@@ -168,10 +168,10 @@ func (l *Local) Units(ctx context.Context, names ...string) ([]resource.UnitStat
 	defer done()
 	found, err := conn.ListUnitsByNamesContext(ctx, names)
 	if err != nil {
-		return nil, fmt.Errorf("asking systemd for units: %w", err)
+		return nil, fmt.Errorf("listing systemd units: %w", err)
 	}
 	if len(found) != len(names) {
-		return nil, fmt.Errorf("systemd was asked for %d units, and answers for %d", len(names), len(found))
+		return nil, fmt.Errorf("requested %d units from systemd, but got %d", len(names), len(found))
 	}
 	var units []resource.UnitState
 	for _, u := range found {
@@ -180,7 +180,7 @@ func (l *Local) Units(ctx context.Context, names ...string) ([]resource.UnitStat
 	return units, nil
 }
 
-// About asks systemd's manager; the names of its properties are in org.freedesktop.systemd1(5).
+// About returns properties of the systemd manager. Their names are documented in org.freedesktop.systemd1(5).
 func (l *Local) About(ctx context.Context) (resource.SystemdInfo, error) {
 	conn, done, err := l.connect(ctx)
 	if err != nil {
@@ -191,16 +191,16 @@ func (l *Local) About(ctx context.Context) (resource.SystemdInfo, error) {
 	for name, value := range map[string]*string{"Version": &about.Version, "Virtualization": &about.Virtualization} {
 		quoted, err := conn.GetManagerProperty(name)
 		if err != nil {
-			return about, fmt.Errorf("asking systemd for its property %s: %w", name, err)
+			return about, fmt.Errorf("querying systemd property %s: %w", name, err)
 		}
 		if *value, err = strconv.Unquote(quoted); err != nil {
-			return about, fmt.Errorf("systemd says that its property %s is %s: %w", name, quoted, err)
+			return about, fmt.Errorf("systemd property %s has the invalid value %s: %w", name, quoted, err)
 		}
 	}
 	return about, nil
 }
 
-// DaemonReload returns when systemd has read its units.
+// DaemonReload makes systemd reload its unit files, and returns when it has finished.
 func (l *Local) DaemonReload(ctx context.Context) error {
 	conn, done, err := l.connect(ctx)
 	if err != nil {
@@ -208,12 +208,12 @@ func (l *Local) DaemonReload(ctx context.Context) error {
 	}
 	defer done()
 	if err := conn.ReloadContext(ctx); err != nil {
-		return fmt.Errorf("having systemd read its units again: %w", err)
+		return fmt.Errorf("running systemd daemon-reload: %w", err)
 	}
 	return nil
 }
 
-// Start starts a unit, even if it failed so often that systemd has given up on it.
+// Start starts a unit, even if it has hit systemd's start limit.
 func (l *Local) Start(ctx context.Context, name string) error {
 	return l.job(ctx, "starting", name, (*dbus.Conn).StartUnitContext)
 }
@@ -223,30 +223,29 @@ func (l *Local) Stop(ctx context.Context, name string) error {
 	return l.job(ctx, "stopping", name, (*dbus.Conn).StopUnitContext)
 }
 
-// Restart restarts a unit, or starts one that does not run.
+// Restart restarts a unit, or starts it if it is not running.
 func (l *Local) Restart(ctx context.Context, name string) error {
 	return l.job(ctx, "restarting", name, (*dbus.Conn).RestartUnitContext)
 }
 
-// Reload has a unit read its configuration again, by its ExecReload.
+// Reload makes a unit reread its configuration, using its ExecReload.
 func (l *Local) Reload(ctx context.Context, name string) error {
 	return l.job(ctx, "reloading", name, (*dbus.Conn).ReloadUnitContext)
 }
 
-// beginJob is a method of a connection that gives systemd something to do with a unit.
+// beginJob is a dbus.Conn method that queues a job for a unit.
 type beginJob func(conn *dbus.Conn, ctx context.Context, name, mode string, done chan<- string) (int, error)
 
-// job gives systemd something to do with a unit, and waits until that is done.
+// job queues a job for a unit and waits until it has finished.
 func (l *Local) job(ctx context.Context, doing, name string, begin beginJob) error {
 	conn, done, err := l.connect(ctx)
 	if err != nil {
 		return err
 	}
 	defer done()
-	// It forgets how often the unit failed. One that is not in its memory has nothing to forget, which is its only
-	// error.
+	// Reset the unit's failure count. This fails only for a unit that is not loaded, which has no count.
 	_ = conn.ResetFailedUnitContext(ctx, name)
-	results := make(chan string, 1) // whoever tells does not wait for us
+	results := make(chan string, 1) // buffered, so that the sender never blocks
 	if _, err := begin(conn, ctx, name, "replace", results); err != nil {
 		return fmt.Errorf("%s %s: %w", doing, name, err)
 	}
@@ -255,22 +254,22 @@ func (l *Local) job(ctx context.Context, doing, name string, begin beginJob) err
 		if result == "done" || result == "skipped" {
 			return nil
 		}
-		return fmt.Errorf("%s %s: the job ended with %q%s", doing, name, result, l.said(ctx, name))
+		return fmt.Errorf("%s %s: the job finished with result %q%s", doing, name, result, l.said(ctx, name))
 	case <-ctx.Done():
 		return fmt.Errorf("%s %s: %w%s", doing, name, ctx.Err(), l.said(context.WithoutCancel(ctx), name))
 	}
 }
 
-// said is why a unit failed, by its log, for an error.
+// logSuffix returns a unit's last log lines, or a hint where to find them, for the end of an error message.
 func (l *Local) said(ctx context.Context, name string) string {
 	lines := Said(ctx, l, name)
 	if len(lines) == 0 {
-		return "; journalctl -u " + name + " may say more"
+		return "; see \"journalctl -u " + name + "\""
 	}
 	return "; it logged:\n" + strings.Join(lines, "\n")
 }
 
-// Enable has a unit started at boot.
+// Enable makes a unit start at boot.
 func (l *Local) Enable(ctx context.Context, name string) error {
 	return l.files(ctx, "enabling", name, func(conn *dbus.Conn) error {
 		_, _, err := conn.EnableUnitFilesContext(ctx, []string{name}, false, true)
@@ -286,7 +285,7 @@ func (l *Local) Disable(ctx context.Context, name string) error {
 	})
 }
 
-// Mask has nothing start a unit. It fails where the unit's file is in /etc/systemd/system itself.
+// Mask prevents a unit from being started. It fails if the unit's file is in /etc/systemd/system.
 func (l *Local) Mask(ctx context.Context, name string) error {
 	return l.files(ctx, "masking", name, func(conn *dbus.Conn) error {
 		_, err := conn.MaskUnitFilesContext(ctx, []string{name}, false, false)
@@ -302,7 +301,7 @@ func (l *Local) Unmask(ctx context.Context, name string) error {
 	})
 }
 
-// files changes the links that say what is started, and has systemd read them.
+// changeUnitFiles changes the symlinks that enable or mask units, and then reloads systemd.
 func (l *Local) files(ctx context.Context, doing, name string, change func(*dbus.Conn) error) error {
 	conn, done, err := l.connect(ctx)
 	if err != nil {
@@ -315,7 +314,7 @@ func (l *Local) files(ctx context.Context, doing, name string, change func(*dbus
 	return l.DaemonReload(ctx)
 }
 
-// Log asks the journal.
+// Log returns the last lines of a unit's journal.
 func (l *Local) Log(ctx context.Context, name string, lines int) ([]string, error) {
 	args := []string{"--unit=" + name, "--lines=" + strconv.Itoa(lines), "--output=cat", "--no-pager", "--quiet"}
 	o, err := l.Exec.Run(ctx, resource.Command{Name: "journalctl", Args: args})

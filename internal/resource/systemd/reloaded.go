@@ -11,11 +11,11 @@ import (
 type Reloaded struct {
 	// Name describes the drop-ins.
 	Name string `json:"name"`
-	// After are resources of the same step.
+	// After lists the drop-ins, which must be resources of the same step.
 	After []resource.ID `json:"after"`
 }
 
-// ID is the name.
+// ID identifies the resource by its name.
 func (r Reloaded) ID() resource.ID { return resource.ID{Kind: "systemd", Name: r.Name} }
 
 // Observe reports no state: the host remembers which drop-ins changed since the last reload.

@@ -1,5 +1,5 @@
-// Package systemd is what can be true of the services of a machine: that a unit runs, or does not, and that what it
-// runs answers.
+// Package systemd provides resources and checks for a machine's services: whether a unit runs, and whether its service
+// responds.
 package systemd
 
 import (
@@ -13,34 +13,34 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
-// Unit is a unit of systemd that runs or does not, now and after a boot.
+// Unit is the desired state of a systemd unit, both now and at boot.
 type Unit struct {
-	Name string `json:"name"` // in full: "containerd.service"
-	// Active says whether it shall run now.
+	Name string `json:"name"` // full unit name: "containerd.service"
+	// Active is true if the unit should be running.
 	Active bool `json:"active,omitempty"`
-	// Enabled says whether it shall be started at boot.
+	// Enabled is true if the unit should start at boot.
 	Enabled bool `json:"enabled,omitempty"`
-	// Masked says that nothing may start it; it goes with neither Active nor Enabled.
+	// Masked prevents the unit from being started. It cannot be combined with Active or Enabled.
 	Masked bool `json:"masked,omitempty"`
-	// RestartOn are resources of the same step that it reads only when it starts.
+	// RestartOn lists the resources in the same step that the unit reads only at startup.
 	RestartOn []resource.ID `json:"restartOn,omitempty"`
-	// ReloadOn are resources of the same step that it reads again when it is told to, without disrupting anybody.
+	// ReloadOn lists the resources in the same step that the unit rereads on a reload, without disruption.
 	ReloadOn []resource.ID `json:"reloadOn,omitempty"`
-	// EndFirst are static Pods that a kubelet would kill after its restart. They end gracefully instead, in this order,
-	// while it is stopped and cannot start them again.
+	// EndFirst lists static Pods that the kubelet would kill after its restart. They are stopped gracefully instead, in
+	// this order, while the kubelet is stopped and cannot restart them.
 	EndFirst []resource.StaticPod `json:"endFirst,omitempty"`
-	// Pauses is another unit that, if it runs, is stopped while this one restarts.
+	// Pauses is another unit that, if it is running, is stopped while this unit restarts.
 	Pauses string `json:"pauses,omitempty"`
 }
 
-// ID is its name.
+// ID identifies the unit by its name.
 func (u Unit) ID() resource.ID { return resource.ID{Kind: "unit", Name: u.Name} }
 
-// Observe asks systemd.
+// Observe queries systemd.
 func (u Unit) Observe(ctx context.Context, env *resource.Env) (resource.Observed, error) {
 	s, err := env.Systemd.Unit(ctx, u.Name)
 	if err != nil {
-		return resource.Observed{}, fmt.Errorf("asking systemd for %s: %w", u.Name, err)
+		return resource.Observed{}, fmt.Errorf("querying systemd for %s: %w", u.Name, err)
 	}
 	o := resource.Observed{State: resource.Present, Values: map[string]string{"active": s.Active, "enabled": s.File}}
 	if s.Load == "not-found" {
@@ -57,7 +57,8 @@ func (u Unit) Observe(ctx context.Context, env *resource.Env) (resource.Observed
 
 func running(o resource.Observed) bool { return resource.UnitState{Active: o.Value("active")}.Runs() }
 
-// enabledIs says whether a unit is enabled or not. One that cannot be ("static") is either.
+// enabledMatches reports whether the unit file state found satisfies want. A unit that cannot be enabled or disabled,
+// such as a static one, satisfies both.
 func enabledIs(found string, want bool) bool {
 	switch found {
 	case "enabled", "enabled-runtime":
@@ -68,13 +69,13 @@ func enabledIs(found string, want bool) bool {
 	return !want
 }
 
-// Diff compares states. A unit that is absent is as good as one that is off, and so is a masked one.
+// Diff compares the states. A missing or masked unit counts as stopped and disabled.
 func (u Unit) Diff(o resource.Observed) []resource.Change {
 	var changes []resource.Change
 	on := u.Active || u.Enabled
 	active, enabled := o.Value("active"), o.Value("enabled")
 	if o.Value("reload") != "" && (on || running(o)) {
-		changes = append(changes, resource.Change{What: "daemon-reload", Why: "its file changed since systemd read it"})
+		changes = append(changes, resource.Change{What: "daemon-reload", Why: "the unit file changed since systemd loaded it"})
 	}
 	if enabled == "masked" && on || enabled != "masked" && u.Masked {
 		changes = append(changes,
@@ -98,7 +99,7 @@ func (u Unit) Diff(o resource.Observed) []resource.Change {
 	return changes
 }
 
-// stateIn is a value for humans: of a unit that is absent, that.
+// displayState returns an observed value for display, or "absent" if the unit does not exist.
 func stateIn(o resource.Observed, name string) string {
 	if o.State == resource.Absent {
 		return "absent"
@@ -106,7 +107,8 @@ func stateIn(o resource.Observed, name string) string {
 	return o.Value(name)
 }
 
-// TriggeredBy is what it has to be restarted or told to read again after. A unit that shall not run needs neither.
+// TriggeredBy returns the resources whose changes require a restart or reload. A unit that should not run needs
+// neither.
 func (u Unit) TriggeredBy() []resource.ID {
 	if !u.Active {
 		return nil
@@ -114,13 +116,13 @@ func (u Unit) TriggeredBy() []resource.ID {
 	return slices.Concat(u.RestartOn, u.ReloadOn)
 }
 
-// restarts says whether it has to be restarted after some resources changed, and not only told to read again.
+// needsRestart reports whether changes to the given resources require a restart rather than a reload.
 func (u Unit) restarts(by []resource.ID) bool {
 	return slices.ContainsFunc(by, func(id resource.ID) bool { return !slices.Contains(u.ReloadOn, id) })
 }
 
-// Trigger is the restart, which disrupts if the unit runs, or the reload, which does not. Of a unit of which nothing
-// was observed, everything is as it shall be.
+// Trigger returns the restart, which is disruptive if the unit is running, or the reload, which is not. A unit that was
+// not observed is assumed to be running as desired.
 func (u Unit) Trigger(o resource.Observed, by []resource.ID) resource.Change {
 	var changes, changed []string
 	for _, id := range by {
@@ -143,7 +145,7 @@ func (u Unit) Trigger(o resource.Observed, by []resource.ID) resource.Change {
 		if !u.restarts(by) {
 			was = "reloaded"
 		}
-		why = append(why, "because "+strings.Join(changed, ", ")+" changed and it was not "+was+" since")
+		why = append(why, "because "+strings.Join(changed, ", ")+" changed and the unit has not been "+was+" since")
 	}
 	if !u.restarts(by) {
 		return resource.Change{What: "reload", Why: strings.Join(why, ", and ")}
@@ -156,17 +158,17 @@ func (u Unit) Trigger(o resource.Observed, by []resource.ID) resource.Change {
 		pods = append(pods, u.Pauses)
 	}
 	if len(pods) > 0 {
-		why = append(why, "it restarts "+strings.Join(pods, ", "))
+		why = append(why, "it also restarts "+strings.Join(pods, ", "))
 	}
 	return resource.Change{What: "restart", Why: strings.Join(why, ", and "), Disturbs: o.State == "" || running(o)}
 }
 
-// Apply makes it so. It does not restart what runs.
+// Apply brings the unit into the desired state. It does not restart a running unit.
 func (u Unit) Apply(ctx context.Context, env *resource.Env, _ resource.Observed) error {
 	return u.set(ctx, env, nil)
 }
 
-// Fire makes it so, and if it shall run restarts it, or has it read again where that is enough.
+// Fire brings the unit into the desired state and, if it should run, restarts it, or reloads it if that is enough.
 func (u Unit) Fire(ctx context.Context, env *resource.Env, by []resource.ID) error {
 	if slices.ContainsFunc(by, u.Reads) { // systemd does not notice a drop-in whose directory is new
 		if err := env.Systemd.DaemonReload(ctx); err != nil {
@@ -179,12 +181,12 @@ func (u Unit) Fire(ctx context.Context, env *resource.Env, by []resource.ID) err
 	return u.set(ctx, env, env.Systemd.Reload)
 }
 
-// restart never leaves the unit stopped, whatever becomes of the Pods or of the run.
+// restart restarts the unit. It always starts the unit again, even if stopping the Pods fails or the run is canceled.
 func (u Unit) restart(ctx context.Context, env *resource.Env) error {
 	if u.Pauses != "" {
 		other, err := env.Systemd.Unit(ctx, u.Pauses)
 		if err != nil {
-			return fmt.Errorf("asking systemd for %s: %w", u.Pauses, err)
+			return fmt.Errorf("querying systemd for %s: %w", u.Pauses, err)
 		}
 		if sd, anyway := env.Systemd, context.WithoutCancel(ctx); other.Runs() {
 			return errors.Join(sd.Stop(ctx, u.Pauses), sd.Stop(ctx, u.Name), sd.Start(anyway, u.Pauses),
@@ -204,7 +206,7 @@ func (u Unit) restart(ctx context.Context, env *resource.Env) error {
 	return errors.Join(err, env.Systemd.Start(context.WithoutCancel(ctx), u.Name))
 }
 
-// Ran says whether it was active.
+// Ran reports whether the unit was originally active.
 func (u Unit) Ran(previous resource.Observed) bool {
 	if previous.State == "" {
 		return u.Active
@@ -212,7 +214,7 @@ func (u Unit) Ran(previous resource.Observed) bool {
 	return running(previous)
 }
 
-// Refire restarts it if it runs.
+// Refire restarts the unit if it is running.
 func (u Unit) Refire(ctx context.Context, env *resource.Env) error {
 	s, err := env.Systemd.Unit(ctx, u.Name)
 	if err != nil || !s.Runs() {
@@ -221,12 +223,13 @@ func (u Unit) Refire(ctx context.Context, env *resource.Env) error {
 	return env.Systemd.Restart(ctx, u.Name)
 }
 
-// set makes it so. Again is what is done to the unit if it runs already and shall; may be nil.
+// set brings the unit into the desired state. If the unit is already running and should be, set calls again, which may
+// be nil.
 func (u Unit) set(ctx context.Context, env *resource.Env, again func(ctx context.Context, name string) error) error {
 	sd := env.Systemd
 	s, err := sd.Unit(ctx, u.Name)
 	if err != nil {
-		return fmt.Errorf("asking systemd for %s: %w", u.Name, err)
+		return fmt.Errorf("querying systemd for %s: %w", u.Name, err)
 	}
 	on := u.Active || u.Enabled
 	unmasked := false
@@ -241,13 +244,13 @@ func (u Unit) set(ctx context.Context, env *resource.Env, again func(ctx context
 			return err
 		}
 		if s, err = sd.Unit(ctx, u.Name); err != nil {
-			return fmt.Errorf("asking systemd for %s: %w", u.Name, err)
+			return fmt.Errorf("querying systemd for %s: %w", u.Name, err)
 		}
 	}
 	if on && s.Load == "not-found" {
-		return fmt.Errorf("systemd knows no unit %s; is the package that brings it installed?", u.Name)
+		return fmt.Errorf("systemd unit %s not found; is the package that provides it installed?", u.Name)
 	}
-	// What runs at boot comes first: should this be interrupted, a boot does the rest.
+	// Enable or disable first, so that a reboot completes the change if this is interrupted.
 	if s.Load != "not-found" && !s.Masked() && !enabledIs(s.File, u.Enabled) {
 		set := sd.Disable
 		if u.Enabled {
@@ -261,7 +264,7 @@ func (u Unit) set(ctx context.Context, env *resource.Env, again func(ctx context
 	case u.Active && s.Active != "active" && s.Active != "reloading" && s.Active != "refreshing":
 		start := sd.Start
 		if again != nil && s.Runs() {
-			start = sd.Restart // it is starting, by what was there before
+			start = sd.Restart // it is still starting with the old configuration
 		}
 		if err := start(ctx, u.Name); err != nil {
 			return err
@@ -281,12 +284,12 @@ func (u Unit) set(ctx context.Context, env *resource.Env, again func(ctx context
 	return nil
 }
 
-// Undo puts its state back. One that did not exist is stopped and disabled.
+// Undo restores the unit's original state. A unit that did not exist originally is stopped and disabled.
 func (u Unit) Undo(ctx context.Context, env *resource.Env, previous resource.Observed) error {
 	enabled := previous.Value("enabled")
 	s, err := env.Systemd.Unit(ctx, u.Name)
 	if err != nil {
-		return fmt.Errorf("asking systemd for %s: %w", u.Name, err)
+		return fmt.Errorf("querying systemd for %s: %w", u.Name, err)
 	}
 	unmask := s.Masked() && enabled != "masked"
 	if unmask {
@@ -299,18 +302,19 @@ func (u Unit) Undo(ctx context.Context, env *resource.Env, previous resource.Obs
 			return err
 		}
 		if s, err = env.Systemd.Unit(ctx, u.Name); err != nil {
-			return fmt.Errorf("asking systemd for %s: %w", u.Name, err)
+			return fmt.Errorf("querying systemd for %s: %w", u.Name, err)
 		}
 	}
 	if s.Active == "failed" && previous.Value("active") != "failed" {
-		// Nothing of it runs; but systemd forgets that it failed.
+		// Nothing is running, but Stop clears the unit's failed state.
 		if err := env.Systemd.Stop(ctx, u.Name); err != nil {
 			return err
 		}
 	}
-	if s.Load == "not-found" { // its file has gone, perhaps with its package: there is nothing to go back to
+	if s.Load == "not-found" { // the unit file is gone, perhaps with its package, so there is no state to restore
 		if s.Runs() {
-			_ = env.Systemd.Disable(ctx, u.Name) // some versions refuse without a file; the link that stays is harmless
+			// some versions fail without a file; the leftover symlink is harmless
+			_ = env.Systemd.Disable(ctx, u.Name)
 			if err := env.Systemd.Stop(ctx, u.Name); err != nil {
 				return err
 			}
@@ -321,7 +325,7 @@ func (u Unit) Undo(ctx context.Context, env *resource.Env, previous resource.Obs
 		Masked: enabled == "masked"}
 	was.Enabled = previous.State == resource.Present && strings.HasPrefix(enabled, "enabled")
 	if enabled == "masked" {
-		// A masked unit can run, but not be started: it is left as it is.
+		// A masked unit cannot be started, even if it was originally running.
 		was.Active = false
 	}
 	if err := was.set(ctx, env, nil); err != nil {
@@ -330,17 +334,17 @@ func (u Unit) Undo(ctx context.Context, env *resource.Env, previous resource.Obs
 	return u.forgetTimer(ctx, env, previous)
 }
 
-// forgetTimer ends what a timer started that did not run before, and has systemd forget whether that failed and when it
-// was started last.
+// cleanUpTimer cleans up after a timer that was not running originally. It stops the timer's service, clears the
+// service's failed state, and deletes the timestamp of the last run.
 func (u Unit) forgetTimer(ctx context.Context, env *resource.Env, previous resource.Observed) error {
 	name, is := strings.CutSuffix(u.Name, ".timer")
 	if !is || running(previous) {
 		return nil
 	}
-	for range 2 { // one that has to end counts as failed, which the second time has systemd forget
+	for range 2 { // stopping a running service marks it failed; the second pass clears that
 		s, err := env.Systemd.Unit(ctx, name+".service")
 		if err != nil {
-			return fmt.Errorf("asking systemd for %s.service: %w", name, err)
+			return fmt.Errorf("querying systemd for %s.service: %w", name, err)
 		}
 		if s.Active == "failed" || s.Runs() {
 			if err := env.Systemd.Stop(ctx, name+".service"); err != nil {
@@ -351,7 +355,7 @@ func (u Unit) forgetTimer(ctx context.Context, env *resource.Env, previous resou
 	return env.Files.RemoveAll("/var/lib/systemd/timers/stamp-" + name + ".timer")
 }
 
-// WhyNot is what the unit's program said if it does not go on.
+// WhyNot returns the unit's last log lines if the unit should be running but is not active.
 func (u Unit) WhyNot(ctx context.Context, env *resource.Env) string {
 	s, err := env.Systemd.Unit(ctx, u.Name)
 	if err != nil || !u.Active || s.Active == "active" {
@@ -360,5 +364,5 @@ func (u Unit) WhyNot(ctx context.Context, env *resource.Env) string {
 	return strings.Join(Said(ctx, env.Systemd, u.Name), " | ")
 }
 
-// KubeletUnit is the unit of the kubelet, as everywhere.
+// KubeletUnit is the conventional name of the kubelet's unit.
 const KubeletUnit = "kubelet.service"
