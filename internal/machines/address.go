@@ -6,17 +6,16 @@ import (
 	"net/netip"
 )
 
-// Machines have addresses of 198.18.0.0/15, the range set aside for tests of network equipment (RFC 2544). A set has a
-// /24 of it. In its lower half, which is the machines' network, .1 is their gateway, .11 to .110 are machines, and .111
-// to .126 are free for addresses that float between them. The container host is .254, in the other half, so that
-// machines reach it through the gateway only.
+// Machines get addresses from 198.18.0.0/15, the range reserved for network benchmarks (RFC 2544). Each set has one /24
+// of it. The lower half is the machines' network: .1 is the gateway, .11 to .110 are machines, and .111 to .126 are
+// free for virtual IPs. The container host is .254, in the upper half, so machines reach it only through the gateway.
 const (
 	subnets      = 512
 	firstMachine = 11
 	maxMachines  = 100
 )
 
-// subnet is one /24, by its number in the range.
+// subnet is one /24, identified by its index in the range.
 type subnet int
 
 func (n subnet) prefix() netip.Prefix { return netip.PrefixFrom(n.at(0), 24) }
@@ -29,8 +28,8 @@ func (n subnet) outside() netip.Addr { return n.at(254) }
 
 func (n subnet) machine(index int) netip.Addr { return n.at(byte(firstMachine + index)) }
 
-// hardwareAddr is the same at every boot, so that what others remember of a machine stays right. It is locally
-// administered.
+// hardwareAddr returns a machine's locally administered MAC address. It is the same at every boot, so that neighbors'
+// ARP caches stay valid.
 func (n subnet) hardwareAddr(index int) net.HardwareAddr {
 	return net.HardwareAddr{0x02, 'k', 'w', byte(n / 256), byte(n % 256), byte(index)}
 }
@@ -39,7 +38,7 @@ func (n subnet) at(host byte) netip.Addr {
 	return netip.AddrFrom4([4]byte{198, byte(18 + n/256), byte(n % 256), host})
 }
 
-// chooseSubnet returns the first subnet that overlaps nothing taken.
+// chooseSubnet returns the first subnet that overlaps none of the taken prefixes.
 func chooseSubnet(taken []netip.Prefix) (subnet, error) {
 next:
 	for n := subnet(0); n < subnets; n++ {
@@ -52,6 +51,6 @@ next:
 	}
 	return 0,
 		fmt.Errorf(
-			"all %d address ranges of 198.18.0.0/15 are taken on this computer; remove sets that are not needed: "+
+			"all %d subnets of 198.18.0.0/15 are in use on this computer; remove sets that you no longer need: "+
 				"kubewright machines down --all --set NAME", subnets)
 }

@@ -15,25 +15,25 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// hierarchy is one mounted tree of control groups: the single tree of cgroup v2, or one of the several of v1.
+// hierarchy is one mounted cgroup tree: the single tree of cgroup v2, or one of the trees of v1.
 type hierarchy struct {
 	mount       string
 	v2          bool
 	controllers []string
 }
 
-// cgroupHierarchies lists the mounted trees, v2 first. A host with v1 controllers has a v2 tree without controllers
-// beside them ("hybrid"); it is what machines are tracked and killed by on every host.
+// cgroupHierarchies lists the mounted trees, v2 first. A host with v1 controllers also has a v2 tree without
+// controllers ("hybrid" mode). Machines are always tracked and killed through the v2 tree.
 func cgroupHierarchies() ([]hierarchy, error) {
 	mounts, err := mountinfo.GetMounts(mountinfo.FSTypeFilter("cgroup", "cgroup2"))
 	if err != nil {
-		return nil, fmt.Errorf("reading the mounted control groups: %w", err)
+		return nil, fmt.Errorf("listing cgroup mounts: %w", err)
 	}
 	var all []hierarchy
 	seen := map[string]bool{}
 	for _, m := range mounts {
 		if seen[m.FSType+m.VFSOptions] {
-			continue // the same tree, mounted a second time
+			continue // a second mount of the same tree
 		}
 		seen[m.FSType+m.VFSOptions] = true
 		h := hierarchy{mount: m.Mountpoint, v2: m.FSType == "cgroup2"}
@@ -54,12 +54,12 @@ func cgroupHierarchies() ([]hierarchy, error) {
 		all = append(all, h)
 	}
 	if len(all) == 0 || !all[0].v2 {
-		return nil, errors.New("no cgroup v2 tree is mounted; mount one: mount -t cgroup2 none /sys/fs/cgroup/unified")
+		return nil, errors.New("cgroup v2 is not mounted; mount it with: mount -t cgroup2 none /sys/fs/cgroup/unified")
 	}
 	return all, nil
 }
 
-// cgroup is the same path in every hierarchy.
+// cgroup is a cgroup that has the same path in every hierarchy.
 type cgroup struct {
 	trees []hierarchy
 	path  string // relative to each mount point, such as kubewright/alice/m1
@@ -67,10 +67,10 @@ type cgroup struct {
 
 func (g cgroup) sub(name string) cgroup { return cgroup{g.trees, filepath.Join(g.path, name)} }
 
-// v2 is the directory in the v2 tree.
+// v2 returns the cgroup's directory in the v2 tree.
 func (g cgroup) v2() string { return filepath.Join(g.trees[0].mount, g.path) }
 
-// create makes the group and its parents in every hierarchy and, in v2, makes the controllers available in it.
+// create creates the cgroup and its parents in every hierarchy. In v2, it also enables the controllers for it.
 func (g cgroup) create() error {
 	for _, h := range g.trees {
 		err := h.create(g.path)
@@ -78,10 +78,10 @@ func (g cgroup) create() error {
 			if !errors.Is(err, fs.ErrNotExist) {
 				break
 			}
-			err = h.create(g.path) // somebody else's last machine took a parent with it while we were at it
+			err = h.create(g.path) // another set removed a shared parent at the same time
 		}
 		if err != nil {
-			return fmt.Errorf("creating control group %s: %w", filepath.Join(h.mount, g.path), err)
+			return fmt.Errorf("creating cgroup %s: %w", filepath.Join(h.mount, g.path), err)
 		}
 	}
 	return nil
@@ -99,7 +99,7 @@ func (h hierarchy) create(path string) error {
 			return err
 		}
 		if !h.v2 && slices.Contains(h.controllers, "cpuset") {
-			// A v1 cpuset starts empty and takes no process until it names CPUs and memory nodes.
+			// A v1 cpuset starts empty and rejects processes until it lists CPUs and memory nodes.
 			for _, f := range []string{"cpuset.cpus", "cpuset.mems"} {
 				value, err := os.ReadFile(filepath.Join(parent, f))
 				if err != nil {
@@ -123,15 +123,15 @@ func (h hierarchy) delegate(dir string) error {
 		case "cpu", "memory", "pids", "io", "cpuset":
 			if err := writeCgroup(dir, "cgroup.subtree_control", "+"+c); err != nil {
 				return fmt.Errorf(
-					"controller %s is unavailable (is this a container without its own control groups?): %w", c, err)
+					"cgroup controller %s is unavailable (is this a container without its own cgroups?): %w", c, err)
 			}
 		}
 	}
 	return nil
 }
 
-// limit sets how much of the CPU and of the memory the group may use; swap outside does not count as memory. cpus is a
-// number of CPUs, memory is in bytes; zero is no limit.
+// limit sets the cgroup's CPU and memory limits. The cgroup cannot exceed the memory limit by using the container
+// host's swap. cpus is a number of CPUs and memory is in bytes; zero means no limit.
 func (g cgroup) limit(cpus float64, memory int64) error {
 	const period = 100_000 // µs; the kernel's default for both versions
 	quota, quota2, bytes, bytes2, swap2 := "-1", "max", "-1", "max", "max"
@@ -157,20 +157,20 @@ func (g cgroup) limit(cpus float64, memory int64) error {
 				err = errors.Join(writeCgroup(dir, "memory.max", bytes2), writeWhereKnown(dir, "memory.swap.max",
 					swap2))
 			case c == "memory":
-				// The limit of memory and swap together is never below that of memory alone, not even for a moment.
+				// The memory+swap limit must never be below the memory limit, so lift it first.
 				err = errors.Join(writeWhereKnown(dir, "memory.memsw.limit_in_bytes", "-1"),
 					writeCgroup(dir, "memory.limit_in_bytes", bytes),
 					writeWhereKnown(dir, "memory.memsw.limit_in_bytes", bytes))
 			}
 			if err != nil {
-				return fmt.Errorf("limiting control group %s: %w", g.path, err)
+				return fmt.Errorf("setting the limits of cgroup %s: %w", g.path, err)
 			}
 		}
 	}
 	return nil
 }
 
-// writeWhereKnown is writeCgroup for what a kernel without swap accounting does not have.
+// writeIfSupported is like writeCgroup but ignores a missing file, for kernels without swap accounting.
 func writeWhereKnown(dir, file, value string) error {
 	if err := writeCgroup(dir, file, value); !errors.Is(err, fs.ErrNotExist) {
 		return err
@@ -178,8 +178,8 @@ func writeWhereKnown(dir, file, value string) error {
 	return nil
 }
 
-// joinV1 moves the calling thread into the group in every v1 hierarchy; what it forks starts there. In v2 a process is
-// started in its group (CLONE_INTO_CGROUP), which leaves no moment in which it could be lost.
+// joinV1 moves the calling thread into the cgroup in every v1 hierarchy, so that the processes it forks start there. In
+// v2, a process is started directly in its cgroup (CLONE_INTO_CGROUP), so it is never untracked.
 func (g cgroup) joinV1() error {
 	for _, h := range g.trees {
 		if h.v2 {
@@ -192,7 +192,7 @@ func (g cgroup) joinV1() error {
 	return nil
 }
 
-// populated reports whether any process lives in the group or below it.
+// populated reports whether the cgroup or any descendant contains a process.
 func (g cgroup) populated() (bool, error) {
 	events, err := os.ReadFile(filepath.Join(g.v2(), "cgroup.events"))
 	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, unix.ENODEV) {
@@ -204,19 +204,19 @@ func (g cgroup) populated() (bool, error) {
 	return strings.Contains(string(events), "populated 1"), nil
 }
 
-// pids lists the processes in the group and below it.
+// pids lists the processes in the cgroup and its descendants.
 func (g cgroup) pids() ([]int, error) {
 	var all []int
 	err := filepath.WalkDir(g.v2(), func(path string, d fs.DirEntry, err error) error {
 		if errors.Is(err, fs.ErrNotExist) || errors.Is(err, unix.ENODEV) {
-			return nil // it went away while we looked
+			return nil // removed during the walk
 		}
 		if err != nil || !d.IsDir() {
 			return err
 		}
 		procs, err := os.ReadFile(filepath.Join(path, "cgroup.procs"))
 		if err != nil {
-			return nil // likewise, or a threaded group, whose processes its parent lists
+			return nil // removed, or a threaded cgroup, whose processes are listed by its parent
 		}
 		for _, p := range strings.Fields(string(procs)) {
 			pid, err := strconv.Atoi(p)
@@ -230,7 +230,7 @@ func (g cgroup) pids() ([]int, error) {
 	return all, err
 }
 
-// kill ends every process in the group and below it at once; none of them gets a chance to do anything first.
+// kill kills all processes in the cgroup and its descendants at once, without warning.
 func (g cgroup) kill(ctx context.Context) error {
 	err := writeCgroup(g.v2(), "cgroup.kill", "1")
 	if errors.Is(err, fs.ErrNotExist) {
@@ -243,7 +243,7 @@ func (g cgroup) kill(ctx context.Context) error {
 	return g.waitEmpty(ctx)
 }
 
-// thaw lets killed processes end that the freezer of version 1 holds: runc freezes a container while it sets it up.
+// thaw thaws the v1 freezer, so that killed processes can exit. runc freezes a container while it sets it up.
 func (g cgroup) thaw() {
 	for _, h := range g.trees {
 		if filepath.Base(h.mount) != "freezer" {
@@ -251,7 +251,7 @@ func (g cgroup) thaw() {
 		}
 		_ = filepath.WalkDir(filepath.Join(h.mount, g.path), func(path string, d fs.DirEntry, err error) error {
 			if err == nil && d.IsDir() {
-				_ = writeCgroup(path, "freezer.state", "THAWED") // the wait tells what is left
+				_ = writeCgroup(path, "freezer.state", "THAWED") // waitEmpty reports any remaining processes
 			}
 			return nil
 		})
@@ -259,20 +259,20 @@ func (g cgroup) thaw() {
 }
 
 func (g cgroup) waitEmpty(ctx context.Context) error {
-	return Wait(ctx, "the processes in control group "+g.path+" to end", func(context.Context) error {
+	return Wait(ctx, "the processes in cgroup "+g.path+" to exit", func(context.Context) error {
 		populated, err := g.populated()
 		if err != nil {
 			return Fatal(err)
 		}
 		if populated {
 			pids, _ := g.pids()
-			return fmt.Errorf("still there: %v", pids)
+			return fmt.Errorf("still running: %v", pids)
 		}
 		return nil
 	})
 }
 
-// remove deletes the group with everything below it, and those of its parents that are empty then.
+// remove deletes the cgroup, its descendants, and any parents that become empty.
 func (g cgroup) remove(ctx context.Context) error {
 	if err := g.removeBelow(ctx); err != nil {
 		return err
@@ -281,20 +281,20 @@ func (g cgroup) remove(ctx context.Context) error {
 		for p := g.path; p != "."; p = filepath.Dir(p) {
 			if err := unix.Rmdir(filepath.Join(h.mount, p)); err != nil && !errors.Is(err, unix.ENOENT) {
 				if p == g.path {
-					return fmt.Errorf("removing control group %s: %w", filepath.Join(h.mount, p), err)
+					return fmt.Errorf("removing cgroup %s: %w", filepath.Join(h.mount, p), err)
 				}
-				break // a parent that other machines use
+				break // other machines still use this parent
 			}
 		}
 	}
 	return nil
 }
 
-// removeBelow deletes the groups below this one, depth first.
+// removeBelow deletes the cgroup's descendants, depth-first.
 func (g cgroup) removeBelow(ctx context.Context) error {
 	for _, h := range g.trees {
 		top := filepath.Join(h.mount, g.path)
-		err := Wait(ctx, "control group "+top+" to become free", func(context.Context) error {
+		err := Wait(ctx, "cgroup "+top+" to be released", func(context.Context) error {
 			var dirs []string
 			err := filepath.WalkDir(top, func(path string, d fs.DirEntry, err error) error {
 				if errors.Is(err, fs.ErrNotExist) {
@@ -309,7 +309,7 @@ func (g cgroup) removeBelow(ctx context.Context) error {
 				return Fatal(err)
 			}
 			for _, d := range slices.Backward(dirs) {
-				// EBUSY for a moment after the last process: its exit is not fully accounted yet.
+				// This fails with EBUSY for a moment after the last process exits.
 				if err := unix.Rmdir(d); err != nil && !errors.Is(err, unix.ENOENT) {
 					return fmt.Errorf("%s: %w", d, err)
 				}

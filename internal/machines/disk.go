@@ -16,12 +16,12 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// A machine's disk is a file with an ext4 file system: it has a size that can be reached, survives everything but Reset
-// and Down, and is made fresh in no time. The machine's root is an overlay of it over the shared root file system,
-// except /var/lib, which lies on the disk itself, because container runtimes keep overlays there and an overlay cannot
-// lie on another.
+// A machine's disk is a file that contains an ext4 file system. It can fill up like a real disk, survives everything
+// except Reset and Down, and is quick to re-create. The machine's root is an overlay of this disk over the shared root
+// file system. /var/lib is mounted directly from the disk, because container runtimes keep overlays there and overlays
+// cannot be nested.
 
-// newDisk makes an empty disk.
+// newDisk creates an empty disk for a machine.
 func (s *Set) newDisk(ctx context.Context, m machine) error {
 	path := s.diskFile(m.Name)
 	if err := os.Remove(path); err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -38,12 +38,12 @@ func (s *Set) newDisk(ctx context.Context, m machine) error {
 	mkfs := exec.CommandContext(ctx, "mkfs.ext4", "-q", "-F", "-m", "0", "-E",
 		"nodiscard,lazy_itable_init=1,lazy_journal_init=1", unfinished)
 	if out, err := mkfs.CombinedOutput(); err != nil {
-		return fmt.Errorf("making the disk of machine %s: %w: %s", m.Name, err, bytes.TrimSpace(out))
+		return fmt.Errorf("creating the disk of machine %s: %w: %s", m.Name, err, bytes.TrimSpace(out))
 	}
 	return os.Rename(unfinished, path)
 }
 
-// Places in the mount namespace of the process that runs a machine; nothing of them is visible elsewhere.
+// Mount points in the supervisor's mount namespace. They are not visible outside it.
 const (
 	diskMount = "/run/machine/disk"
 	rootMount = "/run/machine/root"
@@ -71,7 +71,7 @@ func (s *Set) mountDisk(m machine) error {
 		}
 		if out, err := exec.Command("cp", "--archive", filepath.Join(s.rootfsPath(m.RootFS), "var/lib"),
 			unfinished).CombinedOutput(); err != nil {
-			return fmt.Errorf("filling the disk: %w: %s", err, bytes.TrimSpace(out))
+			return fmt.Errorf("copying /var/lib to the disk: %w: %s", err, bytes.TrimSpace(out))
 		}
 		if err := os.Rename(unfinished, varLib); err != nil {
 			return err
@@ -87,23 +87,23 @@ func (s *Set) mountDisk(m machine) error {
 	return nil
 }
 
-// mountLoop mounts a file with an ext4 file system.
+// mountLoop mounts a file that contains an ext4 file system.
 func mountLoop(file, dir string) error {
 	device, err := attachLoop(file)
 	if err != nil {
-		return fmt.Errorf("a loop device for %s: %w", file, err)
+		return fmt.Errorf("attaching a loop device to %s: %w", file, err)
 	}
 	defer device.Close()
-	// noinit_itable: the inode tables of a sparse file read as zeros already.
+	// Use noinit_itable, because the inode tables in a sparse file already read as zeros.
 	if err := unix.Mount(device.Name(), dir, "ext4", 0, "noinit_itable"); err != nil {
-		return fmt.Errorf("%s, which is %s: %w; the kernel's log may say more", device.Name(), file, err)
+		return fmt.Errorf("%s (backed by %s): %w; see the kernel log", device.Name(), file, err)
 	}
 	return nil
 }
 
-// attachLoop makes a loop device of a file. The device frees itself with its last user, which whoever opened it is
-// until they mount it: nothing is left of one whose process is killed. What is written there goes to the computer's
-// disk without being kept in its memory a second time, where the file system that holds the file can do that.
+// attachLoop attaches a file to a loop device and returns the open device. The device detaches itself when its last
+// user is gone, so a process that is killed before mounting it leaks nothing. It uses direct I/O where the underlying
+// file system supports that, so data is not cached twice.
 func attachLoop(file string) (device *os.File, err error) {
 	f, err := os.OpenFile(file, os.O_RDWR, 0)
 	if err != nil {
@@ -120,7 +120,7 @@ func attachLoop(file string) (device *os.File, err error) {
 	for {
 		n, err := unix.IoctlRetInt(int(control.Fd()), unix.LOOP_CTL_GET_FREE)
 		if err != nil {
-			return nil, fmt.Errorf("finding a free one: %w", err)
+			return nil, fmt.Errorf("finding a free loop device: %w", err)
 		}
 		device, err := os.OpenFile(fmt.Sprintf("/dev/loop%d", n), os.O_RDWR, 0)
 		if err != nil {
@@ -131,13 +131,14 @@ func attachLoop(file string) (device *os.File, err error) {
 			return device, nil
 		}
 		_ = device.Close()               // nothing was written
-		if !errors.Is(err, unix.EBUSY) { // somebody else took it
+		if !errors.Is(err, unix.EBUSY) { // EBUSY: another process took the device
 			return nil, fmt.Errorf("%s: %w", device.Name(), err)
 		}
 	}
 }
 
-// install gives a fresh disk the machine's own identity. A disk that has one is left alone.
+// install writes the machine's identity to a fresh disk: hostname, machine ID, network configuration and SSH keys. It
+// does nothing on a disk that is already installed.
 func (s *Set) install(m machine, n subnet) error {
 	const done = diskMount + "/installed"
 	if _, err := os.Stat(done); err == nil {
@@ -199,8 +200,8 @@ func networkUnit(n subnet, index int) string {
 		netip.PrefixFrom(n.machine(index), n.machines().Bits()), n.gateway())
 }
 
-// sizeOnDisk is what a file takes up, which for a sparse one is less than its length. A file that is not there takes
-// nothing.
+// sizeOnDisk returns the space that a file occupies, which for a sparse file is less than its length. It returns 0 for
+// a missing file.
 func sizeOnDisk(path string) (int64, error) {
 	var st unix.Stat_t
 	err := unix.Stat(path, &st)
@@ -210,7 +211,7 @@ func sizeOnDisk(path string) (int64, error) {
 	return st.Blocks * 512, err
 }
 
-// syncFS writes the file system that holds dir to its disk.
+// syncFS flushes the file system that contains dir to disk.
 func syncFS(dir string) error {
 	f, err := os.Open(dir)
 	if err != nil {

@@ -1,14 +1,15 @@
-// Package machines makes local test machines: systemd-nspawn containers on this computer that behave like fresh
-// servers, with their own systemd, sshd, network, limits and disks, for trying Kubewright and for its end-to-end tests.
+// Package machines creates local test machines: systemd-nspawn containers on this computer that behave like fresh
+// servers, with their own systemd, sshd, network, resource limits and disks. They are for trying Kubewright and for its
+// end-to-end tests.
 //
-// Machines live in sets. A set has a name, an address range of its own out of 198.18.0.0/15 (RFC 2544, never routed on
-// the internet) and a network namespace that holds its switch. Names, addresses and locks are per set, so that several
-// users of one computer do not meet.
+// Machines are grouped in sets. A set has a name, its own subnet of 198.18.0.0/15 (RFC 2544, never routed on the
+// internet) and a network namespace that contains its bridge. Names, addresses and locks are per set, so several users
+// of one computer do not interfere with each other.
 //
-// What runs is never remembered, it is looked at: a machine is the processes in its control group, kubewright/SET/NAME;
-// its mounts are in a mount namespace and its network devices in a network namespace that end with these processes.
-// What stays on disk is what a server would keep: its disk, and what was ordered of it (CPUs, memory, size). So a
-// program that is killed in the middle of anything leaves nothing that the next one does not find.
+// Runtime state is observed, never stored. A machine consists of the processes in its cgroup, kubewright/SET/NAME. Its
+// mounts and network devices are in namespaces that disappear with those processes. Only the machine's disk and its
+// specification (CPUs, memory, disk size) are stored. If the program is killed at any point, the next run therefore
+// finds everything that was left behind.
 //
-// The package knows nothing of Kubernetes, of clusters or of how machines are used.
+// The package knows nothing about Kubernetes, clusters, or how the machines are used.
 package machines

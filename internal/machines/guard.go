@@ -12,9 +12,9 @@ import (
 	"github.com/kubewright/kubewright/internal/machines/inside"
 )
 
-// attachGuard forbids everything in a control group (cgroup v2 directory) two things that no mount can forbid, because
-// root in a machine may mount file systems and make device nodes of its own: writing kernel settings that are not the
-// machine's own, and opening devices of the container host. It lasts as long as the group.
+// attachGuard attaches BPF programs to a cgroup v2 directory that deny writes to sysctls that are not namespaced, and
+// access to the container host's devices. Mount options cannot enforce this, because root in a machine can mount file
+// systems and create device nodes. The programs stay attached as long as the cgroup exists.
 func attachGuard(dir string) error {
 	group, err := os.Open(dir)
 	if err != nil {
@@ -36,7 +36,7 @@ func attachGuard(dir string) error {
 		}
 		err = link.RawAttachProgram(link.RawAttachProgramOptions{
 			Target: int(group.Fd()), Program: program, Attach: guard.attach,
-			Flags: unix.BPF_F_ALLOW_MULTI, // container runtimes inside attach their own below
+			Flags: unix.BPF_F_ALLOW_MULTI, // container runtimes in the machine attach their own to child cgroups
 		})
 		program.Close()
 		if err != nil {
@@ -46,9 +46,10 @@ func attachGuard(dir string) error {
 	return nil
 }
 
-// sysctlGuard allows every reading, and writing where the name begins with one of the given prefixes.
+// sysctlGuard returns a program that allows all sysctl reads, and writes only to names that start with one of the
+// prefixes.
 func sysctlGuard(prefixes []string) asm.Instructions {
-	const nameLen = 64 // bytes on the stack for the name, such as net/ipv4/ip_forward; the kernel cuts longer ones
+	const nameLen = 64 // stack bytes for a name such as net/ipv4/ip_forward; the kernel truncates longer ones
 	const writes = 0   // offset of bpf_sysctl.write (linux/bpf.h)
 	ins := asm.Instructions{
 		asm.LoadMem(asm.R2, asm.R1, writes, asm.Word),
@@ -74,10 +75,11 @@ func sysctlGuard(prefixes []string) asm.Instructions {
 	)
 }
 
-// deviceGuard allows making the nodes of all devices, and using those that belong to nobody or to the machine itself.
-// All others, disks first of all, belong to the container host.
+// deviceGuard returns a program that allows creating any device node, but opening only devices that are shared safely
+// or that belong to the machine. All other devices, especially disks, belong to the container host.
 func deviceGuard() asm.Instructions {
-	// struct bpf_cgroup_dev_ctx (linux/bpf.h): the access in the upper half of the first word, the kind in the lower.
+	// In struct bpf_cgroup_dev_ctx (linux/bpf.h), the upper half of the first word is the access type and the lower
+	// half is the device type.
 	const (
 		access       = 0
 		major        = 4
@@ -85,11 +87,11 @@ func deviceGuard() asm.Instructions {
 		char         = 2 // BPF_DEVCG_DEV_CHAR
 		readAndWrite = 6 // BPF_DEVCG_ACC_READ | BPF_DEVCG_ACC_WRITE
 	)
-	// Documentation/admin-guide/devices.txt of Linux
+	// Device numbers from Linux's Documentation/admin-guide/devices.txt.
 	const (
 		memory, terminals, firstPty, lastPty, misc = 1, 5, 136, 143, 10
-		mem, kmem, port                            = 1, 2, 4  // of memory: the computer's own
-		tun, fuse                                  = 200, 229 // of misc
+		mem, kmem, port                            = 1, 2, 4  // minors of memory that expose the container host
+		tun, fuse                                  = 200, 229 // minors of misc
 	)
 	return asm.Instructions{
 		asm.LoadMem(asm.R2, asm.R1, access, asm.Word),

@@ -15,29 +15,29 @@ import (
 	"github.com/vishvananda/netns"
 )
 
-// UpOptions says what Up makes.
+// UpOptions describes the machines that Up creates.
 type UpOptions struct {
-	Count      int    // how many machines, named NamePrefix1, NamePrefix2, …; 1 to 100
+	Count      int    // number of machines, 1 to 100, named NamePrefix1, NamePrefix2, …
 	NamePrefix string // lower-case letters, digits and hyphens
-	Hardware          // of new machines
-	Debian     int    // the version on new machines; 0 is DefaultDebian
-	// SetCPUs and SetMemory give existing machines, too, the CPUs and the memory of new ones.
+	Hardware          // applies to new machines
+	Debian     int    // Debian version of new machines; 0 means DefaultDebian
+	// SetCPUs and SetMemory apply the CPU and memory limits to existing machines too.
 	SetCPUs, SetMemory bool
 }
 
 const (
-	// readyTimeout is how long a machine may take until it answers SSH; it takes 2 s on an idle computer.
+	// readyTimeout is how long a machine may take to accept SSH connections. It takes 2 s on an idle computer.
 	readyTimeout = 90 * time.Second
-	// killTimeout is how long the kernel may take to end the processes of a machine.
+	// killTimeout is how long the kernel may take to kill a machine's processes.
 	killTimeout = 30 * time.Second
 )
 
-// Up makes the machines that are missing, starts those that do not run, and returns when each of them answers over SSH.
-// Machines that exist keep what they have, unless the options say otherwise, which takes effect on running machines at
-// once.
+// Up creates the missing machines, starts the stopped ones, and returns when all of them accept SSH connections.
+// Existing machines keep their settings unless SetCPUs or SetMemory is set; such changes apply to running machines
+// immediately.
 func (s *Set) Up(ctx context.Context, o UpOptions) error {
 	if o.Count < 1 || o.Count > maxMachines {
-		return invalid("%d machines: expected 1 to %d in a set", o.Count, maxMachines)
+		return invalid("invalid number of machines %d: expected 1 to %d per set", o.Count, maxMachines)
 	}
 	var names []string
 	for i := range o.Count {
@@ -47,16 +47,16 @@ func (s *Set) Up(ctx context.Context, o UpOptions) error {
 		return err
 	}
 	if releaseOf(o.Debian) == "" {
-		return invalid("Debian %d: expected 12 or 13", o.Debian)
+		return invalid("unsupported Debian version %d: expected 12 or 13", o.Debian)
 	}
 	if o.Disk < 1<<30 {
-		return invalid("a disk of %d bytes: expected at least 1 GiB", o.Disk)
+		return invalid("invalid disk size of %d bytes: expected at least 1 GiB", o.Disk)
 	}
 	if o.CPUs != 0 && (o.CPUs < 0.01 || o.CPUs > 1e6) {
-		return invalid("%g CPUs: expected at least 0.01, or 0 for no limit", o.CPUs)
+		return invalid("invalid limit of %g CPUs: expected at least 0.01, or 0 for no limit", o.CPUs)
 	}
 	if o.Memory != 0 && o.Memory < 64<<20 {
-		return invalid("%d bytes of memory: expected at least 64 MiB, or 0 for no limit", o.Memory)
+		return invalid("invalid memory limit of %d bytes: expected at least 64 MiB, or 0 for no limit", o.Memory)
 	}
 	if err := s.checkRequirements(); err != nil {
 		return err
@@ -88,7 +88,7 @@ func (s *Set) Up(ctx context.Context, o UpOptions) error {
 	return s.start(ctx, st, wanted)
 }
 
-// order writes down what is wanted of each machine.
+// saveSpecs stores the specification of each named machine and returns the specifications.
 func (s *Set) order(names []string, o UpOptions, rootfs string) ([]machine, error) {
 	all, err := s.machines()
 	if err != nil {
@@ -117,17 +117,17 @@ func (s *Set) order(names []string, o UpOptions, rootfs string) ([]machine, erro
 		}
 		if m.Index >= maxMachines {
 			return nil,
-				fmt.Errorf("set %s has no address left for machine %s; take some down or use another set (--set)",
+				fmt.Errorf("set %s has no free address for machine %s; remove some machines or use another set (--set)",
 					s.config.Name, name)
 		}
-		// What a killed run left of a machine of that name has no part in this one.
+		// Discard anything that a killed run left under this name.
 		if err := errors.Join(os.RemoveAll(s.machineDir(name)), os.MkdirAll(s.machineDir(name), 0o700)); err != nil {
 			return nil, err
 		}
 		if err := ensureKey(s.machineFile(name, hostKeyFile), "root@"+name); err != nil {
 			return nil, err
 		}
-		// Written last: a machine exists from here on.
+		// Write machine.json last, because it marks the machine as existing.
 		if err := writeJSON(s.machineFile(name, "machine.json"), m); err != nil {
 			return nil, err
 		}
@@ -137,7 +137,7 @@ func (s *Set) order(names []string, o UpOptions, rootfs string) ([]machine, erro
 	return wanted, nil
 }
 
-// each does something to several machines at once and returns what failed, for all of them.
+// forEachMachine calls do for all machines concurrently and returns their joined errors.
 func each(ctx context.Context, machines []machine, do func(context.Context, machine) error) error {
 	var all sync.WaitGroup
 	failures := make([]error, len(machines))
@@ -152,7 +152,7 @@ func each(ctx context.Context, machines []machine, do func(context.Context, mach
 	return errors.Join(failures...)
 }
 
-// start starts machines that do not run, and waits for all of them.
+// start starts the machines that are not running and waits until all are ready.
 func (s *Set) start(ctx context.Context, st state, machines []machine) error {
 	if err := s.connectNetwork(st); err != nil {
 		return err
@@ -176,14 +176,14 @@ func (s *Set) start(ctx context.Context, st state, machines []machine) error {
 			return err
 		}
 		if slices.Contains(cutFrom(st.Cuts, m.Name), everybody) {
-			s.config.Progress(m.Name, "running, but cut off (heal it to reach it)")
+			s.config.Progress(m.Name, "running, but cut off from the network (use \"machines heal\" to reconnect it)")
 			return nil
 		}
 		if err := s.waitReady(ctx, m, g); err != nil {
 			return err
 		}
 		if !running {
-			s.config.Progress(m.Name, fmt.Sprintf("answers at %s after %.1f s", st.Subnet.machine(m.Index),
+			s.config.Progress(m.Name, fmt.Sprintf("reachable at %s after %.1f s", st.Subnet.machine(m.Index),
 				time.Since(began).Seconds()))
 		}
 		return nil
@@ -191,21 +191,21 @@ func (s *Set) start(ctx context.Context, st state, machines []machine) error {
 }
 
 func (s *Set) powerOn(ctx context.Context, m machine, g cgroup) error {
-	// Groups of an earlier boot that ended by itself.
+	// Remove the cgroups of an earlier boot that shut itself down.
 	if err := g.removeBelow(ctx); err != nil {
 		return err
 	}
 	if err := g.sub(supervisor).create(); err != nil {
 		return err
 	}
-	// Above the machine's own group, which root inside may write to where it is v1.
+	// Set the limits above the machine's own cgroup, because with v1, root in the machine can write to that one.
 	if err := g.limit(m.CPUs, m.Memory); err != nil {
 		return err
 	}
 	if _, err := os.Stat(s.rootfsPath(m.RootFS)); err != nil {
 		return fmt.Errorf(
-			"the root file system that it was installed from is gone from the cache, and its disk is useless "+
-				"without: %w; make it fresh: kubewright machines reset %s --set %s", err, m.Name, s.config.Name)
+			"its root file system is no longer in the cache, and its disk is unusable without it: %w; reinstall "+
+				"the machine: kubewright machines reset %s --set %s", err, m.Name, s.config.Name)
 	}
 	if _, err := os.Stat(s.diskFile(m.Name)); errors.Is(err, os.ErrNotExist) {
 		if err := s.newDisk(ctx, m); err != nil {
@@ -217,16 +217,16 @@ func (s *Set) powerOn(ctx context.Context, m machine, g cgroup) error {
 
 // waitReady waits until root can log in over SSH.
 func (s *Set) waitReady(ctx context.Context, m machine, g cgroup) error {
-	ctx, cancel := context.WithTimeoutCause(ctx, readyTimeout, fmt.Errorf("longer than %s", readyTimeout))
+	ctx, cancel := context.WithTimeoutCause(ctx, readyTimeout, fmt.Errorf("timed out after %s", readyTimeout))
 	defer cancel()
 	s.forget(m.Name)
-	return Wait(ctx, "it to answer over SSH", func(ctx context.Context) error {
+	return Wait(ctx, "the machine to accept SSH connections", func(ctx context.Context) error {
 		running, err := g.populated()
 		if err != nil {
 			return Fatal(err)
 		}
 		if !running {
-			return Fatal(fmt.Errorf("it stopped; its console said last:\n%s", s.consoleTail(m.Name)))
+			return Fatal(fmt.Errorf("the machine stopped; last console output:\n%s", s.consoleTail(m.Name)))
 		}
 		ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 		defer cancel()
@@ -244,10 +244,10 @@ func (s *Set) consoleTail(name string) string {
 	return strings.Join(lines[max(0, len(lines)-15):], "\n")
 }
 
-// change takes the set's lock, picks machines (all without names) and does something to them.
+// withMachines locks the set and calls do with the named machines, or with all machines if names is empty.
 func (s *Set) change(ctx context.Context, names []string, do func(state, []machine) error) error {
 	if _, err := s.load(); err != nil {
-		return err // before the lock makes the set's directory
+		return err // checked first, because locking creates the set's directory
 	}
 	release, err := s.lock(ctx)
 	if err != nil {
@@ -265,7 +265,7 @@ func (s *Set) change(ctx context.Context, names []string, do func(state, []machi
 	return do(st, picked)
 }
 
-// Start switches machines on, all without names, and returns when they answer over SSH.
+// Start powers on the named machines, or all if none are named, and returns when they accept SSH connections.
 func (s *Set) Start(ctx context.Context, names ...string) error {
 	if err := s.checkRequirements(); err != nil {
 		return err
@@ -274,7 +274,8 @@ func (s *Set) Start(ctx context.Context, names ...string) error {
 	return s.change(ctx, names, func(st state, picked []machine) error { return s.start(ctx, st, picked) })
 }
 
-// Stop shuts machines down gracefully, all without names. One that has not ended after patience loses its power.
+// Stop shuts down the named machines gracefully, or all if none are named. A machine that is still running after the
+// patience period is powered off.
 func (s *Set) Stop(ctx context.Context, patience time.Duration, names ...string) error {
 	return s.change(ctx, names, func(_ state, picked []machine) error { return s.stop(ctx, patience, picked) })
 }
@@ -295,7 +296,7 @@ func (s *Set) stop(ctx context.Context, patience time.Duration, picked []machine
 			err = syscall.Kill(pid, powerOff)
 		}
 		if err == nil {
-			waitCtx, cancel := context.WithTimeoutCause(ctx, patience, fmt.Errorf("longer than %s", patience))
+			waitCtx, cancel := context.WithTimeoutCause(ctx, patience, fmt.Errorf("timed out after %s", patience))
 			err = g.waitEmpty(waitCtx)
 			cancel()
 		}
@@ -303,14 +304,14 @@ func (s *Set) stop(ctx context.Context, patience time.Duration, picked []machine
 			return context.Cause(ctx)
 		}
 		if err != nil {
-			s.config.Progress(m.Name, fmt.Sprintf("does not shut down, switching it off: %v", err))
+			s.config.Progress(m.Name, fmt.Sprintf("shutdown failed, powering off: %v", err))
 		}
 		return s.powerOff(ctx, m, g)
 	})
 }
 
-// Kill takes the power from machines, all without names: no process inside gets a chance. What they had written without
-// syncing is not lost, though, because it is in the memory of the container host.
+// Kill cuts the power of the named machines, or all if none are named, without warning their processes. Unlike in a
+// real power failure, unsynced writes are not lost, because they are in the container host's page cache.
 func (s *Set) Kill(ctx context.Context, names ...string) error {
 	return s.change(ctx, names, func(_ state, picked []machine) error { return s.kill(ctx, picked) })
 }
@@ -326,7 +327,7 @@ func (s *Set) kill(ctx context.Context, picked []machine) error {
 }
 
 func (s *Set) powerOff(ctx context.Context, m machine, g cgroup) error {
-	ctx, cancel := context.WithTimeoutCause(ctx, killTimeout, fmt.Errorf("longer than %s", killTimeout))
+	ctx, cancel := context.WithTimeoutCause(ctx, killTimeout, fmt.Errorf("timed out after %s", killTimeout))
 	defer cancel()
 	s.forget(m.Name)
 	if err := g.kill(ctx); err != nil {
@@ -339,14 +340,14 @@ func (s *Set) powerOff(ctx context.Context, m machine, g cgroup) error {
 	return nil
 }
 
-// clear removes what is left of a machine that has no process any more.
+// clear removes the cgroups of a machine that has no processes left.
 func (s *Set) clear(ctx context.Context, g cgroup) error {
-	ctx, cancel := context.WithTimeoutCause(ctx, killTimeout, fmt.Errorf("longer than %s", killTimeout))
+	ctx, cancel := context.WithTimeoutCause(ctx, killTimeout, fmt.Errorf("timed out after %s", killTimeout))
 	defer cancel()
 	return g.remove(ctx)
 }
 
-// Restart shuts machines down and starts them again, all without names.
+// Restart shuts down and starts the named machines, or all if none are named.
 func (s *Set) Restart(ctx context.Context, patience time.Duration, names ...string) error {
 	return s.change(ctx, names, func(st state, picked []machine) error {
 		if err := s.stop(ctx, patience, picked); err != nil {
@@ -356,8 +357,9 @@ func (s *Set) Restart(ctx context.Context, patience time.Duration, names ...stri
 	})
 }
 
-// Reset makes machines fresh, all without names: power off, an empty disk, no cuts and no limit on the link, and on
-// again. They keep their names, addresses, hardware and SSH host keys, and get a new machine ID.
+// Reset reinstalls the named machines, or all if none are named. It powers them off, discards their disks, network cuts
+// and bandwidth limits, and starts them again. They keep their names, addresses, hardware and SSH host keys, and get a
+// new machine ID.
 func (s *Set) Reset(ctx context.Context, names ...string) error {
 	if err := s.checkRequirements(); err != nil {
 		return err
@@ -390,8 +392,8 @@ func (s *Set) Reset(ctx context.Context, names ...string) error {
 	})
 }
 
-// Down removes machines with their disks, all without names; with the last one goes everything else of the set. It also
-// removes what killed processes have left.
+// Down removes the named machines and their disks, or all if none are named. Removing the last machine removes the
+// whole set. Down also cleans up after killed processes.
 func (s *Set) Down(ctx context.Context, names ...string) error {
 	dropDeadProbes()
 	if err := s.checkDir(); errors.Is(err, os.ErrNotExist) {
@@ -406,7 +408,7 @@ func (s *Set) Down(ctx context.Context, names ...string) error {
 	defer release()
 	st, err := s.load()
 	if errors.As(err, &noSetError{}) {
-		return s.removeDir() // "up" was killed before anything else was made
+		return s.removeDir() // "up" was killed before it created anything else
 	}
 	if err != nil {
 		return err
@@ -445,8 +447,8 @@ func (s *Set) Down(ctx context.Context, names ...string) error {
 	return s.removeDir()
 }
 
-// Cut separates a machine from everybody, or, with others, from these only. Its cable stays plugged in: nothing inside
-// notices but that no answers come.
+// Cut partitions a machine from the whole network or, if others are given, only from those machines. The link stays up,
+// so the machine sees only that its packets get no replies.
 func (s *Set) Cut(ctx context.Context, name string, others ...string) error {
 	return s.cuts(ctx, name, others, func(cuts [][2]string, pairs [][2]string) [][2]string {
 		for _, p := range pairs {
@@ -458,7 +460,8 @@ func (s *Set) Cut(ctx context.Context, name string, others ...string) error {
 	})
 }
 
-// Heal undoes what Cut did: all cuts of a machine, or, with others, those between it and these.
+// Heal reverses Cut. It removes all cuts of a machine or, if others are given, only the cuts between the machine and
+// those.
 func (s *Set) Heal(ctx context.Context, name string, others ...string) error {
 	return s.cuts(ctx, name, others, func(cuts [][2]string, pairs [][2]string) [][2]string {
 		if len(others) == 0 {
@@ -489,14 +492,14 @@ func (s *Set) cuts(ctx context.Context, name string, others []string,
 	})
 }
 
-// Limit sets the rate of machines' links, in bits a second in each direction; 0 takes the limit away. It must be at
-// least 64 kbit/s.
+// Limit sets the bandwidth of machines' links, in bits per second in each direction. The rate must be at least 64
+// kbit/s, or 0 to remove the limit.
 func (s *Set) Limit(ctx context.Context, rate int64, names ...string) error {
 	if rate != 0 && rate < 64_000 {
-		return invalid("a link of %d bits a second: expected at least 64,000, or 0 for no limit", rate)
+		return invalid("invalid link rate of %d bits per second: expected at least 64,000, or 0 for no limit", rate)
 	}
 	return s.change(ctx, names, func(_ state, picked []machine) error {
-		ctx, cancel := context.WithTimeoutCause(ctx, readyTimeout, fmt.Errorf("longer than %s", readyTimeout))
+		ctx, cancel := context.WithTimeoutCause(ctx, readyTimeout, fmt.Errorf("timed out after %s", readyTimeout))
 		defer cancel()
 		return each(ctx, picked, func(ctx context.Context, m machine) error {
 			m.LinkRate = rate
@@ -508,16 +511,19 @@ func (s *Set) Limit(ctx context.Context, rate int64, names ...string) error {
 				return err
 			}
 			if running, err := g.populated(); err != nil || !running {
-				return err // it is off; the limit holds from its next start
+				return err // the machine is off; the limit applies from its next start
 			}
 			var pid int
-			err = Wait(ctx, "it to boot", func(context.Context) (err error) { pid, err = g.initPID(); return err })
+			err = Wait(ctx, "the machine to boot", func(context.Context) (err error) {
+				pid, err = g.initPID()
+				return err
+			})
 			if err != nil {
 				return err
 			}
 			set, err := netns.GetFromPath(s.netnsPath())
 			if err != nil {
-				return fmt.Errorf("opening the set's network: %w", err)
+				return fmt.Errorf("opening the set's network namespace: %w", err)
 			}
 			defer set.Close()
 			own, err := netns.GetFromPath(filepath.Join("/proc", fmt.Sprint(pid), "ns/net"))

@@ -7,27 +7,27 @@ import (
 	"regexp"
 )
 
-// Hardware is what a machine is given.
+// Hardware holds a machine's resource limits.
 type Hardware struct {
-	CPUs   float64 `json:"cpus"`   // how many CPUs' time it may use; 0 is no limit
-	Memory int64   `json:"memory"` // bytes; 0 is no limit
-	Disk   int64   `json:"disk"`   // bytes; the file behind it takes up only what is written
+	CPUs   float64 `json:"cpus"`   // CPU limit in cores; 0 means no limit
+	Memory int64   `json:"memory"` // bytes; 0 means no limit
+	Disk   int64   `json:"disk"`   // bytes; the backing file is sparse
 }
 
-// DefaultHardware is that of a small control plane (kubeadm wants 2 CPUs and 1,700 MB of it).
+// DefaultHardware returns the size of a small control plane node. kubeadm requires 2 CPUs and 1,700 MB of memory.
 func DefaultHardware() Hardware { return Hardware{CPUs: 2, Memory: 4 << 30, Disk: 20 << 30} }
 
-// machine is what was ordered of a machine: the content of its machine.json.
+// machine is a machine's specification, as stored in its machine.json.
 type machine struct {
 	Name  string `json:"name"`
-	Index int    `json:"index"` // place in the address range, from 0
+	Index int    `json:"index"` // position in the subnet, starting at 0
 	Hardware
-	Debian   int    `json:"debian,omitempty"`   // its version; 0 is DefaultDebian
+	Debian   int    `json:"debian,omitempty"`   // Debian version; 0 means DefaultDebian
 	RootFS   string `json:"rootfs"`             // the root file system it was installed from
-	LinkRate int64  `json:"linkRate,omitempty"` // bits per second in each direction; 0 is no limit
+	LinkRate int64  `json:"linkRate,omitempty"` // bits per second in each direction; 0 means no limit
 }
 
-// State says what a machine is doing.
+// State is a machine's power state.
 type State string
 
 // States of a machine.
@@ -36,36 +36,36 @@ const (
 	Stopped State = "stopped"
 )
 
-// Status is what a machine is now.
+// Status is a machine's current status.
 type Status struct {
 	Name    string     `json:"name"`
 	State   State      `json:"state"`
 	Address netip.Addr `json:"address"`
 	Hardware
-	DiskUsed int64    `json:"diskUsed"`           // bytes that its disk takes up outside
-	LinkRate int64    `json:"linkRate,omitempty"` // bits per second in each direction; 0 is no limit
-	CutFrom  []string `json:"cutFrom,omitempty"`  // machines it cannot reach; "*" is everybody
+	DiskUsed int64    `json:"diskUsed"`           // bytes that the disk occupies on the container host
+	LinkRate int64    `json:"linkRate,omitempty"` // bits per second in each direction; 0 means no limit
+	CutFrom  []string `json:"cutFrom,omitempty"`  // machines that it cannot reach; "*" means all
 }
 
-// InvalidError is an invalid request; nothing was touched.
+// InvalidError reports an invalid request. Nothing was changed.
 type InvalidError struct{ message string }
 
 func (e InvalidError) Error() string { return e.message }
 
 func invalid(format string, args ...any) error { return InvalidError{fmt.Sprintf(format, args...)} }
 
-// names become host names, control groups, files and network devices.
+// nameForm restricts set and machine names, which are used for hostnames, cgroups, files and network devices.
 var nameForm = regexp.MustCompile(`^[a-z]([-a-z0-9]{0,30}[a-z0-9])?$`)
 
 func checkName(kind, name string) error {
 	if !nameForm.MatchString(name) {
-		return invalid("%s name %q: expected lower-case letters, digits and hyphens, a letter first, at most 32 characters",
+		return invalid("invalid %s name %q: expected at most 32 lower-case letters, digits and hyphens, starting with a letter",
 			kind, name)
 	}
 	return nil
 }
 
-// port is the name of the machine's plug in the set's switch.
+// port returns the name of the machine's port on the set's bridge.
 func (m machine) port() string { return fmt.Sprintf("m%d", m.Index) }
 
 func (s *Set) machineDir(name string) string     { return filepath.Join(s.dir(), "machines", name) }

@@ -15,28 +15,27 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// The network of a set is a network namespace of its own with a switch (bridge) in it, into which the machines are
-// plugged, and one wire to the container host. The namespace routes to exactly two places: its machines, and the one
-// address of the container host on that wire. It has no other route, so whatever else a machine sends ends there with
-// "network unreachable", whatever the container host forwards; and strict reverse-path filtering drops what bears a
-// source address that is not of the set. No firewall rule is needed, outside there is one link and one route, and both
-// end with the namespace.
+// A set's network is a network namespace that contains a bridge, to which the machines are connected, and a veth link
+// to the container host. The namespace has routes only to its machines and to the container host's address on that
+// link. Any other packet fails there with "network unreachable", even if the container host forwards traffic. Strict
+// reverse-path filtering drops packets with a source address outside the set. No firewall rule is needed. The container
+// host gets only one link and one route, and both disappear with the namespace.
 const (
 	switchName = "switch"
 	wireName   = "outside"
 )
 
-// netnsPath is the file that holds the set's network namespace: nsenter --net=FILE.
+// netnsPath returns the file that holds the set's network namespace, for use with nsenter --net=FILE.
 func (s *Set) netnsPath() string { return filepath.Join(s.dir(), "network") }
 
-// wireOutside is the name of the link in the network of the container host.
+// hostLink returns the name of the set's link on the container host.
 func (n subnet) wireOutside() string { return fmt.Sprintf("kw%d", n) }
 
-// connectNetwork makes what is missing of the set's network.
+// connectNetwork creates the missing parts of the set's network.
 func (s *Set) connectNetwork(st state) error {
 	ns, err := s.ensureNetns()
 	if err != nil {
-		return fmt.Errorf("making network namespace %s: %w", s.netnsPath(), err)
+		return fmt.Errorf("creating network namespace %s: %w", s.netnsPath(), err)
 	}
 	defer ns.Close()
 	if err := s.wire(st.Subnet, ns); err != nil {
@@ -48,7 +47,7 @@ func (s *Set) connectNetwork(st state) error {
 			"ipv4/conf/all/rp_filter":      "1",
 			"ipv4/conf/default/rp_filter":  "1",
 			"ipv4/conf/all/send_redirects": "0",
-			"ipv6/conf/all/disable_ipv6":   "1", // the switch forwards it between machines; the namespace takes no part
+			"ipv6/conf/all/disable_ipv6":   "1", // the bridge still forwards IPv6 between machines
 		} {
 			if err := os.WriteFile(filepath.Join("/proc/sys/net", name), []byte(value), 0o644); err != nil &&
 				!errors.Is(err, fs.ErrNotExist) {
@@ -58,11 +57,11 @@ func (s *Set) connectNetwork(st state) error {
 		if err := s.switchOn(st.Subnet); err != nil {
 			return err
 		}
-		// A machine that starts is asked for its hardware address before it can answer; ask again soon.
+		// The first ARP request reaches a booting machine before it can reply, so retransmit quickly.
 		return os.WriteFile("/proc/sys/net/ipv4/neigh/"+switchName+"/retrans_time_ms", []byte("50"), 0o644)
 	})
 	if err != nil {
-		return fmt.Errorf("making the set's switch: %w", err)
+		return fmt.Errorf("creating the set's bridge: %w", err)
 	}
 	return s.applyTraffic(st.Cuts)
 }
@@ -73,7 +72,7 @@ func (s *Set) ensureNetns() (netns.NsHandle, error) {
 		if unix.Fstatfs(int(ns), &fsinfo) == nil && fsinfo.Type == unix.NSFS_MAGIC {
 			return ns, nil
 		}
-		ns.Close() // the bare file that an interrupted run, or a restart of the computer, left
+		ns.Close() // an unmounted file left by an interrupted run or a reboot
 	}
 	if err := s.removeNetns(); err != nil {
 		return 0, err
@@ -91,7 +90,7 @@ func (s *Set) ensureNetns() (netns.NsHandle, error) {
 	return ns, err
 }
 
-// wire makes the pair of devices between the container host and the set's network, and the route to the machines.
+// connectHost creates the veth pair between the container host and the set's network, and the route to the machines.
 func (s *Set) wire(n subnet, ns netns.NsHandle) error {
 	link, err := netlink.LinkByName(n.wireOutside())
 	if errors.As(err, &netlink.LinkNotFoundError{}) {
@@ -131,7 +130,7 @@ func (s *Set) switchOn(n subnet) error {
 	if err := netlink.LinkSetUp(lo); err != nil {
 		return err
 	}
-	snooping := false // there is no querier; without it multicast (VRRP) reaches everybody
+	snooping := false // there is no IGMP querier, and multicast (VRRP) must reach all machines
 	bridge, err := netlink.LinkByName(switchName)
 	if errors.As(err, &netlink.LinkNotFoundError{}) {
 		if err := netlink.LinkAdd(&netlink.Bridge{LinkAttrs: netlink.LinkAttrs{Name: switchName},
@@ -161,15 +160,15 @@ func (s *Set) switchOn(n subnet) error {
 		Dst: ipNet(netip.PrefixFrom(n.outside(), 32)), Src: n.gateway().AsSlice(), Scope: unix.RT_SCOPE_LINK})
 }
 
-// plugIn makes the machine's network for one boot: a fresh namespace with one device, eth0, that ends in the set's
-// switch.
+// plugIn creates a machine's network for one boot: a new namespace with one device, eth0, connected to the set's
+// bridge.
 func (s *Set) plugIn(m machine, n subnet, set netns.NsHandle) (netns.NsHandle, error) {
 	var own netns.NsHandle
 	if err := onThread(func() (err error) { own, err = netns.New(); return err }); err != nil {
 		return 0, err
 	}
 	err := inNetns(set, func() error {
-		// The plug of the boot before goes away with its namespace, which takes the kernel a moment.
+		// The previous boot's port is deleted with its namespace, but the kernel may not have done that yet.
 		if old, err := netlink.LinkByName(m.port()); err == nil {
 			if err := netlink.LinkDel(old); err != nil && !errors.Is(err, unix.ENODEV) {
 				return err
@@ -195,12 +194,12 @@ func (s *Set) plugIn(m machine, n subnet, set netns.NsHandle) (netns.NsHandle, e
 	}
 	if err != nil {
 		own.Close()
-		return 0, fmt.Errorf("plugging machine %s into the switch: %w", m.Name, err)
+		return 0, fmt.Errorf("connecting machine %s to the bridge: %w", m.Name, err)
 	}
 	return own, nil
 }
 
-// shape sets the rate of a machine's link, in each direction at the end that sends.
+// shape sets the bandwidth of a machine's link. Each direction is limited at its sending end.
 func (s *Set) shape(m machine, set, own netns.NsHandle) error {
 	for device, ns := range map[string]netns.NsHandle{m.port(): set, "eth0": own} {
 		err := inNetns(ns, func() error {
@@ -213,11 +212,11 @@ func (s *Set) shape(m machine, set, own netns.NsHandle) error {
 			if m.LinkRate == 0 {
 				err := netlink.QdiscDel(&netlink.GenericQdisc{QdiscAttrs: root, QdiscType: "tbf"})
 				if errors.Is(err, unix.ENOENT) || errors.Is(err, unix.EINVAL) {
-					return nil // there is none
+					return nil // no limit was set
 				}
 				return err
 			}
-			rate := uint64(m.LinkRate) / 8         // bytes a second
+			rate := uint64(m.LinkRate) / 8         // bytes per second
 			burst := max(uint32(rate/100), 64<<10) // 10 ms, and at least one offloaded packet
 			return netlink.QdiscReplace(&netlink.Tbf{
 				QdiscAttrs: root, Rate: rate, Buffer: netlink.Xmittime(rate, burst),
@@ -252,11 +251,12 @@ func (s *Set) removeNetns() error {
 	return nil
 }
 
-// onThread runs f on a thread of its own, which ends afterwards with all that f changed of it.
+// onThread runs f on a dedicated OS thread. The thread exits afterwards, which discards any thread state that f
+// changed.
 func onThread(f func() error) error {
 	done := make(chan error)
 	go func() {
-		runtime.LockOSThread() // and never unlocked: the thread ends with the goroutine
+		runtime.LockOSThread() // never unlocked, so the thread exits with the goroutine
 		done <- f()
 	}()
 	return <-done

@@ -15,7 +15,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// requiredTools are the binaries that machines are made with, and Debian's packages that hold them.
+// requiredTools lists the binaries needed to create machines, with the Debian packages that provide them.
 var requiredTools = []struct{ program, debianPackage string }{
 	{"systemd-nspawn", "systemd-container"},
 	{"mmdebstrap", "mmdebstrap"},
@@ -27,18 +27,17 @@ var requiredTools = []struct{ program, debianPackage string }{
 	{"ssh", "openssh-client"},
 }
 
-// sharedModules are parts of the kernel that clusters use, that the kernel does not load by itself at their first use,
-// and that machines cannot load, because they share the kernel outside. Where the kernel has them built in, or not at
-// all, nothing can be done and nothing is said.
+// sharedModules lists kernel modules that clusters need and that are not autoloaded on first use. Machines cannot load
+// them, because they share the container host's kernel. A module that is built in or unavailable is skipped silently.
 var sharedModules = []string{"br_netfilter", "nf_conntrack", "ip_vs", "ip_vs_rr", "ip_vs_wrr", "ip_vs_sh"}
 
-// checkRequirements returns one error that names everything that this computer lacks, and how to get it.
+// checkRequirements returns one error that lists all missing requirements of this computer and how to meet them.
 func (s *Set) checkRequirements() error {
 	var missing []string
 	var packages []string
 	for _, t := range requiredTools {
 		if _, err := exec.LookPath(t.program); err != nil {
-			missing = append(missing, "the program "+t.program)
+			missing = append(missing, "command "+t.program)
 			if !slices.Contains(packages, t.debianPackage) {
 				packages = append(packages, t.debianPackage)
 			}
@@ -51,12 +50,12 @@ func (s *Set) checkRequirements() error {
 		what  string
 		probe func() error
 	}{
-		{"control groups", probeCgroups},
+		{"cgroups", probeCgroups},
 		{"overlay file systems", probeFileSystem("overlay")},
 		{"ext4 file systems", probeFileSystem("ext4")},
 		{"loop devices", probeLoop},
 		{"network namespaces and bridges", probeNetwork},
-		{"rules for bridges", probeRules},
+		{"nftables bridge rules", probeRules},
 		{"disk space", s.probeDiskSpace},
 	} {
 		if err := p.probe(); err != nil {
@@ -64,12 +63,12 @@ func (s *Set) checkRequirements() error {
 		}
 	}
 	if len(missing) > 0 {
-		return fmt.Errorf("local machines cannot run on this computer; it lacks:\n  %s", strings.Join(missing, "\n  "))
+		return fmt.Errorf("local machines cannot run on this computer; missing requirements:\n  %s", strings.Join(missing, "\n  "))
 	}
 	return nil
 }
 
-// probeCgroups tries on a real group what machines need of one.
+// probeCgroups tests the cgroup features that machines need on a temporary cgroup.
 func probeCgroups() error {
 	trees, err := cgroupHierarchies()
 	if err != nil {
@@ -78,15 +77,15 @@ func probeCgroups() error {
 	dropDeadProbes()
 	g := cgroup{trees, probeGroup + strconv.Itoa(os.Getpid())}
 	if err := os.Mkdir(g.v2(), 0o755); err != nil {
-		return fmt.Errorf("making a group: %w (is this a container without privileges?)", err)
+		return fmt.Errorf("creating a cgroup: %w (is this an unprivileged container?)", err)
 	}
 	defer func() { _ = os.Remove(g.v2()) }()
 	if _, err := os.Stat(filepath.Join(g.v2(), "cgroup.kill")); err != nil {
-		return errors.New("cgroup.kill, which came with Linux 5.14; a newer kernel is needed")
+		return errors.New("cgroup.kill is not supported; Linux 5.14 or later is required")
 	}
 	if err := attachGuard(g.v2()); err != nil {
 		return fmt.Errorf(
-			"%w (kernel options CONFIG_BPF_SYSCALL and CONFIG_CGROUP_BPF, and the capabilities SYS_ADMIN and BPF)", err)
+			"%w (requires the kernel options CONFIG_BPF_SYSCALL and CONFIG_CGROUP_BPF, and the capabilities SYS_ADMIN and BPF)", err)
 	}
 	for _, need := range []string{"cpu", "memory", "pids"} {
 		if !slices.ContainsFunc(trees, func(h hierarchy) bool { return slices.Contains(h.controllers, need) }) {
@@ -98,11 +97,11 @@ func probeCgroups() error {
 
 const probeGroup = "kubewright-probe-"
 
-// dropDeadProbes removes what processes that were killed in probeCgroups left.
+// dropDeadProbes removes the temporary cgroups of processes that were killed during probeCgroups.
 func dropDeadProbes() {
 	trees, err := cgroupHierarchies()
 	if err != nil {
-		return // whoever needs them says so
+		return // reported by the callers that need cgroups
 	}
 	groups, _ := filepath.Glob(filepath.Join(trees[0].mount, probeGroup+"*"))
 	for _, g := range groups {
@@ -121,7 +120,7 @@ func probeFileSystem(name string) func() error {
 			return err
 		}
 		if !slices.Contains(strings.Fields(string(known)), name) {
-			return fmt.Errorf("the kernel does not know them; load the module: modprobe %s", name)
+			return fmt.Errorf("not supported by the kernel; load the module: modprobe %s", name)
 		}
 		return nil
 	}
@@ -139,14 +138,14 @@ func probeNetwork() error {
 	return onThread(func() error {
 		ns, err := netns.New()
 		if err != nil {
-			return fmt.Errorf("network namespaces: %w", err)
+			return fmt.Errorf("creating a network namespace: %w", err)
 		}
 		defer ns.Close()
 		if err := netlink.LinkAdd(&netlink.Bridge{LinkAttrs: netlink.LinkAttrs{Name: "probe"}}); err != nil {
-			return fmt.Errorf("a bridge: %w; load the module: modprobe bridge", err)
+			return fmt.Errorf("creating a bridge: %w; load the module: modprobe bridge", err)
 		}
 		if err := netlink.LinkAdd(&netlink.Veth{LinkAttrs: netlink.LinkAttrs{Name: "a"}, PeerName: "b"}); err != nil {
-			return fmt.Errorf("a veth pair: %w; load the module: modprobe veth", err)
+			return fmt.Errorf("creating a veth pair: %w; load the module: modprobe veth", err)
 		}
 		return nil
 	})
@@ -155,19 +154,19 @@ func probeNetwork() error {
 func probeRules() error {
 	for _, tool := range []string{"nft", "unshare"} {
 		if _, err := exec.LookPath(tool); err != nil {
-			return nil // already reported, with its package
+			return nil // already reported as a missing command
 		}
 	}
 	nft := exec.Command("unshare", "--net", "nft", "-f", "-")
 	nft.Stdin = strings.NewReader(trafficRules([][2]string{{everybody, "a"}}, map[string]string{"a": "a"}))
 	if out, err := nft.CombinedOutput(); err != nil {
-		return fmt.Errorf("nftables for bridges: %w: %s; load the modules: modprobe -a nf_tables nft_meta_bridge", err,
+		return fmt.Errorf("loading a test ruleset: %w: %s; load the modules: modprobe -a nf_tables nft_meta_bridge", err,
 			strings.TrimSpace(string(out)))
 	}
 	return nil
 }
 
-// probeDiskSpace asks for what the root file system and a few machines' first writes take.
+// probeDiskSpace checks that there is room for the root file system and the first writes of a few machines.
 func (s *Set) probeDiskSpace() error {
 	const need = 2 << 30
 	for _, dir := range []string{s.config.StateDir, s.config.CacheDir} {
@@ -176,22 +175,23 @@ func (s *Set) probeDiskSpace() error {
 			return err
 		}
 		if free < need {
-			return fmt.Errorf("%d MiB are free for %s, expected %d; free up disk space, or put a larger disk there", free>>20, dir,
+			return fmt.Errorf("only %d MiB are free for %s, but %d MiB are needed; free up disk space, or mount a larger disk there", free>>20, dir,
 				need>>20)
 		}
 	}
 	return nil
 }
 
-// loadModules asks for kernel modules where the kernel has any. Whether it worked shows when they are used.
+// loadModules tries to load kernel modules, if the kernel supports modules. Failures surface when the features are
+// used.
 func loadModules(names ...string) {
 	if _, err := os.Stat("/proc/modules"); err == nil {
 		_ = exec.Command("modprobe", append([]string{"--quiet", "--all"}, names...)...).Run()
 	}
 }
 
-// prepareKernel changes the two things of the container host that machines need and cannot have of their own, and
-// says so: loaded modules, and the number of inotify instances, which root in all machines together may not exceed.
+// prepareKernel makes, and reports, the two changes to the container host that machines cannot make themselves. It
+// loads kernel modules, and it raises the limit on inotify instances, which the root users of all machines share.
 func (s *Set) prepareKernel() {
 	s.loadShared()
 	const enough = 8192
@@ -204,19 +204,20 @@ func (s *Set) prepareKernel() {
 		if err := os.WriteFile(file, fmt.Appendf(nil, "%d", enough), 0o644); err != nil {
 			s.config.Progress("",
 				fmt.Sprintf(
-					"fs.inotify.max_user_instances of this computer is %d and cannot be raised (%v): many machines "+
-						"may fail to start services", now, err))
+					"cannot raise this computer's fs.inotify.max_user_instances from %d (%v); with many machines, "+
+						"services may fail to start", now, err))
 		} else {
 			s.config.Progress("",
 				fmt.Sprintf(
-					"raised fs.inotify.max_user_instances of this computer from %d to %d, until it restarts: all "+
-						"machines share it", now, enough))
+					"raised this computer's fs.inotify.max_user_instances from %d to %d until the next reboot, "+
+						"because all machines share that limit", now, enough))
 		}
 	}
 }
 
-// loadShared loads modules that machines cannot load, and says which. br_netfilter would make bridged packets of other
-// programs outside pass this computer's firewall from then on; that is undone. Machines have a setting of their own.
+// loadShared loads the modules that machines cannot load, and reports them. Loading br_netfilter would send other
+// programs' bridged packets through this computer's firewall, so loadShared turns that off again. Machines have their
+// own copy of the setting.
 func (s *Set) loadShared() {
 	isLoaded := func(module string) bool { _, err := os.Stat("/sys/module/" + module); return err == nil }
 	before := slices.DeleteFunc(slices.Clone(sharedModules), func(m string) bool { return !isLoaded(m) })
@@ -230,19 +231,19 @@ func (s *Set) loadShared() {
 	if len(loaded) == 0 {
 		return
 	}
-	s.config.Progress("", "loaded into this computer's kernel, until it restarts: "+strings.Join(loaded, ", "))
+	s.config.Progress("", "loaded kernel modules on this computer until the next reboot: "+strings.Join(loaded, ", "))
 	if slices.Contains(loaded, "br_netfilter") {
 		for _, family := range []string{"iptables", "ip6tables", "arptables"} {
 			file := "/proc/sys/net/bridge/bridge-nf-call-" + family
 			if err := os.WriteFile(file, []byte("0"), 0o644); err != nil {
-				s.config.Progress("", fmt.Sprintf("could not keep bridges of this computer apart from its firewall: %v",
+				s.config.Progress("", fmt.Sprintf("cannot stop this computer's bridged traffic from passing its firewall: %v",
 					err))
 			}
 		}
 	}
 }
 
-// roomFor says how many bytes are free where a path is, or will be.
+// freeSpace returns the available bytes on the file system that contains, or would contain, a path.
 func roomFor(path string) (int64, error) {
 	for {
 		var st unix.Statfs_t

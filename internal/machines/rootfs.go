@@ -23,31 +23,32 @@ import (
 //go:embed rootfs.sh
 var rootfsScript string
 
-// rootfsPackages is a minimal server: what Debian's installer puts on a machine without any task but "SSH server".
+// rootfsPackages lists the packages of a minimal server, like a Debian installation with only the "SSH server" task.
 var rootfsPackages = []string{
 	"ca-certificates", "dbus", "iproute2", "iputils-ping", "kmod", "less", "libpam-systemd", "nftables",
 	"openssh-server", "procps",
 	"sudo", "systemd", "systemd-sysv", "tzdata",
 }
 
-// DefaultDebian is the version of Debian that machines have unless another is asked for.
+// DefaultDebian is the default Debian version of machines.
 const DefaultDebian = 12
 
-// releases are the code names of the versions that they may have.
+// releases maps the supported Debian versions to their code names.
 var releases = map[int]string{12: "bookworm", 13: "trixie"}
 
-// releaseOf is the code name of a version, of which 0 is the default; empty if machines cannot have it.
+// codeName returns the code name of a Debian version, or "" if the version is unsupported. Version 0 means
+// DefaultDebian.
 func releaseOf(debian int) string { return releases[cmp.Or(debian, DefaultDebian)] }
 
-// packages are those of the set's root file system, sorted.
+// packages returns the sorted packages of the set's root file system.
 func (s *Set) packages() []string {
 	all := slices.Concat(rootfsPackages, s.config.Packages)
 	slices.Sort(all)
 	return slices.Compact(all)
 }
 
-// rootfsKind begins the names of those root file systems that one for this set takes the place of: a set with packages
-// of its own leaves the one for all other sets in the cache.
+// rootfsKind returns the name prefix of the cached root file systems that a new one for this set supersedes. A set with
+// extra packages has its own prefix, so it does not evict the root file system that the other sets use.
 func (s *Set) rootfsKind(release string) string {
 	if len(s.config.Packages) > 0 {
 		return "rootfs+" + release
@@ -55,7 +56,7 @@ func (s *Set) rootfsKind(release string) string {
 	return "rootfs-" + release
 }
 
-// rootfsName changes whenever what is built would.
+// rootfsName returns a name that changes whenever the build inputs change.
 func (s *Set) rootfsName(release string) string {
 	sum := sha256.Sum256([]byte(release + "\n" + strings.Join(s.packages(), ",") + "\n" + rootfsScript))
 	return fmt.Sprintf("%s-%s-%x", s.rootfsKind(release), runtime.GOARCH, sum[:6])
@@ -63,32 +64,32 @@ func (s *Set) rootfsName(release string) string {
 
 func (s *Set) rootfsPath(name string) string { return filepath.Join(s.config.CacheDir, name) }
 
-// ensureRootFS builds the root file system that new machines start from, unless it is in the cache, and returns its
-// name. It is built beside its place by Debian's own packages from the sources that this computer is configured with,
-// and moved there when complete.
+// ensureRootFS returns the name of the root file system for new machines, and builds it if it is not cached. It is
+// built from Debian packages, using this computer's package sources, in a temporary directory that is renamed when the
+// build is complete.
 func (s *Set) ensureRootFS(ctx context.Context, release string) (string, error) {
 	name := s.rootfsName(release)
 	path := s.rootfsPath(name)
 	if _, err := os.Stat(path); err == nil {
 		return name, nil
 	}
-	// For root alone: it holds binaries that run as root for whoever starts them, and that nobody updates.
+	// Only root may enter the cache, because it contains setuid binaries that never get updates.
 	if err := errors.Join(os.MkdirAll(s.config.CacheDir, 0o700), os.Chmod(s.config.CacheDir, 0o700)); err != nil {
 		return "", err
 	}
-	unlock, err := s.lockFile(ctx, filepath.Join(s.config.CacheDir, "rootfs.lock"), "the root file system of machines")
+	unlock, err := s.lockFile(ctx, filepath.Join(s.config.CacheDir, "rootfs.lock"), "the machines' root file system")
 	if err != nil {
 		return "", err
 	}
 	defer unlock()
 	if _, err := os.Stat(path); err == nil {
-		return name, nil // the one that we waited for built it
+		return name, nil // built by the process that held the lock
 	}
 	if err := s.dropStaleRootFS(release, name); err != nil {
 		return "", err
 	}
 	start := time.Now()
-	s.config.Progress("", "building the root file system of machines, once (about 20 s with a near package source)")
+	s.config.Progress("", "building the machines' root file system (only once; about 20 s with a nearby package mirror)")
 	unfinished := path + unfinishedSuffix
 	if err := s.debootstrap(ctx, release, unfinished); err != nil {
 		return "", err
@@ -105,8 +106,8 @@ func (s *Set) ensureRootFS(ctx context.Context, release string) (string, error) 
 
 const unfinishedSuffix = ".unfinished"
 
-// dropStaleRootFS removes what an interrupted build left, and older root file systems of the same kind that no machine
-// of any set is installed from. The caller holds the lock of the cache.
+// dropStaleRootFS removes the leftovers of interrupted builds, and older root file systems of the same kind that no
+// machine in any set uses. The caller must hold the cache's lock.
 func (s *Set) dropStaleRootFS(release, current string) error {
 	used := []string{current}
 	files, err := filepath.Glob(filepath.Join(s.config.StateDir, "*", "machines", "*", "machine.json"))
@@ -128,7 +129,7 @@ func (s *Set) dropStaleRootFS(release, current string) error {
 		if slices.Contains(used, filepath.Base(dir)) {
 			continue
 		}
-		// Whoever just built one has not written down its machines yet.
+		// Keep a recent build, because the process that built it may not have recorded its machines yet.
 		if i, err := os.Stat(dir); err == nil && time.Since(i.ModTime()) < time.Hour &&
 			!strings.Contains(filepath.Base(dir), unfinishedSuffix) {
 			continue
@@ -140,7 +141,7 @@ func (s *Set) dropStaleRootFS(release, current string) error {
 	return nil
 }
 
-// packageSources is the file with the Debian sources that this computer is configured with.
+// packageSources returns the path of the file that configures this computer's Debian package sources.
 func packageSources() (string, error) {
 	candidates := []string{"/etc/apt/sources.list.d/debian.sources", "/etc/apt/sources.list"}
 	for _, file := range candidates {
@@ -150,18 +151,18 @@ func packageSources() (string, error) {
 	}
 	return "",
 		fmt.Errorf(
-			"this computer has no Debian package sources in %s; the root file system of machines is built from them",
+			"no Debian package sources found in %s; they are needed to build the machines' root file system",
 			strings.Join(candidates, " or "))
 }
 
-// debootstrap runs mmdebstrap in mount and PID namespaces of its own, so that its mounts and whatever it started end
-// with it, and it with this process.
+// debootstrap runs mmdebstrap in its own mount and PID namespaces, so that its mounts and child processes end with it.
+// mmdebstrap itself is killed when this process exits.
 func (s *Set) debootstrap(ctx context.Context, release, dir string) error {
 	sources, err := packageSources()
 	if err != nil {
 		return err
 	}
-	// Beside it, where the next build finds what a killed one left.
+	// Work next to the target, where the next build cleans up after a killed one.
 	work := dir + ".work"
 	if err := os.Mkdir(work, 0o700); err != nil {
 		return err
@@ -175,7 +176,7 @@ func (s *Set) debootstrap(ctx context.Context, release, dir string) error {
 	if err != nil {
 		return err
 	}
-	for _, other := range releases { // the same servers have all of them
+	for _, other := range releases { // the same mirrors serve all releases
 		text = bytes.ReplaceAll(text, []byte(" "+other), []byte(" "+release))
 	}
 	ofRelease := filepath.Join(work, filepath.Base(sources))
@@ -189,7 +190,7 @@ func (s *Set) debootstrap(ctx context.Context, release, dir string) error {
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL, Setpgid: true}
 	out, w := io.Pipe()
 	cmd.Stdout, cmd.Stderr = w, w
-	var last []string // the end of what it said
+	var last []string // last lines of output
 	read := make(chan struct{})
 	go func() {
 		defer close(read)
@@ -201,7 +202,8 @@ func (s *Set) debootstrap(ctx context.Context, release, dir string) error {
 		}
 		_, _ = io.Copy(io.Discard, out)
 	}()
-	// The signal comes when the thread that started the command ends, so the goroutine keeps its thread until then.
+	// Pdeathsig fires when the thread that started the command exits, so keep this thread until the command has
+	// finished.
 	runtime.LockOSThread()
 	err = cmd.Run()
 	runtime.UnlockOSThread()
@@ -209,8 +211,8 @@ func (s *Set) debootstrap(ctx context.Context, release, dir string) error {
 	<-read
 	if err != nil {
 		return fmt.Errorf(
-			"building the root file system of machines with mmdebstrap failed (are the package sources in /etc/apt "+
-				"reachable? apt-get update tells): %w\n%s", err, strings.Join(last, "\n"))
+			"cannot build the machines' root file system with mmdebstrap (run apt-get update to check that the "+
+				"package sources in /etc/apt are reachable): %w\n%s", err, strings.Join(last, "\n"))
 	}
 	return nil
 }

@@ -21,30 +21,32 @@ import (
 	"golang.org/x/crypto/ssh"
 )
 
-// Where sets and the root file systems they are installed from are kept.
+// Default directories for sets and for the root file systems that machines are installed from.
 const (
 	DefaultStateDir = "/var/lib/kubewright-machines"
 	DefaultCacheDir = "/var/cache/kubewright"
 )
 
-// Config says which set and where.
+// Config identifies a set and its directories.
 type Config struct {
-	Name string // of the set
-	// DefaultStateDir where empty; machines run from there only, another is for tests of what is on disk
+	Name string // the set's name
+	// StateDir defaults to DefaultStateDir. Machines can run only from the default; other directories are for tests of
+	// the on-disk state.
 	StateDir string
-	CacheDir string // DefaultCacheDir where empty
-	// Program is the kubewright binary; machines are run and booted by it. It is this process's own where empty, which
-	// is wrong for a test.
+	CacheDir string // defaults to DefaultCacheDir
+	// Program is the kubewright binary that supervises and boots the machines. It defaults to this process's
+	// executable, so tests must set it.
 	Program string
-	// Packages of Debian that machines have besides those of a minimal server. They are not remembered: whoever makes
-	// or resets machines of the set says them.
+	// Packages lists Debian packages to install in addition to those of a minimal server. The list is not stored, so it
+	// must be given whenever machines are created or reset.
 	Packages []string
-	// Progress is told what happens, to whom ("" is the set); it may be called from several goroutines. May be nil.
+	// Progress, if not nil, receives progress messages for a machine, or for the set if machine is "". It may be called
+	// concurrently.
 	Progress func(machine, message string)
 }
 
-// Set is a set of machines. Its methods may be called from several goroutines and processes; those that change
-// something wait for each other.
+// Set is a set of machines. It is safe for concurrent use by goroutines and processes; methods that change the set are
+// serialized.
 type Set struct {
 	config Config
 
@@ -52,14 +54,14 @@ type Set struct {
 	clients map[string]*ssh.Client
 }
 
-// state is what is remembered of a set: the content of its set.json.
+// state is a set's stored state, the content of its set.json.
 type state struct {
 	Subnet subnet `json:"subnet"`
-	// pairs of machines that cannot reach each other, sorted; "*" is everybody
+	// Cuts lists the sorted pairs of machines that cannot reach each other. "*" means all machines.
 	Cuts [][2]string `json:"cuts,omitempty"`
 }
 
-// Open returns the set of that name; it need not exist yet. Close it after use.
+// Open returns the configured set, which need not exist yet. The caller must close it.
 func Open(c Config) (*Set, error) {
 	if err := checkName("set", c.Name); err != nil {
 		return nil, err
@@ -90,7 +92,7 @@ func Open(c Config) (*Set, error) {
 	return &Set{config: c, clients: map[string]*ssh.Client{}}, nil
 }
 
-// Close ends the connections to machines that Run made; the machines go on.
+// Close closes the SSH connections that Run opened. The machines keep running.
 func (s *Set) Close() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -100,27 +102,28 @@ func (s *Set) Close() {
 	}
 }
 
-// Name is that of the set.
+// Name returns the set's name.
 func (s *Set) Name() string { return s.config.Name }
 
-// SSHConfig is the file that lets ssh, scp and others reach the machines by name: ssh -F FILE NAME.
+// SSHConfig returns the path of a configuration file with which ssh and scp reach the machines by name: ssh -F FILE
+// NAME.
 func (s *Set) SSHConfig() string { return filepath.Join(s.dir(), "ssh_config") }
 
-// KnownHosts is the file with the host keys of the machines, by address.
+// KnownHosts returns the path of the file that lists the machines' host keys by address.
 func (s *Set) KnownHosts() string { return filepath.Join(s.dir(), "known_hosts") }
 
-// IdentityFile is the private key that opens root and every user of the machines.
+// IdentityFile returns the path of the private key that logs in as root or any other user on the machines.
 func (s *Set) IdentityFile() string { return filepath.Join(s.dir(), "id_ed25519") }
 
 func (s *Set) dir() string { return filepath.Join(s.config.StateDir, s.config.Name) }
 
-// Files of a set that are there from its first moment on.
+// The first files that are created in a set's directory.
 const (
 	setFile  = "set.json"
 	lockName = "lock"
 )
 
-// checkDir returns an error unless the set's directory is that of a set, or of one that was not finished.
+// checkDir returns an error unless the directory belongs to a set, even a partially created one.
 func (s *Set) checkDir() error {
 	entries, err := os.ReadDir(s.dir())
 	if err != nil {
@@ -130,16 +133,16 @@ func (s *Set) checkDir() error {
 		return nil
 	}
 	for _, e := range entries {
-		// What is being written has a dot before the name.
+		// The names of temporary files start with a dot.
 		if e.Name() != lockName && !strings.HasPrefix(e.Name(), "."+setFile) {
-			return fmt.Errorf("%s is not a set of machines: it has no %s, but holds %s; nothing was touched", s.dir(),
+			return fmt.Errorf("%s is not a set of machines: it has no %s but contains %s; nothing was changed", s.dir(),
 				setFile, e.Name())
 		}
 	}
 	return nil
 }
 
-// removeDir removes the set's directory: what makes it a set, and the lock, at the end.
+// removeDir removes the set's directory. set.json and the lock file are removed last.
 func (s *Set) removeDir() error {
 	entries, err := os.ReadDir(s.dir())
 	if err != nil {
@@ -161,7 +164,7 @@ func (s *Set) removeDir() error {
 	return nil
 }
 
-// Names lists the sets below a state directory (DefaultStateDir where empty).
+// Names lists the sets in a state directory. An empty stateDir means DefaultStateDir.
 func Names(stateDir string) ([]string, error) {
 	if stateDir == "" {
 		stateDir = DefaultStateDir
@@ -189,12 +192,12 @@ func (s *Set) load() (state, error) {
 type noSetError struct{ name string }
 
 func (e noSetError) Error() string {
-	return fmt.Sprintf("there is no set of machines %q; make one: kubewright machines up --set %s", e.name, e.name)
+	return fmt.Sprintf("machine set %q does not exist; create it with: kubewright machines up --set %s", e.name, e.name)
 }
 
 func (s *Set) save(st state) error { return writeJSON(filepath.Join(s.dir(), setFile), st) }
 
-// machines lists what was ordered, by index.
+// machines returns the specifications of the set's machines, sorted by index.
 func (s *Set) machines() ([]machine, error) {
 	files, err := filepath.Glob(s.machineFile("*", "machine.json"))
 	if err != nil {
@@ -205,7 +208,7 @@ func (s *Set) machines() ([]machine, error) {
 		var m machine
 		err := readJSON(f, &m)
 		if errors.Is(err, fs.ErrNotExist) {
-			continue // removed while we looked
+			continue // removed in the meantime
 		}
 		if err != nil {
 			return nil, err
@@ -216,7 +219,7 @@ func (s *Set) machines() ([]machine, error) {
 	return all, nil
 }
 
-// pick returns the named machines, or all without names.
+// pick returns the named machines, or all machines if names is empty.
 func (s *Set) pick(names []string) ([]machine, error) {
 	if _, err := s.load(); err != nil {
 		return nil, err
@@ -236,13 +239,14 @@ func (s *Set) pick(names []string) ([]machine, error) {
 		picked = append(picked, all[i])
 	}
 	if len(unknown) > 0 {
-		return nil, fmt.Errorf("set %s has no machine %s; kubewright machines list --set %s shows what there is",
+		return nil, fmt.Errorf("set %s has no machine %s; list its machines with: kubewright machines list --set %s",
 			s.config.Name, strings.Join(unknown, ", "), s.config.Name)
 	}
 	return picked, nil
 }
 
-// List returns what the machines are now, or nothing where there is no set. It waits for nobody.
+// List returns the current status of the machines, or nil if the set does not exist. It does not wait for the set's
+// lock.
 func (s *Set) List() ([]Status, error) {
 	st, err := s.load()
 	if errors.As(err, &noSetError{}) {
@@ -282,7 +286,7 @@ func (s *Set) running(name string) (bool, error) {
 	return g.sub(payload).populated()
 }
 
-// lock waits until nobody else changes the set, and makes its directory. The returned function lets others go on.
+// lock creates the set's directory and waits for the set's lock. The returned function releases the lock.
 func (s *Set) lock(ctx context.Context) (func(), error) {
 	for {
 		if err := os.MkdirAll(s.dir(), 0o700); err != nil {
@@ -292,11 +296,11 @@ func (s *Set) lock(ctx context.Context) (func(), error) {
 			return nil, err
 		}
 		path := filepath.Join(s.dir(), lockName)
-		release, err := s.lockFile(ctx, path, "the set "+s.config.Name)
+		release, err := s.lockFile(ctx, path, "set "+s.config.Name)
 		if err != nil {
 			return nil, err
 		}
-		// The one before may have removed the set, and the file that we hold with it.
+		// The previous holder may have removed the set, including the file that we locked.
 		if _, err := os.Stat(path); err == nil {
 			return release, nil
 		}
@@ -304,7 +308,8 @@ func (s *Set) lock(ctx context.Context) (func(), error) {
 	}
 }
 
-// lockFile takes a lock that ends with the process at the latest. Whoever holds it writes its process ID into the file.
+// lockFile takes a file lock, which is released at the latest when the process exits. It writes the holder's process ID
+// into the file.
 func (s *Set) lockFile(ctx context.Context, path, what string) (func(), error) {
 	l := flock.New(path)
 	held, err := l.TryLock()
@@ -315,12 +320,12 @@ func (s *Set) lockFile(ctx context.Context, path, what string) (func(), error) {
 		held, err = l.TryLockContext(ctx, 50*time.Millisecond)
 	}
 	if errors.Is(err, fs.ErrNotExist) {
-		return func() {}, nil // the directory went away: the caller looks again
+		return func() {}, nil // the directory was removed, so the caller retries
 	}
 	if err != nil || !held {
 		return nil, fmt.Errorf("locking %s (%s): %w", what, path, err)
 	}
-	// Where the directory went away while we waited, the caller looks again.
+	// If the directory was removed while we waited, the caller retries.
 	if err := os.WriteFile(path, fmt.Appendf(nil, "%d\n", os.Getpid()), 0o600); err != nil &&
 		!errors.Is(err, fs.ErrNotExist) {
 		_ = l.Unlock()
@@ -329,12 +334,12 @@ func (s *Set) lockFile(ctx context.Context, path, what string) (func(), error) {
 	return func() { _ = l.Unlock() }, nil
 }
 
-// claimSubnet chooses the address range of a new set, together with all other sets of this computer.
+// claimSubnet chooses the subnet of a new set, under a lock that all sets on this computer share.
 func (s *Set) claimSubnet(ctx context.Context) (state, error) {
 	if st, err := s.load(); !errors.As(err, &noSetError{}) {
 		return st, err
 	}
-	release, err := s.lockFile(ctx, filepath.Join(s.config.StateDir, ".lock"), "the address ranges")
+	release, err := s.lockFile(ctx, filepath.Join(s.config.StateDir, ".lock"), "the subnet allocation")
 	if err != nil {
 		return state{}, err
 	}
@@ -361,7 +366,7 @@ func (s *Set) takenPrefixes() ([]netip.Prefix, error) {
 		var st state
 		err := readJSON(filepath.Join(s.config.StateDir, name, setFile), &st)
 		if errors.Is(err, fs.ErrNotExist) {
-			continue // removed while we looked
+			continue // removed in the meantime
 		}
 		if err != nil {
 			return nil, err
@@ -390,7 +395,7 @@ func readJSON(path string, into any) error {
 		return err
 	}
 	if err := json.Unmarshal(content, into); err != nil {
-		return fmt.Errorf("%s is damaged: %w", path, err)
+		return fmt.Errorf("%s is corrupt: %w", path, err)
 	}
 	return nil
 }
@@ -405,7 +410,8 @@ func writeJSON(path string, value any) error {
 	return writeFile(path, b.Bytes(), 0o600)
 }
 
-// writeFile replaces a file as a whole, or not at all. What a kill leaves is beside it, and goes with the set.
+// writeFile replaces a file atomically. If the process is killed, the temporary file stays in the same directory and is
+// removed with the set.
 func writeFile(path string, content []byte, mode os.FileMode) error {
 	return renameio.WriteFile(path, content, mode, renameio.WithTempDir(filepath.Dir(path)),
 		renameio.WithStaticPermissions(mode))

@@ -20,21 +20,21 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Result is what a command on a machine said.
+// Result is the output and exit code of a command on a machine.
 type Result struct {
 	Stdout, Stderr string
 	ExitCode       int
 }
 
-// Run runs a shell command as root on a machine, over SSH. A command that fails is no error, its exit code tells. The
-// connection is kept for the next one.
+// Run runs a shell command as root on a machine, over SSH. A non-zero exit code is reported in the Result, not as an
+// error. The connection is reused for later commands.
 func (s *Set) Run(ctx context.Context, name, command string) (Result, error) {
 	client, err := s.client(ctx, name)
 	if err != nil {
 		return Result{}, err
 	}
-	// Whoever cuts a machine off or its power leaves us without an answer; the connection, which others may be using,
-	// is given up with ctx.
+	// A machine that is cut off or powered off never replies, so close the connection when ctx ends, even though other
+	// calls may be using it.
 	stop := context.AfterFunc(ctx, func() { s.forget(name) })
 	defer stop()
 	session, err := client.NewSession()
@@ -61,7 +61,7 @@ func (s *Set) Run(ctx context.Context, name, command string) (Result, error) {
 	case errors.As(err, &exit):
 		result.ExitCode = exit.ExitStatus()
 	case ctx.Err() != nil:
-		return result, fmt.Errorf("%q on machine %s did not end: %w", command, name, context.Cause(ctx))
+		return result, fmt.Errorf("%q on machine %s did not finish: %w", command, name, context.Cause(ctx))
 	case err != nil:
 		return result, fmt.Errorf("running %q on machine %s: %w", command, name, err)
 	}
@@ -98,7 +98,7 @@ func (s *Set) forget(name string) {
 	}
 }
 
-// dial makes a new connection to a machine as root; it accepts the machine's own host key only.
+// dial opens a new SSH connection to a machine as root. It accepts only the machine's own host key.
 func (s *Set) dial(ctx context.Context, name string) (*ssh.Client, error) {
 	picked, err := s.pick([]string{name})
 	if err != nil {
@@ -121,7 +121,7 @@ func (s *Set) dial(ctx context.Context, name string) (*ssh.Client, error) {
 	if err != nil {
 		return nil, fmt.Errorf("connecting to machine %s: %w", name, err)
 	}
-	// The handshake knows no context: closing the connection ends it.
+	// The handshake takes no context, so abort it by closing the connection.
 	stop := context.AfterFunc(ctx, func() { conn.Close() })
 	defer stop()
 	c, channels, requests, err := ssh.NewClientConn(conn, address, &ssh.ClientConfig{
@@ -131,13 +131,13 @@ func (s *Set) dial(ctx context.Context, name string) (*ssh.Client, error) {
 	})
 	if err != nil {
 		conn.Close()
-		return nil, fmt.Errorf("SSH to machine %s: %w", name, err)
+		return nil, fmt.Errorf("SSH handshake with machine %s: %w", name, err)
 	}
 	return ssh.NewClient(c, channels, requests), nil
 }
 
-// dialPatiently connects within 3.5 s. A first packet that a starting machine misses is repeated by the kernel after 1
-// s only; retrying sooner is faster. A computer that is emulated needs longer for each attempt.
+// dialWithRetries connects within 3.5 s. If a booting machine misses the first SYN, the kernel retransmits it only
+// after 1 s, so a new attempt is faster. The timeout grows because an emulated computer needs longer for each attempt.
 func dialPatiently(ctx context.Context, address string) (net.Conn, error) {
 	for patience := 500 * time.Millisecond; ; patience *= 2 {
 		conn, err := (&net.Dialer{Timeout: patience, Control: giveUpSoon}).DialContext(ctx, "tcp", address)
@@ -149,8 +149,8 @@ func dialPatiently(ctx context.Context, address string) (net.Conn, error) {
 	}
 }
 
-// giveUpSoon ends a connection when what was sent is not acknowledged for 2 s: the machine lost its power, or was cut
-// off. A busy machine's kernel still acknowledges.
+// setUserTimeout makes a connection fail when sent data is unacknowledged for 2 s, which means that the machine was
+// powered off or cut off. The kernel of a busy machine still acknowledges data.
 func giveUpSoon(_, _ string, c syscall.RawConn) error {
 	var err error
 	return errors.Join(c.Control(func(fd uintptr) {
@@ -160,7 +160,7 @@ func giveUpSoon(_, _ string, c syscall.RawConn) error {
 
 const hostKeyFile = "ssh_host_ed25519_key"
 
-// ensureKey makes a key pair in path and path.pub, unless there is one.
+// ensureKey generates a key pair in path and path.pub, unless path exists.
 func ensureKey(path, comment string) error {
 	if _, err := os.Stat(path); err == nil {
 		return nil
@@ -198,7 +198,7 @@ func readKey(path string) (ssh.Signer, error) {
 	return key, nil
 }
 
-// writeSSHFiles writes what ssh needs to reach the machines by name and trust them.
+// writeSSHFiles writes the ssh_config and known_hosts files with which ssh reaches and trusts the machines.
 func (s *Set) writeSSHFiles(n subnet) error {
 	all, err := s.machines()
 	if err != nil {

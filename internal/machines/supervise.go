@@ -18,18 +18,18 @@ import (
 	"github.com/kubewright/kubewright/internal/machines/inside"
 )
 
-// Parts of a machine's control group: the process that runs it, and everything that runs in it.
+// The children of a machine's cgroup: one for the supervisor process and one for everything that runs in the machine.
 const (
 	supervisor = "supervisor"
 	payload    = "machine"
 )
 
-// restartCode is the exit code of systemd-nspawn when a machine asks for a restart (with --keep-unit, see
-// src/nspawn/nspawn.c of systemd 252); zero is when it asks to be switched off.
+// restartCode is the exit code of systemd-nspawn when a machine reboots (with --keep-unit; see src/nspawn/nspawn.c in
+// systemd 252). The code is zero when the machine powers off.
 const restartCode = 133
 
-// startSupervisor starts the process that runs a machine, started in the machine's control group, in a session and a
-// mount namespace of its own. It outlives the caller.
+// startSupervisor starts the process that runs a machine. The process runs in the machine's cgroup, with its own
+// session and mount namespace, and outlives the caller.
 func (s *Set) startSupervisor(m machine, g cgroup) error {
 	group, err := os.Open(g.sub(supervisor).v2())
 	if err != nil {
@@ -41,8 +41,8 @@ func (s *Set) startSupervisor(m machine, g cgroup) error {
 		return err
 	}
 	defer console.Close()
-	// Mounts that end outside end in the machine's mount namespace, too; where the mounts outside are private,
-	// leaveMounts drops what matters.
+	// Slave propagation passes the container host's unmounts on to the machine's mount namespace. If that host's mounts
+	// are private, leaveMounts drops the ones that matter.
 	cmd := exec.Command("unshare", "--mount", "--propagation=slave", "--", s.config.Program, "machines", "supervise",
 		m.Name, "--set", s.config.Name, "--cache-dir", s.config.CacheDir)
 	cmd.Stdout, cmd.Stderr = console, console
@@ -55,10 +55,10 @@ func (s *Set) startSupervisor(m machine, g cgroup) error {
 	return cmd.Process.Release()
 }
 
-// Supervise runs a machine until it is switched off: its power supply, so to say. It is called in a process of its own
-// that startSupervisor made, and says everything on the machine's console.
+// Supervise runs a machine until it is powered off. It is called in the process that startSupervisor started, and
+// writes all output to the machine's console.
 func (s *Set) Supervise(ctx context.Context, name string) error {
-	// The machine's processes get their v1 control groups from this thread, and die with it.
+	// The machine's processes inherit their v1 cgroups from this thread, and are killed when it exits.
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
 
@@ -80,7 +80,7 @@ func (s *Set) Supervise(ctx context.Context, name string) error {
 	}
 	set, err := netns.GetFromPath(s.netnsPath())
 	if err != nil {
-		return fmt.Errorf("opening the set's network: %w", err)
+		return fmt.Errorf("opening the set's network namespace: %w", err)
 	}
 	defer set.Close()
 	if err := s.leaveMounts(); err != nil {
@@ -93,7 +93,7 @@ func (s *Set) Supervise(ctx context.Context, name string) error {
 		return fmt.Errorf("installing the machine: %w", err)
 	}
 	for {
-		// What was ordered may have changed since the last boot.
+		// The specification may have changed since the last boot.
 		m = machine{}
 		if err := readJSON(s.machineFile(name, "machine.json"), &m); err != nil {
 			return err
@@ -102,12 +102,12 @@ func (s *Set) Supervise(ctx context.Context, name string) error {
 		if err != nil || !again {
 			return err
 		}
-		fmt.Println("machine restarts")
+		fmt.Println("machine is restarting")
 	}
 }
 
-// leaveMounts drops from this process' mount namespace what would keep other machines' and sets' things alive, and
-// covers /run, where systemd-nspawn leaves traces.
+// leaveMounts unmounts network namespaces from this process's mount namespace, so that it does not keep those of other
+// sets alive. It also mounts a tmpfs over /run, where systemd-nspawn leaves files behind.
 func (s *Set) leaveMounts() error {
 	if err := unix.Mount("", "/", "", unix.MS_REC|unix.MS_SLAVE, ""); err != nil {
 		return err
@@ -124,7 +124,7 @@ func (s *Set) leaveMounts() error {
 	return unix.Mount("machine", "/run", "tmpfs", unix.MS_NOSUID|unix.MS_NODEV, "mode=755")
 }
 
-// boot runs the machine once, until it is switched off or wants to start again.
+// boot runs the machine until it powers off or reboots, and reports whether it rebooted.
 func (s *Set) boot(ctx context.Context, m machine, n subnet, g cgroup, set netns.NsHandle) (again bool, err error) {
 	own, err := s.plugIn(m, n, set)
 	if err != nil {
@@ -160,8 +160,8 @@ func (s *Set) boot(ctx context.Context, m machine, n subnet, g cgroup, set netns
 	return false, fmt.Errorf("systemd-nspawn: %w", err)
 }
 
-// freshPayload makes the control group of what runs in a machine, re-created for each boot: in v2, one that has had
-// children takes no process itself, and a kubelet that finds groups of an earlier boot does not start.
+// freshPayload re-creates the cgroup for the machine's processes. Each boot needs a new one: a v2 cgroup that has had
+// children accepts no processes itself, and the kubelet does not start if it finds cgroups from an earlier boot.
 func freshPayload(ctx context.Context, g cgroup) (*os.File, error) {
 	if err := g.remove(ctx); err != nil {
 		return nil, err
@@ -175,8 +175,8 @@ func freshPayload(ctx context.Context, g cgroup) (*os.File, error) {
 	return os.Open(g.v2())
 }
 
-// droppedCapabilities is what machines lack of what a server has (clusters need nearly all of it): what has no other
-// use than to change the kernel outside: its clock, its modules, its hardware, its power.
+// droppedCapabilities lists the capabilities that machines do not get. Clusters need nearly all capabilities, so it
+// includes only those whose sole use is to change the container host's clock, modules, hardware or power state.
 var droppedCapabilities = []string{"CAP_SYS_TIME", "CAP_SYS_MODULE", "CAP_SYS_RAWIO", "CAP_WAKE_ALARM",
 	"CAP_BLOCK_SUSPEND"}
 
@@ -188,7 +188,7 @@ func nspawnArgs(m machine, program, network string) []string {
 		"--resolv-conf=off", "--timezone=off", "--link-journal=no", "--console=pipe",
 		"--bind-ro=" + program + ":" + inside.Program,
 	}
-	// Devices that container runtimes and kubelets open, where the kernel has them.
+	// Bind the devices that container runtimes and the kubelet open, if they exist.
 	for _, dev := range []string{"/dev/kmsg", "/dev/net/tun", "/dev/fuse"} {
 		if _, err := os.Stat(dev); err == nil {
 			args = append(args, "--bind="+dev)
@@ -197,7 +197,7 @@ func nspawnArgs(m machine, program, network string) []string {
 	return append(args, inside.Program, "machines", "boot")
 }
 
-// initPID finds the machine's first process as it is numbered outside.
+// initPID returns the PID of the machine's init process on the container host.
 func (g cgroup) initPID() (int, error) {
 	pids, err := g.sub(payload).pids()
 	if err != nil {
@@ -206,14 +206,15 @@ func (g cgroup) initPID() (int, error) {
 	for _, pid := range pids {
 		status, err := os.ReadFile(filepath.Join("/proc", fmt.Sprint(pid), "status"))
 		if err != nil {
-			continue // it ended
+			continue // the process has exited
 		}
 		for line := range strings.Lines(string(status)) {
-			// NSpid lists its number in each PID namespace, ours first. A container in the machine has a third.
+			// NSpid lists the PID in each nested PID namespace, starting with ours. A container in the machine has a
+			// third entry.
 			if f := strings.Fields(line); len(f) == 3 && f[0] == "NSpid:" && f[2] == "1" {
 				return pid, nil
 			}
 		}
 	}
-	return 0, errors.New("it has no first process")
+	return 0, errors.New("the machine has no init process")
 }

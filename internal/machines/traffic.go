@@ -11,10 +11,10 @@ import (
 	"strings"
 )
 
-// everybody stands for all other machines and the container host, in a pair of machines that are cut off.
+// allPeers, as one side of a cut, stands for all other machines and the container host.
 const everybody = "*"
 
-// pair brings two machines into the order in which cuts are kept.
+// pair returns two machine names in the sorted order in which cuts are stored.
 func pair(a, b string) [2]string {
 	if b < a {
 		a, b = b, a
@@ -22,7 +22,7 @@ func pair(a, b string) [2]string {
 	return [2]string{a, b}
 }
 
-// cutFrom lists whom a machine cannot reach.
+// cutFrom returns the peers that a machine cannot reach.
 func cutFrom(cuts [][2]string, name string) []string {
 	var from []string
 	for _, c := range cuts {
@@ -36,7 +36,8 @@ func cutFrom(cuts [][2]string, name string) []string {
 	return from
 }
 
-// trafficRules is the nftables ruleset of the set's switch: what the given cuts drop. ports gives each machine's.
+// trafficRules returns the nftables ruleset that implements the cuts on the set's bridge. ports maps machine names to
+// bridge ports.
 func trafficRules(cuts [][2]string, ports map[string]string) string {
 	var forward, input, output strings.Builder
 	drop := func(b *strings.Builder, match string) { fmt.Fprintf(b, "\t\t%s drop\n", match) }
@@ -44,7 +45,7 @@ func trafficRules(cuts [][2]string, ports map[string]string) string {
 		a, b := ports[c[0]], ports[c[1]]
 		switch {
 		case b == "" || a == "" && c[0] != everybody:
-			continue // a machine that is no more
+			continue // the machine no longer exists
 		case c[0] == everybody:
 			drop(&forward, fmt.Sprintf("iifname %q", b))
 			drop(&forward, fmt.Sprintf("oifname %q", b))
@@ -55,9 +56,9 @@ func trafficRules(cuts [][2]string, ports map[string]string) string {
 			drop(&forward, fmt.Sprintf("iifname %q oifname %q", b, a))
 		}
 	}
-	// Priority filter (-200) comes before br_netfilter, behind which hooks of priority 0 are skipped
-	// (br_nf_hook_thresh in net/bridge/br_netfilter_hooks.c). Declaring the table before deleting it makes the deletion
-	// valid the first time, too; the whole file is one transaction.
+	// Priority filter (-200) runs before br_netfilter, after which hooks of priority 0 are skipped (br_nf_hook_thresh
+	// in net/bridge/br_netfilter_hooks.c). Declaring the table before deleting it makes the deletion succeed on the
+	// first run too. The whole file is one transaction.
 	return fmt.Sprintf(`table bridge cuts
 delete table bridge cuts
 table bridge cuts {
@@ -74,7 +75,7 @@ table bridge cuts {
 `, &forward, &input, &output)
 }
 
-// applyTraffic makes the set's switch drop what the cuts say, and nothing else, from one moment to the next.
+// applyTraffic atomically replaces the bridge's rules with those for the given cuts.
 func (s *Set) applyTraffic(cuts [][2]string) error {
 	all, err := s.machines()
 	if err != nil {
@@ -89,12 +90,12 @@ func (s *Set) applyTraffic(cuts [][2]string) error {
 	var said bytes.Buffer
 	nft.Stderr = &said
 	if err := nft.Run(); err != nil {
-		return fmt.Errorf("setting the rules of the set's switch: %w: %s", err, strings.TrimSpace(said.String()))
+		return fmt.Errorf("loading the nftables rules of the set's bridge: %w: %s", err, strings.TrimSpace(said.String()))
 	}
 	return nil
 }
 
-// reapplyTraffic is applyTraffic where the set runs; otherwise the cuts hold from its next start.
+// reapplyTraffic calls applyTraffic if the set's network exists. Otherwise the cuts apply from the set's next start.
 func (s *Set) reapplyTraffic(st state) error {
 	if _, err := os.Stat(s.netnsPath()); errors.Is(err, fs.ErrNotExist) {
 		return nil
@@ -102,7 +103,7 @@ func (s *Set) reapplyTraffic(st state) error {
 	return s.applyTraffic(st.Cuts)
 }
 
-// withoutMachine returns the cuts that do not concern a machine.
+// withoutMachine returns the cuts that do not involve the named machine.
 func withoutMachine(cuts [][2]string, name string) [][2]string {
 	return slices.DeleteFunc(slices.Clone(cuts), func(c [2]string) bool { return c[0] == name || c[1] == name })
 }

@@ -7,8 +7,9 @@ import (
 	"time"
 )
 
-// Wait calls holds until it returns nil, at first after 5 ms, later every 100 ms, and until ctx ends. The error then
-// says what was waited for, how long, and the last reason holds gave. A reason marked by Fatal ends the wait at once.
+// Wait polls holds until it returns nil or ctx ends. The interval grows from 5 ms to 100 ms. If ctx ends, the error
+// states what was awaited, for how long, and the last error from holds. An error wrapped with Fatal ends the wait
+// immediately.
 func Wait(ctx context.Context, what string, holds func(context.Context) error) error {
 	start := time.Now()
 	pause := 5 * time.Millisecond
@@ -31,7 +32,7 @@ func Wait(ctx context.Context, what string, holds func(context.Context) error) e
 	}
 }
 
-// Fatal marks a reason that waiting will not fix.
+// Fatal marks an error that further waiting will not fix.
 func Fatal(err error) error { return fatalError{err} }
 
 type fatalError struct{ error }

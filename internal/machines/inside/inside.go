@@ -1,7 +1,7 @@
-// Package inside is what a local machine runs before its own first process: it makes a container look and behave like a
-// server that has its kernel to itself, takes away what would reach the kernel outside, and becomes /sbin/init.
+// Package inside runs in a local test machine before its init process. It makes the container look and behave like a
+// server with its own kernel, blocks access to the container host's kernel state, and then executes /sbin/init.
 //
-// It runs as process 1 of the machine and must not know sets, files or addresses of the machine outside.
+// It runs as PID 1 of the machine and must not depend on the container host's sets, files or addresses.
 package inside
 
 import (
@@ -19,25 +19,25 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Program is where the machine outside binds the program that calls Boot.
+// Program is the path at which the container host bind-mounts the binary that calls Boot.
 const Program = "/run/.machine-boot"
 
-// NamespacedSysctls are the beginnings of the names of those kernel settings that belong to a network, UTS, IPC or PID
-// namespace, so that a machine changes its own copy. The net/ settings that are global are read-only outside the first
-// network namespace since Linux 5.13 (net/sysctl_net.c, ensure_safe_net_sysctl).
+// NamespacedSysctls lists the name prefixes of sysctls that belong to a network, UTS, IPC or PID namespace, so that a
+// machine changes only its own copy. Since Linux 5.13, the global net/ sysctls are read-only outside the initial
+// network namespace (net/sysctl_net.c, ensure_safe_net_sysctl).
 var NamespacedSysctls = []string{
 	"net/", "kernel/hostname", "kernel/domainname", "kernel/shm", "kernel/msg", "kernel/sem", "kernel/ns_last_pid",
 	"fs/mqueue/",
 }
 
-// measuredSysctls are read-only or change at each read; the machine sees the kernel's own.
+// measuredSysctls lists sysctls that are read-only or change on every read. The machine sees the kernel's real values.
 var measuredSysctls = []string{
 	"fs/aio-nr", "fs/dentry-state", "fs/file-nr", "fs/inode-nr", "fs/inode-state", "kernel/pty/nr",
 	"kernel/random/entropy_avail", "kernel/random/uuid",
 }
 
-// defaultSysctls are the kernel's own defaults (Documentation/admin-guide/sysctl of Linux 6.1) for what cluster
-// software likes to change, so that a machine starts with them whatever the machine outside has been set to.
+// defaultSysctls holds the kernel defaults (Documentation/admin-guide/sysctl in Linux 6.1) of the sysctls that cluster
+// software tends to change. A machine starts with these values regardless of the container host's settings.
 var defaultSysctls = map[string]string{
 	"fs/inotify/max_user_instances": "128",
 	"kernel/panic":                  "0",
@@ -48,26 +48,25 @@ var defaultSysctls = map[string]string{
 	"vm/swappiness":                 "60",
 }
 
-// Boot prepares the machine and replaces the calling process by init, the machine's own first process; it returns only
-// when that failed.
+// Boot prepares the machine and replaces the calling process with init. It returns only on failure.
 func Boot(init string) error {
-	runtime.LockOSThread() // what is set of a thread stays with the one that becomes init
+	runtime.LockOSThread() // per-thread settings must be made on the thread that executes init
 	for _, step := range []struct {
 		what string
 		do   func() error
 	}{
-		{"separating mounts", func() error { return propagation(unix.MS_PRIVATE) }},
+		{"making mounts private", func() error { return propagation(unix.MS_PRIVATE) }},
 		{"mounting /sys", mountSys},
-		{"opening the control groups", openControlGroups},
-		{"giving the machine kernel settings of its own", ownSysctls},
-		{"hiding what belongs to the kernel outside", hideOutside},
-		{"network defaults", networkDefaults},
-		{"sharing mounts, as systemd does and kubelets want it", func() error { return propagation(unix.MS_SHARED) }},
-		{"forbidding system calls", forbidCalls},
-		{"forbidding system calls of other architectures", forbidForeignCalls},
-		{"depending on the machine's power",
+		{"making cgroups writable", openControlGroups},
+		{"emulating sysctls", ownSysctls},
+		{"hiding the container host's swap and sysrq-trigger", hideOutside},
+		{"resetting network defaults", networkDefaults},
+		{"making mounts shared, as systemd and the kubelet expect", func() error { return propagation(unix.MS_SHARED) }},
+		{"installing the seccomp filter", forbidCalls},
+		{"installing the seccomp filter for other architectures", forbidForeignCalls},
+		{"setting the parent-death signal",
 			func() error { return unix.Prctl(unix.PR_SET_PDEATHSIG, uintptr(unix.SIGKILL), 0, 0, 0) }},
-		{"leaving", vanish},
+		{"removing the boot program", vanish},
 	} {
 		if err := step.do(); err != nil {
 			return fmt.Errorf("%s: %w", step.what, err)
@@ -78,8 +77,8 @@ func Boot(init string) error {
 
 func propagation(kind uintptr) error { return unix.Mount("", "/", "", unix.MS_REC|kind, "") }
 
-// mountSys replaces the /sys made outside, which shows the network devices outside. It is read-only: almost nothing in
-// it belongs to a namespace.
+// mountSys replaces the /sys that was mounted on the container host, which shows that host's network devices. The new
+// /sys is read-only, because almost nothing in it is namespaced.
 func mountSys() error {
 	const fresh = "/run/.sys"
 	if err := os.Mkdir(fresh, 0o700); err != nil {
@@ -101,8 +100,8 @@ func mountSys() error {
 	return errors.Join(unix.Unmount(fresh, unix.MNT_DETACH), os.Remove(fresh))
 }
 
-// openControlGroups makes the control groups writable where they are several trees (v1): the container's namespace ends
-// at the machine's own group, so systemd and container runtimes inside manage real limits below it and nothing above.
+// makeCgroupsWritable remounts the cgroup trees read-write. The cgroup namespace is rooted at the machine's own cgroup,
+// so systemd and container runtimes in the machine manage real limits below it and cannot reach anything above.
 func openControlGroups() error {
 	const top = "/sys/fs/cgroup"
 	var fsinfo unix.Statfs_t
@@ -119,7 +118,7 @@ func openControlGroups() error {
 	}
 	for _, t := range trees {
 		if !t.IsDir() {
-			continue // a link such as cpuacct -> cpu,cpuacct
+			continue // a symlink such as cpuacct -> cpu,cpuacct
 		}
 		if err := unix.Mount("", filepath.Join(top, t.Name()), "", flags, ""); err != nil {
 			return fmt.Errorf("%s: %w", t.Name(), err)
@@ -128,8 +127,8 @@ func openControlGroups() error {
 	return nil
 }
 
-// ownSysctls lays files of the machine's own over every kernel setting that is not namespaced: they can be read and
-// written as on a server, start with the kernel's defaults at each boot, and reach nothing outside.
+// emulateSysctls mounts plain files over every sysctl that is not namespaced. They can be read and written as on a
+// server, start with the kernel's defaults at each boot, and have no effect on the container host.
 func ownSysctls() error {
 	const kernels, own = "/run/.kernel-sysctl", "/run/.own-sysctl"
 	if err := errors.Join(os.Mkdir(kernels, 0o700), os.Mkdir(own, 0o700)); err != nil {
@@ -162,7 +161,7 @@ func ownSysctls() error {
 			return err
 		}
 	}
-	// The boot's identity is how a reboot is noticed; it is never the one of the machine outside.
+	// Reboots are detected by the boot ID, so generate a new one rather than showing the container host's.
 	var id [16]byte
 	if _, err := rand.Read(id[:]); err != nil {
 		return err
@@ -194,7 +193,7 @@ func copySysctls(from, to, top string) error {
 		}
 		value, err := os.ReadFile(path)
 		if err != nil {
-			value = nil // write-only, such as vm/drop_caches, or not answering in a container
+			value = nil // write-only, such as vm/drop_caches, or unreadable in a container
 		}
 		if err := os.WriteFile(target, value, 0o600); err != nil {
 			return err
@@ -218,7 +217,8 @@ func startsWithAny(name string, beginnings []string) bool {
 	return false
 }
 
-// hideOutside covers what would show or touch the kernel outside: its swap, and the key that reboots it.
+// hideHostKernel masks /proc/swaps, which shows the container host's swap, and /proc/sysrq-trigger, which could reboot
+// that host.
 func hideOutside() error {
 	const dir = "/run/.hide"
 	if err := os.Mkdir(dir, 0o700); err != nil {
@@ -229,7 +229,7 @@ func hideOutside() error {
 		"/proc/sysrq-trigger": "",
 	} {
 		if _, err := os.Stat(path); errors.Is(err, fs.ErrNotExist) {
-			continue // a kernel without it
+			continue // not supported by this kernel
 		}
 		file := filepath.Join(dir, filepath.Base(path))
 		if err := os.WriteFile(file, []byte(content), 0o444); err != nil {
@@ -242,7 +242,7 @@ func hideOutside() error {
 	return os.RemoveAll(dir)
 }
 
-// networkDefaults undoes what a new network namespace inherits from the machine outside
+// networkDefaults resets the settings that a new network namespace inherits from the container host
 // (net.core.devconf_inherit_init_net).
 func networkDefaults() error {
 	for _, conf := range []string{"all", "default"} {
@@ -253,8 +253,8 @@ func networkDefaults() error {
 	return nil
 }
 
-// forbidCalls refuses, with "operation not permitted", what CAP_SYS_ADMIN allows but what belongs to the whole kernel.
-// The capabilities that allow nothing else are not given to the machine in the first place.
+// forbidCalls makes system calls fail with EPERM if CAP_SYS_ADMIN allows them but they affect the whole kernel.
+// Capabilities that have only such uses are dropped from the machine altogether.
 func forbidCalls() error {
 	const clear, readClear, consoleOff, consoleOn, consoleLevel = 5, 4, 6, 7, 8 // actions of syslog(2)
 	var log []seccomp.NameWithConditions
@@ -275,8 +275,8 @@ func forbidCalls() error {
 	})
 }
 
-// forbidForeignCalls refuses every system call that is not of the machine's own architecture: those of 32-bit programs
-// have other numbers, which the filter of forbidCalls does not look at.
+// forbidForeignCalls denies all system calls of other architectures. 32-bit programs use different call numbers, which
+// the filter of forbidCalls does not check.
 func forbidForeignCalls() error {
 	native, ok := map[string]uint32{"amd64": unix.AUDIT_ARCH_X86_64, "arm64": unix.AUDIT_ARCH_AARCH64}[runtime.GOARCH]
 	if !ok {
@@ -297,7 +297,7 @@ func forbidForeignCalls() error {
 	return nil
 }
 
-// vanish takes this program out of the machine's file system.
+// removeBootProgram removes this binary from the machine's file system.
 func vanish() error {
 	if err := unix.Unmount(Program, unix.MNT_DETACH); err != nil {
 		return err
