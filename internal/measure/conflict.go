@@ -15,18 +15,17 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Conflict is somebody else who has an address of this machine.
+// Conflict is the result of checking whether another machine uses one of this machine's addresses.
 type Conflict struct {
 	Address netip.Addr `json:"address"`
-	// Hardware is the hardware address of who has it, too; empty if nobody has.
+	// Hardware is the MAC address of the other machine. It is empty if there is no conflict.
 	Hardware string `json:"hardware,omitempty"`
-	// Why it could not be found out.
+	// Why explains why the check failed, if it did.
 	Why string `json:"why,omitempty"`
 }
 
-// Conflicts asks on the networks of this machine's own addresses who else has them, as hosts do that are given one (RFC
-// 5227), and waits for answers as long as it is told. Addresses of IPv6, which kernels look after themselves, and those
-// that are not of this machine are left out.
+// Conflicts sends ARP probes (RFC 5227) for this machine's addresses and waits for replies for the given time. It skips
+// IPv6 addresses, for which the kernel detects duplicates itself, and addresses outside this machine's networks.
 func Conflicts(ctx context.Context, own []netip.Addr, wait time.Duration) []Conflict {
 	var list []Conflict
 	cards := ownCards()
@@ -50,12 +49,12 @@ func Conflicts(ctx context.Context, own []netip.Addr, wait time.Duration) []Conf
 	return list
 }
 
-// ownCards are the hardware addresses of this machine: a kernel answers for its addresses on all networks that it is on
-// (arp_ignore, Documentation/networking/ip-sysctl.rst).
+// localMACs returns all MAC addresses of this machine. They are needed because the kernel answers ARP for its addresses
+// on every interface (arp_ignore, Documentation/networking/ip-sysctl.rst).
 func ownCards() []net.HardwareAddr {
 	links, err := netlink.LinkList()
 	if err != nil {
-		return nil // then nothing can be asked either
+		return nil // the probe will fail for the same reason
 	}
 	var cards []net.HardwareAddr
 	for _, l := range links {
@@ -64,8 +63,8 @@ func ownCards() []net.HardwareAddr {
 	return cards
 }
 
-// linkOf is the interface that has an address, or whose network it is in; none if none is, or if it knows no hardware
-// addresses.
+// findARPLink returns the interface that has the address or, failing that, whose subnet contains it. It considers only
+// Ethernet interfaces that use ARP, and returns nil if none matches.
 func linkOf(a netip.Addr) (netlink.Link, error) {
 	links, err := netlink.LinkList()
 	if err != nil {
@@ -92,14 +91,14 @@ func linkOf(a netip.Addr) (netlink.Link, error) {
 	return near, nil
 }
 
-// ARP over Ethernet (RFC 826): lengths in bytes, and operations.
+// The packet length in bytes and the opcodes of ARP over Ethernet (RFC 826).
 const (
 	arpLength  = 28
 	arpRequest = 1
 	arpReply   = 2
 )
 
-// asking is the question who has an address, of somebody who has none.
+// arpProbe returns an ARP request for an address, with the sender address 0.0.0.0.
 func asking(hardware net.HardwareAddr, a netip.Addr) []byte {
 	b := binary.BigEndian.AppendUint16(nil, 1) // Ethernet
 	b = binary.BigEndian.AppendUint16(b, unix.ETH_P_IP)
@@ -109,7 +108,8 @@ func asking(hardware net.HardwareAddr, a netip.Addr) []byte {
 	return append(append(b, 0, 0, 0, 0, 0, 0), a.AsSlice()...)
 }
 
-// has is the hardware address of somebody else who says that an address is his; none if that is not what was said.
+// conflictingMAC returns the sender's MAC address if the ARP packet b shows another machine using address a. Otherwise
+// it returns nil.
 func has(b []byte, own []net.HardwareAddr, a netip.Addr) net.HardwareAddr {
 	if len(b) < arpLength || binary.BigEndian.Uint16(b[2:]) != unix.ETH_P_IP || b[4] != 6 || b[5] != 4 ||
 		!bytes.Equal(b[14:18], a.AsSlice()) ||
@@ -127,7 +127,7 @@ func whoElse(ctx context.Context, link netlink.Link, own []net.HardwareAddr, a n
 	protocol := htons(unix.ETH_P_ARP)
 	fd, err := unix.Socket(unix.AF_PACKET, unix.SOCK_DGRAM|unix.SOCK_CLOEXEC, int(protocol))
 	if err != nil {
-		return "", fmt.Errorf("opening a socket for ARP: %w", err)
+		return "", fmt.Errorf("opening an ARP socket: %w", err)
 	}
 	defer func() { _ = unix.Close(fd) }()
 	to := unix.SockaddrLinklayer{Protocol: protocol, Ifindex: link.Attrs().Index, Halen: 6,
@@ -135,11 +135,11 @@ func whoElse(ctx context.Context, link netlink.Link, own []net.HardwareAddr, a n
 	if err := unix.Bind(fd, &unix.SockaddrLinklayer{Protocol: protocol, Ifindex: link.Attrs().Index}); err != nil {
 		return "", fmt.Errorf("listening for ARP on %s: %w", link.Attrs().Name, err)
 	}
-	// Asked twice: one question may be lost.
+	// Probe twice, in case one packet is lost.
 	b := make([]byte, 1<<11)
 	for range 2 {
 		if err := unix.Sendto(fd, asking(link.Attrs().HardwareAddr, a), 0, &to); err != nil {
-			return "", fmt.Errorf("asking on %s: %w", link.Attrs().Name, err)
+			return "", fmt.Errorf("sending an ARP probe on %s: %w", link.Attrs().Name, err)
 		}
 		for end := time.Now().Add(wait / 2); ; {
 			left := time.Until(end)
@@ -149,7 +149,7 @@ func whoElse(ctx context.Context, link netlink.Link, own []net.HardwareAddr, a n
 			if left <= 0 {
 				break
 			}
-			// In short turns, so that the end of the context is noticed.
+			// Poll in short intervals to notice when ctx ends.
 			n, err := unix.Poll([]unix.PollFd{{Fd: int32(fd), Events: unix.POLLIN}},
 				int(min(left, 100*time.Millisecond)/time.Millisecond)+1)
 			if err != nil && !errors.Is(err, unix.EINTR) {

@@ -1,4 +1,3 @@
-// Package measure finds out by trying what a machine and its network can do: how long its disk takes, which ports are
-// taken, which name servers answer, which packets reach others, who else has its address. It leaves nothing behind, and
-// knows nothing of clusters and of what is good enough.
+// Package measure probes a machine and its network: disk latency, ports in use, DNS servers, reachability and MTU, and
+// address conflicts. It leaves nothing behind. It knows nothing about clusters and does not judge the results.
 package measure

@@ -15,23 +15,23 @@ import (
 	"strings"
 )
 
-// Listener is a port that somebody has.
+// Listener is a port that is in use.
 type Listener struct {
 	Network string     `json:"network"` // "tcp" or "udp"
-	Address netip.Addr `json:"address"` // 0.0.0.0 or :: for all
+	Address netip.Addr `json:"address"` // 0.0.0.0 or :: for all addresses
 	Port    uint16     `json:"port"`
-	// Process that has it, by its name ("haproxy") and number; nobody's are the kernel's, such as VXLAN's.
+	// Process and PID identify the owning process ("haproxy"). They are empty for kernel sockets, such as VXLAN's.
 	Process string `json:"process,omitempty"`
 	PID     int    `json:"pid,omitempty"`
 }
 
-// Listeners are all ports of the machine that somebody has, as proc (/proc) says.
+// Listeners returns all ports in use on the machine. proc is the mount point of procfs, normally /proc.
 func Listeners(proc string) ([]Listener, error) {
 	var sockets []socket
 	for _, table := range []string{"tcp", "tcp6", "udp", "udp6"} {
 		f, err := os.Open(filepath.Join(proc, "net", table))
 		if errors.Is(err, fs.ErrNotExist) {
-			continue // without IPv6
+			continue // IPv6 is disabled
 		}
 		if err != nil {
 			return nil, err
@@ -43,7 +43,7 @@ func Listeners(proc string) ([]Listener, error) {
 		}
 		sockets = append(sockets, found...)
 	}
-	owners, err := socketOwners(proc) // after sockets: of what was opened meanwhile nothing is said
+	owners, err := socketOwners(proc) // after the sockets, so that newer sockets are ignored
 	if err != nil {
 		return nil, err
 	}
@@ -62,17 +62,17 @@ type socket struct {
 	inode string
 }
 
-// States of sockets in these tables (include/net/tcp_states.h of Linux): of TCP listening, of UDP with no peer.
+// Socket states in /proc/net (Linux's include/net/tcp_states.h): a listening TCP socket and an unconnected UDP socket.
 const (
 	listening = "0A"
 	noPeer    = "07"
 )
 
-// parseSockets reads a table of the kernel (Documentation/networking/proc_net_tcp.rst).
+// parseSockets parses a socket table in /proc/net (Documentation/networking/proc_net_tcp.rst).
 func parseSockets(r io.Reader, network string) ([]socket, error) {
 	var list []socket
 	lines := bufio.NewScanner(r)
-	lines.Scan() // titles
+	lines.Scan() // skip the header
 	for lines.Scan() {
 		fields := strings.Fields(lines.Text())
 		if len(fields) < 10 {
@@ -90,20 +90,20 @@ func parseSockets(r io.Reader, network string) ([]socket, error) {
 	return list, lines.Err()
 }
 
-// parseEndpoint reads "0100007F:1F90": the address in words of four bytes, each as this machine has numbers in memory,
-// and the port.
+// parseEndpoint parses an address and port such as "0100007F:1F90". The address consists of 4-byte words in native byte
+// order.
 func parseEndpoint(s string) (netip.Addr, uint16, error) {
 	host, port, _ := strings.Cut(s, ":")
 	b, err := hex.DecodeString(host)
 	if err != nil || len(b) != 4 && len(b) != 16 {
-		return netip.Addr{}, 0, fmt.Errorf("%q is no address", s)
+		return netip.Addr{}, 0, fmt.Errorf("invalid address in %q", s)
 	}
 	for i := 0; i < len(b); i += 4 {
 		binary.NativeEndian.PutUint32(b[i:], binary.BigEndian.Uint32(b[i:]))
 	}
 	n, err := strconv.ParseUint(port, 16, 16)
 	if err != nil {
-		return netip.Addr{}, 0, fmt.Errorf("%q has no port", s)
+		return netip.Addr{}, 0, fmt.Errorf("invalid port in %q", s)
 	}
 	a, _ := netip.AddrFromSlice(b)
 	return a.Unmap(), uint16(n), nil
@@ -114,7 +114,7 @@ type process struct {
 	pid  int
 }
 
-// socketOwners are the processes that have sockets, by the inodes of these. Processes come and go meanwhile.
+// socketOwners maps socket inodes to their processes. It ignores processes that exit during the scan.
 func socketOwners(proc string) (map[string]process, error) {
 	entries, err := os.ReadDir(proc)
 	if err != nil {
@@ -145,7 +145,7 @@ func socketOwners(proc string) (map[string]process, error) {
 				name = strings.TrimSpace(string(b))
 			}
 			inode = strings.TrimSuffix(inode, "]")
-			// Of those that share it, the first that was started has it, mostly: the others inherited it.
+			// For a shared socket, the lowest PID is usually the owner, and the other processes inherited it.
 			if o, taken := owners[inode]; !taken || pid < o.pid {
 				owners[inode] = process{name, pid}
 			}

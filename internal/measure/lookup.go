@@ -11,14 +11,14 @@ import (
 	"golang.org/x/net/dns/dnsmessage"
 )
 
-// maxAnswer is what a DNS server says at most by UDP without being asked for more, in bytes (RFC 1035).
+// maxAnswer is the maximum size in bytes of a DNS response over UDP without EDNS (RFC 1035).
 const maxAnswer = 512
 
-// lookUp asks a DNS server, to which a socket is connected, for the addresses of a name in one family.
+// lookUp queries the DNS server that s is connected to for a name's IPv4 or IPv6 addresses.
 func lookUp(s *os.File, name string, ipv6 bool) error {
 	of, err := dnsmessage.NewName(name)
 	if err != nil {
-		return fmt.Errorf("asking for %q: %w", name, err)
+		return fmt.Errorf("querying %q: %w", name, err)
 	}
 	kind := dnsmessage.TypeA
 	if ipv6 {
@@ -32,7 +32,7 @@ func lookUp(s *os.File, name string, ipv6 bool) error {
 	}
 	question, err := m.Pack()
 	if err != nil {
-		return fmt.Errorf("asking for %q: %w", name, err)
+		return fmt.Errorf("querying %q: %w", name, err)
 	}
 	if _, err := s.Write(question); err != nil {
 		return err
@@ -45,12 +45,12 @@ func lookUp(s *os.File, name string, ipv6 bool) error {
 		}
 		var answer dnsmessage.Message
 		if answer.Unpack(b[:n]) != nil || !answer.Response || answer.ID != m.ID {
-			continue // somebody else's, or an old one
+			continue // an unrelated or stale response
 		}
 		if slices.ContainsFunc(answer.Answers, func(r dnsmessage.Resource) bool { return r.Header.Type == kind }) {
 			return nil
 		}
 		said := strings.TrimPrefix(answer.RCode.String(), "RCode")
-		return &obstacleError{NoName, fmt.Sprintf("it answers %s, without an address", said)}
+		return &obstacleError{NoName, fmt.Sprintf("the DNS server returned %s and no address", said)}
 	}
 }

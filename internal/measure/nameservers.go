@@ -9,17 +9,17 @@ import (
 	"time"
 )
 
-// NameServer is whether a name server answers.
+// NameServer is the result of querying a DNS server.
 type NameServer struct {
 	Address string `json:"address"`
-	// Took is how long the answer did.
+	// Took is the response time.
 	Took time.Duration `json:"took,omitempty"`
-	// Why there was none; empty if there was one, whatever it said.
+	// Why explains why the server did not respond. It is empty if the server sent any response.
 	Why string `json:"why,omitempty"`
 }
 
-// AskNameServers asks each name server, at an IP address with or without a port ("192.0.2.1", "192.0.2.1:5353"), for a
-// name, all at once, for as long as it is told.
+// AskNameServers queries all servers concurrently for a name and waits at most limit. A server is an IP address with an
+// optional port: "192.0.2.1", "192.0.2.1:5353".
 func AskNameServers(ctx context.Context, servers []string, name string, limit time.Duration) []NameServer {
 	list := make([]NameServer, len(servers))
 	var all sync.WaitGroup
@@ -42,7 +42,7 @@ func askNameServer(ctx context.Context, server, name string, limit time.Duration
 	start := time.Now()
 	_, err := r.LookupNS(limited, name)
 	n := NameServer{Address: server, Took: time.Since(start)}
-	// Who says that there is no such name, or that he will not say, answers.
+	// NXDOMAIN and a refusal both count as a response.
 	if failed, ok := errors.AsType[*net.DNSError](err); ok && !failed.IsNotFound &&
 		(failed.IsTimeout || failed.IsTemporary && failed.Err != "server misbehaving") || err != nil && !ok {
 		n.Took, n.Why = 0, err.Error()
@@ -53,7 +53,8 @@ func askNameServer(ctx context.Context, server, name string, limit time.Duration
 	return n
 }
 
-// Resolves says whether the machine's name servers have an address for a name. An error is that they do not say.
+// Resolves reports whether the machine's resolver finds an address for a name. It returns an error if the lookup has no
+// definite result.
 func Resolves(ctx context.Context, name string) (bool, error) {
 	_, err := (&net.Resolver{PreferGo: true}).LookupHost(ctx, name)
 	if failed, ok := errors.AsType[*net.DNSError](err); ok && failed.IsNotFound {

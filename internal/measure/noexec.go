@@ -6,7 +6,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// NoExec says whether a directory, which need not be there yet, is on a file system that is mounted noexec.
+// NoExec reports whether a directory, which need not exist yet, is on a file system that is mounted noexec.
 func NoExec(dir string) bool {
 	var s unix.Statfs_t
 	for unix.Statfs(dir, &s) != nil && dir != path.Dir(dir) {

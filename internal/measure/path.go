@@ -21,27 +21,27 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Path is how packets fare to an address.
+// Path describes the network path to an address.
 type Path struct {
 	To netip.Addr `json:"to"`
-	// Answers says whether it answers to small packets (ICMP echo). If it does not, the rest is not known: it may be a
-	// firewall.
+	// Answers is true if the address replies to small ICMP echo requests. If it does not, perhaps because of a
+	// firewall, the latency and the path MTU are unknown.
 	Answers bool `json:"answers"`
-	// Took is how long the fastest answer did.
+	// Took is the round-trip time of the first answered request.
 	Took time.Duration `json:"took,omitempty"`
-	// Sends is how long a packet the interface that leads there sends at most, and Carries how long one may be that
-	// arrives, and its answer, undivided; in bytes.
+	// Sends is the MTU of the outgoing interface. Carries is the path MTU: the largest packet that makes the round trip
+	// unfragmented. Both are in bytes.
 	Sends   int `json:"sends,omitempty"`
 	Carries int `json:"carries,omitempty"`
-	// Told says that the network reports the MTU (Path MTU discovery), so that nothing longer is sent.
+	// Told is true if Path MTU discovery works, so that the kernel does not send oversized packets.
 	Told bool `json:"told,omitempty"`
-	// NoRoute says that there is no way there.
+	// NoRoute is true if there is no route to the address.
 	NoRoute bool `json:"noRoute,omitempty"`
-	// Why it could not be found out.
+	// Why explains why the measurement failed, if it did.
 	Why string `json:"why,omitempty"`
 }
 
-// Paths measures the paths to addresses, all at once.
+// Paths measures the paths to several addresses concurrently.
 func Paths(ctx context.Context, to []netip.Addr) []Path {
 	list := make([]Path, len(to))
 	var all sync.WaitGroup
@@ -61,20 +61,20 @@ func Paths(ctx context.Context, to []netip.Addr) []Path {
 }
 
 const (
-	// tries of each size: one may be lost.
+	// tries is the number of attempts per packet size, since packets may be lost.
 	tries = 3
-	// small packets go everywhere; in bytes, of the whole packet.
+	// smallPacket is a total packet size, in bytes, that fits every path.
 	small = 96
-	// patience for the first answer.
+	// firstReplyTimeout is how long to wait for the first reply.
 	patience = 700 * time.Millisecond
-	// leastPatience for others.
+	// minReplyTimeout is the minimum wait for later replies.
 	leastPatience = 100 * time.Millisecond
-	// pathTime is how long all of it may take.
+	// pathTimeout limits the whole measurement of one path.
 	pathTime = 25 * time.Second
 )
 
-// lengths are those of paths, the shortest first: what IPv4 and IPv6 must carry, Ethernet with one tunnel or another
-// around it, with PPPoE, bare, and jumbo frames.
+// commonMTUs lists typical path MTUs in ascending order: the IPv4 and IPv6 minimums, Ethernet with various tunnels or
+// PPPoE, plain Ethernet, and jumbo frames.
 var lengths = []int{576, 1000, 1200, 1280, 1300, 1350, 1370, 1380, 1400, 1412, 1420, 1430, 1440, 1450, 1460, 1472, 1476,
 	1480, 1492, 1500, 8900, 8950, 9000}
 
@@ -86,7 +86,7 @@ func (p *Path) measure(ctx context.Context) error {
 	p.Sends = mtu
 	c, err := listen(ctx, p.To)
 	if err != nil {
-		return fmt.Errorf("opening a socket for ICMP: %w", err)
+		return fmt.Errorf("opening an ICMP socket: %w", err)
 	}
 	defer func() { _ = c.Close() }()
 	stop := context.AfterFunc(ctx, func() { _ = c.SetDeadline(time.Unix(1, 0)) })
@@ -100,7 +100,7 @@ func (p *Path) measure(ctx context.Context) error {
 		p.Carries = mtu
 		return err
 	}
-	// The first length that does not arrive, by halving.
+	// Binary-search for the smallest size that gets no reply.
 	shorter := slices.DeleteFunc(slices.Clone(lengths), func(n int) bool { return n >= mtu })
 	var failed error
 	n := sort.Search(len(shorter), func(i int) bool {
@@ -117,9 +117,10 @@ func (p *Path) measure(ctx context.Context) error {
 	return failed
 }
 
-// told says whether the network answers a packet that is too long by saying so, and the kernel heeds it.
+// pmtuDiscoveryWorks reports whether the network answers an oversized packet with an ICMP error and the kernel lowers
+// the path MTU in response.
 func told(ctx context.Context, to netip.Addr, mtu int, wait time.Duration) (bool, error) {
-	const discard, header = "9", 48 // RFC 863; of IPv6 and UDP
+	const discard, header = "9", 48 // discard port (RFC 863); size of the IPv6 and UDP headers
 	c, err := (&net.Dialer{Control: func(_, _ string, raw syscall.RawConn) error {
 		var err error
 		return errors.Join(raw.Control(func(fd uintptr) { err = setDiscovery(int(fd), to, unix.IP_PMTUDISC_DO) }), err)
@@ -133,7 +134,7 @@ func told(ctx context.Context, to netip.Addr, mtu int, wait time.Duration) (bool
 		return false, err
 	}
 	for range tries {
-		_, _ = c.Write(make([]byte, mtu-header)) // that nobody listens there is no matter
+		_, _ = c.Write(make([]byte, mtu-header)) // the port need not be open
 		select {
 		case <-time.After(wait):
 		case <-ctx.Done():
@@ -156,8 +157,7 @@ func told(ctx context.Context, to netip.Addr, mtu int, wait time.Duration) (bool
 	return false, nil
 }
 
-// setDiscovery says what a socket does about packets that are too long for a path (ip(7); the values are those of IPv6,
-// too).
+// setDiscovery sets a socket's Path MTU discovery mode (ip(7)). IPv6 uses the same values.
 func setDiscovery(fd int, to netip.Addr, how int) error {
 	if to.Is6() {
 		return unix.SetsockoptInt(fd, unix.IPPROTO_IPV6, unix.IPV6_MTU_DISCOVER, how)
@@ -165,14 +165,14 @@ func setDiscovery(fd int, to netip.Addr, how int) error {
 	return unix.SetsockoptInt(fd, unix.IPPROTO_IP, unix.IP_MTU_DISCOVER, how)
 }
 
-// leaves is the longest packet that the interface sends which leads to an address.
+// routeMTU returns the MTU of the route or interface that leads to an address.
 func leaves(to netip.Addr) (int, error) {
 	routes, err := netlink.RouteGet(to.AsSlice())
 	if err != nil {
 		return 0, err
 	}
 	if len(routes) == 0 {
-		return 0, errors.New("there is none")
+		return 0, errors.New("no route")
 	}
 	if routes[0].MTU > 0 {
 		return routes[0].MTU, nil
@@ -181,10 +181,10 @@ func leaves(to netip.Addr) (int, error) {
 	if err != nil {
 		return 0, err
 	}
-	return min(link.Attrs().MTU, 1<<16-1), nil // that of loopback is more than a packet can have
+	return min(link.Attrs().MTU, 1<<16-1), nil // the loopback MTU exceeds the maximum packet size
 }
 
-// listen opens a socket whose packets nobody divides, and that does not believe what was learnt of paths before.
+// listen opens an ICMP socket that forbids fragmentation and ignores cached path MTUs.
 func listen(ctx context.Context, to netip.Addr) (net.PacketConn, error) {
 	network, all := "ip4:icmp", "0.0.0.0"
 	if to.Is6() {
@@ -198,7 +198,7 @@ func listen(ctx context.Context, to netip.Addr) (net.PacketConn, error) {
 	return lc.ListenPacket(ctx, network, all)
 }
 
-// echo sends packets and waits for their answers.
+// echo sends ICMP echo requests and waits for the replies.
 type echo struct {
 	c   net.PacketConn
 	to  netip.Addr
@@ -206,7 +206,7 @@ type echo struct {
 	seq uint16
 }
 
-// try sends packets of a length until one is answered.
+// try sends up to tries requests of the given size, and stops at the first reply.
 func (e *echo) try(ctx context.Context, length int, wait time.Duration) (time.Duration, bool, error) {
 	for range tries {
 		took, ok, err := e.once(ctx, length, wait)
@@ -226,7 +226,7 @@ func (e *echo) once(ctx context.Context, length int, wait time.Duration) (time.D
 	e.seq++
 	m := icmp.Message{Type: asks, Body: &icmp.Echo{ID: int(e.id), Seq: int(e.seq),
 		Data: make([]byte, length-header-icmpHeader)}}
-	b, err := m.Marshal(nil) // of ICMPv6, the kernel makes the sum
+	b, err := m.Marshal(nil) // the kernel computes the ICMPv6 checksum
 	if err != nil {
 		return 0, false, err
 	}
@@ -259,7 +259,7 @@ func (e *echo) once(ctx context.Context, length int, wait time.Duration) (time.D
 	}
 }
 
-// answers says whether a message that came is the answer to what was sent last.
+// isReply reports whether a received message is the reply to the last request.
 func (e *echo) answers(from net.IP, b []byte) bool {
 	reply := byte(ipv4.ICMPTypeEchoReply)
 	if e.to.Is6() {

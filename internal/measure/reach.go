@@ -12,41 +12,42 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Target is what is to be reached: whatever listens at an address by TCP, or a DNS server there by UDP.
+// Target is an endpoint to probe: a TCP port, or a DNS server over UDP.
 type Target struct {
 	At netip.AddrPort `json:"at"`
-	// Name that the DNS server is asked for: "kubernetes.default.svc.cluster.local."; empty for TCP.
+	// Name is the name to query a DNS server for: "kubernetes.default.svc.cluster.local.". It is empty for a TCP
+	// target.
 	Name string `json:"name,omitempty"`
-	// IPv6 says that the name has an address of that family, whichever the DNS server is asked by.
+	// IPv6 selects an AAAA query, regardless of the DNS server's own address family.
 	IPv6 bool `json:"ipv6,omitempty"`
 }
 
-// Obstacle is what keeps packets from a target, or answers from who asks.
+// Obstacle is the reason why a target was not reached.
 type Obstacle string
 
-// The obstacles.
+// The possible obstacles.
 const (
-	NoAnswer Obstacle = "no-answer" // packets are dropped, or nobody is there
-	Rejected Obstacle = "rejected"  // a firewall says so, or a Service has no endpoints
+	NoAnswer Obstacle = "no-answer" // packets are dropped, or the target does not exist
+	Rejected Obstacle = "rejected"  // rejected by a firewall, or by a Service without endpoints
 	NoRoute  Obstacle = "no-route"
-	NoName   Obstacle = "no-name" // the DNS server answers, but not with an address
+	NoName   Obstacle = "no-name" // the DNS server responds, but without an address
 )
 
-// Reached is what came of a target.
+// Reached is the result of probing a target.
 type Reached struct {
 	Target
-	// Obstacle is empty if it was reached.
+	// Obstacle is empty if the target was reached.
 	Obstacle Obstacle `json:"obstacle,omitempty"`
-	// Why it was not, in words.
+	// Why describes the obstacle for users.
 	Why string `json:"why,omitempty"`
 }
 
-// waits are how long each attempt has for an answer. Each is made by a new socket, so that one of several endpoints
-// that is dead does not get all of them.
+// attemptTimeouts holds the timeout of each attempt. Each attempt uses a new socket, so that they do not all go to the
+// same dead Service endpoint.
 var waits = []time.Duration{500 * time.Millisecond, time.Second, 2 * time.Second}
 
-// Reach tries targets from a network namespace, given by its path, all at once. A TCP connection that is refused by its
-// target (RST) reached it.
+// Reach probes targets concurrently from the network namespace at the given path. A TCP target that refuses the
+// connection (RST) counts as reached.
 func Reach(ctx context.Context, namespace string, targets []Target) ([]Reached, error) {
 	f, err := os.Open(namespace)
 	if err != nil {
@@ -77,14 +78,14 @@ func (t Target) reach(ctx context.Context, namespace *os.File) (Reached, error) 
 		}
 		r.Obstacle, r.Why = met.obstacle, met.why
 	}
-	// Whoever filters UDP alone should hear it.
+	// Try TCP too, to detect a filter that blocks only UDP.
 	if t.Name != "" && r.Obstacle != NoName && (Target{At: t.At}).try(ctx, namespace, waits[0]) == nil {
-		r.Why += "; by TCP it is reached, so UDP does not pass"
+		r.Why += "; the server is reachable over TCP, so UDP is blocked"
 	}
 	return r, ctx.Err()
 }
 
-// obstacleError is that a target was not reached.
+// obstacleError reports that a target was not reached.
 type obstacleError struct {
 	obstacle Obstacle
 	why      string
@@ -114,7 +115,7 @@ func (t Target) try(ctx context.Context, namespace *os.File, wait time.Duration)
 	return t.obstacle(s, connected(s))
 }
 
-// connect begins to connect a new socket, in the network namespace of the thread.
+// connect starts connecting a new socket, in the calling thread's network namespace.
 func (t Target) connect() (int, error) {
 	kind, domain, level, option := unix.SOCK_STREAM, unix.AF_INET, unix.SOL_IP, unix.IP_RECVERR
 	var to unix.Sockaddr
@@ -131,9 +132,9 @@ func (t Target) connect() (int, error) {
 	if err != nil {
 		return 0, fmt.Errorf("opening a socket: %w", err)
 	}
-	// Then the kernel tells who rejects packets, not only that somebody does.
+	// With RECVERR, the kernel also reports the address that rejected a packet.
 	if err := unix.SetsockoptInt(fd, level, option, 1); err != nil {
-		return 0, errors.Join(fmt.Errorf("preparing a socket: %w", err), unix.Close(fd))
+		return 0, errors.Join(fmt.Errorf("setting socket options: %w", err), unix.Close(fd))
 	}
 	if err := unix.Connect(fd, to); err != nil && !errors.Is(err, unix.EINPROGRESS) {
 		_ = unix.Close(fd)
@@ -142,7 +143,7 @@ func (t Target) connect() (int, error) {
 	return fd, nil
 }
 
-// connected waits until a TCP socket is.
+// waitConnected waits until a TCP socket is connected.
 func connected(s *os.File) error {
 	raw, err := s.SyscallConn()
 	if err != nil {
@@ -163,13 +164,13 @@ func connected(s *os.File) error {
 	return errors.Join(failed, waited)
 }
 
-// obstacle is what an error of a socket says about the route to its target; nil if it was reached.
+// obstacle converts a socket error to an obstacleError. It returns nil if the target was reached.
 func (t Target) obstacle(s *os.File, err error) error {
 	if _, told := errors.AsType[*obstacleError](err); err == nil || told {
 		return err
 	}
 	if errors.Is(err, os.ErrDeadlineExceeded) {
-		return &obstacleError{NoAnswer, "no answer"}
+		return &obstacleError{NoAnswer, "no response"}
 	}
 	by := rejection(s)
 	if errors.Is(err, unix.ECONNREFUSED) && !by.from.IsValid() && t.Name == "" {
@@ -178,20 +179,21 @@ func (t Target) obstacle(s *os.File, err error) error {
 	return unreachable(err, by)
 }
 
-// unreachable is that packets do not arrive, with who said so, if anybody did.
+// unreachable returns the obstacleError for a failed connection, including the sender of the ICMP error if there was
+// one.
 func unreachable(err error, by icmpError) error {
 	errno, ok := errors.AsType[unix.Errno](err)
 	switch {
 	case !ok:
 		return err
 	case by.from.IsValid() && by.rejects:
-		return &obstacleError{Rejected, fmt.Sprintf("%s rejects it (%v)", by.from, errno)}
+		return &obstacleError{Rejected, fmt.Sprintf("rejected by %s (%v)", by.from, errno)}
 	case by.from.IsValid():
-		return &obstacleError{NoRoute, fmt.Sprintf("%s does not reach it (%v)", by.from, errno)}
+		return &obstacleError{NoRoute, fmt.Sprintf("%s reports that the target is unreachable (%v)", by.from, errno)}
 	case errno == unix.EACCES || errno == unix.EPERM:
 		return &obstacleError{Rejected, errno.Error()}
 	case errno == unix.ETIMEDOUT:
-		return &obstacleError{NoAnswer, "no answer"}
+		return &obstacleError{NoAnswer, "no response"}
 	}
 	return &obstacleError{NoRoute, errno.Error()}
 }

@@ -9,21 +9,21 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// icmpError is who said by ICMP that a packet does not arrive.
+// icmpError describes an ICMP error that reports a packet as undeliverable.
 type icmpError struct {
-	from netip.Addr // not valid if nobody did
-	// rejects says that it may not, not that there is no way.
+	from netip.Addr // the sender; invalid if no ICMP error was received
+	// rejects is true if the packet was prohibited, and false if there was no route.
 	rejects bool
 }
 
-// Codes of "destination unreachable" by which firewalls reject: RFC 792, 1122 and 1812, RFC 4443.
+// The "destination unreachable" codes with which firewalls reject packets (RFC 792, 1122, 1812 and 4443).
 var (
 	rejects4 = map[uint8]bool{3: true, 9: true, 10: true, 13: true}
 	rejects6 = map[uint8]bool{1: true, 4: true, 5: true, 6: true}
 )
 
-// rejection is what the kernel kept of the last ICMP error of a socket: struct sock_extended_err, then the address of
-// who sent it (ip(7), IP_RECVERR).
+// rejection returns the last ICMP error in a socket's error queue. The kernel provides a struct sock_extended_err
+// followed by the sender's address (ip(7), IP_RECVERR).
 func rejection(s *os.File) (e icmpError) {
 	raw, err := s.SyscallConn()
 	if err != nil {
@@ -40,7 +40,7 @@ func rejection(s *os.File) (e icmpError) {
 			return
 		}
 		for _, m := range messages {
-			const extended, origin, kind, code = 16, 4, 5, 6 // length, and places in it
+			const extended, origin, kind, code = 16, 4, 5, 6 // struct size, then field offsets
 			if len(m.Data) < extended {
 				continue
 			}

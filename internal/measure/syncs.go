@@ -13,29 +13,29 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Syncs is how long a disk takes to have written what was written to it (fdatasync).
+// Syncs describes a disk's fdatasync latency.
 type Syncs struct {
-	// Dir is where it was measured: the directory that was asked for, or the first above it that is there.
+	// Dir is the measured directory: the requested one, or its nearest existing ancestor.
 	Dir string `json:"dir"`
-	// Size of its file system in bytes.
+	// Size is the size of the file system in bytes.
 	Size uint64 `json:"size"`
-	// Count is how many writes there were.
+	// Count is the number of writes.
 	Count int `json:"count"`
-	// Half of the writes took no longer than P50, 99 % no longer than P99, and none longer than Most.
+	// P50, P99 and Most are the median, the 99th percentile and the maximum of the latency.
 	P50  time.Duration `json:"p50"`
 	P99  time.Duration `json:"p99"`
 	Most time.Duration `json:"most"`
 }
 
-// As etcd's log writes, and as its documentation has fio measure a disk for it ("How to benchmark disk performance with
-// fio", op-guide of v3.6: --bs=2300 --size=22m --fdatasync=1).
+// The write pattern of etcd's write-ahead log, as in the fio benchmark in etcd's documentation ("How to benchmark disk
+// performance with fio", op-guide of v3.6: --bs=2300 --size=22m --fdatasync=1).
 const (
 	syncedSize = 2300
 	mostSynced = 22 << 20
 )
 
-// Sync writes to a file on the disk of a directory, and syncs each write, for as long as it is told, or until it has
-// written 22 MiB. The file has no name, so nothing of it stays, whatever happens.
+// Sync measures the latency of synced writes in a directory. It stops after limit or after 22 MiB. The test file is
+// unlinked, so nothing remains even after a crash.
 func Sync(ctx context.Context, dir string, limit time.Duration) (Syncs, error) {
 	for {
 		_, err := os.Stat(dir)
@@ -49,7 +49,7 @@ func Sync(ctx context.Context, dir string, limit time.Duration) (Syncs, error) {
 	}
 	var on unix.Statfs_t
 	if err := unix.Statfs(dir, &on); err != nil {
-		return Syncs{}, fmt.Errorf("looking at the file system of %s: %w", dir, err)
+		return Syncs{}, fmt.Errorf("checking the file system of %s: %w", dir, err)
 	}
 	s := Syncs{Dir: dir, Size: on.Blocks * uint64(on.Bsize)}
 	f, err := unnamed(dir)
@@ -59,7 +59,7 @@ func Sync(ctx context.Context, dir string, limit time.Duration) (Syncs, error) {
 	defer func() { _ = f.Close() }()
 	piece := make([]byte, syncedSize)
 	for i := range piece {
-		piece[i] = byte(i * 7) // not what a disk can leave out
+		piece[i] = byte(i * 7) // not zeros, which a disk could skip
 	}
 	var took []time.Duration
 	for end := time.Now().Add(limit); time.Now().Before(end) && len(took)*syncedSize < mostSynced; {
@@ -78,13 +78,13 @@ func Sync(ctx context.Context, dir string, limit time.Duration) (Syncs, error) {
 	return distribute(s, took), nil
 }
 
-// unnamed is a file in a directory that has no name, or none any more.
+// createUnlinked creates a file in dir that has no directory entry.
 func unnamed(dir string) (*os.File, error) {
 	fd, err := unix.Open(dir, unix.O_TMPFILE|unix.O_WRONLY|unix.O_CLOEXEC, 0o600)
 	if err == nil {
 		return os.NewFile(uintptr(fd), dir), nil
 	}
-	f, err := os.CreateTemp(dir, ".kubewright-sync-") // some file systems have no other
+	f, err := os.CreateTemp(dir, ".kubewright-sync-") // for file systems without O_TMPFILE
 	if err != nil {
 		return nil, err
 	}

@@ -17,23 +17,24 @@ import (
 	"golang.org/x/sync/singleflight"
 )
 
-// identities are the keys to log in with: of files, read once, and of agents, asked once.
+// identities provides the keys to log in with, from files and from agents. Each key is unlocked once, and each agent is
+// queried once.
 type identities struct {
 	passphrase func(ctx context.Context, file string) ([]byte, error)
-	patience   time.Duration // for an agent to answer
+	patience   time.Duration // timeout for an agent's response
 
 	agents singleflight.Group
 
 	mu       sync.Mutex
-	unlocked map[string]ssh.Signer // files with a passphrase that is known
-	skipped  map[string]error      // files with one that is not
+	unlocked map[string]ssh.Signer // encrypted key files that were unlocked
+	skipped  map[string]error      // encrypted key files that could not be unlocked
 	answers  map[string]agentAnswer
 	conns    []net.Conn
 
-	asking chan struct{} // one question at a time: holds one token
+	asking chan struct{} // one-slot semaphore that serializes prompts
 }
 
-// agentAnswer is what an agent said when it was asked for its keys.
+// agentAnswer is the result of listing an agent's keys.
 type agentAnswer struct {
 	keys []ssh.Signer
 	err  error
@@ -56,8 +57,8 @@ func (i *identities) close() {
 	i.conns = nil
 }
 
-// login has the keys for a route in the order in which they are tried: certificates, files (by the agent where it holds
-// them), then what else the agent has.
+// login returns a login attempt with a route's keys in the order in which they are tried: certificates, then key files
+// (through the agent if it holds them), then the agent's other keys.
 func (i *identities) login(r *route) *login {
 	l := &login{}
 	var held, keys []ssh.Signer
@@ -77,7 +78,7 @@ func (i *identities) login(r *route) *login {
 		if public != nil {
 			named = append(named, public)
 			if s := signerOf(held, public); s != nil {
-				signer, file, err = s, file+" (by ssh-agent)", nil
+				signer, file, err = s, file+" (via ssh-agent)", nil
 			}
 		}
 		if err != nil {
@@ -98,19 +99,19 @@ func (i *identities) login(r *route) *login {
 		switch public := s.PublicKey(); {
 		case signerOf(keys, public) != nil || signerOf(l.signers, public) != nil:
 		case slices.ContainsFunc(named, func(k ssh.PublicKey) bool { return sameKey(k, plainKey(public)) }):
-			l.signers = append(l.signers, s) // a certificate of a key that is named
+			l.signers = append(l.signers, s) // a certificate for a configured key
 		case !r.only:
 			others = append(others, s)
 		}
 	}
 	if n := len(l.signers) - before + len(others); n > 0 {
-		l.tried = append(l.tried, fmt.Sprintf("%d of ssh-agent", n))
+		l.tried = append(l.tried, fmt.Sprintf("%d from ssh-agent", n))
 	}
 	l.signers = slices.Concat(l.signers, keys, others)
 	return l
 }
 
-// signerOf finds the private half of a key; nil if it is not there.
+// findSigner returns the signer for a public key, or nil if there is none.
 func signerOf(signers []ssh.Signer, key ssh.PublicKey) ssh.Signer {
 	if n := slices.IndexFunc(signers, func(s ssh.Signer) bool { return sameKey(s.PublicKey(), key) }); n >= 0 {
 		return signers[n]
@@ -118,12 +119,12 @@ func signerOf(signers []ssh.Signer, key ssh.PublicKey) ssh.Signer {
 	return nil
 }
 
-// readCertificate joins a user certificate with its key, and notes what is wrong with it. One that has expired by
-// this clock is offered all the same: the host's clock counts.
+// readCertificate pairs a user certificate with its key, and returns a note about any problem. A certificate that has
+// expired by the local clock is still offered, because the host's clock decides.
 func readCertificate(file string, keys []ssh.Signer) (signer ssh.Signer, note string) {
 	cert, ok := readPublic(file).(*ssh.Certificate)
 	if !ok {
-		return nil, " (no certificate can be read there)"
+		return nil, " (not a readable certificate)"
 	}
 	if cert.ValidBefore <= uint64(time.Now().Unix()) {
 		note = " (expired " + time.Unix(int64(cert.ValidBefore), 0).UTC().Format(time.RFC3339) + ")"
@@ -139,14 +140,14 @@ func readCertificate(file string, keys []ssh.Signer) (signer ssh.Signer, note st
 	return nil, " (its private key is missing)"
 }
 
-// readPublic reads a public key or a certificate; nil if the file has none.
+// readPublic reads a public key or certificate. It returns nil if the file contains neither.
 func readPublic(file string) ssh.PublicKey {
 	b, _ := os.ReadFile(file)
 	key, _, _, _, _ := ssh.ParseAuthorizedKey(b)
 	return key
 }
 
-// askAgent asks an agent for its keys, once. It does not wait for long.
+// askAgent returns an agent's keys. It queries each agent only once, with a timeout.
 func (i *identities) askAgent(socket string) agentAnswer {
 	i.mu.Lock()
 	answer, known := i.answers[socket]
@@ -175,7 +176,7 @@ func (i *identities) askAgent(socket string) agentAnswer {
 	return v.(agentAnswer)
 }
 
-// impatient is a connection on which an answer has to come in time.
+// timeoutConn is a connection on which every read has a timeout.
 type impatient struct {
 	net.Conn
 	patience time.Duration
@@ -188,16 +189,16 @@ func (c *impatient) Read(p []byte) (int, error) {
 	return c.Conn.Read(p)
 }
 
-// passphraseNeededError is what a handshake ends with when the host takes a key whose passphrase is not known.
+// passphraseNeededError aborts a handshake when the host accepts a key that has not been unlocked yet.
 type passphraseNeededError struct{ file string }
 
-func (e passphraseNeededError) Error() string { return e.file + " has a passphrase" }
+func (e passphraseNeededError) Error() string { return e.file + " is protected by a passphrase" }
 
-// lockedKey is a key whose passphrase is asked for when a host takes it.
+// lockedKey is an encrypted key. The user is prompted for its passphrase only when a host accepts the key.
 type lockedKey struct {
 	public ssh.PublicKey
 	file   string
-	said   *error // keeps that it was to sign
+	said   *error // set when a signature was requested
 }
 
 func (k lockedKey) PublicKey() ssh.PublicKey { return k.public }
@@ -211,14 +212,14 @@ func (k lockedKey) SignWithAlgorithm(io.Reader, []byte, string) (*ssh.Signature,
 	return k.Sign(nil, nil)
 }
 
-// readKey reads a private key, or a public one whose private half an agent may hold.
+// readKey reads a private key, or a public key whose private key an agent may hold.
 func (i *identities) readKey(file string, said *error) (ssh.Signer, ssh.PublicKey, error) {
 	b, err := os.ReadFile(file)
 	if err != nil {
 		return nil, readPublic(file + ".pub"), err
 	}
 	if public, _, _, _, err := ssh.ParseAuthorizedKey(b); err == nil {
-		return nil, public, errors.New("it is a public key, and ssh-agent does not hold the private one")
+		return nil, public, errors.New("this is a public key, and ssh-agent does not hold its private key")
 	}
 	signer, err := ssh.ParsePrivateKey(b)
 	var locked *ssh.PassphraseMissingError
@@ -229,7 +230,7 @@ func (i *identities) readKey(file string, said *error) (ssh.Signer, ssh.PublicKe
 		return signer, signer.PublicKey(), nil
 	}
 	public := locked.PublicKey
-	if public == nil { // an older format
+	if public == nil { // older key formats do not include the public key
 		public = readPublic(file + ".pub")
 	}
 	i.mu.Lock()
@@ -240,15 +241,15 @@ func (i *identities) readKey(file string, said *error) (ssh.Signer, ssh.PublicKe
 	case i.skipped[file] != nil:
 		return nil, public, i.skipped[file]
 	case i.passphrase == nil:
-		return nil, public, errors.New("it has a passphrase: add it to ssh-agent with ssh-add")
+		return nil, public, errors.New("protected by a passphrase: add it to ssh-agent with ssh-add")
 	case public == nil:
 		return nil, nil,
-			errors.New("it has a passphrase, and no public key lies beside it: add it to ssh-agent with ssh-add")
+			errors.New("protected by a passphrase, and has no .pub file: add it to ssh-agent with ssh-add")
 	}
 	return lockedKey{public, file, said}, public, nil
 }
 
-// unlock asks for the passphrase of a key, a few times if it is wrong.
+// unlock prompts for a key's passphrase, up to three times.
 func (i *identities) unlock(ctx context.Context, file string) error {
 	select {
 	case i.asking <- struct{}{}:
@@ -257,7 +258,7 @@ func (i *identities) unlock(ctx context.Context, file string) error {
 		return ctx.Err()
 	}
 	i.mu.Lock()
-	done := i.unlocked[file] != nil || i.skipped[file] != nil // somebody else was asked meanwhile
+	done := i.unlocked[file] != nil || i.skipped[file] != nil // by another goroutine, while we waited
 	i.mu.Unlock()
 	if done {
 		return nil
@@ -279,7 +280,7 @@ func (i *identities) unlock(ctx context.Context, file string) error {
 	i.mu.Lock()
 	defer i.mu.Unlock()
 	if signer == nil {
-		i.skipped[file] = errors.New("its passphrase was wrong three times")
+		i.skipped[file] = errors.New("wrong passphrase entered three times")
 		return nil
 	}
 	i.unlocked[file] = signer

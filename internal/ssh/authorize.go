@@ -10,19 +10,20 @@ import (
 	"golang.org/x/crypto/ssh"
 )
 
-// Account is whose password is needed.
+// Account identifies the user and host for which a password is needed.
 type Account struct {
-	Host    string // the name of a target, or the address of a bastion as it was given
+	Host    string // a target's name, or a bastion's address as configured
 	User    string
 	Bastion bool
 }
 
-// Passwords finds the password of an account and logs in by calling try, whose last error it returns. After
-// ErrWrongPassword it may try again.
+// Passwords obtains an account's password and calls try to log in. It may retry after ErrWrongPassword, and returns the
+// last error from try.
 type Passwords func(ctx context.Context, a Account, try func(password []byte) error) error
 
-// Authorize sees to it that a key logs in to a host and to its bastions. Where none does, it logs in with a password,
-// installs the first key, and logs in with that. It returns the fingerprint of the key, if the host needed one.
+// Authorize ensures that key-based login works on a host and its bastions. Where no key is accepted, it logs in with a
+// password, installs the first key, and verifies a login with that key. It returns the key's fingerprint if it
+// installed one on the host.
 func (d *Dialer) Authorize(ctx context.Context, t Target, passwords Passwords) (string, error) {
 	r, err := d.route(ctx, t)
 	if err != nil {
@@ -36,14 +37,15 @@ func (d *Dialer) authorize(ctx context.Context, r *route, a Account, passwords P
 		if err := d.authorized.get(via.id(), func() error {
 			key, err := d.authorize(ctx, via, Account{Host: via.given, User: via.user, Bastion: true}, passwords)
 			if key != "" {
-				d.config.Notice(fmt.Sprintf("%s: installed the key %s", via.name, key))
+				d.config.Notice(fmt.Sprintf("%s: installed key %s", via.name, key))
 			}
 			return err
 		}); err != nil {
 			return "", err
 		}
 	}
-	// A host refuses a login only after its key was verified, so no password is even asked for before that.
+	// A login can be refused only after the host key was verified, so the user is never prompted for a password before
+	// that.
 	err := d.checkLogin(ctx, r, a)
 	if refused, ok := errors.AsType[*Error](err); !ok || !refused.takesPassword {
 		return "", err
@@ -51,12 +53,12 @@ func (d *Dialer) authorize(ctx context.Context, r *route, a Account, passwords P
 	keys := d.keys.login(r)
 	first := slices.IndexFunc(keys.signers, func(s ssh.Signer) bool { return certificateOf(s.PublicKey()) == nil })
 	if first < 0 {
-		return "", r.fails(Misconfigured, fmt.Errorf("there is no key to install; %s", keys.keys()),
-			"Make one with ssh-keygen -t ed25519, or name one in the cluster file")
+		return "", r.fails(Misconfigured, fmt.Errorf("no key to install; %s", keys.keys()),
+			"Create one with ssh-keygen -t ed25519, or specify one in the cluster file")
 	}
 	key := keys.signers[first].PublicKey()
 	if err := passwords(ctx, a, func(password []byte) error {
-		c, err := d.dial(ctx, r, append([]byte{}, password...)) // not nil, which means keys
+		c, err := d.dial(ctx, r, append([]byte{}, password...)) // never nil, which would select keys
 		if err != nil {
 			return err
 		}
@@ -67,18 +69,18 @@ func (d *Dialer) authorize(ctx context.Context, r *route, a Account, passwords P
 	}
 	if err := d.checkLogin(ctx, r, a); err != nil {
 		if e, ok := errors.AsType[*Error](err); ok && e.takesPassword {
-			err = r.fails(LoginRefused, fmt.Errorf("the key is in ~%s/.ssh/authorized_keys, but %w", r.user, e.Err),
-				"The log of sshd says why. Check that only the user can write to the home directory, the options "+
-					"before the key, and AuthorizedKeysFile and PubkeyAuthentication in sshd_config")
+			err = r.fails(LoginRefused, fmt.Errorf("the key was added to ~%s/.ssh/authorized_keys, but %w", r.user, e.Err),
+				"See the sshd log for the reason. Check that only the user can write to the home directory, the "+
+					"options in front of the key, and AuthorizedKeysFile and PubkeyAuthentication in sshd_config")
 		}
 		return "", err
 	}
 	return ssh.FingerprintSHA256(key), nil
 }
 
-// checkLogin logs in as all other commands do.
+// checkLogin verifies that the key-based login that all other commands use works.
 func (d *Dialer) checkLogin(ctx context.Context, r *route, a Account) error {
-	if a.Bastion { // it need not run commands
+	if a.Bastion { // a bastion need not allow commands
 		_, err := d.bastion(ctx, r)
 		return err
 	}
@@ -90,7 +92,7 @@ func (d *Dialer) checkLogin(ctx context.Context, r *route, a Account) error {
 	return d.run(ctx, c, r, "running a command", "true", nil)
 }
 
-// run runs a short command that has to succeed.
+// run runs a short command and returns an error unless it succeeds.
 func (d *Dialer) run(ctx context.Context, c *Client, r *route, doing, command string, stdin []byte) error {
 	ctx, cancel := context.WithTimeout(ctx, 4*d.config.Timeout)
 	defer cancel()
@@ -99,13 +101,14 @@ func (d *Dialer) run(ctx context.Context, c *Client, r *route, doing, command st
 		err = fmt.Errorf("exit code %d: %.500q", out.Code, bytes.TrimSpace(append(out.Stderr, out.Stdout...)))
 	}
 	if err != nil {
-		return fmt.Errorf("%s: %s as %s: %w. Log in with ssh and fix that", r.name, doing, r.user, err)
+		return fmt.Errorf("%s: %s as %s: %w. Log in with ssh and fix the problem", r.name, doing, r.user, err)
 	}
 	return nil
 }
 
-// installKey adds the key on standard input to authorized_keys. It is one line without ! and inner single quotes, so
-// that every login shell passes it on. A key that is there with options is not added without: they restrict it.
+// installKey is the command that adds the key on standard input to authorized_keys. It is a single line without ! or
+// inner single quotes, so that every login shell passes it on unchanged. A key that is already listed with options is
+// not added again, because that would bypass the restrictions.
 const installKey = `exec sh -c 'set -e; cd; umask 077; PATH=$PATH:/usr/sbin:/sbin; f=.ssh/authorized_keys; ` +
 	`read -r key; mkdir -p .ssh; chmod 700 .ssh; touch $f; chmod 600 $f; ` +
 	`grep -v "^[[:space:]]*#" $f | grep -qF "${key#* }" || ` +

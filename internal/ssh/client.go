@@ -14,7 +14,7 @@ import (
 	"golang.org/x/crypto/ssh"
 )
 
-// Client is a connection to a host. Its methods may be called from several goroutines at once.
+// Client is an SSH connection to a host. It is safe for concurrent use.
 type Client struct {
 	ssh   *ssh.Client
 	heard *listening
@@ -25,10 +25,10 @@ type Client struct {
 	givenUp atomic.Bool
 }
 
-// listening is a connection that knows when something was last heard on it.
+// activityConn is a connection that records when it last received data.
 type listening struct {
 	net.Conn
-	last atomic.Int64 // nanoseconds since 1970
+	last atomic.Int64 // Unix time in nanoseconds
 }
 
 func (l *listening) Read(p []byte) (int, error) {
@@ -50,8 +50,8 @@ func newClient(c *ssh.Client, heard *listening, interval time.Duration) *Client 
 	return client
 }
 
-// keepAlive closes the connection when nothing was heard from the host for three intervals and it was asked: a host
-// whose power is gone says nothing. A host that is busy talking need not answer.
+// keepAlive sends keepalive requests on an idle connection and closes it after three intervals without any data from
+// the host. This detects a host that lost power. Any data counts, so a busy host need not answer the requests.
 func (c *Client) keepAlive(ctx context.Context, interval time.Duration) {
 	tick := time.NewTicker(interval)
 	defer tick.Stop()
@@ -90,7 +90,7 @@ func (c *Client) keepAlive(ctx context.Context, interval time.Duration) {
 	}
 }
 
-// Alive says whether the connection has not ended.
+// Alive reports whether the connection is still open.
 func (c *Client) Alive() bool {
 	select {
 	case <-c.ended:
@@ -100,25 +100,27 @@ func (c *Client) Alive() bool {
 	}
 }
 
-// Ended is closed when the connection has ended, whoever ended it.
+// Ended returns a channel that is closed when the connection has ended, for any reason.
 func (c *Client) Ended() <-chan struct{} { return c.ended }
 
-// Close ends the connection and all that runs over it.
+// Close closes the connection and all its sessions.
 func (c *Client) Close() {
 	c.stop()
 	_ = c.ssh.Close()
 	c.alive.Wait()
 }
 
-// Output is what a command said, and how it ended.
+// Output is the output and exit code of a command.
 type Output struct {
 	Stdout, Stderr []byte
 	Code           int
 }
 
-// Run runs a command by the user's login shell, to its end. A command that fails is no error, its exit code tells. When
-// the context ends, Run returns at once; the command may go on until the connection is closed, and what reads stdin
-// until that ends.
+// Run runs a command in the user's login shell and waits for it to exit. A non-zero exit code is reported in the
+// Output, not as an error.
+//
+// When ctx ends, Run returns immediately. The command may keep running until the connection is closed, and stdin may
+// still be read until it ends.
 func (c *Client) Run(ctx context.Context, command string, stdin io.Reader) (Output, error) {
 	type result struct {
 		out Output
@@ -126,8 +128,8 @@ func (c *Client) Run(ctx context.Context, command string, stdin io.Reader) (Outp
 	}
 	done := make(chan result, 1)
 	opened := make(chan *ssh.Session, 1)
-	// sshd answers the end of a session only when the command has ended, so nobody waits for that here; it ends with
-	// the connection at the latest.
+	// sshd confirms the closing of a session only after the command has exited, so Run does not wait for that. The
+	// goroutine ends with the connection at the latest.
 	c.alive.Go(func() {
 		var r result
 		session, err := c.ssh.NewSession()
@@ -158,7 +160,7 @@ func (c *Client) Run(ctx context.Context, command string, stdin io.Reader) (Outp
 		case errors.As(r.err, &exit):
 			r.out.Code = exit.ExitStatus()
 		case r.err != nil && c.givenUp.Load():
-			return r.out, fmt.Errorf("running a command: the host stopped answering, and was given up: %w", r.err)
+			return r.out, fmt.Errorf("running a command: the host stopped responding, so the connection was closed: %w", r.err)
 		case r.err != nil:
 			return r.out, fmt.Errorf("running a command: %w", r.err)
 		}
@@ -166,17 +168,18 @@ func (c *Client) Run(ctx context.Context, command string, stdin io.Reader) (Outp
 	}
 }
 
-// Process is a command that runs on a host. Reading and writing is its standard output and input.
+// Process is a command that is running on a host. Read reads its standard output, and Write writes to its standard
+// input.
 type Process struct {
 	io.Reader
 	io.WriteCloser
-	// Stderr is its standard error. It must be read.
+	// Stderr is the command's standard error. The caller must drain it.
 	Stderr io.Reader
 
 	session *ssh.Session
 }
 
-// Start runs a command by the user's login shell.
+// Start starts a command in the user's login shell.
 func (c *Client) Start(command string) (*Process, error) {
 	session, err := c.ssh.NewSession()
 	if err != nil {
@@ -194,13 +197,13 @@ func (c *Client) Start(command string) (*Process, error) {
 	return p, nil
 }
 
-// CloseWrite ends its standard input.
+// CloseWrite closes the command's standard input.
 func (p *Process) CloseWrite() error { return p.WriteCloser.Close() }
 
-// Close ends it: sshd closes its standard input and output.
+// Close closes the session, which makes sshd close the command's standard input and output.
 func (p *Process) Close() error { return p.session.Close() }
 
-// Wait waits for its end and returns its exit code.
+// Wait waits for the command to exit and returns its exit code.
 func (p *Process) Wait() (int, error) {
 	err := p.session.Wait()
 	var exit *ssh.ExitError

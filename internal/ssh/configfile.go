@@ -7,19 +7,20 @@ import (
 	"strings"
 )
 
-// block is a Host or Match line of an ssh_config(5) file with the options below it. A file begins with Host *.
+// block is a Host or Match line in an ssh_config(5) file, with the options that follow it. Every file starts with an
+// implicit Host *.
 type block struct {
 	head     option
-	criteria []criterion // of Match
+	criteria []criterion // only for Match
 	options  []option
 }
 
-// option is a line of such a file.
+// option is one line of an ssh_config(5) file.
 type option struct {
 	place   string // file:line
 	keyword string // in lower case
 	args    []string
-	err     error // why it is not understood
+	err     error // why the line is invalid
 }
 
 // criterion is one of the conditions of a Match line.
@@ -28,7 +29,7 @@ type criterion struct {
 	negated   bool
 }
 
-// parseConfig takes a file apart. Lines that are not understood stay, with the reason.
+// parseConfig parses an ssh_config(5) file. Invalid lines are kept, with their error.
 func parseConfig(file, content string) []block {
 	blocks := []block{{head: option{keyword: "host", args: []string{"*"}}}}
 	for i, line := range strings.Split(content, "\n") {
@@ -54,20 +55,20 @@ func parseConfig(file, content string) []block {
 func parseOption(line string) option {
 	end := strings.IndexAny(line+" ", " \t=")
 	o, rest := option{keyword: strings.ToLower(line[:end])}, strings.TrimLeft(line[end:], " \t=")
-	if o.keyword == "proxycommand" { // a shell takes it apart
+	if o.keyword == "proxycommand" { // the shell splits the command
 		o.args = []string{rest}
 	} else if o.args, o.err = splitArguments(rest); o.err != nil {
 		return o
 	}
 	if len(o.args) == 0 || o.args[0] == "" {
-		o.err = errors.New("a value is missing")
+		o.err = errors.New("missing value")
 		return o
 	}
 	o.err = checkOption(o.keyword, o.args)
 	return o
 }
 
-// splitArguments goes by quotes, backslashes and comments as ssh(1) does.
+// splitArguments splits a line into arguments. It handles quotes, backslashes and comments as ssh(1) does.
 func splitArguments(s string) ([]string, error) {
 	var args []string
 	for {
@@ -90,7 +91,7 @@ func splitArguments(s string) ([]string, error) {
 			}
 		}
 		if quote != 0 {
-			return nil, errors.New("a quote is not closed")
+			return nil, errors.New("unterminated quote")
 		}
 		args = append(args, string(arg))
 	}

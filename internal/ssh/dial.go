@@ -16,61 +16,60 @@ import (
 	"golang.org/x/sync/singleflight"
 )
 
-// Config is what connections are made with. The zero value is what ssh(1) uses of the user's, and asks nothing.
+// Config configures a Dialer. The zero value uses the same files and agent as ssh(1), and never prompts.
 type Config struct {
-	// Home is the directory that ~ stands for; the user's if empty.
+	// Home is the directory that ~ expands to. The default is the user's home directory.
 	Home string
-	// Dir is where a relative Target.Key is looked for, before the working directory.
+	// Dir is searched for a relative Target.Key before the working directory is.
 	Dir string
-	// Settings is the file with the user's settings; ~/.ssh/config if empty.
+	// Settings is the user's SSH configuration file. The default is ~/.ssh/config.
 	Settings string
-	// System is the directory with the system's ssh_config and ssh_known_hosts; /etc/ssh if empty.
+	// System is the directory of the system-wide ssh_config and ssh_known_hosts. The default is /etc/ssh.
 	System string
-	// KnownHosts are the user's files of known hosts, unless settings name others; ~/.ssh/known_hosts and known_hosts2
-	// if empty. New hosts are added to the first.
+	// KnownHosts lists the user's known hosts files, unless the SSH configuration names others. The default is
+	// ~/.ssh/known_hosts and known_hosts2. New hosts are added to the first file.
 	KnownHosts []string
-	// Agent is the socket of ssh-agent; that of the environment if empty, and none if NoAgent.
+	// Agent is the socket of ssh-agent. The default is $SSH_AUTH_SOCK, and NoAgent disables the agent.
 	Agent string
-	// FirstContact is asked whether a host that is not known is the right one; nil refuses it. It is asked one question
-	// at a time.
+	// FirstContact decides whether to trust an unknown host key. If it is nil, unknown keys are rejected. Calls are
+	// serialized.
 	FirstContact func(context.Context, FirstContact) (bool, error)
-	// Passphrase is asked for the passphrase of a key; nil skips keys that have one. It is asked one question at
-	// a time.
+	// Passphrase returns the passphrase of a key. If it is nil, encrypted keys are skipped. Calls are serialized.
 	Passphrase func(ctx context.Context, file string) ([]byte, error)
-	// Timeout for a host to answer and to log in; 15 s if 0.
+	// Timeout limits the time to connect and log in. The default is 15 s.
 	Timeout time.Duration
-	// KeepAlive is how often a host has to show that it is there; 5 s if 0. It is given up after three times without an
-	// answer.
+	// KeepAlive is the keepalive interval. The default is 5 s. The connection is closed after three intervals without a
+	// response.
 	KeepAlive time.Duration
-	// Notice is told what a user should know, each thing once; may be nil.
+	// Notice, if not nil, receives messages for the user. Each distinct message is delivered once.
 	Notice func(message string)
 }
 
-// Dialer makes connections. Its methods may be called from many goroutines at once.
+// Dialer opens SSH connections. It is safe for concurrent use.
 type Dialer struct {
 	config Config
 	local  *workstation
 	hosts  *hostKeys
 	keys   *identities
-	ctx    context.Context // of bastions, which outlive who asked for them first
+	ctx    context.Context // for bastion connections, which outlive the call that opened them
 	stop   context.CancelFunc
 
 	mu       sync.Mutex
-	bastions map[string]*Client // by their routes' id
+	bastions map[string]*Client // keyed by route ID
 	joining  singleflight.Group
 
-	authorized once[error] // bastions, by their routes' id
+	authorized once[error] // results for bastions, keyed by route ID
 }
 
-// NoAgent is a Config.Agent that stands for none.
+// NoAgent is the Config.Agent value that disables ssh-agent.
 const NoAgent = "none"
 
-// NewDialer makes a Dialer. Files are read when they are needed.
+// NewDialer returns a Dialer. Configuration and key files are read on first use.
 func NewDialer(c Config) (*Dialer, error) {
 	if c.Home == "" {
 		home, err := os.UserHomeDir()
 		if err != nil {
-			return nil, fmt.Errorf("looking for your home directory: %w", err)
+			return nil, fmt.Errorf("finding your home directory: %w", err)
 		}
 		c.Home = home
 	}
@@ -98,7 +97,7 @@ func NewDialer(c Config) (*Dialer, error) {
 	return d, nil
 }
 
-// Close ends the connections to bastions and agents.
+// Close closes the connections to bastions and agents.
 func (d *Dialer) Close() {
 	d.stop()
 	d.mu.Lock()
@@ -110,7 +109,7 @@ func (d *Dialer) Close() {
 	d.keys.close()
 }
 
-// Dial connects to a host. What fails is an *Error, unless the context ended.
+// Dial connects to a host. The error is an *Error, unless the context ended.
 func (d *Dialer) Dial(ctx context.Context, t Target) (*Client, error) {
 	r, err := d.route(ctx, t)
 	if err != nil {
@@ -127,11 +126,12 @@ func (d *Dialer) route(ctx context.Context, t Target) (*route, error) {
 	return r, ctx.Err()
 }
 
-// maxTries bounds how often a connection is tried again, after somebody was asked something or a bastion went away.
+// maxTries limits the connection attempts. An attempt is repeated after a prompt, or after the connection to a bastion
+// was lost.
 const maxTries = 5
 
-// dial connects, with keys if the password is nil. What a person must be asked is asked between handshakes, which would
-// not wait for an answer.
+// dial connects, using keys if password is nil. The user is prompted between handshakes, because a handshake would time
+// out while waiting for the answer.
 func (d *Dialer) dial(ctx context.Context, r *route, password []byte) (*Client, error) {
 	var err error
 	for range maxTries {
@@ -145,7 +145,7 @@ func (d *Dialer) dial(ctx context.Context, r *route, password []byte) (*Client, 
 		case errors.As(err, &locked):
 			err = d.keys.unlock(ctx, locked.file)
 		case errors.Is(err, errBastionEnded) && ctx.Err() == nil:
-			continue // through a new one, or to what is wrong with it
+			continue // reconnect to the bastion, or get its actual error
 		default:
 			return c, err
 		}
@@ -154,9 +154,9 @@ func (d *Dialer) dial(ctx context.Context, r *route, password []byte) (*Client, 
 		}
 	}
 	if err == nil {
-		err = errors.New("it asks for more and more")
+		err = errors.New("the login still needs another prompt")
 	}
-	return nil, &Error{Host: r.name, Address: r.address, Reason: Unreachable, Err: fmt.Errorf("after %d tries: %w",
+	return nil, &Error{Host: r.name, Address: r.address, Reason: Unreachable, Err: fmt.Errorf("after %d attempts: %w",
 		maxTries, err)}
 }
 
@@ -167,7 +167,7 @@ func (d *Dialer) connect(ctx context.Context, r *route, password []byte) (*Clien
 		}
 		return r.fails(reason, err, fix)
 	}
-	// Before the clock starts: none of this is the host's fault.
+	// Do this before the timeout starts, since none of it depends on the host.
 	login := d.keys.login(r)
 	login.password = password
 	trust, err := d.hosts.trust(r)
@@ -184,12 +184,12 @@ func (d *Dialer) connect(ctx context.Context, r *route, password []byte) (*Clien
 	defer cancel()
 	raw, err := reach(within, r, bastion)
 	if err != nil {
-		return nil, fails(Unreachable, err, "Is it on, is its address right, does a firewall keep port "+
-			port(r.address)+" from you?")
+		return nil, fails(Unreachable, err, "Check that the host is running, that its address is correct, "+
+			"and that no firewall blocks port "+port(r.address))
 	}
 	conn := &listening{Conn: raw}
 	algorithms, known := trust.algorithms()
-	// What callbacks say is wrapped by the library in words that cannot be told apart, so it is kept here.
+	// The SSH library wraps callback errors in indistinguishable messages, so save the error here.
 	var key error
 	var verified ssh.PublicKey
 	config := &ssh.ClientConfig{
@@ -206,7 +206,7 @@ func (d *Dialer) connect(ctx context.Context, r *route, password []byte) (*Clien
 		BannerCallback: func(string) error { return nil },
 	}
 	login.configure(config)
-	// The connection is closed when the time is over, which ends the handshake.
+	// Closing the connection on timeout aborts the handshake.
 	stop := context.AfterFunc(within, func() { _ = conn.Close() })
 	c, channels, requests, err := ssh.NewClientConn(conn, r.address, config)
 	if !stop() && err == nil {
@@ -227,26 +227,26 @@ func (d *Dialer) connect(ctx context.Context, r *route, password []byte) (*Clien
 		return nil, key
 	case errors.As(err, &negotiation) && known && strings.Contains(negotiation.What, "host key"):
 		return nil, keyChanged(r,
-			fmt.Errorf("it offers keys of the kinds %s, and is known by one of %s",
+			fmt.Errorf("the host offers key types %s, but its known key is of type %s",
 				strings.Join(negotiation.RequestedAlgorithms, ", "), strings.Join(algorithms, ", ")))
 	case proxy != nil && verified == nil:
-		return nil, fails(Unreachable, fmt.Errorf("through its ProxyCommand, which said %q: %w", &proxy.stderr,
-			cmp.Or(within.Err(), err)), "Does ssh reach the host without asking anything?")
+		return nil, fails(Unreachable, fmt.Errorf("ProxyCommand failed with output %q: %w", &proxy.stderr,
+			cmp.Or(within.Err(), err)), "Check that ssh reaches the host without prompting")
 	case within.Err() != nil:
-		return nil, fails(Unreachable, fmt.Errorf("it took the connection, but said nothing for %s: %w",
-			d.config.Timeout, within.Err()), "Is it sshd that answers there, and is it healthy?")
+		return nil, fails(Unreachable, fmt.Errorf("the host accepted the connection, but the SSH handshake did not finish within %s: %w",
+			d.config.Timeout, within.Err()), "Check that sshd is listening on that port and is healthy")
 	}
 	if refusal := login.refusal(r, err); refusal != nil {
 		return nil, refusal
 	}
-	return nil, fails(Unreachable, err, "Is it sshd that answers there?")
+	return nil, fails(Unreachable, err, "Check that sshd is listening on that port")
 }
 
-// errBastionEnded is what a connection through a bastion fails with when the one to the bastion, which may be an old
-// one, is gone.
-var errBastionEnded = errors.New("the connection to the bastion has ended")
+// errBastionEnded means that a connection through a bastion failed because the shared, possibly stale, connection to
+// the bastion was lost.
+var errBastionEnded = errors.New("the connection to the bastion was lost")
 
-// reach opens a connection to a host, through its bastion or its ProxyCommand if it has one.
+// dialTransport opens the connection that carries SSH to a host, through its bastion or ProxyCommand if it has one.
 func reach(ctx context.Context, r *route, bastion *Client) (net.Conn, error) {
 	if r.proxy != "" {
 		return startProxy(ctx, r.proxy)
@@ -255,8 +255,8 @@ func reach(ctx context.Context, r *route, bastion *Client) (net.Conn, error) {
 		return (&net.Dialer{}).DialContext(ctx, "tcp", r.address)
 	}
 	conn, err := bastion.ssh.DialContext(ctx, "tcp", r.address)
-	// What is not the bastion's own refusal is the end of the connection to it, in words of the library that differ by
-	// where it was.
+	// Any error other than a refusal by the bastion means that the connection to the bastion was lost. The library's
+	// message for that varies.
 	var refused *ssh.OpenChannelError
 	if err != nil && !errors.As(err, &refused) {
 		select {
@@ -276,8 +276,8 @@ func port(address string) string {
 	return p
 }
 
-// bastion is the connection to a bastion, which all hosts behind it share. It is made for all of them, so it does not
-// end with who asked first.
+// bastion returns the connection to a bastion, which all hosts behind it share. The connection therefore does not end
+// with the context of the first caller.
 func (d *Dialer) bastion(ctx context.Context, r *route) (*Client, error) {
 	id := r.id()
 	live := func() *Client {

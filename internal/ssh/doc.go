@@ -1,5 +1,5 @@
-// Package ssh connects to hosts as a person's own ssh does: with the keys, the agent, the known hosts and the
-// configuration that are there. What is wrong with a connection it says so that somebody can act on it.
+// Package ssh connects to hosts the way the user's own ssh does, with the existing keys, agent, known hosts and
+// configuration. Its errors state what failed and how to fix it.
 //
-// The package knows hosts as addresses. It knows neither clusters nor what is run on hosts.
+// The package knows hosts only as addresses. It knows nothing about clusters or about what runs on the hosts.
 package ssh

@@ -5,27 +5,27 @@ import (
 	"strings"
 )
 
-// Reason is why a host cannot be connected to.
+// Reason classifies a connection failure.
 type Reason string
 
-// The reasons.
+// The reasons for a connection failure.
 const (
-	Unreachable Reason = "unreachable" // no answer, or not from sshd
-	// it answers for the first time, and nobody said that it is the right one
+	Unreachable Reason = "unreachable" // no response, or not from sshd
+	// HostKeyUnknown means that the host is new and its key has not been accepted.
 	HostKeyUnknown Reason = "host key unknown"
-	HostKeyChanged Reason = "host key changed" // it is not who answered before
+	HostKeyChanged Reason = "host key changed" // the key differs from the known one, or is revoked
 	LoginRefused   Reason = "login refused"
-	Misconfigured  Reason = "misconfigured" // on this side
+	Misconfigured  Reason = "misconfigured" // an error in the local configuration
 )
 
-// Error is why a host cannot be connected to, and what to do.
+// Error describes a connection failure and its remedy.
 type Error struct {
 	Host, Address string
 	Reason        Reason
 	Err           error
 	Remedy        string
 
-	takesPassword bool // the host refused keys, and offers a login by password
+	takesPassword bool // the host refused all keys but offers password authentication
 }
 
 func (r *route) fails(reason Reason, err error, fix string) *Error {

@@ -18,15 +18,15 @@ import (
 	"golang.org/x/crypto/ssh/knownhosts"
 )
 
-// FirstContact is a host that is not known yet, for a person to judge.
+// FirstContact describes an unknown host key for the user to accept or reject.
 type FirstContact struct {
-	Host        string // its name, for users
+	Host        string // the host's display name
 	Address     string // host:port
 	KeyType     string // "ssh-ed25519"
 	Fingerprint string // "SHA256:…", as ssh-keygen -l shows it
 }
 
-// hostKeys reads the files of known hosts, and adds to them.
+// hostKeys reads known hosts files and adds new hosts to them.
 type hostKeys struct {
 	ask    func(context.Context, FirstContact) (bool, error)
 	notice func(string)
@@ -34,7 +34,7 @@ type hostKeys struct {
 	mu    sync.Mutex
 	files map[string]*knownFile
 
-	asking chan struct{} // one question at a time: holds one token
+	asking chan struct{} // one-slot semaphore that serializes prompts
 }
 
 func newHostKeys(c Config) *hostKeys {
@@ -42,7 +42,7 @@ func newHostKeys(c Config) *hostKeys {
 		asking: make(chan struct{}, 1)}
 }
 
-// file reads a file, unless it is as it was when it was read. The caller holds mu.
+// file returns a parsed known hosts file, rereading it only if it has changed. The caller must hold mu.
 func (h *hostKeys) file(name string) (*knownFile, error) {
 	info, err := os.Stat(name)
 	if err != nil {
@@ -61,7 +61,7 @@ func (h *hostKeys) file(name string) (*knownFile, error) {
 	return f, nil
 }
 
-// trust is what the files say of a host now.
+// trust returns the current known hosts entries for a host.
 func (h *hostKeys) trust(r *route) (trust, error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -72,7 +72,7 @@ func (h *hostKeys) trust(r *route) (trust, error) {
 			continue
 		}
 		if err != nil {
-			return t, r.fails(Misconfigured, fmt.Errorf("reading the known hosts: %w", err), "")
+			return t, r.fails(Misconfigured, fmt.Errorf("reading known hosts: %w", err), "")
 		}
 		if t.keys = append(t.keys, f.find(r.knownAs)...); r.knownAs != r.principal {
 			t.portless = append(t.portless, f.find(r.principal)...)
@@ -81,7 +81,8 @@ func (h *hostKeys) trust(r *route) (trust, error) {
 	return t, nil
 }
 
-// stillUnknown looks at a host again. Somebody else may have accepted this key meanwhile, or another.
+// stillUnknown reports whether a host is still unknown. Another goroutine or process may have accepted this key, or a
+// different one, in the meantime.
 func (h *hostKeys) stillUnknown(r *route, shown ssh.PublicKey) (bool, error) {
 	t, err := h.trust(r)
 	if err != nil {
@@ -93,9 +94,9 @@ func (h *hostKeys) stillUnknown(r *route, shown ssh.PublicKey) (bool, error) {
 	return false, err
 }
 
-// meet asks whether a host that is not known is the right one, and remembers it for good if so. Whatever became of the
-// host meanwhile, in this process or another, it is looked at again after every wait: only a host that is still unknown
-// is accepted.
+// acceptNewKey asks whether to trust an unknown host key, and stores the key if so. It checks the known hosts again
+// after every wait, because this or another process may have added the host. It accepts a key only for a host that is
+// still unknown.
 func (h *hostKeys) meet(ctx context.Context, r *route, unknown unknownKeyError) error {
 	select {
 	case h.asking <- struct{}{}:
@@ -110,22 +111,22 @@ func (h *hostKeys) meet(ctx context.Context, r *route, unknown unknownKeyError) 
 	first := FirstContact{Host: r.name, Address: r.address, KeyType: key.Type(),
 		Fingerprint: ssh.FingerprintSHA256(key)}
 	refused := func(then string) error {
-		return r.fails(HostKeyUnknown, fmt.Errorf("it answers for the first time, with the key %s %s%s", first.KeyType,
-			first.Fingerprint, unknown.note), "Compare the fingerprint with the host's own (ssh-keygen -lf "+
-			hostKeyFile(key.Type())+" there), then "+then)
+		return r.fails(HostKeyUnknown, fmt.Errorf("this is the first connection to the host, and its key is %s %s%s", first.KeyType,
+			first.Fingerprint, unknown.note), "Verify the fingerprint (run ssh-keygen -lf "+
+			hostKeyFile(key.Type())+" on the host), then "+then)
 	}
-	const accept = "accept it when asked, or with --accept-new-host-keys"
+	const accept = "accept the key when prompted, or with --accept-new-host-keys"
 	switch {
 	case r.checking == "yes":
-		return refused("add it to " + r.known[0] + ": your SSH configuration has StrictHostKeyChecking yes")
+		return refused("add the key to " + r.known[0] + ", because your SSH configuration sets StrictHostKeyChecking yes")
 	case slices.Contains([]string{"accept-new", "no", "off"}, r.checking):
-		h.notice(fmt.Sprintf("%s is new%s; its %s key %s is accepted by StrictHostKeyChecking %s", r.name,
+		h.notice(fmt.Sprintf("%s is a new host%s; accepted its %s key %s because of StrictHostKeyChecking %s", r.name,
 			unknown.note, first.KeyType, first.Fingerprint, r.checking))
 	case h.ask == nil:
 		return refused(accept)
 	default:
 		if unknown.note != "" {
-			h.notice(r.name + " is not known" + unknown.note)
+			h.notice(r.name + " is not a known host" + unknown.note)
 		}
 		if yes, err := h.ask(ctx, first); err != nil || !yes {
 			return cmp.Or(err, refused(accept))
@@ -134,15 +135,16 @@ func (h *hostKeys) meet(ctx context.Context, r *route, unknown unknownKeyError) 
 	return h.remember(ctx, r, unknown.key)
 }
 
-// remember adds a host to the user's first file, if it is still unknown when nobody else can write to that.
+// saveKey adds a host key to the user's first known hosts file. It does so only if the host is still unknown once the
+// file is locked.
 func (h *hostKeys) remember(ctx context.Context, r *route, shown ssh.PublicKey) error {
 	file := r.known[0]
 	if err := os.MkdirAll(filepath.Dir(file), 0o700); err != nil {
-		return fmt.Errorf("remembering a host's key: %w", err)
+		return fmt.Errorf("saving the host key: %w", err)
 	}
 	f, err := os.OpenFile(file, os.O_RDWR|os.O_CREATE|os.O_APPEND, 0o600)
 	if err != nil {
-		return fmt.Errorf("remembering a host's key: %w", err)
+		return fmt.Errorf("saving the host key: %w", err)
 	}
 	defer f.Close()
 	lock := flock.New(file)
@@ -154,12 +156,13 @@ func (h *hostKeys) remember(ctx context.Context, r *route, shown ssh.PublicKey) 
 		return err
 	}
 	if err := errors.Join(h.add(f, r, plainKey(shown)), f.Sync()); err != nil {
-		return fmt.Errorf("remembering a host's key: %w", err)
+		return fmt.Errorf("saving the host key: %w", err)
 	}
 	return nil
 }
 
-// add writes the line of a host, and notes it: the file is not read again for each of thousands of new hosts.
+// add appends a host's line to the file and updates the cache, so that the file is not reread for each of thousands of
+// new hosts.
 func (h *hostKeys) add(f *os.File, r *route, key ssh.PublicKey) error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -172,7 +175,7 @@ func (h *hostKeys) add(f *os.File, r *route, key ssh.PublicKey) error {
 		line = knownhosts.HashHostname(line)
 	}
 	line += " " + string(ssh.MarshalAuthorizedKey(key))
-	// After a last line that somebody left without its end.
+	// The existing last line may lack a newline.
 	last := make([]byte, 1)
 	if _, err := f.ReadAt(last, known.info.Size()-1); err == nil && last[0] != '\n' {
 		line = "\n" + line
@@ -186,7 +189,7 @@ func (h *hostKeys) add(f *os.File, r *route, key ssh.PublicKey) error {
 	return nil
 }
 
-// hostKeyFile is where sshd has its public key of a type by default.
+// hostKeyFile returns the default path of sshd's public key of a given type.
 func hostKeyFile(keyType string) string {
 	kind := strings.TrimPrefix(keyType, "ssh-")
 	if strings.HasPrefix(keyType, "ecdsa-") {

@@ -9,7 +9,8 @@ import (
 	"strings"
 )
 
-// otherKeywords are patterns for those of ssh_config(5) that have no effect here: sessions, forwarding, algorithms.
+// otherKeywords holds patterns for the ssh_config(5) keywords that are ignored: those for sessions, forwarding and
+// algorithms.
 const otherKeywords = `
 addkeystoagent addressfamily applemultipath batchmode canonicalizepermittedcnames casignaturealgorithms
 challengeresponseauthentication channeltimeout checkhostip cipher ciphers clearallforwardings compression
@@ -24,12 +25,14 @@ sendenv serveralivecountmax serveraliveinterval sessiontype setenv stdinnull str
 tcpkeepalive tunnel tunneldevice updatehostkeys usekeychain useprivilegedport useroaming verifyhostkeydns
 versionaddendum visualhostkey warnweakcrypto xauthlocation`
 
-// unsupportedKeywords would change how a host is reached or verified, so users are told where one applies.
+// unsupportedKeywords lists keywords that would change how a host is reached or verified. The user is notified when one
+// applies.
 const unsupportedKeywords = "bindaddress bindinterface knownhostscommand pkcs11provider proxyusefdpass refuseconnection"
 
 var errUnknownKeyword = errors.New("unknown keyword")
 
-// checkOption says what is wrong with a keyword, in lower case, and its arguments. It gives choices one spelling.
+// checkOption validates a lower-case keyword and its arguments. It normalizes the spelling of enumerated values in
+// place.
 func checkOption(keyword string, args []string) error {
 	choice := func(others ...string) error {
 		args[0] = strings.NewReplacer("true", "yes", "false", "no").Replace(strings.ToLower(args[0]))

@@ -20,14 +20,14 @@ const (
 	markRevoked = "@revoked"
 )
 
-// knownKey is what a line of known_hosts says of the hosts that it is for.
+// knownKey is the key and marker on a known_hosts line.
 type knownKey struct {
 	place  string // file:line
 	marker string
 	key    ssh.PublicKey
 }
 
-// knownLine is such a line. It names hosts by patterns, or one by a hash.
+// knownLine is a known_hosts line. It matches hosts by patterns, or a single host by a hash.
 type knownLine struct {
 	knownKey
 	patterns []string
@@ -35,14 +35,14 @@ type knownLine struct {
 	sum      []byte
 }
 
-// knownFile is a known_hosts file that was read. It is for one goroutine at a time.
+// knownFile is a parsed known_hosts file. It is not safe for concurrent use.
 type knownFile struct {
 	info  fs.FileInfo
 	lines []knownLine
-	found map[string][]knownKey // by host: a search costs a hash for each hashed line
+	found map[string][]knownKey // cache by host, since a search computes a hash for each hashed line
 }
 
-// parseKnownHosts takes a file apart, and tells of the lines that it skips.
+// parseKnownHosts parses a known_hosts file and reports the lines that it skips through notice.
 func parseKnownHosts(file, content string, notice func(string)) *knownFile {
 	f := &knownFile{found: map[string][]knownKey{}}
 	for i, text := range strings.Split(content, "\n") {
@@ -52,7 +52,7 @@ func parseKnownHosts(file, content string, notice func(string)) *knownFile {
 		}
 		line, err := parseKnownLine(fields)
 		if line.place = fmt.Sprintf("%s:%d", file, i+1); err != nil {
-			notice(fmt.Sprintf("%s: %v; the line is skipped", line.place, err))
+			notice(fmt.Sprintf("%s: %v; skipping the line", line.place, err))
 			continue
 		}
 		f.lines = append(f.lines, line)
@@ -85,13 +85,13 @@ func parseKnownLine(fields []string) (l knownLine, err error) {
 		l.sum, err = base64.StdEncoding.DecodeString(second)
 	}
 	if err != nil || len(l.sum) != sha1.Size {
-		return l, errors.New("invalid hash of a host name")
+		return l, errors.New("invalid hashed host name")
 	}
 	l.salted = hmac.New(sha1.New, salt)
 	return l, nil
 }
 
-// find is what the file says of a host, which is written as it is there: host, or [host]:port.
+// find returns the entries for a host, given in known_hosts syntax: host, or [host]:port.
 func (f *knownFile) find(host string) []knownKey {
 	keys, done := f.found[host]
 	if done {
@@ -106,7 +106,7 @@ func (f *knownFile) find(host string) []knownKey {
 			_, _ = l.salted.Write(name)
 			fits = bytes.Equal(l.salted.Sum(sum), l.sum)
 		}
-		if fits || l.marker == markRevoked { // a stolen key is no better under another name
+		if fits || l.marker == markRevoked { // a revoked key is revoked for every host
 			keys = append(keys, l.knownKey)
 		}
 	}

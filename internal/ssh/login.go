@@ -9,28 +9,28 @@ import (
 	"golang.org/x/crypto/ssh"
 )
 
-// ErrWrongPassword is in the error of a login whose password the host did not take.
-var ErrWrongPassword = errors.New("the password was refused")
+// ErrWrongPassword is wrapped in the error of a login whose password the host rejected.
+var ErrWrongPassword = errors.New("the password was rejected")
 
-// login is one attempt to log in: with a password if there is one, or else with keys. The library wraps what callbacks
-// say in words that cannot be told apart, so it is kept here.
+// login is one login attempt, with a password if one is set and otherwise with keys. It also records what happened in
+// the callbacks, because the SSH library wraps their errors in indistinguishable messages.
 type login struct {
 	password []byte
 	signers  []ssh.Signer
-	tried    []string // the keys, for users
+	tried    []string // descriptions of the keys, for error messages
 
-	locked   error    // the host takes a key whose passphrase is not known
-	methods  []string // that the host takes
-	partial  bool     // the host took something, and wants more
-	sent     bool     // the password
-	question string   // of the host, that the password does not answer
+	locked   error    // set if the host accepts a key that is not unlocked yet
+	methods  []string // authentication methods that the host offers
+	partial  bool     // one method succeeded, but the host requires another
+	sent     bool     // the password was sent
+	question string   // a prompt from the host that the password does not answer
 }
 
 func (l *login) configure(c *ssh.ClientConfig) {
 	c.AuthCallback = func(c *ssh.ClientAuthContext) (ssh.AuthMethod, error) {
 		l.methods, l.partial = c.AllowedMethods, len(c.PartialSuccessMethods) > 0
 		if l.sent {
-			// A password is not sent again by another method: each failure counts towards locking the account.
+			// Do not resend the password with another method, because each failure counts towards locking the account.
 			return nil, errors.New("unable to authenticate")
 		}
 		return nil, nil
@@ -44,7 +44,8 @@ func (l *login) configure(c *ssh.ClientConfig) {
 	}
 }
 
-// answer gives the password for the first hidden question, and for no other: that asks for a code or a new password.
+// answer answers the first hidden prompt with the password. It refuses any other prompt, which would be for a one-time
+// code or a new password.
 func (l *login) answer(_, _ string, questions []string, shown []bool) ([]string, error) {
 	switch {
 	case len(questions) == 0:
@@ -57,7 +58,7 @@ func (l *login) answer(_, _ string, questions []string, shown []bool) ([]string,
 	return []string{string(l.password)}, nil
 }
 
-// keys says for users which keys there are.
+// describeKeys lists the keys that were tried, for error messages.
 func (l *login) keys() string {
 	if len(l.tried) == 0 {
 		return "no keys were found"
@@ -65,37 +66,38 @@ func (l *login) keys() string {
 	return "keys tried: " + strings.Join(l.tried, ", ")
 }
 
-// refusal explains the error of a handshake; nil if that did not fail at the login.
+// refusal explains a failed handshake. It returns nil if the failure was not an authentication failure.
 func (l *login) refusal(r *route, err error) *Error {
 	tooMany := strings.Contains(err.Error(), "oo many authentication failures")
 	switch {
 	case l.question != "":
-		return r.fails(LoginRefused, fmt.Errorf("it asks %s for more than a password: %q", r.user, l.question),
-			"Log in with ssh to change an expired password; with a second factor, use ssh-copy-id")
+		return r.fails(LoginRefused, fmt.Errorf("the host prompts %s for more than a password: %q", r.user, l.question),
+			"If the password has expired, log in with ssh and change it; if a second factor is required, use ssh-copy-id")
 	case !tooMany && !strings.Contains(err.Error(), "unable to authenticate"):
 		return nil
 	case l.partial:
-		return r.fails(LoginRefused, fmt.Errorf("it wants a second factor of %s: %q", r.user, l.methods),
-			"Let this user log in with a key alone (AuthenticationMethods in sshd_config)")
+		return r.fails(LoginRefused, fmt.Errorf("the host requires a second factor for %s: %q", r.user, l.methods),
+			"Allow this user to log in with only a key (AuthenticationMethods in sshd_config)")
 	case l.sent && r.user == "root":
-		return r.fails(LoginRefused, fmt.Errorf("root may not log in; %w", ErrWrongPassword),
-			"By default sshd takes no password of root (PermitRootLogin): name another user in the cluster file")
+		return r.fails(LoginRefused, fmt.Errorf("authentication failed for root; %w", ErrWrongPassword),
+			"By default, sshd does not accept passwords for root (PermitRootLogin): specify another user in the cluster file")
 	case l.sent:
-		return r.fails(LoginRefused, fmt.Errorf("%s may not log in; %w", r.user, ErrWrongPassword),
-			"Check the user and the password")
+		return r.fails(LoginRefused, fmt.Errorf("authentication failed for %s; %w", r.user, ErrWrongPassword),
+			"Check the user name and the password")
 	}
-	e := r.fails(LoginRefused, fmt.Errorf("%s may not log in; %s", r.user, l.keys()), "Put a public key into ~"+r.user+
-		"/.ssh/authorized_keys there, or say in the cluster file which user and key to use")
+	e := r.fails(LoginRefused, fmt.Errorf("authentication failed for %s; %s", r.user, l.keys()),
+		"Add your public key to ~"+r.user+
+			"/.ssh/authorized_keys on the host, or specify the user and key in the cluster file")
 	if tooMany {
-		e.Err = fmt.Errorf("it takes no more keys of %s; %s", r.user, l.keys())
-		e.Remedy = "Say in the cluster file which key to use, or IdentitiesOnly yes in ~/.ssh/config"
+		e.Err = fmt.Errorf("too many authentication failures for %s; %s", r.user, l.keys())
+		e.Remedy = "Specify the key in the cluster file, or set IdentitiesOnly yes in ~/.ssh/config"
 	}
 	e.takesPassword = l.password == nil &&
 		(slices.Contains(l.methods, "password") || slices.Contains(l.methods, "keyboard-interactive"))
 	if e.takesPassword {
-		e.Remedy += `. If you have a password, "kubewright authorize" puts your key there`
+		e.Remedy += `. If you have a password, "kubewright authorize" installs your key`
 	} else {
-		e.Remedy += ". The host takes no passwords"
+		e.Remedy += ". The host does not accept passwords"
 	}
 	return e
 }

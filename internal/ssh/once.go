@@ -2,7 +2,7 @@ package ssh
 
 import "sync"
 
-// once computes one value for each key; others who ask meanwhile wait for it. The zero value is ready.
+// once computes a value once per key. Concurrent callers wait for the result. The zero value is ready to use.
 type once[T any] struct{ values sync.Map }
 
 func (o *once[T]) get(key string, compute func() T) T {

@@ -2,7 +2,7 @@ package ssh
 
 import "strings"
 
-// matches says whether a text fits a pattern of ssh_config(5), in which only * and ? are special.
+// matches reports whether text matches an ssh_config(5) pattern, in which only * and ? are special.
 func matches(pattern, text string) bool {
 	p, t, star, resume := 0, 0, -1, 0
 	for t < len(text) {
@@ -22,7 +22,7 @@ func matches(pattern, text string) bool {
 	return strings.TrimLeft(pattern[p:], "*") == ""
 }
 
-// matchesAny says whether a text fits one of the patterns, and none of those that are negated by !.
+// matchesAny reports whether text matches at least one of the patterns and none of those negated with !.
 func matchesAny(patterns []string, text string) bool {
 	found := false
 	for _, p := range patterns {
@@ -36,7 +36,7 @@ func matchesAny(patterns []string, text string) bool {
 	return found
 }
 
-// matchesFolded is matchesAny for patterns that are separated by commas, whatever the case.
+// matchesFolded is like matchesAny, but takes comma-separated patterns and ignores case.
 func matchesFolded(patterns, text string) bool {
 	return matchesAny(strings.Split(strings.ToLower(patterns), ","), strings.ToLower(text))
 }

@@ -14,12 +14,12 @@ import (
 // proxied is a connection over the standard input and output of a ProxyCommand.
 type proxied struct {
 	net.Conn
-	end    func() // ends the command, and waits for that
+	end    func() // stops the command and waits for it to exit
 	stderr tail   // complete after Close
 }
 
 func startProxy(ctx context.Context, command string) (net.Conn, error) {
-	// No other command may inherit an end, or the connection would outlive this one.
+	// No other command may inherit either socket, or the connection would outlive this command.
 	syscall.ForkLock.RLock()
 	pair, err := syscall.Socketpair(syscall.AF_UNIX, syscall.SOCK_STREAM, 0)
 	if err == nil {
@@ -39,7 +39,7 @@ func startProxy(ctx context.Context, command string) (net.Conn, error) {
 	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	cmd := shell(ctx, "exec "+command)
 	cmd.Stdin, cmd.Stdout, cmd.Stderr, cmd.WaitDelay = theirs, theirs, &p.stderr, time.Second
-	// Away from the terminal: after the first Ctrl-C, running steps need their connections to finish.
+	// Detach from the terminal, because running steps need their connections to finish after the first Ctrl-C.
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
 	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGHUP) }
 	p.end = sync.OnceFunc(func() {
@@ -48,7 +48,7 @@ func startProxy(ctx context.Context, command string) (net.Conn, error) {
 	})
 	if err := cmd.Start(); err != nil {
 		_ = p.Close()
-		return nil, fmt.Errorf("starting its ProxyCommand: %w", err)
+		return nil, fmt.Errorf("starting ProxyCommand: %w", err)
 	}
 	return p, nil
 }
@@ -58,7 +58,7 @@ func (p *proxied) Close() error {
 	return p.Conn.Close()
 }
 
-// tail keeps the end of what is written to it.
+// tail keeps the last 500 bytes written to it.
 type tail struct{ text string }
 
 func (t *tail) Write(p []byte) (int, error) {

@@ -10,7 +10,8 @@ import (
 	"golang.org/x/crypto/ssh"
 )
 
-// checkRevoked looks for a host's key in RevokedHostKeys. As with ssh(1), a file that cannot be read refuses all keys.
+// checkRevoked returns an error if a host key is listed in RevokedHostKeys. As with ssh(1), an unreadable file rejects
+// all keys.
 func checkRevoked(ctx context.Context, r *route, shown ssh.PublicKey) error {
 	for _, file := range r.revoked {
 		if revoked, err := revokedIn(ctx, file, shown); err != nil {
@@ -22,7 +23,8 @@ func checkRevoked(ctx context.Context, r *route, shown ssh.PublicKey) error {
 	return nil
 }
 
-// revokedIn looks in a list of public keys, or has ssh-keygen look in a key revocation list (KRL).
+// revokedIn reports whether a file revokes a key. The file is a list of public keys, or a key revocation list (KRL),
+// which is queried with ssh-keygen.
 func revokedIn(ctx context.Context, file string, shown ssh.PublicKey) (bool, error) {
 	content, err := os.ReadFile(file)
 	if err != nil {

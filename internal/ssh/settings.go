@@ -13,29 +13,31 @@ import (
 	"strings"
 )
 
-// settings is what the user's and the system's ssh_config(5) say of one host: what ssh -G prints, with which tests
-// compare it. ssh itself is not asked: it may be missing, takes 10 ms a host, and refuses a file for one line.
+// settings is the effective ssh_config(5) for one host, from the user's and the system's files. It corresponds to the
+// output of ssh -G, which the tests compare it with. ssh itself is not used because it may be missing, takes 10 ms per
+// host, and rejects a whole file for one invalid line.
 type settings struct {
 	on        *workstation
-	original  string // the address as it was given
-	name      string // what Host lines are compared with
+	original  string // the address as given
+	name      string // the name that Host patterns are matched against
 	options   map[string][]option
-	final     bool // this is the second pass
+	final     bool // true during the second pass
 	wantFinal bool
-	unsafe    error // why a line could not be followed, without which another host might answer and be trusted
+	unsafe    error // why a line was not applied whose absence could lead to trusting the wrong host
 }
 
-// source is how a file came to be read.
+// source describes how a configuration file was included.
 type source struct {
 	system   bool
-	foreign  bool     // other users can write to it, or to one that includes it
-	inactive bool     // it is included by a block that does not apply, so only a Match final in it counts
-	within   []string // the globs that led to it
+	foreign  bool     // other users can write to the file, or to one that includes it
+	inactive bool     // included by a block that does not apply, so only a Match final in it has an effect
+	within   []string // the chain of globs that included it
 }
 
-var errForeign = errors.New("commands are not run from a file that other users can change; check its owner and mode")
+var errForeign = errors.New("refusing to run commands from a file that other users can modify; check its owner and mode")
 
-// settings evaluates the files for a target, whose own values come first, like those of ssh's command line.
+// settings evaluates the configuration files for a target. The target's own values take precedence, like ssh's
+// command-line options.
 func (w *workstation) settings(ctx context.Context, t Target) (*settings, error) {
 	s := &settings{on: w, original: t.Address, name: t.Address, options: map[string][]option{}}
 	s.set("user", t.User)
@@ -58,7 +60,7 @@ func (w *workstation) settings(ctx context.Context, t Target) (*settings, error)
 	}
 	for keyword := range strings.FieldsSeq(unsupportedKeywords) {
 		if s.enabled(keyword) {
-			s.skip(s.options[keyword][0], errors.New("it is not supported"))
+			s.skip(s.options[keyword][0], errors.New("unsupported option"))
 		}
 	}
 	return s, ctx.Err()
@@ -70,7 +72,7 @@ func (s *settings) set(keyword, value string) {
 	}
 }
 
-// value is the first that a keyword was given; empty if none.
+// value returns a keyword's first value, or "" if it is not set.
 func (s *settings) value(keyword string) string {
 	if list := s.options[keyword]; len(list) > 0 {
 		return list[0].args[0]
@@ -85,7 +87,7 @@ func (s *settings) enabled(keyword string) bool {
 func (s *settings) user() string { return cmp.Or(s.value("user"), "root") }
 func (s *settings) port() string { return cmp.Or(s.value("port"), "22") }
 
-// host is the name or address to connect to, as far as it is known.
+// host returns the name or address to connect to, based on the options evaluated so far.
 func (s *settings) host() string {
 	if s.final {
 		return s.name
@@ -93,7 +95,8 @@ func (s *settings) host() string {
 	return strings.NewReplacer("%h", s.original, "%%", "%").Replace(cmp.Or(s.value("hostname"), "%h"))
 }
 
-// canonical is the host as ssh(1) looks it up: a name in lower case, perhaps with a domain; an address in short form.
+// canonical returns the host as ssh(1) canonicalizes it: a lower-case name, possibly with a domain appended, or an IP
+// address in its short form.
 func (s *settings) canonical(ctx context.Context) (string, error) {
 	if ip, err := netip.ParseAddr(s.host()); err == nil {
 		return ip.Unmap().String(), nil
@@ -113,18 +116,18 @@ func (s *settings) canonical(ctx context.Context) (string, error) {
 		}
 	}
 	if s.value("canonicalizefallbacklocal") == "no" {
-		return "", fmt.Errorf("%s is in none of the CanonicalDomains of your SSH configuration", host)
+		return "", fmt.Errorf("%s was not found in any of the CanonicalDomains in your SSH configuration", host)
 	}
 	return host, nil
 }
 
-// guards says whether a line decides where a connection leads, or which keys are refused.
+// isSecuritySensitive reports whether an option determines the route of a connection or which keys are revoked.
 func guards(o option) bool {
 	return o.keyword == "proxycommand" || o.keyword == "proxyjump" || o.keyword == "revokedhostkeys"
 }
 
-// skip tells the user that a line does not count, nor those of its block. The host fails if that was understood and
-// guards it.
+// skip notifies the user that a line, or a whole block, is ignored. If the line is valid and skipping it would drop a
+// security-sensitive option, the connection to the host fails instead.
 func (s *settings) skip(o option, why error, block ...option) {
 	if o.err == nil && (guards(o) || slices.ContainsFunc(block, guards)) {
 		s.unsafe = fmt.Errorf("%s: %.40q: %w", o.place, o.keyword, why)
@@ -134,10 +137,10 @@ func (s *settings) skip(o option, why error, block ...option) {
 	if o.keyword == "host" || o.keyword == "match" {
 		what = "block"
 	}
-	s.on.Notice(fmt.Sprintf("%s: %.40q: %v; the %s is skipped", o.place, o.keyword, why, what))
+	s.on.Notice(fmt.Sprintf("%s: %.40q: %v; skipping the %s", o.place, o.keyword, why, what))
 }
 
-// apply goes through the files that fit a glob.
+// apply evaluates the files that match a glob.
 func (s *settings) apply(ctx context.Context, glob string, from source) {
 	from.within = append(slices.Clip(from.within), glob)
 	for _, file := range s.on.read(glob) {
@@ -160,7 +163,7 @@ func (s *settings) apply(ctx context.Context, glob string, from source) {
 	}
 }
 
-// take makes a line count, unless an earlier one does in its place.
+// applyOption applies one line, unless an earlier line takes precedence.
 func (s *settings) take(ctx context.Context, o option, from source) error {
 	switch {
 	case errors.Is(o.err, errUnknownKeyword) && matchesFolded(s.value("ignoreunknown"), o.keyword):
@@ -174,7 +177,8 @@ func (s *settings) take(ctx context.Context, o option, from source) error {
 	case o.keyword == "proxycommand" && from.foreign && o.args[0] != "none":
 		return errForeign
 	case o.keyword == "userknownhostsfile" && from.system && isNoFile(o.args[0]):
-		return errors.New("hosts have to be remembered") // no reason to stop: the user may not be able to change it
+		// not fatal, since the user may be unable to edit the file
+		return errors.New("a known hosts file is required")
 	default:
 		s.options[o.keyword] = append(s.options[o.keyword], o)
 	}
@@ -197,14 +201,14 @@ func (s *settings) include(ctx context.Context, globs []string, from source) err
 			glob = filepath.Join(dir, glob)
 		}
 		if slices.Contains(from.within, glob) {
-			return errors.New("files include each other")
+			return errors.New("recursive Include")
 		}
 		s.apply(ctx, glob, from)
 	}
 	return nil
 }
 
-// applies says whether a block is for the host.
+// applies reports whether a block applies to the host.
 func (s *settings) applies(ctx context.Context, b *block, from source) (bool, error) {
 	if b.head.err != nil {
 		return false, b.head.err

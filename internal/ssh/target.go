@@ -12,39 +12,39 @@ import (
 	"strings"
 )
 
-// Target is a host to connect to, as the cluster file has it. What it leaves out, ~/.ssh/config may say.
+// Target is a host to connect to, as specified in the cluster file. Unset fields may be set by ~/.ssh/config.
 type Target struct {
 	Name    string // for messages
-	Address string // IP address, DNS name, or a Host of ~/.ssh/config
-	Port    int    // 22 if neither this nor ~/.ssh/config says
-	User    string // root if neither this nor ~/.ssh/config says
-	Key     string // file of a private key, the only one to try
-	Bastion string // to go through: [user@]address[:port]
+	Address string // IP address, DNS name, or a Host alias in ~/.ssh/config
+	Port    int    // defaults to the value in ~/.ssh/config, then 22
+	User    string // defaults to the value in ~/.ssh/config, then root
+	Key     string // private key file; if set, no other key is tried
+	Bastion string // jump host: [user@]address[:port]
 }
 
-// route is how a target is reached: all that is needed to connect.
+// route holds everything that is needed to connect to a target.
 type route struct {
 	name    string // for messages
-	given   string // the address of the target
+	given   string // the target's address as given
 	address string // host:port
 	via     *route // the bastion
-	proxy   string // the command to go through
+	proxy   string // the ProxyCommand
 
-	principal string   // that its certificate has to be for
-	knownAs   string   // in known hosts: the principal, or [principal]:port
-	known     []string // files of known hosts; new ones are added to the first
-	revoked   []string // files of revoked keys
+	principal string   // the name that a host certificate must be valid for
+	knownAs   string   // the name in known_hosts: principal, or [principal]:port
+	known     []string // known hosts files; new hosts are added to the first
+	revoked   []string // RevokedHostKeys files
 	checking  string   // StrictHostKeyChecking
-	hash      bool     // its name is hashed when it is added
+	hash      bool     // HashKnownHosts
 
-	user         string   // to log in as
-	keys         []string // files to try, those that exist
-	certificates []string // files; those beside the keys if none
-	only         bool     // not the keys of an agent that are in no such file
-	agent        string   // socket; empty for none
+	user         string   // the login user
+	keys         []string // existing key files to try
+	certificates []string // certificate files; if empty, those next to the keys are used
+	only         bool     // IdentitiesOnly: skip agent keys that are not in the key files
+	agent        string   // agent socket; empty for no agent
 }
 
-// id tells routes apart: two of one id may share a connection.
+// id returns a key that identifies the route. Routes with the same ID can share a connection.
 func (r *route) id() string {
 	if r == nil {
 		return ""
@@ -53,10 +53,10 @@ func (r *route) id() string {
 		r.certificates, r.only, r.agent, r.proxy, r.via.id())
 }
 
-// maxBastions bounds how many bastions may be behind each other.
+// maxBastions limits the length of a chain of bastions.
 const maxBastions = 4
 
-// resolve finds how a target is reached. Depth is how many hosts are behind it.
+// resolve computes the route to a target. depth is the number of hops between the target and the final host.
 func (w *workstation) resolve(ctx context.Context, t Target, depth int) (*route, error) {
 	s, err := w.settings(ctx, t)
 	if err != nil {
@@ -73,7 +73,7 @@ func (w *workstation) resolve(ctx context.Context, t Target, depth int) (*route,
 			key = beside
 		}
 		if r.keys, r.only = []string{key}, true; !exists(key) {
-			return nil, fmt.Errorf("the key %s does not exist", t.Key)
+			return nil, fmt.Errorf("key file %s does not exist", t.Key)
 		}
 	}
 	if !s.enabled("proxyjump") {
@@ -86,12 +86,12 @@ func (w *workstation) resolve(ctx context.Context, t Target, depth int) (*route,
 		}
 	}
 	if depth == maxBastions {
-		return nil, fmt.Errorf("there are more than %d bastions behind each other; does %s go through itself?",
+		return nil, fmt.Errorf("more than %d chained bastions; is %s configured as its own bastion?",
 			maxBastions, bastion)
 	}
-	// a,b goes through a to b.
+	// In the list "a,b", b is reached through a.
 	before, last := cutLast(bastion)
-	via := Target{Name: "the bastion " + last, Bastion: before}
+	via := Target{Name: "bastion " + last, Bastion: before}
 	if via.User, via.Address, via.Port, err = splitBastion(last); err != nil {
 		return nil, err
 	}
@@ -100,9 +100,9 @@ func (w *workstation) resolve(ctx context.Context, t Target, depth int) (*route,
 	}
 	for hop := r.via; hop != nil; hop = hop.via {
 		if hop.address == r.address && hop.user == r.user {
-			return nil, fmt.Errorf("it would be reached through itself (%s)", bastion)
+			return nil, fmt.Errorf("the host is its own bastion (%s)", bastion)
 		}
-		// The host's own key may open the bastion, too.
+		// Try the host's key on the bastion too.
 		if key != "" && !slices.Contains(hop.keys, key) {
 			hop.keys = append(hop.keys, key)
 		}
@@ -110,7 +110,7 @@ func (w *workstation) resolve(ctx context.Context, t Target, depth int) (*route,
 	return r, nil
 }
 
-// route is what settings come to, but for bastions.
+// route converts the settings to a route, without resolving bastions.
 func (s *settings) route(name string) (*route, error) {
 	r := &route{
 		name: name, given: s.original, address: net.JoinHostPort(s.host(), s.port()), user: s.user(),
@@ -129,8 +129,8 @@ func (s *settings) route(name string) (*route, error) {
 	}
 	if len(r.known) == 0 {
 		o := s.options["userknownhostsfile"][0]
-		return nil, fmt.Errorf("%s has UserKnownHostsFile %s for %s, so it would be a stranger every time: Kubewright "+
-			"needs to remember hosts", o.place, o.args[0], name)
+		return nil, fmt.Errorf("%s sets UserKnownHostsFile %s for %s, so its host key would be unknown on every "+
+			"connection; Kubewright requires a known hosts file", o.place, o.args[0], name)
 	}
 	system := filepath.Join(s.on.System, "ssh_known_hosts")
 	r.known = append(r.known, s.paths("globalknownhostsfile", system, system+"2")...)
@@ -143,7 +143,7 @@ func (s *settings) route(name string) (*route, error) {
 	return r, nil
 }
 
-// agent is the socket of the ssh-agent to use; empty for none.
+// agent returns the socket of the ssh-agent to use, or "" for none.
 func (s *settings) agent() string {
 	switch value := s.value("identityagent"); {
 	case value == "SSH_AUTH_SOCK":
@@ -159,22 +159,22 @@ func cutLast(list string) (before, last string) {
 	return list[:max(i, 0)], list[i+1:]
 }
 
-// splitBastion takes [user@]address[:port] apart.
+// splitBastion parses [user@]address[:port].
 func splitBastion(s string) (user, address string, port int, err error) {
 	rest := strings.TrimPrefix(s, "ssh://")
-	if i := strings.LastIndex(rest, "@"); i >= 0 { // users of a domain have one in their name
+	if i := strings.LastIndex(rest, "@"); i >= 0 { // domain user names contain an @ too
 		user, rest = rest[:i], rest[i+1:]
 	}
 	address = rest
 	if host, p, err := net.SplitHostPort(rest); err == nil {
 		if port, err = strconv.Atoi(p); err != nil {
-			return "", "", 0, fmt.Errorf("the bastion %q: expected [user@]address[:port]", s)
+			return "", "", 0, fmt.Errorf("invalid bastion %q: expected [user@]address[:port]", s)
 		}
 		address = host
 	}
 	address = strings.Trim(address, "[]")
 	if address == "" {
-		return "", "", 0, fmt.Errorf("the bastion %q: expected [user@]address[:port]", s)
+		return "", "", 0, fmt.Errorf("invalid bastion %q: expected [user@]address[:port]", s)
 	}
 	return user, address, port, nil
 }

@@ -11,7 +11,7 @@ import (
 	"unicode"
 )
 
-// purpose is what a text with tokens is for.
+// purpose distinguishes how an expanded string will be used: as a name or as a shell command.
 type purpose int
 
 const (
@@ -19,7 +19,8 @@ const (
 	forShell
 )
 
-// expand writes out the tokens of ssh_config(5), and ${VARIABLE} unless a shell will.
+// expand expands the tokens of ssh_config(5). It also expands ${VARIABLE}, except in shell commands, where the shell
+// does that.
 func (s *settings) expand(text string, p purpose) (string, error) {
 	var out strings.Builder
 	for text != "" {
@@ -31,16 +32,16 @@ func (s *settings) expand(text string, p purpose) (string, error) {
 			if value, ok = s.token(token); !ok {
 				return "", fmt.Errorf("unknown token %q", token)
 			}
-			// Addresses and users also come from records on hosts, which must not run commands here.
+			// Addresses and user names can come from records on hosts, which must not be able to inject commands here.
 			if p == forShell && strings.Contains("hjknr", token[1:]) && !plainWord(value) {
-				return "", fmt.Errorf("%s is %q, which is not safe in a command", token, value)
+				return "", fmt.Errorf("%s expands to %q, which is not safe in a shell command", token, value)
 			}
 			rest = text[2:]
 		case p == forName && strings.HasPrefix(text, "${"):
 			var name string
 			name, rest, _ = strings.Cut(text[2:], "}")
 			if value, ok = os.LookupEnv(name); !ok {
-				return "", fmt.Errorf("the environment variable %s is not set", name)
+				return "", fmt.Errorf("environment variable %s is not set", name)
 			}
 		}
 		out.WriteString(value)
@@ -49,7 +50,7 @@ func (s *settings) expand(text string, p purpose) (string, error) {
 	return out.String(), nil
 }
 
-// plainWord says whether a shell leaves a word as it is, and no program takes it for a flag.
+// plainWord reports whether a word has no shell metacharacters and cannot be mistaken for a flag.
 func plainWord(word string) bool {
 	return !strings.HasPrefix(word, "-") && !strings.ContainsFunc(word, func(r rune) bool {
 		return !unicode.IsLetter(r) && !unicode.IsDigit(r) && !strings.ContainsRune("-_.:@%+/", r)
@@ -61,7 +62,7 @@ func (s *settings) token(name string) (string, bool) {
 	jump := ""
 	if s.enabled("proxyjump") {
 		_, last := cutLast(s.value("proxyjump"))
-		_, jump, _, _ = splitBastion(last) // what is wrong with it is said when it is used
+		_, jump, _, _ = splitBastion(last) // an error is reported when the bastion is used
 	}
 	value, ok := map[string]string{
 		"%%": "%", "%d": s.on.Home, "%h": s.host(), "%i": strconv.Itoa(os.Getuid()), "%j": jump,
@@ -72,13 +73,14 @@ func (s *settings) token(name string) (string, bool) {
 	return value, ok
 }
 
-// path writes out the name of a file.
+// path expands the tokens, variables and ~ in a file name.
 func (s *settings) path(name string) (string, error) {
 	name, err := s.expand(name, forName)
 	return s.on.expandHome(name), err
 }
 
-// paths are the files that a keyword names, or the defaults if no line that is understood names any, or "none".
+// paths returns the files that a keyword names. It returns the defaults only if no valid line sets the keyword; the
+// value "none" also replaces them.
 func (s *settings) paths(keyword string, defaults ...string) []string {
 	var list []string
 	for _, o := range s.options[keyword] {

@@ -10,31 +10,33 @@ import (
 	"golang.org/x/crypto/ssh"
 )
 
-// trust is what known hosts say of one host. It decides whether a key is that host's.
+// trust holds the known hosts entries for one host, and verifies host keys against them.
 type trust struct {
-	route    *route
-	keys     []knownKey
-	portless []knownKey // of a host on another port than 22: they can vouch for a key, but not make it a changed one
+	route *route
+	keys  []knownKey
+	// entries without the host's non-default port; they can confirm a key but never make it count as changed
+	portless []knownKey
 }
 
-// unknownKeyError is what a handshake ends with when the host is not known.
+// unknownKeyError aborts a handshake with an unknown host.
 type unknownKeyError struct {
-	key  ssh.PublicKey // as the host showed it
-	note string        // on a certificate that does not count
+	key  ssh.PublicKey // as presented by the host
+	note string        // why the host's certificate was not accepted
 }
 
-func (unknownKeyError) Error() string { return "the host is not known" }
+func (unknownKeyError) Error() string { return "unknown host key" }
 
 func sameKey(a, b ssh.PublicKey) bool { return bytes.Equal(a.Marshal(), b.Marshal()) }
 
-// certificateOf is the certificate that a key is, or nil. Keys of an agent do not say so by their Go type.
+// asCertificate returns key as a certificate, or nil if it is a plain key. A type assertion is not enough, because
+// agent keys have their own Go type.
 func certificateOf(key ssh.PublicKey) *ssh.Certificate {
 	parsed, _ := ssh.ParsePublicKey(key.Marshal())
 	cert, _ := parsed.(*ssh.Certificate)
 	return cert
 }
 
-// plainKey is a key without its certificate.
+// plainKey returns the key inside a certificate, or key itself if it is not a certificate.
 func plainKey(key ssh.PublicKey) ssh.PublicKey {
 	if cert := certificateOf(key); cert != nil {
 		return cert.Key
@@ -42,7 +44,7 @@ func plainKey(key ssh.PublicKey) ssh.PublicKey {
 	return key
 }
 
-// revokes says whether a revoked key is the one that a host shows, or its CA.
+// revokes reports whether a revoked key is the key that a host presents, or the CA of its certificate.
 func revokes(revoked, shown ssh.PublicKey) bool {
 	cert := certificateOf(shown)
 	return sameKey(plainKey(revoked), plainKey(shown)) || cert != nil && sameKey(revoked, cert.SignatureKey)
@@ -52,8 +54,9 @@ func marked(keys []knownKey, marker string) []knownKey {
 	return slices.DeleteFunc(slices.Clone(keys), func(k knownKey) bool { return k.marker != marker })
 }
 
-// algorithms are those that the host may show itself by, the preferred one first and none with SHA-1, and whether it is
-// known by a key. Then it may only use that kind: another would look like a change.
+// algorithms returns the acceptable host key algorithms in order of preference, excluding SHA-1. It also reports
+// whether the host has a known key. If so, only that key's type is accepted, because any other type would look like a
+// changed key.
 func (t trust) algorithms() (list []string, known bool) {
 	all, plain := slices.Concat(t.keys, t.portless), marked(t.keys, "")
 	if known = len(plain) > 0; !known {
@@ -77,7 +80,7 @@ func (t trust) algorithms() (list []string, known bool) {
 	switch {
 	case len(marked(all, markCA)) > 0:
 		certified = slices.Concat(list, others)
-	case len(marked(all, markRevoked))+len(t.route.revoked) > 0: // its CA may be
+	case len(marked(all, markRevoked))+len(t.route.revoked) > 0: // the host's CA may be revoked
 		certified = slices.Clone(list)
 	}
 	for i := range certified {
@@ -86,7 +89,8 @@ func (t trust) algorithms() (list []string, known bool) {
 	return append(certified, list...), known
 }
 
-// check returns nil, an unknownKeyError or an *Error. A certificate that does not count leaves the key in it.
+// check verifies a host key and returns nil, an unknownKeyError or an *Error. If a certificate is not accepted, the key
+// inside it is checked instead.
 func (t trust) check(shown ssh.PublicKey) error {
 	all := slices.Concat(t.keys, t.portless)
 	for _, k := range marked(all, markRevoked) {
@@ -100,7 +104,7 @@ func (t trust) check(shown ssh.PublicKey) error {
 		if err == nil {
 			return nil
 		}
-		note = " (its certificate does not count: " + strings.TrimPrefix(err.Error(), "ssh: ") + ")"
+		note = " (its certificate was not accepted: " + strings.TrimPrefix(err.Error(), "ssh: ") + ")"
 	}
 	is := func(k knownKey) bool { return sameKey(k.key, plainKey(shown)) }
 	plain := marked(t.keys, "")
@@ -115,27 +119,27 @@ func (t trust) check(shown ssh.PublicKey) error {
 		places = append(places, fmt.Sprintf("%s (%s)", k.place, ssh.FingerprintSHA256(k.key)))
 	}
 	return keyChanged(t.route,
-		fmt.Errorf("it answers with another key than the one in %s%s", strings.Join(places, ", "), note))
+		fmt.Errorf("the host's key differs from the one in %s%s", strings.Join(places, ", "), note))
 }
 
 func checkHostCertificate(cert *ssh.Certificate, principal string, cas []knownKey) error {
 	switch {
 	case !slices.ContainsFunc(cas, func(k knownKey) bool { return sameKey(k.key, cert.SignatureKey) }):
-		return errors.New("no @cert-authority line for this host has its CA")
+		return errors.New("no @cert-authority line for this host lists its CA")
 	case cert.CertType != ssh.HostCert:
-		return errors.New("it is not a host certificate")
+		return errors.New("not a host certificate")
 	case cert.Signature.Format == ssh.KeyAlgoRSA || cert.Signature.Format == "ssh-dss":
-		return errors.New("it is signed with SHA-1")
+		return errors.New("signed with SHA-1")
 	}
 	return new(ssh.CertChecker).CheckCert(principal, cert)
 }
 
 func keyRevoked(r *route, place string) *Error {
-	return r.fails(HostKeyChanged, fmt.Errorf("its key is marked as revoked in %s", place),
+	return r.fails(HostKeyChanged, fmt.Errorf("the host's key is marked as revoked in %s", place),
 		"Give the host a new key, or a new certificate if its CA is revoked")
 }
 
 func keyChanged(r *route, err error) *Error {
-	return r.fails(HostKeyChanged, fmt.Errorf("%w: it was reinstalled, or somebody else answers", err),
+	return r.fails(HostKeyChanged, fmt.Errorf("%w: the host was reinstalled, or another machine is answering at its address", err),
 		"If it was reinstalled, remove the old key (ssh-keygen -R '"+r.knownAs+"') and try again")
 }

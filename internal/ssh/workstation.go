@@ -20,20 +20,21 @@ import (
 	"golang.org/x/sync/singleflight"
 )
 
-// workstation is what settings depend on besides a host: files, commands, names. What hosts share is done once.
+// workstation provides the host-independent inputs of the SSH configuration: files, commands and local names. Results
+// that hosts share are computed once.
 type workstation struct {
 	Config
 	user, hostname string
 	lookup         func(ctx context.Context, host string) ([]string, error)
 
-	files    once[[]configFile] // by glob
-	outcomes once[error]        // of Match exec, by command
+	files    once[[]configFile] // keyed by glob
+	outcomes once[error]        // results of Match exec, keyed by command
 	waiting  singleflight.Group
-	running  chan struct{}   // a token for each command
-	ctx      context.Context // of commands, which outlive who asked for them first
+	running  chan struct{}   // semaphore that limits concurrent commands
+	ctx      context.Context // for commands, which outlive the call that started them
 }
 
-// Limits for the commands of Match exec. One may wait for a person to log in somewhere.
+// Limits for Match exec commands. The timeout is long because a command may wait for an interactive login.
 const (
 	maxCommands    = 16
 	commandTimeout = 2 * time.Minute
@@ -45,36 +46,37 @@ func newWorkstation(ctx context.Context, c Config) *workstation {
 	if u, err := user.Current(); err == nil {
 		w.user = u.Username
 	}
-	w.hostname, _ = os.Hostname() // only tokens need it
+	w.hostname, _ = os.Hostname() // needed only for token expansion
 	return w
 }
 
-// configFile is an ssh_config(5) file that was read.
+// configFile is a parsed ssh_config(5) file.
 type configFile struct {
 	blocks  []block
-	foreign bool // other users can write to it
+	foreign bool // other users can write to the file
 }
 
-// read reads the files that fit a glob. One that is not there says nothing.
+// read returns the parsed files that match a glob. Missing files are ignored.
 func (w *workstation) read(glob string) []configFile {
 	return w.files.get(glob, func() (files []configFile) {
 		names, _ := filepath.Glob(glob)
 		if len(names) == 0 {
-			names = []string{glob} // it may only look like one
+			names = []string{glob} // it may be a literal name with glob characters
 		}
 		for _, name := range names {
 			content, err := os.ReadFile(name)
 			if err == nil {
 				files = append(files, configFile{parseConfig(name, string(content)), !w.owns(name)})
 			} else if !errors.Is(err, fs.ErrNotExist) {
-				w.Notice(fmt.Sprintf("%s is skipped: %v", name, err))
+				w.Notice(fmt.Sprintf("skipping %s: %v", name, err))
 			}
 		}
 		return files
 	})
 }
 
-// owns says whether only the user and root can write to a file. A group of the user's name is the user's alone.
+// isTrustedFile reports whether only the user and root can write to a file. A group with the user's name is assumed to
+// contain only the user.
 func (w *workstation) owns(file string) bool {
 	info, err := os.Stat(file)
 	if err != nil {
@@ -89,7 +91,7 @@ func (w *workstation) owns(file string) bool {
 	return info.Mode()&0o002 == 0 && (stat.Uid == 0 || int(stat.Uid) == os.Getuid())
 }
 
-// succeeds runs the command of a Match exec.
+// succeeds runs a Match exec command and reports whether it exited with code 0.
 func (w *workstation) succeeds(ctx context.Context, command string) (bool, error) {
 	run := func() error {
 		w.running <- struct{}{}
@@ -97,10 +99,10 @@ func (w *workstation) succeeds(ctx context.Context, command string) (bool, error
 		ctx, cancel := context.WithTimeout(w.ctx, commandTimeout)
 		defer cancel()
 		cmd := shell(ctx, command)
-		cmd.Stderr = os.Stderr // where it tells a person how to log in
+		cmd.Stderr = os.Stderr // the command may print login instructions
 		err := cmd.Run()
 		if ctx.Err() != nil {
-			return fmt.Errorf("its command did not end within %s", commandTimeout)
+			return fmt.Errorf("the command did not finish within %s", commandTimeout)
 		}
 		return err
 	}
@@ -115,16 +117,16 @@ func (w *workstation) succeeds(ctx context.Context, command string) (bool, error
 	}
 }
 
-// shell is a command for the user's shell, which is where ssh(1) runs it.
+// shell returns a command that runs in the user's shell, as ssh(1) does.
 func shell(ctx context.Context, command string) *exec.Cmd {
 	return exec.CommandContext(ctx, cmp.Or(os.Getenv("SHELL"), "/bin/sh"), "-c", command)
 }
 
-// onNetwork says whether the workstation has an address in one of some CIDRs, separated by commas.
+// onNetwork reports whether the workstation has an address in one of the comma-separated CIDRs.
 func onNetwork(cidrs string) (bool, error) {
 	addresses, err := net.InterfaceAddrs()
 	for cidr := range strings.SplitSeq(cidrs, ",") {
-		network, _ := netip.ParsePrefix(cidr) // checked when it was read
+		network, _ := netip.ParsePrefix(cidr) // validated during parsing
 		for _, a := range addresses {
 			if own, err := netip.ParsePrefix(a.String()); err == nil && network.Contains(own.Addr()) {
 				return true, nil
@@ -134,7 +136,7 @@ func onNetwork(cidrs string) (bool, error) {
 	return false, err
 }
 
-// expandHome writes out ~ and ~user.
+// expandHome expands ~ and ~user.
 func (w *workstation) expandHome(file string) string {
 	first, rest, _ := strings.Cut(file, "/")
 	if first == "~" {
