@@ -18,10 +18,10 @@ func TestAddressesBehindNAT(t *testing.T) {
 		alone, blocked         bool
 	}{
 		{name: "new", want: a},
-		{name: "the other is unreachable", remembered: a + " " + b, alone: true, want: a},
-		{name: "both were given the same", remembered: nat + " " + nat, want: a},
+		{name: "the other host is unreachable", remembered: a + " " + b, alone: true, want: a},
+		{name: "both have the same recorded address", remembered: nat + " " + nat, want: a},
 		{name: "its address changed", remembered: "192.168.56.99", want: a},
-		{name: "a second host comes", remembered: nat, want: nat, blocked: true},
+		{name: "a second host is added", remembered: nat, want: nat, blocked: true},
 	} {
 		known := &facts.Inventory{}
 		for i, s := range strings.Fields(c.remembered) {
@@ -39,7 +39,7 @@ func TestAddressesBehindNAT(t *testing.T) {
 		whole := complete(spec, hosts)
 		got, problems := strings.Join(whole.Hosts[0].InternalAddresses, " "), sharedAddresses(whole, hosts)
 		if got != c.want || (len(problems) > 0) != c.blocked {
-			t.Errorf("%s: it is reached at %s, with %v; want %s", c.name, got, problems, c.want)
+			t.Errorf("%s: got address %s and findings %v; want %s", c.name, got, problems, c.want)
 		}
 	}
 }

@@ -26,8 +26,8 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/systemd"
 )
 
-// Hosts that carry static Pods and have no Node objects: members of etcd on dedicated hosts, and control planes that
-// have no Node objects.
+// Cluster files with hosts that run static Pods but have no Node object: dedicated etcd hosts and standalone control
+// planes.
 
 const (
 	planesFile = "- {name: cp1, address: 10.0.0.11, roles: [control-plane]}\n" +
@@ -41,15 +41,15 @@ const (
 		"- {name: w2, address: 10.0.0.22, roles: [worker]}\ncontrolPlane: {standalone: true}\n"
 )
 
-// topology is the cluster of a file, and what comes of it: its hosts are as they are told, and the rest are plain
-// machines.
+// topology returns the steps and findings for a cluster file. Hosts named in is get those Kubernetes facts; the rest
+// are fresh machines.
 func topology(t *testing.T, file string, is map[string]facts.Kubernetes, leaving ...facts.Leaver) ([]plan.Step,
 	[]plan.Finding) {
 	t.Helper()
 	return topologyOf(t, file, func(name string, f *facts.Host) { f.Kubernetes = is[name] }, leaving...)
 }
 
-// topologyOf is topology, of hosts that are made what they are one by one.
+// topologyFunc is like topology, but calls is to set up the facts of each host.
 func topologyOf(t *testing.T, file string, is func(name string, f *facts.Host), leaving ...facts.Leaver) ([]plan.Step,
 	[]plan.Finding) {
 	t.Helper()
@@ -61,7 +61,7 @@ func topologyOf(t *testing.T, file string, is func(name string, f *facts.Host), 
 	return steps, problems
 }
 
-// wishOf is the desired state of the hosts of a file.
+// inputFor returns the Input for a cluster file, calling is to set up the facts of each host.
 func wishOf(t *testing.T, file string, is func(name string, f *facts.Host), leaving ...facts.Leaver) Input {
 	t.Helper()
 	c := modelOf(t, "apiVersion: kubewright.dev/v1alpha1\nkind: Cluster\nname: test\nhosts:\n"+file)
@@ -82,7 +82,7 @@ func wishOf(t *testing.T, file string, is func(name string, f *facts.Host), leav
 	return w
 }
 
-// waitsFor says whether a step waits for another, by whatever is between.
+// waitsFor reports whether step depends on other, directly or indirectly.
 func waitsFor(steps []plan.Step, step, other plan.StepID) bool {
 	seen := map[plan.StepID]bool{}
 	for next := []plan.StepID{step}; len(next) > 0; next = next[1:] {
@@ -108,7 +108,7 @@ func hasNode(steps []plan.Step, host string) bool {
 func TestNewClusterWithEtcdApart(t *testing.T) {
 	steps, problems := topology(t, apartFile, nil)
 	if got := blocking(problems); len(got) > 0 {
-		t.Errorf("in the way stands %q", got)
+		t.Errorf("unexpected blockers: %q", got)
 	}
 	planes, members := []string{"cp1", "cp2", "cp3"}, []string{"e1", "e2", "e3"}
 	for name, want := range map[string][]string{
@@ -117,12 +117,12 @@ func TestNewClusterWithEtcdApart(t *testing.T) {
 		network.HostStep: {"cp1", "cp2", "cp3", "w1"}, clusterobjects.Join: {"cp1"},
 	} {
 		if got := hostsOf(steps, name); !slices.Equal(got, want) {
-			t.Errorf("the step %s is one of %q; want %q", name, got, want)
+			t.Errorf("step %s runs on %q; want %q", name, got, want)
 		}
 	}
 	for host, want := range map[string]bool{"cp1": true, "e1": false, "w1": true} {
 		if hasNode(steps, host) != want {
-			t.Errorf("that %s has a node is not %t", host, want)
+			t.Errorf("hasNode(%s) is not %t", host, want)
 		}
 	}
 	for _, s := range steps {
@@ -134,12 +134,12 @@ func TestNewClusterWithEtcdApart(t *testing.T) {
 	}
 }
 
-// A member of etcd that is a node, too, is there before the API is: its kubelet cannot ask anybody to join.
+// An etcd member on a worker starts before the API exists, so its kubelet cannot wait for an API server to join.
 func TestNewClusterWithEtcdOnWorkers(t *testing.T) {
 	steps, problems := topology(t,
 		planesFile+"- {name: e1, address: 10.0.0.31, roles: [etcd, worker]}\n"+workerFile, nil)
 	if got := blocking(problems); len(got) > 0 {
-		t.Errorf("in the way stands %q", got)
+		t.Errorf("unexpected blockers: %q", got)
 	}
 	if !hasNode(steps, "e1") || waitsFor(steps, plan.StepID{Host: "e1", Name: kubelet.Step},
 		plan.StepID{Host: "cp1", Name: controlplane.Step}) {
@@ -150,17 +150,17 @@ func TestNewClusterWithEtcdOnWorkers(t *testing.T) {
 func TestNewClusterOfStandaloneControlPlanes(t *testing.T) {
 	steps, problems := topology(t, aloneFile, nil)
 	if got := blocking(problems); len(got) > 0 {
-		t.Errorf("in the way stands %q", got)
+		t.Errorf("unexpected blockers: %q", got)
 	}
 	if !slices.ContainsFunc(problems,
 		func(p plan.Finding) bool { return p.Careful && strings.Contains(p.Message, "hostNetwork: true") }) {
-		t.Errorf("nobody is told of webhooks: %q", problems)
+		t.Errorf("no warning about webhooks: %q", problems)
 	}
 	planes, workers := []string{"cp1", "cp2", "cp3"}, []string{"w1", "w2"}
 	for name, want := range map[string][]string{etcd.Step: planes, controlplane.Step: planes,
 		kubelet.Step: slices.Concat(planes, workers), network.HostStep: workers} {
 		if got := hostsOf(steps, name); !slices.Equal(got, want) {
-			t.Errorf("the step %s is one of %q; want %q", name, got, want)
+			t.Errorf("step %s runs on %q; want %q", name, got, want)
 		}
 	}
 	if hasNode(steps, "cp1") || !hasNode(steps, "w1") {
@@ -168,7 +168,7 @@ func TestNewClusterOfStandaloneControlPlanes(t *testing.T) {
 	}
 }
 
-// The cluster is running, and control planes become nodes; the other way is refused.
+// In a running cluster, standalone control planes can become nodes; the reverse is refused.
 func TestStandaloneIsTakenBack(t *testing.T) {
 	plane, worker := runningHosts(t)
 	plane.Manifests = map[string]string{"etcd.yaml": "x",
@@ -179,20 +179,20 @@ func TestStandaloneIsTakenBack(t *testing.T) {
 	steps, problems := topology(t, file, map[string]facts.Kubernetes{"cp1": was, "cp2": was, "cp3": was, "w1": worker,
 		"w2": worker})
 	if got := blocking(problems); len(got) > 0 || !hasNode(steps, "cp1") {
-		t.Errorf("cp1 becomes no node, or in the way stands %q", got)
+		t.Errorf("cp1 does not become a node, or there are blockers: %q", got)
 	}
 	if !waitsFor(steps, plan.StepID{Host: "cp1", Name: approver.Step},
 		plan.StepID{Host: "cp1", Name: node.StepOf("cp3")}) {
-		t.Error("the approver is to run on control planes before they are nodes")
+		t.Error("the approver does not wait for the control planes to become nodes")
 	}
 	_, problems = topology(t, aloneFile, map[string]facts.Kubernetes{"cp1": plane, "cp2": plane, "cp3": plane,
 		"w1": worker, "w2": worker})
 	if got := blocking(problems); len(got) != 3 || !strings.Contains(got[0], "controlPlane.standalone") {
-		t.Errorf("in the way stands %q", got)
+		t.Errorf("got blockers %q; want three about controlPlane.standalone", got)
 	}
 }
 
-// with gives hosts members of etcd that live, each host at an address of its own.
+// withEtcdMembers gives each host in addresses a running etcd member at that address.
 func with(is map[string]facts.Kubernetes, addresses map[string]string) {
 	var members []facts.EtcdMember
 	for _, name := range slices.Sorted(maps.Keys(addresses)) {
@@ -212,18 +212,18 @@ func with(is map[string]facts.Kubernetes, addresses map[string]string) {
 	}
 }
 
-// Members go to dedicated hosts: new ones are promoted before any API server is told of them, and old ones leave when
-// none asks them any more. Control planes stay.
+// When etcd moves to dedicated hosts, new members are promoted before any API server uses them, and old members are
+// removed once no API server uses them. The control planes keep running.
 func TestMembersMoveToHostsOfTheirOwn(t *testing.T) {
 	plane, worker := runningHosts(t)
 	is := map[string]facts.Kubernetes{"cp1": plane, "cp2": plane, "cp3": plane, "w1": worker}
 	with(is, map[string]string{"cp1": "10.0.0.11", "cp2": "10.0.0.12", "cp3": "10.0.0.13"})
 	steps, problems := topology(t, apartFile, is)
 	if got := blocking(problems); len(got) > 0 {
-		t.Errorf("in the way stands %q", got)
+		t.Errorf("unexpected blockers: %q", got)
 	}
 	if got := hostsOf(steps, leave.Stop); len(got) > 0 {
-		t.Errorf("control planes end on %q", got)
+		t.Errorf("control planes are stopped on %q", got)
 	}
 	for i := range 3 {
 		plane := fmt.Sprintf("cp%d", i+1)
@@ -242,12 +242,12 @@ func TestMembersMoveToHostsOfTheirOwn(t *testing.T) {
 		}
 		if gone := (plan.StepID{Host: plane, Name: leave.Ended}); !waitsFor(steps, gone,
 			plan.StepID{Host: "cp1", Name: "etcd member " + plane + " leaves"}) {
-			t.Errorf("%s does not wait for its member to leave", gone)
+			t.Errorf("%s does not wait for its member to be removed", gone)
 		}
 	}
 }
 
-// Members come back to control planes, and their own hosts leave.
+// etcd moves back to the control planes, and the dedicated hosts are removed.
 func TestMembersMoveToControlPlanes(t *testing.T) {
 	plane, worker := runningHosts(t)
 	plane.Etcd = facts.Etcd{}
@@ -259,15 +259,15 @@ func TestMembersMoveToControlPlanes(t *testing.T) {
 		leaving = append(leaving, facts.Leaver{InventoryHost: facts.InventoryHost{Name: name, Roles: []string{"etcd"}},
 			Host: &facts.Host{Kubernetes: is[name]}})
 	}
-	// e1 is a member yet: without one of those that there are nobody could speak for the others.
+	// e1 stays a member, because an existing member has to run the membership changes.
 	file := strings.ReplaceAll(planesFile, "[control-plane]", "[control-plane, etcd]")
-	file = strings.Replace(file, "[control-plane, etcd]", "[control-plane]", 1) // with e1 there are three
+	file = strings.Replace(file, "[control-plane, etcd]", "[control-plane]", 1) // three members, including e1
 	steps, problems := topology(t, file+"- {name: e1, address: 10.0.0.31, roles: [etcd]}\n"+workerFile, is, leaving...)
 	if got := blocking(problems); len(got) > 0 {
-		t.Errorf("in the way stands %q", got)
+		t.Errorf("unexpected blockers: %q", got)
 	}
 	if got := hostsOf(steps, leave.Stop); len(got) > 0 {
-		t.Errorf("control planes end on %q", got)
+		t.Errorf("control planes are stopped on %q", got)
 	}
 	for _, host := range []string{"e2", "e3"} {
 		leaves, reset := plan.StepID{Host: "e1", Name: "etcd member " + host + " leaves"},
@@ -283,7 +283,8 @@ func TestMembersMoveToControlPlanes(t *testing.T) {
 	}
 }
 
-// A host of etcd becomes a node as well: its kubelet is told of the API, and its member stays as it is, byte by byte.
+// When an etcd host also becomes a node, its kubelet is configured for the API and its etcd member stays exactly the
+// same.
 func TestHostOfEtcdBecomesANode(t *testing.T) {
 	plane, worker := runningHosts(t)
 	plane.Etcd = facts.Etcd{}
@@ -299,17 +300,17 @@ func TestHostOfEtcdBecomesANode(t *testing.T) {
 	joined := strings.Replace(apartFile, "[etcd]}", "[etcd, worker], taints: [{key: etcd, effect: NoSchedule}]}", 1)
 	after, more := topology(t, joined, is)
 	if got := blocking(append(problems, more...)); len(got) > 0 {
-		t.Errorf("in the way stands %q", got)
+		t.Errorf("unexpected blockers: %q", got)
 	}
 	if member(before) != member(after) {
-		t.Errorf("its member is\n%s\nand was\n%s", member(after), member(before))
+		t.Errorf("the member changed to\n%s\nfrom\n%s", member(after), member(before))
 	}
 	if hasNode(before, "e1") || !hasNode(after, "e1") {
-		t.Error("it was a node, or becomes none")
+		t.Error("e1 was already a node, or does not become one")
 	}
 }
 
-// Hosts of etcd that all got new disks are no reason to make a second cluster: control planes remember the first.
+// If all etcd hosts get new disks, no second cluster is bootstrapped, because the control planes record the first one.
 func TestNewDisksOfAllMembers(t *testing.T) {
 	plane, worker := runningHosts(t)
 	plane.Etcd = facts.Etcd{}
@@ -326,11 +327,11 @@ func TestStatusOfStandaloneControlPlanes(t *testing.T) {
 	w.nodes = slices.DeleteFunc(w.nodes, func(n kubeapi.NodeFound) bool { return strings.HasPrefix(n.Name, "cp") })
 	s := w.look()
 	if len(s.Nodes) != 2 || !s.Healthy || len(s.Findings) > 0 {
-		t.Errorf("nodes are %v; found is %v", s.Nodes, s.Findings)
+		t.Errorf("got nodes %v and findings %v", s.Nodes, s.Findings)
 	}
 	w.unhealthy["cp2"][systemd.UnitActive{Name: kubeletUnit}.ID().String()] = "kubelet.service is failed"
 	if s := w.look(); len(s.Findings) != 1 || s.Findings[0].Host != "cp2" {
-		t.Errorf("found is %v", s.Findings)
+		t.Errorf("got findings %v; want one for cp2", s.Findings)
 	}
 }
 

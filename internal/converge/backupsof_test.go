@@ -10,7 +10,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/etcdmember"
 )
 
-// TestBackupsAreWatched says what users hear of backups, and what they are woken for.
+// TestBackupsAreWatched checks what status reports about backups, and which findings are errors.
 func TestBackupsAreWatched(t *testing.T) {
 	ago := func(d time.Duration) time.Time { return statusNow.Add(-d) }
 	good := &backup.Test{Time: ago(time.Hour)}
@@ -18,8 +18,8 @@ func TestBackupsAreWatched(t *testing.T) {
 		name  string
 		found etcdmember.BackupsFound
 		text  string
-		wrong bool   // and not only a warning
-		finds string // nothing if all is healthy
+		wrong bool   // the finding is an error, not a warning
+		finds string // expected finding; empty if healthy
 	}{
 		{"fresh and tested", etcdmember.BackupsFound{Backups: []backup.Info{{Time: ago(time.Minute)},
 			{Time: ago(26 * time.Hour), Test: good}}}, "the newest is 1m0s old, the newest tested one 26 hours", false,
@@ -51,7 +51,7 @@ func TestBackupsAreWatched(t *testing.T) {
 			c.found.Told = ago(20 * 24 * time.Hour)
 		}
 		w.saved = c.found
-		w.quiet("cp2") // or each says the same
+		w.quiet("cp2") // otherwise each control plane reports the same finding
 		w.quiet("cp3")
 		s := w.look()
 		if s.Backups == nil || !strings.Contains(s.Backups.Text(statusNow), c.text) {
@@ -66,10 +66,10 @@ func TestBackupsAreWatched(t *testing.T) {
 		}
 		switch {
 		case c.finds == "" && len(told) > 0, c.finds != "" && len(told) != 1:
-			t.Errorf("%s: it finds %+v; want %q", c.name, told, c.finds)
+			t.Errorf("%s: got findings %+v; want %q", c.name, told, c.finds)
 		case c.finds != "" && (!strings.Contains(told[0].Message, c.finds) || told[0].Remedy == "" ||
 			(told[0].Severity == plan.SeverityError) != c.wrong):
-			t.Errorf("%s: it finds %+v; want %q", c.name, told[0], c.finds)
+			t.Errorf("%s: got finding %+v; want %q", c.name, told[0], c.finds)
 		}
 	}
 }

@@ -13,11 +13,11 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
-// TestBadSetting has the service of all hosts end again and again by a new setting: one is hit, however often it is
-// applied, and control planes remember the cluster file by which all was healthy.
+// TestBadSetting applies a setting that makes the service crash-loop on any host. Only one host is affected, however
+// often it is applied, and the control planes keep the last healthy cluster file.
 func TestBadSetting(t *testing.T) {
 	calm(t, func(f *simFleet) {
-		runs := false // for 3 s of 13 each time, or not at all
+		runs := false // whether the service runs for 3 of every 13 seconds, or not at all
 		for _, h := range f.hosts {
 			h.machine.SetProgram("service-health", func(context.Context, resource.Command) (resource.Output, error) {
 				if bad := strings.Contains(h.config(), "version 2"); !h.answers() || bad &&
@@ -40,7 +40,7 @@ func TestBadSetting(t *testing.T) {
 		healthy := func(s *converge.Session, want string) {
 			t.Helper()
 			if r, err := s.LastHealthy(context.Background()); err != nil || string(r.File) != want {
-				t.Errorf("remembered as healthy is %q, %v; want %q", r.File, err, want)
+				t.Errorf("the last healthy file is %q, %v; want %q", r.File, err, want)
 			}
 			s.Close()
 		}
@@ -54,7 +54,7 @@ func TestBadSetting(t *testing.T) {
 			s, err := apply(id, 2, bad)
 			incomplete, ok := errors.AsType[*converge.IncompleteError](err)
 			if !ok || !incomplete.WayBack || !strings.Contains(err.Error(), "unknown flag: --no-such-flag") {
-				t.Errorf("the %s run ends with %v", id, err)
+				t.Errorf("the %s run returned %v", id, err)
 			}
 			healthy(s, "good")
 			var hit []string
@@ -64,11 +64,11 @@ func TestBadSetting(t *testing.T) {
 				}
 			}
 			if len(hit) != 1 {
-				t.Errorf("after the %s run, %q are hit; want one", id, hit)
+				t.Errorf("after the %s run, %q have the bad setting; want one host", id, hit)
 			}
 		}
 		if s, err = apply("back", 1, good); err != nil {
-			t.Errorf("the way back: %v", err)
+			t.Errorf("rolling back: %v", err)
 		}
 		healthy(s, "good")
 		n, _ := f.written()
@@ -77,10 +77,10 @@ func TestBadSetting(t *testing.T) {
 		}
 		s.Close()
 		if m, last := f.written(); m != n {
-			t.Errorf("applied again, it changes %d things, last %s", m-n, last)
+			t.Errorf("a repeated apply made %d changes, the last to %s", m-n, last)
 		}
 		if slices.ContainsFunc(f.names, func(name string) bool { return !f.hosts[name].answers() }) {
-			t.Error("not all are healthy in the end")
+			t.Error("some hosts are still unhealthy")
 		}
 	})
 }

@@ -34,7 +34,7 @@ func TestWhyNoKeys(t *testing.T) {
 	w.quiet("cp1")
 	w.hosts["cp2"] = facts.Host{}
 	if err := whyNoKeys(w.cluster, w.hosts, w.missing); err != nil {
-		t.Errorf("with one that has them: %v", err)
+		t.Errorf("with a reachable control plane that has the keys: %v", err)
 	}
 	for _, c := range [][2]string{{"cp3", "is reachable: cp1: dialling"}, {"cp1", "no cluster yet"}} {
 		w.hosts[c[0]] = facts.Host{}

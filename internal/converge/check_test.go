@@ -27,7 +27,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/kernel"
 )
 
-// measured is what was measured on hosts that are healthy; tests break it.
+// measured holds the measurements of healthy hosts, which tests then modify.
 type measured struct {
 	surveyed
 	syncs     map[string]measure.Syncs
@@ -111,13 +111,13 @@ func (m *measured) survey() *surveyed {
 	return &m.surveyed
 }
 
-// change has the plan change resources of a host.
+// change adds resource changes on a host to the plan.
 func (m *measured) change(host, step string, changes ...plan.ResourceChange) {
 	m.plan.Steps = append(m.plan.Steps, plan.StepChange{Step: plan.Step{StepID: plan.StepID{Host: host, Name: step}},
 		Changes: changes})
 }
 
-// TestChecks also shows what programs read: the fields of these files stay.
+// The golden files of TestChecks also pin the JSON fields, which other programs read.
 func TestChecks(t *testing.T) {
 	for _, c := range []struct {
 		name   string
@@ -197,14 +197,14 @@ func golden(t *testing.T, name string, v any) {
 	if err != nil {
 		t.Fatalf("%v; go test -update writes it", err)
 	}
-	var is, was any // the order of fields says nothing
+	var is, was any // ignore the order of fields
 	if json.Unmarshal(got, &is) != nil || json.Unmarshal(want, &was) != nil || !reflect.DeepEqual(is, was) {
 		t.Errorf("%s differs; go test -update rewrites it:\n%s", file,
 			strings.Join(resource.DiffLines(string(want), string(got)), "\n"))
 	}
 }
 
-// A path may be shorter than interfaces are, where Pods' packets are shorter still, or where the network says so.
+// A path MTU below the interface MTU is fine if Pod packets are smaller still, or if path MTU discovery works.
 func TestShortPaths(t *testing.T) {
 	for _, c := range []struct {
 		name, file string
@@ -214,17 +214,17 @@ func TestShortPaths(t *testing.T) {
 	}{
 		{"whole", "", measure.Path{Answers: true, Sends: 1500, Carries: 1500}, Pass, ""},
 		{"short", "", measure.Path{Answers: true, Sends: 1500, Carries: 1400}, Fail, "network.mtu: 1350"},
-		{"short, and the network says so", "", measure.Path{Answers: true, Sends: 9000, Carries: 1500, Told: true},
+		{"short, with ICMP notification", "", measure.Path{Answers: true, Sends: 9000, Carries: 1500, Told: true},
 			Pass, ""},
-		{"short, and Pods send less", "network: {mtu: 1350}", measure.Path{Answers: true, Sends: 1500, Carries: 1400},
+		{"short, with a smaller Pod MTU", "network: {mtu: 1350}", measure.Path{Answers: true, Sends: 1500, Carries: 1400},
 			Pass, ""},
-		{"short, and Pods send too much with what is put around", "network: {mtu: 1400}",
+		{"short, Pod MTU too large with encapsulation", "network: {mtu: 1400}",
 			measure.Path{Answers: true, Sends: 1500, Carries: 1400}, Fail, "network.mtu: 1350"},
-		{"short, nothing put around", "network: {mtu: 1400, flannel: {backend: host-gw}}",
+		{"short, no encapsulation", "network: {mtu: 1400, flannel: {backend: host-gw}}",
 			measure.Path{Answers: true, Sends: 1500, Carries: 1400}, Pass, ""},
-		{"short, a network of theirs", "network: {plugin: none}", measure.Path{Answers: true, Sends: 1500,
+		{"short, user's network plugin", "network: {plugin: none}", measure.Path{Answers: true, Sends: 1500,
 			Carries: 1400}, Fail, "network.mtu: 1400"},
-		{"large ones unanswered", "", measure.Path{Answers: true, Sends: 1500}, Warn, "let it pass"},
+		{"large pings unanswered", "", measure.Path{Answers: true, Sends: 1500}, Warn, "let it pass"},
 		{"unanswered", "", measure.Path{Sends: 1500}, Warn, "let it pass"},
 		{"no route", "", measure.Path{NoRoute: true, Why: "network is unreachable"}, Fail, "Add one"},
 		{"unknown", "", measure.Path{Why: "operation not permitted"}, NotChecked, "Run it again"},
@@ -242,13 +242,13 @@ func TestShortPaths(t *testing.T) {
 			m.paths["w1"] = []measure.Path{c.path}
 			got := m.survey().paths(m.cluster.Hosts[3], facts.Host{})
 			if len(got) != 1 || got[0].Outcome != c.want || !strings.Contains(got[0].Remedy, c.says) {
-				t.Errorf("it says %+v; want %s and %q", got, c.want, c.says)
+				t.Errorf("got %+v; want %s and %q", got, c.want, c.says)
 			}
 		})
 	}
 }
 
-// Members of etcd are measured where their data is, and for less long where the cluster runs.
+// Disk latency is measured in etcd's data directory, and for a shorter time in a running cluster.
 func TestSyncOf(t *testing.T) {
 	m := newMeasured(t)
 	spec := *m.cluster.Cluster
@@ -266,30 +266,30 @@ func TestSyncOf(t *testing.T) {
 	}
 	if got := m.roomDirs(m.cluster.Hosts[0]); !slices.Contains(got, "/data/etcd") ||
 		!slices.Contains(got, "/var/lib/containerd") {
-		t.Errorf("room is looked for in %q", got)
+		t.Errorf("disk space is checked in %q", got)
 	}
 }
 
-// What a host should have goes by what it carries: etcd wants memory and a disk, wherever it is.
+// The recommended size depends on a host's roles: etcd needs memory and disk space wherever it runs.
 func TestSizes(t *testing.T) {
 	const apart = "- {name: e1, address: 10.0.0.31, internalAddresses: [10.0.0.31], roles: [etcd]}\n"
 	for _, c := range []struct {
 		name, file, host string
 		nodes            int
-		memory, disk     uint64 // bytes
+		memory, disk     uint64 // in bytes
 		warns            []string
 	}{
 		{"control plane with etcd", "", "cp1", 60, 16 << 30, 150e9, []string{
 			"memory: it has 16GiB, and a host with its roles should have 20 GB in a cluster of 60 nodes"}},
 		{"control plane with etcd, large enough", "", "cp1", 60, 20 << 30, 150e9, nil},
-		{"control plane, etcd apart", apart, "cp1", 60, 16 << 30, 0, nil},
-		{"control plane, etcd apart, too small", apart, "cp1", 60, 8 << 30, 0, []string{
+		{"control plane, dedicated etcd", apart, "cp1", 60, 16 << 30, 0, nil},
+		{"control plane, dedicated etcd, too small", apart, "cp1", 60, 8 << 30, 0, []string{
 			"memory: it has 8GiB, and a host with its roles should have 16 GB in a cluster of 60 nodes"}},
-		{"etcd apart", apart, "e1", 60, 16 << 30, 150e9, nil},
-		{"etcd apart, too small", apart, "e1", 60, 8 << 30, 50 << 30, []string{
+		{"dedicated etcd", apart, "e1", 60, 16 << 30, 150e9, nil},
+		{"dedicated etcd, too small", apart, "e1", 60, 8 << 30, 50 << 30, []string{
 			"memory: it has 8GiB, and a host with its roles should have 16 GB in a cluster of 60 nodes",
 			"etcd's disk (/var/lib) has 50GiB, and a host with its roles should have 150 GB in a cluster of 60 nodes"}},
-		{"a disk without what its file system takes", "", "cp1", 5, 16 << 30, 49e9, nil},
+		{"nominal size minus file system overhead", "", "cp1", 5, 16 << 30, 49e9, nil},
 		{"a small disk", "", "cp1", 5, 16 << 30, 20 << 30, []string{
 			"etcd's disk (/var/lib) has 20GiB, and a host with its roles should have 50 GB in a cluster of 5 nodes"}},
 		{"worker", "", "w1", 60, 1 << 30, 0, nil},
@@ -312,32 +312,32 @@ func TestSizes(t *testing.T) {
 				}
 			}
 			if !slices.Equal(got, c.warns) {
-				t.Errorf("it says %q; want %q", got, c.warns)
+				t.Errorf("got %q; want %q", got, c.warns)
 			}
 		})
 	}
 }
 
-// Clocks are judged with a plan and without one. That nothing keeps one that is right is no cause of anything yet.
+// Clocks are checked with and without a plan. A correct clock without time synchronization is not diagnosed as a cause.
 func TestClocks(t *testing.T) {
 	for _, c := range []struct {
 		name, file string
 		noPlan     string
-		offset     time.Duration // of w1
-		others     time.Duration // of all others
-		kept       bool          // by something on w1
+		offset     time.Duration // clock offset of w1
+		others     time.Duration // clock offset of all other hosts
+		kept       bool          // w1 runs a time service
 		want       Outcome
-		cause      bool // the doctor says that clocks are off
+		cause      bool // doctor reports clock skew
 	}{
 		{name: "right", kept: true, want: Pass},
-		{name: "right, and nothing keeps it", want: Warn},
+		{name: "right, without a time service", want: Warn},
 		{name: "off", offset: time.Hour, kept: true, want: Fail, cause: true},
 		{name: "off, and chrony will set it", file: "timeSync: {servers: [10.9.9.9]}", offset: time.Hour, want: Warn,
 			cause: true},
 		{name: "right, without a bundle", noPlan: "there is no bundle", kept: true, want: Pass},
 		{name: "off, without a bundle", noPlan: "there is no bundle", offset: time.Hour, kept: true, want: Fail,
 			cause: true},
-		{name: "this computer's is off, without a bundle", noPlan: "there is no bundle", offset: time.Hour,
+		{name: "the workstation's clock is off, without a bundle", noPlan: "there is no bundle", offset: time.Hour,
 			others: time.Hour, kept: true, want: Warn},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -370,17 +370,17 @@ func TestClocks(t *testing.T) {
 				}
 			}
 			if got != c.want {
-				t.Errorf("check says %s; want %s", got, c.want)
+				t.Errorf("check reports %s; want %s", got, c.want)
 			}
 			if cause := slices.ContainsFunc(d.Causes,
 				func(c Cause) bool { return c.Name == "clocks are off" }); cause != c.cause {
-				t.Errorf("the doctor says that clocks are off: %t; want %t", cause, c.cause)
+				t.Errorf("doctor reports clock skew: %t; want %t", cause, c.cause)
 			}
 		})
 	}
 }
 
-// Members of the etcd for events are measured, too, where their data is.
+// The data directories of the etcd for events are measured too.
 func TestDisksOfEvents(t *testing.T) {
 	m := newMeasured(t)
 	spec := *m.cluster.Cluster
@@ -397,14 +397,14 @@ func TestDisksOfEvents(t *testing.T) {
 	want := []string{"cp1: " + fine, "cp1: " + string(Warn) + ", 99 % of syncs in /data take 23 ms or less",
 		"cp2: " + fine, "cp3: " + fine}
 	if !slices.Equal(got, want) {
-		t.Errorf("it says %q; want %q", got, want)
+		t.Errorf("got %q; want %q", got, want)
 	}
 	if got := m.roomDirs(m.cluster.Hosts[0]); !slices.Contains(got, "/data/events") {
-		t.Errorf("room is looked for in %q", got)
+		t.Errorf("disk space is checked in %q", got)
 	}
 }
 
-// Only file systems that kubelets look after are judged by what kubelets do.
+// The kubelet's thresholds apply only to the file systems that it monitors.
 func TestRoom(t *testing.T) {
 	for _, c := range []struct {
 		rooms []measure.Room
@@ -425,12 +425,12 @@ func TestRoom(t *testing.T) {
 		m := newMeasured(t)
 		m.rooms["w1"] = c.rooms
 		if got := m.survey().room(m.cluster.Hosts[3], facts.Host{}); len(got) != 1 || got[0].Outcome != c.want {
-			t.Errorf("of %+v it says %+v; want %s", c.rooms, got, c.want)
+			t.Errorf("for %+v got %+v; want %s", c.rooms, got, c.want)
 		}
 	}
 }
 
-// Each host sends to control planes and to the next ones, and not to all of thousands.
+// Each host probes the control planes and the next few hosts, not every host of a large cluster.
 func TestOthers(t *testing.T) {
 	m := newMeasured(t)
 	if got := m.others(m.cluster.Hosts[3]); len(got) != 4 || got[0].String() != "10.0.0.11" ||
@@ -445,7 +445,7 @@ func TestOthers(t *testing.T) {
 		}
 	}
 	if got := m.others(m.cluster.Hosts[3]); len(got) != maxPaths {
-		t.Errorf("of many hosts, w1 sends to %d", len(got))
+		t.Errorf("in a large cluster, w1 sends to %d hosts", len(got))
 	}
 }
 
@@ -463,8 +463,8 @@ func TestDiagnosis(t *testing.T) {
 				"flag: --broken"
 			m.change("cp2", "control plane", manifest)
 		}},
-		// What is not known is told as that, and is no cause: pings that nobody answers, and a clock that is this
-		// workstation's own.
+		// Unknown results are reported as unknown, not as causes. Here, pings go unanswered and the workstation's own
+		// clock is off.
 		{"not-known", func(_ *world, m *measured) {
 			for name := range m.paths {
 				for i := range m.paths[name] {
@@ -497,7 +497,7 @@ func TestDiagnosis(t *testing.T) {
 			m.paths["w1"][0].Carries = 1400
 			m.servers["w2"] = []measure.NameServer{{Address: "10.0.0.53", Why: "i/o timeout"}}
 			f := m.hosts["cp1"]
-			f.NameServers = nil // which may be meant
+			f.NameServers = nil // which may be intentional
 			m.hosts["cp1"] = f
 			m.plan.Problems = []plan.Finding{{Kind: plan.KindClock, Host: "w1", Message: "it is 9s behind",
 				Remedy: "Set it", Blocks: true}}
@@ -509,7 +509,7 @@ func TestDiagnosis(t *testing.T) {
 				Last: "oom-kill:constraint=CONSTRAINT_NONE"}, {Kind: kernel.TooManyFlows, Times: 1,
 				Last: "nf_conntrack: table full"}}
 		}},
-		// What a host that was never prepared lacks is no drift.
+		// Missing configuration on a host that was never prepared is not drift.
 		{"no-cluster", func(w *world, m *measured) {
 			for name, f := range w.hosts {
 				f.Identity.Cluster, f.Kubernetes = "", facts.Kubernetes{}
@@ -524,13 +524,13 @@ func TestDiagnosis(t *testing.T) {
 			c.breaks(w, m)
 			m.hosts = keep(m.hosts, w.hosts)
 			d := m.survey().diagnosis(w.look())
-			d.Status, d.Checks = Status{}, Checks{} // their own tests show them
+			d.Status, d.Checks = Status{}, Checks{} // covered by their own tests
 			golden(t, "diagnosis-"+c.name+".json", d)
 		})
 	}
 }
 
-// A static Pod without containers is explained by a missing image, if one is missing.
+// A missing image explains a static Pod that has no containers.
 func TestMissingImage(t *testing.T) {
 	const name = "registry.k8s.io/kube-scheduler:v1.37.1"
 	images := containerd.Images{Images: []containerd.Image{{Name: name, Manifest: "sha256:1"}}}
@@ -539,14 +539,14 @@ func TestMissingImage(t *testing.T) {
 		name   string
 		found  resource.Observed
 		action plan.Action
-		want   string // the cause beside the slow disk
-		is     bool   // it explains the Pod
+		want   string // the expected cause, in addition to the slow disk
+		is     bool   // whether that cause explains the Pod
 	}{
 		{"one is missing", resource.Observed{State: resource.Present}, plan.Update, missing, true},
 		{"all are missing", resource.Observed{State: resource.Absent}, plan.Create, missing, true},
-		{"it is not whole", resource.Observed{State: resource.Present, Values: map[string]string{name: "sha256:1",
+		{"the image is incomplete", resource.Observed{State: resource.Present, Values: map[string]string{name: "sha256:1",
 			name + " state": "incomplete"}}, plan.Update, missing, true},
-		{"it is another", resource.Observed{State: resource.Present, Values: map[string]string{name: "sha256:2"}},
+		{"the image differs", resource.Observed{State: resource.Present, Values: map[string]string{name: "sha256:2"}},
 			plan.Update, byHand, false},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -557,14 +557,14 @@ func TestMissingImage(t *testing.T) {
 				Changes: images.Diff(c.found)})
 			d := m.survey().diagnosis(w.look())
 			if len(d.Causes) != 2 || d.Causes[1].Name != c.want || (len(d.Causes[1].Explains) == 1) != c.is {
-				t.Errorf("causes are %+v; want the second to be that %s, and to explain the Pod: %t", d.Causes, c.want,
+				t.Errorf("got causes %+v; want the second to be %s, explaining the Pod: %t", d.Causes, c.want,
 					c.is)
 			}
 		})
 	}
 }
 
-// keep are those hosts of a that are in b.
+// intersect deletes from a the hosts that are not in b, and returns a.
 func keep(a, b map[string]facts.Host) map[string]facts.Host {
 	for name := range a {
 		if _, there := b[name]; !there {

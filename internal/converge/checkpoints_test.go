@@ -14,13 +14,14 @@ import (
 
 const staticPolicy = "kubelet: {kubeReserved: {cpu: 500m}, config: {cpuManagerPolicy: static}}\n"
 
-// defaultCheckpoints are those of a kubelet without settings for its managers.
+// defaultCheckpoints returns the checkpoints of a kubelet with default resource manager settings.
 func defaultCheckpoints() facts.Checkpoints {
 	return facts.Checkpoints{CPU: facts.Checkpoint{Policy: "none"}, Memory: facts.Checkpoint{Policy: "None"},
 		Configured: checkpoint.ManagersOf()}
 }
 
-// withCheckpoints gives all kubelets of a recorded cluster those. One may be down.
+// withCheckpoints gives all kubelets of a recorded cluster the default checkpoints. The kubelet on host down is not
+// running.
 func withCheckpoints(t *testing.T, r recorded, down string) Input {
 	t.Helper()
 	w := r.wish(t)
@@ -72,12 +73,13 @@ func TestDrainsForCheckpoints(t *testing.T) {
 		}
 		slices.Sort(removed)
 		if strings.Join(drained, " ") != c.drained || strings.Join(removed, " ") != c.removed {
-			t.Errorf("%s: %q are drained, and %q lose checkpoints", c.name, drained, removed)
+			t.Errorf("%s: %q are drained, and checkpoints are removed on %q", c.name, drained, removed)
 		}
 	}
 }
 
-// Checkpoints go beside every other change, also where an earlier apply left a kubelet down without one.
+// Removing checkpoints combines with every other change, even if an earlier apply left a kubelet stopped and without a
+// checkpoint.
 func TestOrderWhileCheckpointsGo(t *testing.T) {
 	for name, r := range topologies(t) {
 		for _, down := range []string{"", "cp1", "e1", "w1"} {

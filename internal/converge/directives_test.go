@@ -11,12 +11,12 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/files"
 )
 
-// oldestSystemd is that of RHEL 8, the oldest in docs/hosts.md.
+// oldestSystemd is the version in RHEL 8, the oldest distribution in docs/hosts.md.
 const oldestSystemd = 239
 
-// directives are those that we write, by the version of systemd that brought them: "Added in version" in the manual
-// pages of systemd 257, and 0 where these name none. One that got more values later stands here with its value, and a
-// command with its prefix.
+// directives lists the directives that Kubewright writes, by the systemd version that introduced them. The source is
+// "Added in version" in the manual pages of systemd 257; 0 means that they give no version. A directive that gained
+// values later is listed with its value, and a command with its prefix.
 var directives = map[int]string{
 	0: "CapabilityBoundingSet Environment EnvironmentFile ExecReload ExecStart ExecStartPre ExecStop ExecStopPost " +
 		"Group IOSchedulingClass IOSchedulingPriority LimitCORE LimitNOFILE LimitNPROC Nice NotifyAccess=all " +
@@ -49,7 +49,7 @@ var directives = map[int]string{
 	236: "CollectMode",
 }
 
-// broughtBy is the version of systemd that understands a line.
+// introducedIn returns the first systemd version that understands a line.
 func broughtBy(line string) (version int, known bool) {
 	name, value, _ := strings.Cut(line, "=")
 	if strings.HasPrefix(name, "Exec") {
@@ -80,7 +80,7 @@ func withOptional(b *bundle.Bundle) *bundle.Bundle {
 	return b
 }
 
-// An older systemd passes over what it does not know, and the service runs without it.
+// An older systemd ignores directives that it does not know, and the service runs without them.
 func TestOldestSystemdKnowsAllDirectives(t *testing.T) {
 	t.Setenv("PASSWORD", "of the registry")
 	clusters := slices.Collect(maps.Values(topologies(t)))
@@ -95,7 +95,7 @@ kubelet:
 - {name: r1, address: 10.0.0.31, roles: [registry]}
 registry: {address: 10.0.0.31, users: [{username: admin, passwordEnv: PASSWORD}]}
 `})
-	lines := map[string]string{} // with a file that has it
+	lines := map[string]string{} // each line, and a file that contains it
 	for _, r := range clusters {
 		for _, b := range []*bundle.Bundle{withOptional(everything()), withoutHostImages(everything())} {
 			w := r.wish(t)
@@ -117,12 +117,12 @@ registry: {address: 10.0.0.31, users: [{username: admin, passwordEnv: PASSWORD}]
 	for _, line := range []string{"MountAPIVFS=yes", "ProtectSystem=full", "User=haproxy", "Persistent=true",
 		"Slice=runtime.slice", "Before=sysinit.target", "RuntimeDirectory=kubewright-registry"} {
 		if lines[line] == "" {
-			t.Errorf("no cluster of the test has the unit with %s", line)
+			t.Errorf("no test cluster has a unit with %s", line)
 		}
 	}
 	for _, unit := range []string{"crio.service", "docker.service"} {
 		if !slices.Contains(slices.Collect(maps.Values(lines)), "/etc/systemd/system/"+unit) {
-			t.Errorf("no cluster of the test has %s", unit)
+			t.Errorf("no test cluster has %s", unit)
 		}
 	}
 	for line, file := range lines {
@@ -130,9 +130,9 @@ registry: {address: 10.0.0.31, users: [{username: admin, passwordEnv: PASSWORD}]
 			continue
 		}
 		if version, known := broughtBy(line); !known {
-			t.Errorf("%s has %q: look up which systemd brought it, and add it to the table", file, line)
+			t.Errorf("%s has %q: look up the systemd version that introduced it, and add it to the table", file, line)
 		} else if version > oldestSystemd {
-			t.Errorf("%s has %q, which came with systemd %d", file, line, version)
+			t.Errorf("%s has %q, which needs systemd %d", file, line, version)
 		}
 	}
 }

@@ -12,7 +12,8 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/files"
 )
 
-// Kubelets hand the address out once it is there. Those that join by kubeadm have no cache, and are not told of one.
+// Kubelets hand out the cache's address only once it exists. Nodes that join with kubeadm have no cache and must not
+// get the address.
 func TestKubeletsAndDNSCache(t *testing.T) {
 	w := topologies(t)["DNS cache"].wish(t)
 	steps, _ := Standard(everything())(w)
@@ -29,9 +30,9 @@ func TestKubeletsAndDNSCache(t *testing.T) {
 		f, _ := r.(files.File)
 		return strings.Contains(string(f.Content), "clusterDNS:\n- 169.254.20.10\n- 10.96.0.10\n")
 	}) {
-		t.Error("the kubelet does not name the cache, then the Service")
+		t.Error("the kubelet's clusterDNS is not the cache followed by the Service")
 	}
 	if shared, err := kubelet.Configuration(w.Cluster); err != nil || strings.Contains(shared, "169.254.20.10") {
-		t.Errorf("kubeadm is told %s, %v", shared, err)
+		t.Errorf("the configuration for kubeadm is %s, %v", shared, err)
 	}
 }

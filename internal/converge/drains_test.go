@@ -12,8 +12,8 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/systemd"
 )
 
-// upgrading are the steps of a cluster whose API servers and kubelets are of some versions ("v1.37.1/1.36" behaves as
-// 1.36). Its control planes carry etcd; some hosts may be unreachable.
+// upgrading returns the steps for a cluster with the given API server and kubelet versions; "v1.37.1/1.36" emulates
+// 1.36. Its control planes run etcd. The hosts in silent are unreachable.
 func upgrading(t *testing.T, file, api, kubelet string, silent ...string) []plan.Step {
 	t.Helper()
 	plane, worker := runningHosts(t)
@@ -46,12 +46,12 @@ func upgrading(t *testing.T, file, api, kubelet string, silent ...string) []plan
 	}
 	steps, problems := Standard(wanted)(w)
 	if got := blocking(problems); len(got) > 0 {
-		t.Fatalf("in the way stands %q", got)
+		t.Fatalf("unexpected blockers: %q", got)
 	}
 	return addPlaceholders(steps, w.Hosts)
 }
 
-// TestDrains holds which nodes are drained for a kubelet of another minor version.
+// TestDrains checks which nodes are drained for a minor upgrade of the kubelet.
 func TestDrains(t *testing.T) {
 	const (
 		to   = "kubernetesVersion: v1.37.1\n"
@@ -85,7 +85,7 @@ func TestDrains(t *testing.T) {
 	}
 }
 
-// What comes back any time may have an older API server: no kubelet becomes newer meanwhile.
+// An unreachable control plane may come back with an older API server, so no kubelet is upgraded in the meantime.
 func TestKubeletsWaitForUnreachableControlPlanes(t *testing.T) {
 	steps := upgrading(t, planesFile+workerFile+"kubernetesVersion: v1.37.1\n", "v1.37.1", "v1.36.8", "cp2")
 	for _, host := range []string{"cp1", "w1"} {
@@ -96,20 +96,22 @@ func TestKubeletsWaitForUnreachableControlPlanes(t *testing.T) {
 	}
 }
 
-// API servers go over to another minor version when there is a backup, for which hosts have to know how to take one.
+// API servers switch to a new minor version only after a backup, which in turn needs the backup configuration on the
+// host.
 func TestBackupComesFirst(t *testing.T) {
 	steps := upgrading(t, planesFile+workerFile+"kubernetesVersion: v1.37.1\n", "v1.37.1/1.36", "v1.36.8")
 	i := slices.IndexFunc(steps, func(s plan.Step) bool { return s.Name == "backup before the upgrade" })
 	if i < 0 {
-		t.Fatal("there is none")
+		t.Fatal("there is no backup step")
 	}
 	if on := steps[i].Host; !waitsFor(steps, steps[i].StepID, plan.StepID{Host: on, Name: "backups"}) ||
 		!waitsFor(steps, plan.StepID{Host: "cp2", Name: "control plane"}, steps[i].StepID) {
-		t.Errorf("it is taken too early, or too late: %+v", steps[i].Requires)
+		t.Errorf("the backup is taken too early or too late: %+v", steps[i].Requires)
 	}
 }
 
-// A kubelet of another minor version restarts static Pods: they end in order, and are back before its step is done.
+// A minor upgrade of the kubelet restarts static Pods. They are stopped gracefully, and are running again before the
+// step completes.
 func TestNewKubeletRestartsStaticPods(t *testing.T) {
 	for kubelet, want := range map[string]string{"v1.36.8": "kube-apiserver etcd", "v1.37.0": ""} {
 		steps := upgrading(t, planesFile+workerFile+"kubernetesVersion: v1.37.1\n", "v1.37.1", kubelet)
@@ -129,7 +131,7 @@ func TestNewKubeletRestartsStaticPods(t *testing.T) {
 		for what, names := range map[string][]string{"ends": ends, "ensures": asks} {
 			names = slices.DeleteFunc(names, func(n string) bool { return n != "kube-apiserver" && n != "etcd" })
 			if got := strings.Join(names, " "); got != want {
-				t.Errorf("after a kubelet %s, the step %s %q; want %q", kubelet, what, got, want)
+				t.Errorf("upgrading from kubelet %s, the step %s %q; want %q", kubelet, what, got, want)
 			}
 		}
 	}
@@ -140,6 +142,6 @@ func TestNewKubeletAsksTheEtcdMembers(t *testing.T) {
 	steps, _ := Standard(everything())(topologies(t)["running, upgrade of kubelets with dedicated etcd"].wish(t))
 	s := steps[slices.IndexFunc(steps, func(s plan.Step) bool { return s.String() == "e1 kubelet" })]
 	if !slices.Equal(s.OtherGroups, []string{cluster.MainMembers}) {
-		t.Errorf("it asks %q", s.OtherGroups)
+		t.Errorf("the step's other groups are %q", s.OtherGroups)
 	}
 }

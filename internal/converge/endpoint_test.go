@@ -20,7 +20,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/ospackage"
 )
 
-// withEndpoint is a cluster of three control planes and two workers.
+// withEndpoint returns a cluster of three control planes and two workers with the given endpoint.
 func withEndpoint(t *testing.T, endpoint string) *cluster.Cluster {
 	t.Helper()
 	spec, err := v1alpha1.Parse("cluster.yaml", []byte(`apiVersion: kubewright.dev/v1alpha1
@@ -47,9 +47,9 @@ func TestAskersOfAnEndpoint(t *testing.T) {
 		hosts          map[string]facts.Host
 		want           []string
 	}{
-		{"of its own kind", "{}", all, nil},
-		{"workers are led there", external, all, []string{"w1", "w2"}},
-		{"only people are", "{kind: external, address: 10.0.0.10, local: true}", all, []string{"cp1"}},
+		{"default endpoint", "{}", all, nil},
+		{"workers use it", external, all, []string{"w1", "w2"}},
+		{"only users use it", "{kind: external, address: 10.0.0.10, local: true}", all, []string{"cp1"}},
 		{"one worker has not joined", external, map[string]facts.Host{"cp2": plane, "w1": {}, "w2": joined},
 			[]string{"w2"}},
 		{"no worker has joined", external, map[string]facts.Host{"cp2": plane, "cp3": plane}, []string{"cp2"}},
@@ -74,7 +74,7 @@ func TestUnreachableEndpoint(t *testing.T) {
 		"refused"
 	if len(list) != 1 || list[0].Blocks || !list[0].Careful || list[0].Message != want ||
 		!strings.Contains(list[0].Remedy, "kubewright endpoint config") {
-		t.Errorf("one does not find it: %+v", list)
+		t.Errorf("unreachable from one host: got %+v", list)
 	}
 }
 
@@ -87,9 +87,9 @@ func TestStatusOfAnExternalEndpoint(t *testing.T) {
 		balancers      int
 	}{
 		{"well", external, nil, []BalancerStatus{{Host: "w1", State: Healthy}, {Host: "w2", State: Healthy}}, 0},
-		{"from one host not", external, map[string]map[string]string{"w2": {way: "no route to host"}},
+		{"unreachable from one host", external, map[string]map[string]string{"w2": {way: "no route to host"}},
 			[]BalancerStatus{{Host: "w1", State: Healthy}, {Host: "w2", State: Unhealthy, Why: "no route to host"}}, 0},
-		{"for people alone", "{kind: external, address: 10.0.0.10, local: true}", nil,
+		{"only for users", "{kind: external, address: 10.0.0.10, local: true}", nil,
 			[]BalancerStatus{
 				{Host: "cp1", State: Healthy}, {Host: "cp2", State: Healthy}, {Host: "cp3", State: Healthy}}, 2},
 		{"none", "{}", nil, nil, 2},
@@ -105,12 +105,12 @@ func TestStatusOfAnExternalEndpoint(t *testing.T) {
 				if told := slices.ContainsFunc(c.ways, func(w BalancerStatus) bool {
 					return w.Host == h.Name
 				}); asks != told {
-					t.Errorf("%s is asked: %t, and told of: %t", h.Name, asks, told)
+					t.Errorf("%s runs the probe: %t, and appears in the status: %t", h.Name, asks, told)
 				}
 			}
 			s := v.endpoint()
 			if !slices.Equal(s.Paths, c.ways) || len(s.Balancers) != c.balancers {
-				t.Errorf("it is %+v", s)
+				t.Errorf("got %+v", s)
 			}
 		})
 	}
@@ -118,7 +118,7 @@ func TestStatusOfAnExternalEndpoint(t *testing.T) {
 
 const floating = "{kind: keepalived, address: 10.0.0.10}"
 
-// Who has the virtual IP, and what is wrong if nobody has it, or too many have.
+// Status shows the holder of the virtual IP, and reports an error if there is none or more than one.
 func TestVRRPHosts(t *testing.T) {
 	has := facts.Host{Identity: facts.Identity{Cluster: "c"}, Addresses: []netip.Addr{netip.MustParseAddr("10.0.0.10")}}
 	none := facts.Host{Identity: facts.Identity{Cluster: "c"}}
@@ -133,7 +133,7 @@ func TestVRRPHosts(t *testing.T) {
 			"cp1, cp3 hold the virtual IP (VIP) of the API, 10.0.0.10:6443, at the same time"},
 		{"nobody", map[string]facts.Host{"cp1": none, "cp2": none, "cp3": none}, nil,
 			"no host holds the virtual IP (VIP) of the API, 10.0.0.10:6443"},
-		{"perhaps the one that does not answer", map[string]facts.Host{"cp1": none, "cp2": none}, nil, ""},
+		{"the unreachable host may hold it", map[string]facts.Host{"cp1": none, "cp2": none}, nil, ""},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			model := withEndpoint(t, floating)
@@ -142,19 +142,19 @@ func TestVRRPHosts(t *testing.T) {
 			e := v.endpoint()
 			if !slices.Equal(e.Holders, c.holders) || len(e.Balancers) != 3 || len(e.Paths) != 2 ||
 				e.Public != "10.0.0.10:6443" {
-				t.Errorf("it is %+v", e)
+				t.Errorf("got %+v", e)
 			}
 			f := &found{}
 			v.ofVIP(f, e)
 			if c.wrong == "" && len(f.list) > 0 || c.wrong != "" && (len(f.list) != 1 || f.list[0].Message != c.wrong ||
 				f.list[0].Remedy == "") {
-				t.Errorf("it says %+v", f.list)
+				t.Errorf("got findings %+v", f.list)
 			}
 		})
 	}
 }
 
-// Others are asked for the virtual IP only while nobody of ours can have it.
+// The virtual IP is probed for conflicts only if no host of the cluster can be holding it.
 func TestAskedForTheFloatingAddress(t *testing.T) {
 	none := facts.Host{}
 	all := map[string]facts.Host{"cp1": none, "cp2": none, "cp3": none, "w1": none, "w2": none}
@@ -166,10 +166,10 @@ func TestAskedForTheFloatingAddress(t *testing.T) {
 		missing              map[string]string
 		asked                int
 	}{
-		{"nobody has it", floating, "cp1", all, nil, 1},
-		{"one of ours has it", floating, "cp1", held, nil, 0},
-		{"it does not answer", floating, "cp1", all, map[string]string{"cp2": "x"}, 0},
-		{"no holder", floating, "w1", all, nil, 0},
+		{"no host holds it", floating, "cp1", all, nil, 1},
+		{"a host holds it", floating, "cp1", held, nil, 0},
+		{"a host is unreachable", floating, "cp1", all, map[string]string{"cp2": "x"}, 0},
+		{"not a VRRP host", floating, "w1", all, nil, 0},
 		{"another kind", external, "cp1", all, nil, 0},
 	} {
 		v := surveyed{cluster: withEndpoint(t, c.endpoint), hosts: c.hosts, missing: c.missing}
@@ -211,8 +211,8 @@ func TestJoinByAnEndpoint(t *testing.T) {
 	}
 }
 
-// A new cluster whose API is found at a virtual IP comes up whoever holds it: no steps wait for each other, nor for
-// what is none.
+// A new cluster with a virtual IP comes up whichever host holds the VIP: there are no cycles, and no step waits for a
+// missing one.
 func TestStandardWithAVirtualIP(t *testing.T) {
 	for name, c := range map[string]struct {
 		more    string
@@ -221,8 +221,8 @@ func TestStandardWithAVirtualIP(t *testing.T) {
 		"on control planes": {"", []string{"cp1", "cp2", "cp3"}},
 		"on load balancers": {"- {name: \"lb[1-2]\", address: \"10.0.0.[31-32]\", roles: [loadbalancer]}\n",
 			[]string{"lb1", "lb2"}},
-		"on one that works": {"- {name: lb1, address: 10.0.0.31, roles: [loadbalancer, worker]}\n", []string{"lb1"}},
-		"beside local":      {"", []string{"cp1", "cp2", "cp3"}},
+		"on a worker":  {"- {name: lb1, address: 10.0.0.31, roles: [loadbalancer, worker]}\n", []string{"lb1"}},
+		"beside local": {"", []string{"cp1", "cp2", "cp3"}},
 		"lb1 does not answer": {"- {name: \"lb[1-2]\", address: \"10.0.0.[31-32]\", roles: [loadbalancer]}\n",
 			[]string{"lb2"}},
 	} {
@@ -250,7 +250,7 @@ func TestStandardWithAVirtualIP(t *testing.T) {
 			w.Keys = func() (Keys, []plan.Finding) { return newKeyring(machines{}.fetch).see(model, w.Hosts) }
 			steps, problems := Standard(everything())(w)
 			if got := blocking(problems); len(got) > 0 {
-				t.Errorf("in the way stands %q", got)
+				t.Errorf("unexpected blockers: %q", got)
 			}
 			if err := plan.Check(steps, groups(model)); err != nil {
 				t.Error(err)
@@ -258,7 +258,7 @@ func TestStandardWithAVirtualIP(t *testing.T) {
 			got := slices.DeleteFunc(hostsOf(steps, loadbalancer.Step),
 				func(host string) bool { return !model.HoldsVIP(*model.Host(host)) })
 			if !slices.Equal(got, c.holders) {
-				t.Errorf("%q may hold it, want %q", got, c.holders)
+				t.Errorf("the VRRP hosts are %q, want %q", got, c.holders)
 			}
 			for _, s := range steps {
 				if s.Name != kubelet.Step || s.Host != "w1" {
@@ -279,7 +279,7 @@ func TestStandardWithAVirtualIP(t *testing.T) {
 	}
 }
 
-// Packages change before anything else on a host: those of a load balancer stay as long as it is there.
+// Packages change before anything else on a host, so those of a load balancer must stay installed while it exists.
 func TestStandardKeepsTheBalancerThatIsThere(t *testing.T) {
 	model := withEndpoint(t, external)
 	w := Input{Cluster: model, Hosts: map[string]facts.Host{}}
@@ -304,7 +304,7 @@ func TestStandardKeepsTheBalancerThatIsThere(t *testing.T) {
 	}
 }
 
-// planeOf is a running control plane, one of cp1, cp2 and cp3 with a member each, by the number of its own.
+// runningPlane returns the facts of running control plane number n, out of cp1, cp2 and cp3 with one etcd member each.
 func planeOf(k facts.Kubernetes, n string) facts.Kubernetes {
 	k.Manifests = map[string]string{"kube-apiserver.yaml": "registry.k8s.io/kube-apiserver:v1.37.1",
 		"etcd.yaml": "registry.k8s.io/etcd:3.7.3"}
@@ -316,7 +316,7 @@ func planeOf(k facts.Kubernetes, n string) facts.Kubernetes {
 	return k
 }
 
-// topologyWith is topology where hosts have load balancers.
+// topologyWith is like topology, but the hosts in balancers already run a load balancer.
 func topologyWith(t *testing.T, file string, is map[string]facts.Kubernetes, balancers []string,
 	leaving ...facts.Leaver) ([]plan.Step, []plan.Finding) {
 	t.Helper()
@@ -326,8 +326,8 @@ func topologyWith(t *testing.T, file string, is map[string]facts.Kubernetes, bal
 	}, leaving...)
 }
 
-// Load balancers that users use are told of a control plane when it has come, and the one that goes waits for that. New
-// load balancers lead nobody yet.
+// Load balancers that are in use get a new control plane as a backend only once it is running, and the control plane
+// being removed waits for that. New load balancers have no clients yet and do not wait.
 func TestBalancersHearOfThoseThatCame(t *testing.T) {
 	plane, worker := runningHosts(t)
 	file := strings.Replace(planesFile, "cp3, address: 10.0.0.13", "cp4, address: 10.0.0.14", 1) + workerFile +
@@ -337,7 +337,7 @@ func TestBalancersHearOfThoseThatCame(t *testing.T) {
 	steps, problems := topologyWith(t, file, map[string]facts.Kubernetes{"cp1": planeOf(plane, "1"),
 		"cp2": planeOf(plane, "2"), "w1": worker}, []string{"w1"}, gone)
 	if got := blocking(problems); len(got) > 0 {
-		t.Fatalf("it is refused: %q", got)
+		t.Fatalf("unexpected blockers: %q", got)
 	}
 	comes, told := plan.StepID{Host: "cp4", Name: controlplane.Step}, plan.StepID{Host: "w1", Name: loadbalancer.Step}
 	for _, c := range []struct {
@@ -349,15 +349,15 @@ func TestBalancersHearOfThoseThatCame(t *testing.T) {
 		{plan.StepID{Host: "cp3", Name: leave.Stop}, true},
 	} {
 		if got := waitsFor(steps, c.step, comes); got != c.want {
-			t.Errorf("%s waits for the control plane that comes: %v; want %v", c.step, got, c.want)
+			t.Errorf("%s waits for the new control plane: %v; want %v", c.step, got, c.want)
 		}
 	}
 	if waitsFor(steps, plan.StepID{Host: "w1", Name: kubelet.Step}, told) {
-		t.Error("what else is to be done on a worker waits, too")
+		t.Error("the worker's other steps wait too")
 	}
 }
 
-// Whoever comes, and whatever the others carry, no two steps wait for each other (topology sees to that).
+// Adding a control plane never creates a cycle of steps, whatever the other hosts run. topology checks for cycles.
 func TestControlPlanesCome(t *testing.T) {
 	plane, worker := runningHosts(t)
 	broken := planeOf(plane, "3")
@@ -396,8 +396,8 @@ func TestControlPlanesCome(t *testing.T) {
 		file string
 		is   map[string]facts.Kubernetes
 	}{
-		"hosts of etcd are workers": {planesFile + nodes + workerFile + another, apart},
-		"hosts of etcd are workers, keepalived": {planesFile + nodes + workerFile + another +
+		"etcd hosts are workers": {planesFile + nodes + workerFile + another, apart},
+		"etcd hosts are workers, keepalived": {planesFile + nodes + workerFile + another +
 			"endpoint: {kind: keepalived, address: 10.0.0.100}\n", apart},
 		"a manifest was removed by hand": {planesFile + workerFile, with(three, "cp3", unserved)},
 		"one with a dead member becomes a worker": {two + another +

@@ -36,7 +36,7 @@ func modelOf(t *testing.T, file string) *cluster.Cluster {
 	return c
 }
 
-// withEvents are the steps and problems of a cluster whose hosts are as they are told.
+// withEvents returns the steps and findings for a cluster in which all hosts have the facts in is.
 func withEvents(t *testing.T, events string, is facts.Kubernetes) ([]plan.Step, []plan.Finding) {
 	t.Helper()
 	c := modelOf(t, eventsAlone+events)
@@ -55,8 +55,8 @@ func withEvents(t *testing.T, events string, is facts.Kubernetes) ([]plan.Step, 
 	return steps, problems
 }
 
-// On the hosts of the main etcd or on others: nothing waits in a circle, nor for what there is not, and API servers
-// come after the quorum.
+// Whether the etcd for events shares hosts with the main etcd or not, there are no cycles or missing steps, and API
+// servers wait for its quorum.
 func TestNewClusterWithEvents(t *testing.T) {
 	for events, members := range map[string][]string{
 		"etcd: {events: {hosts: ['cp[1-3]']}}\n": {"cp1", "cp2", "cp3"},
@@ -64,7 +64,7 @@ func TestNewClusterWithEvents(t *testing.T) {
 	} {
 		steps, problems := withEvents(t, events, facts.Kubernetes{})
 		if list := blocking(problems); len(list) > 0 {
-			t.Errorf("%s: it is refused: %q", events, list)
+			t.Errorf("%s: unexpected blockers: %q", events, list)
 		}
 		var have []string
 		waits := 0
@@ -72,7 +72,7 @@ func TestNewClusterWithEvents(t *testing.T) {
 			if s.Name == facts.EventsEtcd {
 				have = append(have, s.Host)
 				if s.Group != cluster.EventsMembers {
-					t.Errorf("%s is of the group %q", s.StepID, s.Group)
+					t.Errorf("%s is in group %q", s.StepID, s.Group)
 				}
 			}
 			if s.Name == controlplane.Step &&
@@ -88,8 +88,8 @@ func TestNewClusterWithEvents(t *testing.T) {
 	}
 }
 
-// What becomes of events is said where they move, and where their etcd ends; API servers that have been told wait only
-// for a member if none answers.
+// The plan warns about the loss of events when they move and when their etcd is removed. API servers that already use
+// that etcd wait for one member, and only if none responds.
 func TestEventsMove(t *testing.T) {
 	const on = "etcd: {events: {hosts: ['ev[1-3]']}}\n"
 	lives := facts.Kubernetes{Formed: true, Settings: map[string]string{}}
@@ -108,12 +108,12 @@ func TestEventsMove(t *testing.T) {
 	told.Settings = map[string]string{facts.EtcdOverrides: "/events#https://10.0.0.21:2382"}
 	told.Manifests = map[string]string{"etcd-events.yaml": "x", "kube-apiserver.yaml": "x"}
 	if !said(moves(on, lives), "expire within an hour") || !said(moves("", told), "the etcd for events is removed") {
-		t.Error("it is not said what becomes of events")
+		t.Error("no warning about the loss of events")
 	}
 	if len(moves(on, told))+len(moves("", lives))+len(moves(on, facts.Kubernetes{})) > 0 {
-		t.Error("something is said although they stay where they are")
+		t.Error("got a warning although events do not move")
 	}
-	// waits says how many members of the etcd for events the API server of cp1 waits for.
+	// waits returns how many members of the etcd for events the API server of cp1 waits for.
 	waits := func(k facts.Kubernetes) (n int) {
 		steps, _ := withEvents(t, on, k)
 		i := slices.IndexFunc(steps,
@@ -126,22 +126,22 @@ func TestEventsMove(t *testing.T) {
 		return n
 	}
 	if n := waits(told); n != 1 {
-		t.Errorf("with none that answers, API servers wait for %d", n)
+		t.Errorf("with no responding member, API servers wait for %d", n)
 	}
 	answers := told
 	answers.Events.ID = "1"
 	if n := waits(answers); n != 0 {
-		t.Errorf("with one that answers, API servers wait for %d", n)
+		t.Errorf("with one responding member, API servers wait for %d", n)
 	}
 	steps, _ := withEvents(t, "", told)
 	ends := slices.DeleteFunc(steps, func(s plan.Step) bool { return s.Name != "etcd-events ends" })
 	if len(ends) != 6 || len(ends[0].Requires) != 1 || len(ends[0].Requires[0].Of) != 6 {
-		t.Errorf("it ends by %+v", ends)
+		t.Errorf("the steps that stop it are %+v", ends)
 	}
 }
 
-// eventsOn gives hosts that live members of the etcd for events, each at an address of its own, and tells API servers
-// of them.
+// eventsOn gives each host in addresses a running member of the etcd for events, and configures the API servers to use
+// that etcd.
 func eventsOn(is map[string]facts.Kubernetes, addresses map[string]string) {
 	var members []facts.EtcdMember
 	for _, name := range slices.Sorted(maps.Keys(addresses)) {
@@ -166,7 +166,7 @@ func eventsOn(is map[string]facts.Kubernetes, addresses map[string]string) {
 	}
 }
 
-// serving are three control planes that carry the main etcd, and two workers.
+// serving returns the facts of three running control planes with the main etcd, and of two workers.
 func serving(t *testing.T) map[string]facts.Kubernetes {
 	t.Helper()
 	plane, worker := runningHosts(t)
@@ -178,14 +178,14 @@ func serving(t *testing.T) map[string]facts.Kubernetes {
 
 const eventsFile = planesFile + workerFile + "- {name: w2, address: 10.0.0.22, roles: [worker]}\n"
 
-// Events go to another host: API servers are told of its member when it votes, and the old one leaves when all of them
-// have been told.
+// When events move to another host, API servers switch to the new member once it is promoted, and the old member is
+// removed after all of them have switched.
 func TestEventsMoveToAnotherHost(t *testing.T) {
 	is := serving(t)
 	eventsOn(is, map[string]string{"cp1": "10.0.0.11"})
 	steps, problems := topology(t, eventsFile+"etcd: {events: {hosts: [cp2]}}\n", is)
 	if got := blocking(problems); len(got) > 0 {
-		t.Errorf("in the way stands %q", got)
+		t.Errorf("unexpected blockers: %q", got)
 	}
 	votes, leaves := plan.StepID{Host: "cp1", Name: "etcd-events member cp2 votes"},
 		plan.StepID{Host: "cp1", Name: "etcd-events member cp1 leaves"}
@@ -203,8 +203,8 @@ func TestEventsMoveToAnotherHost(t *testing.T) {
 	}
 }
 
-// A control plane that comes with a member beside it waits for that to vote; the others, which serve, do so before they
-// are told of it.
+// A new control plane with a member of the etcd for events waits for that member's promotion. The running control
+// planes also wait for it before they use the member.
 func TestEventsOnOneControlPlaneMore(t *testing.T) {
 	is := serving(t)
 	delete(is, "cp3")
@@ -212,7 +212,7 @@ func TestEventsOnOneControlPlaneMore(t *testing.T) {
 	eventsOn(is, map[string]string{"cp1": "10.0.0.11", "cp2": "10.0.0.12"})
 	steps, problems := topology(t, eventsFile+"etcd: {events: {hosts: ['cp[1-3]']}}\n", is)
 	if got := blocking(problems); len(got) > 0 {
-		t.Errorf("in the way stands %q", got)
+		t.Errorf("unexpected blockers: %q", got)
 	}
 	for _, plane := range []string{"cp1", "cp2", "cp3"} {
 		if serves, votes := (plan.StepID{Host: plane, Name: controlplane.Step}),

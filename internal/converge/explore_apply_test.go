@@ -165,7 +165,7 @@ func (w *clusterModel) checkStop(step plan.StepID, service string) {
 	w.round.disrupted[service] = append(w.round.disrupted[service], host)
 }
 
-// drains reports whether the plan drains a node that stays.
+// drains reports whether the plan drains a node that stays in the cluster.
 func (w *clusterModel) drains(node string) bool {
 	return slices.ContainsFunc(w.round.steps, func(s plan.Step) bool {
 		return s.Until != plan.StepID{} && s.Member() == node
@@ -209,7 +209,7 @@ func (w *clusterModel) checkSkew(step plan.StepID, from, to string) {
 	}
 }
 
-// checkDeletion enforces that a member's manifest and data go last, on proof.
+// checkDeletion enforces that a member's manifest and data are deleted last, and only after its removal was confirmed.
 func (w *clusterModel) checkDeletion(host, etcd string) {
 	m := w.machines[host]
 	switch {

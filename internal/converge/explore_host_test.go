@@ -81,7 +81,7 @@ func (h modelHost) Reset(context.Context, func(agent.Progress)) error {
 	})
 }
 
-// action is one step in progress. Its effects happen at its start; the services that it stops return at its end.
+// action is one step in progress. Its effects happen when it starts; the services that it stops come back when it ends.
 type action struct {
 	*clusterModel
 	step    plan.StepID

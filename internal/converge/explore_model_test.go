@@ -43,7 +43,7 @@ type clusterModel struct {
 
 	round round
 	log   []string
-	// These record a run, so that the faults for the next ones can be chosen.
+	// These fields record a run, so that faults can be chosen for later runs.
 	planned           []plan.StepID
 	worked, restarted map[plan.StepID]bool
 	starts            []time.Duration
@@ -92,7 +92,7 @@ func newModel(t *testing.T, s *scenario, c trial) *clusterModel {
 	return w
 }
 
-// newMachine completes the facts of a scenario, which name only what decides the order of steps.
+// newMachine completes the facts of a scenario, which specify only what affects the order of steps.
 func newMachine(f facts.Host) *machine {
 	k := &f.Kubernetes
 	k.Manifests, k.Settings, k.CAs = cloneOrMake(k.Manifests), cloneOrMake(k.Settings), cloneOrMake(k.CAs)
@@ -194,7 +194,7 @@ func (w *clusterModel) heal() {
 
 func (w *clusterModel) lost(host string) bool { return w.hasFault(hostIsLost, host, "") }
 
-// running reports whether the process of a service runs.
+// running reports whether the process of a service is running.
 func (w *clusterModel) running(host, service string) bool {
 	m := w.machines[host]
 	if w.lost(host) || m.restarting[service] || m.broken[service] || w.hasFault(serviceIsDown, host, service) {
@@ -262,7 +262,7 @@ func countHosts(hosts []string, matches func(string) bool) (n int) {
 	return n
 }
 
-// observeFacts returns what the hosts of the cluster file and those that leave report, and the unreachable ones.
+// observeFacts returns the facts of the hosts in the cluster file, the departing hosts, and the unreachable hosts.
 func (w *clusterModel) observeFacts() (hosts map[string]facts.Host, leaving []facts.Leaver, missing map[string]string) {
 	hosts, missing = map[string]facts.Host{}, map[string]string{}
 	for _, h := range w.input.Cluster.Hosts {
@@ -282,7 +282,7 @@ func (w *clusterModel) observeFacts() (hosts map[string]facts.Host, leaving []fa
 		}
 		leaving = append(leaving, l)
 	}
-	w.leaving = leaving // the inventory forgets a host that has left
+	w.leaving = leaving // a removed host is dropped from the inventory
 	return hosts, leaving, missing
 }
 

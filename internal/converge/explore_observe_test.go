@@ -77,7 +77,8 @@ func (w *clusterModel) observeResource(host string, r resource.Resource) (resour
 		return resource.Observed{State: resource.Present, Values: stale}, len(stale) > 0
 	case container.RuntimeChanged:
 		return present("runtime", k.Runtime), k.Runtime == r.From
-	case container.StaticPodStarted, kubeapi.RolloutNotStalled: // remediations, which help against none of the faults
+	// remediations that fix none of the injected faults
+	case container.StaticPodStarted, kubeapi.RolloutNotStalled:
 		return absent, false
 	case container.StaticPodsGone:
 		return present("runs "+r.Names[0], "yes"), k.Manifests[r.Names[0]+".yaml"] != ""

@@ -79,7 +79,8 @@ func (s *scenario) build(t *testing.T, hosts map[string]facts.Host, leaving []fa
 	return b
 }
 
-// prerequisites returns the steps that each step needs by conditions that leave no choice.
+// prerequisites returns the direct and indirect prerequisites of each step, following only conditions that need all of
+// their steps.
 func prerequisites(steps []plan.Step) map[plan.StepID]map[plan.StepID]bool {
 	byID, before := map[plan.StepID]plan.Step{}, map[plan.StepID]map[plan.StepID]bool{}
 	for _, s := range steps {
@@ -155,7 +156,7 @@ func modelledFiles() []string {
 		facts.EventsFormedFile, facts.ExternalFile}
 }
 
-// podOf returns the name of the static Pod whose manifest a resource is, or "".
+// podOf returns the name of the static Pod if the resource is its manifest, or "".
 func podOf(id resource.ID) string {
 	if id != manifestID(strings.TrimSuffix(path.Base(id.Name), ".yaml")) {
 		return ""
@@ -167,7 +168,7 @@ func manifestID(pod string) resource.ID {
 	return files.File{Path: path.Join(staticpod.Dir, pod+".yaml")}.ID()
 }
 
-// etcdOfDataDir returns the name of the etcd cluster whose data directory a resource is, or "".
+// etcdOfDataDir returns the name of the etcd cluster if the resource is its data directory, or "".
 func etcdOfDataDir(id resource.ID) string {
 	for _, name := range []string{facts.MainEtcd, facts.EventsEtcd} {
 		if id == dataDirID(name) {

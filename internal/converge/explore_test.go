@@ -15,7 +15,7 @@ import (
 	"github.com/kubewright/kubewright/internal/plan"
 )
 
-var exhaustive = flag.Bool("exhaustive", false, "have TestFailures try every fault at every moment, and more pairs")
+var exhaustive = flag.Bool("exhaustive", false, "make TestFailures try every fault at every moment, and more pairs of faults")
 
 // TestFailures explores failures in every recorded scenario. The components, the plan and the engine are the real ones;
 // hosts, etcd and nodes are a model (explore_model_test.go) that checks the safety rules whenever a step acts on it.
@@ -88,7 +88,7 @@ func (f injection) String() string {
 	return fmt.Sprintf("%s of %s is down at %s", f.subject, f.host, f.at)
 }
 
-// explore runs one case, and returns the cluster as the first apply and the second left it.
+// explore runs one case and returns the final state of the cluster.
 func (s *scenario) explore(t *testing.T, c trial) (w *clusterModel) {
 	t.Run(c.String(), func(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
@@ -169,8 +169,8 @@ func hash(s string) uint64 {
 	return h.Sum64()
 }
 
-// A failure on one host must not keep apply from repairing another, although most steps depend on most hosts in some
-// indirect way.
+// A failure on one host must not prevent apply from repairing another, even though most steps depend indirectly on most
+// hosts.
 func TestRepairsGoOnBesideAFailure(t *testing.T) {
 	s := newScenario(t, topologies(t)["running, nothing changes"])
 	var faults []injection

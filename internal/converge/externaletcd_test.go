@@ -21,7 +21,8 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/files"
 )
 
-// externalEtcdFile is a cluster of two control planes and a worker with an etcd of the user's, whose files it writes.
+// externalEtcdFile returns a cluster file with two control planes, a worker and an external etcd. It also writes the
+// etcd credentials that the file refers to.
 func externalEtcdFile(t *testing.T) string {
 	t.Helper()
 	dir := t.TempDir()
@@ -59,10 +60,10 @@ func TestStandardWithAnEtcdOfTheUsers(t *testing.T) {
 	file := externalEtcdFile(t)
 	steps, problems := topology(t, file, nil)
 	if got := blocking(problems); len(got) > 0 {
-		t.Errorf("it is refused: %q", got)
+		t.Errorf("unexpected blockers: %q", got)
 	}
 	if got := hostsOf(steps, etcdcomponent.Step); !slices.Equal(got, []string{"cp1", "cp2"}) {
-		t.Errorf("these are given what they come to it with: %q", got)
+		t.Errorf("etcd credentials are installed on %q", got)
 	}
 	for _, s := range steps {
 		for _, r := range s.Resources {
@@ -87,11 +88,11 @@ func TestStandardWithAnEtcdOfTheUsers(t *testing.T) {
 	}
 	own := plan.StepID{Host: "cp2", Name: controlplane.Step}
 	if !waitsFor(steps, own, plan.StepID{Host: "cp2", Name: etcdcomponent.Step}) {
-		t.Error("an API server does not wait for what it comes to etcd with")
+		t.Error("an API server does not wait for its etcd credentials")
 	}
 	if !waitsFor(steps, plan.StepID{Host: "cp1", Name: etcdcomponent.Formed},
 		plan.StepID{Host: "cp1", Name: controlplane.Step}) {
-		t.Error("it is remembered before an API server answers")
+		t.Error("the external etcd is recorded before an API server responds")
 	}
 	config := ""
 	for _, o := range objects(steps) {
@@ -100,7 +101,7 @@ func TestStandardWithAnEtcdOfTheUsers(t *testing.T) {
 		}
 	}
 	if !strings.Contains(config, "external") || !strings.Contains(config, etcdmember.ExternalDir+"/client.crt") {
-		t.Errorf("kubeadm is told:\n%s", config)
+		t.Errorf("the configuration for kubeadm is:\n%s", config)
 	}
 }
 
@@ -110,13 +111,13 @@ func TestKindOfEtcdStays(t *testing.T) {
 	if _, problems := topology(t, planesFile+workerFile,
 		map[string]facts.Kubernetes{"cp1": external}); !strings.Contains(
 		strings.Join(blocking(problems), "\n"), "etcd.external cannot be removed") {
-		t.Errorf("without it: %q", blocking(problems))
+		t.Errorf("removing etcd.external: got blockers %q", blocking(problems))
 	}
 	plane, worker := runningHosts(t)
 	is := map[string]facts.Kubernetes{"cp1": plane, "cp2": plane, "w1": worker}
 	if _, problems := topology(t, externalEtcdFile(t), is); !strings.Contains(strings.Join(blocking(problems), "\n"),
 		"etcd.external cannot be added") {
-		t.Errorf("with it: %q", blocking(problems))
+		t.Errorf("adding etcd.external: got blockers %q", blocking(problems))
 	}
 }
 
@@ -130,18 +131,18 @@ func TestStatusOfExternalEtcd(t *testing.T) {
 	for name, c := range map[string]struct {
 		says map[string][]etcd.Server
 		text string
-		want []string // findings, parts of them
+		want []string // substrings of the expected findings
 	}{
 		"healthy": {map[string][]etcd.Server{"cp1": {healthy(a, "1"), healthy(b, "2")},
 			"cp2": {healthy(a, "1"), healthy(b, "2")}},
 			"external; 2 of 2 endpoints are healthy from all reachable control planes", nil},
-		"one not to one": {map[string][]etcd.Server{"cp1": {healthy(a, "1"), unreachable},
+		"one endpoint unreachable from one host": {map[string][]etcd.Server{"cp1": {healthy(a, "1"), unreachable},
 			"cp2": {healthy(a, "1"), healthy(b, "2")}},
 			"external; 1 of 2 endpoints",
 			[]string{"external etcd is unhealthy at " + b + ", asked from cp1: connection refused"}},
 		"none": {map[string][]etcd.Server{"cp1": {{URL: a, Unhealthy: "no route"}, unreachable}},
 			"and none has a quorum", []string{"etcd: external; 0 of 2", "at " + a, "at " + b}},
-		"nobody could look": {nil, "the others are unknown", []string{"etcd: external; 0 of 2"}},
+		"no host could query it": {nil, "the others are unknown", []string{"etcd: external; 0 of 2"}},
 		"nearly full": {map[string][]etcd.Server{
 			"cp1": {{URL: a, Cluster: "c", ID: "1", Size: 90, Quota: 100}, healthy(b, "2")}},
 			"2 of 2", []string{"the database of external etcd at " + a + " has reached 90%"}},
@@ -158,7 +159,7 @@ func TestStatusOfExternalEtcd(t *testing.T) {
 		}
 		s := w.externalEtcd()
 		if !s.External || !strings.Contains(s.Text(), c.text) || len(s.Members) != 2 {
-			t.Errorf("%s: it is %+v: %q; want %q", name, s, s.Text(), c.text)
+			t.Errorf("%s: got %+v: %q; want %q", name, s, s.Text(), c.text)
 		}
 		f := &found{}
 		w.ofExternalEtcd(f, s)
@@ -167,7 +168,7 @@ func TestStatusOfExternalEtcd(t *testing.T) {
 			same = same && strings.Contains(f.list[i].Message, c.want[i])
 		}
 		if !same {
-			t.Errorf("%s: it finds %+v; want %q", name, f.list, c.want)
+			t.Errorf("%s: got findings %+v; want %q", name, f.list, c.want)
 		}
 	}
 }

@@ -29,7 +29,7 @@ etcd: {extraArgs: {feature-gates: InitialCorruptCheck=false}}
 	var got []string
 	for _, p := range extraArgs(c) {
 		if p.Blocks || p.Remedy == "" {
-			t.Errorf("%+v stops somebody who means it, or says not what to do", p)
+			t.Errorf("%+v blocks, or has no remedy", p)
 		}
 		got = append(got, p.Message)
 	}
@@ -41,23 +41,23 @@ etcd: {extraArgs: {feature-gates: InitialCorruptCheck=false}}
 		"controllerManager.extraArgs.controllers has -tokencleaner: tokens that have expired stay in the API",
 	}
 	if !slices.Equal(got, want) {
-		t.Errorf("it warns of %q; want %q", got, want)
+		t.Errorf("got warnings %q; want %q", got, want)
 	}
 }
 
 func TestRelativePathOfAFlag(t *testing.T) {
 	got := extraArgs(ringCluster(t, "scheduler: {extraArgs: {config: profiles.yaml}}\n"))
 	if len(got) != 1 || !got[0].Blocks || !strings.Contains(got[0].Message, "scheduler.extraArgs.config") {
-		t.Errorf("it says %+v", got)
+		t.Errorf("got findings %+v", got)
 	}
 }
 
-// Each flag of each version that is named like a file is refused by validation, or has its file mounted.
+// In every version, each flag that looks like a file path is either rejected by validation or has its file mounted.
 func TestAllFlagsOfFilesAreKnown(t *testing.T) {
 	likeFile := regexp.MustCompile(`(file|filepath-\w+|config|-key|-cert|certificate|cacert)$`)
 	records, err := filepath.Glob("testdata/settings/*.json")
 	if err != nil || len(records) == 0 {
-		t.Fatalf("there are no records: %v", err)
+		t.Fatalf("no recorded settings: %v", err)
 	}
 	for _, record := range records {
 		r := readSettings(t, record)
@@ -76,7 +76,7 @@ func TestAllFlagsOfFilesAreKnown(t *testing.T) {
 	}
 }
 
-// Whichever programs share a file, a host writes it once; and none of Kubewright's own is overwritten by one.
+// A host writes a file only once, however many programs use it, and a user's file never overwrites one of Kubewright's.
 func TestFilesOfFlagsAreWrittenOnce(t *testing.T) {
 	const ours = "/etc/kubernetes/audit-policy.yaml"
 	w := wishOf(t, planesFile+"etcd: {extraArgs: {client-crl-file: /crl}}\n"+
@@ -107,6 +107,6 @@ func TestFilesOfFlagsAreWrittenOnce(t *testing.T) {
 	want := []string{hostprep.Step + ": crl", "etcd: etcd.yaml", controlplane.Step + ": tokens",
 		controlplane.Step + ": kube-apiserver.yaml"}
 	if !slices.Equal(got, want) {
-		t.Errorf("it writes %q; want %q", got, want)
+		t.Errorf("the written files are %q; want %q", got, want)
 	}
 }

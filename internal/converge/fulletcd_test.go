@@ -12,7 +12,7 @@ import (
 	"github.com/kubewright/kubewright/internal/rotation"
 )
 
-// raise has all members of both clusters of etcd know some alarms.
+// raise sets the alarms on all members of both etcd clusters.
 func raise(w Input, alarms ...string) {
 	for name, f := range w.Hosts {
 		f.Kubernetes.Etcd.Alarms, f.Kubernetes.Events.Alarms = alarms, alarms
@@ -20,7 +20,7 @@ func raise(w Input, alarms ...string) {
 	}
 }
 
-// A full etcd is freed beside every other change, which may need its writes.
+// Freeing a full etcd combines with every other change, any of which may need to write to etcd.
 func TestOrderWhileEtcdIsFull(t *testing.T) {
 	for name, r := range topologies(t) {
 		for _, r.stage = range []rotation.Stage{"", rotation.Issued} {
@@ -33,7 +33,7 @@ func TestOrderWhileEtcdIsFull(t *testing.T) {
 			for _, s := range steps {
 				for _, wanted := range s.Resources {
 					if f, is := wanted.(files.File); is && r.is != nil && f.EndsFirst.Name != "" {
-						t.Errorf("%s: %s ends an API server, and nothing waits for its return", name, s.StepID)
+						t.Errorf("%s: %s stops an API server, and nothing waits for it to come back", name, s.StepID)
 					}
 				}
 			}
@@ -53,7 +53,7 @@ func TestFullEtcdSteps(t *testing.T) {
 		says           string
 	}{
 		{"the leader is last", "etcd is full", func(Input) {}, "etcd defragmented", "cp2 cp3 cp1", "the leader last"},
-		{"a member that leaves", "hosts are replaced", func(w Input) { raise(w, "NOSPACE") }, "etcd defragmented",
+		{"a member is being removed", "hosts are replaced", func(w Input) { raise(w, "NOSPACE") }, "etcd defragmented",
 			"cp1 cp2 cp3", "the leader last"},
 		{"events", "etcd for events moves", func(w Input) { raise(w, "NOSPACE") }, "etcd-events alarm", "cp1",
 			"etcd-events is full"},
@@ -68,16 +68,17 @@ func TestFullEtcdSteps(t *testing.T) {
 		steps, problems := Standard(everything())(w)
 		if got := strings.Join(hostsOf(steps, c.step), " "); got != c.hosts ||
 			!strings.Contains(fmt.Sprint(problems), c.says) {
-			t.Errorf("%s: %s is a step of %q, and the plan says %v", c.name, c.step, got, problems)
+			t.Errorf("%s: step %s runs on %q, with findings %v", c.name, c.step, got, problems)
 		}
 	}
 }
 
-// Controller managers and schedulers exit when they cannot renew their leases. That says nothing of the quorum.
+// Controller managers and schedulers exit when they cannot renew their leases, which does not mean that the quorum is
+// at risk.
 func TestFullEtcdHasItsOwnGroup(t *testing.T) {
 	steps, _ := Standard(everything())(topologies(t)["running, etcd is full"].wish(t))
 	i := slices.IndexFunc(steps, func(s plan.Step) bool { return s.String() == "cp2 etcd" })
 	if steps[i].Group != cluster.MainMembers {
-		t.Errorf("a member restarts by the rule of the %s", steps[i].Group)
+		t.Errorf("the member restarts in group %s", steps[i].Group)
 	}
 }

@@ -11,7 +11,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/ospackage"
 )
 
-// withoutHostImages is a bundle as the first release built them.
+// withoutHostImages removes the host images from a bundle. Bundles of the first release had none.
 func withoutHostImages(b *bundle.Bundle) *bundle.Bundle {
 	b.Parts = slices.DeleteFunc(b.Parts,
 		func(p bundle.Part) bool { return strings.HasPrefix(p.ShortName(), bundle.HostImagePrefix) })
@@ -31,9 +31,9 @@ func TestWhereProgramsComeFrom(t *testing.T) {
 			"e2fsprogs ethtool haproxy iproute2 iptables keepalived kmod mount nftables procps util-linux"},
 		"units still run packages": {bundle: everything(), images: images, packages: "haproxy iptables keepalived",
 			is: func(f *facts.Host) { f.Brought, f.Ways.Packaged = brought, true }},
-		"they run images by now": {bundle: everything(), images: images, packages: "apparmor iptables",
+		"units already run images": {bundle: everything(), images: images, packages: "apparmor iptables",
 			is: func(f *facts.Host) { f.Brought, f.AppArmor = brought, true }},
-		"a stranger": {bundle: everything(), images: images, is: func(f *facts.Host) {
+		"another distribution": {bundle: everything(), images: images, is: func(f *facts.Host) {
 			f.OS, f.Packages, f.Lacks = facts.OS{ID: "rocky"}, "", []string{facts.Nft, facts.AppArmorParser}
 		}},
 		"a stripped Debian 12": {bundle: everything(), images: images, packages: "apparmor",
@@ -76,7 +76,7 @@ func TestWhereProgramsComeFrom(t *testing.T) {
 	}
 }
 
-// Its unit would be restarted with a program that is not there.
+// Without the blocker, the load balancer's unit would be restarted with a binary that does not exist.
 func TestOlderBundleOnAnotherDistribution(t *testing.T) {
 	w := wishOf(t, planesFile+workerFile, func(_ string, f *facts.Host) {
 		f.OS.Version, f.Lacks = "13", []string{facts.HAProxy, facts.Keepalived}

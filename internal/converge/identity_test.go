@@ -19,7 +19,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/kernel"
 )
 
-// model is a cluster of three control planes, one of them dedicated to nothing else, and two workers.
+// model returns a cluster of three control planes and two workers.
 func model(t *testing.T) *cluster.Cluster {
 	t.Helper()
 	spec, err := v1alpha1.Parse("cluster.yaml", []byte(`apiVersion: kubewright.dev/v1alpha1
@@ -38,7 +38,7 @@ hosts:
 	return &cluster.Cluster{Cluster: spec}
 }
 
-// of makes a host of a cluster.
+// hostInCluster returns the facts of a host that belongs to the given cluster.
 func of(name, cluster string) facts.Host {
 	f := facts.Host{Identity: facts.Identity{Machine: "machine of " + name, Cluster: cluster}}
 	if cluster != "" {
@@ -54,19 +54,19 @@ func TestIdentify(t *testing.T) {
 		name    string
 		hosts   map[string]facts.Host
 		id      string
-		problem string // what the first problem says
-		blocks  string // the host that it blocks; "" is all
+		problem string // prefix of the first problem
+		blocks  string // the host that it blocks; "" for all
 	}{
 		{name: "a new cluster", hosts: map[string]facts.Host{"c1": of("c1", ""), "c2": of("c2", ""), "c3": of("c3", ""),
 			"w1": of("w1", "")}, id: "fresh"},
-		{name: "a living one", hosts: map[string]facts.Host{"c1": of("c1", "x"), "c2": of("c2", "x"),
+		{name: "an existing cluster", hosts: map[string]facts.Host{"c1": of("c1", "x"), "c2": of("c2", "x"),
 			"c3": of("c3", "x"), "w1": of("w1", "x")}, id: "x"},
-		{name: "one that was begun", hosts: map[string]facts.Host{"c1": of("c1", ""), "c2": of("c2", "x"),
+		{name: "a partly created cluster", hosts: map[string]facts.Host{"c1": of("c1", ""), "c2": of("c2", "x"),
 			"c3": of("c3", "")}, id: "x"},
-		{name: "few answer, but know", hosts: map[string]facts.Host{"c3": of("c3", "x")}, id: "x"},
-		{name: "nobody answers",
+		{name: "one reachable host has the ID", hosts: map[string]facts.Host{"c3": of("c3", "x")}, id: "x"},
+		{name: "no host is reachable",
 			problem: "only 0 of 3 control-plane and etcd hosts answered, and none belongs to a cluster"},
-		{name: "most answer and know nothing", hosts: map[string]facts.Host{"c1": of("c1", ""), "c2": of("c2", "")},
+		{name: "most are reachable but have no ID", hosts: map[string]facts.Host{"c1": of("c1", ""), "c2": of("c2", "")},
 			problem: "only 2 of 3 control-plane and etcd hosts answered, and none belongs to a cluster"},
 		{name: "two clusters", hosts: map[string]facts.Host{"c1": of("c1", "x"), "c2": of("c2", "y"),
 			"c3": of("c3", "x")},
@@ -79,7 +79,7 @@ func TestIdentify(t *testing.T) {
 	} {
 		id, problems := identify(model(t), c.hosts, "fresh")
 		if id != c.id {
-			t.Errorf("%s: it is %q, want %q", c.name, id, c.id)
+			t.Errorf("%s: got ID %q, want %q", c.name, id, c.id)
 		}
 		switch {
 		case c.problem == "" && len(problems) > 0 || c.problem != "" && len(problems) != 1:
@@ -93,7 +93,7 @@ func TestIdentify(t *testing.T) {
 	}
 }
 
-// TestIdentityComesFirstWhereItIsLearnt has those say whose the cluster is that later runs ask.
+// The cluster ID is written first to the hosts from which later runs read it.
 func TestIdentityComesFirstWhereItIsLearnt(t *testing.T) {
 	c := model(t)
 	steps := identitySteps(c, map[string]facts.Host{"c1": {}, "c2": {}, "w1": {}}, "x")
@@ -126,8 +126,8 @@ func TestInventory(t *testing.T) {
 		{Name: "old2", Machine: "mo2"}}}
 	hosts := map[string]facts.Host{"c1": c1, "c2": c2, "w1": of("w1", "x")}
 	all, problems := inventory(model(t), hosts, []string{"old2"}, nil, nil)
-	// c3 does not answer: what it is called inside is remembered, where it is the file says. old1 is known better by
-	// c2.
+	// c3 is unreachable: its machine ID comes from the inventory, and its address from the file. c2 has the more
+	// complete entry for old1.
 	want := []string{"c1/machine of c1", "c2/machine of c2", "c3/m3", "old1/mo1", "w1/machine of w1", "w2/"}
 	if !slices.Equal(names(all), want) || all.Hosts[2].Address != "10.0.0.3" ||
 		!slices.Equal(all.Hosts[2].Roles, []string{"control-plane"}) {
@@ -146,7 +146,7 @@ func TestInventory(t *testing.T) {
 	if err := json.Unmarshal(f.Content, &read); err != nil || !slices.Equal(names(read), want) || f.Mode != 0o600 {
 		t.Errorf("%v, %q, %v", err, names(read), f.Mode)
 	}
-	// What all remember is the same, so that nothing changes from run to run.
+	// The inventory is stable, so nothing changes from run to run.
 	again, _ := inventory(model(t), map[string]facts.Host{"c1": {Identity: c1.Identity, Inventory: &all}, "c2": c2,
 		"w1": of("w1", "x")}, []string{"old2"}, nil, nil)
 	if !slices.Equal(names(again), want) {
@@ -154,7 +154,7 @@ func TestInventory(t *testing.T) {
 	}
 }
 
-// TestRenamedHostHasNotLeft knows a machine under its new name, also while it does not answer.
+// A renamed machine is recognized under its new name, even while it is unreachable.
 func TestRenamedHostHasNotLeft(t *testing.T) {
 	c1 := of("c1", "x")
 	c1.Inventory = &facts.Inventory{Hosts: []facts.InventoryHost{
@@ -223,8 +223,8 @@ func TestOwnFilesAreNotTheUsers(t *testing.T) {
 	}
 }
 
-// A host that does not answer for a moment keeps the addresses that others know, or its line would go from their
-// /etc/hosts.
+// A briefly unreachable host keeps its recorded addresses. Otherwise its line would be removed from /etc/hosts on the
+// other hosts.
 func TestAddressesOfUnreachableHostsAreRemembered(t *testing.T) {
 	m := model(t)
 	for i := range m.Hosts {
@@ -255,14 +255,14 @@ func TestAddressesOfUnreachableHostsAreRemembered(t *testing.T) {
 		func(a, b facts.InventoryHost) bool {
 			return a.Name == b.Name && slices.Equal(a.InternalAddresses, b.InternalAddresses)
 		}) {
-		t.Errorf("then %+v are remembered; want %+v", again.Hosts, known.Hosts)
+		t.Errorf("the inventory then has %+v; want %+v", again.Hosts, known.Hosts)
 	}
 	if got := addressesOf(whole, "w2"); got != "" {
-		t.Errorf("w2 was never seen, and has %s", got)
+		t.Errorf("w2 was never reached, but has the address %s", got)
 	}
 	m.Host("c3").Address = "elsewhere.example"
 	if got := addressesOf(complete(m, unreachable), "c3"); got != "" {
-		t.Errorf("c3 is elsewhere now, and has %s", got)
+		t.Errorf("c3 has moved, but still has the address %s", got)
 	}
 }
 
@@ -296,8 +296,8 @@ func TestGroups(t *testing.T) {
 	}
 }
 
-// Members are disrupted as those of their cluster, whatever else their hosts do, and hosts that carry events alone do
-// not count for the main etcd.
+// Members count toward the disruption limit of their own etcd cluster, whatever else their hosts run. Hosts that store
+// only events do not count for the main etcd.
 func TestGroupsOfMembers(t *testing.T) {
 	m := model(t)
 	m.Hosts = nil
@@ -318,7 +318,7 @@ func TestGroupsOfMembers(t *testing.T) {
 		delete(want, g.Name)
 	}
 	if len(want) > 0 {
-		t.Errorf("there are no %v", want)
+		t.Errorf("missing groups: %v", want)
 	}
 }
 
@@ -330,10 +330,10 @@ func TestConditionsOnHostsThatAreMissing(t *testing.T) {
 	if len(steps) != 3 || steps[2].StepID != gone || plan.Check(steps, nil) != nil {
 		t.Errorf("%v", steps)
 	}
-	// A condition on what nobody makes stays a mistake.
+	// A condition on a missing step of a reachable host is still an error.
 	if steps := addPlaceholders([]plan.Step{here}, map[string]facts.Host{"c1": {}, "gone": {}}); plan.Check(steps,
 		nil) == nil {
-		t.Error("a step waits for one that is none, and nobody notices")
+		t.Error("plan.Check accepts a condition on a missing step")
 	}
 }
 

@@ -17,7 +17,7 @@ func TestImages(t *testing.T) {
 	plane, member := []v1alpha1.Role{v1alpha1.ControlPlane}, []v1alpha1.Role{v1alpha1.Etcd}
 	for _, c := range []struct {
 		roles []v1alpha1.Role
-		apart bool // members of etcd are on other hosts
+		apart bool // etcd runs on other hosts
 		alone bool // control planes have no Node objects
 		want  string
 	}{
@@ -55,7 +55,7 @@ func TestImages(t *testing.T) {
 	}
 }
 
-// A control plane without workers runs everything, so it needs each image that bundles are built with.
+// A control plane without workers runs everything, so it needs every image in a bundle.
 func TestEveryImageHasAComponent(t *testing.T) {
 	c := twoHosts(t, "network: {policy: true}\n")
 	c.Hosts = c.Hosts[:1]

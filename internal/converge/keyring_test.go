@@ -45,7 +45,7 @@ func ringCluster(t *testing.T, more string) *cluster.Cluster {
 	return c
 }
 
-// machines are what control planes share, by host and path.
+// machines holds the files that control planes share, by host and path.
 type machines map[string]map[string][]byte
 
 func (m machines) fetch(_ context.Context, host string) (map[string][]byte, error) {
@@ -55,7 +55,7 @@ func (m machines) fetch(_ context.Context, host string) (map[string][]byte, erro
 	return m[host], nil
 }
 
-// madeFor are the keys that a new cluster gets.
+// freshKeys generates the keys of a new cluster.
 func madeFor(t *testing.T, c *cluster.Cluster) map[string][]byte {
 	t.Helper()
 	k := newKeyring(nil)
@@ -65,7 +65,7 @@ func madeFor(t *testing.T, c *cluster.Cluster) map[string][]byte {
 	return k.fresh
 }
 
-// having are the facts of a machine that has some of what control planes share.
+// factsWithKeys returns the facts of a host that has the given shared files.
 func having(held map[string][]byte) facts.Host {
 	f := facts.Kubernetes{CAs: map[string]facts.CA{}, Shared: map[string]string{}}
 	for _, name := range pki.CAs() {
@@ -81,7 +81,7 @@ func having(held map[string][]byte) facts.Host {
 	return facts.Host{Kubernetes: f}
 }
 
-// without is a copy without some files.
+// without returns a copy of held without the given paths.
 func without(held map[string][]byte, paths ...string) map[string][]byte {
 	held = maps.Clone(held)
 	for _, p := range paths {
@@ -108,11 +108,11 @@ func TestSee(t *testing.T) {
 		name  string
 		more  string
 		hosts map[string]facts.Host
-		// known is how many CAs and shared files are known; made says that they are new ones.
+		// known and shared are the expected numbers of CAs and shared files. made is true if they are newly generated.
 		known, shared int
 		made          bool
-		blocks        string // part of a problem that blocks
-		warns         string // part of one that does not
+		blocks        string // substring of a blocking problem
+		warns         string // substring of a non-blocking problem
 	}{
 		{name: "a new cluster", hosts: map[string]facts.Host{"cp1": none, "cp2": none, "cp3": none, "w1": none},
 			known: 3, shared: 4, made: true},
@@ -140,25 +140,25 @@ func TestSee(t *testing.T) {
 			"cp1": all, "cp2": having(map[string][]byte{
 				credential.ServiceAccountKey: others[credential.ServiceAccountKey]}), "cp3": all}, known: 3, shared: 3,
 			blocks: "hosts have different files at /etc/kubernetes/pki/sa.key: cp1, cp3 and cp2 differ from each other"},
-		{name: "missing although it was whole", hosts: map[string]facts.Host{"cp1": formedHost(none), "cp2": none,
+		{name: "missing in a bootstrapped cluster", hosts: map[string]facts.Host{"cp1": formedHost(none), "cp2": none,
 			"cp3": none}, blocks: "although the cluster has lived"},
 		{name: "missing although there is data", hosts: map[string]facts.Host{"cp1": none, "cp2": withData,
 			"cp3": none}, blocks: "although the cluster has lived"},
-		{name: "encryption that a cluster may have had",
+		{name: "missing encryption configuration",
 			hosts: map[string]facts.Host{"cp1": formedHost(having(without(keys, credential.EncryptionConfig))),
 				"cp2": none, "cp3": none}, known: 3, shared: 3,
 			blocks: "encryption.yaml, although the cluster has lived"},
-		{name: "a key that nobody has", hosts: map[string]facts.Host{"cp1": having(without(keys, keyPath(pki.Etcd))),
+		{name: "a CA key that no host has", hosts: map[string]facts.Host{"cp1": having(without(keys, keyPath(pki.Etcd))),
 			"cp2": none, "cp3": none}, known: 3, shared: 4,
 			blocks: "the key of the CA etcd/ca is on none"},
-		{name: "a key that an unreachable one may have",
+		{name: "a CA key that an unreachable host may have",
 			hosts: map[string]facts.Host{"cp1": having(without(keys, keyPath(pki.Etcd))), "cp2": none}, known: 3,
 			shared: 4,
 			warns:  "the key of the CA etcd/ca is on none"},
-		{name: "a cluster that is older than backups",
+		{name: "a cluster that predates backups",
 			hosts: map[string]facts.Host{"cp1": formedHost(having(without(keys, credential.BackupKey))), "cp2": none,
 				"cp3": none}, known: 3, shared: 4},
-		{name: "one with an unreachable control plane, which may have the key",
+		{name: "an unreachable control plane may have the backup key",
 			hosts: map[string]facts.Host{"cp1": formedHost(having(without(keys, credential.BackupKey))), "cp2": none},
 			known: 3, shared: 3},
 	} {
@@ -171,7 +171,7 @@ func TestSee(t *testing.T) {
 					tt.known, tt.shared)
 			}
 			if made := k.fresh != nil; !tt.made && made && len(tt.blocks) > 0 {
-				t.Error("new keys were made, although the cluster may not have any")
+				t.Error("new keys were generated, although the cluster may already have keys")
 			}
 			for name, certificate := range got.Certificates {
 				old := certificate == string(keys[certificatePath(name)])
@@ -197,13 +197,13 @@ func TestSee(t *testing.T) {
 			}
 			again, _ := k.see(c, tt.hosts)
 			if !maps.Equal(got.Certificates, again.Certificates) || !maps.Equal(got.Shared, again.Shared) {
-				t.Error("looking again finds other keys")
+				t.Error("a second observation returns different keys")
 			}
 		})
 	}
 }
 
-// What is made is kept until the machines have it, and is not made again by another plan.
+// Generated keys are kept until the hosts have them, and another plan does not generate new ones.
 func TestFreshKeysAreThoseThatAreAskedFor(t *testing.T) {
 	c := ringCluster(t, "")
 	k := newKeyring(machines{}.fetch)
@@ -219,7 +219,7 @@ func TestFreshKeysAreThoseThatAreAskedFor(t *testing.T) {
 	content, err := k.Secret(t.Context(), "cp1", credential.SharedFile{Path: credential.EncryptionConfig}.ID(),
 		credential.EncryptionConfig)
 	if err != nil || resource.DigestOf(content) != keys.Shared[credential.EncryptionConfig] {
-		t.Errorf("it is not the file of that digest: %v", err)
+		t.Errorf("the content does not match the digest: %v", err)
 	}
 	key, err := k.Secret(t.Context(), "cp1", credential.CA{Name: pki.Etcd}.ID(), pki.Etcd+".key")
 	if err != nil {
@@ -228,15 +228,15 @@ func TestFreshKeysAreThoseThatAreAskedFor(t *testing.T) {
 	if _, err := pki.ParseCA([]byte(keys.Certificates[pki.Etcd]), key); err != nil {
 		t.Error(err)
 	}
-	// The first control plane has them now, and the second asks.
+	// Now the first control plane has the keys, and the second needs them.
 	has := having(k.fresh)
 	if again, problems := k.see(c, map[string]facts.Host{"cp1": has, "cp2": {}, "cp3": {}}); len(problems) > 0 ||
 		!maps.Equal(again.Shared, keys.Shared) || !maps.Equal(again.Certificates, keys.Certificates) {
-		t.Errorf("once they are on a machine, they are others: %v", problems)
+		t.Errorf("the keys changed once a host had them: %v", problems)
 	}
 }
 
-// ring is a keyring of a running cluster, with what hosts shall have.
+// ring returns the keyring of a running cluster, with the hosts' planned resources authorized.
 func ring(t *testing.T, at machines, fetch func(context.Context, string) (map[string][]byte, error)) *keyring {
 	t.Helper()
 	c := ringCluster(t, "")
@@ -263,7 +263,7 @@ func ring(t *testing.T, at machines, fetch func(context.Context, string) (map[st
 			shared(credential.ServiceAccountKey)}},
 		{StepID: plan.StepID{Host: "cp1", Name: "control plane"}, Resources: []resource.Resource{server, strange,
 			files.NewFile("/etc/x", "x")}},
-		// A mistake of a component's must not carry keys to workers.
+		// A bug in a component must not leak keys to workers.
 		{StepID: plan.StepID{Host: "w1", Name: "authorities"}, Resources: []resource.Resource{
 			credential.CA{Name: pki.Kubernetes, Certificate: keys.Certificates[pki.Kubernetes], Key: true},
 			shared(credential.ServiceAccountKey), bootstrap(), leaf("w1")}},
@@ -319,13 +319,13 @@ func TestSign(t *testing.T) {
 	}{
 		{"another host's", "cp2", credential.Certificate{Path: credential.PKIDir + "/apiserver"}.ID(),
 			"cp2 shall have no certificate for certificate /etc/kubernetes/pki/apiserver"},
-		{"one that it shall not have", "cp1", credential.Certificate{Path: credential.PKIDir + "/admin"}.ID(),
+		{"an unplanned certificate", "cp1", credential.Certificate{Path: credential.PKIDir + "/admin"}.ID(),
 			"shall have no certificate"},
-		{"what is none", "cp1", resource.ID{Kind: "file", Name: "/etc/x"}, "shall have no certificate"},
-		{"what uses a secret", "cp1", credential.CA{Name: pki.Kubernetes}.ID(), "shall have no certificate"},
-		{"a host that is none", "nobody", credential.Certificate{Path: credential.PKIDir + "/apiserver"}.ID(),
+		{"not a certificate", "cp1", resource.ID{Kind: "file", Name: "/etc/x"}, "shall have no certificate"},
+		{"a resource that uses a secret", "cp1", credential.CA{Name: pki.Kubernetes}.ID(), "shall have no certificate"},
+		{"an unknown host", "nobody", credential.Certificate{Path: credential.PKIDir + "/apiserver"}.ID(),
 			"shall have no certificate"},
-		{"a CA that is none", "cp1", credential.Certificate{Path: credential.PKIDir + "/strange"}.ID(),
+		{"an unknown CA", "cp1", credential.Certificate{Path: credential.PKIDir + "/strange"}.ID(),
 			"there is no CA strange"},
 	} {
 		if got, err := k.Sign(t.Context(), tt.host, tt.of, request(t)); err == nil || got != nil ||
@@ -335,9 +335,9 @@ func TestSign(t *testing.T) {
 	}
 	if _, err := k.Sign(t.Context(), "cp1", credential.Certificate{Path: credential.PKIDir + "/apiserver"}.ID(),
 		[]byte("x")); err == nil {
-		t.Error("what is no request is signed")
+		t.Error("a malformed request is signed")
 	}
-	// Workers get certificates, and nothing to sign with.
+	// Workers get certificates, but no signing keys.
 	if _, err := k.Sign(t.Context(), "w1", leaf("w1").ID(), request(t)); err != nil {
 		t.Error(err)
 	}
@@ -360,10 +360,10 @@ func TestSecret(t *testing.T) {
 		{"a key of a CA", "cp1", authority, "ca.key", keys[keyPath(pki.Kubernetes)], ""},
 		{"another name", "cp1", account, credential.EncryptionConfig, nil, "has no use for it"},
 		{"a name that is a path", "cp1", account, "/etc/shadow", nil, "has no use for it"},
-		{"a resource that it shall not have", "cp2", account, credential.ServiceAccountKey, nil, "has no use for it"},
-		{"a certificate's", "cp1", credential.Certificate{Path: credential.PKIDir + "/apiserver"}.ID(), "ca.key", nil,
+		{"an unplanned resource", "cp2", account, credential.ServiceAccountKey, nil, "has no use for it"},
+		{"a certificate resource", "cp1", credential.Certificate{Path: credential.PKIDir + "/apiserver"}.ID(), "ca.key", nil,
 			"has no use for it"},
-		{"the token, which a worker alone uses", "cp1", bootstrap().ID(), credential.BootstrapTokenSecret, nil,
+		{"the token, which only workers use", "cp1", bootstrap().ID(), credential.BootstrapTokenSecret, nil,
 			"has no use for it"},
 		{"a shared file for a worker", "w1", account, credential.ServiceAccountKey, nil,
 			"w1 is no control plane, and others get no keys"},
@@ -384,12 +384,12 @@ func TestSecret(t *testing.T) {
 	other, err := k.Secret(t.Context(), "w2", bootstrap().ID(), credential.BootstrapTokenSecret)
 	if id, secret, _ := strings.Cut(string(one), "."); err != nil || !slices.Equal(one, other) || len(id) != 6 ||
 		len(secret) != 16 {
-		t.Errorf("the tokens of two workers are of %d and %d bytes, alike: %t, %v", len(one), len(other),
+		t.Errorf("the tokens of two workers have %d and %d bytes, equal: %t, %v", len(one), len(other),
 			slices.Equal(one, other), err)
 	}
 }
 
-// What lies on control planes is fetched once, from the first that still has it as it was.
+// A shared file is fetched once, from the first control plane that still has it unchanged.
 func TestFetching(t *testing.T) {
 	keys, others := madeFor(t, ringCluster(t, "")), madeFor(t, ringCluster(t, ""))
 	account := credential.SharedFile{Path: credential.ServiceAccountKey}.ID()
@@ -403,11 +403,11 @@ func TestFetching(t *testing.T) {
 	}{
 		{"all have it", machines{"cp1": keys, "cp2": keys, "cp3": keys}, []string{"cp1"}, ""},
 		{"the first is gone", machines{"cp2": keys, "cp3": keys}, []string{"cp1", "cp2"}, ""},
-		{"the first has it no more", machines{"cp1": without(keys, credential.ServiceAccountKey), "cp2": keys,
+		{"the first no longer has it", machines{"cp1": without(keys, credential.ServiceAccountKey), "cp2": keys,
 			"cp3": keys}, []string{"cp1", "cp2"}, ""},
 		{"it changed on the first two", machines{"cp1": changed, "cp2": changed, "cp3": keys},
 			[]string{"cp1", "cp2", "cp3"}, ""},
-		{"nobody has it any more", machines{"cp2": changed, "cp3": without(keys, credential.ServiceAccountKey)},
+		{"no host has it any more", machines{"cp2": changed, "cp3": without(keys, credential.ServiceAccountKey)},
 			[]string{"cp1", "cp2", "cp3"},
 			"no control plane could provide /etc/kubernetes/pki/sa.key: cp1 is gone\n" +
 				"/etc/kubernetes/pki/sa.key changed on cp2 meanwhile\ncp3 has no /etc/kubernetes/pki/sa.key any more"},
@@ -421,7 +421,7 @@ func TestFetching(t *testing.T) {
 				})
 			content, err := k.Secret(t.Context(), "cp1", account, credential.ServiceAccountKey)
 			if !slices.Equal(asked, tt.asked) {
-				t.Errorf("%q were asked; want %q", asked, tt.asked)
+				t.Errorf("fetched from %q; want %q", asked, tt.asked)
 			}
 			if tt.want != "" {
 				if err == nil || err.Error() != tt.want {
@@ -435,13 +435,13 @@ func TestFetching(t *testing.T) {
 			asked = nil
 			if _, err := k.Secret(t.Context(), "cp1", account, credential.ServiceAccountKey); err != nil ||
 				len(asked) > 0 {
-				t.Errorf("asked again, %q are asked, %v", asked, err)
+				t.Errorf("the second request fetched from %q, %v", asked, err)
 			}
 		})
 	}
 }
 
-// A cluster that is restored has its keys from the backup, where no host has them; what hosts have counts.
+// A restored cluster takes from the backup the keys that no host has. Keys on hosts take precedence.
 func TestKeysOfABackup(t *testing.T) {
 	c := ringCluster(t, "")
 	keys := madeFor(t, c)
@@ -450,13 +450,13 @@ func TestKeysOfABackup(t *testing.T) {
 	k.saved = keys
 	got, problems := k.see(c, map[string]facts.Host{"cp1": {}, "cp2": {}, "cp3": {}, "w1": formedHost(worker)})
 	if len(got.Certificates) != 3 || len(got.Shared) != 4 || len(problems) > 0 || k.fresh != nil {
-		t.Fatalf("%d CAs and %d files are known, and others were made: %t; %v", len(got.Certificates), len(got.Shared),
+		t.Fatalf("%d CAs and %d files are known, new keys generated: %t; %v", len(got.Certificates), len(got.Shared),
 			k.fresh != nil, problems)
 	}
 	for _, path := range []string{keyPath(pki.Kubernetes), keyPath(pki.Etcd), credential.ServiceAccountKey,
 		credential.EncryptionConfig, credential.BackupKey} {
 		if content, err := k.content(t.Context(), path); err != nil || string(content) != string(keys[path]) {
-			t.Errorf("%s is not that of the backup: %v", path, err)
+			t.Errorf("%s differs from the backup: %v", path, err)
 		}
 	}
 }

@@ -11,31 +11,31 @@ import (
 	"testing"
 )
 
-// difference is one between what kubeadm leaves and what Kubewright does. In the table of differences each has its
-// reason.
+// difference is one difference between a cluster built by kubeadm and one built by Kubewright. Each entry in the table
+// of differences has a reason.
 type difference struct {
-	// of names a file or an object, as in left: "ConfigMap kube-system/coredns". In the table it may be a pattern of
-	// files (path.Match), or everyObject: it is so of each that both have.
+	// of names a file or an object as in clusterContents, such as "ConfigMap kube-system/coredns". In the table it may
+	// also be a file pattern (path.Match), or everyObject, which covers every object that both clusters have.
 	of string
-	// field is where in it: "spec.replicas", "metadata.labels[k8s-app]", a flag of a program ("--quota-backend-bytes");
-	// empty for the whole.
+	// field is the location within the file or object: "spec.replicas", "metadata.labels[k8s-app]", or a flag such as
+	// "--quota-backend-bytes". It is empty for the whole file or object.
 	field string
-	// kubeadm and ours are what stands there: a text as it is, anything else in JSON; empty if nothing does. In the
-	// table it may be something.
+	// kubeadm and ours are the two values: strings verbatim, anything else as JSON, and empty if absent. In the table,
+	// anyValue matches any non-empty value.
 	kubeadm, ours string
 	why           string
 }
 
 const (
-	// everyObject are those that come of manifests.
-	everyObject = "every object but nodes and Secrets"
-	// something is what is too long for a table, or always another.
+	// everyObject matches the objects that come from manifests.
+	everyObject = "every object except Nodes and Secrets"
+	// anyValue stands for a value that is too long for the table, or that varies.
 	something = "…"
-	// whole is what stands for a file or an object that the other does not have.
+	// whole is the value of a file or object that only one side has.
 	whole = "present"
 )
 
-// differences are all between two ways to make a cluster, by what they are of.
+// differences returns all differences between two clusters, sorted by file or object.
 func differences(kubeadms, ours left) []difference {
 	var all []difference
 	for _, of := range union(kubeadms, ours) {
@@ -62,8 +62,8 @@ func union[M ~map[string]V, V any](a, b M) []string {
 	return slices.Sorted(maps.Keys(both))
 }
 
-// compare finds the fields that differ. What only one has is one difference, however much it holds, but for labels and
-// annotations.
+// compare finds the fields that differ. A subtree that only one side has counts as one difference, except for labels
+// and annotations.
 func compare(field string, kubeadms, ours any, found func(field, kubeadms, ours string)) {
 	if isEmpty(kubeadms) && isEmpty(ours) {
 		return
@@ -82,7 +82,7 @@ func compare(field string, kubeadms, ours any, found func(field, kubeadms, ours 
 	}
 }
 
-// isEmpty says whether there is nothing to say of a value: what is empty is as if it were not there.
+// isEmpty reports whether a value is nil or an empty map or list. Such values count as absent.
 func isEmpty(value any) bool {
 	switch v := value.(type) {
 	case nil:
@@ -95,10 +95,10 @@ func isEmpty(value any) bool {
 	return false
 }
 
-// simple are names that need no brackets.
+// simple matches the field names that need no brackets.
 var simple = regexp.MustCompile(`^[a-zA-Z0-9_-]+$`)
 
-// within is the name of a field in another. Flags are known without what they are in.
+// within returns the path of a nested field. Flags are named without their parent.
 func within(field, name string) string {
 	switch {
 	case strings.HasPrefix(name, "--"):
@@ -113,8 +113,8 @@ func within(field, name string) string {
 	return field + "." + name
 }
 
-// byName is a map, or a list as one: of what has names, of flags ("--name=value") and what is between them, or of other
-// maps by their places. A list of texts is none: it is compared as a whole.
+// byName returns a map unchanged, and converts a list to a map: named items by name, flags ("--name=value") by flag
+// name, and other items by index. It returns false for a plain list of strings, which is compared as a whole.
 func byName(value any) (map[string]any, bool) {
 	list, isList := value.([]any)
 	if !isList {
@@ -149,7 +149,7 @@ func isFlag(item any) bool {
 	return ok && strings.HasPrefix(s, "--")
 }
 
-// asText is a value as it stands in the table.
+// asText formats a value as it appears in the table.
 func asText(value any) string {
 	if isEmpty(value) {
 		return ""
@@ -157,23 +157,23 @@ func asText(value any) string {
 	if s, ok := value.(string); ok && s != "" {
 		return s
 	}
-	b, _ := json.Marshal(value) // it was JSON before
+	b, _ := json.Marshal(value) // the value was decoded from JSON
 	return string(b)
 }
 
-// unexplained says what is wrong with a table of differences between two ways to make a cluster: what has no reason in
-// it, and what is not so.
+// unexplained checks a table against the actual differences between two clusters. It reports differences without a
+// reason in the table, and rows that are not true.
 func unexplained(kubeadms, ours left, table []difference) []string {
 	var wrong []string
-	so := make([]map[string]bool, len(table)) // of what each row is so
+	so := make([]map[string]bool, len(table)) // the files and objects for which each row is true
 	for _, d := range differences(kubeadms, ours) {
 		at := slices.IndexFunc(table, func(row difference) bool { return row.field == d.field && row.isOf(d.of) })
 		if at < 0 {
-			wrong = append(wrong, fmt.Sprintf("%s differs, and no reason for it stands in the table", d))
+			wrong = append(wrong, fmt.Sprintf("%s differs, and the table has no reason for it", d))
 			continue
 		}
 		if row := table[at]; !fits(row.kubeadm, d.kubeadm) || !fits(row.ours, d.ours) {
-			wrong = append(wrong, fmt.Sprintf("%s stands in the table as %s", d, row))
+			wrong = append(wrong, fmt.Sprintf("%s is listed in the table as %s", d, row))
 		}
 		if so[at] == nil {
 			so[at] = map[string]bool{}
@@ -182,15 +182,15 @@ func unexplained(kubeadms, ours left, table []difference) []string {
 	}
 	for i, row := range table {
 		if row.why == "" {
-			wrong = append(wrong, fmt.Sprintf("%s stands in the table without a reason", row))
+			wrong = append(wrong, fmt.Sprintf("%s is listed in the table without a reason", row))
 		}
 		if len(so[i]) == 0 {
-			wrong = append(wrong, fmt.Sprintf("%s stands in the table, and is not so", row))
+			wrong = append(wrong, fmt.Sprintf("%s is in the table, but is not true", row))
 			continue
 		}
 		for of := range kubeadms {
 			if _, both := ours[of]; both && row.isOf(of) && !so[i][of] {
-				wrong = append(wrong, fmt.Sprintf("%s stands in the table, and is not so of %s", row, of))
+				wrong = append(wrong, fmt.Sprintf("%s is in the table, but is not true for %s", row, of))
 			}
 		}
 	}
@@ -198,7 +198,7 @@ func unexplained(kubeadms, ours left, table []difference) []string {
 	return wrong
 }
 
-// isOf says whether a row of the table is about a file or an object.
+// covers reports whether a row of the table applies to the named file or object.
 func (d difference) isOf(name string) bool {
 	if d.of == everyObject {
 		return !strings.HasPrefix(name, "/") && !strings.HasPrefix(name, "Node ") && !strings.HasPrefix(name, "Secret ")
@@ -255,21 +255,21 @@ func TestUnexplained(t *testing.T) {
 		{"ours", "", "", whole, "why"},
 	}
 	if wrong := unexplained(kubeadms, ours, table); len(wrong) > 0 {
-		t.Errorf("of a table that is right it says\n%s", strings.Join(wrong, "\n"))
+		t.Errorf("a correct table is reported as wrong:\n%s", strings.Join(wrong, "\n"))
 	}
-	for i, row := range table { // each is needed, and its values have to be so
+	for i, row := range table { // every row is needed, and its values must match
 		if len(unexplained(kubeadms, ours, slices.Delete(slices.Clone(table), i, i+1))) == 0 {
-			t.Errorf("without %s nothing is said", row)
+			t.Errorf("removing %s is not reported", row)
 		}
 		other := slices.Clone(table)
 		other[i].ours += "x"
 		if len(unexplained(kubeadms, ours, other)) == 0 {
-			t.Errorf("with another value than %s nothing is said", row)
+			t.Errorf("changing the value of %s is not reported", row)
 		}
 		other[i] = row
 		other[i].why = ""
 		if len(unexplained(kubeadms, ours, other)) == 0 {
-			t.Errorf("without the reason of %s nothing is said", row)
+			t.Errorf("removing the reason of %s is not reported", row)
 		}
 	}
 	for _, tt := range []struct {
@@ -277,19 +277,19 @@ func TestUnexplained(t *testing.T) {
 		want string
 	}{
 		{difference{"/a", "--y", "1", "2", "why"},
-			`/a --y (kubeadm: "1", ours: "2") stands in the table, and is not so`},
+			`/a --y (kubeadm: "1", ours: "2") is in the table, but is not true`},
 		{difference{"gone", "", whole, "", "why"},
-			`gone (kubeadm: "present", ours: "") stands in the table, and is not so`},
+			`gone (kubeadm: "present", ours: "") is in the table, but is not true`},
 	} {
 		if wrong := unexplained(kubeadms, ours, append(slices.Clone(table), tt.row)); !slices.Equal(wrong,
 			[]string{tt.want}) {
-			t.Errorf("it says %q, not %q", wrong, tt.want)
+			t.Errorf("got %q, want %q", wrong, tt.want)
 		}
 	}
-	ours["/b"] = kubeadms["/b"] // what is said of all files is not so of this one any more
+	ours["/b"] = kubeadms["/b"] // the row for all files is no longer true for this one
 	if wrong, want := unexplained(kubeadms, ours, table[1:]),
-		`/? --x (kubeadm: "1", ours: "…") stands in the table, and is not so of /b`; !slices.Equal(wrong,
+		`/? --x (kubeadm: "1", ours: "…") is in the table, but is not true for /b`; !slices.Equal(wrong,
 		[]string{want}) {
-		t.Errorf("it says %q, not %q", wrong, want)
+		t.Errorf("got %q, want %q", wrong, want)
 	}
 }

@@ -18,16 +18,16 @@ import (
 	"sigs.k8s.io/yaml"
 )
 
-// decoder makes values that can be compared of what files and objects hold: maps, lists, texts and numbers, as of JSON.
+// decoder converts the content of files and objects into comparable JSON-like values: maps, lists, strings and numbers.
 type decoder struct {
-	// authority is how the certificate of the cluster's CA stands in kubeconfigs.
+	// authority is the cluster's CA certificate as it appears in kubeconfigs.
 	authority string
 }
 
-// isKey says whether a file holds a private key, which is not looked at.
+// isKey reports whether a file holds a private key. The content of keys is not compared.
 func isKey(file string) bool { return path.Ext(file) == ".key" }
 
-// file decodes a file by its name.
+// file decodes a file according to its extension.
 func (d decoder) file(name string, content []byte) (map[string]any, error) {
 	switch path.Ext(name) {
 	case ".key":
@@ -40,10 +40,10 @@ func (d decoder) file(name string, content []byte) (map[string]any, error) {
 	case ".yaml", ".conf":
 		return d.document(content)
 	}
-	return nil, errors.New("nobody knows how to read it")
+	return nil, errors.New("unknown file type")
 }
 
-// publicPart is what is public in PEM: a certificate, or a key.
+// publicPart decodes a certificate or a public key in PEM format.
 func publicPart(content []byte) (map[string]any, error) {
 	block, _ := pem.Decode(content)
 	if block == nil {
@@ -79,7 +79,8 @@ func publicPart(content []byte) (map[string]any, error) {
 		"dnsNames": sorted(c.DNSNames), "addresses": sorted(addresses), "usages": sorted(usages),
 		"keyUsage": strings.Join(slices.Sorted(slices.Values(uses)), ", "), "isAuthority": c.IsCA,
 		"algorithm": algorithm(c.PublicKey), "signature": c.SignatureAlgorithm.String(),
-		"validity": c.NotAfter.Sub(c.NotBefore).Truncate(24 * time.Hour).String(), // both begin it a little in the past
+		// both tools backdate the start slightly
+		"validity": c.NotAfter.Sub(c.NotBefore).Truncate(24 * time.Hour).String(),
 	}, nil
 }
 
@@ -98,7 +99,7 @@ func sorted(list []string) []any {
 	return all
 }
 
-// environment are the arguments of the kubelet in a file of systemd's.
+// environment returns the kubelet's arguments from a systemd environment file.
 func environment(content string) ([]any, error) {
 	args, ok := strings.CutPrefix(strings.TrimSpace(content), `KUBELET_KUBEADM_ARGS="`)
 	if !ok {
@@ -111,7 +112,7 @@ func environment(content string) ([]any, error) {
 	return list, nil
 }
 
-// document decodes YAML that is a map.
+// document decodes a YAML mapping.
 func (d decoder) document(content []byte) (map[string]any, error) {
 	var fields map[string]any
 	if err := yaml.Unmarshal(content, &fields); err != nil {
@@ -127,13 +128,13 @@ func (d decoder) document(content []byte) (map[string]any, error) {
 	case "KubeProxyConfiguration":
 		withoutZeros(fields, true)
 		if fields["mode"] == nil {
-			fields["mode"] = "iptables" // which kube-proxy takes then, and kubeadm writes since 1.37
+			fields["mode"] = "iptables" // kube-proxy's default, which kubeadm writes explicitly since 1.37
 		}
 	}
 	return inOneForm(fields).(map[string]any), nil
 }
 
-// credentials has a kubeconfig say what its certificates say.
+// credentials replaces the certificates and keys in a kubeconfig with comparable descriptions.
 func (d decoder) credentials(value any) error {
 	switch v := value.(type) {
 	case map[string]any:
@@ -167,8 +168,8 @@ func (d decoder) credentials(value any) error {
 	return nil
 }
 
-// withoutZeros takes out of a configuration what is as if it were not said: kubeadm writes each field of its types,
-// most as zero, which is the default.
+// withoutZeros removes zero values from a configuration. kubeadm writes every field of its types, mostly as zero, which
+// means the default.
 func withoutZeros(fields map[string]any, booleans bool) {
 	for name, value := range fields {
 		switch v := value.(type) {
@@ -186,7 +187,7 @@ func withoutZeros(fields map[string]any, booleans bool) {
 	}
 }
 
-// inOneForm writes lengths of time in one way: "8760h" is "8760h0m0s".
+// normalizeDurations formats all durations the same way: "8760h" becomes "8760h0m0s".
 func inOneForm(value any) any {
 	switch v := value.(type) {
 	case map[string]any:
@@ -205,17 +206,17 @@ func inOneForm(value any) any {
 	return value
 }
 
-// object decodes what is written in an object, and has it say what the API would make of it.
+// object decodes the content of an object and applies the defaults that the API server would apply.
 func (d decoder) object(object map[string]any) (map[string]any, error) {
 	b, err := json.Marshal(object)
 	if err != nil {
 		return nil, err
 	}
-	var fields map[string]any // numbers are of one type then
+	var fields map[string]any // the round trip gives all numbers the same type
 	if err := json.Unmarshal(b, &fields); err != nil {
 		return nil, err
 	}
-	delete(fields, "status") // is the API's to say, as are these
+	delete(fields, "status") // set by the API server, like the fields below
 	if metadata, ok := fields["metadata"].(map[string]any); ok {
 		delete(metadata, "resourceVersion")
 		delete(metadata, "managedFields")
@@ -231,7 +232,7 @@ func (d decoder) object(object map[string]any) (map[string]any, error) {
 	for key, value := range data {
 		text, ok := value.(string)
 		if !ok {
-			return nil, fmt.Errorf("data.%s is no text", key)
+			return nil, fmt.Errorf("data.%s is not a string", key)
 		}
 		switch {
 		case fields["kind"] == "Secret":
@@ -252,7 +253,7 @@ func (d decoder) object(object map[string]any) (map[string]any, error) {
 	return fields, nil
 }
 
-// secretText is what stands in a Secret. Of a time, it is how far away that is.
+// secretText decodes a value in a Secret. For the expiration it returns the remaining time.
 func secretText(key, data string) (string, error) {
 	b, err := base64.StdEncoding.DecodeString(data)
 	if err != nil || key != "expiration" {
@@ -262,7 +263,7 @@ func secretText(key, data string) (string, error) {
 	return fmt.Sprintf("in %.0fh", time.Until(ends).Hours()), err
 }
 
-// corefile are the lines of a Corefile, those in a block under the line that begins it.
+// corefile parses a Corefile into a map of lines, with each block nested under its opening line.
 func corefile(text string) (map[string]any, error) {
 	all := map[string]any{}
 	blocks := []map[string]any{all}
@@ -278,13 +279,13 @@ func corefile(text string) (map[string]any, error) {
 		case line == "}" && len(blocks) > 1:
 			blocks = blocks[:len(blocks)-1]
 		case line == "}":
-			return nil, errors.New("a block ends that did not begin")
+			return nil, errors.New("unexpected closing brace")
 		default:
 			in[line] = ""
 		}
 	}
 	if len(blocks) != 1 {
-		return nil, errors.New("a block does not end")
+		return nil, errors.New("unclosed block")
 	}
 	return all, nil
 }

@@ -1,10 +1,10 @@
 package converge
 
-// flexVolume is the reason of what differs from one minor version only.
-const flexVolume = "only kubeadm 1.35 mounts drivers for FlexVolume, which is deprecated"
+// flexVolume is the reason for the differences that exist in only one minor version.
+const flexVolume = "only kubeadm 1.35 mounts the drivers for FlexVolume, which is deprecated"
 
-// deliberate is the table of what differs from what kubeadm makes, with the reason of each. The page
-// docs/kubeadm-differences.md is made of it, in this order.
+// deliberate returns the table of differences from a kubeadm cluster, each with its reason. The page
+// docs/kubeadm-differences.md is generated from it, in this order.
 func deliberate() []difference {
 	const (
 		etcd, apiServer, manager = "/etc/kubernetes/manifests/etcd.yaml",
@@ -14,27 +14,27 @@ func deliberate() []difference {
 		coredns, token         = "Deployment kube-system/coredns", "Secret kube-system/bootstrap-token-abcdef"
 		hash                   = "metadata.annotations[kubeadm.kubernetes.io/component-config.hash]"
 
-		audit      = "kubeadm keeps no audit log"
-		encryption = "kubeadm encrypts nothing that etcd holds"
-		anonymous  = "kubeadm's API servers take anonymous requests for all paths"
-		serving    = "kubeadm has kubelets serve by certificates of their own making, which nobody can verify"
-		pods       = "the default, said since the cluster file says it"
-		leads      = "a new leader asks for accounts and tokens of all controllers before these begin, and would " +
-			"wait for its own limit"
-		upgrade = "an upgrade by kubeadm rewrites the manifest, with this"
-		users   = "by it kubeadm knows what it wrote itself, and may rewrite; this is for it as if you had " +
-			"written it"
-		ready    = "kubeadm's is asked every ten seconds whether it is ready, and looks up no names until then"
-		approver = "approves the certificates that kubelets serve with"
-		flannel  = "the Pod network, which kubeadm leaves to you"
-		metrics  = "what nodes and Pods use, for \"kubectl top\" and autoscalers, which kubeadm leaves to you"
-		backups  = "kubeadm takes no backups"
-		budget   = "drained nodes take away one Pod at a time"
+		audit      = "kubeadm does not enable audit logging"
+		encryption = "kubeadm does not encrypt data at rest in etcd"
+		anonymous  = "kubeadm's API servers accept anonymous requests on all paths"
+		serving    = "with kubeadm, kubelets use self-signed serving certificates, which clients cannot verify"
+		pods       = "the Kubernetes default, set explicitly because the cluster file configures it"
+		leads      = "a new leader requests service accounts and tokens for all controllers before they start, and " +
+			"the default rate limit would delay it"
+		upgrade = "`kubeadm upgrade` regenerates the manifest and needs these settings to preserve them"
+		users   = "kubeadm uses the hash to recognize configuration that it generated and may overwrite; without " +
+			"it, kubeadm treats the configuration as user-supplied"
+		ready    = "kubeadm probes readiness every ten seconds, and a new Pod receives no DNS queries until the probe passes"
+		approver = "approves the serving certificates of kubelets"
+		flannel  = "the Pod network; kubeadm does not install one"
+		metrics  = "resource metrics for \"kubectl top\" and autoscalers; kubeadm does not install them"
+		backups  = "kubeadm does not take backups"
+		budget   = "node drains evict only one of these Pods at a time"
 
 		scheduler = "/etc/kubernetes/manifests/kube-scheduler.yaml"
-		admission = "kubeadm sets no Pod Security defaults, and no limit of events"
-		profiling = "the CIS benchmark asks for it: profiles tell of internals, and cost CPU"
-		ciphers   = "only ciphers with forward secrecy and authenticated encryption"
+		admission = "kubeadm sets no Pod Security defaults and no event rate limit"
+		profiling = "required by the CIS benchmark: profiles reveal internals and use CPU"
+		ciphers   = "allows only ciphers with forward secrecy and authenticated encryption"
 	)
 	return []difference{
 		{"/etc/kubernetes/audit-policy.yaml", "", "", whole, audit},
@@ -46,26 +46,25 @@ func deliberate() []difference {
 		{"/etc/kubernetes/pki/backup-etcd-client.key", "", "", whole, backups},
 
 		{"/etc/kubernetes/manifests/*.yaml", "metadata.annotations[kubewright.dev/manifest]", "", something,
-			"says which manifest a Pod is of"},
+			"identifies the manifest that a Pod was started from"},
 
 		{etcd, "--initial-cluster", "cp1=https://10.0.0.11:2380",
 			"cp1=https://10.0.0.11:2380,cp2=https://10.0.0.12:2380,cp3=https://10.0.0.13:2380",
-			"kubeadm's first member is alone and others join it; these start at once"},
+			"kubeadm starts one member and joins the others later; Kubewright starts all members together"},
 		{etcd, "--listen-client-http-urls", "", "unixs:///http.sock",
-			"a port that serves both HTTP and gRPC has watches wait while much is read (etcd's issue 15402), so the " +
-				"client port serves gRPC alone"},
+			"on a port that serves both HTTP and gRPC, heavy reads delay watches (etcd issue 15402), so the client port serves only gRPC"},
 		{etcd, "spec.containers[etcd].startupProbe.httpGet.path", "/readyz", "/livez",
-			"a new member is not ready before it has copied all data, and would be restarted after four minutes"},
+			"a new member is not ready until it has copied all data, and would be restarted after four minutes"},
 		{etcd, "--quota-backend-bytes", "", "8589934592",
-			"etcd's own 2 GiB are soon full, and a member that is full refuses all writes"},
-		{etcd, "--auto-compaction-mode", "", "periodic", "goes with the retention"},
-		{etcd, "--auto-compaction-retention", "", "8h", "old revisions go even if no API server is there to see to it"},
+			"etcd's default of 2 GiB fills up quickly, and a full member rejects all writes"},
+		{etcd, "--auto-compaction-mode", "", "periodic", "goes together with `--auto-compaction-retention`"},
+		{etcd, "--auto-compaction-retention", "", "8h", "old revisions are compacted even when no API server is running"},
 
 		{apiServer, "--admission-control-config-file", "", "/etc/kubernetes/kubewright-admission.yaml", admission},
 		{apiServer, "--enable-admission-plugins", "NodeRestriction", "NodeRestriction,EventRateLimit", admission},
 		{apiServer, "spec.volumes[admission]", "", something, admission},
 		{apiServer, "spec.containers[kube-apiserver].volumeMounts[admission]", "", something, admission},
-		{apiServer, "--goaway-chance", "", "0.001", "clients spread over all API servers again after a restart"},
+		{apiServer, "--goaway-chance", "", "0.001", "rebalances clients across all API servers after a restart"},
 		{apiServer, "--profiling", "", "false", profiling},
 		{apiServer, "--tls-cipher-suites", "", something, ciphers},
 		{apiServer, "--audit-policy-file", "", "/etc/kubernetes/audit-policy.yaml", audit},
@@ -77,11 +76,12 @@ func deliberate() []difference {
 		{apiServer, "--encryption-provider-config", "", "/etc/kubernetes/encryption.yaml", encryption},
 		{apiServer, "--kubelet-certificate-authority", "", "/etc/kubernetes/pki/ca.crt", serving},
 		{apiServer, "--shutdown-delay-duration", "", "3s",
-			"an API server that ends serves on until kube-proxies have stopped sending Pods to it"},
+			"an API server that is shutting down keeps serving until kube-proxy has stopped sending traffic to it"},
 		{apiServer, "--shutdown-send-retry-after", "", "true",
-			"what comes while an API server ends is told to come again, instead of being aborted"},
+			"requests that arrive during shutdown are told to retry instead of being aborted"},
 		{apiServer, "--shutdown-watch-termination-grace-period", "", "10s",
-			"kubeadm's API servers wait for watches when they end, and are killed after 30 s; these end within seconds"},
+			"during shutdown, kubeadm's API servers wait for open watches and are killed after 30 s; with this " +
+				"flag they exit within seconds"},
 		{apiServer, "spec.volumes[audit-logs]", "",
 			`{"hostPath":{"path":"/var/log/kubernetes/audit","type":"DirectoryOrCreate"},"name":"audit-logs"}`, audit},
 		{apiServer, "spec.volumes[audit-policy]", "",
@@ -111,24 +111,24 @@ func deliberate() []difference {
 		{manager, "spec.containers[kube-controller-manager].volumeMounts[flexvolume-dir]", something, "", flexVolume},
 		{manager, "spec.volumes[flexvolume-dir]", something, "", flexVolume},
 
-		{"/etc/kubernetes/pki/sa.pub", "permissions", "-rw-------", "-rw-r--r--", "it is public, as certificates are"},
+		{"/etc/kubernetes/pki/sa.pub", "permissions", "-rw-------", "-rw-r--r--", "the key is public, like the certificates"},
 
-		{kubelet, "permissions", "-rw-r--r--", "-rw-------", "only root reads it (CIS Kubernetes Benchmark 4.1.9)"},
-		{kubelet, "failSwapOn", "", "false", "swap that cannot be turned off does not cost the node"},
+		{kubelet, "permissions", "-rw-r--r--", "-rw-------", "only root needs to read it (CIS Kubernetes Benchmark 4.1.9)"},
+		{kubelet, "failSwapOn", "", "false", "the kubelet still starts if swap cannot be turned off"},
 		{kubelet, "tlsCipherSuites", "", something, ciphers},
 		{kubelet, "maxPods", "", "110", pods},
 		{kubelet, "serverTLSBootstrap", "", "true", serving},
 		{"/var/lib/kubelet/kubeadm-flags.env", "--hostname-override", "", "cp1",
-			"a host that gets another name keeps its node; kubeadm says it only where the two differ from the start"},
+			"the node keeps its name if the hostname changes; kubeadm sets the flag only if the two differ from the start"},
 		{"/var/lib/kubelet/kubeadm-flags.env", "--register-with-taints", "",
 			"node-role.kubernetes.io/control-plane:NoSchedule",
-			"no Pod can come before the taint does; kubeadm's first control plane has it set by the API afterwards, " +
-				"and those that join have the flag, too"},
+			"no Pod can be scheduled before the taint is set; kubeadm taints the first control plane later through " +
+				"the API, and uses this flag for control planes that join"},
 
 		{everyObject, "metadata.labels[app.kubernetes.io/managed-by]", "", "kubewright",
-			"by it and the next, what nothing asks for any more is found"},
+			"together with the next label, identifies objects to prune when they are no longer needed"},
 		{everyObject, "metadata.labels[kubewright.dev/component]", "", something,
-			"says which part of the cluster it belongs to"},
+			"names the component that the object belongs to"},
 
 		{kubeadmConfig, "data.ClusterConfiguration.apiServer.extraArgs", "", something, upgrade},
 		{kubeadmConfig, "data.ClusterConfiguration.apiServer.extraVolumes", "", something, upgrade},
@@ -136,45 +136,42 @@ func deliberate() []difference {
 		{kubeadmConfig, "data.ClusterConfiguration.scheduler.extraArgs", "", something, upgrade},
 		{kubeadmConfig, "data.ClusterConfiguration.etcd.local.extraArgs", "", something, upgrade},
 
-		{kubeletObject, "data.kubelet.failSwapOn", "", "false", "swap that cannot be turned off does not cost the node"},
+		{kubeletObject, "data.kubelet.failSwapOn", "", "false", "the kubelet still starts if swap cannot be turned off"},
 		{kubeletObject, "data.kubelet.tlsCipherSuites", "", something, ciphers},
 		{kubeletObject, "data.kubelet.maxPods", "", "110", pods},
 		{kubeletObject, "data.kubelet.serverTLSBootstrap", "", "true", serving},
 		{kubeletObject, hash, something, "", users},
 
-		{token, "stringData.expiration", "in 24h", "in 1h", "it is made for a run, and another for the next"},
+		{token, "stringData.expiration", "in 24h", "in 1h", "each run creates its own token"},
 		{token, "stringData.description", "", "The token that kubelets join with while Kubewright applies",
-			"says whose it is"},
+			"identifies the token's purpose"},
 
 		{"Node cp1", "metadata.annotations[kubewright.dev/labels]", "",
 			"node-role.kubernetes.io/control-plane,node.kubernetes.io/exclude-from-external-load-balancers",
-			"what Kubewright set goes when the file no longer says it, and what others set stays"},
+			"records the labels that Kubewright set, so that it can remove them when they leave the cluster file and keep all others"},
 		{"Node cp1", "metadata.annotations[kubewright.dev/taints]", "",
-			"node-role.kubernetes.io/control-plane:NoSchedule", "as with labels"},
+			"node-role.kubernetes.io/control-plane:NoSchedule", "the same for taints"},
 
 		{proxy, "data[config.conf].mode", "iptables", "nftables",
-			"Kubernetes recommends it for newer kernels, and means kubeadm to have it later; kubeProxy.mode says " +
-				"another"},
+			"Kubernetes recommends nftables on newer kernels and plans to use it in kubeadm later; set kubeProxy.mode for a different mode"},
 		{proxy, hash, something, "", users},
 		{"DaemonSet kube-system/kube-proxy", "spec.template.metadata.annotations[kubewright.dev/configuration]", "",
 			something,
-			"Pods restart when their configuration changes, which they do not see by themselves"},
+			"restarts the Pods when their configuration changes, which they do not detect themselves"},
 		{"DaemonSet kube-system/kube-proxy", "spec.minReadySeconds", "", "12",
-			"one that crashes is restarted after 10 seconds, and would be taken for ready each time: a bad setting " +
-				"would go from node to node"},
+			"a crashing Pod is restarted after 10 seconds and would count as ready each time, so a bad setting would roll out to every node"},
 		{"DaemonSet kube-system/kube-proxy", "spec.updateStrategy.rollingUpdate", "", `{"maxUnavailable":"10%"}`,
-			"one node after the other takes hours where there are thousands"},
+			"updating one node at a time takes hours with thousands of nodes"},
 
 		{coredns, "spec.template.spec.containers[coredns].readinessProbe.periodSeconds", "", "2", ready},
 		{coredns, "spec.template.spec.containers[coredns].readinessProbe.failureThreshold", "", "5",
-			"it is asked five times as often, and may miss more of that"},
+			"the probe runs five times as often, so more failures are tolerated"},
 		{coredns, "spec.template.spec.topologySpreadConstraints", "", something,
-			"what is only preferred puts all Pods of a new cluster on the node that is ready first, and nothing " +
-				"moves them from there"},
+			"with only preferred anti-affinity, all Pods of a new cluster land on the first ready node and stay there"},
 		{"PodDisruptionBudget kube-system/coredns", "", "", whole, budget},
 
 		{"ConfigMap kube-system/kubewright-inventory", "", "", whole,
-			"the nodes that there shall be; by it kubelets are given certificates to serve with"},
+			"lists the expected nodes; kubelet serving certificates are approved against it"},
 		{"Deployment kube-system/kubewright-approver", "", "", whole, approver},
 		{"ServiceAccount kube-system/kubewright-approver", "", "", whole, approver},
 		{"ClusterRole kubewright:approver", "", "", whole, approver},

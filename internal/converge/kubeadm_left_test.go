@@ -29,23 +29,23 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/files"
 )
 
-// left is what there is when a cluster has been made: files of the control plane cp1 by path
-// ("/etc/kubernetes/admin.conf") and objects of the API by name ("ConfigMap kube-system/coredns"), decoded.
+// clusterContents holds the decoded contents of a newly created cluster: the files on control plane cp1 by path
+// ("/etc/kubernetes/admin.conf"), and the API objects by name ("ConfigMap kube-system/coredns").
 type left map[string]any
 
-// kubeadmDirs are where kubeadm writes.
+// kubeadmDirs lists the directories that kubeadm writes to.
 var kubeadmDirs = []string{"/etc/kubernetes", "/var/lib/kubelet"}
 
 // release is a minor release of Kubernetes.
 type release struct {
 	minor string
-	// images are what a bundle of it has, in the place of what everything has; in pairs.
+	// images holds old and new pairs that turn the bundle from everything into a bundle of this release.
 	images []string
-	// etcd is the tag of the image of etcd that kubeadm names itself: that of a bundle is newer.
+	// etcd is the etcd image tag that kubeadm uses by default. Bundles have a newer one.
 	etcd string
 }
 
-// releases are those that there are bundles of.
+// releases returns the releases for which bundles exist.
 func releases() []release {
 	return []release{
 		{"1.35", []string{"v1.37.1", "v1.35.12", "etcd:3.7.3-0", "etcd:3.6.17-0", "coredns:v1.14.6", "coredns:v1.13.1"},
@@ -56,7 +56,7 @@ func releases() []release {
 	}
 }
 
-// leftByKubeadm is what testdata/kubeadm.sh had kubeadm write.
+// leftByKubeadm returns the output of kubeadm, as recorded by testdata/kubeadm.sh.
 func leftByKubeadm(t *testing.T, r release) left {
 	t.Helper()
 	dir := "testdata/kubeadm-" + r.minor + "/"
@@ -104,7 +104,7 @@ func (l left) addFile(t *testing.T, d decoder, file string, mode fs.FileMode, co
 	l[file] = fields
 }
 
-// addDirectory adds files at any depth. What a link leads to is found where the link is.
+// addDirectory adds files recursively. The target of a symlink is recorded under the link's path.
 func (l left) addDirectory(t *testing.T, d decoder, from resource.Files, dir string) {
 	t.Helper()
 	names, err := from.List(dir)
@@ -141,7 +141,7 @@ func (l left) addDirectory(t *testing.T, d decoder, from resource.Files, dir str
 	}
 }
 
-// addObject adds an object of the API.
+// addObject adds an API object.
 func (l left) addObject(t *testing.T, d decoder, object map[string]any) {
 	t.Helper()
 	fields, err := d.object(object)
@@ -152,8 +152,8 @@ func (l left) addObject(t *testing.T, d decoder, object map[string]any) {
 	l[name] = fields
 }
 
-// requested is the ClusterRoleBinding in a request as client-go shows it: bytes in the form of hexdump -C, which are
-// protobuf.
+// bindingFromDump decodes the ClusterRoleBinding in a request that client-go logged: protobuf bytes in the format of
+// hexdump -C.
 func requested(t *testing.T, dump []byte) map[string]any {
 	t.Helper()
 	var b []byte
@@ -183,8 +183,8 @@ func requested(t *testing.T, dump []byte) map[string]any {
 	return object
 }
 
-// leftByKubewright is what the steps of the same cluster make of a machine and an API in memory. Of the machine, only
-// what lies where kubeadm writes.
+// leftByKubewright applies the steps of the same cluster to an in-memory machine and API, and returns the result. It
+// includes only files in kubeadm's directories.
 func leftByKubewright(t *testing.T, of release) left {
 	t.Helper()
 	const host = "cp1"
@@ -223,14 +223,14 @@ func leftByKubewright(t *testing.T, of release) left {
 	for _, r := range served.refs {
 		o := served.api.Object(r)
 		if o == nil {
-			t.Fatalf("there is no %s", r)
+			t.Fatalf("%s does not exist", r)
 		}
 		l.addObject(t, d, o.Object)
 	}
 	return l
 }
 
-// newCluster are the steps of a new cluster of plain machines, with what asks for keys and gets them.
+// newCluster returns the steps for a new cluster on fresh machines, and the keyring that serves its keys.
 func newCluster(t *testing.T, of release) ([]plan.Step, *keyring) {
 	t.Helper()
 	c := ringCluster(t, "")
@@ -253,14 +253,14 @@ func newCluster(t *testing.T, of release) ([]plan.Step, *keyring) {
 	}
 	steps, problems := Standard(b)(w)
 	if got := blocking(problems); len(got) > 0 {
-		t.Fatalf("in the way stands %q", got)
+		t.Fatalf("unexpected blockers: %q", got)
 	}
 	keys.take(steps)
 	keys.token = "abcdef.0123456789abcdef" // as in kubeadm.yaml
 	return steps, keys
 }
 
-// contentsOf are those of files, by digest.
+// contentsOf returns a function that opens the files in steps by digest.
 func contentsOf(steps []plan.Step) func(context.Context, string) (io.ReadCloser, error) {
 	contents := map[string][]byte{}
 	for _, s := range steps {
@@ -275,7 +275,7 @@ func contentsOf(steps []plan.Step) func(context.Context, string) (io.ReadCloser,
 	}
 }
 
-// liesWithKubeadms says whether a resource is a file where kubeadm writes.
+// inKubeadmDirs reports whether a resource is a file in one of kubeadm's directories.
 func liesWithKubeadms(r resource.Resource) bool {
 	switch r := r.(type) {
 	case files.File:

@@ -9,14 +9,14 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
-// differencesPage says to users what differs from kubeadm. What stands below the line that begins with generated is
-// made of the table.
+// differencesPage is the manual page that lists the differences from kubeadm. Everything after the line that starts
+// with generated is generated from the table.
 const (
 	differencesPage = "../../docs/reference/kubeadm-differences.md"
 	generated       = "<!-- From here on"
 )
 
-// The page says what the table says, and TestLikeKubeadm that it is so.
+// The page must match the table. TestLikeKubeadm checks that the table is true.
 func TestKubeadmDifferencesPage(t *testing.T) {
 	content, err := os.ReadFile(differencesPage)
 	if err != nil {
@@ -27,9 +27,10 @@ func TestKubeadmDifferencesPage(t *testing.T) {
 		t.Fatalf("%s has no line %q", differencesPage, generated)
 	}
 	want := head + generated +
-		", this page is made of the table in internal/converge/kubeadm_differences_test.go: go test " +
+		", this page is generated from the table in internal/converge/kubeadm_differences_test.go: go test " +
 		"./internal/converge -run TestKubeadmDifferencesPage -update -->\n" +
-		strings.ReplaceAll(inMarkdown(deliberate()), "10.0.0.", "192.0.2.") // documents use no real addresses
+		// the manual uses documentation addresses only
+		strings.ReplaceAll(inMarkdown(deliberate()), "10.0.0.", "192.0.2.")
 	if *update {
 		if err := os.WriteFile(differencesPage, []byte(want), 0o644); err != nil {
 			t.Fatal(err)
@@ -37,12 +38,13 @@ func TestKubeadmDifferencesPage(t *testing.T) {
 		return
 	}
 	if string(content) != want {
-		t.Errorf("%s is not what the table says; go test -update rewrites it:\n%s", differencesPage,
+		t.Errorf("%s does not match the table; go test -update rewrites it:\n%s", differencesPage,
 			strings.Join(resource.DiffLines(string(content), want), "\n"))
 	}
 }
 
-// inMarkdown is a table of differences: fields by what they are of, and then what only one has.
+// inMarkdown renders the table: first the differing fields by file or object, then the files and objects that only one
+// tool creates.
 func inMarkdown(table []difference) string {
 	var b strings.Builder
 	section, of := "", ""
@@ -80,19 +82,19 @@ func inMarkdown(table []difference) string {
 			fmt.Fprintf(&b, "| %s | %s |\n", strings.Join(names[why], ", "), why)
 		}
 	}
-	list("What only Kubewright makes", func(d difference) bool { return d.kubeadm == "" })
-	list("What only kubeadm makes", func(d difference) bool { return d.ours == "" })
+	list("Created only by Kubewright", func(d difference) bool { return d.kubeadm == "" })
+	list("Created only by kubeadm", func(d difference) bool { return d.ours == "" })
 	return b.String()
 }
 
 func sectionOf(d difference) string {
 	if strings.HasPrefix(d.of, "/") {
-		return "Files of a control plane"
+		return "Control plane files"
 	}
-	return "Objects of the API"
+	return "API objects"
 }
 
-// code is a value as code in a table, or a dash if nothing is there.
+// code formats a value as code in a Markdown table, or as a dash if it is empty.
 func code(value string) string {
 	switch value {
 	case "":

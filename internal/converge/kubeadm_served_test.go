@@ -14,14 +14,14 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
 )
 
-// served is an API in memory, and what is in it.
+// served is an in-memory API server, and the objects created in it.
 type served struct {
 	api  *kubefake.API
 	env  *resource.Env
 	refs []kube.Ref
 }
 
-// newServed has the node that the kubelet of cp1 registers, as kubeadm's dry run has it.
+// newServed returns an API that has the Node of cp1, as in kubeadm's dry run.
 func newServed(t *testing.T) *served {
 	t.Helper()
 	s := &served{api: kubefake.New(), env: fake.New("cp1", nil).Env(nil)}
@@ -41,7 +41,7 @@ func newServed(t *testing.T) *served {
 	return s
 }
 
-// toThis is a resource of the API, as one that makes the same in this one, or nil if that is nothing that is compared.
+// retarget points an API resource at the in-memory API. It returns nil for a resource that is not compared.
 func (s *served) toThis(t *testing.T, r resource.Resource) resource.Resource {
 	t.Helper()
 	at := func(a kubeapi.API) kubeapi.API {
@@ -68,9 +68,9 @@ func (s *served) toThis(t *testing.T, r resource.Resource) resource.Resource {
 		s.refs = append(s.refs, kube.Ref{APIVersion: "v1", Kind: "Node", Name: r.Name})
 		r.API = at(r.API)
 		return r
-	case kubeapi.Objects: // takes away
+	case kubeapi.Objects: // only deletes objects
 		return nil
 	}
-	t.Fatalf("what becomes of %s is not known here", r.ID())
+	t.Fatalf("the test does not handle %s", r.ID())
 	return nil
 }

@@ -5,8 +5,8 @@ import (
 	"testing"
 )
 
-// A cluster of Kubewright's is what kubeadm of the same version makes of the same, but for what stands in the table,
-// each with its reason.
+// A Kubewright cluster equals the one that kubeadm of the same version builds from the same input, except for the
+// differences in the table.
 func TestLikeKubeadm(t *testing.T) {
 	for _, r := range releases() {
 		t.Run(r.minor, func(t *testing.T) {

@@ -11,7 +11,7 @@ import (
 	"github.com/kubewright/kubewright/internal/plan"
 )
 
-// TestStatusTakesNoLock looks while another run has the locks and a host is dead, and leaves no trace.
+// Status works while another run holds the locks and a host is down, and it changes nothing.
 func TestStatusTakesNoLock(t *testing.T) {
 	calm(t, func(f *simFleet) {
 		if err := apply(f.operator("a").options(1)); err != nil {
@@ -32,7 +32,7 @@ func TestStatusTakesNoLock(t *testing.T) {
 			defer s.Close()
 			status, err := s.Status(context.Background())
 			if err != nil || status.Healthy {
-				t.Errorf("it is healthy: %t, %v", status.Healthy, err)
+				t.Errorf("got Healthy %t, error %v; want an unhealthy status", status.Healthy, err)
 			}
 			dead := false
 			for _, found := range status.Findings {
@@ -42,12 +42,12 @@ func TestStatusTakesNoLock(t *testing.T) {
 				}
 			}
 			if !dead {
-				t.Errorf("nobody says that c1 is unreachable: %+v", status.Findings)
+				t.Errorf("c1 is not reported as unreachable: %+v", status.Findings)
 			}
 			_, err = s.Issue(context.Background(), nil, time.Hour)
 			if err == nil || !strings.Contains(err.Error(), "c0: it has no API server") ||
 				!strings.Contains(err.Error(), "c1: the host is unreachable") {
-				t.Errorf("a certificate is had without an API: %v", err)
+				t.Errorf("issuing a certificate without an API server returned %v", err)
 			}
 			return converge.ErrDeclined
 		})

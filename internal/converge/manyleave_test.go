@@ -12,7 +12,7 @@ import (
 	"github.com/kubewright/kubewright/internal/plan"
 )
 
-// roleOf is the role of hosts by the first letter of their names: c1 is a control plane, w1 a worker, b1 is both.
+// roleOf derives a host's roles from the first letter of its name: c1 is a control plane, w1 a worker, and b1 both.
 func roleOf(name string) []string {
 	return map[byte][]string{'c': {"control-plane"}, 'w': {"worker"}, 'b': {"control-plane", "worker"}}[name[0]]
 }
@@ -27,12 +27,12 @@ func TestManyLeave(t *testing.T) {
 	for _, c := range []struct {
 		name             string
 		remembered, file string
-		dead             string // of those that leave
+		dead             string // removed hosts that are unreachable
 		forget           string
-		message, loss    string // parts; nothing is refused without
+		message, loss    string // expected substrings; an empty message means that the change is allowed
 	}{
-		{name: "nobody leaves", remembered: "c1 c2 c3 w1 w2", file: "c1 c2 c3 w1 w2"},
-		{name: "others come", remembered: "c1", file: "c1 c2 c3 " + worldwide},
+		{name: "no host is removed", remembered: "c1 c2 c3 w1 w2", file: "c1 c2 c3 w1 w2"},
+		{name: "hosts are added", remembered: "c1", file: "c1 c2 c3 " + worldwide},
 		{name: "a worker leaves", remembered: "c1 c2 c3 w1 w2", file: "c1 c2 c3 w1"},
 		{name: "the only worker leaves", remembered: "c1 c2 c3 w1", file: "c1 c2 c3"},
 		{name: "one of two hosts leaves", remembered: "c1 w1", file: "c1"},
@@ -41,7 +41,7 @@ func TestManyLeave(t *testing.T) {
 			loss:    loss + "1 that stay"},
 		{name: "all workers", remembered: "c1 c2 c3 c4 c5 w1 w2", file: "c1 c2 c3 c4 c5",
 			message: "2 of 7 hosts leave the cluster (0 of 5 control planes, 2 of 2 workers"},
-		{name: "all workers, and others come", remembered: "c1 c2 c3 w1 w2", file: "c1 c2 c3 w8 w9",
+		{name: "all workers, and others are added", remembered: "c1 c2 c3 w1 w2", file: "c1 c2 c3 w8 w9",
 			message: "2 of 5 hosts leave"},
 		{name: "all workers but one", remembered: "c1 c2 c3 w1 w2", file: "c1 c2 c3 w2"},
 		{name: "half, of four", remembered: "c1 w1 w2 w3", file: "c1 w1"},
@@ -49,7 +49,7 @@ func TestManyLeave(t *testing.T) {
 			message: "4 of 8 hosts leave the cluster (0 of 3 control planes, 4 of 5 workers" + likely,
 			loss:    loss + "4 that stay"},
 		{name: "less than half", remembered: "c1 c2 c3 w1 w2 w3 w4", file: "c1 c2 c3 w4"},
-		{name: "another cluster's file, but for one host", remembered: "c1 c2 c3 w1 w2", file: "c1 c8 c9 w8 w9",
+		{name: "another cluster's file, with one host in common", remembered: "c1 c2 c3 w1 w2", file: "c1 c8 c9 w8 w9",
 			message: "4 of 5 hosts leave the cluster (2 of 3 control planes, 2 of 2 workers",
 			loss:    loss + "1 that stay; 1 of 3 members of etcd may fail then without the API stopping"},
 
@@ -65,14 +65,14 @@ func TestManyLeave(t *testing.T) {
 		{name: "one of three control planes is replaced", remembered: "c1 c2 c3 w1", file: "c2 c3 c4 w1"},
 		{name: "the only control plane is replaced", remembered: "c1 w1", file: "c2 w1"},
 
-		{name: "dead ones leave", remembered: "c1 c2 c3 " + worldwide, file: "c1", dead: "c2 c3 " + worldwide},
+		{name: "unreachable hosts are removed", remembered: "c1 c2 c3 " + worldwide, file: "c1", dead: "c2 c3 " + worldwide},
 		{name: "two dead control planes leave, as after etcd recover, and one worker", remembered: "c1 c2 c3 w1 w2",
 			file: "c1 w2", dead: "c2 c3"},
-		{name: "dead ones leave, and half of those that are left", remembered: "c1 c2 c3 " + worldwide,
+		{name: "unreachable hosts and half of the rest are removed", remembered: "c1 c2 c3 " + worldwide,
 			file: "c1 c2 c3 w1", dead: "w6 w7",
 			message: "4 of 8 hosts leave the cluster (0 of 3 control planes, 4 of 5 workers" + unreachable +
 				"2 that do not answer" + likely},
-		{name: "those to forget are not of it", remembered: "c1 c2 c3 w1 w2 w3", file: "c1 c2 c3 w1", forget: "w2 w3"},
+		{name: "forgotten hosts do not count", remembered: "c1 c2 c3 w1 w2 w3", file: "c1 c2 c3 w1", forget: "w2 w3"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			known := facts.Inventory{Hosts: []facts.InventoryHost{{Name: "gone", Roles: []string{"worker"},
@@ -105,24 +105,24 @@ func TestManyLeave(t *testing.T) {
 			problems := manyLeave(model, hosts, forget, leavers, steps)
 			if c.message == "" {
 				if len(problems) > 0 {
-					t.Errorf("it refuses: %v", problems)
+					t.Errorf("unexpected problems: %v", problems)
 				}
 				return
 			}
 			if len(problems) != 1 || !problems[0].Blocks || problems[0].Host != "" || problems[0].Remedy == "" ||
 				!strings.Contains(problems[0].Message, "by this cluster file, "+c.message) || problems[0].Loss == "" ||
 				c.loss != "" && problems[0].Loss != c.loss {
-				t.Errorf("it says %+v", problems)
+				t.Errorf("got %+v", problems)
 			}
-			// Hosts that nobody has leave are left as they are.
+			// Hosts that no step removes do not count.
 			if problems := manyLeave(model, hosts, forget, leavers, nil); len(problems) > 0 {
-				t.Errorf("without steps it refuses: %v", problems)
+				t.Errorf("unexpected problems without steps: %v", problems)
 			}
 		})
 	}
 }
 
-// What is asked about is what a person agreed to lose: of the plan that was shown, not of a later one.
+// An override covers only the losses in the plan that the user confirmed, not those in later plans.
 func TestOverride(t *testing.T) {
 	hard := plan.Finding{Message: "two clusters", Blocks: true}
 	many := plan.Finding{Message: "9 of 12 hosts leave", Blocks: true, Loss: "all that is on them"}

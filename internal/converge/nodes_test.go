@@ -30,8 +30,8 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/files"
 )
 
-// alone is a cluster of one control plane, c1, whose machine and API are in memory. Its node and that of w1, which is
-// in no file, are there.
+// singleHost is a cluster of one control plane, c1, with an in-memory machine and API. The API has Nodes for c1 and for
+// w1, which is not in the cluster file.
 type alone struct {
 	api     *kubefake.API
 	machine *fake.Machine
@@ -42,10 +42,10 @@ type alone struct {
 	mu     sync.Mutex
 	events []event.Event
 	locked bool
-	starts bool // its API server is there, and not ready yet
+	starts bool // the API server exists but is not ready yet
 }
 
-// TryLock is the machine's lock.
+// TryLock implements the machine's lock.
 func (c *alone) TryLock(agent.Holder) (func(), *agent.Holder, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -106,7 +106,7 @@ func newAlone(t *testing.T) *alone {
 		Connect: func(context.Context, v1alpha1.Host, func(string)) (io.ReadWriteCloser, error) {
 			here, there := net.Pipe()
 			serving.Go(func() {
-				// the test sees what comes of it
+				// a failure shows up in the test's results
 				_ = agent.Serve(context.Background(), there, agent.ServeOptions{Env: *env, Lock: c, Facts: c.facts})
 			})
 			return here, nil
@@ -139,7 +139,7 @@ func (c *alone) node(name string) *unstructured.Unstructured {
 	return c.api.Object(kube.Ref{APIVersion: "v1", Kind: "Node", Name: name})
 }
 
-// said are events of some kind, with what they say.
+// eventTexts returns the text of the recorded events of one kind.
 func (c *alone) said(kind event.Kind) []string {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -154,7 +154,7 @@ func (c *alone) said(kind event.Kind) []string {
 
 func agree(*plan.Plan) error { return nil }
 
-// An API server that starts while a run ends is waited for, and asked about Pods when it is ready.
+// If an API server is still starting at the end of a run, apply waits for it and then queries it for Pods.
 func TestApplyAwaitsTheAPI(t *testing.T) {
 	c := newAlone(t)
 	c.starts = true
@@ -170,23 +170,23 @@ func TestApplyAwaitsTheAPI(t *testing.T) {
 	}
 	want := []string{"waiting for the Pod network: no API server is ready"}
 	if got := c.said(event.Note); !slices.Equal(got, want) {
-		t.Errorf("it says %q", got)
+		t.Errorf("got notes %q", got)
 	}
 	pods := func(r string) bool { return strings.Contains(r, "/pods") }
 	if !slices.ContainsFunc(c.api.Requests(), pods) {
-		t.Errorf("it does not ask for Pods, but %q", c.api.Requests())
+		t.Errorf("no request for Pods among %q", c.api.Requests())
 	}
 }
 
 func TestDrainANode(t *testing.T) {
 	c := newAlone(t)
-	// What else is on the machine is none of its business.
+	// A drain must leave everything else on the machine alone.
 	if err := c.Apply(t.Context(), agree); err != nil {
 		t.Fatal(err)
 	}
 	before := c.machine.State()
 	if before["path "+files.IdentityPath] == "" {
-		t.Fatalf("it owns nothing: %v", before)
+		t.Fatalf("apply did not write the identity file: %v", before)
 	}
 	c.api.Put(
 		`{apiVersion: v1, kind: Pod, metadata: {namespace: default, name: a, ownerReferences: [{controller: true, apiVersion: apps/v1, kind: ReplicaSet, name: x, uid: x}]},
@@ -209,33 +209,33 @@ func TestDrainANode(t *testing.T) {
 	want := []string{"c1 cordon w1: cordoned: no → yes", "c1 drain w1: cordoned: no → yes",
 		"c1 drain w1: Pods: 1 (default/a) → moved to other nodes"}
 	if !slices.Equal(words, want) {
-		t.Errorf("it asks about %q", words)
+		t.Errorf("the plan shows %q", words)
 	}
 	if n := c.node("w1"); len(n.GetAnnotations()) > 0 ||
 		c.api.Object(kube.Ref{APIVersion: "v1", Kind: "Pod", Namespace: "default", Name: "a"}) != nil {
-		t.Errorf("drained, it is %v", n)
+		t.Errorf("after the drain, the node has annotations or still has its Pod: %v", n)
 	}
 	if cordoned, _, _ := unstructured.NestedBool(c.node("w1").Object, "spec", "unschedulable"); !cordoned {
-		t.Error("it is not cordoned")
+		t.Error("the node is not cordoned")
 	}
 	if got := c.said(event.StepDone); len(got) == 0 || got[len(got)-1] != "c1 drain w1" {
-		t.Errorf("of it is told %q", got)
+		t.Errorf("got StepDone events %q", got)
 	}
 	for name, state := range before {
 		if now := c.machine.State()[name]; now != state {
 			t.Errorf("%s was %s and is %s", name, state, now)
 		}
 	}
-	// Again there is nothing to do.
+	// A second drain has nothing to do.
 	if err := c.Drain(t.Context(), "w1", time.Minute, ask); err != nil || len(words) > 0 {
-		t.Errorf("again it asks about %q, %v", words, err)
+		t.Errorf("the second plan shows %q, %v", words, err)
 	}
 	if err := c.Cordon(t.Context(), "w1", false, ask); err != nil ||
 		!slices.Equal(words, []string{"c1 cordon w1: cordoned: yes → no"}) {
-		t.Errorf("it asks about %q, %v", words, err)
+		t.Errorf("the plan shows %q, %v", words, err)
 	}
 	if cordoned, _, _ := unstructured.NestedBool(c.node("w1").Object, "spec", "unschedulable"); cordoned {
-		t.Error("it is cordoned")
+		t.Error("the node is still cordoned")
 	}
 }
 
@@ -246,24 +246,24 @@ func TestDrainThatFails(t *testing.T) {
 			"terminationGracePeriodSeconds: 600}, status: {phase: Running}}")
 	if err := c.Drain(t.Context(), "w1", time.Minute,
 		func(*plan.Plan) error { return converge.ErrDeclined }); !errors.Is(err, converge.ErrDeclined) {
-		t.Errorf("who does not want it is told %v", err)
+		t.Errorf("a declined drain returned %v", err)
 	}
 	if cordoned, _, _ := unstructured.NestedBool(c.node("w1").Object, "spec", "unschedulable"); cordoned {
-		t.Error("it was cordoned without being wanted")
+		t.Error("a declined drain cordoned the node")
 	}
 	err := c.Drain(t.Context(), "w1", time.Second, agree)
 	if err == nil || !strings.HasPrefix(err.Error(),
 		"c1: drain w1: after 1s 1 Pod is still on w1:\n    default/a: may take 10m0s to end") {
-		t.Errorf("it fails with %v", err)
+		t.Errorf("got error %v", err)
 	}
 	err = c.Drain(t.Context(), "w9", time.Minute, agree)
 	if unknown, ok := errors.AsType[*converge.UnknownNodeError](err); !ok || unknown.Name != "w9" ||
 		!slices.Equal(unknown.Known, []string{"c1", "w1"}) {
-		t.Errorf("of a node that is not there: %v", err)
+		t.Errorf("draining an unknown node returned %v", err)
 	}
 }
 
-// Who interrupts it does not wait for Pods.
+// An interrupted drain does not wait for Pods.
 func TestDrainThatIsInterrupted(t *testing.T) {
 	c := newAlone(t)
 	c.api.Put(
@@ -277,7 +277,7 @@ func TestDrainThatIsInterrupted(t *testing.T) {
 		}
 	}
 	if err := c.Drain(ctx, "w1", 0, agree); !errors.Is(err, converge.ErrInterrupted) {
-		t.Errorf("it ends with %v", err)
+		t.Errorf("got error %v", err)
 	}
 }
 
@@ -310,18 +310,18 @@ func TestJoin(t *testing.T) {
 			`^kubeadm join api\.prod\.internal:%s --token ([a-z0-9]{6})\.([a-z0-9]{16}) --discovery-token-ca-cert-hash %s$`, port, pins[0]))
 	parts := form.FindStringSubmatch(j.Command)
 	if parts == nil || j.Hosts != "127.0.0.1 api.prod.internal" || time.Until(j.Until) > time.Hour {
-		t.Fatalf("it says %+v", j)
+		t.Fatalf("got %+v", j)
 	}
 	if c.api.Object(kube.Ref{APIVersion: "v1", Kind: "Secret", Namespace: "kube-system", Name: "bootstrap-token-" +
 		parts[1]}) == nil {
-		t.Error("the API does not know the token")
+		t.Error("the token's Secret does not exist")
 	}
 	for _, v := range c.events {
 		if strings.Contains(fmt.Sprint(v), parts[2]) {
-			t.Errorf("an event tells it: %v", v)
+			t.Errorf("an event leaks the token: %v", v)
 		}
 	}
 	if c.locked {
-		t.Error("it takes a lock")
+		t.Error("Join took a lock")
 	}
 }

@@ -22,27 +22,27 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/systemd"
 )
 
-// TestOneWorkerMore has a worker come to 5 and to 1,000 hosts: what that changes on the others is the same, and
-// printed.
+// TestOneWorkerMore adds a worker to clusters of 5 and of 1,000 hosts. The changes on the other hosts must be the same
+// in both; the test logs them.
 func TestOneWorkerMore(t *testing.T) {
 	plane, worker := runningHosts(t)
 	few, many := changedByOneMore(t, 5, plane, worker), changedByOneMore(t, 1000, plane, worker)
 	for _, what := range few {
 		t.Log(what)
 	}
-	t.Logf("a worker that comes to 5 hosts changes %d resources on others, to 1,000 hosts %d", len(few), len(many))
+	t.Logf("adding a worker changes %d resources on other hosts in a cluster of 5, and %d in a cluster of 1,000", len(few), len(many))
 	if !slices.Equal(few, many) {
-		t.Errorf("with 1,000 hosts it is %.2000q, with 5 %q", many, few)
+		t.Errorf("with 1,000 hosts the changes are %.2000q, with 5 they are %q", many, few)
 	}
 	for _, what := range few {
 		if what[:2] != "cp" {
-			t.Errorf("it changes something on another worker: %s", what)
+			t.Errorf("adding a worker changes another worker: %s", what)
 		}
 	}
 }
 
-// changedByOneMore are the resources on others that are new or changed when a worker comes to that many hosts of which
-// three are control planes.
+// changedByOneMore returns the resources on other hosts that are added or changed when a worker joins a cluster of the
+// given size with three control planes.
 func changedByOneMore(t *testing.T, hosts int, plane, worker facts.Kubernetes) (list []string) {
 	t.Helper()
 	before, after := resourcesOf(t, hosts, plane, worker), resourcesOf(t, hosts+1, plane, worker)
@@ -54,10 +54,10 @@ func changedByOneMore(t *testing.T, hosts int, plane, worker facts.Kubernetes) (
 	return list
 }
 
-// newest is the worker that came last.
+// newest returns the name of the last worker.
 func newest(hosts int) string { return fmt.Sprintf("w%d", hosts-4) }
 
-// resourcesOf are those of a running cluster, with all that they are, by host, step and name.
+// resourcesOf returns the JSON of every resource in a running cluster, keyed by host, step and resource ID.
 func resourcesOf(t *testing.T, hosts int, plane, worker facts.Kubernetes) map[string]string {
 	t.Helper()
 	file := "apiVersion: kubewright.dev/v1alpha1\nkind: Cluster\nname: ring\nnetwork: {podRanges: [10.128.0.0/11]}\n" +
@@ -79,7 +79,7 @@ func resourcesOf(t *testing.T, hosts int, plane, worker facts.Kubernetes) map[st
 	return all
 }
 
-// stepsOfRunning are those of the running cluster of a file.
+// stepsOfRunning returns the steps for the running cluster that a cluster file describes.
 func stepsOfRunning(t *testing.T, file string, plane, worker facts.Kubernetes) []plan.Step {
 	t.Helper()
 	spec, err := v1alpha1.Parse("cluster.yaml", []byte(file))
@@ -104,12 +104,12 @@ func stepsOfRunning(t *testing.T, file string, plane, worker facts.Kubernetes) [
 	w.Keys = func() (Keys, []plan.Finding) { return newKeyring(machines{}.fetch).see(c, w.Hosts) }
 	steps, problems := Standard(everything())(w)
 	if got := blocking(problems); len(got) > 0 {
-		t.Fatalf("in the way stands %q", got)
+		t.Fatalf("unexpected blockers: %q", got)
 	}
 	return steps
 }
 
-// One more component is one more value in the list.
+// Adding a component takes only one more entry in the component list.
 func TestOneMoreComponent(t *testing.T) {
 	active := systemd.UnitActive{Name: "agent.service"}
 	probes := func(*cluster.Cluster, v1alpha1.Host) []resource.Probe { return []resource.Probe{active} }
@@ -158,7 +158,7 @@ func TestOneMoreComponent(t *testing.T) {
 		m := newMeasured(t)
 		m.all, m.listeners["w1"] = all, []measure.Listener{{Network: "tcp", Port: 9100, Process: process, PID: 9}}
 		if got := m.survey().ports(worker, f); got[0].Outcome != want {
-			t.Errorf("%s has its port, and check says %+v", process, got)
+			t.Errorf("%s listens on the component's port, and check reports %+v", process, got)
 		}
 	}
 

@@ -19,10 +19,10 @@ import (
 	"github.com/kubewright/kubewright/internal/rotation"
 )
 
-// The order of all steps of a dozen clusters lies in testdata/order, for humans to read what a change does to it: each
-// step with its hosts, and below it what has to be done before. What follows from that is left out.
+// testdata/order records the order of all steps for a range of clusters, so that reviewers can see how a change affects
+// it. Each file lists every step with its hosts and, below it, its prerequisites. Transitive prerequisites are omitted.
 
-// certain are the steps that are done for certain before each one starts.
+// certain returns, for each step, the steps that are guaranteed to be done before it starts.
 func certain(steps []plan.Step) map[plan.StepID]map[plan.StepID]bool {
 	before := map[plan.StepID]map[plan.StepID]bool{}
 	for _, s := range steps {
@@ -43,7 +43,7 @@ func certain(steps []plan.Step) map[plan.StepID]map[plan.StepID]bool {
 	return before
 }
 
-// implied are the steps that are done whichever of a condition's make it hold.
+// implied returns the steps that must be done whenever c holds, whichever of its steps satisfied it.
 func implied(before map[plan.StepID]map[plan.StepID]bool, c plan.Condition) map[plan.StepID]bool {
 	by := map[plan.StepID]int{}
 	for _, id := range c.Of {
@@ -61,8 +61,8 @@ func implied(before map[plan.StepID]map[plan.StepID]bool, c plan.Condition) map[
 	return sure
 }
 
-// reduced are the conditions of a step that do not follow from others of it; those of which all steps are needed are
-// one for each.
+// reduced returns the conditions of a step that its other conditions do not imply. A condition that needs all of its
+// steps is split into one condition per step.
 func reduced(before map[plan.StepID]map[plan.StepID]bool, s plan.Step) []plan.Condition {
 	var all []plan.Condition
 	for _, c := range s.Requires {
@@ -74,7 +74,7 @@ func reduced(before map[plan.StepID]map[plan.StepID]bool, s plan.Step) []plan.Co
 			all = append(all, plan.Condition{Of: []plan.StepID{id}})
 		}
 	}
-	// of two that say the same, the simple one stays
+	// of two equivalent conditions, keep the simpler one
 	slices.SortStableFunc(all, func(a, b plan.Condition) int { return len(b.Of) - len(a.Of) })
 	for i := 0; i < len(all); {
 		others := map[plan.StepID]bool{}
@@ -93,7 +93,8 @@ func reduced(before map[plan.StepID]map[plan.StepID]bool, s plan.Step) []plan.Co
 	return all
 }
 
-// order writes down what waits for what. Steps of several hosts that wait for the same are one entry.
+// order formats the prerequisites of all steps. Steps with the same name and prerequisites on several hosts share one
+// entry.
 func order(steps []plan.Step) string {
 	before := certain(steps)
 	type entry struct {
@@ -119,9 +120,9 @@ func order(steps []plan.Step) string {
 	return text.String()
 }
 
-// describe are conditions of a step as lines, sorted. Steps of its own host have no host.
+// describe formats the conditions of a step as sorted lines. It omits the host for steps on the same host.
 func describe(host string, conditions []plan.Condition) []string {
-	all := map[string][]string{} // hosts, by the step that all of them have to have done
+	all := map[string][]string{} // the hosts that must all have finished a step, by step name
 	var lines []string
 	for _, c := range conditions {
 		if len(c.Of) == 1 {
@@ -149,9 +150,9 @@ func describe(host string, conditions []plan.Condition) []string {
 	return lines
 }
 
-// recorded is a cluster whose order is.
+// recorded is a cluster whose step order is recorded in testdata/order.
 type recorded struct {
-	// stage is that of a rotation of all keys, which are distrusted; empty if there is none.
+	// stage is the stage of a rotation of all keys, which are distrusted. It is empty if there is no rotation.
 	stage   rotation.Stage
 	file    string
 	is      map[string]facts.Kubernetes
@@ -174,7 +175,7 @@ func (r recorded) wish(t *testing.T) Input {
 	return w
 }
 
-// topologies are all that are recorded, by name.
+// topologies returns all recorded clusters, by name.
 func topologies(t *testing.T) map[string]recorded {
 	t.Helper()
 	plane, worker := runningHosts(t)
@@ -184,7 +185,7 @@ func topologies(t *testing.T) map[string]recorded {
 	serves := plane
 	serves.Etcd, serves.Manifests = facts.Etcd{},
 		map[string]string{"kube-apiserver.yaml": "registry.k8s.io/kube-apiserver:v1.37.1"}
-	// running are hosts of a running cluster; members are the addresses of their etcd members.
+	// running returns the hosts of a running cluster. members gives the addresses of the etcd members.
 	running := func(planes facts.Kubernetes, members map[string]string) map[string]facts.Kubernetes {
 		is := map[string]facts.Kubernetes{"cp1": planes, "cp2": planes, "cp3": planes, "w1": worker, "w2": worker}
 		with(is, members)
@@ -199,7 +200,7 @@ func topologies(t *testing.T) map[string]recorded {
 	threeAndTwo := planesFile + workerFile + "- {name: w2, address: 10.0.0.22, roles: [worker]}\n"
 	events := running(plane, beside)
 	eventsOn(events, map[string]string{"cp1": "10.0.0.11"})
-	alone := plane // without a node
+	alone := plane // without a Node object
 	alone.Joined = false
 	version := func(k facts.Kubernetes, v string) facts.Kubernetes {
 		k.Manifests = maps.Clone(k.Manifests)
@@ -207,7 +208,8 @@ func topologies(t *testing.T) map[string]recorded {
 		return k
 	}
 	older, olderServes := version(plane, "v1.37.0"), version(serves, "v1.37.0")
-	// minor is a cluster in an upgrade from 1.36 to 1.37, whose API servers are of a version, and behave as another.
+	// minor returns a cluster in an upgrade from 1.36 to 1.37, whose API servers run version api and emulate version
+	// as.
 	minor := func(api, as string) map[string]facts.Kubernetes {
 		is := running(version(plane, api), beside)
 		for name, k := range is {
@@ -312,7 +314,7 @@ func TestOrder(t *testing.T) {
 				t.Error(err)
 			}
 			if got := blocking(problems); len(got) > 0 {
-				t.Errorf("in the way stands %q", got)
+				t.Errorf("unexpected blockers: %q", got)
 			}
 			file := filepath.Join("testdata", "order", strings.ReplaceAll(strings.ReplaceAll(name, ",", ""), " ", "-")+
 				".txt")
@@ -334,7 +336,7 @@ func TestOrder(t *testing.T) {
 	}
 }
 
-// A goal that nobody provides holds already, so one whose provider was forgotten would hold everywhere.
+// A goal without a provider holds trivially, so a forgotten provider would go unnoticed.
 func TestGoalsAreProvided(t *testing.T) {
 	needed, provided := map[string]bool{}, map[string]bool{}
 	for _, r := range topologies(t) {
@@ -363,7 +365,7 @@ func TestGoalsAreProvided(t *testing.T) {
 	}
 }
 
-// rotating has all keys be in a stage.
+// rotating wraps see so that all keys are at the given rotation stage.
 func rotating(see func() (Keys, []plan.Finding), stage rotation.Stage) func() (Keys, []plan.Finding) {
 	return func() (Keys, []plan.Finding) {
 		keys, problems := see()
@@ -381,7 +383,7 @@ func rotating(see func() (Keys, []plan.Finding), stage rotation.Stage) func() (K
 	}
 }
 
-// A rotation may wait for weeks, and meets every other change then.
+// A rotation can wait for weeks, so it must combine with every other change.
 func TestOrderBesideRotations(t *testing.T) {
 	for name, r := range topologies(t) {
 		for _, r.stage = range []rotation.Stage{rotation.Trusting, rotation.Issued, rotation.Retiring, rotation.Done} {
@@ -395,7 +397,7 @@ func TestOrderBesideRotations(t *testing.T) {
 	}
 }
 
-// Calico comes, stays and goes beside every other change.
+// Installing, keeping and removing Calico combines with every other change.
 func TestOrderWithCalico(t *testing.T) {
 	b := everything()
 	for _, name := range []string{"node", "cni", "kube-controllers", "typha"} {
@@ -427,8 +429,8 @@ func TestOrderWithCalico(t *testing.T) {
 	}
 }
 
-// Runtimes change beside every other change, whichever kubelets are down, and never on hosts that count as unhealthy
-// only for that.
+// A runtime change combines with every other change, whichever kubelets are down. A host never counts as unhealthy
+// merely because its runtime has yet to change.
 func TestOrderWhileRuntimesChange(t *testing.T) {
 	for name, r := range topologies(t) {
 		for _, down := range []string{"", "cp1", "e1", "w1"} {

@@ -8,7 +8,7 @@ import (
 	"github.com/kubewright/kubewright/internal/plan"
 )
 
-// A voter that the cluster file does not name raises the quorum that a restart must leave; a learner does not.
+// A voter that is not in the cluster file raises the quorum that a restart must preserve; a learner does not.
 func TestOutagesCountAllVoters(t *testing.T) {
 	for name, c := range map[string]struct {
 		extra          []facts.EtcdMember

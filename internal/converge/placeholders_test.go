@@ -8,7 +8,7 @@ import (
 	"github.com/kubewright/kubewright/internal/plan"
 )
 
-// A component that gives up on one host must not get its resources removed from the hosts that it did not reach.
+// If a component stops early because of one host, its resources must not be removed from the hosts that it skipped.
 func TestNoCleanupAfterAnError(t *testing.T) {
 	w := topologies(t)["running, nothing changes"].wish(t)
 	steps, _ := w.build(everything(), component.List{{Steps: func(component.Context) ([]plan.Step, []plan.Finding) {

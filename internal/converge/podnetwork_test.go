@@ -27,12 +27,13 @@ func podOn(name, node string, at ...string) kubeapi.PodTarget {
 	return p
 }
 
-// coreDNS are the Pods that the world has: two, on two of its nodes.
+// coreDNS returns the Pods of the test world: two CoreDNS Pods on two nodes.
 func coreDNS() []kubeapi.PodTarget {
 	return []kubeapi.PodTarget{podOn("coredns-a", "w1", "10.244.3.2:53"), podOn("coredns-b", "w2", "10.244.4.2:53")}
 }
 
-// tryFrom has Pods on nodes reach all but some kinds of targets.
+// probeFrom sets the probe results. Each node in pods has a Pod that reaches all targets except those of the listed
+// kinds.
 func (w *world) tryFrom(namespace string, pods map[string][]TargetKind) {
 	w.tried.nodes, w.tried.found = nil, map[string]resource.Found{}
 	for _, h := range w.cluster.Nodes() {
@@ -63,13 +64,13 @@ func TestPodTargets(t *testing.T) {
 		other func(w *world)
 		want  []string
 	}{
-		{"both others", "cp1", coreDNS(), nil, []string{"pod kube-system/coredns-a 10.244.3.2:53",
+		{"both other nodes", "cp1", coreDNS(), nil, []string{"pod kube-system/coredns-a 10.244.3.2:53",
 			"pod kube-system/coredns-b 10.244.4.2:53", api, dns}},
-		{"who begins differs", "cp2", coreDNS(), nil,
+		{"each node starts at a different Pod", "cp2", coreDNS(), nil,
 			[]string{"pod kube-system/coredns-b 10.244.4.2:53", "pod kube-system/coredns-a 10.244.3.2:53", api, dns}},
-		{"not those of its own node", "w1", append(coreDNS(), podOn("coredns-c", "w1", "10.244.3.3:53")), nil,
+		{"not Pods on the same node", "w1", append(coreDNS(), podOn("coredns-c", "w1", "10.244.3.3:53")), nil,
 			[]string{"pod kube-system/coredns-b 10.244.4.2:53", api, dns}},
-		{"two of one other node are one", "cp1", append(coreDNS()[:1], podOn("coredns-c", "w1", "10.244.3.3:53")),
+		{"one Pod per other node", "cp1", append(coreDNS()[:1], podOn("coredns-c", "w1", "10.244.3.3:53")),
 			nil, []string{"pod kube-system/coredns-a 10.244.3.2:53", api, dns}},
 		{"no more than two others", "cp1", append(coreDNS(), podOn("metrics", "cp2", "10.244.1.2:10250")), nil,
 			[]string{"pod kube-system/coredns-a 10.244.3.2:53", "pod kube-system/coredns-b 10.244.4.2:53", api, dns}},
@@ -77,10 +78,10 @@ func TestPodTargets(t *testing.T) {
 			[]string{"pod kube-system/coredns-a 10.244.3.2:53", "pod kube-system/coredns-a [fd00::2]:53", api, dns}},
 		{"not on a dead host", "cp1", coreDNS(), func(w *world) { w.quiet("w1") },
 			[]string{"pod kube-system/coredns-b 10.244.4.2:53", api, dns}},
-		{"on a node of no host", "cp1", []kubeapi.PodTarget{podOn("coredns-a", "joined", "10.244.9.2:53")}, nil,
+		{"on a node that is not in the file", "cp1", []kubeapi.PodTarget{podOn("coredns-a", "joined", "10.244.9.2:53")}, nil,
 			[]string{"pod kube-system/coredns-a 10.244.9.2:53", api, dns}},
 		{"no CoreDNS", "cp1", nil, func(w *world) { w.cluster.Addons.CoreDNS.Disabled = true }, []string{api}},
-		{"a DNS server of the user's", "cp1", nil, func(w *world) {
+		{"the user's DNS server", "cp1", nil, func(w *world) {
 			w.cluster.Addons.CoreDNS.Disabled = true
 			w.cluster.Kubelet.ClusterDNS = []string{"169.254.20.10"}
 		}, []string{api, "dns kubernetes.default.svc.cluster.local 169.254.20.10:53"}},
@@ -105,7 +106,7 @@ func TestPodTargets(t *testing.T) {
 	}
 }
 
-// The Service of the API has an address of the cluster's first family alone, whichever DNS is asked by.
+// The API's Service has an address only in the cluster's first IP family, whichever family the DNS server uses.
 func TestPodTargetsFamily(t *testing.T) {
 	const four, six = "10.96.0.0/16", "fd00:10::/112"
 	for _, c := range []struct {
@@ -125,7 +126,7 @@ func TestPodTargetsFamily(t *testing.T) {
 		}
 		targets := w.podTargets("cp1")
 		if last := targets[len(targets)-1]; last.kind != DNSTarget || last.IPv6 != c.want {
-			t.Errorf("with Services in %v and DNS at %q, Pods try %+v; want that IPv6 is %t", c.ranges, c.dns, last,
+			t.Errorf("with Services in %v and DNS at %q, Pods try %+v; want IPv6 = %t", c.ranges, c.dns, last,
 				c.want)
 		}
 	}
@@ -137,7 +138,7 @@ func TestSampledNodes(t *testing.T) {
 		nodes = append(nodes, fmt.Sprint("n", i))
 	}
 	if got := sampled(nodes[:5], nil, 7); !slices.Equal(got, nodes[:5]) {
-		t.Errorf("of few, they are %v", got)
+		t.Errorf("a small cluster is sampled as %v", got)
 	}
 	first := map[string]bool{"n17": true, "n4999": true}
 	seen := map[string]bool{}
@@ -145,24 +146,24 @@ func TestSampledNodes(t *testing.T) {
 		got := sampled(nodes, first, turn)
 		if len(got) != maxTried || len(slices.Compact(slices.Sorted(slices.Values(got)))) != maxTried ||
 			!slices.Equal(got[:2], []string{"n17", "n4999"}) {
-			t.Fatalf("at turn %d they are %v", turn, got)
+			t.Fatalf("turn %d samples %v", turn, got)
 		}
 		for _, n := range got {
 			seen[n] = true
 		}
 	}
 	if len(seen) != len(nodes) {
-		t.Errorf("100 turns come to %d nodes", len(seen))
+		t.Errorf("100 turns cover %d nodes", len(seen))
 	}
 	for _, n := range nodes {
 		first[n] = true
 	}
 	if got := sampled(nodes, first, 0); !slices.Equal(got, nodes[:maxTried]) {
-		t.Errorf("if all come first, they are %v", got)
+		t.Errorf("with all nodes preferred, the sample is %v", got)
 	}
 }
 
-// What was found wrong on one of many nodes is waited for, though each attempt takes others.
+// A failure on one node of a large cluster is waited for, even though each attempt samples different nodes.
 func TestAwaitPods(t *testing.T) {
 	const broken = "n150"
 	id := container.PodReachReport{}.ID()
@@ -179,21 +180,21 @@ func TestAwaitPods(t *testing.T) {
 	}
 	for _, c := range []struct {
 		name string
-		// until is for how long the node is broken.
+		// until is how long the node stays broken.
 		until time.Duration
-		// then is what is different from the second attempt on, always from the first one.
+		// then modifies the world from the second attempt on, and always from the first.
 		then, always func(w *world)
-		// least and most are how long it takes; want is what the error says, if there is one.
+		// least and most bound the duration. want is a substring of the error, if there is one.
 		least, most time.Duration
 		want        string
 	}{
 		{"well", 0, nil, nil, 0, 0, ""},
-		{"well after a while", 20 * time.Second, nil, nil, 20 * time.Second, 21 * time.Second, ""},
-		{"never well", time.Hour, nil, nil, settleTime, settleTime + time.Second,
+		{"recovers after a while", 20 * time.Second, nil, nil, 20 * time.Second, 21 * time.Second, ""},
+		{"never recovers", time.Hour, nil, nil, settleTime, settleTime + time.Second,
 			broken + ": its Pods do not reach the API"},
-		{"cannot be asked any more", time.Hour, lost, nil, settleTime, settleTime + time.Second, broken + ": its Pods"},
-		{"has no Pods any more", time.Hour, empty, nil, settleRetry, settleRetry, ""},
-		{"no API any more", time.Hour, unreachable, nil, settleTime, settleTime + time.Second, broken + ": its Pods"},
+		{"the node can no longer be probed", time.Hour, lost, nil, settleTime, settleTime + time.Second, broken + ": its Pods"},
+		{"the node no longer has Pods", time.Hour, empty, nil, settleRetry, settleRetry, ""},
+		{"the API goes down", time.Hour, unreachable, nil, settleTime, settleTime + time.Second, broken + ": its Pods"},
 		{"no API", 0, nil, unreachable, settleTime, settleTime + time.Second,
 			"not known after 1m0s: no API server is ready"},
 	} {
@@ -219,9 +220,10 @@ func TestAwaitPods(t *testing.T) {
 					}
 					w.tried.why = ""
 					w.tryFrom("kube-system", pods)
-					w.tried.nodes = sampled(names, first, attempts-1) // the first attempt has the broken one by chance
+					// the first sample happens to include the broken node
+					w.tried.nodes = sampled(names, first, attempts-1)
 					if c.until > 0 && !slices.Contains(w.tried.nodes, broken) {
-						t.Errorf("attempt %d does not ask it", attempts)
+						t.Errorf("attempt %d does not probe the broken node", attempts)
 					}
 					if c.then != nil && attempts > 1 {
 						c.then(w)
@@ -234,10 +236,10 @@ func TestAwaitPods(t *testing.T) {
 				told := 0
 				err := w.awaitPods(t.Context(), nil, try, func(string, string) { told++ })
 				if took := time.Since(start); took < c.least || took > c.most || (took > 0) != (told == 1) {
-					t.Errorf("it takes %s, and tells %d times", took, told)
+					t.Errorf("took %s and reported %d times", took, told)
 				}
 				if (err == nil) != (c.want == "") || err != nil && !strings.Contains(err.Error(), c.want) {
-					t.Errorf("it ends with %v; want %q", err, c.want)
+					t.Errorf("got error %v; want %q", err, c.want)
 				}
 			})
 		})
@@ -251,11 +253,11 @@ func TestPodNetworkStatus(t *testing.T) {
 		name string
 		from map[string][]TargetKind
 		text string
-		// want is kind and host of each finding.
+		// want holds the kind and host of each finding.
 		want []string
 	}{
 		{"well", all, "asked on 3 of 5 nodes: 3 reach other nodes, 3 the API, 3 DNS", nil},
-		{"nobody to ask", nil, "not asked: no node has a Pod with a network of its own", nil},
+		{"no Pod to probe from", nil, "not asked: no node has a Pod with a network of its own", nil},
 		{"a firewall on w1", map[string][]TargetKind{"w1": {PodTarget, APITarget, DNSTarget}, "w2": {PodTarget}},
 			"asked on 2 of 5 nodes: 0 reach other nodes, 1 the API, 1 DNS",
 			[]string{"pod-firewall w1", " w1", " w1", "pod-firewall w2"}},
@@ -273,22 +275,22 @@ func TestPodNetworkStatus(t *testing.T) {
 			w.tryFrom("kube-system", c.from)
 			s := w.look()
 			if got := s.PodNetwork.Text(); got != c.text {
-				t.Errorf("it says %q; want %q", got, c.text)
+				t.Errorf("got %q; want %q", got, c.text)
 			}
 			var got []string
 			for _, f := range s.Findings {
 				got = append(got, fmt.Sprint(f.Kind, " ", f.Host))
 				if f.Severity != plan.SeverityError || f.Remedy == "" || !strings.HasPrefix(f.Message, "its Pods ") {
-					t.Errorf("a finding is %+v", f)
+					t.Errorf("malformed finding %+v", f)
 				}
 			}
 			if !slices.Equal(got, c.want) || s.Healthy != (len(c.want) == 0) {
-				t.Errorf("findings are %q, well is %t; want %q", got, s.Healthy, c.want)
+				t.Errorf("got findings %q and Healthy %t; want %q", got, s.Healthy, c.want)
 			}
 		})
 	}
 
-	// A node without a route is told from one with a firewall.
+	// A missing route is distinguished from a firewall.
 	w := newWorld(t)
 	w.tryFrom("kube-system", map[string][]TargetKind{"w1": {PodTarget}})
 	var found container.PodReachFound
@@ -303,8 +305,8 @@ func TestPodNetworkStatus(t *testing.T) {
 		t.Errorf("without a route, findings are %+v", s.Findings)
 	}
 
-	// Policies of another plugin are not known: what they may forbid is a warning, unless it is the cluster's own Pods
-	// that suffer.
+	// Another plugin's policies are unknown, so traffic that they might block is only a warning, unless it comes from a
+	// Pod in kube-system.
 	for namespace, want := range map[string]plan.Severity{
 		"shop": plan.SeverityWarning, "kube-system": plan.SeverityError,
 	} {
@@ -312,12 +314,12 @@ func TestPodNetworkStatus(t *testing.T) {
 		w.cluster.Network.Plugin = v1alpha1.NoPlugin
 		w.tryFrom(namespace, map[string][]TargetKind{"w1": {APITarget}})
 		if s := w.look(); len(s.Findings) != 1 || s.Findings[0].Severity != want {
-			t.Errorf("of a Pod in %s, findings are %+v", namespace, s.Findings)
+			t.Errorf("for a Pod in %s, got findings %+v", namespace, s.Findings)
 		}
 	}
 }
 
-// What a doctor says of a network that is broken in one way is that one thing.
+// If the network has a single fault, doctor reports exactly that cause.
 func TestPodNetworkCauses(t *testing.T) {
 	for name, from := range map[string]map[string][]TargetKind{
 		"a firewall keeps Pods from other nodes": {"w1": {PodTarget, APITarget, DNSTarget}, "w2": {PodTarget}},
@@ -329,7 +331,7 @@ func TestPodNetworkCauses(t *testing.T) {
 		d := m.survey().diagnosis(w.look())
 		if len(d.Causes) != 1 || d.Causes[0].Name != name ||
 			!reflect.DeepEqual(d.Causes[0].Hosts[:1], []string{"w1"}) || len(d.Unexplained) > 0 {
-			t.Errorf("causes are %+v, and not explained is %+v; want that %s", d.Causes, d.Unexplained, name)
+			t.Errorf("got causes %+v and unexplained findings %+v; want the cause %s", d.Causes, d.Unexplained, name)
 		}
 	}
 }

@@ -14,12 +14,12 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/kernel"
 )
 
-// declared is a cluster with the standard components.
+// declared returns the context of a cluster with the standard components.
 func declared(c *cluster.Cluster) component.Context {
 	return component.Context{Cluster: c, All: Input{}.contents()}
 }
 
-// twoHosts is a cluster of cp1 and w1, with more of a cluster file.
+// twoHosts returns a cluster of cp1 and w1. more is appended to its cluster file.
 func twoHosts(t *testing.T, more string) *cluster.Cluster {
 	t.Helper()
 	spec, err := v1alpha1.Parse("cluster.yaml", []byte(`apiVersion: kubewright.dev/v1alpha1
@@ -35,7 +35,7 @@ hosts:
 	return &cluster.Cluster{Cluster: spec}
 }
 
-// planned is the resource of a type that steps have for a host; the zero value if there is none.
+// planned returns the first resource of type T in the steps of a host, or the zero value.
 func planned[T resource.Resource](steps []plan.Step, host string) (none T) {
 	for _, s := range steps {
 		for _, r := range s.Resources {
@@ -47,7 +47,7 @@ func planned[T resource.Resource](steps []plan.Step, host string) (none T) {
 	return none
 }
 
-// opened is what the firewall of a host is told to let in.
+// opened returns the ports and protocols that are opened in a host's firewall.
 func opened(c *cluster.Cluster, host string, f facts.Host) []string {
 	f.Firewall = "ufw"
 	in := declared(c)
@@ -57,7 +57,8 @@ func opened(c *cluster.Cluster, host string, f facts.Host) []string {
 	return slices.Concat(rules.Ports, rules.Protocols)
 }
 
-// A host with static Pods and no Node object is asked for nothing but those; metrics-server is asked on its host then.
+// A host without a Node object opens only the ports of its static Pods. metrics-server then listens on its node's host
+// network.
 func TestOpenPortsOfHostsWithoutNodeObjects(t *testing.T) {
 	c := twoHosts(t, "controlPlane: {standalone: true}\n")
 	c.Hosts = append(c.Hosts, v1alpha1.Host{Name: "e1", Roles: []v1alpha1.Role{v1alpha1.Etcd}})
@@ -74,13 +75,13 @@ func TestOpenPortsOfHostsWithoutNodeObjects(t *testing.T) {
 func TestOpenPorts(t *testing.T) {
 	for _, c := range []struct {
 		name, more  string
-		has, hasNot []string // of cp1
+		has, hasNot []string // on cp1
 	}{
 		{"defaults", "", []string{"6443/tcp", "8472/udp", "10250/tcp"}, nil},
-		{"another port of the API", "apiServer: {port: 7443}\n", []string{"7443/tcp"}, []string{"6443/tcp"}},
-		{"another port of VXLAN", "network: {flannel: {port: 4789}}\n", []string{"4789/udp"}, []string{"8472/udp"}},
+		{"custom API port", "apiServer: {port: 7443}\n", []string{"7443/tcp"}, []string{"6443/tcp"}},
+		{"custom VXLAN port", "network: {flannel: {port: 4789}}\n", []string{"4789/udp"}, []string{"8472/udp"}},
 		{"routes", "network: {flannel: {backend: host-gw}}\n", []string{"6443/tcp"}, []string{"8472/udp", ""}},
-		{"other ports of Services", "apiServer: {extraArgs: {service-node-port-range: 20000-20100}}\n",
+		{"custom NodePort range", "apiServer: {extraArgs: {service-node-port-range: 20000-20100}}\n",
 			[]string{"20000-20100/tcp", "20000-20100/udp", "10256/tcp"}, []string{"30000-32767/tcp"}},
 		{"no kube-proxy", "kubeProxy: {disabled: true}\n", []string{"30000-32767/tcp"}, []string{"10256/tcp", ""}},
 		{"a virtual IP", "endpoint: {kind: keepalived, address: 10.0.0.10}\n", []string{"6443/tcp", "16443/tcp",
@@ -89,13 +90,13 @@ func TestOpenPorts(t *testing.T) {
 			"endpoint: {kind: keepalived, address: 10.0.0.10, keepalived: {balancerPort: 8443, statistics: " +
 				"{credentials: {username: a, passwordFile: motd}}}}\n",
 			[]string{"8443/tcp", "9000/tcp", "vrrp"}, []string{"16443/tcp"}},
-		{"a load balancer of the user's", "endpoint: {kind: external, address: 10.0.0.10}\n", []string{"6443/tcp"},
+		{"external load balancer", "endpoint: {kind: external, address: 10.0.0.10}\n", []string{"6443/tcp"},
 			[]string{"16443/tcp", "0/tcp", "vrrp"}},
 		{"etcd", "", []string{"2379-2380/tcp"}, []string{"2379/tcp", "2380/tcp", ""}},
-		{"etcd at ports of the user's", "etcd: {clientPort: 4001, peerPort: 7001}\n", []string{"4001/tcp", "7001/tcp"},
+		{"custom etcd ports", "etcd: {clientPort: 4001, peerPort: 7001}\n", []string{"4001/tcp", "7001/tcp"},
 			[]string{"2379-2380/tcp", ""}},
 		{"a time server", "timeSync: {mode: chrony}\n", []string{"123/udp"}, nil},
-		{"a network of the user's", "network: {plugin: none}\n", []string{"6443/tcp"}, []string{"8472/udp", ""}},
+		{"user's network plugin", "network: {plugin: none}\n", []string{"6443/tcp"}, []string{"8472/udp", ""}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			open := opened(twoHosts(t, c.more), "cp1", facts.Host{SetClock: true})
@@ -113,12 +114,12 @@ func TestOpenPorts(t *testing.T) {
 	}
 }
 
-// What a host carries that is to go stays reachable until it has gone: members of etcd that lose each other lose the
-// quorum, and others are led to an API server that ends.
+// A component that is about to be removed stays reachable until it is gone. Otherwise etcd members would lose their
+// quorum, and clients would be cut off from an API server that is still in use.
 func TestPortsStayOpenForWhatIsThere(t *testing.T) {
 	static := func(k facts.Kubernetes) facts.Host { return facts.Host{Kubernetes: k} }
 	for _, c := range []struct {
-		name, more, want string // of w1, beside those of workers
+		name, more, want string // ports on w1, in addition to the usual worker ports
 		host             facts.Host
 	}{
 		{"nothing", "", "", facts.Host{}},
@@ -127,19 +128,19 @@ func TestPortsStayOpenForWhatIsThere(t *testing.T) {
 				PeerURL: "https://10.0.0.21:2380"}})},
 		{"a member in two families", "", "2379-2380/tcp", static(facts.Kubernetes{Etcd: facts.Etcd{
 			ClientURL: "https://10.0.0.21:2379,https://[fd00::21]:2379", PeerURL: "https://[fd00::21]:2380"}})},
-		{"a member at ports of the user's", "", "4001/tcp 7001/tcp",
+		{"a member with custom ports", "", "4001/tcp 7001/tcp",
 			static(facts.Kubernetes{Etcd: facts.Etcd{ClientURL: "https://10.0.0.21:4001",
 				PeerURL: "https://10.0.0.21:7001"}})},
 		{"a member for events", "", "2382-2383/tcp",
 			static(facts.Kubernetes{Events: facts.Etcd{ClientURL: "https://10.0.0.21:2382",
 				PeerURL: "https://10.0.0.21:2383"}})},
-		{"data of a member that ended", "", "", static(facts.Kubernetes{Etcd: facts.Etcd{Data: true, Log: true}})},
+		{"data of a stopped member", "", "", static(facts.Kubernetes{Etcd: facts.Etcd{Data: true, Log: true}})},
 		{"an API server", "", "6443/tcp",
 			static(facts.Kubernetes{Manifests: map[string]string{"kube-apiserver.yaml": "kube-apiserver:1"}})},
 		{"an API server at another port", "apiServer: {port: 7443}\n", "7443/tcp",
 			static(facts.Kubernetes{Manifests: map[string]string{"kube-apiserver.yaml": "kube-apiserver:1"}})},
-		{"a load balancer for itself", "", "", facts.Host{Ways: facts.Ways{Balancer: true}}},
-		{"a load balancer for others", "", "8443/tcp 9000/tcp vrrp",
+		{"a local load balancer", "", "", facts.Host{Ways: facts.Ways{Balancer: true}}},
+		{"a load balancer for other hosts", "", "8443/tcp 9000/tcp vrrp",
 			facts.Host{Ways: facts.Ways{Balancer: true, Address: true, Ports: []int{8443, 9000}}}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -159,6 +160,6 @@ func TestPortsStayOpenForWhatIsThere(t *testing.T) {
 		Etcd: facts.Etcd{ClientURL: "https://10.0.0.11:2379", PeerURL: "https://10.0.0.11:2380"}})
 	whole.Ways = facts.Ways{Balancer: true, Address: true, Ports: []int{16443}}
 	if got, want := opened(model, "cp1", whole), opened(model, "cp1", facts.Host{}); !slices.Equal(got, want) {
-		t.Errorf("on a host that stays what it is, %q are open, want %q", got, want)
+		t.Errorf("on an unchanged host, %q are open, want %q", got, want)
 	}
 }

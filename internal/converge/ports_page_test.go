@@ -13,11 +13,11 @@ import (
 	"github.com/kubewright/kubewright/internal/facts"
 )
 
-// docs/ports.md has the ports that components declare, and no others: open ones in its first table, the rest in its
+// docs/ports.md lists exactly the ports that components declare: open ports in its first table, and the rest in its
 // second.
 func TestPortsPage(t *testing.T) {
 	const credentials = "{username: a, passwordFile: b}"
-	want := map[bool]map[string]bool{true: {}, false: {}} // by whether they are open
+	want := map[bool]map[string]bool{true: {}, false: {}} // keyed by whether the port is open
 	var cases []component.Context
 	for _, more := range []string{
 		"",
@@ -48,7 +48,7 @@ func TestPortsPage(t *testing.T) {
 			return slices.ContainsFunc(in.Cluster.Hosts, func(h v1alpha1.Host) bool { return len(c.Ports(in, h)) > 0 })
 		}
 		if c.Ports != nil && !slices.ContainsFunc(cases, has) {
-			t.Errorf("component %d declares ports, and has none in these clusters: add one that turns it on", i)
+			t.Errorf("component %d declares ports but has none in these clusters: add a cluster that enables it", i)
 		}
 	}
 
@@ -64,7 +64,7 @@ func TestPortsPage(t *testing.T) {
 		}
 		slices.Sort(got)
 		if declared := slices.Sorted(maps.Keys(want[open])); !slices.Equal(got, declared) {
-			t.Errorf("of ports that are open (%t), the page has\n%q\nand components declare\n%q", open, got, declared)
+			t.Errorf("for ports with open = %t, the page has\n%q\nand components declare\n%q", open, got, declared)
 		}
 	}
 }

@@ -15,7 +15,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
 )
 
-// runningAt is a cluster of three control planes and a worker, all of one version.
+// runningAt returns a cluster of three control planes and a worker, all at the given version.
 func runningAt(t *testing.T, version, more string) Input {
 	t.Helper()
 	return wishOf(t, planesFile+workerFile+more, func(name string, f *facts.Host) {
@@ -39,21 +39,21 @@ func TestPreview(t *testing.T) {
 	free := func(n uint64) []measure.Room { return []measure.Room{{Dir: "/d", Size: 1000 * mib, Free: n * mib}} }
 	for _, c := range []struct {
 		name, from string
-		report     resource.ID // of cp1
+		report     resource.ID // the report from cp1
 		finds      any
 		says       string
 	}{
 		{"no upgrade", "v1.37.3", disk, free(1), ""},
 		{"enough space", "v1.37.1", disk, free(251), ""},
 		{"too little", "v1.37.1", disk, free(249), "take about 100MiB in /d, which leaves less than 15 %"},
-		{"no bundle of before", "v1.37.0", disk, free(251), "take about 140MiB"},
-		{"not known", "v1.37.1", disk, errors.New("I/O error"), "could not be found out: I/O error"},
+		{"no bundle for the old version", "v1.37.0", disk, free(251), "take about 140MiB"},
+		{"the report fails", "v1.37.1", disk, errors.New("I/O error"), "could not be found out: I/O error"},
 		{"within the skew", "v1.36.8", nodes, []kubeapi.NodeFound{{Name: "x", Kubelet: "v1.34.0"}}, ""},
 		{"a foreign node", "v1.36.8", nodes, []kubeapi.NodeFound{{Name: "x", Kubelet: "v1.33.9"}},
 			"x is not in the cluster file, so its kubelet stays at v1.33.9"},
 		{"a host that is off", "v1.36.8", nodes, []kubeapi.NodeFound{{Name: "w1", Kubelet: "v1.33.9"}},
 			"w1 is unreachable"},
-		{"an API that ends", "v1.36.8", kubeapi.EndingAPIsReport{}.ID(),
+		{"a removed API", "v1.36.8", kubeapi.EndingAPIsReport{}.ID(),
 			[]kubeapi.EndingAPI{{Name: "a", Removed: "1.37", By: []string{"ci"}}, {Name: "b", Removed: "1.38"}},
 			"a is in use, which Kubernetes 1.37 does not serve any more: by ci"},
 	} {
@@ -73,18 +73,18 @@ func TestPreview(t *testing.T) {
 		got := v.findings()
 		if c.says == "" && len(got) > 0 ||
 			c.says != "" && (len(got) != 1 || !strings.Contains(got[0].Message, c.says)) {
-			t.Errorf("%s: it says %+v; want %q", c.name, got, c.says)
+			t.Errorf("%s: got %+v; want %q", c.name, got, c.says)
 		}
 	}
 }
 
-// What only a version on the way lacks would stop the upgrade in the middle.
+// A setting that only an intermediate version rejects would stop the upgrade halfway.
 func TestSettingsOnTheWay(t *testing.T) {
 	w := runningAt(t, "v1.35.12",
 		"kubernetesVersion: v1.37.3\nscheduler: {extraArgs: {feature-gates: New=true, newer: x}}\n")
 	for _, v := range []string{"v1.37.3", "v1.36.8", "v1.35.12"} {
 		known := &bundle.Settings{Flags: map[string]map[string]bundle.Flag{"kube-scheduler": {"feature-gates": {}}}}
-		if v != "v1.35.12" { // whose binary never gets it
+		if v != "v1.35.12" { // the 1.35 binary never sees this flag
 			known.Flags["kube-scheduler"]["newer"] = bundle.Flag{}
 		}
 		if v != "v1.36.8" {
@@ -97,6 +97,6 @@ func TestSettingsOnTheWay(t *testing.T) {
 	got := w.settingsOnTheWay(c, w.Bundles[0])
 	if len(got) != 2 || !got[0].Blocks || !strings.Contains(got[0].Message, "v1.36.8 has no feature gate New") ||
 		got[1].Blocks || !strings.Contains(got[1].Message, "alpha feature New while it emulates v1.35.12") {
-		t.Errorf("it says %+v", got)
+		t.Errorf("got %+v", got)
 	}
 }

@@ -19,7 +19,7 @@ func TestProxyMode(t *testing.T) {
 	plane, worker := runningHosts(t)
 	for _, c := range []struct {
 		name, file                         string
-		old, joined, remember, unreachable string // hosts
+		old, joined, remember, unreachable string // host names
 		mode, finding                      string
 		recorded                           bool
 	}{
@@ -82,7 +82,7 @@ func TestProxyMode(t *testing.T) {
 				}
 			}
 			if finding != c.finding {
-				t.Errorf("the plan %q; expected %q", finding, c.finding)
+				t.Errorf("got finding %q; want %q", finding, c.finding)
 			}
 			for _, s := range steps {
 				for _, r := range s.Resources {
@@ -93,7 +93,7 @@ func TestProxyMode(t *testing.T) {
 				if s.Name != kubelet.Step && s.Name != etcd.Formed {
 					continue
 				}
-				// These steps make a host say that the cluster exists.
+				// After these steps, a host reports that the cluster exists.
 				before := hostsOf(closure(steps, []plan.StepID{s.StepID}), kubeproxy.DefaultModeStep)
 				if got := slices.Contains(before, s.Host); got != c.recorded {
 					t.Errorf("iptables is recorded before %s: %t", s.StepID, got)

@@ -20,11 +20,11 @@ func TestWhoseMembersEnd(t *testing.T) {
 		unreachable []string
 	}{
 		{"all others are unreachable", map[string]facts.Host{"c1": left}, nil, nil, []string{"c2", "c3", "older"}},
-		{"one answers", map[string]facts.Host{"c1": left, "c2": member, "w1": {}}, nil, []string{"c2"},
+		{"one other is reachable", map[string]facts.Host{"c1": left, "c2": member, "w1": {}}, nil, []string{"c2"},
 			[]string{"c3", "older"}},
 		{"fresh machines", map[string]facts.Host{"c1": left, "c2": {}, "c3": begun, "older": {}}, nil, []string{"c3"},
 			nil},
-		{"those that left", map[string]facts.Host{"c1": left, "c2": {}, "c3": {}, "older": member},
+		{"hosts removed from the file", map[string]facts.Host{"c1": left, "c2": {}, "c3": {}, "older": member},
 			[]facts.Leaver{
 				{InventoryHost: facts.InventoryHost{Name: "older"}, Host: &member},
 				{InventoryHost: facts.InventoryHost{Name: "plane", Roles: []string{"control-plane"}},
@@ -35,7 +35,7 @@ func TestWhoseMembersEnd(t *testing.T) {
 	} {
 		ends, unreachable := others(model(t).MainEtcd(), c.every, "c1", c.leavers)
 		if !slices.Equal(ends, c.ends) || !slices.Equal(unreachable, c.unreachable) {
-			t.Errorf("%s: %q end, %q are unreachable", c.name, ends, unreachable)
+			t.Errorf("%s: %q are stopped, %q are unreachable", c.name, ends, unreachable)
 		}
 	}
 }

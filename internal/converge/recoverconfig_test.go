@@ -92,7 +92,7 @@ addons: {coreDNS: {corefile: Corefile}}
 	}
 	if more := NamedFiles(parsed(t, "hosts: [{name: c1, address: 10.0.0.1, roles: [control-plane]}]\n")); len(
 		more) > 0 {
-		t.Errorf("of a plain file: %v", more)
+		t.Errorf("a cluster file without file references names %v", more)
 	}
 }
 

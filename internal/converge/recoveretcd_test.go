@@ -27,8 +27,8 @@ import (
 
 const etcdManifest = "/etc/kubernetes/manifests/etcd.yaml"
 
-// lost are three control planes of which c3 does not answer, and none has a quorum. Members of etcd there are only as
-// far as facts say.
+// lostQuorum simulates three control planes without a quorum, of which c3 is unreachable. The etcd members exist only
+// as facts.
 type lost struct {
 	machines map[string]*fake.Machine
 	etcd     map[string]facts.Etcd
@@ -85,7 +85,7 @@ func (l *lost) open(t *testing.T) *converge.Session {
 							Identity: facts.Identity{Machine: "machine of " + h.Name, Cluster: "x",
 								ClusterName: "prod"},
 							Kubernetes: facts.Kubernetes{Formed: true, Etcd: l.etcd[h.Name]}}, nil
-					}}) // the test sees what comes of it
+					}}) // a failure shows up in the test's results
 			})
 			return here, nil
 		},
@@ -110,8 +110,8 @@ func (l *lost) content(t *testing.T, host, path string) string {
 	return string(b)
 }
 
-// A recovery ends other members before the one that is left is alone, is interrupted there, since no etcd runs here,
-// and goes on the next time.
+// A recovery stops the other members before it makes the survivor a single-member cluster. It fails at that point,
+// since no real etcd runs here, and resumes on the next attempt.
 func TestRecoverEtcd(t *testing.T) {
 	l := newLost(t)
 	b := &bundle.Bundle{Kubernetes: "v1.37.1",
@@ -133,7 +133,7 @@ func TestRecoverEtcd(t *testing.T) {
 	}
 	if now := l.machines["c2"].State(); now["path "+etcdManifest] != asFound["path "+etcdManifest] ||
 		l.content(t, "c1", etcdManifest) != "begun with\n" {
-		t.Error("it was declined, and something was done")
+		t.Error("a declined recovery made changes")
 	}
 
 	_, err = recovers(nil)
@@ -143,13 +143,13 @@ func TestRecoverEtcd(t *testing.T) {
 	}
 	aside, _ := l.machines["c2"].Env(nil).Files.List("/var/lib/etcd")
 	if l.content(t, "c2", etcdManifest) != "" || len(aside) != 1 || !strings.HasPrefix(aside[0], "member.aside-") {
-		t.Errorf("c2 has a member, or its data is not beside: %v", aside)
+		t.Errorf("c2 still has a member, or its data was not moved aside: %v", aside)
 	}
 	if m := l.content(t, "c1", etcdManifest); !strings.Contains(m, "--force-new-cluster=true\n") {
 		t.Errorf("c1 has\n%s", m)
 	}
 	if l.content(t, "c1", "/var/lib/etcd/member/wal/0.wal") != "data of c1" {
-		t.Error("the data that counts is gone")
+		t.Error("the surviving member's data is gone")
 	}
 
 	l.etcd["c2"] = facts.Etcd{}
@@ -169,7 +169,7 @@ func TestRecoverEtcd(t *testing.T) {
 	}
 }
 
-// One host that is left of three is enough, although it has not the locks of most.
+// One remaining host out of three is enough, even though it cannot take a majority of the locks.
 func TestRecoverEtcdOfTheLastHost(t *testing.T) {
 	l := newLost(t)
 	delete(l.machines, "c2")
@@ -189,6 +189,6 @@ func TestRecoverEtcdOfTheLastHost(t *testing.T) {
 	if err := l.open(t).RecoverEtcd(t.Context(), b, facts.MainEtcd, "c2", func(converge.EtcdRecovery) error {
 		return nil
 	}); err == nil || !strings.Contains(err.Error(), "no route to host") {
-		t.Errorf("from one that does not answer: %v", err)
+		t.Errorf("recovering from an unreachable host returned %v", err)
 	}
 }

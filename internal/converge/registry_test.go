@@ -15,7 +15,8 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/files"
 )
 
-// TestRegistryHosts has registries beside other roles and alone, one of them unreachable.
+// TestRegistryHosts covers registries on dedicated hosts and combined with other roles. One of the hosts is
+// unreachable.
 func TestRegistryHosts(t *testing.T) {
 	t.Setenv("PUSH", "push-password")
 	spec, err := v1alpha1.Parse("cluster.yaml", []byte(`apiVersion: kubewright.dev/v1alpha1

@@ -9,7 +9,8 @@ import (
 	"github.com/kubewright/kubewright/internal/facts"
 )
 
-// TestRenamed tells a machine with another name from others, and refuses what would leave nobody to do its work.
+// TestRenamed checks that a renamed machine is distinguished from other changes, and that a rename is refused if no
+// other host could take over its role.
 func TestRenamed(t *testing.T) {
 	remembered := []facts.InventoryHost{
 		{Name: "c1", Address: "10.0.0.1", Machine: "m1"}, {Name: "c2", Address: "10.0.0.2", Machine: "m2"},
@@ -17,20 +18,20 @@ func TestRenamed(t *testing.T) {
 		{Name: "dead", Address: "10.0.0.5", Machine: "m5", Left: true},
 	}
 	for _, c := range []struct {
-		name, hosts string            // "NAME ADDRESS MACHINE", "c" is a control plane
-		want        map[string]string // old names by new ones
+		name, hosts string            // "NAME ADDRESS MACHINE"; names that start with c are control planes
+		want        map[string]string // old names, by new name
 		refused     string
 	}{
 		{"nothing", "c1 1 m1, c2 2 m2, w1 3 m3, w2 4 m4", nil, ""},
 		{"a worker", "c1 1 m1, c2 2 m2, w1 3 m3, w9 4 m4", map[string]string{"w9": "w2"}, ""},
 		{"a worker with another address", "c1 1 m1, c2 2 m2, w1 3 m3, w9 9 m4", map[string]string{"w9": "w2"}, ""},
-		{"one that left while it was dead", "c1 1 m1, c2 2 m2, w1 3 m3, w2 4 m4, w9 5 m5",
+		{"a host that was removed while unreachable", "c1 1 m1, c2 2 m2, w1 3 m3, w2 4 m4, w9 5 m5",
 			map[string]string{"w9": "dead"}, ""},
 		{"another machine at the same address", "c1 1 m1, c2 2 m2, w1 3 m3, w9 4 m9", nil, ""},
 		{"a new address alone", "c1 1 m1, c2 2 m2, w1 3 m3, w2 9 m4", nil, ""},
 		{"addresses that were swapped", "c1 1 m1, c2 2 m2, w1 4 m3, w2 3 m4", nil, ""},
-		{"a clone beside it", "c1 1 m1, c2 2 m2, w1 3 m3, w2 4 m4, w9 9 m4", nil, ""},
-		{"one that does not answer", "c1 1 m1, c2 2 m2, w1 3 m3, w9 4 -", nil, ""},
+		{"a clone", "c1 1 m1, c2 2 m2, w1 3 m3, w2 4 m4, w9 9 m4", nil, ""},
+		{"an unreachable host", "c1 1 m1, c2 2 m2, w1 3 m3, w9 4 -", nil, ""},
 		{"a control plane", "c1 1 m1, c9 2 m2, w1 3 m3, w2 4 m4", map[string]string{"c9": "c2"}, ""},
 		{"the only control plane", "c9 2 m2, w1 3 m3, w2 4 m4", map[string]string{"c9": "c2"}, "c2 cannot be called " +
 			"c9 from now on: it leaves the cluster and joins it again for that, and no other host has the role " +
@@ -61,21 +62,21 @@ func TestRenamed(t *testing.T) {
 				}
 			}
 			if len(got) != len(c.want) {
-				t.Errorf("renamed are %+v", got)
+				t.Errorf("got renamed hosts %+v", got)
 			}
 			rest, problems := withoutRenamed(file, got)
 			said := ""
 			for _, p := range problems {
 				said += p.Message + "\n"
 				if !p.Blocks || p.Host != "" || p.Loss != "" {
-					t.Errorf("it can be gone on with: %+v", p)
+					t.Errorf("the finding does not block the whole plan, or can be overridden: %+v", p)
 				}
 			}
 			if (c.refused == "") != (said == "") || !strings.Contains(said, c.refused) {
-				t.Errorf("it says %q", said)
+				t.Errorf("got %q", said)
 			}
 			if len(rest.Hosts) != len(file.Hosts)-len(got) {
-				t.Errorf("the others are %+v", rest.Hosts)
+				t.Errorf("the remaining hosts are %+v", rest.Hosts)
 			}
 		})
 	}

@@ -14,7 +14,7 @@ import (
 	"github.com/kubewright/kubewright/internal/plan"
 )
 
-// leaving has hosts leave by being reset, besides what a simulation has on them.
+// withResets returns the simulation's components, plus a step that resets each departing host.
 func leaving(o *simOperator) converge.Components {
 	return func(w converge.Input) ([]plan.Step, []plan.Finding) {
 		steps, problems := o.components(1)(w)
@@ -35,8 +35,8 @@ func (f *simFleet) rename(from, to string) {
 	f.spec, f.hosts[to] = &spec, f.hosts[from]
 }
 
-// TestRenamedHostLeavesAndJoins gives a worker and a control plane other names: each leaves under the one and joins
-// under the other, in one run, and then nothing remains to be done.
+// TestRenamedHostLeavesAndJoins renames a worker and a control plane. In a single run, each is removed under its old
+// name and joins under the new one, and no changes remain afterwards.
 func TestRenamedHostLeavesAndJoins(t *testing.T) {
 	for _, from := range []string{"w3", "c1"} {
 		t.Run(from, func(t *testing.T) {
@@ -58,10 +58,10 @@ func TestRenamedHostLeavesAndJoins(t *testing.T) {
 				})
 				came := h.index(func(v event.Event) bool { return v.Kind == event.StepStarted && v.Host == to })
 				if left < 0 || came < left {
-					t.Errorf("it has left at event %d and comes at %d", left, came)
+					t.Errorf("the host was removed at event %d and joined at event %d", left, came)
 				}
 				if got := f.hosts[to].config(); got != "version 1 of "+to+"\n" {
-					t.Errorf("its service is of %q", got)
+					t.Errorf("the service's configuration is %q", got)
 				}
 				r, err := f.hosts["c0"].machine.Env(nil).Files.Open(agent.InventoryFile)
 				if err != nil {
@@ -70,7 +70,7 @@ func TestRenamedHostLeavesAndJoins(t *testing.T) {
 				known, err := io.ReadAll(r)
 				if err != nil || strings.Contains(string(known), `"`+from+`"`) ||
 					!strings.Contains(string(known), `"`+to+`"`) {
-					t.Errorf("remembered is %s, %v", known, err)
+					t.Errorf("the inventory is %s, %v", known, err)
 				}
 				o = f.operator("c")
 				s, err := converge.Open(context.Background(), o.with(leaving(o)))
@@ -79,7 +79,7 @@ func TestRenamedHostLeavesAndJoins(t *testing.T) {
 				}
 				defer s.Close()
 				if p, err := s.Plan(context.Background()); err != nil || !p.Empty() || len(p.Problems) > 0 {
-					t.Errorf("afterwards it plans %+v, %v", p, err)
+					t.Errorf("the next plan is %+v, %v", p, err)
 				}
 			})
 		})

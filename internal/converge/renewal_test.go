@@ -15,7 +15,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/files"
 )
 
-// renewing is what the steps of a host say of renewal.
+// renewing summarizes the certificate renewal setup in the steps of a host.
 type renewing struct {
 	renewal.Settings
 	certificates, programs int

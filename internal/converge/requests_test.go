@@ -8,7 +8,7 @@ import (
 
 func TestWhyRequestsArePending(t *testing.T) {
 	for san, want := range map[string][]string{
-		"10.0.0.21":     nil, // the approver is about to
+		"10.0.0.21":     nil, // the approver will approve it shortly
 		"w1.example":    {`add kubeletSANs: ["w1.example"]`},
 		"10.0.0.22":     {"belongs to w2. Do not approve"},
 		"W2.example.":   {"belongs to w2. Do not approve"},

@@ -8,7 +8,7 @@ import (
 	"github.com/kubewright/kubewright/internal/pki"
 )
 
-// called makes a host of a cluster that users call something.
+// called returns the facts of a host in the cluster with the given ID and name.
 func called(name, cluster, clusterName string) facts.Host {
 	f := of(name, cluster)
 	f.Identity.ClusterName = clusterName
@@ -24,23 +24,23 @@ func TestWhoseHostsAreReset(t *testing.T) {
 		id      string
 		unclear string
 	}{
-		{name: "core hosts say", hosts: map[string]facts.Host{"c1": of("c1", "x"), "c2": of("c2", "x"),
+		{name: "core hosts agree", hosts: map[string]facts.Host{"c1": of("c1", "x"), "c2": of("c2", "x"),
 			"w1": of("w1", "y")}, named: all, id: "x"},
-		{name: "one of them says, by its name", hosts: map[string]facts.Host{"c1": called("c1", "x", "prod"),
+		{name: "one core host, with a matching cluster name", hosts: map[string]facts.Host{"c1": called("c1", "x", "prod"),
 			"c2": of("c2", "")}, named: all, id: "x"},
 		{name: "one of them is foreign", hosts: map[string]facts.Host{"c1": of("c1", "x"), "c2": of("c2", "")},
 			named:   all,
 			unclear: "only 1 of 3 control-plane and etcd hosts belong to it, and it is not called prod"},
-		{name: "core hosts are reset, a worker is left", hosts: map[string]facts.Host{"c1": of("c1", ""),
+		{name: "core hosts are reset, a worker remains", hosts: map[string]facts.Host{"c1": of("c1", ""),
 			"c2": of("c2", ""), "c3": of("c3", ""), "w1": called("w1", "x", "prod")},
 			named: all, id: "x", unclear: "no control-plane or etcd host of the cluster file belongs to one"},
-		{name: "core hosts know nothing, a worker is foreign", hosts: map[string]facts.Host{"c1": of("c1", ""),
+		{name: "core hosts have no ID, a worker is foreign", hosts: map[string]facts.Host{"c1": of("c1", ""),
 			"c2": of("c2", ""), "c3": of("c3", ""), "w1": of("w1", "y")},
 			named: all, unclear: "no control-plane or etcd host of the cluster file belongs to one"},
-		{name: "core hosts know nothing, workers differ", hosts: map[string]facts.Host{"c1": of("c1", ""),
+		{name: "core hosts have no ID, workers differ", hosts: map[string]facts.Host{"c1": of("c1", ""),
 			"w1": called("w1", "x", "prod"), "w2": called("w2", "y", "prod")},
 			named: all, unclear: "the hosts named belong to different clusters"},
-		{name: "those that are not named do not count", hosts: map[string]facts.Host{"w1": called("w1", "x", "prod"),
+		{name: "hosts that are not named do not count", hosts: map[string]facts.Host{"w1": called("w1", "x", "prod"),
 			"w2": called("w2", "y", "prod")}, named: []string{"w1"},
 			id: "x", unclear: "only 0 of 3 control-plane and etcd hosts answered"},
 		{name: "core hosts disagree", hosts: map[string]facts.Host{"c1": called("c1", "x", "prod"),
@@ -90,10 +90,10 @@ func TestWhatMayBeReset(t *testing.T) {
 	}
 }
 
-// A member of a running etcd is not reset by itself: its data would be gone, and it would still count.
+// A member of a running etcd cannot be reset individually: it would lose its data and still count toward the quorum.
 func TestWhoIsNeeded(t *testing.T) {
 	ids := map[string]string{"c1": "a", "c2": "b", "c3": "c", "old": "d"}
-	// runningHosts makes a host whose member knows the members of some hosts.
+	// runningHosts returns a host whose member lists the members of the given hosts.
 	runningHosts := func(name string, quorum bool, members ...string) facts.Host {
 		f := of(name, "x")
 		f.Kubernetes = facts.Kubernetes{Formed: true, Etcd: facts.Etcd{Data: true, Log: true, ID: ids[name],
@@ -134,31 +134,31 @@ func TestWhoIsNeeded(t *testing.T) {
 			named: three, want: "c1, c2, c3: carries a member"},
 		{name: "the last keys, while etcd is elsewhere", hosts: map[string]facts.Host{"c1": plane, "c2": c2},
 			named: []string{"c1"}, want: "c1: no other host that answers has the keys of the cluster"},
-		{name: "keys that another has, too", hosts: map[string]facts.Host{"c1": plane, "c3": plane, "c2": c2},
+		{name: "another host also has the keys", hosts: map[string]facts.Host{"c1": plane, "c3": plane, "c2": c2},
 			named: []string{"c1"}},
 		{name: "a member of the etcd for events", hosts: map[string]facts.Host{"c1": plane, "c3": events},
 			named: []string{"c3"}, want: "c3: carries a member of etcd-events"},
 		{name: "all hosts", hosts: map[string]facts.Host{"c1": c1, "c2": c2, "c3": c3},
 			named: []string{"c3", "w2", "c1", "w1", "c2"}},
-		{name: "a cluster that was never whole", hosts: map[string]facts.Host{"c1": of("c1", "x"), "c3": begun},
+		{name: "a cluster that was never bootstrapped", hosts: map[string]facts.Host{"c1": of("c1", "x"), "c3": begun},
 			named: []string{"c3"}},
-		{name: "its data is gone", hosts: map[string]facts.Host{"c1": c1, "c2": c2, "c3": empty},
+		{name: "the member has no data", hosts: map[string]facts.Host{"c1": c1, "c2": c2, "c3": empty},
 			named: []string{"c3"}},
-		{name: "it was taken out", hosts: map[string]facts.Host{"c1": runningHosts("c1", true, "c1", "c2"),
+		{name: "the member was removed", hosts: map[string]facts.Host{"c1": runningHosts("c1", true, "c1", "c2"),
 			"c3": runningHosts("c3", false, three...)}, named: []string{"c3"}},
-		{name: "it was taken out, and ended", hosts: map[string]facts.Host{"c1": runningHosts("c1", true, "c1", "c2"),
+		{name: "the member was removed and stopped", hosts: map[string]facts.Host{"c1": runningHosts("c1", true, "c1", "c2"),
 			"c3": unreachable(c3)}, named: []string{"c3"}},
-		{name: "it does not answer, and is a member", hosts: map[string]facts.Host{"c1": c1, "c2": c2,
+		{name: "the member does not respond but is listed", hosts: map[string]facts.Host{"c1": c1, "c2": c2,
 			"c3": unreachable(c3)}, named: []string{"c3"}, want: "c3: carries a member"},
-		{name: "no quorum, so nobody knows", hosts: map[string]facts.Host{"c1": runningHosts("c1", false, "c1", "c2"),
+		{name: "no quorum, so membership is unknown", hosts: map[string]facts.Host{"c1": runningHosts("c1", false, "c1", "c2"),
 			"c3": c3}, named: []string{"c3"}, want: "take it out of the cluster file and apply"},
-		{name: "the host does not answer", hosts: map[string]facts.Host{"c1": c1, "c2": c2}, named: []string{"c3"}},
-		{name: "it left the file, and is a member", hosts: map[string]facts.Host{"c1": runningHosts("c1", true, "c1",
+		{name: "the host is unreachable", hosts: map[string]facts.Host{"c1": c1, "c2": c2}, named: []string{"c3"}},
+		{name: "removed from the file, still a member", hosts: map[string]facts.Host{"c1": runningHosts("c1", true, "c1",
 			"old"), "old": runningHosts("old", true, "c1", "old")}, named: []string{"old"},
 			want: "\"kubewright apply\" has it leave in order"},
-		{name: "it left the file, and is none", hosts: map[string]facts.Host{"c1": c1, "old": runningHosts("old", false,
+		{name: "removed from the file, no longer a member", hosts: map[string]facts.Host{"c1": c1, "old": runningHosts("old", false,
 			"c1", "old")}, named: []string{"old"}},
-		{name: "it left the file, and there is no quorum", hosts: map[string]facts.Host{"c1": unreachable(c1),
+		{name: "removed from the file, no quorum", hosts: map[string]facts.Host{"c1": unreachable(c1),
 			"old": runningHosts("old", false, "c1", "old")}, named: []string{"old"}, want: "no quorum can confirm"},
 	} {
 		err := needed(model(t), c.hosts, c.named)

@@ -10,11 +10,11 @@ import (
 	"github.com/kubewright/kubewright/internal/plan"
 )
 
-// Revisions never go back, also when an old backup is restored after a newer one.
+// Revisions never decrease, even if an old backup is restored after a newer one.
 func TestBump(t *testing.T) {
 	now := time.Date(2026, 12, 20, 13, 0, 0, 0, time.UTC)
 	latest := int64(0)
-	for _, of := range []int64{400, 400, 90_000, 0} { // 0 is of the cluster as it was restored last
+	for _, of := range []int64{400, 400, 90_000, 0} { // 0 stands for the revision reached after the last restore
 		now = now.Add(time.Minute)
 		revision := of
 		if of == 0 {
@@ -22,12 +22,12 @@ func TestBump(t *testing.T) {
 		}
 		restored := revision + bump(revision, now)
 		if restored <= latest {
-			t.Errorf("a backup of revision %d is restored as %d, and there was %d already", revision, restored, latest)
+			t.Errorf("a backup at revision %d is restored as %d, but the cluster had already reached %d", revision, restored, latest)
 		}
 		latest = restored + 50_000 // written within a minute
 	}
 	if got := bump(7, time.Unix(0, 0)); got != leastBump {
-		t.Errorf("by a clock that is wrong, revisions rise by %d", got)
+		t.Errorf("with a wrong clock, the revision is raised by %d", got)
 	}
 }
 
@@ -43,15 +43,15 @@ func TestClosure(t *testing.T) {
 	for _, s := range closure([]plan.Step{step("a"), step("b", "a"), step("addon", "api"), step("api", "b", "c"),
 		step("c", "a")}, []plan.StepID{{Host: "m1", Name: "api"}}) {
 		if names = append(names, s.Name); s.Group != "" {
-			t.Errorf("%s waits for its turn in the group %s", s.Name, s.Group)
+			t.Errorf("%s is still in group %s", s.Name, s.Group)
 		}
 	}
 	if !slices.Equal(names, []string{"a", "b", "api", "c"}) {
-		t.Errorf("they are %v", names)
+		t.Errorf("got steps %v", names)
 	}
 }
 
-// While a restore is not at its end, nobody else changes the cluster, and status says that alone.
+// An unfinished restore blocks all other changes, and is the only finding in the status.
 func TestInterruptedRestore(t *testing.T) {
 	w := newWorld(t)
 	f := w.hosts["cp2"]
@@ -61,6 +61,6 @@ func TestInterruptedRestore(t *testing.T) {
 	s := w.look()
 	if s.Healthy || len(s.Findings) != 1 ||
 		!strings.Contains(s.Findings[0].Message, "from the backup prod-1 was interrupted") {
-		t.Errorf("status finds %+v", s.Findings)
+		t.Errorf("got findings %+v", s.Findings)
 	}
 }

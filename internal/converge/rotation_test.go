@@ -28,14 +28,14 @@ import (
 	"github.com/kubewright/kubewright/internal/rotation"
 )
 
-// keyed is a cluster of machines in memory that have its keys and certificates, and run nothing.
+// keyCluster is a cluster of in-memory machines that hold keys and certificates but run no services.
 type keyed struct {
 	*testing.T
 	cluster *cluster.Cluster
 	envs    map[string]*resource.Env
 	off     []string
 	formed  bool
-	said    string // by the last round
+	said    string // findings of the last round
 }
 
 func newKeyed(t *testing.T, more string) *keyed {
@@ -75,7 +75,7 @@ func (k *keyed) state() rotation.State {
 	return record.State
 }
 
-// look gives facts and shared files as agents do.
+// look returns the facts and shared files as the agents would report them.
 func (k *keyed) look() (map[string]facts.Host, machines) {
 	hosts, held := map[string]facts.Host{}, machines{}
 	for _, h := range k.cluster.Hosts {
@@ -103,8 +103,8 @@ func (k *keyed) look() (map[string]facts.Host, machines) {
 	return hosts, held
 }
 
-// round is that of a new process: it takes the steps in any order that their conditions allow, and with chance is
-// killed on the way. It says whether it changed something.
+// round runs one round as a new process would, taking the steps in any order that their conditions allow. If chance is
+// not nil, the order is random and the process may be killed partway. round reports whether it changed anything.
 func (k *keyed) round(chance *rand.Rand) (changed bool) {
 	hosts, held := k.look()
 	ring := newKeyring(held.fetch)
@@ -150,7 +150,7 @@ func (k *keyed) round(chance *rand.Rand) (changed bool) {
 	return changed
 }
 
-// apply applies a resource if it is a key or a certificate, and says whether that changed it.
+// apply applies a resource if it is a key or a certificate, and reports whether that changed it.
 func (k *keyed) apply(ring *keyring, host string, r resource.Resource) bool {
 	switch r.(type) {
 	case resource.Certified, credential.CA, credential.SharedFile, credential.KeyRecord, credential.NoCAKey:
@@ -172,7 +172,7 @@ func (k *keyed) apply(ring *keyring, host string, r resource.Resource) bool {
 func (k *keyed) settle(chance *rand.Rand) {
 	for rounds := 0; k.round(chance); rounds++ {
 		if rounds > 200 {
-			k.Fatal("it never ends: ", k.said)
+			k.Fatal("the rotation does not finish: ", k.said)
 		}
 	}
 }
@@ -191,14 +191,14 @@ func accepts(cas, leaf []byte) bool {
 	return err == nil
 }
 
-// leaves are one of each CA.
+// leaves returns the path of one leaf certificate for each CA.
 func leaves() map[rotation.Name]string {
 	const dir = credential.PKIDir
 	return map[rotation.Name]string{rotation.Kubernetes: dir + "/apiserver.crt",
 		rotation.Etcd: dir + "/apiserver-etcd-client.crt", rotation.FrontProxy: dir + "/front-proxy-client.crt"}
 }
 
-// workTogether holds that every host accepts what any control plane shows, signs or encrypts.
+// checkCompatible checks that every host accepts what any control plane presents, signs or encrypts.
 func (k *keyed) workTogether() {
 	for _, by := range []string{"cp1", "cp2", "cp3"} {
 		public, err := pki.PublicKeyOf(k.read(by, rotation.ServiceAccountKey))
@@ -229,7 +229,7 @@ func allOf(generation int) string {
 func TestRotationsKilledAnywhere(t *testing.T) {
 	for seed := range uint64(2) {
 		k, chance := newKeyed(t, ""), rand.New(rand.NewPCG(seed, 0))
-		k.off = []string{"w2"} // it misses two generations
+		k.off = []string{"w2"} // w2 misses two generations
 		for _, generation := range []int{2, 3} {
 			_, before := k.look()
 			shown := map[rotation.Name][]byte{}
@@ -240,7 +240,7 @@ func TestRotationsKilledAnywhere(t *testing.T) {
 			k.settle(chance)
 			for name, leaf := range shown {
 				if accepts(k.read("cp2", name.Path()), leaf) {
-					t.Errorf("seed %d: %s is not shut out: %s", seed, name, k.said)
+					t.Errorf("seed %d: the old certificate from %s is still accepted: %s", seed, name, k.said)
 				}
 			}
 			record, err := rotation.Parse(k.read("cp3", rotation.RecordPath))
@@ -254,7 +254,7 @@ func TestRotationsKilledAnywhere(t *testing.T) {
 		k.off = nil
 		k.settle(chance)
 		if path := rotation.Kubernetes.Path(); !bytes.Equal(k.read("w2", path), k.read("cp1", path)) {
-			t.Errorf("seed %d: the worker that was off keeps its CA", seed)
+			t.Errorf("seed %d: the worker that was down still has the old CA", seed)
 		}
 	}
 }
@@ -273,11 +273,11 @@ func TestHowFarRotationsGo(t *testing.T) {
 		{"holders are unknown", "", second, "", rotation.Kubernetes, "2 issued", "word of who uses the old one"},
 		{"a kubelet CA", "", "certificates: {authorities: {kubelet: {generation: 1}}}", "", rotation.Kubelet, "1 done", "[]"},
 		{"aesgcm", "", "encryption: {provider: aesgcm}", "", rotation.Encryption, "1 done", "is refused"},
-		{"encryption comes", "encryption: {provider: none}", "", "", rotation.Encryption, "1 done secrets", "[]"},
+		{"encryption is enabled", "encryption: {provider: none}", "", "", rotation.Encryption, "1 done secrets", "[]"},
 		{"more resources", "", "encryption: {resources: ['*.']}", "", rotation.Encryption, "1 done *.", "[]"},
 		{"fewer", "", "encryption: {resources: [pods]}", "", rotation.Encryption, "1 done", "stored unencrypted"},
 		{"none", "", "encryption: {provider: none}", "", rotation.Encryption, "1 done", "stored unencrypted"},
-		{"none, and meant", "", "encryption: {provider: none, generation: 2}", "", rotation.Encryption, "2 done", "[]"},
+		{"none, confirmed", "", "encryption: {provider: none, generation: 2}", "", rotation.Encryption, "2 done", "[]"},
 		{"another order", "encryption: {resources: [secrets, pods]}", "encryption: {resources: [pods, secrets]}", "",
 			rotation.Encryption, "1 done", "[]"},
 	} {
@@ -289,13 +289,13 @@ func TestHowFarRotationsGo(t *testing.T) {
 			key := k.state().Key(c.key)
 			ends := strings.TrimSpace(fmt.Sprint(key.Generation, " ", key.Stage, " ", strings.Join(key.Resources, ",")))
 			if ends != c.ends || !strings.Contains(k.said, c.says) {
-				t.Errorf("it ends at %q, and says %s", ends, k.said)
+				t.Errorf("the rotation stops at %q with findings %s", ends, k.said)
 			}
 		})
 	}
 }
 
-// A key that somebody added by hand may be the only one that reads some objects.
+// A manually added key may be the only one that can decrypt some objects.
 func TestEncryptionByHandSurvivesTheRecord(t *testing.T) {
 	k := newKeyed(t, "")
 	k.wants("encryption: {generation: 2}")
@@ -310,7 +310,7 @@ func TestEncryptionByHandSurvivesTheRecord(t *testing.T) {
 		k.wants("encryption: " + file)
 		hosts, _ := k.look()
 		if k.round(nil) || !strings.Contains(k.said, says) || !encrypts(k.cluster, hosts, k.state(), nil) {
-			t.Errorf("%s changes it, or says %s", file, k.said)
+			t.Errorf("%s changes the file, or has the wrong findings: %s", file, k.said)
 		}
 	}
 	same, held := k.look()
@@ -320,7 +320,7 @@ func TestEncryptionByHandSurvivesTheRecord(t *testing.T) {
 		k.must(ring.record.restore(t.Context(), k.cluster, onto, ring.saved))
 		keys, said := ring.see(k.cluster, onto)
 		if keys.Shared[rotation.EncryptionConfig] != resource.DigestOf([]byte(byHand)) || len(said) > 0 {
-			t.Errorf("a restore onto %d hosts loses it, or says %v", len(onto), said)
+			t.Errorf("a restore onto %d hosts loses the file, or has findings: %v", len(onto), said)
 		}
 	}
 }
@@ -345,7 +345,7 @@ func TestWhoIsBehind(t *testing.T) {
 	}
 	slices.Sort(got)
 	if want := []string{"has two", "idle", "on two servers", "x/reads-once"}; !slices.Equal(got, want) {
-		t.Errorf("behind are %q; want %q", got, want)
+		t.Errorf("got stale clients %q; want %q", got, want)
 	}
 }
 

@@ -22,7 +22,7 @@ hosts:
 - {name: w1, address: 10.0.0.21, roles: [worker]}
 `
 
-// changed are the resources and probes of a running cluster that are others by another cluster file, sorted.
+// changed returns the sorted IDs of the resources and probes that differ between two lists of steps.
 func changed(t *testing.T, before, after []plan.Step) []string {
 	t.Helper()
 	all := func(steps []plan.Step) map[string]string {
@@ -61,15 +61,15 @@ func changed(t *testing.T, before, after []plan.Step) []string {
 	return list
 }
 
-// A name more of the API has each API server get another serving certificate, one control plane after the other, and
-// nothing is restarted: API servers reload theirs.
+// An additional API name gives each API server a new serving certificate, one control plane at a time. Nothing
+// restarts, because API servers reload their certificates.
 func TestNameMoreOfTheAPI(t *testing.T) {
 	plane, worker := runningHosts(t)
 	before, after := stepsOfRunning(t, sansFile, plane, worker),
 		stepsOfRunning(t, sansFile+"apiServer: {extraSANs: [api.example.com, 192.0.2.1]}\n", plane, worker)
 	const serving = "certificate /etc/kubernetes/pki/apiserver"
 	want := []string{
-		"cp1: cluster records: object ConfigMap kube-system/kubeadm-config", // kubeadm finds them there
+		"cp1: cluster records: object ConfigMap kube-system/kubeadm-config", // kubeadm reads the SANs from it
 		"cp1: control plane: " + serving, "cp2: control plane: " + serving, "cp3: control plane: " + serving,
 	}
 	for _, host := range []string{"cp1", "cp2", "cp3"} {
@@ -77,7 +77,7 @@ func TestNameMoreOfTheAPI(t *testing.T) {
 	}
 	slices.Sort(want)
 	if got := changed(t, before, after); !slices.Equal(got, want) {
-		t.Errorf("it changes\n%s\nnot\n%s", strings.Join(got, "\n"), strings.Join(want, "\n"))
+		t.Errorf("got changes\n%s\nwant\n%s", strings.Join(got, "\n"), strings.Join(want, "\n"))
 	}
 	planes := 0
 	for _, s := range after {
@@ -90,7 +90,7 @@ func TestNameMoreOfTheAPI(t *testing.T) {
 			}
 			if triggered, ok := r.(resource.Triggered); ok && slices.ContainsFunc(triggered.TriggeredBy(),
 				func(id resource.ID) bool { return id.String() == serving }) {
-				t.Errorf("%s: %s is restarted by it", s.StepID, r.ID())
+				t.Errorf("%s: the certificate restarts %s", s.StepID, r.ID())
 			}
 		}
 	}

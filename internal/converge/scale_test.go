@@ -40,16 +40,16 @@ import (
 )
 
 var (
-	hosts = flag.Int("hosts", 0, "have TestScale measure this many hosts; for BenchmarkScale")
-	serve = flag.String("serve", "", "have TestScale be these hosts, at this socket; for BenchmarkScale")
+	hosts = flag.Int("hosts", 0, "number of hosts for TestScale to measure; used by BenchmarkScale")
+	serve = flag.String("serve", "", "socket at which TestScale serves the simulated hosts; used by BenchmarkScale")
 )
 
-// maxMemory is what the controlling process of 5,000 hosts may take, in bytes.
+// maxMemory is the memory limit of the controlling process with 5,000 hosts, in bytes.
 const maxMemory = 1 << 30
 
-// BenchmarkScale measures runs with 1,000 and 5,000 hosts, and how it grows from one to the other: linear is 5. All
-// hosts are in the memory of a process beside the controlling one. They get the standard components but for packages
-// and images, which need programs of a real machine.
+// BenchmarkScale measures runs with 1,000 and 5,000 hosts, and the growth between them; linear growth is 5. The hosts
+// are simulated in the memory of a second process. They get the standard components, except for packages and images,
+// which need the tools of a real machine.
 func BenchmarkScale(b *testing.B) {
 	for b.Loop() {
 		small, large := measured(b, 1000), measured(b, 5000)
@@ -82,14 +82,14 @@ func BenchmarkScale(b *testing.B) {
 	}
 }
 
-// scale is what a run with some hosts took.
+// scale holds the resources that a run used.
 type scale struct {
 	Phases []phase
-	// Peak is the most memory that the process ever had, in bytes.
+	// Peak is the peak memory of the process, in bytes.
 	Peak int64
-	// CPU is how long CPUs worked for it.
+	// CPU is the CPU time of the process.
 	CPU time.Duration
-	// Hosts are what the process of the hosts took.
+	// Hosts holds the same figures for the process that simulates the hosts.
 	Hosts *scale
 }
 
@@ -98,7 +98,7 @@ type phase struct {
 	Wall, CPU time.Duration
 }
 
-// measured runs TestScale in a process of its own, as memory that was given back is not always seen.
+// measured runs TestScale in a separate process, because freed memory does not always show in the figures.
 func measured(b *testing.B, n int) scale {
 	b.Helper()
 	out, err := exec.Command(os.Args[0], "-test.run=^TestScale$", fmt.Sprintf("-hosts=%d", n)).Output()
@@ -109,12 +109,12 @@ func measured(b *testing.B, n int) scale {
 	return s
 }
 
-// TestScale is the work of BenchmarkScale.
+// TestScale does the work of BenchmarkScale.
 func TestScale(t *testing.T) {
 	n := *hosts
 	measures := n > 0
 	if !measures {
-		n = 50 // that it works at all
+		n = 50 // just a smoke test
 	}
 	f := newManyHosts(t, n)
 	if *serve != "" {
@@ -123,7 +123,7 @@ func TestScale(t *testing.T) {
 	}
 	var others func() *scale
 	if measures {
-		f.machines = nil // they are in the other process
+		f.machines = nil // the machines are in the other process
 		others = f.elsewhere(t, n)
 	}
 	var s scale
@@ -172,7 +172,7 @@ func TestScale(t *testing.T) {
 	s.say(t)
 }
 
-// say prints what this process took, for the one that started it.
+// print writes the resource usage of this process for its parent to read.
 func (s scale) say(t *testing.T) {
 	t.Helper()
 	s.Peak, s.CPU = memory(t, "VmHWM:"), processor(t)
@@ -181,17 +181,17 @@ func (s scale) say(t *testing.T) {
 	fmt.Printf("scale: %s\n", line)
 }
 
-// heard is what another process printed.
+// parseScale reads the resource usage that another process printed.
 func heard(out []byte) (s scale, err error) {
 	_, line, found := strings.Cut(string(out), "scale: ")
 	if !found {
-		return s, fmt.Errorf("it does not say what it took: %s", out)
+		return s, fmt.Errorf("no resource usage in the output: %s", out)
 	}
 	return s, json.NewDecoder(strings.NewReader(line)).Decode(&s)
 }
 
-// serve are the hosts of another process, which connects to them by a socket and says which it means. They end with
-// standard input.
+// serve simulates the hosts for another process, which connects to the socket and sends a host name. It returns when
+// standard input is closed.
 func (m *manyHosts) serve(t *testing.T, socket string) {
 	l, err := net.Listen("unix", socket)
 	must(t, err)
@@ -216,10 +216,11 @@ func (m *manyHosts) serve(t *testing.T, socket string) {
 	scale{}.say(t)
 }
 
-// nameSize is how many bytes say which host is meant, filled up with spaces.
+// nameSize is the size of the space-padded host name that starts each connection.
 const nameSize = 64
 
-// elsewhere starts the process that the hosts are in. What it gives ends that, and says what it took.
+// startHostProcess starts the process that simulates the hosts. The returned function stops it and returns its resource
+// usage.
 func (m *manyHosts) elsewhere(t *testing.T, n int) func() *scale {
 	socket := filepath.Join(t.TempDir(), "hosts")
 	c := exec.Command(os.Args[0], "-test.run=^TestScale$", fmt.Sprintf("-hosts=%d", n), "-serve="+socket)
@@ -230,7 +231,7 @@ func (m *manyHosts) elsewhere(t *testing.T, n int) func() *scale {
 	must(t, c.Start())
 	out := bufio.NewReader(stdout)
 	if line, err := out.ReadString('\n'); line != "ready\n" {
-		t.Fatalf("the process with the hosts says %q, %v", line, err)
+		t.Fatalf("the host process printed %q, %v", line, err)
 	}
 	m.dial = func(name string) (io.ReadWriteCloser, error) {
 		c, err := net.Dial("unix", socket)
@@ -249,7 +250,7 @@ func (m *manyHosts) elsewhere(t *testing.T, n int) func() *scale {
 	}
 }
 
-// processor is how long CPUs worked for this process.
+// cpuTime returns the CPU time of this process.
 func processor(t *testing.T) time.Duration {
 	t.Helper()
 	var u syscall.Rusage
@@ -259,7 +260,7 @@ func processor(t *testing.T) time.Duration {
 	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
 }
 
-// memory of this process in bytes, by a name of proc(5).
+// memory returns a memory figure of this process in bytes, by its name in proc(5).
 func memory(t *testing.T, name string) int64 {
 	t.Helper()
 	b, err := os.ReadFile("/proc/self/status")
@@ -274,14 +275,14 @@ func memory(t *testing.T, name string) int64 {
 	return kib << 10
 }
 
-// manyHosts are machines in memory, a cluster file that names them, and a bundle that is made up.
+// manyHosts holds in-memory machines, a cluster file that lists them, and a fake bundle.
 type manyHosts struct {
 	cluster  *cluster.Cluster
 	bundle   *bundle.Bundle
 	blobs    map[string][]byte
 	machines map[string]*manyHost
 	agents   sync.WaitGroup
-	dial     func(name string) (io.ReadWriteCloser, error) // if they are in another process
+	dial     func(name string) (io.ReadWriteCloser, error) // set if the hosts are in another process
 }
 
 type manyHost struct {
@@ -361,7 +362,7 @@ func (m *manyHosts) facts() map[string]facts.Host {
 	return all
 }
 
-// places are the binaries that containerd consists of, by where they belong.
+// places maps the binaries of the fake bundle to their paths.
 var places = map[string]string{
 	"runc": "usr/local/bin/runc", "containerd": "usr/local/bin/containerd",
 	"containerd-shim-runc-v2": "usr/local/bin/containerd-shim-runc-v2",
@@ -369,7 +370,7 @@ var places = map[string]string{
 	"kubernetes": "usr/local/bin/kubernetes",
 }
 
-// addPrograms makes a bundle of small binaries.
+// addPrograms builds a bundle of small binaries.
 func (m *manyHosts) addPrograms(t *testing.T) {
 	t.Helper()
 	m.bundle = &bundle.Bundle{Kubernetes: "v1.37.1", Platform: "linux/amd64",
@@ -401,7 +402,7 @@ func (m *manyHosts) Open(digest string) (io.ReadCloser, error) {
 	return io.NopCloser(bytes.NewReader(b)), nil
 }
 
-// components are the standard ones, without what needs programs of a real machine.
+// components returns the standard host components, without the resources that need the tools of a real machine.
 func (m *manyHosts) components(w converge.Input) ([]plan.Step, []plan.Finding) {
 	steps, problems := converge.Hosts(m.bundle)(w)
 	for i := range steps {
@@ -430,7 +431,7 @@ func (m *manyHosts) connect(_ context.Context, host v1alpha1.Host, _ func(string
 
 func (m *manyHosts) agent(name string, stream io.ReadWriteCloser) {
 	h := m.machines[name]
-	// What it ends with is told to the run.
+	// The run sees any error through the stream.
 	_ = agent.Serve(context.Background(), stream, agent.ServeOptions{Env: *h.machine.Env(nil), Facts: h.look, Lock: h})
 }
 
@@ -441,7 +442,7 @@ func (h *manyHost) look(_ context.Context, env *resource.Env) (facts.Host, error
 	for file, v := range map[string]any{files.IdentityPath: &f.Identity, agent.InventoryFile: &i} {
 		r, err := env.Files.Open(file)
 		if err != nil {
-			continue // there is none yet
+			continue // the file does not exist yet
 		}
 		if err := json.NewDecoder(r).Decode(v); err != nil {
 			return f, err
@@ -454,5 +455,5 @@ func (h *manyHost) look(_ context.Context, env *resource.Env) (facts.Host, error
 	return f, nil
 }
 
-// TryLock is the lock of a machine to which only one run comes.
+// TryLock always succeeds, because only one run uses the machine.
 func (h *manyHost) TryLock(agent.Holder) (func(), *agent.Holder, error) { return func() {}, nil, nil }

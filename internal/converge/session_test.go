@@ -24,7 +24,7 @@ import (
 	"github.com/kubewright/kubewright/internal/run"
 )
 
-// calm is a fleet of a simulation to which nothing happens but what a test does.
+// calm runs do with a simulated fleet that has no random faults.
 func calm(t *testing.T, do func(f *simFleet)) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newSimFleet(t, 5, files.NewFile("/usr/local/slow", "x")) // a seed with three control planes
@@ -36,7 +36,7 @@ func calm(t *testing.T, do func(f *simFleet)) {
 
 func (f *simFleet) operator(id string) *simOperator { return &simOperator{fleet: f, id: id} }
 
-// with has a session with some components.
+// with returns session options that use the given components.
 func (o *simOperator) with(components converge.Components) converge.Options {
 	p := o.options(1)
 	p.Components = components
@@ -52,7 +52,7 @@ func apply(p converge.Options) error {
 	return s.Apply(context.Background(), func(*plan.Plan) error { return nil })
 }
 
-// TestRounds has a component that goes further in each round, by what hosts are by then.
+// TestRounds uses a component that advances in each round, as real components do when the facts change.
 func TestRounds(t *testing.T) {
 	calm(t, func(f *simFleet) {
 		rounds := 0
@@ -64,18 +64,18 @@ func TestRounds(t *testing.T) {
 			}
 			return []plan.Step{s}, nil
 		}
-		if err := apply(f.operator("a").with(stage)); err != nil || rounds != 5 { // four of them do something
+		if err := apply(f.operator("a").with(stage)); err != nil || rounds != 5 { // four rounds make changes
 			t.Errorf("after %d rounds: %v", rounds, err)
 		}
 	})
 }
 
-// TestKeptUntilItIsGone has a load balancer go: what it needs is there as long as it is, and goes in another round of
-// the same run.
+// TestKeptUntilItIsGone removes a load balancer. Its dependencies stay as long as it exists, and are removed in a later
+// round of the same run.
 func TestKeptUntilItIsGone(t *testing.T) {
 	calm(t, func(f *simFleet) {
 		wanted := true
-		var seen []bool // whether the load balancer was there, in each round
+		var seen []bool // whether the load balancer existed, in each round
 		component := func(w converge.Input) ([]plan.Step, []plan.Finding) {
 			has := w.Hosts["c0"].Ways.Balancer
 			seen = append(seen, has)
@@ -97,7 +97,7 @@ func TestKeptUntilItIsGone(t *testing.T) {
 		wanted, seen = false, nil
 		if err := apply(f.operator("b").with(component)); err != nil ||
 			!slices.Equal(seen, []bool{true, false, false}) {
-			t.Errorf("it was there: %v; %v", seen, err)
+			t.Errorf("the load balancer existed in rounds %v; %v", seen, err)
 		}
 		for name := range f.hosts["c0"].state() {
 			if strings.Contains(name, "haproxy") || strings.Contains(name, facts.BalancerUnit) {
@@ -110,12 +110,12 @@ func TestKeptUntilItIsGone(t *testing.T) {
 		}
 		defer s.Close()
 		if p, err := s.Plan(context.Background()); err != nil || !p.Empty() {
-			t.Errorf("a plan after it is %+v, %v", p.Counts(), err)
+			t.Errorf("the next plan is %+v, %v", p.Counts(), err)
 		}
 	})
 }
 
-// TestNoProgress ends when a round comes to nothing, and says what blocks it.
+// Apply stops when a round makes no progress, and reports what blocks it.
 func TestNoProgress(t *testing.T) {
 	calm(t, func(f *simFleet) {
 		broken := func(w converge.Input) ([]plan.Step, []plan.Finding) {
@@ -141,8 +141,8 @@ func TestNoProgress(t *testing.T) {
 	})
 }
 
-// TestRoundsGoOnWithoutALostHost loses a host for good while another waits for it: the next round makes what the rest
-// can be without it.
+// A host is permanently lost while another waits for it. The next round does all the work that is possible without the
+// lost host.
 func TestRoundsGoOnWithoutALostHost(t *testing.T) {
 	calm(t, func(f *simFleet) {
 		f.hosts["c1"].machine.Before = func(op string) error {
@@ -176,10 +176,10 @@ func TestRoundsGoOnWithoutALostHost(t *testing.T) {
 		err := apply(f.operator("a").with(component))
 		if incomplete, ok := errors.AsType[*converge.IncompleteError](err); !ok ||
 			incomplete.Plan.Missing["c1"] == "" || len(incomplete.Result.Failed) > 0 {
-			t.Errorf("it ends with %v", err)
+			t.Errorf("got error %v", err)
 		}
 		if _, there := f.hosts["c2"].state()["path /etc/rest"]; !there {
-			t.Errorf("what needed the lost host no more was not done: %v", err)
+			t.Errorf("the step that no longer needs the lost host did not run: %v", err)
 		}
 	})
 }
@@ -205,7 +205,7 @@ func TestDeclined(t *testing.T) {
 	})
 }
 
-// TestPlanTakesNoLock looks while another run has them.
+// Plan works while another run holds the locks.
 func TestPlanTakesNoLock(t *testing.T) {
 	calm(t, func(f *simFleet) {
 		holder, err := converge.Open(context.Background(), f.operator("holder").options(1))
@@ -235,7 +235,7 @@ func TestPlanTakesNoLock(t *testing.T) {
 	})
 }
 
-// TestWaitingRunSeesWhatTheOtherDid looks before another run begins a new cluster, and works after it.
+// A session that opened before another run created the cluster sees that run's changes once it has the locks.
 func TestWaitingRunSeesWhatTheOtherDid(t *testing.T) {
 	calm(t, func(f *simFleet) {
 		waits, err := converge.Open(context.Background(), f.operator("waits").options(1))
@@ -249,19 +249,19 @@ func TestWaitingRunSeesWhatTheOtherDid(t *testing.T) {
 		n, _ := f.written()
 		if err := waits.Apply(context.Background(), func(p *plan.Plan) error {
 			if !p.Empty() {
-				t.Errorf("it plans %+v", p.Counts())
+				t.Errorf("the plan has changes: %+v", p.Counts())
 			}
 			return nil
 		}); err != nil {
 			t.Error(err)
 		}
 		if m, last := f.written(); m != n {
-			t.Errorf("it changed %d things, last: %s", m-n, last)
+			t.Errorf("the run made %d changes, the last to %s", m-n, last)
 		}
 	})
 }
 
-// TestLeftHost takes a host out of the file: it is remembered, and restored when that is asked for.
+// A host that is removed from the file stays in the inventory, and can be reset on request.
 func TestLeftHost(t *testing.T) {
 	calm(t, func(f *simFleet) {
 		left := f.names[len(f.names)-1]
@@ -306,13 +306,13 @@ func TestLeftHost(t *testing.T) {
 		defer s.Close()
 		if p, err := s.Plan(context.Background()); err != nil || !p.Empty() || len(p.Problems) > 0 ||
 			slices.Contains(s.Known(), left) {
-			t.Errorf("once it is reset: %+v, %v", p, err)
+			t.Errorf("after the reset: %+v, %v", p, err)
 		}
 	})
 }
 
-// TestForce has all workers leave by one change of the file: nothing is done, unless that is overridden, and then it
-// is. What comes up after that was asked about blocks it.
+// A file that removes all workers at once changes nothing unless --force overrides the guard. A loss that first appears
+// after the confirmation still blocks.
 func TestForce(t *testing.T) {
 	calm(t, func(f *simFleet) {
 		if err := f.operator("a").apply(context.Background(), 1); err != nil {
@@ -343,7 +343,7 @@ func TestForce(t *testing.T) {
 			}
 			return n
 		}
-		// To forget one of them is not refused, and has none of the others leave.
+		// Forgetting one of the workers is allowed, and does not remove the others.
 		s, err := converge.Open(context.Background(), f.operator("forgets").with(leaves))
 		if err != nil {
 			t.Fatal(err)
@@ -353,7 +353,7 @@ func TestForce(t *testing.T) {
 		}
 		s.Close()
 		if workers = workers[:3]; left() > 0 {
-			t.Errorf("by forgetting one, %d hosts have left", left())
+			t.Errorf("forgetting one host removed %d", left())
 		}
 		for _, force := range []bool{false, true} {
 			p := f.operator(fmt.Sprint("force ", force)).with(leaves)
@@ -374,19 +374,19 @@ func TestForce(t *testing.T) {
 				t.Errorf("with force %t: %v", force, err)
 			case !force && (!strings.Contains(err.Error(), message) || len(overridden) > 0 || left() > 0 ||
 				!strings.Contains(err.Error(), `"kubewright apply --force" overrides this: `+loss)):
-				t.Errorf("without force %d hosts have left: %v", left(), err)
+				t.Errorf("without force, %d hosts were removed: %v", left(), err)
 			case force && (len(overridden) != 1 || !strings.Contains(overridden[0].Message, message) ||
 				left() != len(workers)):
-				t.Errorf("with force %d hosts have left, and %+v was asked about: %v", left(), overridden, err)
+				t.Errorf("with force, %d hosts were removed and the plan showed the overrides %+v: %v", left(), overridden, err)
 			case force && (strings.Contains(err.Error(), message) || !strings.Contains(err.Error(), "a key goes") ||
 				!incomplete.Plan.Blocked()):
-				t.Errorf("nobody was asked about the key: %v", err)
+				t.Errorf("the unconfirmed loss of the key does not block: %v", err)
 			}
 		}
 	})
 }
 
-// TestForeignHostIsNotReset leaves alone what belongs to another cluster.
+// A host that belongs to another cluster is left unchanged.
 func TestForeignHostIsNotReset(t *testing.T) {
 	calm(t, func(f *simFleet) {
 		w := f.names[len(f.names)-1]
@@ -407,7 +407,7 @@ func TestForeignHostIsNotReset(t *testing.T) {
 	})
 }
 
-// listener gathers events, and may do something at them.
+// listener records events, and can run a callback for each.
 type listener struct {
 	mu     sync.Mutex
 	events []event.Event
@@ -423,7 +423,7 @@ func (h *listener) hear(v event.Event) {
 	}
 }
 
-// index is where the first event is that matches; -1 if there is none.
+// index returns the index of the first matching event, or -1.
 func (h *listener) index(matches func(event.Event) bool) int {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -441,7 +441,7 @@ func (h *listener) count(kind event.Kind, host string) (n int) {
 	return n
 }
 
-// open has a session whose events are heard.
+// open opens a session whose events go to the listener.
 func (h *listener) open(t *testing.T, o *simOperator) *converge.Session {
 	t.Helper()
 	p := o.options(1)
@@ -453,7 +453,7 @@ func (h *listener) open(t *testing.T, o *simOperator) *converge.Session {
 	return s
 }
 
-// states of all machines.
+// states returns the state of all machines.
 func (f *simFleet) states() map[string]map[string]string {
 	all := map[string]map[string]string{}
 	for name, h := range f.hosts {
@@ -462,15 +462,15 @@ func (f *simFleet) states() map[string]map[string]string {
 	return all
 }
 
-// leave takes a host out of the file.
+// leave removes a host from the cluster file.
 func (f *simFleet) leave(name string) {
 	spec := *f.spec
 	spec.Hosts = slices.DeleteFunc(slices.Clone(spec.Hosts), func(h v1alpha1.Host) bool { return h.Name == name })
 	f.spec = &spec
 }
 
-// TestResetAll puts back all hosts, also one that left: those first whose locks the run does not need. Nothing is
-// written on a control plane after it.
+// TestResetAll resets all hosts, including one that was removed from the file. Hosts whose locks the run does not need
+// go first. Nothing is written to a control plane after its reset.
 func TestResetAll(t *testing.T) {
 	calm(t, func(f *simFleet) {
 		before := f.states()
@@ -500,11 +500,11 @@ func TestResetAll(t *testing.T) {
 			t.Error(err)
 		}
 		if !slices.Equal(waiting, known) {
-			t.Errorf("of these it was told that they wait: %q", waiting)
+			t.Errorf("the hosts reported as waiting are %q", waiting)
 		}
 		for name, after := range f.states() {
 			if !maps.Equal(after, before[name]) {
-				t.Errorf("%s is not as it was: %v, was %v", name, after, before[name])
+				t.Errorf("%s was not restored: %v, was %v", name, after, before[name])
 			}
 		}
 		first := h.index(func(v event.Event) bool { return v.Kind == event.StepStarted && v.Host[0] == 'c' })
@@ -517,7 +517,7 @@ func TestResetAll(t *testing.T) {
 	})
 }
 
-// TestInterruptedReset finishes what is in progress and says that it was interrupted, once.
+// An interrupted reset finishes the work in progress and reports the interrupt once.
 func TestInterruptedReset(t *testing.T) {
 	calm(t, func(f *simFleet) {
 		before := f.states()
@@ -535,28 +535,28 @@ func TestInterruptedReset(t *testing.T) {
 		err := s.Reset(ctx, f.names)
 		s.Close()
 		if !errors.Is(err, converge.ErrInterrupted) || h.count(event.RunInterrupted, "") != 1 {
-			t.Errorf("%v, said %d times", err, h.count(event.RunInterrupted, ""))
+			t.Errorf("%v, reported %d times", err, h.count(event.RunInterrupted, ""))
 		}
 		if h.index(func(v event.Event) bool {
 			return v.Kind == event.StepStarted && v.Host[0] == 'c' || v.Kind == event.StepFailed
 		}) >= 0 {
-			t.Errorf("something else begins, or fails: %+v", h.events)
+			t.Errorf("another reset started, or a step failed: %+v", h.events)
 		}
 		if maps.Equal(f.hosts["w3"].state(), before["w3"]) {
-			t.Error("an interrupted host was reset as a whole")
+			t.Error("an interrupted host was reset completely")
 		}
 		if err := f.operator("c").reset(context.Background()); err != nil {
 			t.Error(err)
 		}
 		for name, after := range f.states() {
 			if !maps.Equal(after, before[name]) {
-				t.Errorf("%s is not as it was: %v, was %v", name, after, before[name])
+				t.Errorf("%s was not restored: %v, was %v", name, after, before[name])
 			}
 		}
 	})
 }
 
-// TestForget has a way out for a host that left and is dead, and for one whose address another machine has.
+// Forget handles a removed host that is dead, and one whose address now belongs to another machine.
 func TestForget(t *testing.T) {
 	calm(t, func(f *simFleet) {
 		if err := f.operator("a").apply(context.Background(), 1); err != nil {
@@ -580,13 +580,13 @@ func TestForget(t *testing.T) {
 		s = h.open(t, f.operator("c"))
 		if err := s.Reset(context.Background(), []string{left}); err == nil ||
 			strings.Contains(err.Error(), "the agent was lost") || !strings.Contains(err.Error(), "no route to host") {
-			t.Errorf("a dead one: %v", err)
+			t.Errorf("a dead host: %v", err)
 		}
 		s.Close()
 		s = h.open(t, f.operator("d"))
 		if err := s.Forget(context.Background(), []string{"c0"}); err == nil ||
 			!strings.Contains(err.Error(), "c0 is not among the hosts that left") {
-			t.Errorf("one of the file: %v", err)
+			t.Errorf("a host in the file: %v", err)
 		}
 		if err := s.Forget(context.Background(), []string{left}); err != nil {
 			t.Error(err)
@@ -596,12 +596,12 @@ func TestForget(t *testing.T) {
 		defer s.Close()
 		if p, err := s.Plan(context.Background()); err != nil || !p.Empty() || len(p.Problems) > 0 ||
 			slices.Contains(s.Known(), left) {
-			t.Errorf("once it is forgotten: %+v, %v", p, err)
+			t.Errorf("after Forget: %+v, %v", p, err)
 		}
 	})
 }
 
-// leavesBy is a component that has hosts leave by a file on c0 each.
+// leavesBy is a component that simulates the removal of each departing host by writing a file on c0.
 func leavesBy(w converge.Input) (steps []plan.Step, _ []plan.Finding) {
 	for _, l := range w.Leaving {
 		steps = append(steps, plan.Step{StepID: plan.StepID{Host: "c0", Name: l.Name + " leaves"}, Leaves: l.Name,
@@ -611,8 +611,8 @@ func leavesBy(w converge.Input) (steps []plan.Step, _ []plan.Finding) {
 	return steps, nil
 }
 
-// TestForgetKeepsOthers forgets one of two hosts that are to leave: the other one stays remembered, or nobody would
-// have it leave any more.
+// TestForgetKeepsOthers forgets one of two departing hosts. The other must stay in the inventory, or it would never be
+// removed.
 func TestForgetKeepsOthers(t *testing.T) {
 	calm(t, func(f *simFleet) {
 		if err := f.operator("a").apply(context.Background(), 1); err != nil {
@@ -634,12 +634,12 @@ func TestForgetKeepsOthers(t *testing.T) {
 		}
 		defer s.Close()
 		if known := s.Known(); slices.Contains(known, last[0]) || !slices.Contains(known, last[1]) {
-			t.Errorf("without %s it remembers %q", last[0], known)
+			t.Errorf("after forgetting %s, the known hosts are %q", last[0], known)
 		}
 	})
 }
 
-// TestDeadHostIsDialledOnce has one that never answers, in a run of several rounds.
+// A host that is never reachable is dialed only once in a run of several rounds.
 func TestDeadHostIsDialledOnce(t *testing.T) {
 	calm(t, func(f *simFleet) {
 		dead := f.names[len(f.names)-1]
@@ -653,20 +653,20 @@ func TestDeadHostIsDialledOnce(t *testing.T) {
 			t.Errorf("%v", err)
 		}
 		if n := f.hosts[dead].connections; n != 1 || h.count(event.HostFailed, dead) != 1 {
-			t.Errorf("it is dialled %d times, and told of %d times", n, h.count(event.HostFailed, dead))
+			t.Errorf("the host was dialed %d times and reported %d times", n, h.count(event.HostFailed, dead))
 		}
 	})
 }
 
-// TestLogOfDeadHost says why a host cannot be asked: only one that answered has lost its agent.
+// Log explains why a host is unreachable. Only a host that was connected before reports a lost agent.
 func TestLogOfDeadHost(t *testing.T) {
 	for _, c := range []struct {
 		name     string
-		answered bool // before it died
+		answered bool // before the host died
 		says     string
 	}{
-		{"it never answered", false, "c0: no route to host"},
-		{"it answered", true, "c0: the agent was lost: "},
+		{"never reachable", false, "c0: no route to host"},
+		{"reachable at first", true, "c0: the agent was lost: "},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			calm(t, func(f *simFleet) {
@@ -681,7 +681,7 @@ func TestLogOfDeadHost(t *testing.T) {
 				}
 				if _, err := s.Log(context.Background(), converge.LogOf{Host: "c0", Component: "kubelet",
 					Lines: 1}); err == nil || !strings.HasPrefix(err.Error(), c.says) {
-					t.Errorf("it says %v; want %q", err, c.says)
+					t.Errorf("got error %v; want %q", err, c.says)
 				}
 				if !c.answered {
 					return
@@ -689,14 +689,14 @@ func TestLogOfDeadHost(t *testing.T) {
 				f.hosts["c0"].rise(true)
 				_, err := s.Log(context.Background(), converge.LogOf{Host: "c0", Component: "kubelet", Lines: 1})
 				if _, lost := errors.AsType[*agent.LostError](err); lost {
-					t.Errorf("when it is back, it says %v", err)
+					t.Errorf("after the host is back, Log returns %v", err)
 				}
 			})
 		})
 	}
 }
 
-// TestResetWithoutMostCoreHosts says what to do.
+// A reset without a majority of the core hosts fails with a remedy.
 func TestResetWithoutMostCoreHosts(t *testing.T) {
 	calm(t, func(f *simFleet) {
 		f.hosts["c0"].die()
@@ -708,11 +708,11 @@ func TestResetWithoutMostCoreHosts(t *testing.T) {
 	})
 }
 
-// TestLockTimeout limits the wait for another run, and nothing else.
+// LockTimeout limits the wait for another run, and nothing else.
 func TestLockTimeout(t *testing.T) {
 	for _, c := range []struct {
 		name string
-		ends time.Duration // of the other run
+		ends time.Duration // when the other run ends
 		want string
 	}{
 		{"the other ends", 30 * time.Second, ""},
@@ -736,7 +736,7 @@ func TestLockTimeout(t *testing.T) {
 			asked := false
 			err = s.Apply(context.Background(), func(*plan.Plan) error {
 				asked = true
-				time.Sleep(time.Hour) // somebody thinks about it
+				time.Sleep(time.Hour) // the user takes a long time to confirm
 				return nil
 			})
 			s.Close()
@@ -749,7 +749,7 @@ func TestLockTimeout(t *testing.T) {
 	}
 }
 
-// TestInterruptBetweenRounds is told as an interrupt, too.
+// An interrupt between two rounds is also reported as an interrupt.
 func TestInterruptBetweenRounds(t *testing.T) {
 	calm(t, func(f *simFleet) {
 		ctx, cancel := context.WithCancel(context.Background())
@@ -771,12 +771,12 @@ func TestInterruptBetweenRounds(t *testing.T) {
 		defer s.Close()
 		err = s.Apply(ctx, func(*plan.Plan) error { return nil })
 		if !errors.Is(err, converge.ErrInterrupted) || h.count(event.RunInterrupted, "") != 1 {
-			t.Errorf("%v, said %d times", err, h.count(event.RunInterrupted, ""))
+			t.Errorf("%v, reported %d times", err, h.count(event.RunInterrupted, ""))
 		}
 	})
 }
 
-// killAgents kills the agents of core hosts, as if their machines had ended them.
+// killAgents kills the agents on the core hosts.
 func (f *simFleet) killAgents() {
 	for _, name := range f.names {
 		h := f.hosts[name]
@@ -794,8 +794,7 @@ func (f *simFleet) killAgents() {
 	}
 }
 
-// TestLostLocks has a run lose the locks of all core hosts before it begins: it takes them again, unless another run
-// did.
+// A run loses the locks of all core hosts before it starts. It takes them again, unless another run has taken them.
 func TestLostLocks(t *testing.T) {
 	for _, taken := range []bool{false, true} {
 		t.Run(fmt.Sprintf("taken by another=%t", taken), func(t *testing.T) {
@@ -808,7 +807,7 @@ func TestLostLocks(t *testing.T) {
 				var others []*converge.Session
 				start := time.Now()
 				err = loses.Apply(context.Background(), func(*plan.Plan) error {
-					f.killAgents() // of hosts that it has to connect to again
+					f.killAgents() // the run has to reconnect to these hosts
 					if !taken {
 						return nil
 					}
@@ -819,9 +818,9 @@ func TestLostLocks(t *testing.T) {
 					others = append(others, fresh)
 					ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 					defer cancel()
-					// It has the core hosts, and waits in vain for a worker.
+					// The new run gets the core hosts' locks, then times out waiting for a worker.
 					if err := fresh.Lock(ctx); err == nil || strings.Contains(err.Error(), "another run") {
-						return fmt.Errorf("the locks are not to be had: %w", err)
+						return fmt.Errorf("cannot take the locks: %w", err)
 					}
 					return nil
 				})
@@ -836,16 +835,16 @@ func TestLostLocks(t *testing.T) {
 					n > 0) {
 					t.Errorf("after %d writes: %v", n, err)
 				}
-				// It does not take the other for one that is over.
+				// The run must not assume that the other run has ended and wait for its agents.
 				if took := time.Since(start); took > time.Minute {
-					t.Errorf("it takes %v to see that", took)
+					t.Errorf("detecting the other run took %v", took)
 				}
 			})
 		})
 	}
 }
 
-// TestClusterFileIsRemembered has control planes remember the file as it is, and give it back.
+// The control planes store an exact copy of the cluster file and return it on request.
 func TestClusterFileIsRemembered(t *testing.T) {
 	calm(t, func(f *simFleet) {
 		file := []byte("# ours\nkind: Cluster # \xff\r\n")
@@ -867,9 +866,9 @@ func TestClusterFileIsRemembered(t *testing.T) {
 				r, err := s.Remembered(context.Background(), name, false)
 				if plane := strings.HasPrefix(name, "c"); plane && (err != nil || string(r.File) != string(file) ||
 					len(r.Inventory.Hosts) != len(f.names)) {
-					t.Errorf("%s remembers %q, %+v, %v", name, r.File, r.Inventory, err)
+					t.Errorf("%s stores %q, %+v, %v", name, r.File, r.Inventory, err)
 				} else if !plane && err == nil {
-					t.Errorf("%s remembers %q", name, r.File)
+					t.Errorf("%s stores %q", name, r.File)
 				}
 			}
 			p, err := s.Plan(context.Background())
@@ -884,7 +883,7 @@ func TestClusterFileIsRemembered(t *testing.T) {
 			return hosts
 		}
 		if got := changes(file); len(got) > 0 {
-			t.Errorf("with what is remembered, there is something to do: %q", got)
+			t.Errorf("the stored file still causes changes: %q", got)
 		}
 		if got := changes(append(file, '\n')); !slices.Equal(got, []string{"c0 cluster file", "c1 cluster file",
 			"c2 cluster file"}) {
@@ -893,8 +892,8 @@ func TestClusterFileIsRemembered(t *testing.T) {
 	})
 }
 
-// TestUnknownPodNetwork has no API server of a cluster say which Pods there are: its file is not remembered as one by
-// which all was healthy. Hosts without a cluster have none to ask.
+// If no API server can list Pods, the cluster file is not stored as healthy. Hosts without a cluster skip the Pod
+// network check.
 func TestUnknownPodNetwork(t *testing.T) {
 	calm(t, func(f *simFleet) {
 		try := func(id string) (healthy bool, err error) {
@@ -907,12 +906,12 @@ func TestUnknownPodNetwork(t *testing.T) {
 		healthy, err := try("a")
 		unknown, ok := errors.AsType[*converge.PodNetworkError](err)
 		if !ok || unknown.Why != "no API server is ready" || healthy {
-			t.Errorf("without an API server that is ready, it ends with %v, and that the file is healthy is %t", err,
+			t.Errorf("without a ready API server, got error %v and file stored as healthy: %t", err,
 				healthy)
 		}
 		f.manifests = nil
 		if healthy, err := try("b"); err != nil || !healthy {
-			t.Errorf("without a cluster, it ends with %v, and that the file is healthy is %t", err, healthy)
+			t.Errorf("without a cluster, got error %v and file stored as healthy: %t", err, healthy)
 		}
 	})
 }

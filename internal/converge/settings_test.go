@@ -22,15 +22,15 @@ import (
 	"github.com/kubewright/kubewright/internal/staticpod"
 )
 
-var store = flag.String("store", "", "check what components set against the bundles in this store, too; with -update, "+
-	"write testdata/settings of them")
+var store = flag.String("store", "", "also check the components' settings against the bundles in this store; with "+
+	"-update, write testdata/settings from them")
 
-// recordedSettings are what programs of a bundle can be told, by component, without types and defaults.
+// recordedSettings holds the settings that a bundle's programs accept, by component, without types and defaults.
 type recordedSettings struct {
 	Kubernetes, Etcd *bundle.Settings
 }
 
-// bundle is one of Kubernetes v1.37.1 with such binaries.
+// bundle returns a Kubernetes v1.37.1 bundle with these settings.
 func (r recordedSettings) bundle() *bundle.Bundle {
 	b := everything()
 	b.Parts = append(b.Parts,
@@ -55,17 +55,17 @@ func TestSettings(t *testing.T) {
 	b := readSettings(t, "testdata/settings/v1.37.json").bundle()
 	for _, c := range []struct {
 		name, file string
-		want       []string // of each problem, in order
+		want       []string // a substring of each problem, in order
 		blocks     bool
 	}{
 		{name: "nothing", file: ""},
-		{name: "what there is", file: `
+		{name: "valid settings", file: `
 apiServer: {extraArgs: {event-ttl: 2h, v: "2", feature-gates: "kube:AllAlpha=false,CPUManagerPolicyOptions=true"}}
 etcd: {extraArgs: {feature-gates: "AllBeta=false,CompactHashCheck=true"}}
 kubelet: {config: {featureGates: {AllBeta: false}, evictionSoft: {memory.available: 1Gi}, logging: {format: json}}}
 kubeProxy: {config: {conntrack: {min: 1}}}
 `},
-		{name: "flags that are not there", blocks: true, file: `
+		{name: "unknown flags", blocks: true, file: `
 apiServer: {extraArgs: {cloud-provider: external}}
 controllerManager: {extraArgs: {event-ttl: 2h}}
 scheduler: {extraArgs: {nosuch: "1"}}
@@ -75,9 +75,9 @@ etcd: {extraArgs: {experimental-initial-corrupt-check: "true"}}
 			"apiServer.extraArgs.cloud-provider in the cluster file: kube-apiserver v1.37.1 has no flag --cloud",
 			"kube-controller-manager v1.37.1 has no flag --event-ttl", "kube-scheduler v1.37.1 has no flag --nosuch",
 		}},
-		{name: "a flag that help does not show", file: "apiServer: {extraArgs: {default-watch-cache-size: \"50\"}}\n",
+		{name: "a hidden flag", file: "apiServer: {extraArgs: {default-watch-cache-size: \"50\"}}\n",
 			want: []string{"--default-watch-cache-size of kube-apiserver v1.37.1 is deprecated"}},
-		{name: "gates that are not there", blocks: true, file: `
+		{name: "unknown gates", blocks: true, file: `
 scheduler: {extraArgs: {feature-gates: "AllBeta=true,GangScheduling=true"}}
 kubelet: {config: {featureGates: {allBeta: true}}}
 kubeProxy: {config: {featureGates: {NoSuch: false}}}
@@ -89,7 +89,7 @@ kubeProxy: {config: {featureGates: {NoSuch: false}}}
 		{name: "a locked gate", blocks: true,
 			file: "kubelet: {config: {featureGates: {CPUManagerPolicyOptions: false}}}\n",
 			want: []string{"kubelet v1.37.1 has the feature gate CPUManagerPolicyOptions locked to true"}},
-		{name: "fields that are not there", blocks: true, file: `
+		{name: "unknown fields", blocks: true, file: `
 kubelet: {config: {memorySwap: {swap: true}, registerWithTaint: []}}
 `, want: []string{
 			"kubelet.config.memorySwap.swap in the cluster file: unknown field: kubelet v1.37.1",
@@ -100,21 +100,21 @@ kubelet: {config: {memorySwap: {swap: true}, registerWithTaint: []}}
 		w := wishOf(t, planesFile+c.file, func(string, *facts.Host) {})
 		got := settingsOf(w, b)
 		if len(got) != len(c.want) {
-			t.Errorf("%s: it says %v; want %q", c.name, got, c.want)
+			t.Errorf("%s: got %v; want %q", c.name, got, c.want)
 			continue
 		}
 		for i, p := range got {
 			if !strings.Contains(p.Message, c.want[i]) || p.Blocks != c.blocks {
-				t.Errorf("%s: it says %+v; want %q", c.name, p, c.want[i])
+				t.Errorf("%s: got %+v; want %q", c.name, p, c.want[i])
 			}
 		}
 		if said := settingsOf(w, everything()); len(said) > 0 {
-			t.Errorf("%s: of a bundle without a record it says %v", c.name, said)
+			t.Errorf("%s: a bundle without recorded settings gives %v", c.name, said)
 		}
 	}
 }
 
-// A pulled bundle knows only what help texts list, and binaries take more.
+// A pulled bundle knows only the settings in the help texts, but the binaries accept more.
 func TestPartialSettings(t *testing.T) {
 	b := readSettings(t, "testdata/settings/v1.37.json").bundle()
 	known, _ := b.Settings("kubernetes")
@@ -122,11 +122,11 @@ func TestPartialSettings(t *testing.T) {
 	file := planesFile + "apiServer: {extraArgs: {nosuch: x, feature-gates: NoSuch=true}}\n"
 	got := settingsOf(wishOf(t, file, func(string, *facts.Host) {}), b)
 	if len(got) != 2 || got[0].Blocks || got[1].Blocks {
-		t.Errorf("it says %+v; want two warnings", got)
+		t.Errorf("got %+v; want two warnings", got)
 	}
 }
 
-// A field that a program ignores stops an upgrade, and no cluster that runs with it.
+// A field that a program ignores blocks an upgrade, but not a cluster that already runs with it.
 func TestFieldsOfARunningCluster(t *testing.T) {
 	b := readSettings(t, "testdata/settings/v1.37.json").bundle()
 	for runs, blocks := range map[string]bool{"v1.37.1": false, "v1.37.0": true} {
@@ -135,18 +135,18 @@ func TestFieldsOfARunningCluster(t *testing.T) {
 			f.Kubernetes = facts.Kubernetes{Formed: true, Manifests: map[string]string{"kube-apiserver.yaml": image}}
 		})
 		if got := settingsOf(w, b); len(got) != 1 || got[0].Blocks != blocks {
-			t.Errorf("a cluster of %s: it says %+v; want one problem that blocks: %t", runs, got, blocks)
+			t.Errorf("cluster at %s: got %+v; want one problem with Blocks = %t", runs, got, blocks)
 		}
 	}
 }
 
-// What components set by themselves, programs have to take: those of each minor version that there is a record of, and
-// of the bundles in -store.
+// The programs must accept every setting that the components generate. This is checked for each recorded minor version
+// and for the bundles in -store.
 func TestOwnSettings(t *testing.T) {
 	bundles := map[string]*bundle.Bundle{}
 	names, err := filepath.Glob("testdata/settings/*.json")
 	if err != nil || len(names) == 0 {
-		t.Fatalf("there are no records: %v", err)
+		t.Fatalf("no recorded settings: %v", err)
 	}
 	for _, f := range names {
 		bundles[f] = readSettings(t, f).bundle()
@@ -156,7 +156,7 @@ func TestOwnSettings(t *testing.T) {
 		r.Kubernetes, _ = b.Settings("kubernetes")
 		r.Etcd, _ = b.Settings("etcd")
 		if r.Kubernetes == nil || r.Etcd == nil {
-			t.Logf("the bundle of %s does not say what its programs can be told", b.Kubernetes)
+			t.Logf("the bundle of %s has no recorded settings", b.Kubernetes)
 			continue
 		}
 		bundles["the bundle of "+b.Kubernetes] = r.bundle()
@@ -190,14 +190,14 @@ func TestOwnSettings(t *testing.T) {
 		"10-kubeadm.conf", "config.yaml",
 	} {
 		if !checked[name] {
-			t.Errorf("nothing of %s was checked", name)
+			t.Errorf("no setting in %s was checked", name)
 		}
 	}
 }
 
 var ownFlag = regexp.MustCompile(`(?:^|[\s"])--([a-z0-9-]+)=([^\s"]*)`)
 
-// ownProblems says what programs do not take of a file that Kubewright writes, and whether it tells them anything.
+// ownProblems returns the settings in a generated file that the programs reject, and whether the file has any settings.
 func ownProblems(t *testing.T, f files.File, b *bundle.Bundle) (list []string, tells bool) {
 	t.Helper()
 	s := settingsCheck{bundle: b}
@@ -270,7 +270,7 @@ func settingsOf(w Input, b *bundle.Bundle) []plan.Finding {
 	return settings(c, b)
 }
 
-// The first stage of an upgrade runs by the older bundle, and must not begin if the newer one will not do.
+// The first stage of an upgrade uses the older bundle, but must not start if the newer bundle is unsuitable.
 func TestCalicoOnTheWay(t *testing.T) {
 	upgrades := 0
 	for name, r := range topologies(t) {

@@ -20,7 +20,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/files"
 )
 
-// simHost is a machine of a simulation: what is on it outlives its agents and the connections to them.
+// simHost is a simulated machine. Its state outlives its agents and their connections.
 type simHost struct {
 	fleet   *simFleet
 	name    string
@@ -28,25 +28,25 @@ type simHost struct {
 
 	mu          sync.Mutex
 	up          bool
-	changed     time.Time // when it went up or down last
+	changed     time.Time // when the machine last went up or down
 	agents      map[*simAgent]bool
-	locked      *simAgent // whose agent holds the machine's lock
+	locked      *simAgent // the agent that holds the machine's lock
 	lockedAt    time.Time
 	holder      agent.Holder
-	operations  int // that changed something, or were about to
+	operations  int // number of mutating operations, including attempted ones
 	connections int
-	restarting  bool      // its service is stopped at the moment
-	warm        time.Time // when the service answers after its last start
-	unhealthy   time.Time // since when it does not, if it does not
-	read        string    // what the service read when it was started last
-	disruptedBy string    // the run that touched the service last
+	restarting  bool      // the service is currently stopped
+	warm        time.Time // when the service becomes healthy after its last start
+	unhealthy   time.Time // since when the service has been unhealthy, if it is
+	read        string    // the configuration that the service read at its last start
+	disruptedBy string    // the run that last disrupted the service
 }
 
-// chance is a source of randomness that depends on the seed and on what it is for, not on the order in which goroutines
+// chance returns a random source that depends only on the seed and its purpose, not on the order in which goroutines
 // run.
 func chance(seed uint64, what ...any) *rand.Rand {
 	h := fnv.New64a()
-	_, _ = fmt.Fprint(h, what...) // a hash takes everything
+	_, _ = fmt.Fprint(h, what...) // writing to a hash cannot fail
 	return rand.New(rand.NewPCG(seed, h.Sum64()))
 }
 
@@ -81,14 +81,14 @@ func (h *simHost) must(err error) {
 	}
 }
 
-// serviceRuns asks systemd.
+// serviceRuns reports whether systemd shows the service as active.
 func (h *simHost) serviceRuns() bool {
 	u, err := h.machine.Env(nil).Systemd.Unit(context.Background(), service)
 	h.must(err)
 	return u.Active == "active"
 }
 
-// config is what the service reads when it is started.
+// config returns the configuration file that the service reads at startup.
 func (h *simHost) config() string {
 	r, err := h.machine.Env(nil).Files.Open("/etc/service.conf")
 	if err != nil {
@@ -99,7 +99,7 @@ func (h *simHost) config() string {
 	return string(b)
 }
 
-// answers says whether the service is healthy.
+// answers reports whether the service is healthy.
 func (h *simHost) answers() bool {
 	runs := h.serviceRuns()
 	h.mu.Lock()
@@ -107,7 +107,7 @@ func (h *simHost) answers() bool {
 	return h.up && runs && !h.restarting && !time.Now().Before(h.warm)
 }
 
-// state of the machine, without what is not Kubewright's to restore.
+// state returns the state of the machine, without the parts that Kubewright does not restore.
 func (h *simHost) state() map[string]string {
 	s := h.machine.State()
 	for key := range s {
@@ -118,7 +118,7 @@ func (h *simHost) state() map[string]string {
 	return s
 }
 
-// die takes the machine away, with its agents. It may come back.
+// die takes the machine down and kills its agents. It may come back later.
 func (h *simHost) die() {
 	h.mu.Lock()
 	h.up, h.changed, h.unhealthy = false, time.Now(), time.Now()
@@ -132,7 +132,7 @@ func (h *simHost) die() {
 	}
 }
 
-// rise brings it back, after a start or as if only its network had been gone.
+// rise brings the machine back: after a reboot if start is true, and otherwise as after a network outage.
 func (h *simHost) rise(start bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -148,7 +148,7 @@ func (h *simHost) rise(start bool) {
 	h.up, h.changed = true, time.Now()
 }
 
-// connect starts an agent, for whoever may be reached by the wire.
+// connect starts an agent for an operator and returns the connection to it.
 func (h *simHost) connect(o *simOperator) (io.ReadWriteCloser, error) {
 	h.mu.Lock()
 	h.connections++
@@ -179,7 +179,7 @@ func (h *simHost) connect(o *simOperator) (io.ReadWriteCloser, error) {
 	o.add(here)
 	h.fleet.running.Go(func() {
 		env := h.machine.Env(nil)
-		// What it ends with is told to whoever it works for, if they can hear it.
+		// The operator sees any error through the connection, if that still works.
 		_ = agent.Serve(ctx, there, agent.ServeOptions{
 			Env: resource.Env{Files: agentFiles{env.Files, a}, Systemd: agentSystemd{env.Systemd, a},
 				Kernel: agentKernel{env.Kernel, a}, Exec: env.Exec, CRI: env.CRI, Measure: env.Measure},
@@ -193,14 +193,14 @@ func (h *simHost) connect(o *simOperator) (io.ReadWriteCloser, error) {
 	return here, nil
 }
 
-// facts are what the simulation's components need.
+// facts returns the facts that the simulation's components need.
 func (h *simHost) facts(_ context.Context, env *resource.Env) (facts.Host, error) {
 	f := facts.Host{Hostname: h.name, Clock: env.Kernel.Now()}
 	f.Inventory = new(facts.Inventory)
 	for file, v := range map[string]any{files.IdentityPath: &f.Identity, agent.InventoryFile: f.Inventory} {
 		r, err := env.Files.Open(file)
 		if err != nil {
-			continue // there is none yet
+			continue // the file does not exist yet
 		}
 		b, err := io.ReadAll(r)
 		if err == nil {
@@ -217,7 +217,7 @@ func (h *simHost) facts(_ context.Context, env *resource.Env) (facts.Host, error
 	return f, nil
 }
 
-// simAgent is an agent as the machine sees it: it may be killed at any moment, and does nothing after that.
+// simAgent is an agent from the machine's point of view. It can be killed at any moment, and does nothing after that.
 type simAgent struct {
 	host     *simHost
 	operator *simOperator
@@ -251,7 +251,7 @@ func (a *simAgent) killed() bool {
 	return a.dead
 }
 
-// TryLock is flock(2): it ends with the process.
+// TryLock behaves like flock(2): the lock is released when the process ends.
 func (a *simAgent) TryLock(holder agent.Holder) (func(), *agent.Holder, error) {
 	h := a.host
 	h.mu.Lock()
@@ -272,7 +272,7 @@ func (a *simAgent) TryLock(holder agent.Holder) (func(), *agent.Holder, error) {
 	}, nil, nil
 }
 
-// fault is what happens to a machine at an operation.
+// fault is a failure that can hit a machine during an operation.
 type fault int
 
 const (
@@ -287,10 +287,10 @@ const (
 	lastFault
 )
 
-// faultEvery is how many operations there are on average from one fault on a machine to the next.
+// faultEvery is the average number of operations between faults on a machine.
 const faultEvery = 60
 
-// do is everything that an agent changes on its machine.
+// do wraps every change that an agent makes to its machine. It checks the invariants and injects faults.
 func (a *simAgent) do(id resource.ID, what string, change func() error) error {
 	h := a.host
 	h.mu.Lock()
@@ -304,11 +304,11 @@ func (a *simAgent) do(id resource.ID, what string, change func() error) error {
 	h.fleet.wrote(what, h)
 	random := chance(h.fleet.seed, h.name, "operation", n)
 	if !locked {
-		h.fleet.violated("%s: %s, but the agent of %s has not the lock", h.name, what, a.operator.id)
+		h.fleet.violated("%s: %s, but the agent of %s does not hold the lock", h.name, what, a.operator.id)
 	}
 	if own := strings.HasPrefix(id.Name, agent.Dir); !own && id.Kind != "" {
 		if id.Kind != "directory" && !h.owns(id) {
-			h.fleet.violated("%s: %s, but it is not in the list of what was put there", h.name, what)
+			h.fleet.violated("%s: %s, but the resource is not recorded in owned.json", h.name, what)
 		}
 		pause := time.Duration(random.IntN(200)) * time.Millisecond
 		if id.Name == "/usr/local/slow" {
@@ -349,7 +349,7 @@ func (a *simAgent) do(id resource.ID, what string, change func() error) error {
 	return err
 }
 
-// owns says whether the machine remembers that Kubewright put a resource there.
+// owns reports whether the machine records that Kubewright manages a resource.
 func (h *simHost) owns(id resource.ID) bool {
 	r, err := h.machine.Env(nil).Files.Open(agent.Dir + "/owned.json")
 	if err != nil {
@@ -357,8 +357,9 @@ func (h *simHost) owns(id resource.ID) bool {
 	}
 	b, err := io.ReadAll(r)
 	h.must(err)
-	// It is looked at so often that it is not worth being understood.
-	for _, id := range []resource.ID{id, fileID("/etc/systemd/system/" + id.Name)} { // a unit goes before its file
+	// This runs so often that searching the bytes is preferable to parsing the JSON.
+	// a unit is removed before its file
+	for _, id := range []resource.ID{id, fileID("/etc/systemd/system/" + id.Name)} {
 		if bytes.Contains(b, []byte(`{"id":{"kind":"`+id.Kind+`","name":"`+id.Name+`"}`)) {
 			return true
 		}
@@ -366,7 +367,7 @@ func (h *simHost) owns(id resource.ID) bool {
 	return false
 }
 
-// disrupt is a change of the service, which takes a while, and must be allowed.
+// disrupt performs a change of the service, which takes some time, and checks that the disruption is allowed.
 func (a *simAgent) disrupt(what string, change func() error) error {
 	h := a.host
 	return a.do(resource.ID{Kind: "unit", Name: service}, what, func() error {
@@ -377,7 +378,7 @@ func (a *simAgent) disrupt(what string, change func() error) error {
 		time.Sleep(time.Duration(random.IntN(4000)) * time.Millisecond)
 		var err error
 		if a.killed() {
-			err = errKilled // systemd goes on by itself, or the machine is gone
+			err = errKilled // systemd continues by itself, or the machine is down
 		}
 		if err == nil {
 			err = change()
@@ -419,7 +420,7 @@ func (f agentFiles) Link(target, name string) error {
 func (f agentFiles) Remove(name string) error {
 	id := fileID(name)
 	if i, err := f.Stat(name); err == nil && i.Type != 0 {
-		id.Kind = "directory" // one that was not there before
+		id.Kind = "directory" // a directory that did not exist before
 	}
 	return f.a.do(id, "remove "+name, func() error { return f.Files.Remove(name) })
 }

@@ -31,26 +31,28 @@ import (
 )
 
 var (
-	fleets = flag.Int("fleets", 1000, "how many fleets TestSimulation has")
+	fleets = flag.Int("fleets", 1000, "number of fleets that TestSimulation simulates")
 	seed   = flag.Uint64("seed", 0,
-		"have TestSimulation replay this fleet alone, and say what happens; 0 is all of them")
+		"replay only the fleet with this seed in TestSimulation, and log its events; 0 runs all fleets")
 )
 
-// TestSimulation has thousands of fleets live through what happens to fleets, with the real engine: sessions, runs,
-// agents and what they speak. Only machines, the network between them and time are made up. A fleet is a seed: -seed N
+// TestSimulation runs many simulated fleets through random failures with the real engine: sessions, runs, agents and
+// their protocol. Only the machines, the network and time are simulated. A seed determines each fleet, and -seed N
 // replays one.
 //
-// Hosts die and come back, connections are cut or stall, agents are killed before and after whatever they do, operators
-// are killed, interrupted, and come several at once, answers are slow, clocks jump. All along, no agent writes without
-// its machine's lock, no member of a group is disrupted that may not be, and what is put on a machine is remembered
-// there first. When the faults cease, it converges, then does nothing more, and can all be undone.
+// Hosts die and come back, connections are cut or stall, agents are killed before or after any operation, responses are
+// slow, and clocks jump. Operators are killed or interrupted, and run concurrently. Three invariants hold throughout:
+// no agent writes without its machine's lock, no group member is disrupted against the group's rules, and every change
+// is recorded on the machine before it is made. Once the faults stop, the fleet must converge, stay unchanged in a
+// further run, and be fully restored by a reset.
 func TestSimulation(t *testing.T) {
 	first, n := uint64(1), uint64(*fleets)
 	if *seed != 0 {
 		first, n = *seed, 1
 	}
-	slow := files.NewFile("/usr/local/slow", strings.Repeat("x", 70_000)) // more than one piece of what travels
-	// Garbage of many short lives: it is cheap to let it lie for a while.
+	// larger than one chunk of the transfer protocol
+	slow := files.NewFile("/usr/local/slow", strings.Repeat("x", 70_000))
+	// Many short simulations produce a lot of garbage, which is cheaper to collect less often.
 	percent := debug.SetGCPercent(800)
 	t.Cleanup(func() { debug.SetGCPercent(percent) })
 	for s := first; s < first+n; s++ {
@@ -64,7 +66,7 @@ func TestSimulation(t *testing.T) {
 	}
 }
 
-// simFleet is a cluster and all that happens to it.
+// simFleet is a simulated cluster and its history.
 type simFleet struct {
 	t        *testing.T
 	seed     uint64
@@ -73,15 +75,15 @@ type simFleet struct {
 	hosts    map[string]*simHost
 	names    []string
 	contents *fake.Contents
-	slow     files.File     // what takes long to write
-	running  sync.WaitGroup // agents
-	// manifests are the static Pods of control planes; none, unless a test says so.
+	slow     files.File     // a file that takes long to write
+	running  sync.WaitGroup // running agents
+	// manifests holds the static Pods of the control planes. It is empty unless a test sets it.
 	manifests map[string]string
 
 	mu      sync.Mutex
 	faulty  bool
 	writes  int
-	last    string // what was written last
+	last    string // the most recent write
 	started time.Time
 }
 
@@ -118,7 +120,7 @@ func (f *simFleet) faults() bool {
 	return f.faulty
 }
 
-// violated says that something happened that never may.
+// violated reports a violated invariant.
 func (f *simFleet) violated(format string, args ...any) {
 	f.t.Errorf("%v: "+format, append([]any{time.Since(f.started).Round(time.Millisecond)}, args...)...)
 }
@@ -142,7 +144,7 @@ func (f *simFleet) written() (int, string) {
 	return f.writes, f.last
 }
 
-// risesAfter brings a host back after a while, or when the faults cease.
+// risesAfter brings a host back after a random delay, or leaves it down until the faults stop.
 func (f *simFleet) risesAfter(h *simHost, random *rand.Rand) {
 	start := random.IntN(2) == 0
 	f.say("%s dies", h.name)
@@ -155,8 +157,8 @@ func (f *simFleet) risesAfter(h *simHost, random *rand.Rand) {
 	})
 }
 
-// members of the group that a host belongs to, and how many of them may be disrupted at once, and have to be healthy
-// meanwhile: what internal/converge/session.go says, in other words.
+// members returns the other hosts in a host's group, and how many of them must be healthy while it is disrupted. It
+// restates the rules of groups in session.go.
 func (f *simFleet) members(h *simHost) (others []*simHost, minHealthy int) {
 	group := h.name[:1]
 	for _, name := range f.names {
@@ -170,12 +172,12 @@ func (f *simFleet) members(h *simHost) (others []*simHost, minHealthy int) {
 	return others, minHealthy
 }
 
-// disrupt notes that an operator's agent touches the service of a host, and sees whether that is allowed. What became
-// healthy after the plan was made counts as what the plan saw.
+// disrupt records that an operator's agent disrupts the service of a host, and checks that this is allowed. A service
+// that became healthy only after the plan was made is judged as the plan saw it.
 func (f *simFleet) disrupt(h *simHost, o *simOperator) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	by := "" // what was unhealthy before is not disrupted
+	by := "" // a service that was already unhealthy does not count as disrupted
 	h.mu.Lock()
 	known := !h.warm.After(o.planned()) && !h.changed.After(o.planned())
 	h.mu.Unlock()
@@ -195,14 +197,14 @@ func (f *simFleet) disrupt(h *simHost, o *simOperator) {
 			case by == o.id && up:
 				disrupted++
 			case since.After(o.planned()):
-				healthy++ // as far as anybody can know
+				healthy++ // the run cannot know that it failed
 			}
 		}
 		if disrupted > 0 {
-			f.violated("%s: the run %s disturbs it and %d others at once", h.name, o.id, disrupted)
+			f.violated("%s: run %s disrupts this host and %d others at once", h.name, o.id, disrupted)
 		}
 		if healthy < minHealthy {
-			f.violated("%s: the run %s disrupts it while %d others are healthy, and %d have to be", h.name,
+			f.violated("%s: run %s disrupts this host while %d others are healthy; %d are required", h.name,
 				o.id, healthy,
 				minHealthy)
 		}
@@ -215,11 +217,11 @@ func (f *simFleet) disrupt(h *simHost, o *simOperator) {
 	h.restarting, h.disruptedBy = true, by
 }
 
-// simOperator is a run of the program.
+// simOperator is one run of Kubewright.
 type simOperator struct {
 	fleet *simFleet
 	id    string
-	begun sync.Map // steps of which no resource was begun yet
+	begun sync.Map // steps that have started but have not started a resource yet
 
 	mu     sync.Mutex
 	dead   bool
@@ -239,7 +241,8 @@ func (o *simOperator) planned() time.Time {
 	return o.looked
 }
 
-// kill ends the program: nothing that it still does reaches a host. The hosts may notice, or hear nothing any more.
+// kill ends the run, so that nothing it does afterwards reaches a host. If silently is true, the connections stall
+// instead of closing.
 func (o *simOperator) kill(silently bool) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -266,7 +269,7 @@ func (o *simOperator) connect(_ context.Context, h v1alpha1.Host, _ func(string)
 	return o.fleet.hosts[h.Name].connect(o)
 }
 
-// heard sees that nothing begins while another run may work.
+// onEvent checks that no step starts while another run holds a majority of the locks.
 func (o *simOperator) heard(v event.Event) {
 	if v.Kind != event.ResourceProgress {
 		o.fleet.say("%s: %s %s %s %s %s %s", o.id, v.Kind, v.Host, v.Step, v.Resource, v.Message, v.Error)
@@ -278,7 +281,7 @@ func (o *simOperator) heard(v event.Event) {
 		o.killed() {
 		return
 	}
-	const onItsWay = 3 * time.Second // what a slow connection may hold back of what is heard here
+	const onItsWay = 3 * time.Second // how long a slow connection can delay an event
 	others, coreHosts := map[string]int{}, 0
 	for _, name := range o.fleet.names {
 		if h := o.fleet.hosts[name]; name[0] == 'c' {
@@ -298,7 +301,7 @@ func (o *simOperator) heard(v event.Event) {
 	}
 }
 
-// noBlobs are for binaries and packages, which the simulation has none of.
+// noBlobs is an empty blob source. The simulation has no binaries or packages.
 type noBlobs struct{}
 
 func (noBlobs) Open(digest string) (io.ReadCloser, error) {
@@ -334,8 +337,9 @@ func (o *simOperator) reset(ctx context.Context) error {
 	return s.Reset(ctx, o.fleet.names)
 }
 
-// components are made up, of what real ones are made of: preparation, something slow, a service that is disrupted by
-// what it reads, which on workers waits for that of any one control plane, and something after it. Versions differ.
+// components returns fake components built from real resources: preparation, a slow step, a service that restarts when
+// its configuration changes, and a final step. On workers, the service waits for the service on any one control plane.
+// The resources differ by version.
 func (o *simOperator) components(version int) converge.Components {
 	return func(w converge.Input) ([]plan.Step, []plan.Finding) {
 		o.mu.Lock()
@@ -354,7 +358,7 @@ func (o *simOperator) components(version int) converge.Components {
 			prepare := plan.Step{StepID: id("prepare"), Requires: w.After(h.Name), Resources: []resource.Resource{
 				files.NewFile("/etc/found.conf", "as it shall be\n"),
 				kernel.Module{Name: "br_netfilter"},
-				// after it: a reset that a boot cuts off must not have it loaded again
+				// after the module, so that a reboot during a reset does not load the module again
 				files.NewFile("/etc/modules-load.d/sim.conf", "br_netfilter\n"),
 				kernel.Sysctl{Name: "net.ipv4.ip_forward", Value: "1"},
 				kernel.Sysctl{Name: "net.bridge.bridge-nf-call-iptables", Value: "1", Module: "br_netfilter"},
@@ -391,7 +395,7 @@ func (o *simOperator) components(version int) converge.Components {
 	}
 }
 
-// live is the life of a fleet.
+// live runs the whole simulation of a fleet.
 func (f *simFleet) live() {
 	defer f.running.Wait()
 	before := map[string]map[string]string{}
@@ -419,7 +423,7 @@ func (f *simFleet) live() {
 	f.mu.Lock()
 	f.faulty = false
 	f.mu.Unlock()
-	f.say("the faults cease")
+	f.say("the faults stop")
 	for _, name := range f.names {
 		f.hosts[name].rise(f.random.IntN(2) == 0)
 	}
@@ -442,23 +446,23 @@ func (f *simFleet) live() {
 	}
 	o := &simOperator{fleet: f, id: "reset-2"}
 	if err := o.reset(context.Background()); err != nil {
-		f.violated("nothing goes wrong any more, but reset says: %v", err)
+		f.violated("reset fails without faults: %v", err)
 	}
 	for _, name := range f.names {
 		after := f.hosts[name].state()
 		for _, key := range slices.Sorted(maps.Keys(before[name])) {
 			if after[key] != before[name][key] {
-				f.violated("%s is not as it was: %s is %q, was %q", name, key, after[key], before[name][key])
+				f.violated("%s was not restored: %s is %q, was %q", name, key, after[key], before[name][key])
 			}
 			delete(after, key)
 		}
 		for key := range after {
-			f.violated("%s is not as it was: there is still %s", name, key)
+			f.violated("%s was not restored: %s still exists", name, key)
 		}
 	}
 }
 
-// operate is a run, which may be killed or interrupted.
+// operate performs one run, which may be killed or interrupted.
 func (f *simFleet) operate(i, version int) {
 	random := chance(f.seed, "operator", i)
 	time.Sleep(time.Duration(random.IntN(20)) * time.Second)
@@ -475,7 +479,7 @@ func (f *simFleet) operate(i, version int) {
 	case 2:
 		end = time.AfterFunc(after, func() { f.say("%s is interrupted", o.id); cancel() })
 	default:
-		// Whoever waits for another run gives up at last.
+		// A run that waits for another one eventually gives up.
 		end = time.AfterFunc(30*time.Minute, cancel)
 	}
 	defer end.Stop()
@@ -483,7 +487,7 @@ func (f *simFleet) operate(i, version int) {
 	f.say("%s ends: %v", o.id, err)
 }
 
-// drift is what others do to machines between runs.
+// drift makes manual changes to the machines between runs.
 func (f *simFleet) drift(i int) {
 	for _, name := range f.names {
 		h, random := f.hosts[name], chance(f.seed, name, "drift", i)
@@ -508,7 +512,7 @@ func (f *simFleet) drift(i int) {
 	}
 }
 
-// converges says whether runs come to an end at which nothing is left to do.
+// converges checks that runs without faults reach a state in which no changes remain.
 func (f *simFleet) converges(version int) {
 	for i := 1; ; i++ {
 		o := &simOperator{fleet: f, id: fmt.Sprintf("calm-%d", i)}
@@ -518,24 +522,24 @@ func (f *simFleet) converges(version int) {
 		}
 		f.say("%s: %v", o.id, err)
 		if i == 3 {
-			f.violated("nothing goes wrong any more, but after %d runs it has not converged: %v", i, err)
+			f.violated("no convergence after %d runs without faults: %v", i, err)
 			return
 		}
 	}
 	n, _ := f.written()
 	o := &simOperator{fleet: f, id: "idle"}
 	if err := o.apply(context.Background(), version); err != nil {
-		f.violated("all is as it shall be, but apply says: %v", err)
+		f.violated("apply fails on a converged fleet: %v", err)
 	}
 	if m, last := f.written(); m != n {
-		f.violated("all was as it shall be, but apply changed %d things, last: %s", m-n, last)
+		f.violated("apply made %d changes to a converged fleet, the last: %s", m-n, last)
 	}
 	for _, name := range f.names {
 		if !f.hosts[name].answers() {
-			f.violated("apply is content, but %s of %s does not answer", service, name)
+			f.violated("apply succeeded, but %s on %s does not respond", service, name)
 		}
 		if h := f.hosts[name]; h.read != h.config() {
-			f.violated("apply is content, but %s of %s works by %q, and its file says %q", service, name, h.read,
+			f.violated("apply succeeded, but %s on %s runs with %q while its file has %q", service, name, h.read,
 				h.config())
 		}
 	}

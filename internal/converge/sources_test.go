@@ -23,7 +23,8 @@ const (
 	peerSettingsFile   = "r/etc/kubewright-registry/settings.json"
 )
 
-// multihomed is a cluster whose host e has three addresses. Its internal address is the second of its subnet.
+// multihomed is a cluster in which host e has three addresses. Its internal address is the second one that it has in
+// that subnet.
 type multihomed struct {
 	*testing.T
 	cluster *cluster.Cluster

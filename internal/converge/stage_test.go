@@ -9,9 +9,9 @@ import (
 	"github.com/kubewright/kubewright/internal/facts"
 )
 
-// TestStages holds which bundles a cluster goes on with, by its API servers ("v1.37.1 as 1.36", or ? for a control
-// plane that does not answer, with + where etcd is of 3.7) and the version in its file. What blocks stands behind an
-// exclamation mark.
+// TestStages checks which bundles a cluster uses next, given its API servers and the version in its file. In servers,
+// "v1.37.1/1.36" emulates 1.36, "?" is an unreachable control plane, and a "+" suffix means etcd 3.7. An expected
+// message that starts with "!" must block.
 func TestStages(t *testing.T) {
 	var all []*bundle.Bundle
 	for _, v := range []string{"v1.38.0", "v1.37.3", "v1.37.1", "v1.36.8", "v1.36.4", "v1.34.9"} {
@@ -25,31 +25,31 @@ func TestStages(t *testing.T) {
 		{"a newer patch", "v1.37.1 v1.37.3 v1.37.1", "v1.37.3", "v1.37.3", "v1.37.1 becomes v1.37.3"},
 		{"a newer patch, resumed", "v1.37.3 v1.37.1 v1.37.1", "v1.37.3", "v1.37.3", "With v1.37.1 in the cluster file"},
 		{"an older patch", "v1.37.3 v1.37.3 v1.37.3", "v1.37.1", "v1.37.1", "v1.37.3 becomes v1.37.1"},
-		{"a newer bundle, and nobody asked", "v1.37.1 v1.37.1 v1.37.1", "", "v1.38.0", "!nobody asked for an upgrade"},
+		{"a newer bundle, but no upgrade requested", "v1.37.1 v1.37.1 v1.37.1", "", "v1.38.0", "!nobody asked for an upgrade"},
 		{"minor, begins", "v1.36.8 v1.36.8 v1.36.8", "v1.37.3", "v1.36.8, ahead v1.37.3",
 			"v1.36.8 becomes v1.37.3 in two stages"},
 		{"minor, in the middle", "v1.37.3/1.36 v1.36.8 v1.36.8", "v1.37.3", "v1.36.8, ahead v1.37.3", "in two stages"},
-		{"minor, all have the programs", "v1.37.3/1.36 v1.37.3/1.36 v1.37.3/1.36", "v1.37.3", "v1.37.3",
+		{"minor, all have the new binaries", "v1.37.3/1.36 v1.37.3/1.36 v1.37.3/1.36", "v1.37.3", "v1.37.3",
 			"only a backup leads back to 1.36"},
-		{"minor, one does not answer", "v1.37.3/1.36 ? v1.37.3/1.36", "v1.37.3", "v1.36.8, ahead v1.37.3",
+		{"minor, one is unreachable", "v1.37.3/1.36 ? v1.37.3/1.36", "v1.37.3", "v1.36.8, ahead v1.37.3",
 			"waits: of cp2"},
 		{"minor, soaks", "v1.37.3/1.36 v1.37.3/1.36 v1.37.3/1.36", "v1.37.3\nupgrade: {soak: 2h30m}",
 			"v1.36.8, ahead v1.37.3", "waits for another 1h30m0s"},
 		{"minor, has soaked", "v1.37.3/1.36 v1.37.3/1.36 v1.37.3/1.36", "v1.37.3\nupgrade: {soak: 30m}", "v1.37.3",
 			"from now on"},
-		{"minor, one does not answer any more", "v1.37.3 ? v1.37.3/1.36", "v1.37.3", "v1.37.3", "from now on"},
-		{"minor, back", "v1.37.3/1.36 v1.37.3/1.36 v1.36.8", "v1.36.8", "v1.36.8", "becomes v1.36.8"},
-		{"minor, too late to go back", "v1.37.3/1.36 v1.37.3 v1.37.3/1.36", "v1.36.8", "v1.36.8",
+		{"minor, one becomes unreachable", "v1.37.3 ? v1.37.3/1.36", "v1.37.3", "v1.37.3", "from now on"},
+		{"minor, rollback", "v1.37.3/1.36 v1.37.3/1.36 v1.36.8", "v1.36.8", "v1.36.8", "becomes v1.36.8"},
+		{"minor, too late to roll back", "v1.37.3/1.36 v1.37.3 v1.37.3/1.36", "v1.36.8", "v1.36.8",
 			"!may not be able to read"},
-		{"minor, etcd went ahead", "v1.37.3/1.36+ v1.37.3/1.36 v1.37.3/1.36", "v1.37.3\nupgrade: {soak: 2h}", "v1.37.3",
+		{"minor, etcd already upgraded", "v1.37.3/1.36+ v1.37.3/1.36 v1.37.3/1.36", "v1.37.3\nupgrade: {soak: 2h}", "v1.37.3",
 			"from now on"},
 		{"minor, too late for etcd", "v1.37.3/1.36+ v1.37.3/1.36 v1.37.3/1.36", "v1.36.8", "v1.36.8",
 			"!cannot read its data"},
-		{"one was off when the others went back", "v1.36.8 v1.37.3+ v1.36.8", "v1.36.8", "v1.36.8", "!it was off"},
+		{"one was down during the rollback", "v1.36.8 v1.37.3+ v1.36.8", "v1.36.8", "v1.36.8", "!it was off"},
 		{"an older minor", "v1.38.0 v1.38.0 v1.38.0", "v1.37.3", "v1.37.3", "!may not be able to read"},
 		{"two minors", "v1.36.4 v1.36.4 v1.36.4", "v1.38.0", "v1.36.4, ahead v1.37.3",
 			"v1.36.4 becomes v1.37.3 in two stages"},
-		{"two minors, the way", "v1.36.4 v1.36.4 v1.36.4", "v1.38.0", "v1.36.4, ahead v1.37.3",
+		{"two minors, the upgrade path", "v1.36.4 v1.36.4 v1.36.4", "v1.38.0", "v1.36.4, ahead v1.37.3",
 			"goes 1.36 → v1.37.3 → v1.38.0"},
 		{"two minors, after the first", "v1.37.3 v1.37.3 v1.37.3", "v1.38.0", "v1.37.3, ahead v1.38.0",
 			"v1.37.3 becomes v1.38.0"},
@@ -58,7 +58,7 @@ func TestStages(t *testing.T) {
 		{"a patch whose bundle is older", "v1.36.9 v1.36.9 v1.36.9", "v1.37.3", "v1.37.3",
 			"!no bundle of Kubernetes 1.36.9"},
 		{"a minor without a bundle", "v1.34.9 v1.34.9 v1.34.9", "v1.37.3", "v1.37.3", "!no bundle of Kubernetes 1.35,"},
-		{"no bundle to go back by", "v1.35.2 v1.35.2 v1.35.2", "v1.36.8", "v1.36.8", "!no bundle of Kubernetes 1.35.2"},
+		{"no bundle for a rollback", "v1.35.2 v1.35.2 v1.35.2", "v1.36.8", "v1.36.8", "!no bundle of Kubernetes 1.35.2"},
 	} {
 		servers, file := strings.Fields(c.servers), planesFile
 		if c.wanted != "" {
@@ -102,26 +102,26 @@ func TestStages(t *testing.T) {
 		if stage != c.stage || (says == "") != (c.says == "") ||
 			!strings.Contains(says, strings.TrimPrefix(c.says, "!")) ||
 			strings.HasPrefix(says, "!") != strings.HasPrefix(c.says, "!") {
-			t.Errorf("%s: it is %s, and says %q; want %s, and %q", c.name, stage, says, c.stage, c.says)
+			t.Errorf("%s: got stage %s and message %q; want %s and %q", c.name, stage, says, c.stage, c.says)
 		}
 	}
 }
 
-// An upgrade that stopped at a node must not take the control planes a minor version further with the next apply.
+// If an upgrade stopped at a node, the next apply must not move the control planes to yet another minor version.
 func TestNodesComeBeforeTheNextMinor(t *testing.T) {
 	w := runningAt(t, "v1.36.8", "kubernetesVersion: v1.37.1\n")
 	w.Bundles = []*bundle.Bundle{everything(), everythingOf("v1.36.8")}
 	w.Hosts["w1"] = facts.Host{Kubernetes: facts.Kubernetes{KubeletVersion: "v1.35.12"}}
 	if got, says := w.stage(w.Bundles[0]); got != (stage{bundle: w.Bundles[1]}) {
-		t.Errorf("beside an older kubelet it says %v", says)
+		t.Errorf("with an older kubelet, got the wrong stage and findings %v", says)
 	}
 	delete(w.Hosts, "w1")
 	if got, says := w.stage(w.Bundles[0]); got.ahead == nil {
-		t.Errorf("beside a worker that is off it says %v", says)
+		t.Errorf("with an unreachable worker, got the wrong stage and findings %v", says)
 	}
 }
 
-// After a failure, apply must not offer a cluster file that it would refuse.
+// After a failure, apply must not suggest a cluster file that it would then refuse.
 func TestChangesMinor(t *testing.T) {
 	for server, want := range map[string]bool{"v1.36.4": false, "v1.36.8": false, "v1.37.3": true} {
 		w := wishOf(t, planesFile, func(_ string, f *facts.Host) {
@@ -129,7 +129,7 @@ func TestChangesMinor(t *testing.T) {
 				Manifests: map[string]string{"kube-apiserver.yaml": "registry.k8s.io/kube-apiserver:" + server}}
 		})
 		if got := changesMinor(w.Cluster, w.Hosts); got != want {
-			t.Errorf("with API servers of %s: %v", server, got)
+			t.Errorf("with API servers at %s: got %v", server, got)
 		}
 	}
 }

@@ -19,10 +19,10 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
 )
 
-// everything is a bundle with all that a cluster needs.
+// everything returns a bundle with everything that a cluster needs.
 func everything() *bundle.Bundle { return everythingOf("v1.37.1") }
 
-// everythingOf is that of another version of Kubernetes.
+// everythingOf is like everything, for another Kubernetes version.
 func everythingOf(version string) *bundle.Bundle {
 	etcd := "3.7.3-0"
 	if minor(version) < 37 {
@@ -48,7 +48,7 @@ func everythingOf(version string) *bundle.Bundle {
 	return b
 }
 
-// debian is a plain machine.
+// debian returns the facts of a fresh Debian machine.
 func debian(h v1alpha1.Host) facts.Host {
 	return facts.Host{
 		BootID: "boot-" + h.Name, Hostname: h.Name, OS: facts.OS{ID: "debian", Version: "12",
@@ -60,14 +60,14 @@ func debian(h v1alpha1.Host) facts.Host {
 	}
 }
 
-// standard are the steps and problems of a cluster of which some hosts are as they are told, and the rest are plain
-// machines; those in unreachable did not answer.
+// standard returns the steps and findings of the test cluster. Hosts named in is get those Kubernetes facts, hosts in
+// unreachable get none, and the rest are fresh machines.
 func standard(t *testing.T, is map[string]facts.Kubernetes, unreachable ...string) ([]plan.Step, []plan.Finding) {
 	t.Helper()
 	c := ringCluster(t, "")
 	w := Input{Cluster: c, Hosts: map[string]facts.Host{}}
 	for i, h := range c.Hosts {
-		c.Hosts[i].InternalAddresses = []string{h.Address} // as a session finds them out
+		c.Hosts[i].InternalAddresses = []string{h.Address} // as a session would detect them
 		if slices.Contains(unreachable, h.Name) {
 			continue
 		}
@@ -83,7 +83,7 @@ func standard(t *testing.T, is map[string]facts.Kubernetes, unreachable ...strin
 	return steps, problems
 }
 
-// blocking are the problems that block.
+// blocking returns the blocking findings as strings.
 func blocking(problems []plan.Finding) (list []string) {
 	for _, p := range problems {
 		if p.Blocks {
@@ -93,7 +93,7 @@ func blocking(problems []plan.Finding) (list []string) {
 	return list
 }
 
-// hostsOf are those that have a step.
+// hostsOf returns the hosts that have a step with the given name.
 func hostsOf(steps []plan.Step, name string) (hosts []string) {
 	for _, s := range steps {
 		if s.Name == name {
@@ -103,7 +103,7 @@ func hostsOf(steps []plan.Step, name string) (hosts []string) {
 	return hosts
 }
 
-// runningHosts is a machine of a running cluster, with all keys if it is a control plane.
+// runningHosts returns the facts of a control plane, with all keys, and of a worker in a running cluster.
 func runningHosts(t *testing.T) (plane, worker facts.Kubernetes) {
 	t.Helper()
 	keys := madeFor(t, ringCluster(t, ""))
@@ -119,24 +119,25 @@ func runningHosts(t *testing.T) (plane, worker facts.Kubernetes) {
 func TestStandardOfANewCluster(t *testing.T) {
 	steps, problems := standard(t, nil)
 	if got := blocking(problems); len(got) > 0 {
-		t.Errorf("in the way stands %q", got)
+		t.Errorf("unexpected blockers: %q", got)
 	}
 	planes, all := []string{"cp1", "cp2", "cp3"}, []string{"cp1", "cp2", "cp3", "w1", "w2"}
 	for name, want := range map[string][]string{etcd.Step: planes, etcd.Formed: planes, controlplane.Step: planes,
 		kubelet.Step:        all,
 		clusterobjects.Join: {"cp1"}, clusterobjects.Roles: {"cp1"}} {
 		if got := hostsOf(steps, name); !slices.Equal(got, want) {
-			t.Errorf("the step %s is one of %q; want %q", name, got, want)
+			t.Errorf("step %s runs on %q; want %q", name, got, want)
 		}
 	}
 	for _, o := range objects(steps) {
 		if !o.API.New {
-			t.Errorf("%s is of an API that has to be there already", o.ID())
+			t.Errorf("%s expects an existing API", o.ID())
 		}
 	}
 }
 
-// A kubelet that is healthy ends and starts static Pods; one that is not comes before them.
+// A healthy kubelet is updated after the static Pods, which it has to stop and start. An unhealthy kubelet is repaired
+// first.
 func TestStandardOrdersKubelets(t *testing.T) {
 	healthy, worker := runningHosts(t)
 	noKubelet, noAPI := healthy, healthy
@@ -144,7 +145,7 @@ func TestStandardOrdersKubelets(t *testing.T) {
 	steps, problems := standard(t, map[string]facts.Kubernetes{"cp1": healthy, "cp2": noKubelet, "cp3": noAPI,
 		"w1": worker, "w2": worker})
 	if got := blocking(problems); len(got) > 0 {
-		t.Errorf("in the way stands %q", got)
+		t.Errorf("unexpected blockers: %q", got)
 	}
 	waits := func(host, step, other string) bool {
 		i := slices.IndexFunc(steps, func(s plan.Step) bool { return s.StepID == plan.StepID{Host: host, Name: step} })
@@ -155,12 +156,12 @@ func TestStandardOrdersKubelets(t *testing.T) {
 	for host, last := range map[string]bool{"cp1": true, "cp2": false, "cp3": false} {
 		if waits(host, kubelet.Step, controlplane.Step) != last || waits(host, etcd.Step, kubelet.Step) == last ||
 			waits(host, controlplane.Step, kubelet.Step) == last {
-			t.Errorf("%s: whether its kubelet comes last is not %t", host, last)
+			t.Errorf("%s: want the kubelet to come last = %t", host, last)
 		}
 	}
 }
 
-// kubeadm knows what it would take away else when it upgrades.
+// kubeadm-config holds the settings that an upgrade with kubeadm would otherwise remove.
 func TestKubeadmIsTold(t *testing.T) {
 	steps, _ := standard(t, nil)
 	for _, o := range objects(steps) {
@@ -171,7 +172,7 @@ func TestKubeadmIsTold(t *testing.T) {
 			"name: encryption-provider-config", "hostPath: /etc/kubernetes/encryption.yaml", "pathType: File",
 			"hostPath: /var/log/kubernetes/audit", "name: node-cidr-mask-size", "name: quota-backend-bytes"} {
 			if !strings.Contains(string(o.Object), want) {
-				t.Errorf("there is no %s in %s", want, o.Object)
+				t.Errorf("%s is missing from %s", want, o.Object)
 			}
 		}
 		return
@@ -190,32 +191,32 @@ func objects(steps []plan.Step) (list []kubeapi.Object) {
 	return list
 }
 
-// A control plane that does not answer stops nobody else, and nothing is built on it.
+// An unreachable control plane does not block other hosts, and no step relies on it.
 func TestStandardWithAnUnreachableControlPlane(t *testing.T) {
 	plane, worker := runningHosts(t)
 	steps, problems := standard(t, map[string]facts.Kubernetes{"cp2": plane, "cp3": plane, "w1": worker, "w2": worker},
 		"cp1")
 	if got := blocking(problems); len(got) > 0 {
-		t.Errorf("in the way stands %q", got)
+		t.Errorf("unexpected blockers: %q", got)
 	}
 	for name, want := range map[string][]string{etcd.Step: {"cp2", "cp3"}, controlplane.Step: {"cp2", "cp3"},
 		kubelet.Step: {"cp2", "cp3", "w1", "w2"}, clusterobjects.Roles: {"cp2"}} {
 		if got := hostsOf(steps, name); !slices.Equal(got, want) {
-			t.Errorf("the step %s is one of %q; want %q", name, got, want)
+			t.Errorf("step %s runs on %q; want %q", name, got, want)
 		}
 	}
 	for _, o := range objects(steps) {
 		if o.API.New || o.API.Servers[0] != "10.0.0.12:6443" {
-			t.Errorf("%s is of the API at %v, a new one: %t", o.ID(), o.API.Servers, o.API.New)
+			t.Errorf("%s uses the API at %v, new: %t", o.ID(), o.API.Servers, o.API.New)
 		}
 	}
-	// A new cluster, though, waits for all.
+	// A new cluster, however, waits for all control planes.
 	if _, problems := standard(t, nil, "cp1"); len(blocking(problems)) == 0 {
-		t.Error("a new cluster is made without one of its control planes")
+		t.Error("a new cluster is created without one of its control planes")
 	}
 	if steps, problems := standard(t, map[string]facts.Kubernetes{"w1": worker}, "cp1", "cp2",
 		"cp3"); len(blocking(problems)) == 0 || len(objects(steps)) > 0 {
-		t.Errorf("without control planes there are %d objects, and %q is in the way", len(objects(steps)), problems)
+		t.Errorf("without control planes, got %d objects and findings %q", len(objects(steps)), problems)
 	}
 }
 
@@ -227,9 +228,9 @@ func TestExecutor(t *testing.T) {
 		want  string
 	}{
 		{"nobody", nil, ""},
-		{"workers alone", map[string]facts.Host{"w1": ready}, ""},
+		{"only workers", map[string]facts.Host{"w1": ready}, ""},
 		{"none is ready", map[string]facts.Host{"cp1": {}, "cp2": {}}, "cp1"},
-		{"the second answered alone", map[string]facts.Host{"cp2": {}}, "cp2"},
+		{"only the second is reachable", map[string]facts.Host{"cp2": {}}, "cp2"},
 		{"the last is ready", map[string]facts.Host{"cp1": {}, "cp2": {}, "cp3": ready}, "cp3"},
 		{"all are ready", map[string]facts.Host{"cp1": ready, "cp2": ready, "cp3": ready}, "cp1"},
 	} {

@@ -43,7 +43,7 @@ hosts:
 
 var statusNow = time.Date(2026, 11, 27, 12, 0, 0, 0, time.UTC)
 
-// world is what is seen of a cluster that is healthy; tests break it.
+// world holds the status data of a healthy cluster, which tests then modify.
 type world struct {
 	seen
 	nodes    []kubeapi.NodeFound
@@ -52,7 +52,7 @@ type world struct {
 	pods     map[string][]container.StaticPodFound
 	members  map[string]etcd.Status
 	certs    map[string][]credential.CertificateFound
-	saved    etcdmember.BackupsFound // on each control plane
+	saved    etcdmember.BackupsFound // reported by each control plane
 }
 
 func newWorld(t *testing.T) *world {
@@ -114,13 +114,13 @@ func newWorld(t *testing.T) *world {
 	return w
 }
 
-// quiet has a host not answer.
+// makeUnreachable makes a host unreachable.
 func (w *world) quiet(host string) {
 	delete(w.hosts, host)
 	w.missing[host] = host + ": dialling 10.0.0.1:22: no route to host"
 }
 
-// down has the API not be ready anywhere, and say of nothing.
+// stopAPI makes all API servers unready, so that no data from the API is available.
 func (w *world) down() {
 	for name, f := range w.hosts {
 		f.Kubernetes.API = false
@@ -152,7 +152,7 @@ func (w *world) look() Status {
 	return w.status()
 }
 
-// TestStatus also shows what programs read: the fields of these files stay.
+// The golden files of TestStatus also pin the JSON fields, which other programs read.
 func TestStatus(t *testing.T) {
 	for _, c := range []struct {
 		name    string
@@ -245,14 +245,15 @@ func TestStatus(t *testing.T) {
 			c.breaks(w)
 			s := w.look()
 			if s.Healthy != c.healthy {
-				t.Errorf("well is %t", s.Healthy)
+				t.Errorf("Healthy is %t", s.Healthy)
 			}
 			golden(t, "status-"+c.name+".json", s)
 		})
 	}
 }
 
-// A second manifest of a Pod of Kubewright's is wrong until "apply" sets it aside; one of somebody else's is his.
+// A second manifest of one of Kubewright's Pods is an error until apply moves it aside. For any other Pod it is only a
+// warning.
 func TestSecondManifests(t *testing.T) {
 	for _, c := range []struct {
 		ours           bool
@@ -267,7 +268,7 @@ func TestSecondManifests(t *testing.T) {
 		s := w.look()
 		if s.Healthy == c.ours || len(s.Findings) != 1 || string(s.Findings[0].Severity) != c.severe ||
 			s.Findings[0].Remedy != c.remedy {
-			t.Errorf("of Kubewright's (%t): well is %t, and it finds %+v", c.ours, s.Healthy, s.Findings)
+			t.Errorf("ours = %t: got Healthy %t and findings %+v", c.ours, s.Healthy, s.Findings)
 		}
 	}
 }
@@ -317,13 +318,12 @@ func TestEtcdText(t *testing.T) {
 		w := newWorld(t)
 		c.breaks(w)
 		if got := w.look().Etcd.Text(); got != c.want {
-			t.Errorf("it says %q, want %q", got, c.want)
+			t.Errorf("got %q, want %q", got, c.want)
 		}
 	}
 }
 
-// A report that failed is not known, whatever it is about; a host that is lost in the middle is one that does not
-// answer.
+// A failed report gives the state unknown. A host that is lost midway counts as unreachable.
 func TestWhatCouldNotBeFoundOut(t *testing.T) {
 	w := newWorld(t)
 	w.look()
@@ -337,7 +337,7 @@ func TestWhatCouldNotBeFoundOut(t *testing.T) {
 	p := s.ControlPlanes[0]
 	if p.APIServer.State != Healthy || p.Scheduler.State != Unknown || s.Etcd.Members[0].State != Unknown ||
 		s.Endpoint.Balancers[0].State != Unknown {
-		t.Errorf("it is %+v, %+v, %+v", p, s.Etcd.Members[0], s.Endpoint.Balancers[0])
+		t.Errorf("got %+v, %+v, %+v", p, s.Etcd.Members[0], s.Endpoint.Balancers[0])
 	}
 	for _, want := range []string{"the connection to the host was lost: the agent was lost: reset",
 		"the state of kube-scheduler is unknown: the runtime does not answer",
@@ -352,7 +352,7 @@ func TestWhatCouldNotBeFoundOut(t *testing.T) {
 	}
 }
 
-// The probes of a load balancer are looked for by their names.
+// Status looks up the probes of a load balancer by name.
 func TestBalancerProbes(t *testing.T) {
 	w := newWorld(t)
 	for _, p := range loadbalancer.Probes(w.cluster, *w.cluster.Host("w1")) {
@@ -362,7 +362,7 @@ func TestBalancerProbes(t *testing.T) {
 	}
 }
 
-// What apply waits for in the cluster, a status looks at.
+// Status checks every workload that apply waits for.
 func TestStatusLooksAtWhatApplyEnsures(t *testing.T) {
 	w := newWorld(t)
 	b := &bundle.Bundle{Kubernetes: "v1.37.1"}
@@ -387,11 +387,11 @@ func TestStatusLooksAtWhatApplyEnsures(t *testing.T) {
 	slices.Sort(ensured)
 	slices.Sort(looked)
 	if !slices.Equal(ensured, looked) {
-		t.Errorf("apply ensures\n%q, and a status looks at\n%q", ensured, looked)
+		t.Errorf("apply ensures\n%q, but status checks\n%q", ensured, looked)
 	}
 }
 
-// Status asks the runtime and the kubelet what their steps ensure, and reports one failure of each.
+// Status runs the probes that the runtime and kubelet steps ensure, and reports one failure for each component.
 func TestStatusReportsTheFirstFailedProbe(t *testing.T) {
 	steps, _ := Standard(everything())(topologies(t)["3 control planes, 2 workers"].wish(t))
 	for _, name := range []string{runtime.Step, kubelet.Step} {
@@ -407,7 +407,7 @@ func TestStatusReportsTheFirstFailedProbe(t *testing.T) {
 	}
 }
 
-// A scheduler that hangs has a running container.
+// A hung scheduler still has a running container, so status has to probe it.
 func TestStatusAsksTheScheduler(t *testing.T) {
 	w := newWorld(t)
 	_, probes := w.all.Health(w.cluster, *w.cluster.Host("cp2"))
@@ -417,6 +417,6 @@ func TestStatusAsksTheScheduler(t *testing.T) {
 		}
 	}
 	if s := w.look(); s.Healthy || s.ControlPlanes[1].Scheduler.State != Unhealthy || len(s.Findings) != 1 {
-		t.Errorf("it is %+v, and the findings are %v", s.ControlPlanes[1].Scheduler, s.Findings)
+		t.Errorf("got %+v and findings %v", s.ControlPlanes[1].Scheduler, s.Findings)
 	}
 }

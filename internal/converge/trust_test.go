@@ -61,7 +61,7 @@ func planReported(t *testing.T, w Input, at map[string]facts.Host) (in plan.Inpu
 			err := env.Files.Write("/proc/sys/kernel/random/boot_id", resource.Attributes{}, strings.NewReader("x\n"))
 			here, there := net.Pipe()
 			go func() {
-				_ = agent.Serve(t.Context(), there, agent.ServeOptions{Env: *env, // it ends with the session
+				_ = agent.Serve(t.Context(), there, agent.ServeOptions{Env: *env, // ends with the session
 					Facts: func(context.Context, *resource.Env) (facts.Host, error) { return at[h.Address], nil }})
 			}()
 			return here, err
@@ -137,7 +137,7 @@ func TestOnlyControlPlanesDecideWhichHostsLeave(t *testing.T) {
 	}
 }
 
-// A recorded claim would keep the other host from being removed when it leaves the cluster file later.
+// A recorded claim would prevent the other host from being removed when it is later dropped from the cluster file.
 func TestMachineIDOfAnotherHostIsNotRecorded(t *testing.T) {
 	c, c1 := model(t), of("c1", "x")
 	c1.Inventory = inventoryWith(c)
@@ -181,7 +181,8 @@ func TestHostsStayTrustedUntilTheirMemberIsRemoved(t *testing.T) {
 	}
 }
 
-// A former control plane may be believed about its own CA keys, so that they are removed. They do not count as a copy.
+// A former control plane is trusted about its own CA keys, so that they are removed from it. They do not count as a
+// surviving copy.
 func TestCAKeysOnAWorker(t *testing.T) {
 	w := topologies(t)["running, nothing changes"].wish(t)
 	f := w.Hosts["w1"]

@@ -25,15 +25,19 @@ import (
 	"github.com/kubewright/kubewright/internal/run"
 )
 
-var upgrades = flag.Int("upgrades", 200, "how many fleets TestUpgradeOfFleets upgrades")
+var upgrades = flag.Int("upgrades", 200, "number of fleets that TestUpgradeOfFleets upgrades")
 
-// TestUpgradeOfFleets upgrades fleets to another patch with the real steps, their order, groups and the engine. Only
-// machines and time are made up: hosts die in the middle, and come back before a later run; the disk of a worker is
-// full; the first new API server does not start for a while. At no moment is a kubelet of a worker newer than an API
-// server, or restarted while there is none, a kubelet restarted while static Pods of its host are replaced, or
-// kube-proxy rolled out before images are where they can be. Half of them go to another minor version: no API server
-// behaves as the new one before all have its binaries and there is a backup, and no kubelet becomes one of it before
-// its node is drained, of which there are never too many. In the end all is done that can be.
+// TestUpgradeOfFleets upgrades simulated fleets with the real steps, order, groups and engine. Only machines and time
+// are simulated: hosts die midway and come back before a later run, a worker's disk is full, and the first upgraded API
+// server fails to start for a while.
+//
+// The following must never happen: a worker's kubelet is newer than an API server, or restarts while no API server
+// runs; a kubelet restarts while its host's static Pods are being replaced; kube-proxy rolls out before the reachable
+// hosts have its image.
+//
+// Half of the fleets get a patch upgrade and half a minor upgrade. In a minor upgrade, no API server stops emulating
+// the old version until all have the new binaries and a backup exists, no kubelet is upgraded before its node is
+// drained, and the number of drained nodes stays within the limit. In the end, all work that is possible must be done.
 func TestUpgradeOfFleets(t *testing.T) {
 	plane, worker := runningHosts(t)
 	for seed := range uint64(*upgrades) {
@@ -55,7 +59,7 @@ func TestUpgradeOfFleets(t *testing.T) {
 					clear(f.dead)
 				}
 				f.calm, f.sick = true, false
-				for range 3 { // an upgrade to another minor version has two stages
+				for range 3 { // a minor upgrade has two stages
 					f.apply()
 				}
 				steps, _ := f.steps()
@@ -63,14 +67,14 @@ func TestUpgradeOfFleets(t *testing.T) {
 					return f.full != "" && strings.HasPrefix(s, f.full+" ") || strings.HasSuffix(s, " "+f.full)
 				})
 				if len(left) > 0 {
-					t.Errorf("without faults, these are left: %v", left)
+					t.Errorf("these steps remain after runs without faults: %v", left)
 				}
 			})
 		})
 	}
 }
 
-// upgradeFleet is a cluster whose API servers are of an older patch than its bundle.
+// upgradeFleet is a cluster whose API servers are older than its bundle.
 type upgradeFleet struct {
 	t             *testing.T
 	random        *rand.Rand
@@ -79,20 +83,20 @@ type upgradeFleet struct {
 	names         []string
 	members       map[string]string // addresses of etcd members
 	calm          bool
-	full          string // a host whose disk is; empty if there is none
-	sick          bool   // the API server of cp1 does not start, if it is of the new version
-	minor         bool   // they are of an older minor version
-	// versions of API servers, as facts have them, with the minor version that they behave as behind a slash
+	full          string // a host whose disk is full; empty if there is none
+	sick          bool   // the upgraded API server on cp1 fails to start
+	minor         bool   // the upgrade is to a new minor version
+	// serves holds the version of each API server, followed by a slash and the emulated minor version if there is one.
 	serves   map[string]string
-	next     string          // what they are to be of now
-	cordoned map[string]bool // nodes that were drained and are not back yet
+	next     string          // the API server version that the current stage wants
+	cordoned map[string]bool // nodes that are drained and not yet uncordoned
 
 	mu         sync.Mutex
 	dead       map[string]bool
-	done, busy map[string]bool // steps that the new bundle changes
+	done, busy map[string]bool // finished and running steps
 }
 
-// file is a cluster of some size, with etcd beside API servers or not.
+// file generates a cluster file of random size, with etcd on the control planes or on dedicated hosts.
 func (f *upgradeFleet) file() {
 	f.serves, f.cordoned = map[string]string{}, map[string]bool{}
 	var b strings.Builder
@@ -116,7 +120,7 @@ func (f *upgradeFleet) file() {
 	f.text = b.String() + "kubernetesVersion: v1.37.1\n"
 }
 
-// steps are all that the cluster is made of, by what its hosts are now.
+// steps returns all steps and groups for the current state of the hosts.
 func (f *upgradeFleet) steps() ([]plan.Step, []plan.Group) {
 	f.names = nil
 	is := map[string]facts.Kubernetes{}
@@ -159,17 +163,17 @@ func (f *upgradeFleet) steps() ([]plan.Step, []plan.Group) {
 	}
 	steps, problems := Standard(everything())(w)
 	if got := blocking(problems); len(got) > 0 {
-		f.t.Fatalf("in the way stands %q", got)
+		f.t.Fatalf("unexpected blockers: %q", got)
 	}
 	steps = addPlaceholders(steps, w.Hosts)
 	return steps, groups(w.Cluster)
 }
 
-// ofBundle are the steps that another bundle changes.
+// bundleSteps names the steps that a new bundle changes.
 var ofBundle = []string{"kubernetes programs", "container runtime", "images", "etcd", "control plane", "kubelet",
 	"cluster records", "kube-proxy", "pod network"}
 
-// kubelet is of which version that of a host is.
+// kubelet returns the kubelet version of a host.
 func (f *upgradeFleet) kubelet(name, before string) string {
 	if f.done[name+" kubelet"] {
 		return "v1.37.1"
@@ -177,7 +181,7 @@ func (f *upgradeFleet) kubelet(name, before string) string {
 	return before
 }
 
-// left are those that were not done yet.
+// left returns the steps that are not done yet.
 func (f *upgradeFleet) left(steps []plan.Step) (list []string) {
 	ahead := strings.Contains(f.next, "/")
 	for _, s := range steps {
@@ -202,7 +206,7 @@ func (f *upgradeFleet) left(steps []plan.Step) (list []string) {
 	return list
 }
 
-// apply is one run.
+// apply performs one run.
 func (f *upgradeFleet) apply() run.Result {
 	steps, groups := f.steps()
 	p := &plan.Plan{Graph: steps, Groups: groups, Hosts: f.names}
@@ -234,7 +238,7 @@ func (f *upgradeFleet) apply() run.Result {
 	return r
 }
 
-// upgradedHost does what a step says by taking its time.
+// upgradedHost simulates a step by waiting for a random time.
 type upgradedHost struct {
 	f    *upgradeFleet
 	name string
@@ -273,7 +277,7 @@ func (h *upgradedHost) Apply(_ context.Context, s plan.Step, _ func(agent.Progre
 	return nil
 }
 
-// allowed holds the rules for a step that begins.
+// allowed checks the invariants when a step starts.
 func (f *upgradeFleet) allowed(s plan.Step) {
 	if f.minor {
 		f.allowedInMinor(s)
@@ -299,22 +303,22 @@ func (f *upgradeFleet) allowed(s plan.Step) {
 	}
 }
 
-// allowedInMinor holds those of an upgrade to another minor version.
+// allowedInMinor checks the additional invariants of a minor upgrade.
 func (f *upgradeFleet) allowedInMinor(s plan.Step) {
 	commits := !strings.Contains(f.next, "/")
 	drained := 0
 	for _, name := range f.names {
 		plane := strings.HasPrefix(name, "cp")
-		// One that a run before left with its new kubelet only has to be uncordoned.
+		// A node whose kubelet an earlier run upgraded only has to be uncordoned.
 		if f.cordoned[name] && !f.done[name+" kubelet"] &&
 			strings.HasPrefix(name, "cp") == strings.HasPrefix(s.Member(), "cp") {
 			drained++
 		}
 		if plane && s.Name == controlplane.Step && commits && f.serves[name] == "" {
-			f.t.Errorf("the API server of %s behaves as 1.37, and that of %s has no program of it", s.Host, name)
+			f.t.Errorf("the API server on %s runs as 1.37 while %s still has the old binary", s.Host, name)
 		}
 		if plane && s.Name == "kubelet" && !strings.HasPrefix(s.Host, "e") && f.serves[name] != "v1.37.1" {
-			f.t.Errorf("%s begins while the API server of %s behaves as 1.36", s.StepID, name)
+			f.t.Errorf("%s begins while the API server on %s emulates 1.36", s.StepID, name)
 		}
 	}
 	f.undisturbed(s)
@@ -334,7 +338,7 @@ func (f *upgradeFleet) allowedInMinor(s plan.Step) {
 	}
 }
 
-// undisrupted holds that no two hosts restart static Pods by their kubelets at once, and that nothing which Services
+// undisturbed checks that no two kubelets restart their static Pods at the same time, and that nothing that Services
 // depend on restarts during a drain.
 func (f *upgradeFleet) undisturbed(s plan.Step) {
 	var drains, kubelets, others []string
@@ -352,7 +356,7 @@ func (f *upgradeFleet) undisturbed(s plan.Step) {
 		f.busy["cp1 kube-proxy"] || f.busy["cp1 pod network"]
 	if restarts := len(kubelets) + len(others); len(kubelets) > 0 && restarts > 1 ||
 		len(drains) > 0 && (restarts > 0 || network) {
-		f.t.Errorf("%s begins beside %v", s.StepID, f.busy)
+		f.t.Errorf("%s begins while %v are running", s.StepID, f.busy)
 	}
 }
 

@@ -13,7 +13,7 @@ import (
 	"github.com/kubewright/kubewright/internal/event"
 )
 
-// unreachable are hosts, by a status.
+// unreachable returns the hosts that a status reports as unreachable.
 func unreachable(s converge.Status) []string {
 	var names []string
 	for _, f := range s.Findings {
@@ -26,9 +26,9 @@ func unreachable(s converge.Status) []string {
 	return slices.Compact(names)
 }
 
-// TestWatch looks again and again while hosts come, go and come back.
+// TestWatch refreshes the status repeatedly while hosts go down and come back.
 func TestWatch(t *testing.T) {
-	const every = 4 * time.Second // dialling a dead host takes 10
+	const every = 4 * time.Second // dialing a dead host takes 10 seconds
 	calm(t, func(f *simFleet) {
 		if err := apply(f.operator("a").options(1)); err != nil {
 			t.Fatal(err)
@@ -40,17 +40,17 @@ func TestWatch(t *testing.T) {
 		before := f.hosts["w3"].connections
 		ctx, cancel := context.WithCancel(context.Background())
 		defer cancel()
-		var shown [][]string // who was unreachable at each look
+		var shown [][]string // the unreachable hosts at each refresh
 		begun, last := 0, time.Now()
 		err := s.Watch(ctx, every, func() { begun++ }, func(status converge.Status) error {
 			shown = append(shown, unreachable(status))
 			if took := time.Since(last); took > every+time.Second {
-				t.Errorf("look %d came %s after the one before", len(shown), took)
+				t.Errorf("refresh %d came %s after the previous one", len(shown), took)
 			}
 			last = time.Now()
 			switch len(shown) {
 			case 3:
-				f.hosts["c1"].rise(false) // who dials by now finds it dead
+				f.hosts["c1"].rise(false) // a dial that is already in progress still fails
 			case 5:
 				time.AfterFunc(time.Second, f.killAgents)
 			case 7:
@@ -63,31 +63,31 @@ func TestWatch(t *testing.T) {
 			return nil
 		})
 		if !errors.Is(err, context.Canceled) || begun != len(shown) {
-			t.Errorf("after %d looks, of which %d had begun: %v", len(shown), begun, err)
+			t.Errorf("after %d of %d started refreshes: %v", len(shown), begun, err)
 		}
 		c1, c2, all := []string{"c1"}, []string{"c2"}, []string{"c0", "c1", "c2"}
 		if want := [][]string{c1, c1, c1, c1, nil, all, nil, c2, nil}; !slices.EqualFunc(shown, want, slices.Equal) {
-			t.Errorf("these did not answer: %q, want %q", shown, want)
+			t.Errorf("the unreachable hosts were %q, want %q", shown, want)
 		}
 		if f.hosts["w3"].connections != before {
-			t.Errorf("a host that answered all along was connected to %d times", f.hosts["w3"].connections-before+1)
+			t.Errorf("a host that was always reachable was connected to %d times", f.hosts["w3"].connections-before+1)
 		}
 		if n := h.count(event.HostFailed, "c1"); n != 1 {
-			t.Errorf("it was told %d times that c1 does not answer", n)
+			t.Errorf("c1 was reported as unreachable %d times", n)
 		}
 		if n := h.count(event.HostLost, "c2"); n != 2 {
-			t.Errorf("it was told %d times that c2 was lost", n)
+			t.Errorf("c2 was reported as lost %d times", n)
 		}
 		s.Close()
 		for name, is := range f.states() {
 			if name[0] == 'w' && !maps.Equal(is, states[name]) {
-				t.Errorf("%s is not as it was", name)
+				t.Errorf("%s was changed", name)
 			}
 		}
 	})
 }
 
-// TestWatchEndsWithItsContext also while hosts are being connected to.
+// Watch returns when its context is done, even while connection attempts are in progress.
 func TestWatchEndsWithItsContext(t *testing.T) {
 	calm(t, func(f *simFleet) {
 		f.hosts["c1"].die()

@@ -7,37 +7,37 @@ import (
 	"time"
 )
 
-// newWire is a connection in memory with two ends. What is written never waits, and arrives in order, each piece after
-// a delay of its own; nil is none.
+// newWire returns the two ends of an in-memory connection. Writes never block and arrive in order, each after its own
+// delay. A nil delay function means no delay.
 func newWire(there, back func() time.Duration) (a, b *wireEnd) {
 	up, down := newFlow(there), newFlow(back)
 	return &wireEnd{in: up, out: down}, &wireEnd{in: down, out: up}
 }
 
-// wireEnd is one end of it.
+// wireEnd is one end of an in-memory connection.
 type wireEnd struct{ in, out *flow }
 
 func (e *wireEnd) Read(p []byte) (int, error)  { return e.in.read(p) }
 func (e *wireEnd) Write(p []byte) (int, error) { return e.out.write(p) }
 
-// Close lets the other end read what is on its way.
+// Close closes the connection. The other end can still read the data in transit.
 func (e *wireEnd) Close() error {
 	e.in.end(io.ErrClosedPipe, true)
 	e.out.end(io.EOF, false)
 	return nil
 }
 
-// cut ends it for both at once; what is on its way is lost.
+// cut breaks the connection at both ends immediately. Data in transit is lost.
 func (e *wireEnd) cut() {
 	e.in.end(errCut, true)
 	e.out.end(errCut, true)
 }
 
-// silentFor is after how long a connection that carries nothing any more is given up: as internal/ssh does, three
-// questions without an answer.
+// silentFor is the time after which a stalled connection is abandoned. It matches internal/ssh, which gives up after
+// three unanswered keepalives.
 const silentFor = 20 * time.Second
 
-// silence loses whatever is written from now on, at both ends. Neither notices until it gives up.
+// silence drops everything that either end writes from now on. Neither end notices until silentFor has passed.
 func (e *wireEnd) silence() {
 	e.in.silence()
 	e.out.silence()
@@ -46,17 +46,17 @@ func (e *wireEnd) silence() {
 
 var errCut = errors.New("connection reset by peer")
 
-// flow is one direction.
+// flow is one direction of a connection.
 type flow struct {
 	delay func() time.Duration
 
 	mu     sync.Mutex
 	pieces []piece
 	last   time.Time // when the last piece arrives
-	err    error     // for who reads, once nothing is left
+	err    error     // returned to the reader once all data is read
 	ended  chan struct{}
 	silent bool
-	wrote  chan struct{} // has something if there is something new
+	wrote  chan struct{} // signals that new data was written
 }
 
 type piece struct {
@@ -118,7 +118,7 @@ func (f *flow) read(p []byte) (int, error) {
 		}
 		ended := f.ended
 		if f.err != nil {
-			ended = nil // it is known; what is on its way comes first
+			ended = nil // already closed; deliver the data in transit first
 		}
 		f.mu.Unlock()
 		var arrived <-chan time.Time
@@ -133,7 +133,8 @@ func (f *flow) read(p []byte) (int, error) {
 	}
 }
 
-// end ends it with what the reader is told, who may read what is on its way before.
+// end closes the flow with the error that the reader will get. Unless lose is true, the reader first gets the data in
+// transit.
 func (f *flow) end(err error, lose bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -144,7 +145,7 @@ func (f *flow) end(err error, lose bool) {
 		f.err = err
 		close(f.ended)
 	} else if lose {
-		select { // who waits for what was on its way
+		select { // wake a reader that is waiting for the dropped data
 		case f.wrote <- struct{}{}:
 		default:
 		}

@@ -1,9 +1,12 @@
 #!/bin/sh
-# kubeadm.sh KUBEADM: has kubeadm write anew what TestLikeKubeadm compares with, in kubeadm-MINOR: what "kubeadm init" leaves on a first control plane (host, with permissions in
-# modes) and in the API (objects.yaml, cluster-admins.dump). It needs root, and a machine with ca-certificates as Debian has them. What kubeadm does to the machine, it does in
-# namespaces of its own, where nobody answers. Of certificates no keys are kept.
+# Usage: kubeadm.sh KUBEADM
+#
+# Regenerates kubeadm-MINOR, the data that TestLikeKubeadm compares with: the files that "kubeadm init" writes on the
+# first control plane (host, with permissions in modes) and the objects that it creates (objects.yaml,
+# cluster-admins.dump). Needs root and Debian's ca-certificates. kubeadm runs in private namespaces without a network.
+# Private keys are not kept.
 set -eu
-kubeadm=$(realpath --no-symlinks "$1") # a program of several goes by the name
+kubeadm=$(realpath --no-symlinks "$1") # a multi-call binary depends on its name
 here=$(realpath "$(dirname "$0")")
 version=$("$kubeadm" version --output short)
 minor=${version#v}
@@ -25,7 +28,7 @@ out=$here/kubeadm-$minor
 rm -rf "$out"
 mkdir "$out"
 
-# What it would make in the API. Of a change to a node a dry run shows the node before it; what it says in words is made YAML here.
+# The API objects. A dry run shows a node before its change, so the Node is built from kubeadm's messages.
 "$kubeadm" init --dry-run --config "$config" --ignore-preflight-errors=all >"$out/said"
 {
 	awk '/^\[/ { shown = 0 }
@@ -47,7 +50,7 @@ sed -n 's/^  \(auth-extra-groups\|expiration\|token-[a-z]*\|usage-bootstrap-[a-z
 done
 rm -r "$out/said" /etc/kubernetes/tmp
 
-# What it leaves on the machine. Of certificates that kubelets have, the first is in kubelet.conf; they put it where it is looked for in the end.
+# The files on the host. The kubelet's first certificate is in kubelet.conf; copy it to where the kubelet would put it.
 for phase in "certs all" "kubeconfig all" "etcd local" "control-plane all" "kubelet-start"; do
 	"$kubeadm" init phase $phase --config "$config"
 done
@@ -56,7 +59,7 @@ certificate=$(sed -n 's/^ *client-certificate-data: //p' /etc/kubernetes/kubelet
 "$kubeadm" init phase kubelet-finalize enable-client-cert-rotation --config "$config"
 find /etc/kubernetes /var/lib/kubelet -type f ! -path "$config" -printf '%m %p\n' | LC_ALL=C sort -k 2 >"$out/modes"
 
-# The first thing that it does in the API is no part of a dry run. Nobody hears it, but it says what it asks.
+# A dry run omits the first API request. No server receives it here, but kubeadm logs the request body.
 "$kubeadm" init phase mark-control-plane --config "$config" -v 8 2>"$out/said" || true
 sed -n '/"Request Body"/,/^ >/ s/^\t//p; /^ >/ q' "$out/said" >"$out/cluster-admins.dump"
 rm "$out/said"

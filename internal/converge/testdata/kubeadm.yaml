@@ -1,9 +1,9 @@
-# What TestLikeKubeadm compares with, said to kubeadm: the cluster of three control planes that it has, as cp1 sees it. kubeadm.sh puts in the versions.
+# kubeadm's configuration for cp1 in the cluster of TestLikeKubeadm. kubeadm.sh fills in the versions.
 apiVersion: kubeadm.k8s.io/v1beta4
 kind: InitConfiguration
 localAPIEndpoint: {advertiseAddress: 10.0.0.11, bindPort: 6443}
 bootstrapTokens: [{token: abcdef.0123456789abcdef}]
-timeouts: {kubernetesAPICall: 1s} # nobody answers there
+timeouts: {kubernetesAPICall: 1s} # no API server is running
 nodeRegistration:
   name: cp1
   criSocket: unix:///run/containerd/containerd.sock
