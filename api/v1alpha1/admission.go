@@ -12,22 +12,22 @@ const (
 	Restricted = "restricted"
 )
 
-// AdmissionFlag names the configuration of admission plugins.
+// AdmissionFlag is the kube-apiserver flag that sets the admission configuration file.
 const AdmissionFlag = "admission-control-config-file"
 
-// PodSecurity are the defaults of Pod Security admission. Labels of a namespace override them.
+// PodSecurity sets the defaults for Pod Security admission. Namespace labels override them.
 type PodSecurity struct {
-	// Enforce is the standard below which new Pods are rejected: privileged (default), which allows everything;
-	// baseline, which keeps Pods from taking over their node; or restricted. Pods that run stay.
+	// Enforce is the standard that new Pods must meet: privileged (default) allows everything, baseline prevents Pods
+	// from taking over their node, and restricted is the strictest. Running Pods are not affected.
 	Enforce string `json:"enforce,omitempty"`
-	// Warn is the standard below which clients get a warning and the audit log an annotation; by default baseline, or
-	// restricted where that is enforced.
+	// Warn is the standard whose violations produce a client warning and an audit annotation. The default is baseline,
+	// or restricted if enforce is restricted.
 	Warn string `json:"warn,omitempty"`
-	// ExemptNamespaces are never checked, whatever their labels say. kube-system and kube-flannel always are exempt.
+	// ExemptNamespaces are never checked, regardless of their labels. kube-system and kube-flannel are always exempt.
 	ExemptNamespaces []string `json:"exemptNamespaces,omitempty"`
 }
 
-// OwnAdmission says whether the user configures admission plugins, by a file in place of Kubewright's.
+// OwnAdmission reports whether the user supplies an admission configuration file that replaces Kubewright's.
 func (a APIServer) OwnAdmission() bool {
 	_, given := a.ExtraArgs[AdmissionFlag]
 	return given

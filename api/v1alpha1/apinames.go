@@ -8,8 +8,8 @@ import (
 	"strings"
 )
 
-// warnOfAPINames warns of workers that have a name or an address of the API. One CA signs the certificates of kubelets
-// and API servers, so such a worker gets no serving certificate: it could impersonate the API with it.
+// warnAboutAPINames warns about workers that share a name or address with the API. The same CA signs kubelet and API
+// server certificates, so such a worker gets no serving certificate: it could use one to impersonate the API.
 func (v *validation) warnOfAPINames(c *Cluster) {
 	canonical := func(san string) string {
 		if a, err := netip.ParseAddr(san); err == nil {
@@ -34,7 +34,7 @@ func (v *validation) warnOfAPINames(c *Cluster) {
 		}
 		check := func(field, san string) {
 			if reserved[canonical(san)] {
-				v.warn(v.fields[i]+"."+field, "one that is not also the API's", fmt.Sprintf("%s also identifies the "+
+				v.warn(v.fields[i]+"."+field, "a name or address that the API does not use", fmt.Sprintf("%s also identifies the "+
 					"API, so this worker's kubelet gets no serving certificate: logs, exec and metrics fail on it", san))
 			}
 		}

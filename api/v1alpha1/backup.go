@@ -11,58 +11,58 @@ import (
 	"github.com/robfig/cron/v3"
 )
 
-// Backup is how the state of a cluster is saved, and its keys. Control planes do that by themselves. Of an external
-// etcd there are no backups: it is saved where it runs.
+// Backup configures the automatic backups of etcd and the cluster keys, which run on control plane nodes. An external
+// etcd is not backed up: you must back it up yourself.
 type Backup struct {
-	// Disabled stops taking backups, and deletes none; false by default.
+	// Disabled stops new backups, and keeps existing ones; false by default.
 	Disabled bool `json:"disabled,omitempty"`
-	// Schedule is when a backup is taken, as cron has it, by the time zone of hosts: "30 */6 * * *"; "0 * * * *", every
-	// hour, by default.
+	// Schedule is the backup schedule in cron syntax, in the hosts' time zone, such as "30 */6 * * *". The default is
+	// "0 * * * *" (hourly).
 	Schedule string `json:"schedule,omitempty"`
-	// Retention keeps the newest backup of each of the last hours, days and weeks that have any.
+	// Retention sets how many hourly, daily and weekly backups are kept.
 	Retention Retention `json:"retention,omitempty"`
-	// Directory of control planes for their backups, and for nothing else; /var/lib/kubewright/backups by default.
-	// Resetting a control plane deletes this directory; another directory is kept.
+	// Directory is a dedicated directory for backups on control plane nodes; /var/lib/kubewright/backups by default.
+	// Resetting a node deletes the default directory, but not a custom one.
 	Directory string `json:"directory,omitempty"`
-	// Recipients are public keys of age, such as age1…, whose owners can open backups. Without one, no backup can be
-	// opened once all control planes are lost.
+	// Recipients are age public keys (age1…) whose secret keys can decrypt backups. Without a recipient, no backup can
+	// be decrypted after all control plane nodes are lost.
 	Recipients []string `json:"recipients,omitempty"`
-	// S3 are buckets that get copies, so that backups outlive the control planes.
+	// S3 lists buckets that receive a copy of each backup, so that backups survive the loss of the control plane nodes.
 	S3 []S3Store `json:"s3,omitempty"`
 }
 
-// Retention is how many backups are kept: the newest one of each of the last hours, days and weeks that have any.
+// Retention sets how many backups are kept. The newest backup of each recent hour, day and week is kept; periods
+// without a backup do not count.
 type Retention struct {
-	// Hourly is how many hourly backups are kept; 48 by default, if none of the three is given.
+	// Hourly is the number of hourly backups to keep; 48 by default, unless daily or weekly is set.
 	Hourly int `json:"hourly,omitempty"`
-	// Daily is how many daily backups are kept.
+	// Daily is the number of daily backups to keep.
 	Daily int `json:"daily,omitempty"`
-	// Weekly is how many weekly backups are kept.
+	// Weekly is the number of weekly backups to keep.
 	Weekly int `json:"weekly,omitempty"`
 }
 
-// S3Store is a bucket of a store that speaks S3.
+// S3Store is a bucket in an S3-compatible object store.
 type S3Store struct {
-	// Name by which it is known here; that of its bucket by default.
+	// Name identifies this store in Kubewright's output. The default is the bucket name.
 	Name string `json:"name,omitempty"`
-	// Endpoint is the store's URL, such as https://s3.example.com:9000; that of AWS by default.
+	// Endpoint is the URL of the object store, such as https://s3.example.com:9000. The default is AWS S3.
 	Endpoint string `json:"endpoint,omitempty"`
-	// Region of the bucket; us-east-1 by default, which stores accept that have none.
+	// Region of the bucket; us-east-1 by default. Stores without regions accept the default.
 	Region string `json:"region,omitempty"`
 	// Bucket to write to. Create it first.
 	Bucket string `json:"bucket"`
-	// Prefix begins the names of what is kept, like a directory; the name of the cluster by default.
+	// Prefix is prepended to object names, like a directory. The default is the cluster name.
 	Prefix string `json:"prefix,omitempty"`
-	// PathStyle has the bucket's name in the path and not in the server's name; true by default, if an endpoint is
-	// given.
+	// PathStyle puts the bucket name in the URL path instead of the host name. The default is true if endpoint is set.
 	PathStyle *bool `json:"pathStyle,omitempty"`
-	// CA is a file of certificates, relative to the cluster file, that are trusted besides the hosts' own.
+	// CA is a file with CA certificates to trust in addition to the hosts' system CAs, relative to the cluster file.
 	CA string `json:"ca,omitempty"`
-	// Credentials are the access key, as username, and where the secret key is found, as its password.
+	// Credentials give the access key ID as the username, and the secret access key as the password.
 	Credentials Credentials `json:"credentials"`
 }
 
-// DefaultBackups is the usual directory of backups.
+// DefaultBackups is the default backup directory.
 const DefaultBackups = "/var/lib/kubewright/backups"
 
 func (b *Backup) setDefaults(cluster string) {
@@ -80,13 +80,13 @@ func (b *Backup) setDefaults(cluster string) {
 	}
 }
 
-// bucketName and objectPrefix are what all stores agree on.
+// bucketName and objectPrefix match the names that all S3-compatible stores accept.
 var (
 	bucketName   = form(`^[a-z0-9][a-z0-9.-]{1,61}[a-z0-9]$`)
 	objectPrefix = form(`^[A-Za-z0-9][A-Za-z0-9._-]*(/[A-Za-z0-9][A-Za-z0-9._-]*)*$`)
 )
 
-// checkBackup checks what a file says of backups.
+// checkBackup validates the backup section.
 func (v *validation) checkBackup(b Backup) {
 	if b.Schedule != "" {
 		_, err := cron.ParseStandard(b.Schedule)
@@ -103,12 +103,12 @@ func (v *validation) checkBackup(b Backup) {
 	}
 	for i, r := range b.Recipients {
 		if _, err := age.ParseX25519Recipient(r); err != nil {
-			what := "%q is no such key"
+			what := "%q is not an age public key"
 			if strings.HasPrefix(strings.ToUpper(r), "AGE-SECRET-KEY") {
-				r, what = "AGE-SECRET-KEY-…", "%s is the secret key, which belongs into no cluster file"
+				r, what = "AGE-SECRET-KEY-…", "%s is a secret key, which must not be in the cluster file"
 			}
 			v.say(fmt.Sprintf("backup.recipients[%d]", i),
-				"a public key of age, which begins with age1: \"kubewright backup key\" makes one", what, r)
+				"an age public key, which starts with age1; create one with \"kubewright backup key\"", what, r)
 		}
 	}
 	for i, s := range b.S3 {

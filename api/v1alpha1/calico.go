@@ -7,36 +7,37 @@ import (
 	"strings"
 )
 
-// CalicoOptions are the options of Calico. Typha and manifest also apply to network.policy.
+// CalicoOptions configures Calico. The typha and manifest fields also apply with network.policy.
 type CalicoOptions struct {
-	// Encapsulation is vxlan (default), vxlan-cross-subnet, ipip, ipip-cross-subnet, or none. Cross-subnet encapsulates
-	// only what passes a router. With IPIP and none, nodes exchange routes by BGP.
+	// Encapsulation is vxlan (default), vxlan-cross-subnet, ipip, ipip-cross-subnet, or none. The cross-subnet modes
+	// encapsulate only traffic between subnets. With ipip, ipip-cross-subnet and none, nodes exchange routes over BGP.
 	Encapsulation string `json:"encapsulation,omitempty"`
-	// BlockSize is the prefix length of the blocks of IPv4 addresses that nodes take as they need them, 20 to 32; 26 by
-	// default. It cannot be changed later.
+	// BlockSize is the prefix length of the IPv4 address blocks that nodes claim on demand, 20 to 32; 26 by default. It
+	// cannot be changed later.
 	BlockSize int `json:"blockSize,omitempty"`
-	// BlockSizeIPv6 is the same for IPv6, 116 to 128; 122 by default.
+	// BlockSizeIPv6 is the prefix length of the IPv6 address blocks, 116 to 128; 122 by default.
 	BlockSizeIPv6 int `json:"blockSizeIPv6,omitempty"`
-	// Typha is how many Pods of Typha watch the API for all nodes, 1 to 20. By default there are none below 50 nodes,
-	// then 3, and one more for each 250 nodes.
+	// Typha is the number of Typha replicas, 1 to 20. Typha watches the API server on behalf of all nodes. The default
+	// is none below 50 nodes, and otherwise 3 plus one for every 250 nodes.
 	Typha int `json:"typha,omitempty"`
-	// Manifest is calico-typha.yaml of another release of Calico, relative to the cluster file. Its CRDs, ClusterRoles
-	// and images replace those that come with Kubewright; nodes pull the images. None by default.
+	// Manifest is the calico-typha.yaml of another Calico release, relative to the cluster file. Its CRDs, ClusterRoles
+	// and images replace the built-in ones, and nodes pull the images from their registries.
 	Manifest string `json:"manifest,omitempty"`
 }
 
-// IPIP is an encapsulation of Calico's, like VXLAN.
+// IPIP is Calico's IP-in-IP encapsulation.
 const IPIP = "ipip"
 
-// Tunnel is VXLAN, IPIP or "none", and whether it is only for what passes a router.
+// Tunnel returns the encapsulation (VXLAN, IPIP or "none"), and reports whether it applies only to traffic between
+// subnets.
 func (o CalicoOptions) Tunnel() (kind string, acrossSubnets bool) {
 	return strings.CutSuffix(o.Encapsulation, "-cross-subnet")
 }
 
-// UsesCalico says whether Calico runs, be it only for NetworkPolicies.
+// UsesCalico reports whether Calico runs, either as the network plugin or only to enforce NetworkPolicies.
 func (n Network) UsesCalico() bool { return n.Plugin == Calico || n.Policy }
 
-// IgnoresPolicies says whether it is known that nothing of Kubewright's enforces NetworkPolicies.
+// IgnoresPolicies reports whether NetworkPolicies are known to be unenforced. It is false for a user-installed plugin.
 func (n Network) IgnoresPolicies() bool { return n.Plugin != NoPlugin && !n.UsesCalico() }
 
 func (o *CalicoOptions) setDefaults(c *Cluster) {
@@ -56,22 +57,22 @@ func (v *validation) checkCalico(c *Cluster, pods []netip.Prefix) {
 	case v.hasProblem("network.plugin"):
 		return
 	case n.Policy && n.Plugin == NoPlugin:
-		v.say("network.policy", "another network.plugin, or no such field",
-			"with network.plugin none, policies are for your own plugin to enforce")
+		v.say("network.policy", "another network.plugin, or remove this field",
+			"with network.plugin none, your own plugin must enforce NetworkPolicies")
 	case !n.Policy && n.Plugin == Calico && v.stated("network.policy"):
-		v.say("network.policy", "true, or no such field", "Calico always enforces NetworkPolicies")
+		v.say("network.policy", "true, or remove this field", "Calico always enforces NetworkPolicies")
 	case !n.UsesCalico() && o != CalicoOptions{}:
-		v.say(field, "network.plugin calico, or no options of it", "network.plugin is %s", n.Plugin)
+		v.say(field, "network.plugin calico, or remove this section", "network.plugin is %s", n.Plugin)
 		return
 	}
 	v.between(field+".typha", o.Typha, 1, 20)
 	if o.Typha > c.nodes() && !v.hasProblem(field+".typha") {
-		v.say(field+".typha", fmt.Sprintf("1 to %d", c.nodes()), "a node runs at most one")
+		v.say(field+".typha", fmt.Sprintf("1 to %d", c.nodes()), "each node runs at most one Typha replica")
 	}
 	if n.Plugin != Calico {
 		for _, name := range []string{".encapsulation", ".blockSize", ".blockSizeIPv6"} {
 			if n.Policy && v.stated(field+name) {
-				v.say(field+name, "network.plugin calico, or no such field", "beside %s, Calico only enforces policies",
+				v.say(field+name, "network.plugin calico, or remove this field", "with network.plugin %s, Calico only enforces NetworkPolicies",
 					n.Plugin)
 			}
 		}
@@ -85,11 +86,11 @@ func (v *validation) checkCalico(c *Cluster, pods []netip.Prefix) {
 		if p.Addr().Is6() {
 			size, at = o.BlockSizeIPv6, at+"IPv6"
 			if kind, _ := o.Tunnel(); kind == IPIP {
-				v.say(field+".encapsulation", "vxlan, vxlan-cross-subnet or none", "IPIP carries no IPv6")
+				v.say(field+".encapsulation", "vxlan, vxlan-cross-subnet or none", "IPIP does not support IPv6")
 			}
 		}
 		if bits := size - p.Bits(); p.IsValid() && !v.hasProblem(at) && (bits < 0 || 1<<min(bits, 20) < c.nodes()) {
-			v.say(at, "a longer prefix, or a larger range", "%s has no /%d for each of %d nodes", p, size, c.nodes())
+			v.say(at, "a longer prefix, or a larger Pod CIDR", "%s is too small to give a /%d block to each of %d nodes", p, size, c.nodes())
 		}
 	}
 }

@@ -44,7 +44,7 @@ func TestTyphaByNodes(t *testing.T) {
 			t.Fatal(err)
 		}
 		if got := c.Network.Calico.Typha; got != want {
-			t.Errorf("%d nodes have %d; want %d", nodes, got, want)
+			t.Errorf("%d nodes have %d Typha replicas; want %d", nodes, got, want)
 		}
 	}
 }

@@ -7,9 +7,9 @@ import (
 	"unicode"
 )
 
-// noteControlCharacter records a control character in a text field. Many values go into units and line-based
-// configuration files, where a line break would start a directive of its own. kubelet.config and kubeProxy.config do
-// not pass through here: they are always written by an encoder.
+// noteControlCharacter records a control character in a string field. Many values are written to systemd units and
+// line-based configuration files, where a line break would start a new directive. kubelet.config and kubeProxy.config
+// are not checked, because they are always written by an encoder.
 func (d *document) noteControlCharacter(field, value string) {
 	allowed := ""
 	switch {
@@ -41,7 +41,7 @@ func (v *validation) checkControlCharacters() {
 	}
 	for _, field := range slices.Sorted(maps.Keys(v.controls)) {
 		if !refused[field] {
-			v.say(field, "text without line breaks, tabs or other control characters",
+			v.say(field, "a string without line breaks, tabs or other control characters",
 				"it contains the control character %q", v.controls[field])
 		}
 	}

@@ -11,54 +11,55 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-// position is a place in a file, both from 1.
+// position is a location in a file. Lines and columns start at 1.
 type position struct{ line, column int }
 
-// document is a file that is being read: where each field of it stands, and what is wrong so far.
+// document holds the state of parsing a cluster file: the position of each field, and the problems found so far.
 type document struct {
 	file      string
-	positions map[string]position // by field
-	empty     map[string]bool     // fields that are there without a value
+	positions map[string]position // by field path
+	empty     map[string]bool     // fields that are present but have no value
 	problems  []Problem
 	warnings  []Problem
 	// controls has the first control character of each field that has one where none is allowed.
 	controls map[string]rune
-	nodes    int  // that were looked at, aliases followed
-	values   int  // of fields that may have any
-	tooLarge bool // there were too many
+	nodes    int  // YAML nodes visited, with aliases expanded
+	values   int  // values visited in free-form fields
+	tooLarge bool // nodes exceeded maxNodes
 	notYAML  bool
 }
 
-// visit counts a node, and says whether there may be more.
+// visit counts a YAML node, and reports whether the file is still within maxNodes.
 func (d *document) visit() bool {
 	if d.nodes++; d.nodes > maxNodes && !d.tooLarge {
 		d.tooLarge = true
-		d.say("", "", "the file is too large, with its aliases written out")
+		d.say("", "", "the file is too large when its YAML aliases are expanded")
 	}
 	return !d.tooLarge
 }
 
-// maxNodes bounds what aliases can make of a small file.
+// maxNodes limits alias expansion, which could otherwise make a small file huge.
 const maxNodes = 1_000_000
 
-// maxMerges bounds how deep merged fields (<<) merge others, which may be themselves.
+// maxMerges limits the nesting of merge keys (<<), which can be recursive.
 const maxMerges = 8
 
-// say notes what is wrong with a field.
+// reject records a problem with a field. want describes the expected value, and wrong is a format string that describes
+// the error.
 func (d *document) say(field, want, wrong string, a ...any) {
 	wrong = fmt.Sprintf(wrong, a...)
-	if at, name, _ := lookalike(wrong); at >= 0 { // the value that it quotes looks right
-		wrong += ": it has " + name
+	if at, name, _ := lookalike(wrong); at >= 0 { // the quoted value would otherwise look correct
+		wrong += ": it contains " + name
 	}
 	d.problems = append(d.problems, d.problem(field, want, wrong))
 }
 
-// warn notes what is wrong with a field, and does not keep the file from being used.
+// warn records a warning about a field. Warnings do not make the file invalid.
 func (d *document) warn(field, want, wrong string) {
 	d.warnings = append(d.warnings, d.problem(field, want, wrong))
 }
 
-// problem is shown where the field stands or, if it does not stand in the file, at what holds it.
+// problem returns a Problem located at the field or, if the field is not in the file, at its nearest ancestor that is.
 func (d *document) problem(field, want, wrong string) Problem {
 	at := field
 	for {
@@ -69,7 +70,7 @@ func (d *document) problem(field, want, wrong string) Problem {
 	}
 }
 
-// parent is the field that holds another; "" holds all.
+// parent returns the path of a field's parent. The root's path is "".
 func parent(field string) string {
 	return field[:max(0, strings.LastIndexAny(field, ".["))]
 }
@@ -81,7 +82,7 @@ func join(field, key string) string {
 	return field + "." + key
 }
 
-// decode puts a node into a value, which is one of the types of this package, and notes what does not fit.
+// decode decodes a YAML node into v, whose type is declared in this package, and records type mismatches.
 func (d *document) decode(n *yaml.Node, field string, v reflect.Value) {
 	d.positions[field] = position{n.Line, n.Column}
 	if !d.visit() {
@@ -89,12 +90,12 @@ func (d *document) decode(n *yaml.Node, field string, v reflect.Value) {
 	}
 	if n.Kind == yaml.AliasNode {
 		d.decode(n.Alias, field, v)
-		d.positions[field] = position{n.Line, n.Column} // what is wrong is shown where the alias is used
+		d.positions[field] = position{n.Line, n.Column} // report problems where the alias is used
 		return
 	}
 	if n.Kind == yaml.ScalarNode && n.Tag == "!!null" {
 		d.empty[field] = true
-		return // as if it were not there
+		return // null is treated as unset
 	}
 	switch v.Kind() {
 	case reflect.Pointer:
@@ -119,7 +120,8 @@ func (d *document) decode(n *yaml.Node, field string, v reflect.Value) {
 	}
 }
 
-// pairs are the keys and values of a mapping, with those of merged mappings (<<) that it does not have itself.
+// pairs returns the keys and values of a mapping, including those from merge keys (<<). The mapping's own keys take
+// precedence.
 func (d *document) pairs(n *yaml.Node, field string, depth int) (keys []*yaml.Node, values map[string]*yaml.Node) {
 	values = map[string]*yaml.Node{}
 	var merges []*yaml.Node
@@ -133,7 +135,7 @@ func (d *document) pairs(n *yaml.Node, field string, depth int) (keys []*yaml.No
 			merges = append(merges, value)
 		case k.Kind != yaml.ScalarNode:
 			d.positions[field] = position{k.Line, k.Column}
-			d.say(field, "plain text", "a key is %s", kindOf(k))
+			d.say(field, "a string", "a key is %s", kindOf(k))
 		case values[k.Value] != nil:
 			if depth == 0 {
 				d.positions[join(field, k.Value)] = position{k.Line, k.Column}
@@ -154,11 +156,11 @@ func (d *document) pairs(n *yaml.Node, field string, depth int) (keys []*yaml.No
 				from = from.Alias
 			}
 			if from.Kind != yaml.MappingNode {
-				d.say(field, "an alias of fields", "<< merges %s", kindOf(from))
+				d.say(field, "an alias of a map", "<< merges %s", kindOf(from))
 				continue
 			}
 			if depth >= maxMerges {
-				d.say(field, "", "merged fields merge fields, too deep")
+				d.say(field, "", "merge keys (<<) are nested too deeply")
 				return keys, values
 			}
 			more, of := d.pairs(from, field, depth+1)
@@ -180,7 +182,8 @@ func (d *document) decodeStruct(n *yaml.Node, field string, v reflect.Value) {
 		return
 	}
 	if n.Kind != yaml.MappingNode {
-		d.say(field, "fields: "+strings.Join(slices.Sorted(maps.Keys(fieldsOf(v.Type()))), ", "), "it is %s", kindOf(n))
+		names := slices.Sorted(maps.Keys(fieldsOf(v.Type())))
+		d.say(field, "a map with the fields "+strings.Join(names, ", "), "it is %s", kindOf(n))
 		return
 	}
 	fields := fieldsOf(v.Type())
@@ -200,7 +203,7 @@ func (d *document) decodeStruct(n *yaml.Node, field string, v reflect.Value) {
 	}
 }
 
-// fieldsOf are the indexes of a struct's fields by the names that they have in a file.
+// fieldsOf maps the YAML names of a struct's fields to their indexes.
 func fieldsOf(t reflect.Type) map[string]int {
 	fields := map[string]int{}
 	for i := range t.NumField() {
@@ -212,7 +215,7 @@ func fieldsOf(t reflect.Type) map[string]int {
 
 func (d *document) decodeMap(n *yaml.Node, field string, v reflect.Value) {
 	if n.Kind != yaml.MappingNode {
-		d.say(field, "names with values", "it is %s", kindOf(n))
+		d.say(field, "a map", "it is %s", kindOf(n))
 		return
 	}
 	if v.Type() == reflect.TypeFor[map[string]any]() {
@@ -236,8 +239,8 @@ func (d *document) decodeScalar(n *yaml.Node, field string, v reflect.Value) {
 	}
 	switch v.Kind() {
 	case reflect.String:
-		if n.Tag != "!!str" && field != "kubernetesVersion" { // in quotes, 1.37 would be no version either
-			d.say(field, "text: put it in quotes", "%s is %s", shown(field, n.Value), kindOf(n))
+		if n.Tag != "!!str" && field != "kubernetesVersion" { // quoting would not make 1.37 a valid version
+			d.say(field, "a string: put it in quotes", "%s is %s", shown(field, n.Value), kindOf(n))
 			return
 		}
 		d.noteControlCharacter(field, n.Value)
@@ -258,16 +261,17 @@ func (d *document) decodeScalar(n *yaml.Node, field string, v reflect.Value) {
 		d.warnOfOctal(field, n, int64(i))
 		v.SetInt(int64(i))
 	default:
-		panic("the cluster file has a field of a kind that cannot be read: " + v.Type().String())
+		panic("unsupported type for a cluster file field: " + v.Type().String())
 	}
 }
 
-// unquoted is the number, true or false that a text spells, as templates write them; any other node is itself.
+// unquoted converts a quoted integer or boolean, as templates often produce, to a node of that type. It returns other
+// nodes unchanged.
 func unquoted(n *yaml.Node) *yaml.Node {
 	if n.Tag != "!!str" {
 		return n
 	}
-	if i, err := strconv.Atoi(n.Value); err == nil && strconv.Itoa(i) == n.Value { // "010" may be 8 or 10
+	if i, err := strconv.Atoi(n.Value); err == nil && strconv.Itoa(i) == n.Value { // "010" could mean 8 or 10
 		return &yaml.Node{Kind: yaml.ScalarNode, Tag: "!!int", Value: n.Value}
 	}
 	if n.Value == "true" || n.Value == "false" {
@@ -276,7 +280,7 @@ func unquoted(n *yaml.Node) *yaml.Node {
 	return n
 }
 
-// warnOfOctal warns of a number that a leading zero made another one.
+// warnAboutOctal warns if a leading zero changed the value of a number by making it octal.
 func (d *document) warnOfOctal(field string, n *yaml.Node, read int64) {
 	if decimal, err := strconv.ParseInt(n.Value, 10, 64); err == nil && decimal != read {
 		d.warn(field, fmt.Sprintf("%d or %d, without a leading zero", decimal, read),
@@ -284,7 +288,8 @@ func (d *document) warnOfOctal(field string, n *yaml.Node, read int64) {
 	}
 }
 
-// shown is a value as messages may show it: not where it may be a secret that went into the wrong place.
+// maskSecret returns a value for use in a message. It hides values in credentials, where a password may have been put
+// in the wrong field.
 func shown(field, value string) string {
 	if strings.Contains(field, ".credentials") {
 		return "…"
@@ -292,22 +297,22 @@ func shown(field, value string) string {
 	return value
 }
 
-// wantOf says what a scalar has to be.
+// expectedType describes the type of a scalar field, for error messages.
 func wantOf(v reflect.Value) string {
 	switch v.Kind() {
 	case reflect.Bool:
 		return "true or false"
 	case reflect.Int:
-		return "a whole number"
+		return "an integer"
 	}
-	return "text"
+	return "a string"
 }
 
-// kindOf says what a node is, for error messages.
+// kindOf describes the type of a YAML node, for error messages.
 func kindOf(n *yaml.Node) string {
 	switch n.Kind {
 	case yaml.MappingNode:
-		return "fields"
+		return "a map"
 	case yaml.SequenceNode:
 		return "a list"
 	case yaml.AliasNode:
@@ -317,13 +322,13 @@ func kindOf(n *yaml.Node) string {
 	case "!!int", "!!float":
 		return "a number"
 	case "!!bool":
-		return "true or false"
+		return "a boolean"
 	case "!!timestamp":
-		return "a time"
+		return "a timestamp"
 	case "!!null":
-		return "nothing"
+		return "null"
 	case "!!str":
-		return "text"
+		return "a string"
 	}
 	return "of type " + n.Tag
 }

@@ -7,17 +7,16 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-// Bounds of what a field may hold that has any fields: what aliases can make of a small file, and far more than
-// configurations of Kubernetes have.
+// Limits for free-form fields such as kubelet.config. They bound alias expansion, and are far above what Kubernetes
+// configurations need.
 const (
 	maxAnyDepth  = 16
 	maxAnyValues = 10_000
 	maxAnyKey    = 253
 )
 
-// decodeAny makes of a node what JSON would: text, true or false, a whole number (int64) or another one (float64), a
-// list or a map. It is nil, as if it were not there, where there is nothing or something that does not fit, which is
-// noted.
+// decodeAny decodes a node into a JSON-compatible value: a string, bool, int64, float64, slice or map. It returns nil
+// for null. It also returns nil for an unsupported value, and records a problem.
 func (d *document) decodeAny(n *yaml.Node, field string, depth int) any {
 	d.positions[field] = position{n.Line, n.Column}
 	if !d.visit() || !d.visitAny(field, depth) {
@@ -45,17 +44,17 @@ func (d *document) decodeAny(n *yaml.Node, field string, depth int) any {
 	return d.decodeAnyScalar(n, field)
 }
 
-// visitAny counts a value of any kind, and says whether there may be more and so deep.
+// visitAny counts a value in a free-form field, and reports whether the count and depth are within their limits.
 func (d *document) visitAny(field string, depth int) bool {
 	switch {
 	case d.values > maxAnyValues:
 		return false
 	case depth > maxAnyDepth:
-		d.say(field, fmt.Sprintf("at most %d", maxAnyDepth), "it is nested too deep")
+		d.say(field, fmt.Sprintf("at most %d", maxAnyDepth), "it is nested too deeply")
 		return false
 	}
 	if d.values++; d.values > maxAnyValues {
-		d.say(field, fmt.Sprintf("at most %d", maxAnyValues), "there are too many values, with aliases written out")
+		d.say(field, fmt.Sprintf("at most %d", maxAnyValues), "there are too many values when YAML aliases are expanded")
 		return false
 	}
 	return true
@@ -67,7 +66,7 @@ func (d *document) decodeAnyMap(n *yaml.Node, field string, depth int) map[strin
 	for _, k := range keys {
 		if len(k.Value) == 0 || len(k.Value) > maxAnyKey {
 			d.positions[field] = position{k.Line, k.Column}
-			d.say(field, fmt.Sprintf("names of 1 to %d characters", maxAnyKey), "a name has %d", len(k.Value))
+			d.say(field, fmt.Sprintf("keys of 1 to %d characters", maxAnyKey), "a key has %d characters", len(k.Value))
 			continue
 		}
 		if value := d.decodeAny(values[k.Value], join(field, k.Value), depth+1); value != nil {
@@ -101,9 +100,9 @@ func (d *document) decodeAnyScalar(n *yaml.Node, field string) any {
 			return f
 		}
 	case "!!timestamp":
-		d.say(field, "text: put it in quotes", "%s is %s", n.Value, kindOf(n))
+		d.say(field, "a string: put it in quotes", "%s is %s", n.Value, kindOf(n))
 		return nil
 	}
-	d.say(field, "text, a number, true or false", "%q is %s that JSON does not have", n.Value, kindOf(n))
+	d.say(field, "a string, a number, true or false", "%q is %s that JSON cannot represent", n.Value, kindOf(n))
 	return nil
 }

@@ -9,8 +9,8 @@ import (
 // defaultOpenFiles is the kernel's own limit (sysctl_nr_open in fs/file.c).
 const defaultOpenFiles = 1_048_576
 
-// setDefaults fills in what the file leaves out. Each default is documented at its field. How hosts are reached stays
-// open where ~/.ssh/config may say it.
+// setDefaults fills in unset fields. Each default is documented on its field. SSH settings that ~/.ssh/config can
+// supply are left unset.
 func (c *Cluster) setDefaults() {
 	for i := range c.Hosts {
 		h := &c.Hosts[i]
@@ -50,7 +50,7 @@ func (c *Cluster) setDefaults() {
 	}
 }
 
-// expandAll writes out names. Validation said what is wrong with them.
+// expandAll expands the ranges in a list of names. It ignores errors, which validation has already reported.
 func expandAll(names []string) []string {
 	var all []string
 	for _, name := range names {
@@ -60,7 +60,7 @@ func expandAll(names []string) []string {
 	return all
 }
 
-// setKubernetesDefaults are those of what runs on hosts.
+// setKubernetesDefaults fills in the defaults for the Kubernetes components and add-ons.
 func (c *Cluster) setKubernetesDefaults() {
 	c.Endpoint.Kind = cmp.Or(c.Endpoint.Kind, LocalEndpoint)
 	c.Endpoint.Name = cmp.Or(c.Endpoint.Name, c.Endpoint.ownName(), "api."+c.Name+".internal")
@@ -79,7 +79,7 @@ func (c *Cluster) setKubernetesDefaults() {
 	n.Flannel.Port = cmp.Or(n.Flannel.Port, 8472)
 	n.Calico.setDefaults(c)
 	if n.Masquerade == nil {
-		n.Masquerade = new(n.Plugin != Routed) // routers have routes to Pods
+		n.Masquerade = new(n.Plugin != Routed) // with routed, routers have routes to Pods
 	}
 	e := &c.Etcd
 	e.Quota = cmp.Or(e.Quota, "8Gi")
@@ -123,7 +123,7 @@ func (c *Cluster) setKubernetesDefaults() {
 	c.Addons.MetricsServer.Replicas = cmp.Or(c.Addons.MetricsServer.Replicas, 1)
 }
 
-// setDefaults are those of an endpoint with a virtual IP; the others have none of it.
+// setDefaults fills in the defaults for a keepalived endpoint. It is not called for other endpoint kinds.
 func (k *Keepalived) setDefaults(c *Cluster) {
 	if k.Role == "" {
 		k.Role = ControlPlane
@@ -142,7 +142,8 @@ func (k *Keepalived) setDefaults(c *Cluster) {
 	}
 }
 
-// ownName is the DNS name of an external load balancer that nodes are led to; empty if it has none, or they are not.
+// loadBalancerName returns the DNS name of the external load balancer. It returns "" if the address is an IP address or
+// if nodes do not use an external load balancer.
 func (e Endpoint) ownName() string {
 	if _, err := netip.ParseAddr(e.Address); err == nil || e.Kind != ExternalEndpoint || e.Local {
 		return ""
@@ -150,7 +151,7 @@ func (e Endpoint) ownName() string {
 	return e.Address
 }
 
-// nodes is how many hosts become nodes.
+// nodes returns the number of hosts that become Kubernetes nodes.
 func (c *Cluster) nodes() int {
 	n := 0
 	for _, h := range c.Hosts {
@@ -161,7 +162,8 @@ func (c *Cluster) nodes() int {
 	return n
 }
 
-// isNode says whether a host becomes a node: a worker, and a control plane unless those are none.
+// isNode reports whether a host becomes a Kubernetes node. Workers always do, and control plane hosts do unless they
+// are standalone.
 func (c *Cluster) isNode(h Host) bool {
 	return slices.Contains(h.Roles, Worker) || slices.Contains(h.Roles, ControlPlane) && !c.ControlPlane.Standalone
 }

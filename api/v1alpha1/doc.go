@@ -1,6 +1,6 @@
-// Package v1alpha1 is the cluster file as a person writes it: its fields, their defaults, and what makes sense.
+// Package v1alpha1 defines the cluster file: its fields, defaults and validation.
 //
-// Parse reads a file and says all that is wrong with it at once, each with line and column. What it returns is
-// complete: defaults are filled in, ranges of hosts are written out. The package knows the file, not machines: what can
-// only be found out on a host is not its business.
+// Parse reads a file and reports all of its errors at once, each with a line and column. The result has defaults filled
+// in and host ranges expanded. This package validates only the file; checks that need access to a host belong
+// elsewhere.
 package v1alpha1

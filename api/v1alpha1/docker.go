@@ -1,8 +1,8 @@
 package v1alpha1
 
-// DockerRuntime is what holds only for hosts whose runtime is docker.
+// DockerRuntime holds settings that apply only to hosts whose runtime is docker.
 type DockerRuntime struct {
-	// External says that hosts have a Docker of their own, which you install and configure. Kubewright adds only
-	// cri-dockerd. False by default: Docker comes from the bundle.
+	// External uses a Docker that you install and configure on the hosts; Kubewright adds only cri-dockerd. By default,
+	// Docker is installed from the bundle.
 	External bool `json:"external,omitempty"`
 }

@@ -16,7 +16,7 @@ hosts:
 - {name: w1, address: w1.example, internalAddresses: [10.0.0.21], roles: [worker]}
 `
 
-// Validation errors of endpoints: the beginnings of all that is said, in order; nothing of good ones.
+// TestEndpoint lists the expected prefix of each validation error, in order. Valid endpoints have none.
 func TestEndpoint(t *testing.T) {
 	const line = "cluster.yaml:7:"
 	for endpoint, want := range map[string][]string{
@@ -110,18 +110,18 @@ func TestEndpoint(t *testing.T) {
 				t.Fatal(err)
 			}
 			if len(said) != len(want) {
-				t.Fatalf("it says %q, not %q", said, want)
+				t.Fatalf("got %q, want %q", said, want)
 			}
 			for i := range want {
 				if !strings.HasPrefix(said[i], want[i]) {
-					t.Errorf("it says\n%s\nnot\n%s", said[i], want[i])
+					t.Errorf("got\n%s\nwant prefix\n%s", said[i], want[i])
 				}
 			}
 		})
 	}
 }
 
-// What is wrong with hosts that have the role of load balancers.
+// TestLoadBalancers checks the validation of hosts with the loadbalancer role.
 func TestLoadBalancers(t *testing.T) {
 	const lb = "- {name: lb1, address: 10.0.0.31, roles: [loadbalancer]}\n"
 	for endpoint, want := range map[string]string{
@@ -163,7 +163,7 @@ func TestEndpointDefaults(t *testing.T) {
 			t.Fatal(err)
 		}
 		if !reflect.DeepEqual(c.Endpoint, want) {
-			t.Errorf("%s: %+v, not %+v", endpoint, c.Endpoint, want)
+			t.Errorf("%s: got %+v, want %+v", endpoint, c.Endpoint, want)
 		}
 	}
 }

@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// Validation errors of etcd: the beginnings of all that is said, in order; nothing of good ones.
+// TestEtcd lists the expected prefix of each validation error, in order. Valid settings have none.
 func TestEtcd(t *testing.T) {
 	const (
 		line     = "cluster.yaml:7:"
@@ -82,18 +82,18 @@ func TestEtcd(t *testing.T) {
 			t.Fatal(err)
 		}
 		if len(said) != len(want) {
-			t.Errorf("%s: it says %q; want %q", etcd, said, want)
+			t.Errorf("%s: got %q; want %q", etcd, said, want)
 			continue
 		}
 		for i := range want {
 			if !strings.HasPrefix(said[i], want[i]) {
-				t.Errorf("%s: it says %s; want %s", etcd, said[i], want[i])
+				t.Errorf("%s: got %s; want %s", etcd, said[i], want[i])
 			}
 		}
 	}
 }
 
-// With an etcd of the user's own there may be any number of control planes, and no host of etcd.
+// With an external etcd, any number of control plane hosts is valid, and no host may have the etcd role.
 func TestHostsWithExternalEtcd(t *testing.T) {
 	const file = `apiVersion: kubewright.dev/v1alpha1
 kind: Cluster
@@ -113,6 +113,6 @@ etcd: {external: {endpoints: ['https://a:2379'], ca: a, certificate: b, key: c}}
 	_, err = Parse("cluster.yaml", []byte(strings.Replace(file, "2, roles: [control-plane", "2, roles: [etcd", 1)))
 	if err == nil || !strings.Contains(err.Error(),
 		"cluster.yaml:6:41: hosts[1].roles: cp2 would run a member, and etcd is external") {
-		t.Errorf("with a host of etcd it says %v", err)
+		t.Errorf("with an etcd host: got %v", err)
 	}
 }

@@ -2,9 +2,9 @@ package v1alpha1
 
 import "slices"
 
-// EtcdHosts are those of some hosts that carry members of the cluster of etcd that holds what the API stores: those
-// with the role etcd, or all control planes if none has it. Hosts that have only that role and are named for events
-// carry only those, unless nobody else has it.
+// EtcdHosts returns the hosts that run members of the main etcd cluster: those with the etcd role, or all control plane
+// hosts if no host has that role. Dedicated etcd hosts that are listed in events run only the events cluster, unless
+// that would leave no host with the etcd role for the main cluster.
 func EtcdHosts(hosts []Host, events []string) []Host {
 	var with, others, planes []Host
 	for _, h := range hosts {

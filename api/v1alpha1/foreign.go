@@ -6,7 +6,8 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-// foreign says whether a file is laid out for another installer, and notes that. Each of its fields would be unknown.
+// foreign reports whether the file is in another installer's format. If so, it records a single problem instead of one
+// for each unknown field.
 func (d *document) foreign(root *yaml.Node) bool {
 	var key *yaml.Node
 	like := ""
@@ -22,7 +23,7 @@ func (d *document) foreign(root *yaml.Node) bool {
 		case k.Value == "all":
 			of = "an Ansible inventory"
 		case k.Value == "apiVersion" && strings.HasPrefix(root.Content[i+1].Value, "kubeadm.k8s.io/"):
-			of = "kubeadm's configuration"
+			of = "a kubeadm configuration"
 		}
 		if key == nil && of != "" {
 			key, like = k, of
@@ -30,13 +31,14 @@ func (d *document) foreign(root *yaml.Node) bool {
 	}
 	if key != nil {
 		d.positions[key.Value] = position{key.Line, key.Column}
-		d.say(key.Value, `name and hosts at the top level; "kubewright import" converts files of other installers`,
-			"the file is laid out like %s", like)
+		d.say(key.Value, `name and hosts at the top level; convert the file with "kubewright import"`,
+			"the file looks like %s", like)
 	}
 	return key != nil
 }
 
-// calledHere is the field that people mean by a name that they know from Kubernetes or other installers.
+// equivalentField returns the cluster file field that corresponds to a name from Kubernetes or another installer, or ""
+// if there is none.
 func calledHere(name string) string {
 	switch strings.ToLower(name) {
 	case "podcidr", "podcidrs", "podsubnet", "clustercidr":

@@ -5,8 +5,8 @@ import (
 	"sync"
 )
 
-// form is a regular expression that is compiled when it is first used: most processes of this program are agents, which
-// read no cluster file, and to compile all that is compared with one took them longer than any other package's start.
+// lazyRegexp returns a regular expression that is compiled on first use. Most Kubewright processes are agents, which
+// never read a cluster file, and compiling these patterns at startup took longer than initializing any other package.
 func form(expression string) func() *regexp.Regexp {
 	return sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(expression) })
 }

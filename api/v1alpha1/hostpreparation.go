@@ -10,11 +10,11 @@ import (
 	"time"
 )
 
-// Handling says what becomes of something that a host already has.
+// Handling is the action to take on a feature that is already active on a host.
 type Handling string
 
-// What can become of a firewall: Open opens the ports that the cluster needs, Disable stops it, Leave does not change
-// it. Of SELinux: Permissive lets all happen and logs it, Leave does not change it.
+// The Handling values. For a firewall, Open opens the ports that the cluster needs, and Disable stops it. For SELinux,
+// Permissive logs violations without blocking them. For both, Leave changes nothing.
 const (
 	Open       Handling = "open"
 	Disable    Handling = "disable"
@@ -22,36 +22,36 @@ const (
 	Permissive Handling = "permissive"
 )
 
-// HostPreparation is what is made true of every host.
+// HostPreparation holds operating system settings that are applied to every host.
 type HostPreparation struct {
-	// Hostname sets each host's name to its name in this file; true by default. Turn it off if something else owns host
-	// names.
+	// Hostname sets each host's hostname to its name in this file; true by default. Turn it off if something else
+	// manages hostnames.
 	Hostname *bool `json:"hostname,omitempty"`
-	// Swap lets swap stay on; false by default: it is turned off, also after reboots.
+	// Swap allows swap to stay enabled; false by default. Otherwise, swap is disabled, including after reboots.
 	Swap *bool `json:"swap,omitempty"`
-	// Firewall is what to do where firewalld or ufw runs: open (default) opens the cluster's ports, disable stops it,
-	// and with leave you open them yourself.
+	// Firewall sets the action for hosts that run firewalld or ufw: open (default) opens the cluster's ports, disable
+	// stops the firewall, and leave changes nothing, so you must open the ports yourself.
 	Firewall Handling `json:"firewall,omitempty"`
-	// SELinux is what to do where it is enforcing: permissive (default), or leave. A cluster under an enforcing policy
-	// was not tried.
+	// SELinux sets the action for hosts where SELinux is enforcing: permissive (default), or leave to keep it
+	// enforcing. Enforcing mode is untested.
 	SELinux Handling `json:"selinux,omitempty"`
-	// Packages are installed by each host's package manager, such as xfsprogs for volumes with XFS. They come from the
-	// bundle ("kubewright bundle show --packages" lists what it has) unless packageManagers says otherwise. A host
-	// that neither covers only gets a warning.
+	// Packages are installed by each host's package manager, such as xfsprogs for XFS volumes. They come from the
+	// bundle (see "kubewright bundle show --packages") unless packageManagers sets another source. If neither covers a
+	// host, the packages are not installed there and you get only a warning.
 	Packages []string `json:"packages,omitempty"`
-	// PackageManagers names more packages, and the source of all, for hosts with apt, dnf or zypper.
+	// PackageManagers sets additional packages and the package source, separately for apt, dnf and zypper.
 	PackageManagers PackageManagers `json:"packageManagers,omitempty"`
-	// KernelModules are loaded in addition to those that clusters need.
+	// KernelModules are loaded in addition to the modules that Kubewright needs.
 	KernelModules []string `json:"kernelModules,omitempty"`
-	// Sysctls are set in addition to those that clusters need, and instead of them where they have the same name. An
-	// empty value leaves one as it is. fs.nr_open is openFiles at least.
+	// Sysctls are set in addition to Kubewright's kernel parameters, and override those with the same name. An empty
+	// value leaves a parameter unmanaged. fs.nr_open must be at least openFiles.
 	Sysctls map[string]string `json:"sysctls,omitempty"`
-	// OpenFiles is the limit of open files of services, sessions and containers, 1024 to 1073741824; 1048576 by
-	// default. They begin with 1024, and may raise it so far.
+	// OpenFiles is the hard limit on open files for services, sessions and containers, 1024 to 1073741824; 1048576 by
+	// default. The soft limit is 1024.
 	OpenFiles int `json:"openFiles,omitempty"`
 	// TimeZone of hosts, such as Europe/Berlin; unchanged by default.
 	TimeZone string `json:"timeZone,omitempty"`
-	// JournalSize is the disk space that the journal may take, such as 1G (default).
+	// JournalSize is the maximum disk space for the systemd journal, such as 1G (default).
 	JournalSize string `json:"journalSize,omitempty"`
 }
 
@@ -74,20 +74,20 @@ func (v *validation) checkPreparation(p HostPreparation) {
 		at := join(field+".sysctls", name)
 		v.matches(at, name, sysctlName, "a name such as net.ipv4.ip_forward")
 		if strings.ContainsAny(p.Sysctls[name], "\n\r") {
-			v.say(at, "one line", "the value has several")
+			v.say(at, "one line", "the value has several lines")
 		}
 		if value := strings.TrimSpace(p.Sysctls[name]); value != "" && (name == "fs.nr_open" || name == "fs/nr_open") {
 			least := cmp.Or(p.OpenFiles, defaultOpenFiles)
 			if n, err := strconv.ParseUint(value, 10, 64); err != nil || n < uint64(max(least, 0)) {
-				v.say(at, fmt.Sprintf("at least %d, as hostPreparation.openFiles is", least),
-					"%q is less than processes may open", value)
+				v.say(at, fmt.Sprintf("at least %d, the value of hostPreparation.openFiles", least),
+					"%q is below the open file limit", value)
 			}
 		}
 	}
 	v.between(field+".openFiles", p.OpenFiles, 1024, 1<<30)
 	if p.TimeZone != "" {
 		if _, err := time.LoadLocation(p.TimeZone); err != nil || p.TimeZone == "Local" {
-			v.say(field+".timeZone", "a name of the time zone database, such as Europe/Berlin", "%q is none",
+			v.say(field+".timeZone", "an IANA time zone name, such as Europe/Berlin", "%q is not a known time zone",
 				p.TimeZone)
 		}
 	}

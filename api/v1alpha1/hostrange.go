@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// maxRange is how many hosts a range may stand for.
+// maxRange is the maximum number of hosts in a range.
 const maxRange = 10_000
 
 var (
@@ -15,25 +15,25 @@ var (
 	rangeOfIPs      = form(`^([0-9a-fA-F.:]+)-([0-9a-fA-F.:]+)$`)
 )
 
-// expand writes out a range: "worker[001-200]", "192.0.2.[11-13]". Numbers are as long as the first is written. A text
-// without a range stands for itself.
+// expand expands a range such as "worker[001-200]" or "192.0.2.[11-13]". If the first number has a leading zero, all
+// numbers are padded to its width. A string without a range expands to itself.
 func expand(s string) ([]string, error) {
 	if !strings.ContainsAny(s, "[]") {
 		return []string{s}, nil
 	}
 	m := rangeInBrackets().FindStringSubmatch(s)
 	if m == nil {
-		return nil, fmt.Errorf("%q is no range", s)
+		return nil, fmt.Errorf("%q is not a valid range", s)
 	}
 	from, err1 := strconv.Atoi(m[2])
 	to, err2 := strconv.Atoi(m[3])
 	switch {
 	case err1 != nil || err2 != nil || len(m[2]) > 9:
-		return nil, fmt.Errorf("the numbers of %q are too large", s)
+		return nil, fmt.Errorf("the numbers in %q are too large", s)
 	case to < from:
 		return nil, fmt.Errorf("the range %q ends before it begins", s)
 	case to-from >= maxRange:
-		return nil, fmt.Errorf("the range %q is of more than %d", s, maxRange)
+		return nil, fmt.Errorf("the range %q has more than %d entries", s, maxRange)
 	}
 	width := 0
 	if strings.HasPrefix(m[2], "0") {
@@ -46,8 +46,8 @@ func expand(s string) ([]string, error) {
 	return list, nil
 }
 
-// expandAddress writes out a range of addresses, which may cross the borders of its numbers: "10.0.0.200-10.0.1.30"
-// besides the form of expand.
+// expandAddress is like expand, but also accepts a pair of IP addresses, such as "10.0.0.200-10.0.1.30", which can span
+// several subnets.
 func expandAddress(s string) ([]string, error) {
 	m := rangeOfIPs().FindStringSubmatch(s)
 	if m == nil {
@@ -59,7 +59,7 @@ func expandAddress(s string) ([]string, error) {
 		return []string{s}, nil // a name, such as db-1
 	}
 	if err1 != nil || err2 != nil || from.Is4() != to.Is4() {
-		return nil, fmt.Errorf("%q is not a range of two addresses of one family", s)
+		return nil, fmt.Errorf("%q is not a range between two addresses of the same IP family", s)
 	}
 	if to.Less(from) {
 		return nil, fmt.Errorf("the range %q ends before it begins", s)
@@ -67,33 +67,34 @@ func expandAddress(s string) ([]string, error) {
 	var list []string
 	for a := from; a.IsValid() && !to.Less(a); a = a.Next() {
 		if len(list) == maxRange {
-			return nil, fmt.Errorf("the range %q is of more than %d", s, maxRange)
+			return nil, fmt.Errorf("the range %q has more than %d entries", s, maxRange)
 		}
 		list = append(list, a.String())
 	}
 	return list, nil
 }
 
-// Names are those that the name of a host stands for: one, or those of a range.
+// Names expands a host name, which may be a range.
 func Names(name string) ([]string, error) { return expand(name) }
 
-// Addresses are those that the address of a host stands for: one, or those of a range.
+// Addresses expands a host address, which may be a range.
 func Addresses(address string) ([]string, error) { return expandAddress(address) }
 
-// PartOfNames writes the names of a range from number i to before j, counted from 0: of "worker[01-20]" those from 6 to
-// before 20 are "worker[07-20]". A single one is written as it is.
+// PartOfNames returns the subrange [i, j) of a name range, with indexes starting at 0. For example, [6, 20) of
+// "worker[01-20]" is "worker[07-20]". A single name is returned without brackets.
 func PartOfNames(name string, i, j int) (string, error) {
 	list, err := expand(name)
 	return part(name, list, i, j), err
 }
 
-// PartOfAddresses does so with addresses.
+// PartOfAddresses is like PartOfNames, for an address range.
 func PartOfAddresses(address string, i, j int) (string, error) {
 	list, err := expandAddress(address)
 	return part(address, list, i, j), err
 }
 
-// part is empty if the list has no such part.
+// part formats the subrange [i, j) of the range s, which expands to list. It returns "" if the subrange is empty or out
+// of bounds.
 func part(s string, list []string, i, j int) string {
 	switch {
 	case i < 0 || j > len(list) || i >= j:

@@ -6,7 +6,7 @@ func TestPartsOfRanges(t *testing.T) {
 	for _, c := range []struct {
 		of, s string
 		i, j  int
-		want  string // empty is an error, or no such part
+		want  string // empty for an error or an invalid subrange
 	}{
 		{"names", "worker[01-20]", 6, 20, "worker[07-20]"},
 		{"names", "worker[01-20]", 0, 6, "worker[01-06]"},
@@ -31,10 +31,10 @@ func TestPartsOfRanges(t *testing.T) {
 		}
 		got, err := part(c.s, c.i, c.j)
 		if c.want != "" && err != nil || got != c.want {
-			t.Errorf("%s %s from %d to before %d: %q, %v, want %q", c.of, c.s, c.i, c.j, got, err, c.want)
+			t.Errorf("%s %s [%d, %d): got %q, %v, want %q", c.of, c.s, c.i, c.j, got, err, c.want)
 		}
 		if all, err := expandAddress(got); c.want != "" && (err != nil || len(all) != c.j-c.i) {
-			t.Errorf("%s %s from %d to before %d: %q stands for %d, %v", c.of, c.s, c.i, c.j, got, len(all), err)
+			t.Errorf("%s %s [%d, %d): %q expands to %d entries, %v", c.of, c.s, c.i, c.j, got, len(all), err)
 		}
 	}
 }

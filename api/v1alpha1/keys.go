@@ -2,37 +2,41 @@ package v1alpha1
 
 // Authorities are the CAs of a cluster.
 type Authorities struct {
-	// Kubernetes signs for API servers, kubelets and users.
+	// Kubernetes is the CA for API servers, kubelets and users.
 	Kubernetes Authority `json:"kubernetes,omitempty"`
-	// Etcd signs for etcd members and their clients.
+	// Etcd is the CA for etcd members and their clients.
 	Etcd Authority `json:"etcd,omitempty"`
-	// FrontProxy signs what API servers show to aggregated API servers.
+	// FrontProxy is the CA for the client certificates that API servers present to aggregated API servers.
 	FrontProxy Authority `json:"frontProxy,omitempty"`
-	// Kubelet signs what API servers show to kubelets, which then accept no other client certificates. It exists once
-	// it has a generation or a certificate; by default the Kubernetes CA does its work.
+	// Kubelet is an optional CA for the client certificates that API servers present to kubelets. Kubelets then accept
+	// no other client certificates. Set generation or certificate to enable it; by default, the Kubernetes CA is used.
 	Kubelet Authority `json:"kubelet,omitempty"`
 }
 
 // Authority is a CA.
 type Authority struct {
-	// Generation counts its keys; 1 by default. A higher one has apply rotate it.
+	// Generation is the version of the CA's key; 1 by default. Increase it and apply to rotate the CA.
 	Generation int `json:"generation,omitempty"`
-	// Distrust is the newest generation that is shut out without waiting for those who use it; none by default.
+	// Distrust blocks all generations up to this number immediately, without waiting for clients to stop using them;
+	// none by default.
 	Distrust int `json:"distrust,omitempty"`
-	// Forget is the newest generation by which clients need not recognize API servers any more; none by default.
+	// Forget stops serving cross-certificates for all generations up to this number, so clients that trust only those
+	// CAs can no longer verify API servers; none by default.
 	Forget int `json:"forget,omitempty"`
-	// Certificate is a file with your own CA for this generation, relative to the cluster file; by default Kubewright
-	// makes one. An intermediate CA may have its chain behind it.
+	// Certificate is a file with your own CA certificate for this generation, relative to the cluster file. An
+	// intermediate CA can be followed by its chain. By default, Kubewright generates a CA.
 	Certificate string `json:"certificate,omitempty"`
-	// Key is the file with its private key; none by default. It can be left out once the cluster has the CA.
+	// Key is the file with the private key for certificate; none by default. You can remove it once the cluster has the
+	// CA.
 	Key string `json:"key,omitempty"`
 }
 
-// ServiceAccounts is the key that signs tokens of service accounts.
+// ServiceAccounts configures the key that signs service account tokens.
 type ServiceAccounts struct {
-	// Generation counts its keys; 1 by default. A higher one has apply rotate it.
+	// Generation is the version of the key; 1 by default. Increase it and apply to rotate the key.
 	Generation int `json:"generation,omitempty"`
-	// Distrust is the newest generation that is shut out without waiting for those who use it; none by default.
+	// Distrust blocks all generations up to this number immediately, without waiting for clients to stop using them;
+	// none by default.
 	Distrust int `json:"distrust,omitempty"`
 }
 
@@ -46,7 +50,7 @@ func (v *validation) checkKeys(c *Cluster) {
 	v.checkAuthority("frontProxy", all.FrontProxy)
 	v.checkAuthority("kubelet", all.Kubelet)
 	if c.Etcd.External.Wanted() && all.Etcd != (Authority{}) {
-		v.say("certificates.authorities.etcd", "none: its CA is etcd.external.ca", "etcd is external")
+		v.say("certificates.authorities.etcd", "etcd.external.ca instead", "etcd is external")
 	}
 	accounts := c.Certificates.ServiceAccounts
 	v.checkGeneration("certificates.serviceAccounts", accounts.Generation)
@@ -60,7 +64,7 @@ func (v *validation) checkAuthority(name string, a Authority) {
 	v.checkEarlier(at+".distrust", a.Distrust, a.Generation)
 	v.checkEarlier(at+".forget", a.Forget, a.Generation)
 	if a.Key != "" && a.Certificate == "" {
-		v.say(at+".key", "a certificate beside it", "it is the key of no certificate")
+		v.say(at+".key", "the certificate field as well", "a key is set without a certificate")
 	}
 }
 

@@ -1,11 +1,12 @@
 package v1alpha1
 
-// EndpointKind is how machines of the cluster find an API server that answers.
+// EndpointKind is the method by which hosts reach a healthy API server.
 type EndpointKind string
 
 // The kinds of endpoints.
 const (
-	// LocalEndpoint is a load balancer on loopback of each worker, and its own API server on each control plane.
+	// LocalEndpoint runs a load balancer on each worker's loopback interface. Control plane nodes use their own API
+	// server.
 	LocalEndpoint EndpointKind = "local"
 	// ExternalEndpoint is an external load balancer, which the user runs.
 	ExternalEndpoint EndpointKind = "external"
@@ -13,69 +14,69 @@ const (
 	KeepalivedEndpoint EndpointKind = "keepalived"
 )
 
-// Endpoint is where the API is found: a DNS name that stays for the life of the cluster, with the port of the API
-// servers.
+// Endpoint configures the API endpoint: a DNS name that is fixed for the life of the cluster, with the API server port.
 type Endpoint struct {
-	// Kind is local (default): each worker has its own load balancer on loopback. Or external: your load balancer is in
-	// front of all API servers, and "kubewright endpoint config" prints a configuration for it. Or keepalived: several
-	// hosts with load balancers share a virtual IP (VIP). Each control plane uses its own API server, whatever the
-	// kind.
+	// Kind is local (default), external or keepalived. With local, each worker runs its own load balancer on loopback.
+	// With external, you run a load balancer in front of the API servers; "kubewright endpoint config" prints its
+	// configuration. With keepalived, several hosts run load balancers and share a virtual IP (VIP). Control plane
+	// nodes always use their own API server.
 	Kind EndpointKind `json:"kind,omitempty"`
-	// Name that hosts know the API by, a DNS name that they resolve in /etc/hosts; api.NAME.internal by default, NAME
-	// being the cluster's, or the address if that is a DNS name that nodes use. It is in certificates and cannot be
-	// changed later.
+	// Name is the DNS name that hosts use for the API, resolved through /etc/hosts. The default is api.NAME.internal,
+	// where NAME is the cluster name. If nodes connect to an external load balancer by DNS name, the default is
+	// address. The name is in certificates and cannot be changed later.
 	Name string `json:"name,omitempty"`
-	// Address of an external load balancer, an IP address or a DNS name; with keepalived the virtual IP, in the network
-	// of the VRRP hosts. Kubeconfigs of users have it, and those of workers too unless local is true. It is in
-	// certificates, and can be changed later.
+	// Address is the IP address or DNS name of the external load balancer. With keepalived, it is the virtual IP, in
+	// the subnet of the VRRP hosts. Users connect to it, and so do workers unless local is true. It is added to the
+	// certificates and can be changed later.
 	Address string `json:"address,omitempty"`
-	// Port of an external load balancer; that of API servers by default. With another one local has to be true: nodes
-	// use one name and one port for the API.
+	// Port of the external load balancer. The default is apiServer.port. Any other port requires local to be true,
+	// because all nodes use the same name and port for the API.
 	Port int `json:"port,omitempty"`
-	// Local gives each worker its own load balancer besides: then only users connect to the address. Without effect for
-	// the kind local, which is that already; false by default.
+	// Local also runs a load balancer on each worker, so that only users connect to address; false by default. It has
+	// no effect if kind is local.
 	Local bool `json:"local,omitempty"`
 	// Keepalived tunes the virtual IP. Set routerID if other VRRP routers share its network.
 	Keepalived Keepalived `json:"keepalived,omitempty"`
 }
 
-// HealthPort is where load balancers of the kind keepalived serve on loopback whether an API server answers through
-// them.
+// HealthPort is the loopback port on which a keepalived endpoint's load balancer reports whether it can reach an API
+// server.
 const HealthPort = 16444
 
-// Keepalived are the options of a virtual IP shared by hosts with load balancers.
+// Keepalived configures a virtual IP that is shared by hosts with load balancers.
 type Keepalived struct {
-	// Role of the VRRP hosts, which also run the load balancers: loadbalancer or control-plane; loadbalancer by default
-	// if some host has that role, control-plane otherwise.
+	// Role selects the VRRP hosts, which also run the load balancers: loadbalancer or control-plane. The default is
+	// loadbalancer if any host has that role, and control-plane otherwise.
 	Role Role `json:"role,omitempty"`
-	// RouterID is the virtual router ID (VRID) in its network, 1 to 255; its last byte by default.
+	// RouterID is the virtual router ID (VRID), 1 to 255, which must be unique in the subnet. The default is the last
+	// byte of the virtual IP.
 	RouterID int `json:"routerID,omitempty"`
-	// Interval of VRRP advertisements, 100ms to 990ms; 300ms by default. Another host takes over after four of them at
-	// most.
+	// Interval between VRRP advertisements, 100ms to 990ms; 300ms by default. Failover takes at most four intervals.
 	Interval string `json:"interval,omitempty"`
-	// Priorities of hosts by name, 1 to 254: of the healthy ones, the one with the highest takes a VIP that no host
-	// has. By default 100 for the first one in the file, and one less for each after it.
+	// Priorities maps host names to VRRP priorities, 1 to 254. When no host holds the VIP, the healthy host with the
+	// highest priority takes it. The default is 100 for the first host in the file, and one less for each following
+	// host.
 	Priorities map[string]int `json:"priorities,omitempty"`
-	// Preempt says whether a host with a higher priority takes the address away from another when it comes back, for
-	// which connections break; false by default.
+	// Preempt lets a recovered host with a higher priority take the VIP back, which breaks open connections; false by
+	// default.
 	Preempt bool `json:"preempt,omitempty"`
-	// BalancerPort is the one that load balancers have on control planes, where API servers have theirs; 16443 by
-	// default. What comes to the address at the API's port is led there.
+	// BalancerPort is the load balancer's port on control plane nodes, where the API port is already in use; 16443 by
+	// default. Traffic to the VIP on the API port is redirected to it.
 	BalancerPort int `json:"balancerPort,omitempty"`
 	// Statistics turns on HAProxy's statistics page, over plain HTTP; none by default.
 	Statistics Statistics `json:"statistics,omitempty"`
 }
 
-// Statistics is a page of a load balancer's that says of each API server how it is and how many connections it has,
-// over plain HTTP.
+// Statistics configures HAProxy's statistics page, which shows the health and connection count of each API server over
+// plain HTTP.
 type Statistics struct {
-	// Port of the page, at the address of each load balancer's host; 9000 by default.
+	// Port of the page on each load balancer host; 9000 by default.
 	Port int `json:"port,omitempty"`
-	// Credentials to log in to the page with. Without them there is no page.
+	// Credentials for the page. Without them, the page is disabled.
 	Credentials Credentials `json:"credentials,omitempty"`
 }
 
-// Wanted says whether there is to be one: there is none without credentials.
+// Wanted reports whether the statistics page is enabled, which requires credentials.
 func (s Statistics) Wanted() bool { return s.Credentials.Username != "" }
 
 // Plugin is a network plugin.
@@ -103,284 +104,292 @@ const (
 	RSA4096          = "RSA-4096"
 )
 
-// Network is the network of Pods and Services.
+// Network configures the Pod and Service networks.
 type Network struct {
-	// PodRanges are the Pod CIDRs, one for each address family, the first family being the one that Services have by
-	// default; 10.244.0.0/16 by default.
+	// PodRanges are the Pod CIDRs, one per IP family; 10.244.0.0/16 by default. The first family is the default for
+	// Services. They cannot be changed later.
 	PodRanges []string `json:"podRanges,omitempty"`
-	// ServiceRanges are the Service CIDRs, of the same families in the same order, at most 2^20 addresses each;
-	// 10.96.0.0/16 by default.
+	// ServiceRanges are the Service CIDRs, with the same IP families and order as podRanges, and at most 2^20 addresses
+	// each; 10.96.0.0/16 by default. They cannot be changed later.
 	ServiceRanges []string `json:"serviceRanges,omitempty"`
-	// NodeMask is the prefix length of each node's IPv4 Pod CIDR (node CIDR mask); 24 by default: enough for 253 Pods.
+	// NodeMask is the prefix length of each node's IPv4 Pod CIDR (node CIDR mask); 24 by default. A /24 fits 253 Pods.
 	NodeMask int `json:"nodeMask,omitempty"`
-	// NodeMaskIPv6 is the same for IPv6; 64 by default.
+	// NodeMaskIPv6 is the prefix length of each node's IPv6 Pod CIDR; 64 by default.
 	NodeMaskIPv6 int `json:"nodeMaskIPv6,omitempty"`
-	// DNSDomain ends the names of Services; cluster.local by default. It cannot be changed later.
+	// DNSDomain is the DNS suffix of Service names; cluster.local by default. It cannot be changed later.
 	DNSDomain string `json:"dnsDomain,omitempty"`
-	// Plugin is flannel (default); calico; routed: your routers have a route to the Pod CIDR of each node, and there is
-	// no overlay ("kubewright network routes" prints the routes); or none: then you install a network plugin before
-	// nodes become ready.
+	// Plugin is flannel (default), calico, routed or none. With routed, there is no overlay, and your routers need a
+	// route to each node's Pod CIDR ("kubewright network routes" prints them). With none, nodes become ready only after
+	// you install a network plugin. You cannot switch to or from calico later.
 	Plugin Plugin `json:"plugin,omitempty"`
-	// Policy has Calico enforce NetworkPolicies beside flannel or routed; false by default. A change evicts all Pods.
+	// Policy runs Calico alongside flannel or routed to enforce NetworkPolicies; false by default. Changing it evicts
+	// all Pods.
 	Policy bool `json:"policy,omitempty"`
 	// Calico sets Calico's encapsulation, address blocks and version.
 	Calico CalicoOptions `json:"calico,omitempty"`
-	// Flannel chooses between an overlay and plain routes, where the plugin is flannel.
+	// Flannel chooses between an overlay and plain routes. It applies only if plugin is flannel.
 	Flannel FlannelOptions `json:"flannel,omitempty"`
-	// Routed exempts networks from masquerading, where the plugin is routed.
+	// Routed exempts networks from masquerading. It applies only if plugin is routed.
 	Routed RoutedOptions `json:"routed,omitempty"`
-	// MTU of Pods' interfaces, 576 to 65535, and 1280 at least with IPv6; by default derived from that of the hosts'
-	// interfaces.
+	// MTU of Pod interfaces, 576 to 65535 (at least 1280 with IPv6). By default, it is derived from the MTU of the
+	// hosts' interfaces.
 	MTU int `json:"mtu,omitempty"`
-	// Masquerade says whether traffic from Pods out of the cluster has their node's address as its source (SNAT); true
-	// by default, and false with routed. False is for networks that have routes to Pods.
+	// Masquerade rewrites the source address of Pod traffic that leaves the cluster to the node's address (SNAT); true
+	// by default. With the routed plugin, the default is false. Use false only if your network has routes to Pods.
 	Masquerade *bool `json:"masquerade,omitempty"`
 }
 
-// FlannelOptions are the options of flannel.
+// FlannelOptions configures flannel.
 type FlannelOptions struct {
-	// Backend is vxlan (default), or host-gw: routes and no overlay, for hosts in one network.
+	// Backend is vxlan (default), or host-gw, which uses routes without an overlay and requires all hosts to be in one
+	// subnet.
 	Backend string `json:"backend,omitempty"`
-	// Port of VXLAN; 8472 by default, as Linux has it.
+	// Port is the UDP port for VXLAN; 8472 by default.
 	Port int `json:"port,omitempty"`
-	// DirectRouting has VXLAN use routes between hosts in one network; false by default.
+	// DirectRouting bypasses VXLAN between hosts in the same subnet; false by default.
 	DirectRouting bool `json:"directRouting,omitempty"`
 }
 
-// RoutedOptions are the options of routed.
+// RoutedOptions configures the routed plugin.
 type RoutedOptions struct {
-	// Unmasqueraded are CIDRs that Pods reach with their own addresses although network.masquerade is true: networks
-	// whose routers have routes to Pods, such as 198.51.100.0/24. Pod CIDRs always are.
+	// Unmasqueraded lists destination CIDRs that are exempt from network.masquerade, such as 198.51.100.0/24. These
+	// networks need routes to Pods. The Pod CIDRs are always exempt.
 	Unmasqueraded []string `json:"unmasqueraded,omitempty"`
 }
 
-// EtcdOptions are those of etcd.
+// EtcdOptions configures etcd.
 type EtcdOptions struct {
-	// Quota is how large the database may become before it refuses writes, 128Mi to 16Gi; 8Gi by default, the largest
-	// that etcd recommends.
+	// Quota is the database size at which etcd rejects writes, 128Mi to 16Gi; 8Gi by default. etcd recommends at most
+	// 8Gi.
 	Quota string `json:"quota,omitempty"`
-	// CompactionRetention is for how long old revisions are kept, such as 5m or 8h, or how many are with compactionMode
-	// revision; 8h by default. The API server compacts every 5 minutes besides.
+	// CompactionRetention is how long old revisions are kept, such as 5m or 8h; 8h by default. If compactionMode is
+	// revision, it is the number of revisions to keep. The API server also compacts every 5 minutes.
 	CompactionRetention string `json:"compactionRetention,omitempty"`
 	// CompactionMode is periodic (default), which keeps old revisions for a time, or revision, which keeps a number of
 	// them.
 	CompactionMode string `json:"compactionMode,omitempty"`
-	// DataDir is the directory of the data; /var/lib/etcd by default. A dedicated SSD is recommended. It cannot be
-	// changed later.
+	// DataDir is etcd's data directory; /var/lib/etcd by default. A dedicated SSD is recommended. It cannot be changed
+	// later.
 	DataDir string `json:"dataDir,omitempty"`
-	// ClientPort is the one that API servers reach members at; 2379 by default. It cannot be changed later.
+	// ClientPort is the port for connections from API servers; 2379 by default. It cannot be changed later.
 	ClientPort int `json:"clientPort,omitempty"`
-	// PeerPort is the one that members reach each other at; 2380 by default. It cannot be changed later.
+	// PeerPort is the port for connections between members; 2380 by default. It cannot be changed later.
 	PeerPort int `json:"peerPort,omitempty"`
-	// ExtraArgs are flags of etcd, without dashes. They take the place of Kubewright's own of the same name, but for
-	// those that other parts of the cluster rely on. The list feature-gates is added to Kubewright's own.
+	// ExtraArgs are etcd flags, without leading dashes. They override Kubewright's defaults, but flags that other
+	// components depend on are rejected. Values for feature-gates are added to Kubewright's list.
 	ExtraArgs map[string]string `json:"extraArgs,omitempty"`
-	// Events is a second etcd cluster, only for events, which are most of what large clusters write; none by default.
-	// The other options of etcd apply to it, too.
+	// Events runs a separate etcd cluster for Kubernetes events, which make up most writes in large clusters; none by
+	// default. The other etcd options also apply to it.
 	Events EtcdEvents `json:"events,omitempty"`
-	// External is an external etcd, which API servers use and Kubewright does not manage; by default hosts of this file
-	// run the members. It is fixed at creation: it can be neither added nor removed later.
+	// External uses an etcd cluster that Kubewright does not manage. By default, hosts in this file run etcd. It cannot
+	// be added or removed later.
 	External ExternalEtcd `json:"external,omitempty"`
 }
 
 // ExternalEtcd is an external etcd, which the user runs.
 type ExternalEtcd struct {
-	// Endpoints are where its members answer clients, as control planes reach them: https://etcd1.example.com:2379.
-	// They may change later, if they belong to the same etcd cluster.
+	// Endpoints are the members' client URLs, as reachable from the control plane nodes, such as
+	// https://etcd1.example.com:2379. They can be changed later if they belong to the same etcd cluster.
 	Endpoints []string `json:"endpoints,omitempty"`
-	// CA is the file with the certificates of the CA of its servers, in PEM form; relative to the directory of the
-	// cluster file, like the others.
+	// CA is a PEM file with the CA certificates for the etcd servers, relative to the cluster file.
 	CA string `json:"ca,omitempty"`
-	// Certificate is the file with the certificate that API servers show to it, in PEM form.
+	// Certificate is a PEM file with the client certificate that API servers present to etcd, relative to the cluster
+	// file.
 	Certificate string `json:"certificate,omitempty"`
-	// Key is the file with the key of that certificate, in PEM form. It is put on control planes, and nowhere else.
+	// Key is a PEM file with the private key for certificate, relative to the cluster file. It is copied only to
+	// control plane nodes.
 	Key string `json:"key,omitempty"`
-	// Prefix is what the names of all that the API stores begin with; /registry by default. Another cluster that uses
-	// the same etcd has another one. It cannot be changed later.
+	// Prefix is the etcd key prefix for all API objects; /registry by default. Clusters that share an etcd need
+	// different prefixes. It cannot be changed later.
 	Prefix string `json:"prefix,omitempty"`
 }
 
-// Wanted says whether there is to be one.
+// Wanted reports whether an external etcd is configured.
 func (e ExternalEtcd) Wanted() bool { return len(e.Endpoints) > 0 }
 
-// ControlPlaneOptions are those of control planes.
+// ControlPlaneOptions configures the control plane hosts.
 type ControlPlaneOptions struct {
-	// Standalone says that control plane hosts have no Node objects: their standalone kubelets run etcd and the control
-	// plane; false by default. API servers then reach no Pods and Services but Pods with hostNetwork, which webhooks
-	// and aggregated APIs need. It can be turned off later, but not on.
+	// Standalone runs etcd and the control plane under standalone kubelets, so control plane hosts have no Node
+	// objects; false by default. API servers can then reach only Pods with hostNetwork, so webhooks and aggregated APIs
+	// must use it. It can be turned off later, but not on.
 	Standalone bool `json:"standalone,omitempty"`
 }
 
-// MetricsPort is where metrics-server answers API servers on its host, if control planes have no Node objects.
+// MetricsPort is the host port of metrics-server when the control plane hosts have no Node objects.
 const MetricsPort = 4443
 
 // EtcdEvents is an etcd cluster for events.
 type EtcdEvents struct {
-	// Hosts that run its members, by name or as ranges such as cp[1-3]: 1, 3, 5 or 7 of those with the role
-	// control-plane or etcd. They may run members of the other cluster, too. Those that have only the role etcd run
-	// only events, if others that have it are not named here.
+	// Hosts lists the hosts that run the events cluster, by name or as ranges such as cp[1-3]. List 1, 3, 5 or 7 hosts
+	// with the control-plane or etcd role. They can also run the main etcd. Dedicated etcd hosts listed here run only
+	// the events cluster, unless no other host has the etcd role.
 	Hosts []string `json:"hosts,omitempty"`
-	// ClientPort is the one that API servers reach its members at; 2382 by default. It cannot be changed later.
+	// ClientPort is the port for connections from API servers; 2382 by default. It cannot be changed later.
 	ClientPort int `json:"clientPort,omitempty"`
-	// PeerPort is the one that its members reach each other at; 2383 by default. It cannot be changed later.
+	// PeerPort is the port for connections between members; 2383 by default. It cannot be changed later.
 	PeerPort int `json:"peerPort,omitempty"`
-	// DataDir is the directory of its data; /var/lib/etcd-events by default. It cannot be changed later.
+	// DataDir is the data directory of the events cluster; /var/lib/etcd-events by default. It cannot be changed later.
 	DataDir string `json:"dataDir,omitempty"`
 }
 
-// Wanted says whether there is to be one.
+// Wanted reports whether a separate etcd cluster for events is configured.
 func (e EtcdEvents) Wanted() bool { return len(e.Hosts) > 0 }
 
-// EventsMetricsPort is where members of the etcd cluster for events serve health and metrics on loopback.
+// EventsMetricsPort is the loopback port for the health and metrics endpoints of the events etcd.
 const EventsMetricsPort = 2384
 
-// EtcdMetricsPort is where members of etcd serve health and metrics on loopback, as kubeadm has it.
+// EtcdMetricsPort is the loopback port for etcd's health and metrics endpoints, the same as with kubeadm.
 const EtcdMetricsPort = 2381
 
-// APIServer are the options of API servers.
+// APIServer configures kube-apiserver.
 type APIServer struct {
-	// Port that API servers and the endpoint have; 6443 by default. It cannot be changed later.
+	// Port of the API servers and the endpoint; 6443 by default. It cannot be changed later.
 	Port int `json:"port,omitempty"`
-	// ExtraSANs are further DNS names and IP addresses in their certificates: those by which users reach them.
+	// ExtraSANs are additional DNS names and IP addresses for the API server certificates. List every address that
+	// users connect to.
 	ExtraSANs []string `json:"extraSANs,omitempty"`
-	// ExtraArgs are flags, without dashes. They take the place of Kubewright's own of the same name, but for those that
-	// other parts of the cluster rely on. Lists are added to Kubewright's own: enable-admission-plugins,
-	// authorization-mode, api-audiences and service-account-issuer. Of several issuers, with commas between, the first
-	// signs tokens; those of the cluster's own are always accepted, too.
+	// ExtraArgs are kube-apiserver flags, without leading dashes. They override Kubewright's defaults, but flags that
+	// other components depend on are rejected. Values for enable-admission-plugins, authorization-mode, api-audiences
+	// and service-account-issuer are added to Kubewright's lists. With several comma-separated issuers, new tokens use
+	// the first; tokens from the cluster's default issuer are always accepted.
 	ExtraArgs map[string]string `json:"extraArgs,omitempty"`
-	// ExtraMounts are directories of the host that API servers see, for sockets and for files that others keep up to
-	// date. Files that flags name need none.
+	// ExtraMounts are host directories to mount in the API server Pod, for sockets or for files that other programs
+	// update. Files that flags refer to are mounted automatically.
 	ExtraMounts []Mount `json:"extraMounts,omitempty"`
-	// PodSecurity is which Pod Security Standard applies in namespaces whose labels name none.
+	// PodSecurity sets the Pod Security Standards for namespaces without Pod Security labels.
 	PodSecurity PodSecurity `json:"podSecurity,omitempty,omitzero"`
-	// EventRateLimit is how many events a second each API server takes from one namespace, after a burst of ten times
-	// as many; 200 by default. It keeps a flood of events from filling etcd.
+	// EventRateLimit is the number of events per second that each API server accepts from one namespace, with a burst
+	// of ten times as many; 200 by default. It prevents a flood of events from filling etcd.
 	EventRateLimit int `json:"eventRateLimit,omitempty"`
 }
 
-// Program are the options of a program of the control plane.
+// Program configures the controller manager or the scheduler.
 type Program struct {
-	// ExtraArgs are flags, without dashes. They take the place of Kubewright's own of the same name, but for those that
-	// other parts of the cluster rely on. The controller manager's list controllers is added to Kubewright's own.
+	// ExtraArgs are flags for this component, without leading dashes. They override Kubewright's defaults, but flags
+	// that other components depend on are rejected.
 	ExtraArgs map[string]string `json:"extraArgs,omitempty"`
-	// ExtraMounts are directories of the host that it sees, for sockets and for files that others keep up to date.
-	// Files that flags name need none.
+	// ExtraMounts are host directories to mount in the component's Pod, for sockets or for files that other programs
+	// update. Files that flags refer to are mounted automatically.
 	ExtraMounts []Mount `json:"extraMounts,omitempty"`
 }
 
-// KubeProxy are the options of kube-proxy.
+// KubeProxy configures kube-proxy.
 type KubeProxy struct {
-	// Disabled leaves kube-proxy out, for a network plugin that replaces it; false by default.
+	// Disabled omits kube-proxy, for a network plugin that replaces it; false by default.
 	Disabled bool `json:"disabled,omitempty"`
-	// Mode is nftables, iptables or ipvs. Without it, a new cluster gets nftables, or iptables if a node's kernel is
-	// older than 5.13, and keeps that. With nftables, NodePorts answer only at a node's internal addresses, unless
-	// config has nodePortAddresses.
+	// Mode is nftables, iptables or ipvs. If it is unset, a new cluster uses nftables, or iptables if any node's kernel
+	// is older than 5.13, and keeps that mode. With nftables, NodePorts are reachable only on a node's internal
+	// addresses, unless config sets nodePortAddresses.
 	Mode string `json:"mode,omitempty"`
-	// Config are fields of KubeProxyConfiguration (kubeproxy.config.k8s.io/v1alpha1). They take the place of
-	// Kubewright's own, field by field.
+	// Config holds KubeProxyConfiguration fields (kubeproxy.config.k8s.io/v1alpha1), which override Kubewright's
+	// defaults field by field.
 	Config map[string]any `json:"config,omitempty"`
 }
 
-// Kubelet are the options of kubelets.
+// Kubelet configures the kubelet on all hosts.
 type Kubelet struct {
-	// MaxPods of a node; 110 by default. A node's Pod CIDR must be large enough for them.
+	// MaxPods is the maximum number of Pods per node; 110 by default. Each node's Pod CIDR must have enough addresses.
 	MaxPods int `json:"maxPods,omitempty"`
-	// ClusterDNS are the addresses of the DNS servers that Pods use; the tenth of each Service CIDR by default.
+	// ClusterDNS lists the addresses of the DNS servers that Pods use. The default is the tenth address of each Service
+	// CIDR.
 	ClusterDNS []string `json:"clusterDNS,omitempty"`
-	// SystemReserved is what a node keeps for the system, by resource: {cpu: 500m, memory: 1Gi, ephemeral-storage:
-	// 1Gi}; nothing by default.
+	// SystemReserved reserves resources for the operating system, such as {cpu: 500m, memory: 1Gi, ephemeral-storage:
+	// 1Gi}; none by default.
 	SystemReserved map[string]string `json:"systemReserved,omitempty"`
-	// KubeReserved is what a node keeps for the kubelet and the container runtime, as in systemReserved; nothing by
-	// default.
+	// KubeReserved reserves resources for the kubelet and the container runtime, in the same format as systemReserved;
+	// none by default.
 	KubeReserved map[string]string `json:"kubeReserved,omitempty"`
-	// EnforceNodeAllocatable names what cgroups limit: pods to what is not reserved, kube-reserved the kubelet and the
-	// container runtime (runtime.slice) to kubeReserved, system-reserved all other services (system.slice) to
-	// systemReserved. kube-reserved-compressible and system-reserved-compressible set only the CPU weight. Without it,
-	// only Pods are limited.
+	// EnforceNodeAllocatable lists the limits to enforce with cgroups. pods limits Pods to the allocatable resources.
+	// kube-reserved limits the kubelet and the container runtime (runtime.slice) to kubeReserved. system-reserved
+	// limits all other services (system.slice) to systemReserved. kube-reserved-compressible and
+	// system-reserved-compressible set only the CPU weight. By default, only Pods are limited.
 	EnforceNodeAllocatable []string `json:"enforceNodeAllocatable,omitempty"`
-	// EvictionHard are thresholds at which Pods are evicted, by signal: {memory.available: 500Mi, nodefs.available:
-	// 10%}; the kubelet's own by default.
+	// EvictionHard sets the hard eviction thresholds by signal, such as {memory.available: 500Mi, nodefs.available:
+	// 10%}. If it is unset, the kubelet's defaults apply.
 	EvictionHard map[string]string `json:"evictionHard,omitempty"`
-	// Config are fields of KubeletConfiguration (kubelet.config.k8s.io/v1beta1). They take the place of Kubewright's
-	// own, field by field: what fields hold fields keep the others of theirs.
+	// Config holds KubeletConfiguration fields (kubelet.config.k8s.io/v1beta1), which override Kubewright's defaults.
+	// Nested objects are merged.
 	Config map[string]any `json:"config,omitempty"`
 }
 
-// Certificates are how keys and certificates are made. What is there already stays until it is renewed.
+// Certificates configures how keys and certificates are generated. Existing ones are not affected until they are
+// renewed.
 type Certificates struct {
-	// Algorithm of keys: ECDSA-P256 (default), ECDSA-P384, RSA-2048, RSA-3072 or RSA-4096. Take RSA only if a client or
+	// Algorithm for keys: ECDSA-P256 (default), ECDSA-P384, RSA-2048, RSA-3072 or RSA-4096. Use RSA only if a client or
 	// a policy requires it.
 	Algorithm string `json:"algorithm,omitempty"`
-	// Validity of certificates, such as 8760h (default), one year.
+	// Validity is the lifetime of certificates, such as 8760h (default), which is one year.
 	Validity string `json:"validity,omitempty"`
-	// AuthorityValidity is that of CAs, such as 87600h (default), ten years.
+	// AuthorityValidity is the lifetime of CAs, such as 87600h (default), which is ten years.
 	AuthorityValidity string `json:"authorityValidity,omitempty"`
-	// Authorities are the CAs: their generations, and those that you bring.
+	// Authorities sets the generation of each CA, and any CAs that you supply.
 	Authorities Authorities `json:"authorities,omitempty"`
-	// ServiceAccounts is the key that signs tokens of service accounts.
+	// ServiceAccounts sets the generation of the key that signs service account tokens.
 	ServiceAccounts ServiceAccounts `json:"serviceAccounts,omitempty"`
 }
 
-// Encryption is what etcd holds encrypted.
+// Encryption configures encryption at rest in etcd.
 type Encryption struct {
-	// Provider is secretbox (default), aesgcm, aescbc, or none. A running cluster can change to any but aesgcm.
+	// Provider is secretbox (default), aesgcm, aescbc, or none. A running cluster can switch to any provider except
+	// aesgcm.
 	Provider string `json:"provider,omitempty"`
-	// Resources that are encrypted, such as secrets or configmaps, "*.apps" for all of a group, or "*.*" for all;
-	// [secrets] by default. When they change, apply rewrites their objects.
+	// Resources to encrypt, such as secrets or configmaps, "*.apps" for a whole group, or "*.*" for everything;
+	// [secrets] by default. When the list changes, apply rewrites the affected objects.
 	Resources []string `json:"resources,omitempty"`
-	// Generation counts the keys; 1 by default. A higher one has apply rotate the key.
+	// Generation is the version of the encryption key; 1 by default. Increase it and apply to rotate the key.
 	Generation int `json:"generation,omitempty"`
 }
 
-// Audit is the audit log of API servers, in /var/log/kubernetes/audit on control planes.
+// Audit configures the API server audit log, which is written to /var/log/kubernetes/audit on control plane nodes.
 type Audit struct {
-	// Disabled turns it off; false by default.
+	// Disabled turns off the audit log; false by default.
 	Disabled bool `json:"disabled,omitempty"`
-	// Policy is a file that says what is recorded (audit.k8s.io/v1 Policy), relative to the cluster file; by default
-	// who did what, without contents.
+	// Policy is an audit policy file (audit.k8s.io/v1 Policy), relative to the cluster file. The default policy logs
+	// request metadata, without request or response bodies.
 	Policy string `json:"policy,omitempty"`
-	// MaxAge is for how many days files are kept, 1 to 3650; 30 by default.
+	// MaxAge is the number of days to keep log files, 1 to 3650; 30 by default.
 	MaxAge int `json:"maxAge,omitempty"`
-	// MaxBackup is how many old files are kept, 1 to 1000; 10 by default.
+	// MaxBackup is the number of rotated log files to keep, 1 to 1000; 10 by default.
 	MaxBackup int `json:"maxBackup,omitempty"`
-	// MaxSize of a file in megabytes, 1 to 10000; 100 by default.
+	// MaxSize is the maximum size of a log file in megabytes, 1 to 10000; 100 by default.
 	MaxSize int `json:"maxSize,omitempty"`
 }
 
-// Addons are what runs in every cluster.
+// Addons configures the components that Kubewright installs in the cluster.
 type Addons struct {
-	// CoreDNS is the cluster DNS. Set it to name upstream servers, or to bring your own Corefile.
+	// CoreDNS is the cluster DNS. Use it to set upstream servers or your own Corefile.
 	CoreDNS CoreDNS `json:"coreDNS,omitempty"`
-	// NodeLocalDNS is a DNS cache on each node; none by default. It keeps DNS queries of Pods out of conntrack.
+	// NodeLocalDNS is a DNS cache on each node; off by default. It lets Pod DNS queries bypass conntrack.
 	NodeLocalDNS NodeLocalDNS `json:"nodeLocalDNS,omitempty"`
 	// MetricsServer serves "kubectl top" and autoscalers.
 	MetricsServer MetricsServer `json:"metricsServer,omitempty"`
 }
 
-// CoreDNS are the options of the cluster's name service.
+// CoreDNS configures the cluster DNS.
 type CoreDNS struct {
-	// Disabled leaves CoreDNS out, for a cluster DNS that you install; false by default.
+	// Disabled omits CoreDNS, so that you can install your own cluster DNS; false by default.
 	Disabled bool `json:"disabled,omitempty"`
-	// Replicas of CoreDNS, 1 to 100; 2 by default, or 1 where there is one node. Raise it for large clusters.
+	// Replicas of CoreDNS, 1 to 100; 2 by default, or 1 in a single-node cluster. Raise it for large clusters.
 	Replicas int `json:"replicas,omitempty"`
-	// Corefile takes the place of Kubewright's own: a file, relative to the cluster file.
+	// Corefile is a file that replaces the default Corefile, relative to the cluster file.
 	Corefile string `json:"corefile,omitempty"`
-	// Upstream are name servers that are asked for names outside of the cluster, by address; those of the node's
-	// /etc/resolv.conf by default.
+	// Upstream lists the IP addresses of name servers for names outside the cluster. The default comes from the node's
+	// /etc/resolv.conf.
 	Upstream []string `json:"upstream,omitempty"`
 }
 
-// MetricsServer are the options of metrics-server.
+// MetricsServer configures metrics-server.
 type MetricsServer struct {
-	// Disabled leaves metrics-server out, for a metrics API that you install; false by default.
+	// Disabled omits metrics-server, so that you can install your own metrics API; false by default.
 	Disabled bool `json:"disabled,omitempty"`
-	// Replicas of metrics-server, 1 to 100; 1 by default. With two, autoscalers have metrics while one is down.
+	// Replicas of metrics-server, 1 to 100; 1 by default. With two, autoscalers still get metrics while one is down.
 	Replicas int `json:"replicas,omitempty"`
 }
 
-// Upgrade is how the cluster goes to another minor version of Kubernetes.
+// Upgrade configures upgrades to a new Kubernetes minor version.
 type Upgrade struct {
-	// Soak is how long control planes run the new binaries, which behave as the older version, before the rest follows:
-	// 24h, for instance; 0s, not at all, by default. As long as they do, the older version in this file leads back.
+	// Soak is how long the control plane runs the new binaries while emulating the old version, before the upgrade
+	// continues, such as 24h; 0s by default. To roll back during this time, restore the old kubernetesVersion and
+	// apply.
 	Soak string `json:"soak,omitempty"`
 }

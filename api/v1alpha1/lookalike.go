@@ -7,8 +7,8 @@ import (
 	"unicode"
 )
 
-// lookalike finds the first character that passes for one of ASCII and is another: wikis, word processors and East
-// Asian keyboards put them in. The offset is -1 if there is none.
+// lookalike finds the first non-ASCII character in s that looks like an ASCII one. Such characters come from wikis,
+// word processors and East Asian keyboards. The offset is -1 if there is none.
 func lookalike(s string) (offset int, name, want string) {
 	for at, r := range s {
 		if kind, meant := passesFor(r); kind != "" {
@@ -18,7 +18,8 @@ func lookalike(s string) (offset int, name, want string) {
 	return -1, "", ""
 }
 
-// passesFor says what a character is and what was meant by it; nothing if it is what it seems.
+// describeLookalike describes a lookalike character and its intended replacement. It returns empty strings for any
+// other character.
 func passesFor(r rune) (kind, meant string) {
 	switch {
 	case r <= unicode.MaxASCII:
@@ -30,12 +31,12 @@ func passesFor(r rune) (kind, meant string) {
 		return "a typographic space", "a plain space"
 	case unicode.Is(unicode.Cf, r):
 		return "an invisible character", "the line without it"
-	case r >= '！' && r <= '～': // in the order of ASCII
+	case r >= '！' && r <= '～': // same order as ASCII
 		return "a full-width character", strconv.QuoteRune(r - '！' + '!')
 	case strings.ContainsRune("、。【】", r):
 		return "a full-width character", map[rune]string{'、': "','", '。': "'.'", '【': "'['", '】': "']'"}[r]
 	case strings.ContainsRune("“”„‘’‚", r):
-		return "a curly quote", "a straight one"
+		return "a curly quote", "a straight quote"
 	case unicode.Is(unicode.Pd, r) || r == '−':
 		return "a typographic dash", "'-'"
 	}

@@ -1,16 +1,16 @@
 package v1alpha1
 
-// Monitoring lets Prometheus read metrics that hosts otherwise serve on loopback alone.
+// Monitoring lets Prometheus scrape metrics that are otherwise available only on loopback.
 type Monitoring struct {
-	// Credentials that Prometheus shows (basic authentication, over plain HTTP) at port 10271 of each host. They give
-	// access to metrics and nothing else. Without them, nothing listens there.
+	// Credentials that Prometheus uses on port 10271 of each host (basic authentication over plain HTTP). They give
+	// access only to metrics. Without them, the port is closed.
 	Credentials Credentials `json:"credentials,omitempty"`
 }
 
-// MonitoringPort is where hosts serve metrics.
+// MonitoringPort is the port on which hosts serve metrics.
 const MonitoringPort = 10271
 
-// Wanted says whether they are to.
+// Wanted reports whether monitoring is enabled.
 func (m Monitoring) Wanted() bool { return m.Credentials.Username != "" }
 
 func (v *validation) checkMonitoring(c *Cluster) {
@@ -26,14 +26,15 @@ func (v *validation) checkMonitoring(c *Cluster) {
 	v.checkMonitored("scheduler.extraArgs", c.Scheduler.ExtraArgs)
 }
 
-// checkMonitored keeps a program on loopback, since it serves its metrics without a token there.
+// checkMonitored rejects flags that conflict with monitoring. A monitored component serves metrics without
+// authentication, so it must listen only on loopback.
 func (v *validation) checkMonitored(field string, args map[string]string) {
 	const bind, paths = "bind-address", "authorization-always-allow-paths"
 	if a, given := args[bind]; given && a != "127.0.0.1" {
-		v.say(join(field, bind), "only one of this flag and monitoring",
-			"monitoring serves its metrics without a token, which is safe at 127.0.0.1 alone")
+		v.say(join(field, bind), "either this flag or monitoring, not both",
+			"with monitoring, this component serves metrics without authentication, which is safe only on 127.0.0.1")
 	}
 	if _, given := args[paths]; given {
-		v.say(join(field, paths), "only one of this flag and monitoring", "monitoring sets it")
+		v.say(join(field, paths), "either this flag or monitoring, not both", "monitoring sets this flag")
 	}
 }

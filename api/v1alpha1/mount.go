@@ -2,11 +2,11 @@ package v1alpha1
 
 import "fmt"
 
-// Mount is a directory of the host that a program sees at the same path.
+// Mount is a host directory that is mounted at the same path in a control plane Pod.
 type Mount struct {
 	// Path of the directory; it is created if it is missing.
 	Path string `json:"path"`
-	// Writable lets the program write there; false by default.
+	// Writable mounts the directory read-write; false by default.
 	Writable bool `json:"writable,omitempty"`
 }
 

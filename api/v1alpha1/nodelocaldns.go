@@ -7,52 +7,55 @@ import (
 	"strings"
 )
 
-// NodeLocalDNS are the options of the DNS cache on each node.
+// NodeLocalDNS configures the DNS cache on each node.
 type NodeLocalDNS struct {
-	// Enabled runs it; false by default. Pods that start from then on ask it first, then the cluster's DNS.
+	// Enabled runs the cache; false by default. Pods started afterwards query the cache first, and fall back to the
+	// cluster DNS.
 	Enabled bool `json:"enabled,omitempty"`
-	// Address that it has on every node, in 169.254.0.0/16 or fd00::/8; 169.254.20.10 by default, or fd69:254:20::10
-	// where Pods have only IPv6.
+	// Address of the cache on every node, in 169.254.0.0/16 or fd00::/8. The default is 169.254.20.10, or
+	// fd69:254:20::10 in an IPv6-only cluster.
 	Address string `json:"address,omitempty"`
 }
 
-// Ports of the DNS cache. Queries to port 53 of its address are led to the first; the others are on loopback.
+// Ports of the DNS cache. Queries to port 53 of its address are redirected to DNSCachePort. The other two are on
+// loopback.
 const (
 	DNSCachePort        = 10272
 	DNSCacheHealthPort  = 10273
 	DNSCacheMetricsPort = 10274
 )
 
-// DNSCacheAddress is that of the DNS cache; it is not valid if there is to be none.
+// DNSCacheAddress returns the address of the DNS cache, or the zero Addr if the cache is disabled.
 func (c *Cluster) DNSCacheAddress() netip.Addr {
 	switch n := c.Addons.NodeLocalDNS; {
 	case !n.Enabled:
 		return netip.Addr{}
 	case n.Address != "":
-		a, _ := netip.ParseAddr(n.Address) // validation says what is wrong with it
+		a, _ := netip.ParseAddr(n.Address) // validation reports a parse error
 		return a
 	case c.podsHaveFamily(false):
 		return netip.MustParseAddr("169.254.20.10")
 	}
-	return netip.MustParseAddr("fd69:254:20::10") // a link-local one would need the name of each Pod's interface
+	return netip.MustParseAddr("fd69:254:20::10") // a link-local address would need each Pod's interface name
 }
 
 func (c *Cluster) podsHaveFamily(ipv6 bool) bool {
 	return slices.ContainsFunc(c.Network.PodRanges, func(r string) bool { return strings.Contains(r, ":") == ipv6 })
 }
 
-// othersAddresses would be hidden from a node and its Pods by a cache that has one.
+// reservedAddresses are used by other services. A cache on one of them would make that service unreachable from the
+// node and its Pods.
 var othersAddresses = []struct{ cidr, whose string }{
-	{"169.254.0.0/24", "services of Tencent Cloud and Oracle Cloud"},
-	{"169.254.1.1/32", "the gateway of Calico's Pods"},
-	{"169.254.2.0/24", "block volumes of Oracle Cloud"},
-	{"169.254.42.42/32", "the metadata service of Scaleway"},
-	{"169.254.169.0/24", "metadata, DNS and time services of clouds"},
-	{"169.254.170.0/24", "credential services of AWS"},
-	{"fd00:42::42/128", "the metadata service of Scaleway"},
-	{"fd00:c1::/32", "services of Oracle Cloud"},
-	{"fd00:ec2::/32", "services of AWS"},
-	{"fd20:ce::/32", "services of Google Cloud"},
+	{"169.254.0.0/24", "Tencent Cloud and Oracle Cloud services"},
+	{"169.254.1.1/32", "Calico's Pod gateway"},
+	{"169.254.2.0/24", "Oracle Cloud block volumes"},
+	{"169.254.42.42/32", "the Scaleway metadata service"},
+	{"169.254.169.0/24", "cloud metadata, DNS and time services"},
+	{"169.254.170.0/24", "AWS credential services"},
+	{"fd00:42::42/128", "the Scaleway metadata service"},
+	{"fd00:c1::/32", "Oracle Cloud services"},
+	{"fd00:ec2::/32", "AWS services"},
+	{"fd20:ce::/32", "Google Cloud services"},
 }
 
 func (v *validation) checkNodeLocalDNS(c *Cluster) {
@@ -60,7 +63,7 @@ func (v *validation) checkNodeLocalDNS(c *Cluster) {
 	n, a := c.Addons.NodeLocalDNS, c.DNSCacheAddress()
 	if !n.Enabled {
 		if n.Address != "" && !v.stated(field+".enabled") {
-			v.say(field+".address", "enabled: true beside it", "the DNS cache is off by default")
+			v.say(field+".address", "enabled: true as well", "the DNS cache is off by default")
 		}
 		return
 	}
@@ -68,24 +71,24 @@ func (v *validation) checkNodeLocalDNS(c *Cluster) {
 		v.say(field+".address", "an unused address in 169.254.0.0/16 or fd00::/8", "%s", why)
 	}
 	if len(c.Kubelet.ClusterDNS) > 2 {
-		v.say("kubelet.clusterDNS", "at most 2", "Pods take 3 name servers, and %s is the first", field)
+		v.say("kubelet.clusterDNS", "at most 2", "Pods use at most 3 name servers, and %s is the first", field)
 	}
 	for i, s := range c.Kubelet.ClusterDNS {
 		if server, err := netip.ParseAddr(s); err == nil && server.IsLinkLocalUnicast() {
 			v.say(fmt.Sprintf("kubelet.clusterDNS[%d]", i), "the address of a Service, or no kubelet.clusterDNS",
-				"%s forwards to these, and adds its own address itself", field)
+				"%s forwards to these addresses, and adds its own address automatically", field)
 		}
 	}
 	for i, s := range c.Addons.CoreDNS.Upstream {
 		if server, err := netip.ParseAddr(s); err == nil && server == a {
 			v.say(fmt.Sprintf("addons.coreDNS.upstream[%d]", i), "a name server outside of the cluster",
-				"%s is the DNS cache, which asks CoreDNS", a)
+				"%s is the DNS cache, which forwards to CoreDNS and would create a loop", a)
 		}
 	}
 	v.checkPortsFree(c, field, DNSCachePort, DNSCacheHealthPort, DNSCacheMetricsPort)
 }
 
-// unfitForDNSCache says why the cache cannot have an address; nothing if it can.
+// dnsCacheAddressProblem returns the reason why the cache cannot use an address, or "" if it can.
 func (c *Cluster) unfitForDNSCache(a netip.Addr) string {
 	in := func(cidr string) bool {
 		p, err := netip.ParsePrefix(cidr)
@@ -99,7 +102,7 @@ func (c *Cluster) unfitForDNSCache(a netip.Addr) string {
 	case !in("169.254.0.0/16") && !in("fd00::/8"):
 		return fmt.Sprintf("%q is invalid", c.Addons.NodeLocalDNS.Address)
 	case !c.podsHaveFamily(a.Is6()):
-		return fmt.Sprintf("Pods have no address of the family of %s", a)
+		return fmt.Sprintf("no Pod CIDR has the IP family of %s", a)
 	case slices.ContainsFunc(slices.Concat(c.Network.PodRanges, c.Network.ServiceRanges), in):
 		return fmt.Sprintf("%s is in a Pod CIDR or a Service CIDR", a)
 	case is(c.Endpoint.Address):
@@ -107,7 +110,7 @@ func (c *Cluster) unfitForDNSCache(a netip.Addr) string {
 	}
 	for _, h := range c.Hosts {
 		if is(h.Address) || slices.ContainsFunc(h.InternalAddresses, is) {
-			return fmt.Sprintf("%s is that of %s", a, h.Name)
+			return fmt.Sprintf("%s is the address of host %s", a, h.Name)
 		}
 	}
 	for _, o := range othersAddresses {

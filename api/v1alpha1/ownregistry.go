@@ -11,43 +11,43 @@ import (
 	"strings"
 )
 
-// OwnRegistry is the image registry that hosts with the role registry serve together.
+// OwnRegistry configures the cluster's own image registry, which is served by the hosts with the registry role.
 type OwnRegistry struct {
-	// Address in image names: a DNS name or IP address that leads to the registry from all nodes; endpoint.address by
-	// default. An endpoint of kind local has none, so it is required then.
+	// Address is the DNS name or IP address used in image names. All nodes must be able to reach the registry there.
+	// The default is endpoint.address, so this field is required if endpoint.kind is local.
 	Address string `json:"address,omitempty"`
-	// Port at that address and on each of these hosts; 5000 by default.
+	// Port of the registry, at address and on each registry host; 5000 by default.
 	Port int `json:"port,omitempty"`
-	// DataDir is the directory of images; /var/lib/kubewright-registry by default. Kubewright never deletes them, not
-	// even in a reset.
+	// DataDir is the directory for images; /var/lib/kubewright-registry by default. Kubewright never deletes the
+	// images, even in a reset.
 	DataDir string `json:"dataDir,omitempty"`
-	// Users may push, pull and delete; at least one. "kubewright bundle push" logs in as the first.
+	// Users can push, pull and delete images. At least one is required. "kubewright bundle push" logs in as the first.
 	Users []Credentials `json:"users,omitempty"`
-	// PullCredentials make pulls need a login. They are one more user, who may only pull, and as whom nodes log in.
-	// Without them, anybody who reaches the registry may pull.
+	// PullCredentials require authentication for pulls. They define an additional, read-only user that nodes log in as.
+	// Without them, anyone who can reach the registry can pull.
 	PullCredentials *Credentials `json:"pullCredentials,omitempty"`
-	// MirrorOf are the registries whose images nodes look for here first; by default those of the bundle's images:
-	// docker.io, ghcr.io, kubewright.dev and registry.k8s.io; with Docker, which mirrors no other, docker.io.
-	// [] is none.
+	// MirrorOf lists the registries for which nodes try this registry first. The default covers the bundle's images:
+	// docker.io, ghcr.io, kubewright.dev and registry.k8s.io. With Docker, which can mirror only Docker Hub, it is
+	// docker.io. Use [] for none.
 	MirrorOf []string `json:"mirrorOf,omitempty"`
 }
 
 const defaultRegistryDir = "/var/lib/kubewright-registry"
 
-// plainPath needs no quoting in a unit of systemd.
+// plainPath matches paths that need no quoting in a systemd unit.
 var plainPath = form(`^[A-Za-z0-9_./-]+$`)
 
-// HasRegistry says whether a host has the role registry.
+// HasRegistry reports whether any host has the registry role.
 func (c *Cluster) HasRegistry() bool {
 	return slices.ContainsFunc(c.Hosts, func(h Host) bool { return slices.Contains(h.Roles, RegistryRole) })
 }
 
-// Host is the registry as it stands in image names.
+// Host returns the registry's host as it appears in image names, including the port unless it is 443.
 func (r OwnRegistry) Host() string {
 	return strings.TrimSuffix(net.JoinHostPort(r.Address, strconv.Itoa(r.Port)), ":443")
 }
 
-// Logins are all its users, by the fields that they stand in.
+// Logins iterates over all of the registry's users, with the path of the field that defines each.
 func (r OwnRegistry) Logins(yield func(field string, c Credentials) bool) {
 	for i, u := range r.Users {
 		if !yield(fmt.Sprintf("registry.users[%d]", i), u) {
@@ -79,7 +79,7 @@ func (v *validation) checkOwnRegistry(stated *Cluster) {
 	c.setKubernetesDefaults()
 	if !c.HasRegistry() {
 		if (len(c.Registry.Users) > 0 || c.Registry.Address != "") && !v.hasProblem("hosts") {
-			v.say("registry", "hosts with that role; other registries belong in registries",
+			v.say("registry", "a host with that role; configure external registries in registries",
 				"no host has the role %s", RegistryRole)
 		}
 		return
@@ -103,19 +103,19 @@ func (v *validation) checkOwnRegistry(stated *Cluster) {
 	}
 	for i, host := range r.MirrorOf {
 		if at := fmt.Sprintf("registry.mirrorOf[%d]", i); !registryHost().MatchString(host) || host == r.Host() {
-			v.wrongOrMissing(at, withoutSecrets(host), "another registry as in image names, such as quay.io")
+			v.wrongOrMissing(at, withoutSecrets(host), "the host of another registry, such as quay.io")
 		} else if slices.Contains(r.MirrorOf[:i], host) {
 			v.say(at, "", "%s is given twice", host)
 		}
 	}
 	if i := slices.IndexFunc(c.Registries, func(o Registry) bool { return o.Host == r.Host() }); i >= 0 {
-		v.say(fmt.Sprintf("registries[%d].host", i), "no entry for it: nodes get its CA and login anyway",
+		v.say(fmt.Sprintf("registries[%d].host", i), "no entry for it: nodes get its CA and credentials automatically",
 			"%s is the cluster's own registry", r.Host())
 	}
 }
 
 func (v *validation) checkRegistryAddress(c *Cluster) {
-	const field, want = "registry.address", "a DNS name with a dot or an IPv4 address that leads to the registry"
+	const field, want = "registry.address", "a DNS name with a dot, or an IPv4 address, where the registry is reachable"
 	address := c.Registry.Address
 	switch ip, _ := netip.ParseAddr(address); {
 	case !v.stated(field) && v.hasProblem("endpoint"):
@@ -124,9 +124,9 @@ func (v *validation) checkRegistryAddress(c *Cluster) {
 			"it is missing, and an endpoint of kind local has no address that users could push to")
 	case strings.EqualFold(address, c.Endpoint.Name):
 		v.say(field, "another DNS name of the load balancer, or its IPv4 address",
-			"nodes know the API as %s, so a registry's certificate for it would pass for the API", address)
+			"%s is the API endpoint's name, so the registry's certificate could be used to impersonate the API", address)
 	case ip.Is6():
-		v.say(field, want, "%s is an IPv6 address, which not every runtime takes in image names", address)
+		v.say(field, want, "%s is an IPv6 address, which some runtimes do not accept in image names", address)
 	case !dnsName().MatchString(address) || !isAddressOrName(address) || !strings.Contains(address, ".") ||
 		ip.IsLoopback() || ip.IsUnspecified():
 		v.wrongOrMissing(field, withoutSecrets(address), want)
@@ -135,14 +135,14 @@ func (v *validation) checkRegistryAddress(c *Cluster) {
 
 func (v *validation) checkRegistryPort(c *Cluster) {
 	port := c.Registry.Port
-	taken := map[int]string{HealthPort: "load balancers, for their health", MonitoringPort: "monitoring",
+	taken := map[int]string{HealthPort: "the load balancer health check", MonitoringPort: "monitoring",
 		SignerPort: "certificate renewal", c.Endpoint.Port: "the endpoint", c.APIServer.Port: "API servers"}
 	maps.Copy(taken, takenPorts)
 	switch who, is := taken[port]; {
 	case is:
-		v.say("registry.port", "another port", "%d is that of %s", port, who)
+		v.say("registry.port", "another port", "port %d is used by %s", port, who)
 	case c.ofServices(port):
-		v.say("registry.port", "another port", "%d is one that Services may get, 30000 to 32767", port)
+		v.say("registry.port", "another port", "port %d is in the NodePort range, 30000 to 32767", port)
 	default:
 		v.checkPortsFree(c, "the registry", port)
 	}

@@ -5,13 +5,13 @@ import (
 	"strings"
 )
 
-// Sources of packages besides URLs.
+// The package sources that are not URLs.
 const (
 	FromBundle = "bundle"
 	FromHost   = "host"
 )
 
-// PackageManagers has what differs between hosts by their package manager.
+// PackageManagers holds settings that depend on a host's package manager.
 type PackageManagers struct {
 	// Apt is for Debian and Ubuntu.
 	Apt PackageManager `json:"apt,omitempty"`
@@ -21,25 +21,25 @@ type PackageManagers struct {
 	Zypper PackageManager `json:"zypper,omitempty"`
 }
 
-// ByName has them as the cluster file calls them.
+// ByName returns the package managers, keyed by their names in the cluster file.
 func (m PackageManagers) ByName() map[string]PackageManager {
 	return map[string]PackageManager{"apt": m.Apt, "dnf": m.Dnf, "zypper": m.Zypper}
 }
 
-// PackageManager says what hosts with one package manager install, and from where.
+// PackageManager sets the packages and the package source for hosts with one package manager.
 type PackageManager struct {
 	// Packages are installed on these hosts in addition to hostPreparation.packages.
 	Packages []string `json:"packages,omitempty"`
-	// Source is bundle (apt only), host for the sources that the host is configured with, or the URL of a repository.
-	// Without it, the bundle is used where it has packages for the host's distribution, and otherwise host.
+	// Source is bundle (apt only), host for the repositories already configured on the host, or a repository URL. The
+	// default is bundle if the bundle has packages for the host's distribution, and host otherwise.
 	Source string `json:"source,omitempty"`
-	// Suite is what follows the URL in apt's sources.list, such as "bookworm main". A flat repository has none.
+	// Suite is the part after the URL in apt's sources.list, such as "bookworm main". Omit it for a flat repository.
 	Suite string `json:"suite,omitempty"`
-	// Key is a file with the armored OpenPGP public key that signatures are checked with. A URL requires it.
+	// Key is a file with the repository's ASCII-armored OpenPGP public key. It is required if source is a URL.
 	Key string `json:"key,omitempty"`
 }
 
-// URL is Source if that is one.
+// URL returns Source if it is a URL, and "" otherwise.
 func (m PackageManager) URL() string {
 	if m.Source == FromBundle || m.Source == FromHost {
 		return ""
@@ -66,8 +66,8 @@ func (v *validation) checkPackageManager(name string, m PackageManager) {
 	switch url := m.URL(); {
 	case m.Source == FromBundle && name != "apt":
 		v.say(field+".source", "host or a URL", "bundles have packages for apt only")
-	case strings.ContainsAny(url, "@?"): // it would show in plans and errors
-		v.say(field+".source", "a URL without them, or host", "it has credentials or a query")
+	case strings.ContainsAny(url, "@?"): // secrets would appear in plans and errors
+		v.say(field+".source", "a URL without them, or host", "the URL contains credentials or a query")
 	case url != "" && !repositoryURL().MatchString(url):
 		v.wrongOrMissing(field+".source", url, "bundle, host, or a URL with http, https or file")
 	case url != "" && m.Key == "":

@@ -11,14 +11,14 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-// Parse reads a cluster file. The name is for messages. What is wrong with it is an InvalidError, which holds all of
-// it; what it returns is complete, with defaults filled in and ranges of hosts written out.
+// Parse parses and validates a cluster file. name is used in messages. If the file is invalid, the error is an
+// InvalidError that lists all problems. The result has defaults filled in and host ranges expanded.
 func Parse(name string, content []byte) (*Cluster, error) {
 	c, _, err := ParseWithWarnings(name, content)
 	return c, err
 }
 
-// ParseWithWarnings is Parse, and says what has no effect in a file that can be used.
+// ParseWithWarnings is like Parse, but also returns warnings, such as for settings that have no effect.
 func ParseWithWarnings(name string, content []byte) (*Cluster, []Problem, error) {
 	d := &document{file: name, positions: map[string]position{"": {1, 1}}, empty: map[string]bool{}}
 	c := &Cluster{}
@@ -39,13 +39,14 @@ func ParseWithWarnings(name string, content []byte) (*Cluster, []Problem, error)
 	return c, sortProblems(d.warnings), nil
 }
 
-// yamlLine is where a YAML parser says that something is wrong.
+// yamlLine matches the line number and message in an error from the YAML library.
 var yamlLine = form(`line (\d+): (.*)`)
 
-// countedFromZero are the errors of its parser proper, whose lines it counts from 0, unlike those of its scanner.
+// countedFromZero matches errors from the YAML library's parser, which numbers lines from 0. Its scanner numbers them
+// from 1.
 var countedFromZero = form(`^did not find expected (key|node content|'-' indicator|',' or |<document start>)`)
 
-// read makes a tree of a file, or says why not.
+// read parses the file into a YAML tree. On failure, it records a problem and returns nil.
 func (d *document) read(content []byte) *yaml.Node {
 	decoder := yaml.NewDecoder(bytes.NewReader(content))
 	var n, more yaml.Node
@@ -64,7 +65,7 @@ func (d *document) read(content []byte) *yaml.Node {
 		}
 		if err == nil {
 			d.positions[""] = position{max(1, more.Line), max(1, more.Column)}
-			d.say("", "one document", "the file holds several, separated by ---")
+			d.say("", "one document", "the file contains several YAML documents, separated by ---")
 			return nil
 		}
 	}
@@ -78,6 +79,6 @@ func (d *document) read(content []byte) *yaml.Node {
 		}
 	}
 	d.notYAML = true
-	d.say("", "YAML", "it is not YAML: %s", wrong)
+	d.say("", "YAML", "invalid YAML: %s", wrong)
 	return nil
 }

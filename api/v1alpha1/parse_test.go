@@ -24,8 +24,8 @@ hosts:
   roles: [control-plane, worker]
 `
 
-// Each file in testdata is a cluster file; what is wrong with it stands in the file of the same name that ends with
-// .problems, which is empty where nothing is. What only has no effect comes last.
+// Each .yaml file in testdata is a cluster file. The .problems file of the same name lists its expected errors,
+// followed by its warnings, and is empty if there are none.
 func TestParse(t *testing.T) {
 	files, err := filepath.Glob("testdata/*.yaml")
 	if err != nil || len(files) < 5 {
@@ -62,13 +62,13 @@ func TestParse(t *testing.T) {
 				t.Fatal(err)
 			}
 			if got != string(want) {
-				t.Errorf("problems are\n%s\nnot\n%s", got, want)
+				t.Errorf("got problems\n%s\nwant\n%s", got, want)
 			}
 		})
 	}
 }
 
-// A file that says only what it must has its defaults.
+// A file with only the required fields gets all defaults.
 func TestDefaults(t *testing.T) {
 	c, err := Parse("cluster.yaml", []byte(small))
 	if err != nil {
@@ -85,7 +85,7 @@ func TestDefaults(t *testing.T) {
 	}
 	if c.TimeSync.Mode != "leave" || c.Runtime.Name != "containerd" || c.Runtime.Root != "/var/lib/containerd" ||
 		c.Runtime.MaxConcurrentDownloads != 3 {
-		t.Errorf("the rest is %+v %+v", c.TimeSync, c.Runtime)
+		t.Errorf("time sync and runtime are %+v %+v", c.TimeSync, c.Runtime)
 	}
 	want := &Cluster{
 		Endpoint: Endpoint{Kind: LocalEndpoint, Name: "api.home.internal"},
@@ -111,12 +111,12 @@ func TestDefaults(t *testing.T) {
 		{c.CloudProvider, want.CloudProvider},
 	} {
 		if !reflect.DeepEqual(part[0], part[1]) {
-			t.Errorf("the default is %+v, not %+v", part[0], part[1])
+			t.Errorf("got default %+v, want %+v", part[0], part[1])
 		}
 	}
 }
 
-// Defaults that hang on others.
+// Some defaults depend on other fields.
 func TestDependentDefaults(t *testing.T) {
 	more := "endpoint: {kind: keepalived, address: 198.18.0.10}\n" + strings.Replace(small, "- name: m1\n",
 		"- {name: l1, address: 10.0.0.9, roles: [loadbalancer]}\n- name: m1\n", 1)
@@ -137,14 +137,14 @@ func TestDependentDefaults(t *testing.T) {
 			t.Fatal(err)
 		}
 		if got := c.got(parsed); got != c.want {
-			t.Errorf("it is %v, not %v, in\n%s", got, c.want, c.file)
+			t.Errorf("got %v, want %v, for\n%s", got, c.want, c.file)
 		}
 	}
 }
 
-// Fields that may have any value hold what JSON would.
+// Free-form fields decode to JSON-compatible values.
 func TestAnyValues(t *testing.T) {
-	// It is read alone: such fields are none of Kubernetes'.
+	// Decode without validating, because these are not real kubelet fields.
 	d := &document{file: "cluster.yaml", positions: map[string]position{"": {1, 1}}, empty: map[string]bool{}}
 	c := &Cluster{}
 	d.decode(d.read([]byte(small+`kubelet:
@@ -171,7 +171,7 @@ func TestAnyValues(t *testing.T) {
 		"shared": shared, "same": shared, "merged": map[string]any{"a": int64(2), "b": map[string]any{"c": "d"}},
 	}
 	if !reflect.DeepEqual(c.Kubelet.Config, want) {
-		t.Errorf("it is %#v, not %#v", c.Kubelet.Config, want)
+		t.Errorf("got %#v, want %#v", c.Kubelet.Config, want)
 	}
 	for _, c := range []struct{ config, says string }{
 		{"[a]", "cluster.yaml:8:19: kubelet.config: it is a list; expected names with values"},
@@ -191,7 +191,7 @@ func TestAnyValues(t *testing.T) {
 	}
 }
 
-// The directory of etcd belongs to nobody else.
+// etcd's data directory must be dedicated to etcd.
 func TestDataDirOfEtcd(t *testing.T) {
 	for dir, ok := range map[string]bool{
 		"/var/lib/etcd": true, "/data/etcd": true, "/mnt/ssd/etcd": true, "/data/containerd": false,
@@ -205,17 +205,17 @@ func TestDataDirOfEtcd(t *testing.T) {
 		}
 	}
 	if _, err := Parse("cluster.yaml", []byte(small+"runtime: {root: /var/lib/etcd}\n")); err == nil {
-		t.Error("etcd and containerd may have one directory")
+		t.Error("etcd and containerd were allowed to share a directory")
 	}
 }
 
-// Nothing is refused twice: what is Kubewright's own is the name of a flag, or of a field, and listed once.
+// Each managed setting has a valid name, has either a replacement field or a reason, and is listed only once.
 func TestOwned(t *testing.T) {
 	for name, list := range map[string][]owned{"etcd": etcdFlags, "API server": apiServerFlags,
 		"controller manager": controllerManagerFlags, "scheduler": managerFlags} {
 		for _, o := range list {
 			if !flagName().MatchString(strings.TrimRight(o.name, "-*")) {
-				t.Errorf("%s: %q is no flag", name, o.name)
+				t.Errorf("%s: %q is not a valid flag name", name, o.name)
 			}
 		}
 	}
@@ -301,7 +301,7 @@ func TestExpand(t *testing.T) {
 	}
 }
 
-// Every field has a name in files, and is documented where it is defined, with its default if it may be left out.
+// Every field has a JSON name and a doc comment.
 func TestFieldsAreDocumented(t *testing.T) {
 	var source []byte
 	for _, file := range []string{"cluster.go", "hostpreparation.go", "kubernetes.go", "backup.go",
@@ -327,7 +327,7 @@ func TestFieldsAreDocumented(t *testing.T) {
 			f := of.Field(i)
 			name, _, _ := strings.Cut(f.Tag.Get("json"), ",")
 			if name == "" || name != strings.ToLower(name[:1])+name[1:] {
-				t.Errorf("%s.%s has no name in files", of, f.Name)
+				t.Errorf("%s.%s has no valid JSON name", of, f.Name)
 			}
 			if !regexp.MustCompile(`\t// ` + f.Name + ` .*\n(\t//.*\n)*\t` + f.Name + ` `).Match(source) {
 				t.Errorf("%s.%s is not documented", of, f.Name)
@@ -338,7 +338,7 @@ func TestFieldsAreDocumented(t *testing.T) {
 	look(reflect.TypeFor[Cluster]())
 }
 
-// Small files must not become large ones.
+// Aliases and ranges must not expand a small file without limit.
 func TestLargeFiles(t *testing.T) {
 	var names strings.Builder
 	for i := range 1200 {
@@ -352,7 +352,7 @@ func TestLargeFiles(t *testing.T) {
 				60), 1), "at most 10000"},
 	} {
 		if _, err := Parse("cluster.yaml", []byte(c.content)); err == nil || !strings.Contains(err.Error(), c.says) {
-			t.Errorf("it says %.200v, not %q", err, c.says)
+			t.Errorf("got %.200v, want %q", err, c.says)
 		}
 	}
 }
@@ -379,13 +379,13 @@ func FuzzParse(f *testing.F) {
 		var invalid InvalidError
 		switch {
 		case err == nil && (c == nil || len(c.Hosts) == 0 || c.Name == ""):
-			t.Errorf("it is taken for a cluster: %+v", c)
+			t.Errorf("an incomplete cluster was accepted: %+v", c)
 		case err != nil && (!errors.As(err, &invalid) || len(invalid.Problems) == 0):
-			t.Errorf("%v is no list of problems", err)
+			t.Errorf("%v is not an InvalidError with problems", err)
 		}
 		for _, p := range invalid.Problems {
 			if p.Line < 1 || p.Column < 1 || p.Wrong == "" {
-				t.Errorf("a problem without a place or reason: %+v", p)
+				t.Errorf("a problem has no position or reason: %+v", p)
 			}
 		}
 	})
@@ -407,7 +407,7 @@ func TestRangesOfServerHosts(t *testing.T) {
 	}
 }
 
-// The directory of containers belongs to nobody else.
+// The container runtime's directory must be dedicated to the runtime.
 func TestRuntimeRoot(t *testing.T) {
 	for root, ok := range map[string]bool{
 		"/data/containerd": true, "/var/lib/containerd": true, "/var/lib/containers/storage": true,
@@ -426,7 +426,7 @@ func TestRuntimeRoot(t *testing.T) {
 	}
 }
 
-// The kernel refuses limits of open files above fs.nr_open.
+// The kernel rejects an open file limit above fs.nr_open.
 func TestOpenFilesFitTheKernel(t *testing.T) {
 	for _, c := range []struct {
 		preparation, says string

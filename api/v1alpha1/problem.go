@@ -7,13 +7,13 @@ import (
 	"strings"
 )
 
-// Problem is one thing that is wrong with a cluster file.
+// Problem is an error or warning about a cluster file.
 type Problem struct {
 	File   string `json:"file"`
-	Line   int    `json:"line"`           // from 1
-	Column int    `json:"column"`         // from 1, in characters
-	Field  string `json:"field"`          // "hosts[2].roles[0]"
-	Wrong  string `json:"wrong"`          // what is wrong
+	Line   int    `json:"line"`           // starts at 1
+	Column int    `json:"column"`         // in characters; starts at 1
+	Field  string `json:"field"`          // path, such as "hosts[2].roles[0]"
+	Wrong  string `json:"wrong"`          // description of the error
 	Want   string `json:"want,omitempty"` // the expected form
 }
 
@@ -29,7 +29,7 @@ func (p Problem) String() string {
 	return s
 }
 
-// InvalidError is all that is wrong with a cluster file, in the order of its lines.
+// InvalidError lists all problems in a cluster file, in line order.
 type InvalidError struct{ Problems []Problem }
 
 func (e InvalidError) Error() string {
@@ -40,7 +40,7 @@ func (e InvalidError) Error() string {
 	return strings.Join(lines, "\n")
 }
 
-// sortProblems puts problems in the order of the file, and says each once.
+// sortProblems sorts problems by position and removes duplicates.
 func sortProblems(list []Problem) []Problem {
 	slices.SortStableFunc(list, func(a, b Problem) int {
 		return cmp.Or(cmp.Compare(a.Line, b.Line), cmp.Compare(a.Column, b.Column), cmp.Compare(a.Field, b.Field))

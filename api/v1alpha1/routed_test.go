@@ -6,8 +6,8 @@ import (
 	"testing"
 )
 
-// Validation errors of networks that are the routers': the beginnings of all that is said, in order; nothing of good
-// ones.
+// TestRouted lists the expected prefix of each validation error for the routed plugin, in order. Valid settings have
+// none.
 func TestRouted(t *testing.T) {
 	const at = "cluster.yaml:8:"
 	for network, want := range map[string][]string{
@@ -41,12 +41,12 @@ func TestRouted(t *testing.T) {
 			t.Fatal(err)
 		}
 		if len(said) != len(want) {
-			t.Errorf("%s: it says %q, not %q", network, said, want)
+			t.Errorf("%s: got %q, want %q", network, said, want)
 			continue
 		}
 		for i := range want {
 			if !strings.HasPrefix(said[i], want[i]) {
-				t.Errorf("%s: it says\n%s\nnot\n%s", network, said[i], want[i])
+				t.Errorf("%s: got\n%s\nwant prefix\n%s", network, said[i], want[i])
 			}
 		}
 	}

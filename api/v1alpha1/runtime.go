@@ -9,7 +9,7 @@ const (
 	Docker     = "docker"
 )
 
-// defaultRoot is the directory that a runtime has by itself.
+// defaultRoot returns a runtime's standard data directory.
 func defaultRoot(runtime string) string {
 	switch runtime {
 	case CRIO:
@@ -20,7 +20,7 @@ func defaultRoot(runtime string) string {
 	return "/var/lib/containerd"
 }
 
-// RuntimeOf is the cluster's runtime with what a host overrides.
+// RuntimeOf returns the runtime settings for a host: the cluster's settings with the host's overrides applied.
 func (c *Cluster) RuntimeOf(h Host) Runtime {
 	r := c.Runtime
 	r.Name = cmp.Or(r.Name, Containerd)
@@ -43,7 +43,7 @@ func (v *validation) checkHostRuntimes(c *Cluster) {
 		}
 		for _, dir := range []string{c.Etcd.DataDir, c.Etcd.Events.DataDir} {
 			if dir != "" && (within(dir, r.Root) || within(r.Root, dir)) && !v.hasProblem(field+".root") {
-				v.say(field+".root", "a directory beside it", "%s and etcd's %s are one in the other", r.Root, dir)
+				v.say(field+".root", "a separate directory", "%s overlaps with the etcd data directory %s", r.Root, dir)
 			}
 		}
 	}

@@ -8,7 +8,7 @@ import (
 	"unicode/utf16"
 )
 
-// typed is a cluster file as it is meant.
+// typed is a correct cluster file, from which the test cases are derived.
 const typed = `apiVersion: kubewright.dev/v1alpha1
 kind: Cluster
 name: prod
@@ -22,10 +22,10 @@ hosts:
 hostPreparation: {swap: true}
 `
 
-// saved is a form of that file, and all that is said of it.
+// saved is a test case: a variant of typed, and all of its expected messages.
 type saved struct{ name, file, says string }
 
-// retyped is that file with each of some texts replaced by the one behind it.
+// retyped returns typed with the given old and new string pairs replaced.
 func retyped(pairs ...string) string { return strings.NewReplacer(pairs...).Replace(typed) }
 
 func inUTF16(order binary.AppendByteOrder, text string) string {
@@ -43,8 +43,8 @@ func savedAlike() []saved {
 		{name: "carriage returns", file: retyped("\n", "\r")},
 		{name: "UTF-16 LE", file: inUTF16(binary.LittleEndian, "\ufeff"+retyped("\n", "\r\n"))},
 		{name: "UTF-16 BE", file: inUTF16(binary.BigEndian, "\ufeff"+typed)},
-		{name: "no last line end", file: strings.TrimSpace(typed)},
-		{name: "tabs behind keys", file: retyped(": ", ":\t")},
+		{name: "no final newline", file: strings.TrimSpace(typed)},
+		{name: "tabs after keys", file: retyped(": ", ":\t")},
 		{name: "version without v", file: retyped("v1.37.3", "1.37.3")},
 		{name: "quoted number", file: retyped("2222", `"2222"`)},
 		{name: "quoted true", file: retyped("true", "'true'")},
@@ -64,7 +64,7 @@ func TestSavedAlike(t *testing.T) {
 			t.Errorf("%s: %v, %v, %+v", c.name, err, warnings, got)
 		}
 		if text, save := Text([]byte(c.file)); string(save(text)) != c.file || !strings.Contains(text, "\nhosts:") {
-			t.Errorf("%s: its text is %q, and is saved as %q", c.name, text, save(text))
+			t.Errorf("%s: Text returned %q, which is saved as %q", c.name, text, save(text))
 		}
 	}
 }
@@ -81,22 +81,22 @@ func savedWrong() []saved {
 		{"tabs", retyped("  ", "\t"), "f:6:1: the line is indented with a tab (also line 7); expected spaces"},
 		{"a tab in UTF-16", inUTF16(binary.LittleEndian, "\ufeff"+retyped("  port", "\tport")),
 			"f:7:1: the line is indented with a tab; expected spaces"},
-		{"a tab behind a block", typed + block + "\tmode: '0600'\n",
+		{"a tab after a block scalar", typed + block + "\tmode: '0600'\n",
 			"f:19:1: the line is indented with a tab; expected spaces"},
-		{"no-break space behind a key", retyped("name: prod", "name:\u00a0prod"),
+		{"no-break space after a key", retyped("name: prod", "name:\u00a0prod"),
 			"f:3:6: " + noBreak + "; expected a plain space"},
 		{"no-break spaces everywhere", retyped(" ", "\u00a0"),
 			"f:1:12: " + noBreak + " (also lines 2, 3, 4, 6, 7 and 3 more); expected a plain space"},
 		{"no-break spaces as indentation", retyped("  ", "\u00a0\u00a0"),
 			"f:6:1: " + noBreak + " (also line 7); expected a plain space"},
-		{"no-break space behind a value", retyped("prod", "prod\u00a0"),
+		{"no-break space after a value", retyped("prod", "prod\u00a0"),
 			"f:3:11: " + noBreak + "; expected a plain space"},
 		{"zero-width space", retyped("kind", "\u200bkind"),
 			"f:2:1: the line has an invisible character (U+200B); expected the line without it"},
 		{"GBK", retyped("who's that?", "\xd4\xcb\xce\xac"), "f:6:17: " + notUTF8 + asUTF8},
 		{"Windows-1252", "# Gr\xf6\xdfe\n# f\xfcr\n" + typed, "f:1:5: " + notUTF8 + " (also line 2)" + asUTF8},
-		{"UTF-16 without a mark", inUTF16(binary.LittleEndian, "kind: Cluster"), "f:1:2: " + notUTF8 + asUTF8},
-		{"end of file of DOS", typed + "\x1a",
+		{"UTF-16 without a BOM", inUTF16(binary.LittleEndian, "kind: Cluster"), "f:1:2: " + notUTF8 + asUTF8},
+		{"DOS end-of-file character", typed + "\x1a",
 			"f:12:1: the line has a control character (U+001A); expected the line without it"},
 		{"a minor version", retyped("v1.37.3", "1.30"),
 			`f:4:20: kubernetesVersion: "1.30" is invalid; expected a version such as v1.37.1`},
@@ -118,13 +118,13 @@ func savedWrong() []saved {
 			`f:9:10: a range within { } or [ ] needs quotes (also line 10); expected "cp[1-3]"`},
 		{"a range in a second line", typed + "timeSync: {mode: chrony,\n  serverHosts: [cp[1-2]]}\n",
 			`f:13:17: a range within { } or [ ] needs quotes; expected "cp[1-2]"`},
-		{"a range that needs none is not blamed", retyped("hostPrep", "- name: db[1-3]\n  roles: [a}\nhostPrep"),
+		{"a range that needs no quotes is not blamed", retyped("hostPrep", "- name: db[1-3]\n  roles: [a}\nhostPrep"),
 			"f:12:1: it is not YAML: did not find expected ',' or ']'; expected YAML"},
-		{"tabs of JSON are not blamed", "\n{\n\t\"name\": \"a\"\n\t\"kind\": \"b\"\n}\n",
+		{"tabs in JSON are not blamed", "\n{\n\t\"name\": \"a\"\n\t\"kind\": \"b\"\n}\n",
 			"f:2:1: it is not YAML: did not find expected ',' or '}'; expected YAML"},
 		{"a quoted number with a zero", retyped("2222", `"022"`),
 			`f:7:9: ssh.port: "022" is text; expected a whole number`},
-		{"another name of a field", typed + "network: {podCIDR: 10.244.0.0/16}\n",
+		{"another tool's name for a field", typed + "network: {podCIDR: 10.244.0.0/16}\n",
 			"f:12:11: network.podCIDR: unknown field; expected podRanges"},
 		{"k0sctl", "apiVersion: kubewright.dev/v1alpha1\nkind: Cluster\nmetadata: {name: a}\nspec: {hosts: []}\n",
 			"f:3:1: metadata: the file is laid out like k0sctl.yaml, with metadata and spec" + toImport},
@@ -138,18 +138,19 @@ func savedWrong() []saved {
 func TestSavedWrong(t *testing.T) {
 	for _, c := range savedWrong() {
 		if _, err := Parse("f", []byte(c.file)); err == nil || err.Error() != c.says {
-			t.Errorf("%s: it says\n%v\nnot\n%s", c.name, err, c.says)
+			t.Errorf("%s: got\n%v\nwant\n%s", c.name, err, c.says)
 		}
 	}
 }
 
-// savedDoubtful are valid, and may not say what was meant. Those of which nothing is said do.
+// savedDoubtful returns valid files that may not mean what the user intended. Cases without an expected warning are
+// unambiguous.
 func savedDoubtful() []saved {
 	const file = typed + "files:\n- path: /etc/motd\n  source: "
 	return []saved{
-		{"a comment that is none", file + "hello\u00a0# for all\n", "f:14:16: the line has a no-break space (U+00A0); " +
+		{"a no-break space before a comment", file + "hello\u00a0# for all\n", "f:14:16: the line has a no-break space (U+00A0); " +
 			"expected a plain space, or quotes around a value that is meant so"},
-		{"quotes that are none", file + "“hello”\n", "f:14:11: the line has a curly quote (U+201C '“'); " +
+		{"curly quotes around a value", file + "“hello”\n", "f:14:11: the line has a curly quote (U+201C '“'); " +
 			"expected a straight one, or quotes around a value that is meant so"},
 		{"octal", retyped("2222", "022"),
 			"f:7:9: ssh.port: 022 is octal, and is read as 18; expected 22 or 18, without a leading zero"},
@@ -165,7 +166,7 @@ func TestSavedDoubtful(t *testing.T) {
 	for _, c := range savedDoubtful() {
 		_, warnings, err := ParseWithWarnings("f", []byte(c.file))
 		if got := (InvalidError{warnings}).Error(); err != nil || got != c.says {
-			t.Errorf("%s: %v, and it warns\n%s\nnot\n%s", c.name, err, got, c.says)
+			t.Errorf("%s: %v, with warnings\n%s\nwant\n%s", c.name, err, got, c.says)
 		}
 	}
 }

@@ -5,5 +5,5 @@ import _ "embed"
 //go:embed schema.json
 var schemaJSON []byte
 
-// Schema is the JSON Schema of cluster files, for editors, made of the types of this package (package schema).
+// Schema returns the JSON Schema for cluster files. Package schema generates it from the types in this package.
 func Schema() []byte { return schemaJSON }

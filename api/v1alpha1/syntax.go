@@ -4,16 +4,16 @@ import (
 	"strings"
 )
 
-// blockHeader is a line after which text stands as it is ("key: |"). Its groups are the indentation of the key or
-// of the dash.
+// blockHeader matches a line that starts a block scalar ("key: |"). Its groups capture the indentation of the key or
+// the dash.
 var blockHeader = form(`^(?:([ -]*)\S.*:|( *)-) +[|>][-+0-9]* *$`)
 
-// syntaxOf are lines without what may hold any character: comments, text in quotes, and blocks of text. All else keeps
-// its column. It needs no valid YAML, and where it errs, it leaves out too much.
+// syntaxOf removes comments, quoted strings and block scalars from lines, because they may contain any character. The
+// remaining characters keep their columns. It works on invalid YAML; when in doubt, it removes too much.
 func syntaxOf(lines []string) []string {
 	syntax := make([]string, len(lines))
 	var quote rune
-	block := -1 // the indentation of its header
+	block := -1 // indentation of the current block scalar's header
 	for i, line := range lines {
 		if indent := len(line) - len(strings.TrimLeft(line, " ")); block >= 0 &&
 			(indent > block || indent == len(line)) {
@@ -28,8 +28,8 @@ func syntaxOf(lines []string) []string {
 	return syntax
 }
 
-// withoutText blanks what a line has in quotes, and cuts its comment. Open is the quote that the line before left open,
-// and the result the one that this line does.
+// withoutText replaces the quoted parts of a line with spaces and removes its comment. open is the quote character left
+// open by the previous line, and the second result is the one left open by this line.
 func withoutText(line string, open rune) (string, rune) {
 	var b strings.Builder
 	before, escaped := ' ', false
@@ -46,7 +46,7 @@ func withoutText(line string, open rune) (string, rune) {
 			}
 		case r == '#' && (before == ' ' || before == '\t'):
 			return b.String(), 0
-		case (r == '"' || r == '\'') && strings.ContainsRune(" \t[{,:'", before): // '' is a quote within quotes
+		case (r == '"' || r == '\'') && strings.ContainsRune(" \t[{,:'", before): // '' is an escaped quote
 			open = r
 		default:
 			shown = r

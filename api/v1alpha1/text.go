@@ -8,8 +8,9 @@ import (
 	"golang.org/x/text/encoding/unicode"
 )
 
-// Text is a cluster file as lines of UTF-8, and a function that saves a text the way that file was saved. YAML allows
-// UTF-16, which Windows PowerShell writes, and lines that end with a carriage return alone. A byte order mark stays.
+// Text converts a cluster file to UTF-8 lines, and returns a function that converts text back to the file's original
+// format. YAML allows UTF-16, which Windows PowerShell writes, and lines that end with only a carriage return. A byte
+// order mark is preserved.
 func Text(content []byte) (text string, save func(string) []byte) {
 	code := encoding.Nop
 	switch {
@@ -18,13 +19,14 @@ func Text(content []byte) (text string, save func(string) []byte) {
 	case bytes.HasPrefix(content, []byte("\xfe\xff")):
 		code = unicode.UTF16(unicode.BigEndian, unicode.IgnoreBOM)
 	}
-	text, _ = code.NewDecoder().String(string(content)) // it replaces what it cannot read, and Parse refuses that
+	text, _ = code.NewDecoder().String(string(content)) // replaces invalid input, which Parse rejects
 	end := "\n"
 	if !strings.Contains(text, "\n") && strings.Contains(text, "\r") {
 		end = "\r"
 	}
 	return strings.ReplaceAll(text, end, "\n"), func(text string) []byte {
-		saved, _ := code.NewEncoder().Bytes([]byte(strings.ReplaceAll(text, "\n", end))) // UTF-16 has all characters
+		// UTF-16 can encode any character
+		saved, _ := code.NewEncoder().Bytes([]byte(strings.ReplaceAll(text, "\n", end)))
 		return saved
 	}
 }

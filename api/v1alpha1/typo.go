@@ -9,11 +9,11 @@ import (
 	"unicode/utf8"
 )
 
-// A typo is a mistake of typing, pasting or saving. A YAML parser reports what follows from it, often at another line,
-// or takes it for a part of a value.
+// A typo is a mistake made while typing, pasting or saving a file. A YAML parser either reports a consequence of it,
+// often on another line, or accepts it as part of a value.
 type typo struct {
 	Problem
-	// legal says that YAML may take it for a part of a key or a value.
+	// legal is true if YAML can accept the typo as part of a key or value.
 	legal bool
 }
 
@@ -23,12 +23,12 @@ var (
 	bareRange = form(`[\w.:-]+\[[0-9]+[-:][0-9]+\][\w.:-]*`)
 )
 
-// typos are those of a file, one a line at most.
+// typos returns the typos in a file, at most one per line.
 func typos(file string, content []byte) []typo {
 	text, _ := Text(content)
 	lines := strings.Split(strings.ReplaceAll(strings.TrimPrefix(text, "\ufeff"), "\r\n", "\n"), "\n")
 	var found []typo
-	depth := 0 // of braces and brackets
+	depth := 0 // nesting depth of braces and brackets
 	for i, syntax := range syntaxOf(lines) {
 		if t := typoIn(lines[i], syntax, depth); t.Wrong != "" {
 			t.File, t.Line = file, i+1
@@ -39,21 +39,21 @@ func typos(file string, content []byte) []typo {
 	return found
 }
 
-// typoIn is the one of a line that says the most, or the zero value.
+// typoIn returns the most significant typo in a line, or the zero value if there is none.
 func typoIn(line, syntax string, depth int) typo {
 	behind := func(before, wrong, want string) typo {
 		return typo{Problem: Problem{Column: utf8.RuneCountInString(before) + 1, Wrong: wrong, Want: want}}
 	}
 	if !utf8.ValidString(line) || strings.Contains(line, "\x00") {
 		at := strings.IndexFunc(line, func(r rune) bool { return r == utf8.RuneError || r == 0 })
-		return behind(line[:at], "the line is not UTF-8, but GBK, Windows-1252 or the like", "a file saved as UTF-8")
+		return behind(line[:at], "the line is not valid UTF-8 (it may be GBK or Windows-1252)", "a file saved as UTF-8")
 	}
 	if at := strings.IndexFunc(line, isControl); at >= 0 {
 		r, _ := utf8.DecodeRuneInString(line[at:])
 		return behind(line[:at], fmt.Sprintf("the line has a control character (%U)", r), "the line without it")
 	}
 	if codeFence().MatchString(syntax) {
-		return behind("", "the line is a code fence of Markdown", "the file without it")
+		return behind("", "the line is a Markdown code fence", "the file without it")
 	}
 	if indent := tabIndent().FindString(syntax); indent != "" && depth == 0 { // JSON may have tabs
 		return behind(indent[:len(indent)-1], "the line is indented with a tab", "spaces")
@@ -71,16 +71,16 @@ func typoIn(line, syntax string, depth int) typo {
 	return typo{}
 }
 
-// isControl says whether YAML forbids a character, even in comments.
+// isControl reports whether YAML forbids a character, even in comments.
 func isControl(r rune) bool { return unicode.IsControl(r) && !strings.ContainsRune("\t\r\u0085", r) }
 
-// opened is how many more braces and brackets a text opens than it closes.
+// bracketBalance returns the number of opening braces and brackets in s minus the number of closing ones.
 func opened(s string) int {
 	return strings.Count(s, "{") + strings.Count(s, "[") - strings.Count(s, "}") - strings.Count(s, "]")
 }
 
-// blame puts typos in the place of the problems that follow from them. In a file that is YAML those that cause none are
-// warnings: they are a part of a value then, which may be meant.
+// blame replaces problems with the typos that caused them. In a file that is valid YAML, typos that cause no problem
+// become warnings, because they may be an intended part of a value.
 func (d *document) blame(found []typo) {
 	if !d.notYAML {
 		found = slices.DeleteFunc(found, func(t typo) bool { return !t.legal })
@@ -90,7 +90,7 @@ func (d *document) blame(found []typo) {
 		hurt[p.Line] = true
 	}
 	if slices.ContainsFunc(found, func(t typo) bool { return d.notYAML || hurt[t.Line] }) {
-		// A character that YAML allows is not why it cannot read a line far from it.
+		// A character that YAML allows cannot explain a syntax error on a distant line, so keep such errors.
 		others := slices.DeleteFunc(d.problems, func(p Problem) bool {
 			return !d.notYAML || slices.ContainsFunc(found, func(t typo) bool {
 				return !t.legal || p.Line >= t.Line-1 && p.Line <= t.Line+1
@@ -100,12 +100,13 @@ func (d *document) blame(found []typo) {
 		return
 	}
 	for _, p := range summarized(found) {
-		p.Want += ", or quotes around a value that is meant so"
+		p.Want += ", or quotes around the value if it is intended"
 		d.warnings = append(d.warnings, p)
 	}
 }
 
-// summarized says each kind of typo once, at its first line: an editor makes the same one on every line.
+// summarized reports each kind of typo once, at its first line, because an editor often makes the same mistake on every
+// line.
 func summarized(found []typo) []Problem {
 	const most = 5
 	var list []Problem

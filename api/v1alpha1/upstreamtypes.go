@@ -14,9 +14,10 @@ import (
 	"k8s.io/apimachinery/pkg/api/resource"
 )
 
-// upstreamJSON are types of Kubernetes' own by name: structs as objects of their fields, maps as objects with the field
-// * only, lists as lists of one type, and all else by name. TestUpstreamTypes generates them from upstream's types:
-// linked, those would bring clients for metrics and traces into a program that starts on every host.
+// upstreamJSON describes Kubernetes configuration types, by name. A struct is an object with its fields, a map is an
+// object with the single field "*", a list holds its element type, and a scalar is its type name. TestUpstreamTypes
+// generates the file. Importing the upstream types instead would link metrics and tracing clients into a program that
+// starts on every host.
 //
 //go:embed upstreamtypes.json
 var upstreamJSON []byte
@@ -24,14 +25,14 @@ var upstreamJSON []byte
 var upstreamTypes = sync.OnceValue(func() map[string]any {
 	var types map[string]any
 	if err := json.Unmarshal(upstreamJSON, &types); err != nil {
-		panic(err) // it is part of the program
+		panic(err) // the data is embedded at build time
 	}
 	return types
 })
 
-// checkUpstream checks a configuration by its type. Kubernetes does not start by one with values of another type, and
-// ignores fields that it does not know. Of those that no supported version knows it warns: which one the file is for is
-// not always said in it.
+// checkUpstream validates a configuration against its upstream type. A value of the wrong type is an error, because the
+// component would not start. A field that no supported Kubernetes version has is only a warning, because Kubernetes
+// ignores it. All supported versions are considered, because the file need not specify one.
 func (v *validation) checkUpstream(field string, config map[string]any, kind string) {
 	c := typeCheck{validation: v, said: map[string]bool{}}
 	for _, p := range v.problems {
@@ -40,7 +41,7 @@ func (v *validation) checkUpstream(field string, config map[string]any, kind str
 	c.check(field, config, upstreamTypes()[kind])
 }
 
-// typeCheck compares values with types. Of what something was said already it says nothing.
+// typeCheck validates values against upstream types. It skips fields that already have a problem.
 type typeCheck struct {
 	*validation
 	said map[string]bool
@@ -54,7 +55,7 @@ func (c typeCheck) check(field string, value, of any) {
 	case map[string]any:
 		fields, ok := value.(map[string]any)
 		if !ok {
-			c.say(field, "fields", "it is %s", kindOfValue(value))
+			c.say(field, "a map", "it is %s", kindOfValue(value))
 			return
 		}
 		c.checkFields(field, fields, of)
@@ -88,12 +89,13 @@ func (c typeCheck) checkFields(field string, fields, of map[string]any) {
 		case known:
 			c.check(at, fields[name], want)
 		case !c.said[at]:
-			c.warn(at, likeIt(name, of), "no supported version of Kubernetes has such a field, and it is ignored")
+			c.warn(at, likeIt(name, of), "unknown field in all supported Kubernetes versions, so it is ignored")
 		}
 	}
 }
 
-// likeIt is the field that was meant, if it can be told, or all that there are, if they are few.
+// suggestField returns the field whose name differs only in case, or else a list of all fields if there are few, or
+// else "".
 func likeIt(name string, fields map[string]any) string {
 	names := slices.Sorted(maps.Keys(fields))
 	if i := slices.IndexFunc(names, func(n string) bool { return strings.EqualFold(n, name) }); i >= 0 {
@@ -105,30 +107,30 @@ func likeIt(name string, fields map[string]any) string {
 	return "one of " + strings.Join(names, ", ")
 }
 
-// scalarType is one that is neither fields nor a list.
+// scalarType describes a type that is neither an object nor a list.
 type scalarType struct {
 	words string
 	fits  func(value any) bool
 }
 
-// scalarTypes are those that upstreamtypes.json names.
+// scalarTypes holds the scalar types used in upstreamtypes.json, by name.
 var scalarTypes = map[string]scalarType{
-	"string":   {"text: put it in quotes", isText},
+	"string":   {"a string: put it in quotes", isText},
 	"bool":     {"true or false, without quotes", func(value any) bool { _, ok := value.(bool); return ok }},
-	"int32":    {"a whole number up to 2147483647, without quotes", wholeNumber(math.MinInt32, math.MaxInt32)},
-	"uint32":   {"a whole number, without quotes", wholeNumber(0, math.MaxUint32)},
-	"int64":    {"a whole number, without quotes", wholeNumber(math.MinInt64, math.MaxInt64)},
+	"int32":    {"an integer up to 2147483647, without quotes", wholeNumber(math.MinInt32, math.MaxInt32)},
+	"uint32":   {"an integer, without quotes", wholeNumber(0, math.MaxUint32)},
+	"int64":    {"an integer, without quotes", wholeNumber(math.MinInt64, math.MaxInt64)},
 	"number":   {"a number, without quotes", isNumber},
-	"duration": {"a time such as 10s or 5m", isDuration},
-	"duration or nanoseconds": {"a time such as 10s or 5m", func(value any) bool {
+	"duration": {"a duration such as 10s or 5m", isDuration},
+	"duration or nanoseconds": {"a duration such as 10s or 5m", func(value any) bool {
 		return isDuration(value) || wholeNumber(math.MinInt64, math.MaxInt64)(value)
 	}},
-	"time": {"a time such as 2026-01-31T12:00:00Z", textThat(func(s string) error {
+	"time": {"a timestamp such as 2026-01-31T12:00:00Z", textThat(func(s string) error {
 		_, err := time.Parse(time.RFC3339,
 			s)
 		return err
 	})},
-	"quantity": {"an amount such as 500Mi", func(value any) bool {
+	"quantity": {"a quantity such as 500Mi", func(value any) bool {
 		return isNumber(value) || textThat(func(s string) error {
 			_,
 				err := resource.ParseQuantity(s)
@@ -149,7 +151,8 @@ func isNumber(value any) bool {
 	return false
 }
 
-// wholeNumber takes those from low to high, and 10.0, which is written as 10.
+// wholeNumber returns a check for integers from low to high. It also accepts a float such as 10.0, which is encoded as
+// 10.
 func wholeNumber(low, high int64) func(any) bool {
 	return func(value any) bool {
 		switch n := value.(type) {
@@ -169,17 +172,17 @@ func textThat(parses func(string) error) func(any) bool {
 	}
 }
 
-// kindOfValue says what decodeAny made, for error messages.
+// kindOfValue describes the type of a value from decodeAny, for error messages.
 func kindOfValue(value any) string {
 	switch value.(type) {
 	case map[string]any:
-		return "fields"
+		return "a map"
 	case []any:
 		return "a list"
 	case string:
-		return "text"
+		return "a string"
 	case bool:
-		return "true or false"
+		return "a boolean"
 	}
 	return "a number"
 }

@@ -14,8 +14,8 @@ import (
 	kubelet "k8s.io/kubelet/config/v1beta1"
 )
 
-// What the cluster file is checked by is what the types of the newest Kubernetes are that is supported. Those of 1.36
-// have the same fields, but for one that came with 1.37.
+// upstreamtypes.json matches the types of the newest supported Kubernetes version. The types of 1.36 have the same
+// fields, except for one that was added in 1.37.
 func TestUpstreamTypes(t *testing.T) {
 	var made bytes.Buffer
 	encoder := json.NewEncoder(&made)
@@ -33,11 +33,11 @@ func TestUpstreamTypes(t *testing.T) {
 		}
 	}
 	if has, err := os.ReadFile(file); err != nil || !bytes.Equal(has, made.Bytes()) {
-		t.Errorf("%s is not what Kubernetes' types are (%v): regenerate it with -update", file, err)
+		t.Errorf("%s does not match the Kubernetes types (%v): regenerate it with -update", file, err)
 	}
 }
 
-// Whatever is in the file can be checked.
+// Every scalar type in upstreamtypes.json has a check.
 func TestScalarTypes(t *testing.T) {
 	var look func(field string, of any)
 	look = func(field string, of any) {
@@ -50,14 +50,14 @@ func TestScalarTypes(t *testing.T) {
 			look(field, of[0])
 		default:
 			if name, ok := of.(string); !ok || scalarTypes[name].fits == nil {
-				t.Errorf("%s is of type %v, which nobody knows", field, of)
+				t.Errorf("%s has the unknown type %v", field, of)
 			}
 		}
 	}
 	look("", upstreamTypes())
 }
 
-// upstreamType is a type as upstreamtypes.json has it.
+// upstreamType converts a Go type to its representation in upstreamtypes.json.
 func upstreamType(t *testing.T, of reflect.Type) any {
 	switch of {
 	case reflect.TypeFor[metav1.Duration]():
@@ -67,11 +67,11 @@ func upstreamType(t *testing.T, of reflect.Type) any {
 	case reflect.TypeFor[metav1.Time]():
 		return "time"
 	}
-	if of.Name() == "TimeOrMetaDuration" { // of k8s.io/component-base/logs/api/v1
+	if of.Name() == "TimeOrMetaDuration" { // from k8s.io/component-base/logs/api/v1
 		return "duration or nanoseconds"
 	}
 	if reflect.PointerTo(of).Implements(reflect.TypeFor[json.Unmarshaler]()) {
-		t.Errorf("%s reads itself: say how", of)
+		t.Errorf("%s has a custom unmarshaler: add a case for it", of)
 	}
 	switch of.Kind() {
 	case reflect.Pointer:
@@ -89,11 +89,11 @@ func upstreamType(t *testing.T, of reflect.Type) any {
 	case reflect.Float32, reflect.Float64:
 		return "number"
 	}
-	t.Errorf("%s is of a kind that nobody can check", of)
+	t.Errorf("%s has an unsupported kind", of)
 	return nil
 }
 
-// addUpstreamFields adds those of a struct, and of structs that are part of it.
+// addUpstreamFields adds the fields of a struct, including those of embedded structs.
 func addUpstreamFields(t *testing.T, fields map[string]any, of reflect.Type) {
 	for i := range of.NumField() {
 		f := of.Field(i)

@@ -16,21 +16,21 @@ import (
 	"unicode"
 )
 
-// validation checks what a file means, field by field, and writes out its ranges of hosts.
+// validation validates a decoded cluster file and expands its host ranges.
 type validation struct {
 	*document
 	hosts    []Host
-	fields   []string // that hosts stand in: several in one, if it is a range
-	expanded int      // hosts so far, those with mistakes too
-	// eventsBeside says that some host carries members of both clusters of etcd.
+	fields   []string // field path of each host; hosts in a range share one
+	expanded int      // number of hosts so far, including invalid ones
+	// eventsColocated is true if any host runs members of both etcd clusters.
 	eventsBeside bool
 }
 
-// Forms of names, as Kubernetes has them (apimachinery's util/validation), and of others.
+// Patterns for names. The Kubernetes ones follow apimachinery's util/validation.
 var (
 	dnsLabel     = form(`^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?$`)
 	dnsName      = form(`^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?(\.[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?)*$`)
-	hostAlias    = form(`^\w[-\w]{0,62}(\.\w[-\w]{0,62})*$`) // a DNS name, or a Host of ~/.ssh/config
+	hostAlias    = form(`^\w[-\w]{0,62}(\.\w[-\w]{0,62})*$`) // a DNS name, or a Host in ~/.ssh/config
 	labelName    = form(`^[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$`)
 	userName     = form(`^[A-Za-z_][A-Za-z0-9_.-]{0,31}$`)
 	ownerName    = form(`^[a-z_][a-z0-9_-]{0,31}:[a-z_][a-z0-9_-]{0,31}$`)
@@ -52,7 +52,7 @@ func (v *validation) check(c *Cluster) {
 		v.wrongOrMissing("kind", c.Kind, Kind)
 	}
 	if !dnsLabel().MatchString(c.Name) {
-		v.wrongOrMissing("name", c.Name, "a DNS label: lower-case letters, digits and -, at most 63")
+		v.wrongOrMissing("name", c.Name, "a DNS label: up to 63 lowercase letters, digits and hyphens")
 	}
 	v.checkSSH("ssh", c.SSH)
 	v.checkHosts(c)
@@ -67,13 +67,14 @@ func (v *validation) check(c *Cluster) {
 	v.checkControlCharacters()
 }
 
-// stated says whether a field stands in the file.
+// isSet reports whether the file sets a value for a field.
 func (v *validation) stated(field string) bool {
 	_, ok := v.positions[field]
 	return ok && !v.empty[field]
 }
 
-// wrongOrMissing says that a field has a wrong value, or none. What could not even be read has been said already.
+// wrongOrMissing records that a field is invalid, missing or empty. It adds nothing for a field that already failed to
+// decode.
 func (v *validation) wrongOrMissing(field, value, want string) {
 	switch {
 	case value != "":
@@ -85,14 +86,15 @@ func (v *validation) wrongOrMissing(field, value, want string) {
 	}
 }
 
-// matches says what is wrong with a value that is given and not of a form.
+// matches records a problem if a non-empty value does not match a pattern.
 func (v *validation) matches(field, value string, like func() *regexp.Regexp, want string) {
 	if value != "" && !like().MatchString(value) {
 		v.say(field, want, "%q is invalid", shown(field, value))
 	}
 }
 
-// oneOf says what is wrong with a value that is given and none of those that there are.
+// oneOf records a problem if a non-empty value is not one of the allowed values. Package schema finds calls to it by
+// name.
 func oneOf[T ~string](v *validation, field string, value T, all ...T) {
 	if value == "" || slices.Contains(all, value) {
 		return
@@ -120,11 +122,11 @@ func (v *validation) between(field string, n, low, high int) {
 
 func (v *validation) checkSSH(field string, s SSH) {
 	v.between(field+".port", s.Port, 1, 65535)
-	v.matches(field+".user", s.User, userName, "the name of a user")
+	v.matches(field+".user", s.User, userName, "a user name")
 	v.checkBastion(field+".bastion", s.Bastion)
 }
 
-// checkBastion checks bastions behind each other, separated by commas.
+// checkBastion validates a comma-separated chain of bastions.
 func (v *validation) checkBastion(field, value string) {
 	const want = "[user@]address[:port]"
 	if value == "" {
@@ -139,7 +141,7 @@ func (v *validation) checkBastion(field, value string) {
 		}
 		if port, err := strconv.Atoi(strings.TrimPrefix(m[3], ":")); m[3] != "" &&
 			(err != nil || port < 1 || port > 65535) {
-			v.say(field, want+", the port 1 to 65535", "%q is invalid", b)
+			v.say(field, want+", with a port from 1 to 65535", "%q is invalid", b)
 		}
 		if slices.Contains(all[:i], b) {
 			v.say(field, "each bastion once", "%s is given twice", b)
@@ -162,12 +164,12 @@ func (v *validation) checkHosts(c *Cluster) {
 		v.checkTaints(field+".taints", h.Taints)
 		for _, one := range v.expandHost(field, h) {
 			if other, taken := names[one.Name]; taken {
-				v.say(field+".name", "a name for each host", "%s is the name of %s, too", one.Name, other)
+				v.say(field+".name", "a unique name", "%s is already the name of %s", one.Name, other)
 			}
 			names[one.Name] = field
 			for at, a := range one.contacts(c.SSH) {
 				if other, taken := addresses[a]; taken && other != one.Name {
-					v.say(field+"."+at, "one that no other host has", "%s has %s, and so has %s", one.Name,
+					v.say(field+"."+at, "a unique address", "%s has address %s, which %s also uses", one.Name,
 						strings.Fields(a)[0], other)
 				}
 				addresses[a] = one.Name
@@ -182,8 +184,8 @@ func (v *validation) checkHosts(c *Cluster) {
 	v.checkStandalone(c, roles)
 }
 
-// contacts are the ways to a host that no other host may have, by the field that they stand in: how it is connected to,
-// and where others find it.
+// contacts iterates over the addresses that must be unique to this host, with the field that sets each: its SSH target
+// and its internal addresses.
 func (h Host) contacts(all SSH) iter.Seq2[string, string] {
 	return func(yield func(field, contact string) bool) {
 		if h.Address != "" && !yield("address", fmt.Sprintf("%s port %d through %s", h.Address,
@@ -202,7 +204,7 @@ func (h Host) contacts(all SSH) iter.Seq2[string, string] {
 	}
 }
 
-// checkMembers checks what roles make sense together.
+// checkMembers validates the number of control plane hosts and etcd members.
 func (v *validation) checkMembers(c *Cluster, roles map[Role]int) {
 	if len(v.hosts) == 0 || slices.ContainsFunc(v.problems,
 		func(p Problem) bool { return strings.HasPrefix(p.Field, "hosts") }) {
@@ -213,7 +215,7 @@ func (v *validation) checkMembers(c *Cluster, roles map[Role]int) {
 		return
 	}
 	if c.Etcd.External.Wanted() {
-		return // any number of control planes will do
+		return // any number of control plane hosts is valid
 	}
 	of := Etcd
 	if roles[Etcd] == 0 {
@@ -222,15 +224,15 @@ func (v *validation) checkMembers(c *Cluster, roles map[Role]int) {
 	members := len(EtcdHosts(v.hosts, expandAll(c.Etcd.Events.Hosts)))
 	switch {
 	case members > 7:
-		v.say("hosts", "1, 3, 5 or 7", "%d hosts have the role %s; so many members make etcd slow", members, of)
+		v.say("hosts", "1, 3, 5 or 7", "%d hosts have the role %s, and that many members make etcd slow", members, of)
 	case members%2 == 0:
 		v.say("hosts", "1, 3, 5 or 7",
-			"%d hosts have the role %s; an even number of members of etcd survives no more failures than one less",
+			"%d hosts have the role %s, and an even number of etcd members tolerates no more failures than one member fewer",
 			members, of)
 	}
 }
 
-// checkStandalone checks that control planes without Node objects are no workers either, and that there are some.
+// checkStandalone checks that standalone control plane hosts are not also workers, and that the cluster has a worker.
 func (v *validation) checkStandalone(c *Cluster, roles map[Role]int) {
 	if !c.ControlPlane.Standalone {
 		return
@@ -240,12 +242,12 @@ func (v *validation) checkStandalone(c *Cluster, roles map[Role]int) {
 		if slices.Contains(h.Roles, ControlPlane) && slices.Contains(h.Roles, Worker) && v.fields[i] != said {
 			said = v.fields[i]
 			v.say(said+".roles", "control-plane without worker, or no controlPlane.standalone",
-				"%s would be a worker without a Node object, by controlPlane.standalone", h.Name)
+				"%s cannot be a worker, because controlPlane.standalone gives it no Node object", h.Name)
 		}
 	}
 	if said == "" && roles[ControlPlane] > 0 && roles[Worker] == 0 {
 		v.say("controlPlane.standalone", "at least one host with the role worker",
-			"control planes have no Node objects, and there are no other hosts")
+			"the cluster would have no nodes, because standalone control plane hosts have no Node objects")
 	}
 }
 
@@ -274,12 +276,13 @@ func roleNames() []string {
 	return names
 }
 
-// expandHost writes out a range of hosts, as far as it makes sense.
+// expandHost expands a host entry, which may be a range. It records problems and returns the hosts that it could
+// expand.
 func (v *validation) expandHost(field string, h Host) []Host {
 	names := v.expandField(field+".name", h.Name, expand, dnsName,
-		"a DNS name in lower case, at most 63 characters, or a range such as worker[001-200]")
+		"a lowercase DNS name of at most 63 characters, or a range such as worker[001-200]")
 	if v.expanded += len(names); v.expanded > maxRange {
-		v.say(field+".name", fmt.Sprintf("at most %d", maxRange), "so far there are %d hosts", v.expanded)
+		v.say(field+".name", fmt.Sprintf("at most %d", maxRange), "this entry brings the total to %d hosts", v.expanded)
 		return nil
 	}
 	list := make([]Host, len(names))
@@ -294,7 +297,7 @@ func (v *validation) expandHost(field string, h Host) []Host {
 			return addresses
 		}
 		if len(addresses) != len(names) {
-			v.say(field, fmt.Sprintf("%d, one for each name", len(names)), "%q stands for %d addresses", value,
+			v.say(field, fmt.Sprintf("%d, one for each name", len(names)), "%q expands to %d addresses", value,
 				len(addresses))
 			return addresses
 		}
@@ -318,9 +321,9 @@ func (v *validation) expandHost(field string, h Host) []Host {
 		ip, err := netip.ParseAddr(all[0])
 		switch {
 		case err != nil:
-			v.say(at, "an IP address", "%q is none", value)
+			v.say(at, "an IP address", "%q is not an IP address", value)
 		case families[ip.Is4()]:
-			v.say(at, "one address of each family", "%q is a second one of its family", value)
+			v.say(at, "one address per IP family", "%q is a second address of the same IP family", value)
 		default:
 			families[ip.Is4()] = true
 		}
@@ -340,7 +343,7 @@ func (v *validation) expandField(field, value string, expand func(string) ([]str
 		return nil
 	}
 	for _, one := range list {
-		// Linux takes 64 characters for a host name, and Kubernetes 63 for the label that holds it.
+		// Linux allows 64 characters in a hostname, but the Kubernetes label that holds it allows only 63.
 		if len(one) > 63 || !like().MatchString(one) {
 			v.say(field, want, "%q is invalid", one)
 			return nil
@@ -349,7 +352,7 @@ func (v *validation) expandField(field, value string, expand func(string) ([]str
 	return list
 }
 
-// expandAddressField writes out addresses.
+// expandAddressField validates and expands an address, which may be a range.
 func (v *validation) expandAddressField(field, value string) []string {
 	const want = "an IP address, a range such as 192.0.2.[11-13], or a DNS name"
 	if value == "" {
@@ -366,7 +369,7 @@ func (v *validation) expandAddressField(field, value string) []string {
 			list[i] = ip.Unmap().String()
 			continue
 		}
-		// What looks like an address and is none, 10.0.0.256, must not be taken for a name.
+		// Do not accept an invalid IP address, such as 10.0.0.256, as a DNS name.
 		if len(one) > 253 || !hostAlias().MatchString(one) || strings.Trim(one, "0123456789.") == "" {
 			v.say(field, want, "%q is invalid", one)
 			return nil
@@ -379,18 +382,18 @@ func (v *validation) checkLabels(field string, labels map[string]string) {
 	for _, name := range slices.Sorted(maps.Keys(labels)) {
 		at := join(field, name)
 		v.checkQualified(at, name)
-		v.matches(at, labels[name], labelName, "at most 63 letters, digits, -, _ and ., a letter or digit at both ends")
+		v.matches(at, labels[name], labelName, "at most 63 letters, digits, -, _ and ., starting and ending with a letter or digit")
 	}
 }
 
-// checkQualified checks the name of a label or taint: [prefix/]name.
+// checkQualified validates a label or taint key, which has the form [prefix/]name.
 func (v *validation) checkQualified(field, name string) {
 	prefix, short, found := strings.Cut(name, "/")
 	if !found {
 		prefix, short = "", name
 	}
 	if found && (len(prefix) > 253 || !dnsName().MatchString(prefix)) || !labelName().MatchString(short) {
-		v.say(field, "[prefix/]name: the prefix a DNS name, the name at most 63 letters, digits, -, _ and .",
+		v.say(field, "[prefix/]name, where prefix is a DNS name and name has at most 63 letters, digits, -, _ and .",
 			"%q is invalid", name)
 	}
 }
@@ -426,7 +429,7 @@ func (v *validation) checkTimeSync(t TimeSync) {
 		}
 	}
 	if t.Mode == "leave" && len(t.Servers)+len(t.ServerHosts) > 0 {
-		v.say("timeSync.mode", "chrony, or no servers", "servers are for chrony")
+		v.say("timeSync.mode", "chrony, or no servers", "servers and serverHosts require mode chrony")
 	}
 	known := map[string]bool{}
 	for _, h := range v.hosts {
@@ -440,7 +443,7 @@ func (v *validation) checkTimeSync(t TimeSync) {
 		}
 		for _, one := range list {
 			if !known[one] {
-				v.say(at, "the name of a host of this file", "there is no host %q", one)
+				v.say(at, "the name of a host in this file", "there is no host %q", one)
 				break
 			}
 		}
@@ -461,7 +464,8 @@ func (v *validation) checkRuntime(r Runtime) {
 	v.checkProxy(r.Proxy)
 }
 
-// checkOwnDirectory checks a directory that belongs to one program, which usually has another.
+// checkDedicatedDirectory validates a directory that one program must have to itself. usual is the program's default
+// directory.
 func (v *validation) checkOwnDirectory(field, dir, usual string) {
 	want := "the absolute path of a dedicated directory, such as /data/" + path.Base(usual)
 	switch {
@@ -469,13 +473,13 @@ func (v *validation) checkOwnDirectory(field, dir, usual string) {
 		v.say(field, want, "%q is invalid", dir)
 	case dir != usual && (strings.Count(dir, "/") == 1 || slices.Contains(shared, dir) ||
 		slices.ContainsFunc(systems, func(s string) bool { return strings.HasPrefix(dir, s+"/") })):
-		v.say(field, want, "other things are in %s, too", dir)
+		v.say(field, want, "%s is a system directory or is shared with other programs", dir)
 	}
 }
 
-// Directories of systems and of other programs: containerd and etcd would close theirs to all others, and it goes with
-// the cluster. Nothing of its belongs below the first ones; the second ones hold directories of others. Those with one
-// name only are refused anyway: they are the system's, or where a disk is mounted.
+// Directories that cannot be dedicated to one program, because containerd and etcd restrict access to their directories
+// and a reset deletes them. Nothing under systemDirectories is allowed. Subdirectories of sharedDirectories are
+// allowed. Top-level directories are always refused, because they belong to the system or are mount points.
 var (
 	systems = []string{"/bin", "/boot", "/dev", "/etc", "/lib", "/lib32", "/lib64", "/libx32", "/proc", "/run", "/sbin",
 		"/sys", "/tmp", "/usr", "/var/run", "/var/lock"}
@@ -485,7 +489,7 @@ var (
 		"/var/lib/kubewright", "/var/lib/rpm", "/var/lib/systemd"}
 )
 
-// isPlace says whether a path is absolute and plain, and not the root itself.
+// isCleanAbsPath reports whether p is a clean absolute path, other than the root, without control characters.
 func isPlace(p string) bool {
 	return path.IsAbs(p) && path.Clean(p) == p && p != "/" && !strings.ContainsFunc(p, unicode.IsControl)
 }
@@ -495,7 +499,7 @@ func (v *validation) checkRegistries(list []Registry) {
 		at := fmt.Sprintf("registries[%d]", i)
 		if !registryHost().MatchString(r.Host) {
 			v.wrongOrMissing(at+".host", withoutSecrets(r.Host),
-				"a host as in image names, such as registry.example:5000")
+				"a registry host as it appears in image names, such as registry.example:5000")
 		}
 		if slices.ContainsFunc(list[:i], func(o Registry) bool { return o.Host == r.Host && r.Host != "" }) {
 			v.say(at+".host", "", "%s is given twice", r.Host)
@@ -515,7 +519,7 @@ func (v *validation) checkRegistries(list []Registry) {
 	}
 }
 
-// withoutSecrets hides what may be a password in an address: a user before it, a query after it.
+// withoutSecrets hides the parts of a URL that may contain a password: the user information and the query.
 func withoutSecrets(address string) string {
 	if before, _, found := strings.Cut(address, "?"); found {
 		address = before + "?…"
@@ -537,7 +541,7 @@ func (v *validation) checkCredentials(field string, c Credentials) {
 		}
 	}
 	if given != 1 {
-		v.say(field, "one of passwordFile, passwordEnv and passwordCommand", "it has %d of them", given)
+		v.say(field, "exactly one of passwordFile, passwordEnv and passwordCommand", "%d password sources are set", given)
 	}
 	v.matches(field+".passwordEnv", c.PasswordEnv, envName, "the name of an environment variable")
 }
@@ -549,7 +553,7 @@ func (v *validation) checkFiles(list []File) {
 			v.wrongOrMissing(at+".source", "", "a file")
 		}
 		if !isPlace(f.Path) {
-			v.wrongOrMissing(at+".path", f.Path, "an absolute path of a file")
+			v.wrongOrMissing(at+".path", f.Path, "an absolute file path")
 		}
 		v.matches(at+".mode", f.Mode, octalMode, `octal permissions in quotes, such as "0644"`)
 		v.matches(at+".owner", f.Owner, ownerName, "user:group")
@@ -563,7 +567,7 @@ func (v *validation) checkFiles(list []File) {
 	}
 }
 
-// overlap says whether some host may have one of both lists of roles; an empty one is all hosts.
+// overlap reports whether two role lists can select the same host. An empty list selects all hosts.
 func overlap(a, b []Role) bool {
 	return len(a) == 0 || len(b) == 0 || slices.ContainsFunc(a, func(r Role) bool { return slices.Contains(b, r) })
 }

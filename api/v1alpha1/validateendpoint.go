@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// checkEndpoint checks where the API is found.
+// checkEndpoint validates the endpoint section.
 func (v *validation) checkEndpoint(c *Cluster) {
 	e := c.Endpoint
 	oneOf(v, "endpoint.kind", e.Kind, LocalEndpoint, ExternalEndpoint, KeepalivedEndpoint)
@@ -18,16 +18,16 @@ func (v *validation) checkEndpoint(c *Cluster) {
 		for _, field := range []string{"address", "port"} {
 			if v.stated("endpoint." + field) {
 				v.say("endpoint."+field, "endpoint.kind: external, or no "+field,
-					"the kind local has none: each worker has its own load balancer")
+					"this field does not apply to kind local, where each worker has its own load balancer")
 			}
 		}
 	case ExternalEndpoint:
 		v.checkEndpointAddress(c)
 		if e.Port != c.APIServer.Port && !e.Local && !v.hasProblem("endpoint.port") && !v.hasProblem("apiServer.port") {
 			v.say("endpoint.port",
-				"that of API servers, or endpoint.local: true: then workers have their own load balancers, and "+
-					"only users connect to this port",
-				"%d is not the port of API servers, %d, and nodes use one name and one port for the API", e.Port,
+				"the API server port, or endpoint.local: true, which gives workers their own load balancers so "+
+					"that only users connect to this port",
+				"%d differs from the API server port %d, but all nodes use the same name and port for the API", e.Port,
 				c.APIServer.Port)
 		}
 	case KeepalivedEndpoint:
@@ -39,22 +39,22 @@ func (v *validation) checkEndpoint(c *Cluster) {
 	}
 }
 
-// checkNoKeepalived says that there are load balancers, or options of them, that nothing would come of.
+// checkNoKeepalived rejects keepalived options and loadbalancer hosts for endpoint kinds that do not use them.
 func (v *validation) checkNoKeepalived(e Endpoint) {
 	if e.Kind != LocalEndpoint && e.Kind != ExternalEndpoint {
-		return // nobody knows what is meant
+		return // the kind is invalid, which is reported elsewhere
 	}
 	if k := e.Keepalived; k.Role != "" || k.RouterID != 0 || k.Interval != "" || len(k.Priorities) > 0 || k.Preempt ||
 		k.BalancerPort != 0 || k.Statistics.stated() {
-		v.say("endpoint.keepalived", "endpoint.kind: keepalived, or none of this", "the kind %s has no virtual IP",
+		v.say("endpoint.keepalived", "endpoint.kind: keepalived, or remove this section", "the kind %s has no virtual IP",
 			e.Kind)
 	}
 	for i, h := range v.hosts {
 		if slices.Contains(h.Roles, LoadBalancer) {
 			v.say(v.fields[i]+".roles", "endpoint.kind: keepalived, or another role",
-				"%s has the role %s, and with an endpoint of kind %s such a host has nothing to do", h.Name,
+				"%s has the role %s, which is unused with endpoint kind %s", h.Name,
 				LoadBalancer, e.Kind)
-			return // once is enough
+			return // report only the first host
 		}
 	}
 }
@@ -64,11 +64,11 @@ func (v *validation) checkKeepalived(c *Cluster) {
 	const field = "endpoint.keepalived"
 	k := c.Endpoint.Keepalived
 	if v.stated("endpoint.port") {
-		v.say("endpoint.port", "none: it is apiServer.port", "the address has the port of API servers")
+		v.say("endpoint.port", "apiServer.port instead", "the virtual IP always uses the API server port")
 	}
 	oneOf(v, field+".role", k.Role, LoadBalancer, ControlPlane)
 	vrrpHosts := map[string]bool{}
-	others := "" // the field of a host that is a load balancer without being asked
+	others := "" // field of a loadbalancer host that k.Role does not select
 	for i, h := range v.hosts {
 		if slices.Contains(h.Roles, k.Role) {
 			vrrpHosts[h.Name] = true
@@ -83,11 +83,11 @@ func (v *validation) checkKeepalived(c *Cluster) {
 			k.Role)
 	case others != "":
 		v.say(others, "endpoint.keepalived.role: loadbalancer, or another role",
-			"it has the role %s, and the VIP is for hosts with the role %s", LoadBalancer, k.Role)
+			"this host has the role %s, but the VIP runs on hosts with the role %s", LoadBalancer, k.Role)
 	}
 	if t, err := time.ParseDuration(k.Interval); err != nil || t < 100*time.Millisecond || t > 990*time.Millisecond ||
 		t%(10*time.Millisecond) != 0 {
-		v.say(field+".interval", "hundredths of a second, 100ms to 990ms", "%q is invalid", k.Interval)
+		v.say(field+".interval", "a multiple of 10ms, from 100ms to 990ms", "%q is invalid", k.Interval)
 	}
 	for _, name := range slices.Sorted(maps.Keys(k.Priorities)) {
 		at := join(field+".priorities", name)
@@ -101,17 +101,17 @@ func (v *validation) checkKeepalived(c *Cluster) {
 	v.checkLoadBalancerPorts(c)
 }
 
-// checkLoadBalancerPorts checks that load balancers have ports that nobody else has.
+// checkLoadBalancerPorts checks that the load balancer's ports do not conflict with other ports.
 func (v *validation) checkLoadBalancerPorts(c *Cluster) {
 	k := c.Endpoint.Keepalived
-	ports := map[int]string{c.APIServer.Port: "API servers", HealthPort: "load balancers, for their health"}
+	ports := map[int]string{c.APIServer.Port: "API servers", HealthPort: "the load balancer health check"}
 	maps.Copy(ports, takenPorts)
 	for _, p := range append(etcdPorts(c.Etcd), eventsPorts(c.Etcd.Events)...) {
 		ports[p.port] = p.who
 	}
 	check := func(field string, port int) {
 		if who, taken := ports[port]; taken && !v.hasProblem(field) {
-			v.say(field, "another port", "%d is that of %s", port, who)
+			v.say(field, "another port", "port %d is used by %s", port, who)
 		}
 		ports[port] = "load balancers"
 	}
@@ -127,7 +127,7 @@ func (v *validation) checkLoadBalancerPorts(c *Cluster) {
 	}
 }
 
-// stated says whether something is said of it.
+// isSet reports whether any of the statistics fields is set.
 func (s Statistics) stated() bool {
 	c := s.Credentials
 	return s.Port != 0 || c.Username != "" || c.PasswordFile != "" || c.PasswordEnv != "" || len(c.PasswordCommand) > 0
@@ -137,21 +137,22 @@ func (v *validation) checkEndpointName(e Endpoint) {
 	const field, want = "endpoint.name", "a DNS name with a dot, such as api.prod.internal"
 	last := e.Name[strings.LastIndex(e.Name, ".")+1:]
 	switch {
-	case !v.stated(field) && (v.hasProblem("name") || e.ownName() != ""): // which it is made of
+	// the default is derived from another field, which is checked separately
+	case !v.stated(field) && (v.hasProblem("name") || e.ownName() != ""):
 	case len(e.Name) > 253 || !dnsName().MatchString(e.Name) || last == e.Name ||
 		strings.Trim(last, "0123456789") == "":
 		v.say(field, want, "%q is invalid", e.Name)
 	case slices.ContainsFunc(v.hosts, func(h Host) bool { return h.Name == e.Name || h.Address == e.Name }):
-		v.say(field, "a unique name", "%s is a host", e.Name)
+		v.say(field, "a unique name", "%s is the name or address of a host", e.Name)
 	case e.ownName() != "" && e.Name != e.ownName():
 		v.say(field, "the same as endpoint.address, an endpoint.address that is an IP address, or endpoint.local: true",
-			"workers find %s in /etc/hosts, which leads to IP addresses, and endpoint.address is the name %s", e.Name,
+			"workers resolve %s through /etc/hosts, which needs an IP address, but endpoint.address is the DNS name %s", e.Name,
 			e.Address)
 	}
 }
 
-// checkEndpointAddress checks an address that others are led to: that it can be one, and that it is no host's and none
-// of the cluster's own.
+// checkEndpointAddress checks that the endpoint address is valid, does not belong to a host, and is outside the Pod and
+// Service CIDRs.
 func (v *validation) checkEndpointAddress(c *Cluster) {
 	const field = "endpoint.address"
 	e := c.Endpoint
@@ -170,26 +171,26 @@ func (v *validation) checkEndpointAddress(c *Cluster) {
 			v.say(field, want, "%q is invalid", e.Address)
 		} else if slices.ContainsFunc(v.hosts,
 			func(h Host) bool { return h.Name == e.Address || h.Address == e.Address }) {
-			v.say(field, "that of your load balancer", "%s is a host, and one host is not all of them", e.Address)
+			v.say(field, "the address of your load balancer", "%s is a single host, not a load balancer for all API servers", e.Address)
 		}
 		return
 	}
 	switch holder := v.hostAt(a); {
 	case a.Zone() != "" || a.IsUnspecified() || a.IsMulticast() || a.IsLoopback() || a.IsLinkLocalUnicast():
-		v.say(field, want+", that others reach", "%q is invalid", e.Address)
+		v.say(field, want+", reachable from other hosts", "%q is invalid", e.Address)
 	case holder != "":
-		v.say(field, "an address that no host has", "%s is that of %s, and one host is not all of them", e.Address,
+		v.say(field, "an address that no host has", "%s is the address of host %s, not of a load balancer for all API servers", e.Address,
 			holder)
 	}
 	for _, r := range slices.Concat(c.Network.PodRanges, c.Network.ServiceRanges) {
 		if p, err := netip.ParsePrefix(r); err == nil && p.Contains(a.Unmap()) {
-			v.say(field, "an address outside of network.podRanges and network.serviceRanges, or other ranges",
+			v.say(field, "an address outside network.podRanges and network.serviceRanges, or different CIDRs",
 				"%s is within %s", e.Address, r)
 		}
 	}
 }
 
-// hostAt is the name of the host that has an address; empty if none has.
+// hostAt returns the name of the host with the given address, or "" if there is none.
 func (v *validation) hostAt(a netip.Addr) string {
 	for _, h := range v.hosts {
 		for _, s := range append(slices.Clone(h.InternalAddresses), h.Address) {

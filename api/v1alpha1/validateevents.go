@@ -5,13 +5,13 @@ import (
 	"slices"
 )
 
-// checkEvents checks the etcd cluster for events: who its members are, and that they do not conflict with others.
+// checkEvents validates the etcd cluster for events: its hosts and its data directory.
 func (v *validation) checkEvents(c *Cluster) {
 	const field = "etcd.events"
 	e := c.Etcd.Events
 	if !e.Wanted() {
 		if v.stated(field+".hosts") || e.ClientPort != 0 || e.PeerPort != 0 || e.DataDir != "" {
-			v.say(field, field+".hosts, or none of this", "it does not say which hosts run its members")
+			v.say(field, field+".hosts, or remove this section", "no hosts are listed for the events cluster")
 		}
 		return
 	}
@@ -22,7 +22,7 @@ func (v *validation) checkEvents(c *Cluster) {
 	root := c.RuntimeOf(Host{}).Root
 	for _, other := range []struct{ field, dir string }{{"runtime.root", root}, {"etcd.dataDir", c.Etcd.DataDir}} {
 		if (within(e.DataDir, other.dir) || within(other.dir, e.DataDir)) && !v.hasProblem(field+".dataDir") {
-			v.say(field+".dataDir", "a directory beside it", "%s and %s, %s, are one in the other", e.DataDir,
+			v.say(field+".dataDir", "a separate directory", "%s overlaps with %s (%s)", e.DataDir,
 				other.field, other.dir)
 		}
 	}
@@ -30,7 +30,7 @@ func (v *validation) checkEvents(c *Cluster) {
 		func(h Host) bool { return slices.Contains(named, h.Name) })
 }
 
-// checkEventsHosts checks who carries its members, and writes out their names.
+// checkEventsHosts validates the hosts of the events cluster, and returns their names with ranges expanded.
 func (v *validation) checkEventsHosts(field string, hosts []string) []string {
 	known := map[string]Host{}
 	for _, h := range v.hosts {
@@ -47,7 +47,7 @@ func (v *validation) checkEventsHosts(field string, hosts []string) []string {
 			h, is := known[one]
 			switch {
 			case !is && !v.hasProblem("hosts"):
-				v.say(at, "the name of a host of this file", "there is no host %q", one)
+				v.say(at, "the name of a host in this file", "there is no host %q", one)
 			case is && !slices.Contains(h.Roles, ControlPlane) && !slices.Contains(h.Roles, Etcd):
 				v.say(at, "hosts with the role control-plane or etcd", "%s has neither of these roles", one)
 			case slices.Contains(named, one):
@@ -64,10 +64,10 @@ func (v *validation) checkEventsHosts(field string, hosts []string) []string {
 	}
 	switch n := len(named); {
 	case n > 7:
-		v.say(field, "1, 3, 5 or 7", "%d hosts are named; so many members make etcd slow", n)
+		v.say(field, "1, 3, 5 or 7", "%d hosts are listed, and that many members make etcd slow", n)
 	case n%2 == 0:
 		v.say(field, "1, 3, 5 or 7",
-			"%d hosts are named; an even number of members of etcd survives no more failures than one less", n)
+			"%d hosts are listed, and an even number of etcd members tolerates no more failures than one member fewer", n)
 	}
 	return named
 }

@@ -8,14 +8,14 @@ import (
 	"strings"
 )
 
-// checkExternalEtcd checks an etcd of the user's: that it is said where it is and how control planes come to it, and
-// that nothing is asked of members that there are none of.
+// checkExternalEtcd checks that an external etcd has endpoints and credentials, and that the file sets no options for a
+// managed etcd.
 func (v *validation) checkExternalEtcd(c *Cluster) {
 	const field = "etcd.external"
 	e := c.Etcd.External
 	if !e.Wanted() {
 		if v.stated(field+".endpoints") || e.CA != "" || e.Certificate != "" || e.Key != "" || e.Prefix != "" {
-			v.say(field, field+".endpoints, or none of this", "it does not say where the etcd is")
+			v.say(field, field+".endpoints, or remove this section", "no endpoints are listed for the external etcd")
 		}
 		return
 	}
@@ -23,15 +23,15 @@ func (v *validation) checkExternalEtcd(c *Cluster) {
 		at := fmt.Sprintf("%s.endpoints[%d]", field, i)
 		switch {
 		case !isEndpoint(u):
-			v.wrongOrMissing(at, u, "where a member answers clients, such as https://etcd1.example.com:2379")
+			v.wrongOrMissing(at, u, "a client URL such as https://etcd1.example.com:2379")
 		case slices.Contains(e.Endpoints[:i], u):
 			v.say(at, "", "%s is given twice", u)
 		}
 	}
 	for _, f := range []struct{ name, value, want string }{
-		{"ca", e.CA, "the file with the certificates of its CA"},
-		{"certificate", e.Certificate, "the file with the certificate that API servers show to it"},
-		{"key", e.Key, "the file with the key of that certificate"},
+		{"ca", e.CA, "a file with etcd's CA certificates"},
+		{"certificate", e.Certificate, "a file with the client certificate for API servers"},
+		{"key", e.Key, "a file with the client certificate's private key"},
 	} {
 		if f.value == "" {
 			v.wrongOrMissing(field+"."+f.name, "", f.want)
@@ -44,23 +44,23 @@ func (v *validation) checkExternalEtcd(c *Cluster) {
 	for i, h := range v.hosts {
 		if at := v.fields[i] + ".roles"; slices.Contains(h.Roles, Etcd) && !v.hasProblem(at) {
 			v.say(at, "no host with the role etcd, or no etcd.external",
-				"%s would run a member, and etcd is external", h.Name)
+				"%s has the role etcd, but etcd is external", h.Name)
 		}
 	}
 	for _, name := range []string{"quota", "compactionRetention", "compactionMode", "dataDir", "clientPort", "peerPort",
 		"extraArgs"} {
 		if v.stated("etcd." + name) {
-			v.say("etcd."+name, "none of it, or no etcd.external",
-				"it is for members on hosts of this file, and etcd is external")
+			v.say("etcd."+name, "either this field or etcd.external, not both",
+				"this field does not apply to an external etcd")
 		}
 	}
 	if c.Etcd.Events.Wanted() {
-		v.say("etcd.events", "none, or no etcd.external",
-			"API servers trust one CA for all etcd clusters, which is that of the external one")
+		v.say("etcd.events", "either this section or etcd.external, not both",
+			"an events cluster cannot be combined with an external etcd, because API servers trust only one CA for all etcd clusters")
 	}
 }
 
-// isEndpoint says whether a text is where a member of etcd answers clients.
+// isEndpoint reports whether s is a valid etcd client URL: https, with a host and port and nothing else.
 func isEndpoint(s string) bool {
 	u, err := url.Parse(s)
 	if err != nil || u.Scheme != "https" || u.User != nil || u.Path != "" || u.RawQuery != "" || u.Fragment != "" ||
@@ -71,7 +71,7 @@ func isEndpoint(s string) bool {
 	return err == nil && port > 0 && isAddressOrName(u.Hostname())
 }
 
-// notInPrefix says that a character has no place in the names of what is stored.
+// notInPrefix reports whether a character is invalid in an etcd key prefix.
 func notInPrefix(r rune) bool {
 	return !(r == '/' || r == '-' || r == '_' || r == '.' || r >= '0' && r <= '9' || r >= 'a' && r <= 'z' || r >= 'A' &&
 		r <= 'Z')

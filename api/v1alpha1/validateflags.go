@@ -9,22 +9,23 @@ import (
 
 var flagName = form(`^[a-z][a-z0-9]*(-[a-z0-9]+)*$`)
 
-// owned is something that Kubewright sets itself, because other parts of the cluster rely on it.
+// managedSetting is a flag or configuration field that users cannot override, because other parts of the cluster depend
+// on it.
 type owned struct {
-	name    string // a flag, or a field with those in it; all that begin so, if it ends with *
-	instead string // the field of the cluster file that says it, or ""
-	why     string // if there is none
+	name    string // flag or field path; a trailing * matches any suffix
+	instead string // cluster file field to use instead, or ""
+	why     string // reason to show if instead is empty
 }
 
-// Why things are Kubewright's own.
+// Reasons why a setting cannot be overridden.
 const (
-	certificates = "certificates and keys are where kubeadm has them"
-	addresses    = "others expect it at the address and port that it has"
-	identities   = "each host has its own"
-	credentials  = "it comes to the API with the credentials that Kubewright makes for it"
+	certificates = "certificates and keys use kubeadm's paths"
+	addresses    = "other components depend on this address and port"
+	identities   = "the value differs for each host"
+	credentials  = "the component uses the API credentials that Kubewright generates"
 )
 
-// Flags that cannot be given, with what to say instead. Their names are those of Kubernetes v1.37 and etcd v3.7.
+// Flags that extraArgs cannot set. The names are those of Kubernetes v1.37 and etcd v3.7.
 var (
 	etcdFlags = []owned{
 		{"name", "", identities},
@@ -33,29 +34,29 @@ var (
 		{"quota-backend-bytes", "etcd.quota", ""},
 		{"auto-compaction-retention", "etcd.compactionRetention", ""},
 		{"auto-compaction-mode", "etcd.compactionMode", ""},
-		{"initial-cluster*", "", "it is written once, from the hosts of the cluster"},
+		{"initial-cluster*", "", "it is generated once, from the cluster's hosts"},
 		{"initial-advertise-peer-urls", "", addresses},
 		{"listen-client-urls", "", addresses},
 		{"listen-client-http-urls", "", addresses},
 		{"listen-peer-urls", "", addresses},
 		{"listen-metrics-urls", "monitoring", ""},
 		{"advertise-client-urls", "", addresses},
-		{"discovery*", "", "members are the hosts of the cluster"},
-		{"force-new-cluster", "", "it would make a second cluster of one member"},
+		{"discovery*", "", "the members are defined by the cluster's hosts"},
+		{"force-new-cluster", "", "it would create a second, single-member cluster"},
 		{"config-file", "", "etcd would ignore all flags"},
 		{"cert-file", "", certificates},
 		{"key-file", "", certificates},
 		{"trusted-ca-file", "", certificates},
 		{"client-cert-file", "", certificates},
 		{"client-key-file", "", certificates},
-		{"client-cert-auth", "", "whoever may speak to etcd may do everything in the cluster"},
+		{"client-cert-auth", "", "any client with access to etcd has full control of the cluster"},
 		{"auto-tls", "", certificates},
 		{"peer-cert-file", "", certificates},
 		{"peer-key-file", "", certificates},
 		{"peer-trusted-ca-file", "", certificates},
 		{"peer-client-cert-file", "", certificates},
 		{"peer-client-key-file", "", certificates},
-		{"peer-client-cert-auth", "", "whoever may speak to etcd may do everything in the cluster"},
+		{"peer-client-cert-auth", "", "any client with access to etcd has full control of the cluster"},
 		{"peer-auto-tls", "", certificates},
 	}
 	apiServerFlags = []owned{
@@ -63,7 +64,7 @@ var (
 		{"secure-port", "apiServer.port", ""},
 		{"etcd-servers", "etcd.external.endpoints", ""},
 		{"etcd-servers-overrides", "",
-			"etcd.events has events elsewhere, and whatever else is moved to another etcd is lost to the cluster"},
+			"use etcd.events for events; other resources would be lost if they were moved to another etcd"},
 		{"etcd-cafile", "", certificates},
 		{"etcd-certfile", "", certificates},
 		{"etcd-keyfile", "", certificates},
@@ -77,7 +78,7 @@ var (
 		{"kubelet-client-key", "", certificates},
 		{"kubelet-certificate-authority", "", certificates},
 		{"proxy-client-*", "", certificates},
-		{"requestheader-*", "", "aggregated API servers are told so by it"},
+		{"requestheader-*", "", "aggregated API servers depend on these settings"},
 		{"service-account-key-file", "", certificates},
 		{"service-account-signing-key-file", "", certificates},
 		{"service-account-signing-endpoint", "", certificates},
@@ -87,8 +88,8 @@ var (
 		{"audit-log-maxage", "audit.maxAge", ""},
 		{"audit-log-maxbackup", "audit.maxBackup", ""},
 		{"audit-log-maxsize", "audit.maxSize", ""},
-		{"enable-bootstrap-token-auth", "", "hosts join by tokens"},
-		{"anonymous-auth", "", "only health endpoints and what hosts need to join allow anonymous access"},
+		{"enable-bootstrap-token-auth", "", "hosts join with bootstrap tokens"},
+		{"anonymous-auth", "", "anonymous access is limited to health endpoints and the discovery data that hosts need to join"},
 		{"oidc-*", "apiServer.extraArgs.authentication-config", ""},
 	}
 	controllerManagerFlags = append([]owned{
@@ -107,19 +108,19 @@ var (
 		{"service-account-private-key-file", "", certificates},
 		{"cloud-provider", "cloudProvider", ""},
 	}, managerFlags...)
-	// managerFlags are those of the scheduler and, with more, of the controller manager.
+	// managerFlags apply to both the scheduler and the controller manager.
 	managerFlags = []owned{
 		{"kubeconfig", "", credentials},
 		{"authentication-kubeconfig", "", credentials},
 		{"authorization-kubeconfig", "", credentials},
 		{"client-ca-file", "", certificates},
 		{"requestheader-*", "", certificates},
-		{"leader-elect", "", "one of them works at a time, and the others stand by"},
+		{"leader-elect", "", "only one instance may be active at a time"},
 		{"secure-port", "", addresses},
 	}
 )
 
-// Fields of the kubelet's and kube-proxy's configuration that cannot be given.
+// Fields that kubelet.config and kubeProxy.config cannot set.
 var (
 	kubeletFields = []owned{
 		{"apiVersion", "", "it is kubelet.config.k8s.io/v1beta1"},
@@ -131,19 +132,19 @@ var (
 		{"kubeReserved", "kubelet.kubeReserved", ""},
 		{"evictionHard", "kubelet.evictionHard", ""},
 		{"registerWithTaints", "hosts[].taints", ""},
-		{"registerNode", "", "hosts without Node objects have other roles"},
+		{"registerNode", "", "node registration is determined by the host's roles"},
 		{"podCIDR", "network.podRanges", ""},
-		{"staticPodPath", "", "the control plane is where kubeadm has it"},
-		{"staticPodURL*", "", "the control plane is where kubeadm has it"},
+		{"staticPodPath", "", "the control plane runs from kubeadm's static Pod directory"},
+		{"staticPodURL*", "", "the control plane runs from kubeadm's static Pod directory"},
 		{"authentication.x509", "", certificates},
-		{"authentication.anonymous", "", "whoever may speak to the kubelet may run what they like"},
-		{"authentication.webhook.enabled", "", "Pods that watch nodes come with tokens"},
-		{"authorization.mode", "", "whoever may speak to the kubelet may run what they like"},
-		{"cgroupDriver", "", "it has to be that of the container runtime"},
+		{"authentication.anonymous", "", "any client with access to the kubelet can run commands on the node"},
+		{"authentication.webhook.enabled", "", "Pods that monitor nodes authenticate with tokens"},
+		{"authorization.mode", "", "any client with access to the kubelet can run commands on the node"},
+		{"cgroupDriver", "", "it must match the container runtime's cgroup driver"},
 		{"containerRuntimeEndpoint", "runtime.name", ""},
 		{"imageServiceEndpoint", "runtime.name", ""},
-		{"rotateCertificates", "", "certificates are renewed before they expire"},
-		{"serverTLSBootstrap", "", "certificates are renewed before they expire"},
+		{"rotateCertificates", "", "certificates must be renewed before they expire"},
+		{"serverTLSBootstrap", "", "certificates must be renewed before they expire"},
 		{"tlsCertFile", "", certificates},
 		{"tlsPrivateKeyFile", "", certificates},
 		{"enableServer", "", addresses},
@@ -164,12 +165,12 @@ var (
 	}
 )
 
-// checkArgs checks flags of a program.
+// checkArgs validates the extraArgs of a component.
 func (v *validation) checkArgs(field string, args map[string]string, own []owned) {
 	for _, name := range slices.Sorted(maps.Keys(args)) {
 		at := join(field, name)
 		if !flagName().MatchString(name) {
-			v.say(at, "the name of a flag without dashes before it, such as v", "%q is invalid", name)
+			v.say(at, "a flag name without leading dashes, such as v", "%q is invalid", name)
 		}
 		if strings.ContainsFunc(args[name], unicode.IsControl) {
 			v.say(at, "one line", "the value has control characters")
@@ -178,7 +179,7 @@ func (v *validation) checkArgs(field string, args map[string]string, own []owned
 	}
 }
 
-// checkConfig checks the fields of a configuration, and those in them.
+// checkConfig recursively rejects managed fields in a configuration.
 func (v *validation) checkConfig(field, within string, config map[string]any, own []owned) {
 	for _, name := range slices.Sorted(maps.Keys(config)) {
 		at := join(field, name)
@@ -190,12 +191,12 @@ func (v *validation) checkConfig(field, within string, config map[string]any, ow
 		case ok:
 			v.checkConfig(at, join(within, name), fields, own)
 		case slices.ContainsFunc(own, func(o owned) bool { return strings.HasPrefix(o.name, join(within, name)+".") }):
-			v.say(at, "fields", "it holds no fields")
+			v.say(at, "a map", "the value has the wrong type")
 		}
 	}
 }
 
-// checkOwned says what is wrong with something that Kubewright sets itself, and whether it is so.
+// rejectManaged records a problem if name is a managed setting, and reports whether it is.
 func (v *validation) checkOwned(field, name string, own []owned) bool {
 	for _, o := range own {
 		prefix, all := strings.CutSuffix(o.name, "*")
@@ -203,9 +204,9 @@ func (v *validation) checkOwned(field, name string, own []owned) bool {
 		case o.name != name && !(all && strings.HasPrefix(name, prefix)):
 			continue
 		case o.instead != "":
-			v.say(field, o.instead+" instead", "Kubewright sets it itself")
+			v.say(field, o.instead+" instead", "this setting is managed by Kubewright")
 		default:
-			v.say(field, "", "Kubewright sets it itself: %s", o.why)
+			v.say(field, "", "this setting is managed by Kubewright: %s", o.why)
 		}
 		return true
 	}

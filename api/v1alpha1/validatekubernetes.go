@@ -13,19 +13,20 @@ import (
 	"k8s.io/apimachinery/pkg/api/resource"
 )
 
-// mostPods of a node: far more than the kubelet is tested with.
+// maxPodsLimit is the highest accepted kubelet.maxPods. It is far above what the kubelet is tested with.
 const mostPods = 1000
 
-// Forms of what Kubernetes is told.
+// Patterns for values that are passed to Kubernetes.
 var (
 	versionForm = form(`^v1\.(0|[1-9][0-9]{0,3})\.(0|[1-9][0-9]{0,3})$`)
-	// without exponents, which can make numbers of any length
+	// Exponents are not allowed, because they can produce arbitrarily large numbers.
 	quantityForm = form(`^([0-9]{1,18}|[0-9]{1,9}\.[0-9]{1,9})(m|k|M|G|T|P|Ki|Mi|Gi|Ti|Pi)?$`)
 	percentForm  = form(`^(100|[0-9]{1,2}(\.[0-9]{1,6})?)%$`)
 	resourceForm = form(`^(\*\.\*|(\*|[a-z][a-z0-9-]*(/[a-z]+)?)(\.([a-z0-9]([-a-z0-9.]*[a-z0-9])?)?)?)$`)
 )
 
-// checkKubernetes checks what is said of Kubernetes, in the light of defaults where things have to fit together.
+// checkKubernetes validates the Kubernetes settings. Checks that involve several fields use a copy with defaults filled
+// in.
 func (v *validation) checkKubernetes(stated *Cluster) {
 	whole := *stated
 	whole.Hosts = v.hosts
@@ -58,7 +59,8 @@ func (v *validation) checkKubernetes(stated *Cluster) {
 	oneOf(v, "cloudProvider", c.CloudProvider, External)
 }
 
-// checkNumbers checks numbers as they stand in the file: 0 is a number, too, and no default takes its place.
+// checkNumbers validates numeric fields before defaults are applied, so that an explicit 0 is rejected rather than
+// replaced.
 func (v *validation) checkNumbers(c *Cluster) {
 	v.between("network.nodeMask", c.Network.NodeMask, 8, 28)
 	v.between("network.nodeMaskIPv6", c.Network.NodeMaskIPv6, 16, 124)
@@ -84,7 +86,7 @@ func (v *validation) checkNumbers(c *Cluster) {
 func (v *validation) checkEtcd(c *Cluster) {
 	v.checkExternalEtcd(c)
 	e := c.Etcd
-	if q, ok := v.quantity("etcd.quota", e.Quota, "a size of 128Mi to 16Gi"); ok &&
+	if q, ok := v.quantity("etcd.quota", e.Quota, "a size from 128Mi to 16Gi"); ok &&
 		(q.Cmp(resource.MustParse("128Mi")) < 0 || q.Cmp(resource.MustParse("16Gi")) > 0) {
 		v.say("etcd.quota", "128Mi to 16Gi", "%s is invalid", e.Quota)
 	}
@@ -94,7 +96,7 @@ func (v *validation) checkEtcd(c *Cluster) {
 		v.duration("etcd.compactionRetention", e.CompactionRetention, time.Minute, maxValidity)
 	case "revision":
 		if n, err := strconv.ParseUint(e.CompactionRetention, 10, 31); err != nil || n < 1 {
-			v.say("etcd.compactionRetention", "how many revisions are kept, in quotes", "%q is no number of them",
+			v.say("etcd.compactionRetention", "the number of revisions to keep, in quotes", "%q is not a valid number of revisions",
 				e.CompactionRetention)
 		}
 	}
@@ -103,7 +105,7 @@ func (v *validation) checkEtcd(c *Cluster) {
 	}
 	root := c.RuntimeOf(Host{}).Root
 	if within(e.DataDir, root) || within(root, e.DataDir) {
-		v.say("etcd.dataDir", "a directory beside it", "%s and runtime.root, %s, are one in the other", e.DataDir, root)
+		v.say("etcd.dataDir", "a separate directory", "%s overlaps with runtime.root (%s)", e.DataDir, root)
 	}
 	v.checkEvents(c)
 	v.checkHostRuntimes(c)
@@ -119,7 +121,7 @@ func (v *validation) checkEtcd(c *Cluster) {
 	v.checkArgs("etcd.extraArgs", e.ExtraArgs, etcdFlags)
 }
 
-// etcdPort is a port of etcd that the cluster file can say.
+// etcdPort is a configurable etcd port.
 type etcdPort struct {
 	field string
 	port  int
@@ -127,26 +129,26 @@ type etcdPort struct {
 }
 
 func etcdPorts(e EtcdOptions) []etcdPort {
-	return []etcdPort{{"etcd.clientPort", e.ClientPort, "etcd, for clients"}, {"etcd.peerPort", e.PeerPort,
-		"etcd, for its members"}}
+	return []etcdPort{{"etcd.clientPort", e.ClientPort, "etcd client traffic"}, {"etcd.peerPort", e.PeerPort,
+		"etcd peer traffic"}}
 }
 
-// eventsPorts are those of the cluster for events, if there is to be one.
+// eventsPorts returns the ports of the events cluster, or nil if there is none.
 func eventsPorts(e EtcdEvents) []etcdPort {
 	if !e.Wanted() {
 		return nil
 	}
-	return []etcdPort{{"etcd.events.clientPort", e.ClientPort, "etcd for events, for clients"},
-		{"etcd.events.peerPort", e.PeerPort, "etcd for events, for its members"}}
+	return []etcdPort{{"etcd.events.clientPort", e.ClientPort, "events etcd client traffic"},
+		{"etcd.events.peerPort", e.PeerPort, "events etcd peer traffic"}}
 }
 
-// checkEtcdPorts checks that members have ports that nobody else has on their hosts. Where a port is as it is by
-// default, what collides with it is said of the other one.
+// checkEtcdPorts checks that etcd's ports do not conflict with other ports on the same hosts. A conflict with a default
+// port is reported on the field that the file sets.
 func (v *validation) checkEtcdPorts(c *Cluster, all ...etcdPort) {
 	taken := maps.Clone(takenPorts)
 	taken[c.APIServer.Port] = "API servers"
 	if c.Etcd.Events.Wanted() {
-		taken[EventsMetricsPort] = "etcd for events, for its health"
+		taken[EventsMetricsPort] = "the events etcd health endpoint"
 	}
 	for _, p := range all {
 		if !v.stated(p.field) {
@@ -159,31 +161,33 @@ func (v *validation) checkEtcdPorts(c *Cluster, all ...etcdPort) {
 			continue
 		}
 		if who, is := taken[p.port]; is {
-			v.say(p.field, "another port", "%d is that of %s", p.port, who)
+			v.say(p.field, "another port", "port %d is used by %s", p.port, who)
 		} else if c.ofServices(p.port) {
-			v.say(p.field, "another port", "%d is one that Services may get, 30000 to 32767", p.port)
+			v.say(p.field, "another port", "port %d is in the NodePort range, 30000 to 32767", p.port)
 		}
 		taken[p.port] = p.who
 	}
 }
 
-// ofServices says whether Services may get a port, as far as that is known.
+// isNodePort reports whether a port is in the default NodePort range. It returns false if the user has changed that
+// range.
 func (c *Cluster) ofServices(port int) bool {
 	_, others := c.APIServer.ExtraArgs["service-node-port-range"]
 	return !others && port >= 30000 && port <= 32767
 }
 
-// within says whether a path is a directory or in it.
+// within reports whether p is dir or a path under dir.
 func within(p, dir string) bool { return p == dir || strings.HasPrefix(p, dir+"/") }
 
-// takenPorts are those that hosts of clusters have for others.
+// takenPorts maps the fixed ports on cluster hosts to the components that use them.
 var takenPorts = map[int]string{
-	22: "sshd", EtcdMetricsPort: "etcd, for its health", 10248: "the kubelet, for its health",
-	10249: "kube-proxy, for its metrics",
-	10250: "the kubelet", 10256: "kube-proxy, for its health", 10257: "the controller manager", 10259: "the scheduler",
+	22: "sshd", EtcdMetricsPort: "the etcd health endpoint", 10248: "the kubelet health endpoint",
+	10249: "the kube-proxy metrics endpoint",
+	10250: "the kubelet", 10256: "the kube-proxy health endpoint",
+	10257: "the controller manager", 10259: "the scheduler",
 }
 
-// checkPortsFree checks that the cluster file gives nobody the fixed ports of an option that is on.
+// checkPortsFree checks that no configurable port conflicts with the ports of an enabled option.
 func (v *validation) checkPortsFree(c *Cluster, option string, ports ...int) {
 	k := c.Endpoint.Keepalived
 	given := map[int]string{c.APIServer.Port: "apiServer.port", k.BalancerPort: "endpoint.keepalived.balancerPort",
@@ -193,7 +197,7 @@ func (v *validation) checkPortsFree(c *Cluster, option string, ports ...int) {
 	}
 	for _, port := range ports {
 		if field, taken := given[port]; taken {
-			v.say(field, "another port", "%d is that of %s", port, option)
+			v.say(field, "another port", "port %d is used by %s", port, option)
 		}
 	}
 }
@@ -203,21 +207,21 @@ func (v *validation) checkAPIServer(c *Cluster) {
 	a := c.APIServer
 	ports := maps.Clone(takenPorts)
 	if c.Etcd.Events.Wanted() {
-		ports[EventsMetricsPort] = "etcd for events, for its health"
+		ports[EventsMetricsPort] = "the events etcd health endpoint"
 	}
 	for _, p := range append(etcdPorts(c.Etcd), eventsPorts(c.Etcd.Events)...) {
-		if !v.stated(p.field) { // or it is said there
+		if !v.stated(p.field) { // otherwise the conflict is reported on that field
 			ports[p.port] = p.who
 		}
 	}
 	switch who, taken := ports[a.Port]; {
 	case taken:
-		v.say(field, "another port, such as 6443", "%d is that of %s", a.Port, who)
+		v.say(field, "another port, such as 6443", "port %d is used by %s", a.Port, who)
 	case a.Port == MetricsPort && c.ControlPlane.Standalone && !c.Addons.MetricsServer.Disabled:
-		v.say(field, "another port, such as 6443", "%d is that of metrics-server, where control planes have no Node objects",
+		v.say(field, "another port, such as 6443", "port %d is used by metrics-server when controlPlane.standalone is set",
 			a.Port)
 	case c.ofServices(a.Port):
-		v.say(field, "another port, such as 6443", "%d is one that Services may get, 30000 to 32767", a.Port)
+		v.say(field, "another port, such as 6443", "port %d is in the NodePort range, 30000 to 32767", a.Port)
 	}
 	for i, s := range a.ExtraSANs {
 		at, want := fmt.Sprintf("apiServer.extraSANs[%d]", i),
@@ -236,34 +240,35 @@ func (v *validation) checkAPIServer(c *Cluster) {
 	v.checkPlugins(a.ExtraArgs)
 }
 
-// checkIssuers checks who tokens of service accounts are from. API servers start by none that is no URL although it has
-// a colon (pkg/kubeapiserver/options of v1.37).
+// checkIssuers validates the service account token issuers. API servers do not start if an issuer contains a colon but
+// is not a URL (pkg/kubeapiserver/options in v1.37).
 func (v *validation) checkIssuers(args map[string]string) {
 	const flag = "service-account-issuer"
 	if list, given := args[flag]; given {
 		for issuer := range strings.SplitSeq(list, ",") {
 			issuer = strings.TrimSpace(issuer)
 			if _, err := url.Parse(issuer); err != nil || issuer == "" {
-				v.say("apiServer.extraArgs."+flag, "a URL such as https://tokens.example.com, or several with commas "+
-					"between, of which the first signs", "%q is invalid", issuer)
+				v.say("apiServer.extraArgs."+flag, "a URL such as https://tokens.example.com, or a comma-separated "+
+					"list whose first entry is used for new tokens", "%q is invalid", issuer)
 			}
 		}
 	}
 }
 
-// checkPlugins checks that no admission plugin is switched on and off: API servers would not start.
+// checkPlugins checks that no admission plugin is both enabled and disabled, which would prevent API servers from
+// starting.
 func (v *validation) checkPlugins(args map[string]string) {
 	const flag = "disable-admission-plugins"
 	on := strings.Split(args["enable-admission-plugins"], ",")
 	for plugin := range strings.SplitSeq(args[flag], ",") {
 		if plugin != "" && slices.Contains(on, plugin) {
-			v.say("apiServer.extraArgs."+flag, "one of the two", "enable-admission-plugins has %s, too", plugin)
+			v.say("apiServer.extraArgs."+flag, "the plugin in only one of the two lists", "%s is also in enable-admission-plugins", plugin)
 		}
 	}
 }
 
-// Signals at which Pods are evicted and resources that are kept, as the kubelet has them (pkg/kubelet/eviction/api,
-// parseResourceList in cmd/kubelet/app/server.go of v1.37).
+// The eviction signals and reservable resources that the kubelet accepts (pkg/kubelet/eviction/api, and
+// parseResourceList in cmd/kubelet/app/server.go, in v1.37).
 var (
 	evictionSignals = []string{"memory.available", "nodefs.available", "nodefs.inodesFree", "imagefs.available",
 		"imagefs.inodesFree", "containerfs.available",
@@ -281,8 +286,8 @@ func (v *validation) checkKubelet(c *Cluster) {
 		at := join("kubelet.evictionHard", signal)
 		oneOf(v, at, signal, evictionSignals...)
 		if value := k.EvictionHard[signal]; !percentForm().MatchString(value) {
-			if q, ok := v.quantity(at, value, "an amount or a percentage, such as 500Mi or 10%"); ok && q.Sign() <= 0 {
-				v.say(at, "more than 0, or 0% for no threshold", "%q is no threshold", value)
+			if q, ok := v.quantity(at, value, "a quantity or a percentage, such as 500Mi or 10%"); ok && q.Sign() <= 0 {
+				v.say(at, "more than 0, or 0% for no threshold", "%q is not a valid threshold", value)
 			}
 		}
 	}
@@ -294,11 +299,12 @@ func (v *validation) checkReserved(field string, reserved map[string]string) {
 	for _, name := range slices.Sorted(maps.Keys(reserved)) {
 		at := join(field, name)
 		oneOf(v, at, name, reservable...)
-		v.quantity(at, reserved[name], "an amount such as 500m or 1Gi")
+		v.quantity(at, reserved[name], "a quantity such as 500m or 1Gi")
 	}
 }
 
-// checkEnforced refuses what no kubelet starts with (ValidateKubeletConfiguration, enforceExistingCgroup).
+// checkEnforced rejects enforceNodeAllocatable settings that would prevent the kubelet from starting
+// (ValidateKubeletConfiguration, enforceExistingCgroup).
 func (v *validation) checkEnforced(k Kubelet) {
 	if len(k.EnforceNodeAllocatable) == 0 {
 		return
@@ -315,9 +321,9 @@ func (v *validation) checkEnforced(k Kubelet) {
 		case seen[name]:
 			v.say(at, "", "%s is given twice", name)
 		case name == "kube-reserved" && len(k.KubeReserved) == 0:
-			v.say(at, "amounts in kubelet.kubeReserved", "nothing is reserved")
+			v.say(at, "reservations in kubelet.kubeReserved", "nothing is reserved")
 		case name == "system-reserved" && len(k.SystemReserved) == 0:
-			v.say(at, "amounts in kubelet.systemReserved", "nothing is reserved")
+			v.say(at, "reservations in kubelet.systemReserved", "nothing is reserved")
 		}
 		seen[name] = true
 	}
@@ -332,7 +338,7 @@ func (v *validation) checkEnforced(k Kubelet) {
 	}
 }
 
-// checkClusterDNS checks where Pods ask for names. More than three resolv.conf does not take (MaxDNSNameservers of the
+// checkClusterDNS validates the name servers for Pods. resolv.conf allows at most three (MaxDNSNameservers in the
 // kubelet).
 func (v *validation) checkClusterDNS(list, serviceRanges []string) {
 	if len(list) > 3 {
@@ -340,14 +346,14 @@ func (v *validation) checkClusterDNS(list, serviceRanges []string) {
 	}
 	for i, s := range list {
 		at, want := fmt.Sprintf("kubelet.clusterDNS[%d]", i),
-			"an address within network.serviceRanges, or 169.254.20.10 of NodeLocal DNSCache"
+			"an address within network.serviceRanges, or a link-local address such as 169.254.20.10 for NodeLocal DNSCache"
 		a, err := netip.ParseAddr(s)
 		switch {
 		case s == "":
 			v.wrongOrMissing(at, s, want)
 			continue
 		case err != nil || a.Zone() != "":
-			v.say(at, want, "%q is no IP address", s)
+			v.say(at, want, "%q is not an IP address", s)
 			continue
 		case slices.Contains(list[:i], s):
 			v.say(at, "", "%s is given twice", s)
@@ -363,19 +369,19 @@ func (v *validation) checkClusterDNS(list, serviceRanges []string) {
 			}
 			inside = true
 			if first := p.Masked().Addr(); a == first || a == first.Next() {
-				v.say(at, "another one, such as the tenth of the range", "%s is that of the range or of the API", a)
+				v.say(at, "another address, such as the tenth in the Service CIDR", "%s is the network address or the API's Service IP", a)
 			}
 		}
 		if !inside {
-			v.say(at, want, "%s is none", a)
+			v.say(at, want, "%s is outside the Service CIDRs", a)
 		}
 	}
 }
 
-// maxValidity of certificates and the like: a hundred years, as hours.
+// maxValidity is the upper limit for certificate lifetimes and similar durations: 100 years.
 const maxValidity = 876_000 * time.Hour
 
-// maxSoak is longer than it takes for the next minor version to come out.
+// maxSoak is the upper limit for upgrade.soak. It exceeds the time between Kubernetes minor releases.
 const maxSoak = 366 * 24 * time.Hour
 
 func (v *validation) checkCertificates(c Certificates) {
@@ -395,7 +401,7 @@ func (v *validation) checkEncryption(e Encryption) {
 	}
 	for i, r := range e.Resources {
 		at, want := fmt.Sprintf("encryption.resources[%d]", i),
-			"resource or resource.group in lower case, such as secrets; *.group or *.* for all"
+			"a lowercase resource or resource.group, such as secrets, or a wildcard: *.group or *.*"
 		name, group, _ := strings.Cut(r, ".")
 		switch {
 		case r == "":
@@ -403,22 +409,22 @@ func (v *validation) checkEncryption(e Encryption) {
 		case !resourceForm().MatchString(r) || slices.Contains(neverEncrypted, r):
 			v.say(at, want, "%q is invalid", r)
 		case group == "events.k8s.io":
-			v.say(at, "events", "events of that group are stored as those of the core group")
+			v.say(at, "events", "events.k8s.io events are stored in the core group")
 		case group == "extensions":
-			v.say(at, "the group that they are in now, such as apps", "nothing is stored in the group extensions")
+			v.say(at, "the resource's current group, such as apps", "no resources are stored in the extensions group")
 		case len(e.Resources) > 1 && r == "*.*":
-			v.say(at, "only this one", "*.* is all resources")
+			v.say(at, "*.* as the only entry", "*.* already covers all resources")
 		default:
 			v.checkOverlap(at, name, group, e.Resources[:i])
 		}
 	}
 }
 
-// neverEncrypted are names of no resources that API servers refuse, as they do the groups above and what overlaps
-// (pkg/apis/apiserver/validation of k8s.io/apiserver v0.37).
+// neverEncrypted lists names that API servers reject in an encryption configuration. They also reject the groups
+// checked above, and overlapping entries (pkg/apis/apiserver/validation in k8s.io/apiserver v0.37).
 var neverEncrypted = []string{"*", "apiserveripinfo", "serviceipallocations", "servicenodeportallocations"}
 
-// checkOverlap says whether a resource is among those before it, or some of them are part of it.
+// checkOverlap records a problem if a resource duplicates or overlaps an earlier entry.
 func (v *validation) checkOverlap(at, name, group string, before []string) {
 	for _, b := range before {
 		other, its, _ := strings.Cut(b, ".")
@@ -428,7 +434,7 @@ func (v *validation) checkOverlap(at, name, group string, before []string) {
 			v.say(at, "", "%s is given twice", b)
 			return
 		case other == "*" || name == "*":
-			v.say(at, "all of a group, or some", "it overlaps with %s", b)
+			v.say(at, "either a whole group or individual resources from it", "it overlaps with %s", b)
 			return
 		}
 	}
@@ -437,7 +443,7 @@ func (v *validation) checkOverlap(at, name, group string, before []string) {
 func (v *validation) checkAddons(a Addons) {
 	const dns = "addons.coreDNS"
 	if a.CoreDNS.Corefile != "" && len(a.CoreDNS.Upstream) > 0 {
-		v.say(dns+".upstream", "one of corefile and upstream", "the Corefile says whom it asks")
+		v.say(dns+".upstream", "either corefile or upstream, not both", "a custom Corefile sets its own upstream servers")
 	}
 	if len(a.CoreDNS.Upstream) > maxUpstreams {
 		v.say(dns+".upstream", fmt.Sprintf("at most %d", maxUpstreams), "it has %d addresses", len(a.CoreDNS.Upstream))
@@ -450,15 +456,15 @@ func (v *validation) checkAddons(a Addons) {
 		case err != nil || ip.Zone() != "" || ip.IsUnspecified() || ip.IsMulticast():
 			v.say(at, "an IP address", "%q is invalid", s)
 		case ip.IsLoopback():
-			v.say(at, "an address that Pods reach", "in a Pod %s is the Pod itself", s)
+			v.say(at, "an address that Pods can reach", "%s is a loopback address, which would refer to the CoreDNS Pod itself", s)
 		}
 	}
 }
 
-// maxUpstreams is how many CoreDNS's plugin forward takes.
+// maxUpstreams is the maximum number of servers in CoreDNS's forward plugin.
 const maxUpstreams = 15
 
-// quantity reads an amount as Kubernetes writes them, or says what is wrong with it.
+// quantity parses a Kubernetes quantity. On failure, it records a problem and returns false.
 func (v *validation) quantity(field, value, want string) (resource.Quantity, bool) {
 	if value == "" {
 		v.wrongOrMissing(field, value, want)
@@ -473,9 +479,9 @@ func (v *validation) quantity(field, value, want string) (resource.Quantity, boo
 	return resource.Quantity{}, false
 }
 
-// duration reads a time, or says what is wrong with it.
+// duration parses a duration between low and high. On failure, it records a problem and returns false.
 func (v *validation) duration(field, value string, low, high time.Duration) (time.Duration, bool) {
-	want := fmt.Sprintf("a time of %s to %s", short(low), short(high))
+	want := fmt.Sprintf("a duration from %s to %s", short(low), short(high))
 	t, err := time.ParseDuration(value)
 	if err != nil || t < low || t > high {
 		v.say(field, want, "%q is invalid", value)
@@ -484,7 +490,7 @@ func (v *validation) duration(field, value string, low, high time.Duration) (tim
 	return t, true
 }
 
-// short is a time of whole hours or minutes as users write it.
+// shortDuration formats a duration in whole hours or minutes, such as "8h".
 func short(d time.Duration) string {
 	if d%time.Hour == 0 {
 		return fmt.Sprintf("%dh", d/time.Hour)

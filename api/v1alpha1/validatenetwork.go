@@ -7,22 +7,22 @@ import (
 	"strings"
 )
 
-// maxMaskDifference is how much longer the prefix of a node's range may be than that of the Pod CIDR:
-// PodSubnetNodeMaskMaxDiff of kubeadm v1.37, and for IPv6 clusterSubnetMaxDiff of the controller manager
-// (pkg/controller/nodeipam/ipam/cidrset), which keeps a bit for each.
+// maxMaskDifference is the maximum difference between the node CIDR mask and the Pod CIDR's prefix length. It matches
+// PodSubnetNodeMaskMaxDiff in kubeadm v1.37 and, for IPv6, clusterSubnetMaxDiff in the controller manager
+// (pkg/controller/nodeipam/ipam/cidrset), which keeps one bit for each node CIDR.
 const maxMaskDifference = 16
 
-// maxServiceBits is how large a Service CIDR may be, in bits: MaximumBitsForServiceSubnet of kubeadm v1.37.
+// maxServiceBits is the maximum number of host bits in a Service CIDR (MaximumBitsForServiceSubnet in kubeadm v1.37).
 const maxServiceBits = 20
 
-// minServiceBits has it hold the address of names, which is the tenth.
+// minServiceBits ensures that a Service CIDR includes the cluster DNS address, which is its tenth address.
 const minServiceBits = 4
 
-// notForPods are addresses of a node's range that no Pod gets: the network's, the bridge's and the last one (host-local
-// of the CNI plugins).
+// reservedPerNode is the number of addresses in a node's Pod CIDR that the host-local CNI plugin does not give to Pods:
+// the network address, the bridge address and the last address.
 const notForPods = 3
 
-// special are ranges that networks don't carry, or that mean something else.
+// specialRanges are special-purpose ranges, such as loopback and multicast, that cannot be used for Pods or Services.
 var special = []netip.Prefix{
 	netip.MustParsePrefix("0.0.0.0/8"), netip.MustParsePrefix("127.0.0.0/8"), netip.MustParsePrefix("169.254.0.0/16"),
 	netip.MustParsePrefix("224.0.0.0/3"),
@@ -30,20 +30,20 @@ var special = []netip.Prefix{
 	netip.MustParsePrefix("ff00::/8"),
 }
 
-// checkNetwork checks the network of a cluster that has its defaults.
+// checkNetwork validates the network section. c must have its defaults filled in.
 func (v *validation) checkNetwork(c *Cluster) {
 	n := c.Network
 	pods, podsOK := v.checkRanges("network.podRanges", n.PodRanges)
 	services, servicesOK := v.checkRanges("network.serviceRanges", n.ServiceRanges)
 	if podsOK && servicesOK && !slices.Equal(familiesOf(pods), familiesOf(services)) {
-		v.say("network.serviceRanges", "the same families in the same order", "it is of %s, network.podRanges of %s",
+		v.say("network.serviceRanges", "the same IP families in the same order", "the IP families are %s, but those of network.podRanges are %s",
 			families(services), families(pods))
 	}
 	for i, p := range pods {
 		for j, s := range services {
 			if p.IsValid() && s.IsValid() && p.Overlaps(s) {
-				v.say(fmt.Sprintf("network.serviceRanges[%d]", j), "ranges that share no address",
-					"%s and network.podRanges[%d], %s, overlap", s, i, p)
+				v.say(fmt.Sprintf("network.serviceRanges[%d]", j), "CIDRs that do not overlap",
+					"%s overlaps with network.podRanges[%d] (%s)", s, i, p)
 			}
 		}
 	}
@@ -56,7 +56,7 @@ func (v *validation) checkNetwork(c *Cluster) {
 				"%s has more than 2^%d addresses", s, maxServiceBits)
 		case bits < minServiceBits:
 			v.say(at, fmt.Sprintf("a /%d or larger", s.Addr().BitLen()-minServiceBits),
-				"%s is too small for the API's Service IP and the cluster DNS IP, the tenth", s)
+				"%s is too small for the API's Service IP and the cluster DNS IP (the tenth address)", s)
 		}
 	}
 	for i, p := range pods {
@@ -79,14 +79,14 @@ func (v *validation) checkNetwork(c *Cluster) {
 func (v *validation) checkPlugin(n Network, ipv6 bool) {
 	oneOf(v, "network.plugin", n.Plugin, Flannel, Calico, Routed, NoPlugin)
 	if (n.Plugin == NoPlugin || n.Plugin == Routed || n.Plugin == Calico) && v.stated("network.flannel") {
-		v.say("network.flannel", "network.plugin flannel, or no options of it", "network.plugin is %s", n.Plugin)
+		v.say("network.flannel", "network.plugin flannel, or remove this section", "network.plugin is %s", n.Plugin)
 	}
 	v.checkRouted(n)
 	oneOf(v, "network.flannel.backend", n.Flannel.Backend, VXLAN, HostGW)
 	if n.Flannel.Backend == HostGW {
 		for _, field := range []string{"network.flannel.port", "network.flannel.directRouting"} {
 			if v.stated(field) {
-				v.say(field, "network.flannel.backend "+VXLAN, "%s has no VXLAN", HostGW)
+				v.say(field, "network.flannel.backend "+VXLAN, "%s does not use VXLAN", HostGW)
 			}
 		}
 	}
@@ -95,60 +95,60 @@ func (v *validation) checkPlugin(n Network, ipv6 bool) {
 	}
 }
 
-// checkRouted checks the options of a network that is the routers'.
+// checkRouted validates the options of the routed plugin.
 func (v *validation) checkRouted(n Network) {
 	const field = "network.routed"
 	switch {
 	case n.Plugin != Routed && len(n.Routed.Unmasqueraded) > 0:
 		if !v.hasProblem("network.plugin") {
-			v.say(field, "network.plugin routed, or no options of it", "network.plugin is %s", n.Plugin)
+			v.say(field, "network.plugin routed, or remove this section", "network.plugin is %s", n.Plugin)
 		}
 		return
 	case len(n.Routed.Unmasqueraded) > 0 && !*n.Masquerade:
-		v.say(field+".unmasqueraded", "network.masquerade: true, or none of this",
-			"with network.masquerade false, all that Pods send bears their own addresses")
+		v.say(field+".unmasqueraded", "network.masquerade: true, or remove this field",
+			"network.masquerade is false, so no traffic is masqueraded")
 	}
 	for i, r := range n.Routed.Unmasqueraded {
 		at := fmt.Sprintf("%s.unmasqueraded[%d]", field, i)
-		const want = "a range such as 10.0.0.0/8 or fd00::/8"
+		const want = "a CIDR such as 10.0.0.0/8 or fd00::/8"
 		p, err := netip.ParsePrefix(r)
 		switch {
 		case r == "":
 			v.wrongOrMissing(at, r, want)
 		case err != nil:
-			v.say(at, want, "%q is none", r)
+			v.say(at, want, "%q is not a CIDR", r)
 		case p != p.Masked():
-			v.say(at, p.Masked().String(), "%s is not where its range begins", r)
+			v.say(at, p.Masked().String(), "%s has host bits set", r)
 		case !slices.ContainsFunc(n.PodRanges, func(s string) bool {
 			pods, err := netip.ParsePrefix(s)
 			return err != nil || pods.Addr().Is4() == p.Addr().Is4()
 		}):
-			v.say(at, "a range of a family that Pods have", "%s is of %s, which no range of network.podRanges is", r,
+			v.say(at, "a CIDR with the same IP family as a Pod CIDR", "%s is %s, but network.podRanges has no CIDR of that family", r,
 				family(p.Addr()))
 		}
 	}
 }
 
-// checkRanges reads ranges of addresses, of which those that make no sense are not valid. It says whether all do.
+// checkRanges parses a list of CIDRs, and reports whether all are valid. An invalid entry yields the zero Prefix.
 func (v *validation) checkRanges(field string, list []string) ([]netip.Prefix, bool) {
 	ranges, ok := make([]netip.Prefix, len(list)), true
 	for i, r := range list {
 		at := fmt.Sprintf("%s[%d]", field, i)
-		const want = "a range such as 10.244.0.0/16 or fd00:10:244::/56"
+		const want = "a CIDR such as 10.244.0.0/16 or fd00:10:244::/56"
 		p, err := netip.ParsePrefix(r)
 		before := len(v.problems)
 		switch {
 		case r == "":
 			v.wrongOrMissing(at, r, want)
 		case err != nil:
-			v.say(at, want, "%q is none", r)
+			v.say(at, want, "%q is not a CIDR", r)
 		case p != p.Masked():
-			v.say(at, p.Masked().String(), "%s is not where its range begins", r)
+			v.say(at, p.Masked().String(), "%s has host bits set", r)
 		case slices.ContainsFunc(special, p.Overlaps):
-			v.say(at, want, "%s holds addresses that mean something else, such as loopback", r)
+			v.say(at, want, "%s includes special-purpose addresses, such as loopback or multicast", r)
 		case slices.ContainsFunc(ranges[:i],
 			func(o netip.Prefix) bool { return o.IsValid() && o.Addr().Is4() == p.Addr().Is4() }):
-			v.say(at, "one range of each family", "%s is a second one of %s", r, family(p.Addr()))
+			v.say(at, "one CIDR per IP family", "%s is a second %s CIDR", r, family(p.Addr()))
 		default:
 			ranges[i] = p
 		}
@@ -157,7 +157,7 @@ func (v *validation) checkRanges(field string, list []string) ([]netip.Prefix, b
 	return ranges, ok
 }
 
-// checkCapacity checks that a Pod CIDR has a part for each node, and that part an address for each of its Pods.
+// checkCapacity checks that a Pod CIDR has a subnet for each node, and that each subnet has an address for each Pod.
 func (v *validation) checkCapacity(c *Cluster, field string, p netip.Prefix) {
 	mask, maskField := c.Network.NodeMask, "network.nodeMask"
 	if p.Addr().Is6() {
@@ -173,13 +173,13 @@ func (v *validation) checkCapacity(c *Cluster, field string, p netip.Prefix) {
 	}
 	switch nodes := c.nodes(); {
 	case mask < p.Bits():
-		v.say(at, fmt.Sprintf("a longer %s, or a larger range", maskField), "the /%d of a node is larger than %s", mask,
+		v.say(at, fmt.Sprintf("a longer %s, or a larger Pod CIDR", maskField), "the node CIDR size /%d is larger than %s", mask,
 			p)
 		return
 	case mask-p.Bits() > maxMaskDifference:
-		v.say(at, fmt.Sprintf("a %s of at most %d, or a range of /%d or longer", maskField, p.Bits()+maxMaskDifference,
+		v.say(at, fmt.Sprintf("a %s of at most %d, or a Pod CIDR of /%d or longer", maskField, p.Bits()+maxMaskDifference,
 			mask-maxMaskDifference),
-			"the /%d of a node is more than %d bits longer than %s", mask, maxMaskDifference, p)
+			"the node CIDR mask /%d is more than %d bits longer than the prefix of %s", mask, maxMaskDifference, p)
 	case nodes > 1<<(mask-p.Bits()):
 		need := mask
 		for nodes > 1<<(mask-need) {
@@ -194,13 +194,13 @@ func (v *validation) checkCapacity(c *Cluster, field string, p netip.Prefix) {
 			at = "kubelet.maxPods"
 		}
 		v.say(at, fmt.Sprintf("a kubelet.maxPods of at most %d, or a shorter %s", most, maskField),
-			"the /%d of a node has addresses for %d Pods, and kubelet.maxPods is %d", mask, most, c.Kubelet.MaxPods)
+			"a node's /%d has addresses for %d Pods, but kubelet.maxPods is %d", mask, most, c.Kubelet.MaxPods)
 	}
 }
 
-// checkHostAddresses checks that no host is within the cluster's own ranges.
+// checkHostAddresses checks that no host address is inside a Pod or Service CIDR.
 func (v *validation) checkHostAddresses(ranges []netip.Prefix) {
-	said := map[string]bool{} // once for all hosts that are written as one
+	said := map[string]bool{} // report a range of hosts only once
 	for i, h := range v.hosts {
 		check := func(field, address string) {
 			a, err := netip.ParseAddr(address)
@@ -210,8 +210,8 @@ func (v *validation) checkHostAddresses(ranges []netip.Prefix) {
 			for _, r := range ranges {
 				if r.IsValid() && r.Contains(a) {
 					said[field] = true
-					v.say(field, "an address outside of network.podRanges and network.serviceRanges, or other ranges",
-						"%s of %s is within %s", a, h.Name, r)
+					v.say(field, "an address outside network.podRanges and network.serviceRanges, or different CIDRs",
+						"address %s of host %s is within %s", a, h.Name, r)
 					return
 				}
 			}
@@ -223,8 +223,8 @@ func (v *validation) checkHostAddresses(ranges []netip.Prefix) {
 	}
 }
 
-// checkHostFamilies checks that nodes have addresses of the families that their Pods have: the network goes over them,
-// and the API server is found by the first family.
+// checkHostFamilies checks that each node has an address in every IP family of the Pod CIDRs, with the same primary
+// family. Pod traffic uses these addresses, and the API server is reached over the primary family.
 func (v *validation) checkHostFamilies(c *Cluster, pods []netip.Prefix) {
 	done := map[string]bool{}
 	for i, h := range v.hosts {
@@ -237,29 +237,29 @@ func (v *validation) checkHostFamilies(c *Cluster, pods []netip.Prefix) {
 		if len(internal) == 0 {
 			internal = []string{h.Address}
 		}
-		var has []bool // whether each is of IPv4
+		var has []bool // true for each IPv4 address
 		for _, text := range internal {
 			if a, err := netip.ParseAddr(text); err == nil {
 				has = append(has, a.Is4())
 			}
 		}
 		if len(has) == 0 {
-			continue // it is found out on the host
+			continue // the addresses are detected on the host
 		}
 		at := field + ".internalAddresses"
 		missing := slices.IndexFunc(pods, func(p netip.Prefix) bool { return !slices.Contains(has, p.Addr().Is4()) })
 		switch {
 		case missing >= 0:
-			v.say(at, "an address of each family of network.podRanges",
-				"%s has no address of %s, as its Pods shall have", h.Name, family(pods[missing].Addr()))
+			v.say(at, "an address for each IP family in network.podRanges",
+				"%s has no %s address, which its Pods need", h.Name, family(pods[missing].Addr()))
 		case has[0] != pods[0].Addr().Is4():
-			v.say(at, "the family first that is first in network.podRanges", "the first address of %s is not of %s",
+			v.say(at, "the same order of IP families as in network.podRanges", "the first address of %s is not %s",
 				h.Name, family(pods[0].Addr()))
 		}
 	}
 }
 
-// hasProblem says whether something is wrong with a field, or with one in it.
+// hasProblem reports whether a problem has been recorded for a field or for any field nested in it.
 func (v *validation) hasProblem(field string) bool {
 	return slices.ContainsFunc(v.problems, func(p Problem) bool {
 		rest, ok := strings.CutPrefix(p.Field, field)
@@ -267,7 +267,7 @@ func (v *validation) hasProblem(field string) bool {
 	})
 }
 
-// family is the usual name of an address's IP family.
+// family returns "IPv4" or "IPv6".
 func family(a netip.Addr) string {
 	if a.Is4() {
 		return "IPv4"

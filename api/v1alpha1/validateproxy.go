@@ -19,7 +19,7 @@ func (v *validation) checkProxy(p Proxy) {
 	if err != nil || u.Scheme != "http" && u.Scheme != "https" || !isHostAndPort(u.Host) ||
 		strings.TrimSuffix(p.URL, "/") != u.Scheme+"://"+u.Host {
 		v.wrongOrMissing("runtime.proxy.url", withoutSecrets(p.URL[max(0, strings.LastIndex(p.URL, "@")):]),
-			"http://host[:port], or https://; a login goes into runtime.proxy.credentials")
+			"http://host[:port] or https://host[:port]; put credentials in runtime.proxy.credentials")
 	}
 	if login {
 		v.checkCredentials("runtime.proxy.credentials", c)
@@ -33,7 +33,7 @@ func (v *validation) checkProxy(p Proxy) {
 	}
 }
 
-// isHostAndPort says whether a text is a DNS name or an IP address, with or without a port.
+// isHostAndPort reports whether s is a DNS name or an IP address, with an optional port.
 func isHostAndPort(s string) bool {
 	if host, port, err := net.SplitHostPort(s); err == nil {
 		if _, err := strconv.ParseUint(port, 10, 16); err != nil {

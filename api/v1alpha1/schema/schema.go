@@ -1,5 +1,5 @@
-// Package schema makes the JSON Schema of cluster files from the Go types and what is written above their fields. It
-// reads source code and knows nothing of clusters; schema.json beside the types is what it made of them.
+// Package schema generates the JSON Schema for cluster files from Go types and their field comments. It reads only
+// source code and has no knowledge of clusters. Its output is api/v1alpha1/schema.json.
 package schema
 
 import (
@@ -25,8 +25,8 @@ type Node struct {
 	Description string   `json:"description,omitempty"`
 	Const       string   `json:"const,omitempty"`
 	Enum        []string `json:"enum,omitempty"`
-	// Examples is what a field is by default, unless that depends on others. Editors offer it. If it were called
-	// default, they would write it, with those of all its neighbours, as soon as somebody begins the object.
+	// Examples holds the field's default, unless the default depends on other fields. Editors suggest it. The "default"
+	// keyword is not used, because editors would insert all defaults as soon as the user starts typing an object.
 	Examples []any `json:"examples,omitempty"`
 	// Minimum and Maximum of a number.
 	Minimum    *int             `json:"minimum,omitempty"`
@@ -34,16 +34,16 @@ type Node struct {
 	Properties map[string]*Node `json:"properties,omitempty"`
 	Required   []string         `json:"required,omitempty"`
 	Items      *Node            `json:"items,omitempty"`
-	// MinItems is how many items a list has at least.
+	// MinItems is the minimum length of a list.
 	MinItems int `json:"minItems,omitempty"`
-	// Additional is false, or what values of a map are.
+	// Additional is false for a struct, true for a free-form object, or the schema of a map's values.
 	Additional any              `json:"additionalProperties,omitempty"`
 	Defs       map[string]*Node `json:"$defs,omitempty"`
 
-	order []string // of properties, as they are declared: editors write them so
+	order []string // property names in declaration order, which editors follow
 }
 
-// MarshalJSON writes properties in their order.
+// MarshalJSON encodes the node with its properties in declaration order.
 func (n *Node) MarshalJSON() ([]byte, error) {
 	type plain Node
 	return json.Marshal(struct {
@@ -53,7 +53,7 @@ func (n *Node) MarshalJSON() ([]byte, error) {
 	}{(*plain)(n), properties{n.order, n.Properties}, n.Defs})
 }
 
-// properties in an order.
+// properties is a map of properties that is encoded in a fixed order.
 type properties struct {
 	order []string
 	of    map[string]*Node
@@ -82,7 +82,7 @@ func (p properties) MarshalJSON() ([]byte, error) {
 
 const defs = "#/$defs/"
 
-// Read reads a schema that Generate made.
+// Read parses a schema produced by Generate.
 func Read(content []byte) (*Node, error) {
 	n := &Node{}
 	if err := json.Unmarshal(content, n); err != nil {
@@ -91,7 +91,7 @@ func Read(content []byte) (*Node, error) {
 	return n, nil
 }
 
-// Follow is the definition that a part of a schema refers to, or the part itself.
+// Follow resolves a $ref in part against the root schema n. It returns part itself if there is no reference.
 func (n *Node) Follow(part *Node) *Node {
 	if name, ok := strings.CutPrefix(part.Ref, defs); ok {
 		return n.Defs[name]
@@ -99,7 +99,7 @@ func (n *Node) Follow(part *Node) *Node {
 	return part
 }
 
-// Default is what a field is that the file does not say; nil if that is nothing, or depends on others.
+// Default returns the field's default, or nil if there is none or it depends on other fields.
 func (n *Node) Default() any {
 	if len(n.Examples) == 0 {
 		return nil
@@ -107,8 +107,8 @@ func (n *Node) Default() any {
 	return n.Examples[0]
 }
 
-// Generate makes the schema of a struct type of the package in a directory. defaults are the values of fields that say
-// nothing, as JSON has them.
+// Generate returns the schema for the struct type root, declared in the package in dir. defaults holds the default
+// values as decoded JSON.
 func Generate(dir, root string, defaults map[string]any) ([]byte, error) {
 	g := generator{structs: map[string]*ast.TypeSpec{}, docs: map[string]string{}, consts: map[string]string{},
 		typed: map[string]string{}, texts: map[string][]string{},
@@ -125,7 +125,7 @@ func Generate(dir, root string, defaults map[string]any) ([]byte, error) {
 	if err := errors.Join(g.limit(top), g.bound(top), preset(top, top, defaults)); err != nil {
 		return nil, err
 	}
-	top.Schema, top.Title, top.Defs = "https://json-schema.org/draft/2020-12/schema", "A cluster file of Kubewright",
+	top.Schema, top.Title, top.Defs = "https://json-schema.org/draft/2020-12/schema", "Kubewright cluster file",
 		g.defs
 	b, err := json.MarshalIndent(top, "", "  ")
 	return append(b, '\n'), err
@@ -133,16 +133,16 @@ func Generate(dir, root string, defaults map[string]any) ([]byte, error) {
 
 type generator struct {
 	structs map[string]*ast.TypeSpec
-	docs    map[string]string     // of types
-	consts  map[string]string     // untyped, by name; numbers as they are written
-	typed   map[string]string     // typed, by name
-	texts   map[string][]string   // types that are text, and the constants that are of them
-	values  map[string][]ast.Expr // by field, as in files: what validation takes
-	ranges  map[string][]ast.Expr // likewise: the least and the most that it takes
+	docs    map[string]string     // doc comments by type name
+	consts  map[string]string     // untyped constants by name; numbers in source form
+	typed   map[string]string     // typed constants by name
+	texts   map[string][]string   // constant values of each string type
+	values  map[string][]ast.Expr // allowed values by field path, from validation code
+	ranges  map[string][]ast.Expr // minimum and maximum by field path, from validation code
 	defs    map[string]*Node
 }
 
-// read finds the types and constants of a package.
+// read collects the types, constants and validation rules of the package in dir.
 func (g generator) read(dir string) error {
 	files, err := filepath.Glob(filepath.Join(dir, "*.go"))
 	if err != nil {
@@ -208,7 +208,7 @@ func (g generator) declared(d *ast.GenDecl) {
 	}
 }
 
-// localTexts are the constants of a function that are text: const field = "hostPreparation".
+// localStrings returns the string constants declared in a function, such as const field = "hostPreparation".
 func localTexts(f *ast.FuncDecl) map[string]string {
 	texts := map[string]string{}
 	ast.Inspect(f, func(n ast.Node) bool {
@@ -224,9 +224,12 @@ func localTexts(f *ast.FuncDecl) map[string]string {
 	return texts
 }
 
-// checked finds which values validation takes of a field: oneOf(v, "kubeProxy.mode", c.KubeProxy.Mode, NFTables,
-// IPTables), and between which numbers: v.between(field+".openFiles", p.OpenFiles, 1024, 1<<30). Fields of objects that
-// stand in several places have no such names.
+// collectRules records the allowed values and ranges that it finds in validation calls such as:
+//
+//	oneOf(v, "kubeProxy.mode", c.KubeProxy.Mode, NFTables, IPTables)
+//	v.between(field+".openFiles", p.OpenFiles, 1024, 1<<30)
+//
+// It skips fields of types that are used in several places, because their paths are not constant.
 func (g generator) checked(n ast.Node, local map[string]string) bool {
 	call, ok := n.(*ast.CallExpr)
 	if !ok || len(call.Args) < 4 {
@@ -245,7 +248,7 @@ func (g generator) checked(n ast.Node, local map[string]string) bool {
 	return true
 }
 
-// pathOf is the path of a field that an expression stands for; empty if it is known only when the program runs.
+// pathOf evaluates an expression as a field path. It returns "" if the path is not constant.
 func pathOf(e ast.Expr, local map[string]string) string {
 	switch e := e.(type) {
 	case *ast.BasicLit:
@@ -262,7 +265,7 @@ func pathOf(e ast.Expr, local map[string]string) string {
 	return ""
 }
 
-// field is the schema of a field, given by its path; nil if there is none.
+// field returns the schema of the field at path, or nil if there is none.
 func (n *Node) field(path string) *Node {
 	at := n
 	for key := range strings.SplitSeq(path, ".") {
@@ -273,13 +276,13 @@ func (n *Node) field(path string) *Node {
 	return at
 }
 
-// limit gives fields that are text the values that validation takes.
+// addEnums adds the allowed values from validation to string fields.
 func (g generator) limit(top *Node) error {
 	var wrong []error
 	for path, values := range g.values {
 		n := top.field(path)
 		if n == nil || n.Type != "string" {
-			wrong = append(wrong, fmt.Errorf("validation checks %s, which is no field that is text", path))
+			wrong = append(wrong, fmt.Errorf("validation checks %s, which is not a string field", path))
 			continue
 		}
 		n.Enum = nil
@@ -292,7 +295,7 @@ func (g generator) limit(top *Node) error {
 				value = cmp.Or(g.consts[v.Name], g.typed[v.Name])
 			}
 			if value == "" {
-				wrong = append(wrong, fmt.Errorf("validation of %s takes something that is no text", path))
+				wrong = append(wrong, fmt.Errorf("validation of %s allows a value that is not a string constant", path))
 				continue
 			}
 			n.Enum = append(n.Enum, value)
@@ -301,13 +304,13 @@ func (g generator) limit(top *Node) error {
 	return errors.Join(wrong...)
 }
 
-// bound gives fields that are numbers the least and the most that validation takes.
+// addBounds adds the minimum and maximum from validation to integer fields.
 func (g generator) bound(top *Node) error {
 	var wrong []error
 	for path, of := range g.ranges {
 		n := top.field(path)
 		if n == nil || n.Type != "integer" || len(of) != 2 {
-			wrong = append(wrong, fmt.Errorf("validation checks %s, which is no field that is a number", path))
+			wrong = append(wrong, fmt.Errorf("validation checks %s, which is not an integer field", path))
 			continue
 		}
 		low, errLow := g.number(of[0])
@@ -321,7 +324,7 @@ func (g generator) bound(top *Node) error {
 	return errors.Join(wrong...)
 }
 
-// number is the value of a number as it is written, of a constant that is one, or of one shifted left: 1<<30.
+// number evaluates an integer literal, an integer constant, or a left shift such as 1<<30.
 func (g generator) number(e ast.Expr) (int, error) {
 	switch e := e.(type) {
 	case *ast.BasicLit:
@@ -336,12 +339,12 @@ func (g generator) number(e ast.Expr) (int, error) {
 		if err = errors.Join(err, errBy); err == nil && e.Op == token.SHL {
 			return n << by, nil
 		}
-		return 0, cmp.Or(err, fmt.Errorf("%s is not understood here", e.Op))
+		return 0, cmp.Or(err, fmt.Errorf("unsupported operator %s", e.Op))
 	}
-	return 0, fmt.Errorf("%T is no number", e)
+	return 0, fmt.Errorf("%T is not an integer expression", e)
 }
 
-// preset gives fields their defaults as examples, below a part of a schema.
+// addDefaults recursively stores the defaults of the fields under part as examples.
 func preset(top, part *Node, defaults map[string]any) error {
 	var wrong []error
 	for name, n := range top.Follow(part).Properties {
@@ -350,11 +353,11 @@ func preset(top, part *Node, defaults map[string]any) error {
 		case map[string]any:
 			wrong = append(wrong, preset(top, n, value))
 		default:
-			if value == "" { // it has to be said where its object is
+			if value == "" { // a required field, which has no default
 				continue
 			}
 			if n.Examples != nil && !reflect.DeepEqual(n.Examples, []any{value}) {
-				wrong = append(wrong, fmt.Errorf("%s is %v by default, and elsewhere %v", name, value, n.Examples))
+				wrong = append(wrong, fmt.Errorf("%s has conflicting defaults: %v and %v", name, value, n.Examples))
 			}
 			n.Examples = []any{value}
 		}
@@ -362,7 +365,7 @@ func preset(top, part *Node, defaults map[string]any) error {
 	return errors.Join(wrong...)
 }
 
-// define makes a definition of a struct type, and of those that it consists of.
+// define adds a definition for a struct type and for the struct types that it contains.
 func (g generator) define(name string) error {
 	if g.defs[name] != nil {
 		return nil
@@ -385,7 +388,7 @@ func (g generator) define(name string) error {
 		}
 		key, options, _ := strings.Cut(tag, ",")
 		if key == "" || key == "-" || len(f.Names) != 1 {
-			wrong = append(wrong, fmt.Errorf("%s: a field has no name in files", name))
+			wrong = append(wrong, fmt.Errorf("%s: a field has no JSON name", name))
 			continue
 		}
 		field, err := g.of(f.Type)
@@ -393,13 +396,13 @@ func (g generator) define(name string) error {
 			wrong = append(wrong, fmt.Errorf("%s.%s: %w", name, key, err))
 			continue
 		}
-		// Kind of a cluster is the constant Kind
+		// A field named like a constant, such as Kind, must have that constant's value.
 		if value, ok := g.consts[f.Names[0].Name]; ok && field.Type == "string" && field.Enum == nil {
 			field.Const = value
 		}
 		field.Description = lowerFirst(text(f.Doc), f.Names[0].Name, key)
 		if field.Description == "" {
-			wrong = append(wrong, fmt.Errorf("%s.%s: nothing is written above it", name, key))
+			wrong = append(wrong, fmt.Errorf("%s.%s: missing doc comment", name, key))
 		}
 		n.Properties[key], n.order = field, append(n.order, key)
 		if !strings.HasPrefix(options, "omitempty") {
@@ -412,13 +415,13 @@ func (g generator) define(name string) error {
 	return errors.Join(wrong...)
 }
 
-// of is the schema of a type.
+// schemaFor returns the schema for a Go type.
 func (g generator) of(t ast.Expr) (*Node, error) {
 	switch t := t.(type) {
 	case *ast.StarExpr:
 		n, err := g.of(t.X)
 		if n != nil {
-			n.Examples = nil // it is not what Go has it be if nothing is said
+			n.Examples = nil // a pointer's default is not the zero value
 		}
 		return n, err
 	case *ast.ArrayType:
@@ -444,13 +447,13 @@ func (g generator) of(t ast.Expr) (*Node, error) {
 		}
 		return &Node{Ref: defs + t.Name}, g.define(t.Name)
 	}
-	return nil, fmt.Errorf("files have nothing of the type %T", t)
+	return nil, fmt.Errorf("unsupported field type %T", t)
 }
 
-// text is a comment in one paragraph.
+// commentText joins the lines of a comment into one paragraph.
 func text(c *ast.CommentGroup) string { return strings.Join(strings.Fields(c.Text()), " ") }
 
-// lowerFirst calls a field as files do: Go's comments begin with Go's name.
+// lowerFirst replaces the Go field name at the start of a doc comment with the field's name in the cluster file.
 func lowerFirst(doc, name, key string) string {
 	if rest, ok := strings.CutPrefix(doc, name+" "); ok {
 		return key + " " + rest

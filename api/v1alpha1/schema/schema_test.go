@@ -21,7 +21,7 @@ import (
 
 var update = flag.Bool("update", false, "regenerate schema.json")
 
-// The schema is that of the types.
+// schema.json matches the Go types.
 func TestSchemaIsCurrent(t *testing.T) {
 	made, err := schema.Generate("..", "Cluster", defaults(t))
 	if err != nil {
@@ -33,11 +33,11 @@ func TestSchemaIsCurrent(t *testing.T) {
 		}
 	}
 	if !bytes.Equal(made, v1alpha1.Schema()) && !*update {
-		t.Error("api/v1alpha1/schema.json is not that of the types; go test ./api/v1alpha1/schema -update rewrites it")
+		t.Error("api/v1alpha1/schema.json is out of date; regenerate it with go test ./api/v1alpha1/schema -update")
 	}
 }
 
-// defaults are what clusters have that say nothing of it: where several have a field, all have the same.
+// defaults returns the default values that several different sample clusters have in common.
 func defaults(t *testing.T) map[string]any {
 	t.Helper()
 	var all []any
@@ -71,7 +71,7 @@ func defaults(t *testing.T) map[string]any {
 	return agreed(all).(map[string]any)
 }
 
-// without is an object without the fields that another says.
+// without deletes the fields that the file sets from values, and returns values.
 func without(values, said map[string]any) map[string]any {
 	for name, v := range said {
 		of, nested := v.(map[string]any)
@@ -84,7 +84,8 @@ func without(values, said map[string]any) map[string]any {
 	return values
 }
 
-// agreed is what all values are; nil if they differ. Of objects it is what their fields are, each where it is there.
+// commonValue returns the value that all values share, or nil if they differ. Objects are compared field by field,
+// ignoring objects that lack the field.
 func agreed(values []any) any {
 	if _, objects := values[0].(map[string]any); !objects {
 		if slices.ContainsFunc(values, func(v any) bool { return !reflect.DeepEqual(v, values[0]) }) {
@@ -104,7 +105,7 @@ func agreed(values []any) any {
 	return object
 }
 
-// A third-party validator accepts and rejects files by it as Parse does, as far as a schema can say it.
+// A third-party validator that uses the schema agrees with Parse, for the rules that a schema can express.
 func TestSchemaValidates(t *testing.T) {
 	document, err := jsonschema.UnmarshalJSON(bytes.NewReader(v1alpha1.Schema()))
 	if err != nil {
@@ -140,11 +141,11 @@ func TestSchemaValidates(t *testing.T) {
 			t.Fatal(err)
 		}
 		if _, err := v1alpha1.Parse(file, content); err != nil {
-			continue // what else is wrong with it a schema cannot know
+			continue // a schema cannot detect every error
 		}
 		taken++
 		if err := validate(content); err != nil {
-			t.Errorf("%s is valid, and the schema does not take it: %v", file, err)
+			t.Errorf("%s is valid, but the schema rejects it: %v", file, err)
 		}
 	}
 	if taken == 0 {
@@ -153,32 +154,32 @@ func TestSchemaValidates(t *testing.T) {
 	const minimal = "apiVersion: kubewright.dev/v1alpha1\nkind: Cluster\nname: c\n" +
 		"hosts: [{name: m1, address: 10.0.0.1, roles: [control-plane]}]\n"
 	for name, more := range map[string]string{
-		"an unknown field":       "colour: blue\n",
-		"an unknown field below": "network: {colour: blue}\n",
-		"another type":           "network: {nodeMask: wide}\n",
-		"text for a list":        "network: {podRanges: 10.244.0.0/16}\n",
-		"an unknown value":       "network: {plugin: other}\n",
-		"an unknown mode":        "kubeProxy: {mode: userspace}\n",
-		"an unknown algorithm":   "certificates: {algorithm: dsa}\n",
-		"a number as text":       "hostPreparation: {sysctls: {vm.swappiness: 1}}\n",
-		"a value of another":     "hostPreparation: {firewall: permissive}\n",
-		"too large a number":     "apiServer: {port: 65536}\n",
-		"too small a number":     "hostPreparation: {openFiles: 1023}\n",
+		"an unknown field":                      "colour: blue\n",
+		"an unknown nested field":               "network: {colour: blue}\n",
+		"the wrong type":                        "network: {nodeMask: wide}\n",
+		"a string instead of a list":            "network: {podRanges: 10.244.0.0/16}\n",
+		"an unknown value":                      "network: {plugin: other}\n",
+		"an unknown mode":                       "kubeProxy: {mode: userspace}\n",
+		"an unknown algorithm":                  "certificates: {algorithm: dsa}\n",
+		"a number instead of a string":          "hostPreparation: {sysctls: {vm.swappiness: 1}}\n",
+		"a value that belongs to another field": "hostPreparation: {firewall: permissive}\n",
+		"too large a number":                    "apiServer: {port: 65536}\n",
+		"too small a number":                    "hostPreparation: {openFiles: 1023}\n",
 	} {
 		if err := validate([]byte(minimal + more)); err == nil {
-			t.Errorf("the schema takes %s", name)
+			t.Errorf("the schema accepts %s", name)
 		}
 		if _, err := v1alpha1.Parse("cluster.yaml", []byte(minimal+more)); err == nil {
-			t.Errorf("Parse takes %s", name)
+			t.Errorf("Parse accepts %s", name)
 		}
 	}
 	if err := validate([]byte(minimal)); err != nil {
-		t.Errorf("the schema does not take a minimal file: %v", err)
+		t.Errorf("the schema rejects a minimal file: %v", err)
 	}
 	for from, to := range map[string]string{"name: c\n": "", "[control-plane]": "[]",
 		"roles:": "taints: [{key: a, effect: Never}], roles:", "hosts: [": "hosts: []\nfiles: ["} {
 		if err := validate([]byte(strings.Replace(minimal, from, to, 1))); err == nil {
-			t.Errorf("the schema takes a file with %q for %q", to, from)
+			t.Errorf("the schema accepts a file with %q instead of %q", to, from)
 		}
 	}
 	if err := json.Unmarshal(v1alpha1.Schema(), &schema.Node{}); err != nil {
@@ -186,8 +187,8 @@ func TestSchemaValidates(t *testing.T) {
 	}
 }
 
-// withoutEmpty leaves out fields whose value is left empty: they are as if they were not there, and editors may well
-// say that something is missing.
+// withoutEmpty removes fields with null values. Parse treats them as unset, but it is acceptable for editors to flag
+// them.
 func withoutEmpty(v any) any {
 	switch v := v.(type) {
 	case map[string]any:
