@@ -1,4 +1,4 @@
-// Command kubewright turns one declared file and a set of Linux machines into a production Kubernetes cluster.
+// Command kubewright installs and maintains Kubernetes clusters on Linux machines over SSH, from one declarative file.
 package main
 
 import (

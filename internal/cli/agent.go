@@ -15,20 +15,20 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/local"
 )
 
-// newAgent is what runs on hosts, for the length of an SSH session. It is an internal command.
+// newAgent returns the internal command that runs on a host for the duration of an SSH session.
 func newAgent() *cobra.Command {
 	return &cobra.Command{
 		Use: "agent TOKEN", Hidden: true, Args: cobra.ExactArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
-			// An agent lives for seconds, with some megabytes: to collect garbage less often costs little, and saves a
-			// tenth of its work.
+			// An agent runs for seconds and uses a few megabytes. Less frequent garbage collection costs little memory
+			// and saves a tenth of its CPU time.
 			debug.SetGCPercent(400)
 			if os.Geteuid() != 0 {
 				return errors.New("the agent was not started as root")
 			}
-			// The end of the session is the end of the input. What is in progress then is finished, so neither the
-			// hang-up that may come with it nor what is said to nobody may end the process. They are caught, not
-			// ignored: programs that the agent runs would inherit that.
+			// The agent detects the end of the session by EOF on standard input, and then finishes the work in
+			// progress. Neither SIGHUP nor a write to the closed connection (SIGPIPE) may kill it meanwhile. The
+			// signals are caught rather than ignored, because child processes would inherit an ignored signal.
 			nobody := make(chan os.Signal, 1)
 			signal.Notify(nobody, syscall.SIGHUP, syscall.SIGPIPE)
 			if err := os.Chdir("/"); err != nil {
@@ -38,7 +38,7 @@ func newAgent() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			// Before it says that it is there: nothing is to be written where a client may be removing.
+			// Install before sending the greeting: after that, the client may be deleting the agent's directory.
 			if err := agent.Install(c.Context(), agent.Home); err != nil {
 				fmt.Fprintln(os.Stderr, "Warning:", err)
 			}
@@ -56,8 +56,8 @@ func newAgent() *cobra.Command {
 	}
 }
 
-// takeStdio makes a stream of standard input and output. Whatever else writes to standard output writes to standard
-// error from now on.
+// takeStdio returns a stream that has exclusive use of standard input and output. Any other writes to standard output
+// go to standard error from then on.
 func takeStdio() (io.ReadWriteCloser, error) {
 	var s stdio
 	for fd, f := range map[int]**os.File{0: &s.in, 1: &s.out} {
@@ -66,7 +66,7 @@ func takeStdio() (io.ReadWriteCloser, error) {
 			return nil, err
 		}
 		syscall.CloseOnExec(taken)
-		// So that closing the stream ends a read that waits.
+		// In non-blocking mode, closing the stream interrupts a pending read.
 		if err := syscall.SetNonblock(taken, true); err != nil {
 			return nil, err
 		}

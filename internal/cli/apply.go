@@ -22,34 +22,37 @@ func newApply(components Components) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "apply [FILE]",
 		Short: "Create or update the cluster",
-		Long: `Shows the plan of a cluster file, cluster.yaml by default, asks, and executes it: each step starts when what it needs is there, and it goes on
-until nothing is left to do. Applied again, it does nothing and restarts nothing. It can be interrupted anywhere and run again.
+		Long: `Creates or updates the cluster to match the cluster file (default cluster.yaml). It shows the plan,
+asks for confirmation, and runs each step as soon as its prerequisites are met. If the cluster already matches the
+file, nothing is changed or restarted.
 
-At the end, Pods have to reach Pods on other nodes, the API and the cluster's DNS. If they do not within a minute,
-it fails and names the nodes. Nodes without Pods are not asked.
+FILE can also be a plan saved by "kubewright plan --out". A saved plan runs without confirmation, unless it is
+stale.
 
-With network.plugin: none or cloudProvider: external, it does not wait for Pods
-until you have installed the plugin or the controller, and says so at the end.
+Finally, apply checks that Pods can reach Pods on other nodes, the API server and the cluster DNS. If they cannot
+within a minute, it fails and names the nodes. Nodes without Pods are not checked. With "network.plugin: none" or
+"cloudProvider: external", apply does not wait for Pods until you have installed the network plugin or the cloud
+controller manager, and reminds you to do so.
 
-FILE may be a plan that "kubewright plan --out" saved; it is executed without being asked about, if nothing changed since.
+Some destructive plans are refused, because they usually come from the wrong cluster file. If the refusal mentions
+--force, that flag overrides it: the plan then lists what is lost under "Warnings", and you must type the cluster
+name (in scripts, pass --yes and --cluster NAME). --force has no other effect.
 
-Some plans are refused because of what would be lost: most often the file is not the right one. Where the refusal says so, --force overrides it. The plan says under "Warnings" what is
-lost then, and the name of the cluster is to be typed; in scripts, --yes and --cluster NAME say the same. All other refusals stay, and without one --force changes nothing.
+On a terminal, apply shows the progress of each host, with failures above. If the hosts do not fit on the screen, it
+shows totals and the most relevant hosts. Without a terminal, it prints a line whenever a step starts, waits or
+ends. With --output json, it prints one line for each event. Each run is recorded: see "kubewright runs".
 
-Meanwhile a terminal shows what each host is at, or, of more hosts than it has rows, how many run, wait and for what, failed or do not answer, and those that tell the most;
-what fails stays above. Elsewhere there is a line for each step that begins, waits or ends, and with --output json one for everything that happens.
+Only one run can change a cluster at a time. A second run waits, and shows who holds the locks.
 
-Two runs never change a cluster at once: one waits for the other, and says who has the locks. First Ctrl-C: finish the running steps, then stop. Second: abort.
-Both are safe; run the command again.
-
-Each run is recorded: see "kubewright runs".`,
+Press Ctrl-C once to stop after the running steps, or twice to abort. Both are safe: run the command again to
+resume.`,
 		Example: "  kubewright apply\n  kubewright apply prod.yaml --yes\n  kubewright apply changes.plan\n" +
 			"  kubewright apply --yes --output json\n  kubewright apply --force\n" +
 			"  kubewright apply prod.yaml --force --yes --cluster prod",
 		Args: cobra.MaximumNArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
 			if !f.force && consent.name != "" {
-				return usageError{errors.New("--cluster is for --force: nothing else wants the name")}
+				return usageError{errors.New("--cluster requires --force")}
 			}
 			in, err := readInput(c, args, true)
 			if err != nil {
@@ -67,16 +70,16 @@ Each run is recorded: see "kubewright runs".`,
 		},
 	}
 	f.add(c, "o")
-	c.Flags().BoolVarP(&consent.yes, "yes", "y", false, "do not ask; with --force it wants --cluster")
+	c.Flags().BoolVarP(&consent.yes, "yes", "y", false, "do not ask for confirmation; with --force, also requires --cluster")
 	c.Flags().BoolVar(&f.force, "force", false,
-		"override refusals that say what is lost by that; the name of the cluster is to be typed then")
-	c.Flags().StringVar(&consent.name, "cluster", "", "name of the cluster, with --force and --yes")
-	c.Flags().BoolVar(&full, "full", false, "show all lines of files that change")
+		"apply a plan that was refused as destructive; asks you to type the cluster name")
+	c.Flags().StringVar(&consent.name, "cluster", "", "cluster name, to confirm --force together with --yes")
+	c.Flags().BoolVar(&full, "full", false, "show complete file diffs, and all notes")
 	f.addLockTimeout(c)
 	return c
 }
 
-// apply shows the plan of a cluster file, or of a saved plan, asks unless somebody agreed already, and executes it.
+// apply shows the plan for a cluster file or a saved plan, asks for confirmation if needed, and executes the plan.
 func apply(c *cobra.Command, f *clusterFlags, in input, consent typedName, full bool) error {
 	start := time.Now()
 	w, err := f.open(c, in, "apply")
@@ -114,9 +117,9 @@ func apply(c *cobra.Command, f *clusterFlags, in input, consent typedName, full 
 	w.end(err)
 	w.Close()
 	if err == nil && f.output == "text" && !nothing {
-		fmt.Fprintf(c.OutOrStdout(), "\nDone in %s. Where the time went: kubewright runs show %s\n",
+		fmt.Fprintf(c.OutOrStdout(), "\nDone in %s. For timings, run: kubewright runs show %s\n",
 			ui.Seconds(time.Since(start)), w.runID)
-		for _, next := range w.ToInstall() { // last, where users look; an empty plan has just said it
+		for _, next := range w.ToInstall() { // printed last to be seen; an empty plan has already shown it
 			fmt.Fprintf(c.OutOrStdout(), "\nNext: %s.\n  %s\n", next.Message, next.Remedy)
 		}
 	}
@@ -127,8 +130,8 @@ func apply(c *cobra.Command, f *clusterFlags, in input, consent typedName, full 
 	return toDoctor(c.Context(), f.output, file, err)
 }
 
-// toDoctor adds to why the cluster of a file is not as it shall be who looks further, and the way back to when it was,
-// for users. Whoever interrupted a run knows why.
+// withTroubleshootingHints adds suggested commands to the error of a failed apply: doctor to find the cause, and
+// recover-config to roll back. It adds nothing to JSON output or after an interrupt.
 func toDoctor(ctx context.Context, output, file string, err error) error {
 	left, incomplete := errors.AsType[*converge.IncompleteError](err)
 	_, unreachable := errors.AsType[*run.FewLocksError](err)
@@ -136,25 +139,34 @@ func toDoctor(ctx context.Context, output, file string, err error) error {
 	if output != "text" || ctx.Err() != nil || !incomplete && !unreachable && !network {
 		return err
 	}
+	if incomplete && onlyBlocked(left) {
+		return err
+	}
 	switch file {
 	case clusterFile:
 		file = ""
-	case "-": // what was there is read
+	case "-": // standard input cannot be read again
 		file = " FILE"
 	default:
 		file = " " + file
 	}
-	err = fmt.Errorf("%w\nIf that does not say why: \"kubewright doctor%s\" looks for the cause", err, file)
+	err = fmt.Errorf("%w\nTo find the cause, run \"kubewright doctor%s\"", err, file)
 	if incomplete && left.WayBack && len(left.Result.Failed) > 0 || network && pods.WayBack {
-		err = fmt.Errorf(
-			"%w\nThe way back: \"kubewright recover-config --last-healthy%s\" prints the cluster file of the "+
-				"last run after which all was healthy", err, file)
+		err = fmt.Errorf("%w\nTo roll back, apply the last healthy cluster file: "+
+			"\"kubewright recover-config --last-healthy%s\" prints it", err, file)
 	}
 	return err
 }
 
-// agree asks about a plan what has not been answered yet. Who saved it agreed to it, but not to what is lost where
-// something is overridden.
+// onlyBlocked reports whether a run stopped only because its plan was blocked. The plan then already states the cause
+// and the fix, and doctor would add nothing.
+func onlyBlocked(e *converge.IncompleteError) bool {
+	blocked := e.Plan.Blocked() || e.Plan.Counts().Blocked > 0
+	return blocked && len(e.Plan.Missing) == 0 && len(e.Result.Failed) == 0
+}
+
+// confirmPlan asks the user to confirm a plan, unless flags have already confirmed it. A saved plan counts as
+// confirmed, except for the losses that --force accepts.
 func agree(c *cobra.Command, p *plan.Plan, consent typedName, saved bool, cluster string) error {
 	switch {
 	case p.Counts().Hosts == 0:
@@ -164,5 +176,5 @@ func agree(c *cobra.Command, p *plan.Plan, consent typedName, saved bool, cluste
 	case consent.yes || saved:
 		return nil
 	}
-	return ask(c, "Apply it?", converge.ErrDeclined)
+	return ask(c, "Apply this plan?", converge.ErrDeclined)
 }

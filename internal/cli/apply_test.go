@@ -45,7 +45,7 @@ func TestApplyWantsConsent(t *testing.T) {
 	}
 }
 
-// The doctor looks further where something failed, not where a person stopped it.
+// A failed apply suggests doctor, unless the user stopped the run or the output is JSON.
 func TestToDoctor(t *testing.T) {
 	interrupted, interrupt := context.WithCancel(t.Context())
 	interrupt()
@@ -59,29 +59,53 @@ func TestToDoctor(t *testing.T) {
 	}{
 		{"done", t.Context(), "text", nil, false},
 		{"a step failed", t.Context(), "text", incomplete, true},
-		{"a step failed, for a program", t.Context(), "json", incomplete, false},
-		{"control planes do not answer", t.Context(), "text", &run.FewLocksError{CoreHosts: 3, Held: 1,
+		{"a step failed, with JSON output", t.Context(), "json", incomplete, false},
+		{"control plane nodes are unreachable", t.Context(), "text", &run.FewLocksError{CoreHosts: 3, Held: 1,
 			Err: errors.New("cp1 does not answer")}, true},
 		{"interrupted", interrupted, "text", converge.ErrInterrupted, false},
 		{"interrupted when a step had failed", interrupted, "text", incomplete, false},
 		{"declined", t.Context(), "text", converge.ErrDeclined, false},
-		{"another run", t.Context(), "text", &run.BusyError{Host: "cp1"}, false},
+		{"another run holds the locks", t.Context(), "text", &run.BusyError{Host: "cp1"}, false},
 	} {
 		got := toDoctor(c.ctx, c.output, clusterFile, c.err)
 		if !errors.Is(got, c.err) || got != nil &&
 			strings.HasSuffix(got.Error(), "\"kubewright doctor\" looks for the cause") != c.says {
-			t.Errorf("%s: it says %v; want the doctor: %t", c.name, got, c.says)
+			t.Errorf("%s: got %v; want doctor hint: %t", c.name, got, c.says)
 		}
 	}
 	for file, want := range map[string]string{"prod.yaml": "prod.yaml", "-": "FILE"} {
 		if got := toDoctor(t.Context(), "text", file, incomplete); !strings.HasSuffix(got.Error(),
 			"\"kubewright doctor "+want+"\" looks for the cause") {
-			t.Errorf("of %s it says %v", file, got)
+			t.Errorf("file %s: got %v", file, got)
 		}
 	}
 }
 
-// The way back is named where there is one, and something failed: hosts that do not answer are no fault of the file.
+// A blocked plan states its own cause, so apply suggests doctor only if something else went wrong too.
+func TestBlockedPlanDoesNotSuggestDoctor(t *testing.T) {
+	refused := []plan.Finding{{Message: "network.podRanges cannot be changed", Blocks: true}}
+	blockedStep := []plan.StepChange{{Blocked: []plan.Remark{{Text: "the path is a directory"}}}}
+	failed := run.Result{Failed: []run.Failure{{Err: errors.New("timed out")}}}
+	missing := map[string]string{"w1": "no route to host"}
+	for name, c := range map[string]struct {
+		plan   plan.Plan
+		result run.Result
+		doctor bool
+	}{
+		"refused":                 {plan: plan.Plan{Problems: refused}},
+		"blocked step":            {plan: plan.Plan{Steps: blockedStep}},
+		"refused and failed":      {plan: plan.Plan{Problems: refused}, result: failed, doctor: true},
+		"refused and unreachable": {plan: plan.Plan{Problems: refused, Missing: missing}, doctor: true},
+	} {
+		got := toDoctor(t.Context(), "text", clusterFile, &converge.IncompleteError{Plan: &c.plan, Result: c.result})
+		if got == nil || strings.Contains(got.Error(), "doctor") != c.doctor {
+			t.Errorf("%s: got %v; want doctor hint: %t", name, got, c.doctor)
+		}
+	}
+}
+
+// The rollback hint appears only if a healthy cluster file is stored and a step failed. Unreachable hosts are not
+// caused by the file.
 func TestWayBack(t *testing.T) {
 	failed := run.Result{Failed: []run.Failure{{Step: plan.StepID{Host: "cp1", Name: "control plane"},
 		Err: errors.New("no")}}}
@@ -96,12 +120,12 @@ func TestWayBack(t *testing.T) {
 		c.of.Plan = &plan.Plan{}
 		got := toDoctor(t.Context(), "text", "prod.yaml", &c.of)
 		if strings.Contains(got.Error(), "\"kubewright recover-config --last-healthy prod.yaml\" prints") != c.says {
-			t.Errorf("%+v: it says %v; want the way back: %t", c.of, got, c.says)
+			t.Errorf("%+v: got %v; want rollback hint: %t", c.of, got, c.says)
 		}
 	}
 	got := toDoctor(t.Context(), "text", "prod.yaml", &converge.PodNetworkError{Why: "no", WayBack: true})
 	if !strings.Contains(got.Error(), "recover-config --last-healthy prod.yaml") {
-		t.Errorf("of a Pod network that a setting broke, it says %v", got)
+		t.Errorf("no rollback hint for a broken Pod network: %v", got)
 	}
 }
 
@@ -117,12 +141,12 @@ func TestTypedNameFits(t *testing.T) {
 	}
 }
 
-// terminal is one on which somebody has typed something already.
+// terminal returns a pseudoterminal on which a line has already been typed.
 func terminal(t *testing.T, typed string) *os.File {
 	t.Helper()
 	keys, err := os.OpenFile("/dev/ptmx", os.O_RDWR|unix.O_NOCTTY, 0)
 	if err != nil {
-		t.Skipf("there are no terminals here: %v", err)
+		t.Skipf("no pseudoterminals are available: %v", err)
 	}
 	t.Cleanup(func() { _ = keys.Close() })
 	if err := unix.IoctlSetPointerInt(int(keys.Fd()), unix.TIOCSPTLCK, 0); err != nil {
@@ -143,7 +167,7 @@ func terminal(t *testing.T, typed string) *os.File {
 	return screen
 }
 
-// A plan is asked about as always, and one that has something overridden by the name of the cluster, also if it was
+// A normal plan needs a yes/no confirmation. A plan with overridden refusals needs the cluster name, even if it was
 // saved.
 func TestAgree(t *testing.T) {
 	step := plan.StepChange{Changes: []plan.ResourceChange{{Resource: resource.ID{Kind: "host", Name: "w1"},
@@ -164,12 +188,12 @@ func TestAgree(t *testing.T) {
 		{name: "nothing to do", p: nothing},
 		{name: "yes", p: usual, typed: "y", asked: yesNo},
 		{name: "no", p: usual, typed: "prod", asked: yesNo, want: converge.ErrDeclined},
-		{name: "as a script", p: usual, consent: typedName{yes: true, name: "prod"}},
+		{name: "confirmed by flags", p: usual, consent: typedName{yes: true, name: "prod"}},
 		{name: "saved", p: usual, saved: true},
-		{name: "overridden: the name", p: forced, typed: "prod", asked: named},
+		{name: "overridden: name typed", p: forced, typed: "prod", asked: named},
 		{name: "overridden: yes is not enough", p: forced, typed: "yes", asked: named, want: converge.ErrDeclined},
-		{name: "overridden: nothing", p: forced, asked: named, want: converge.ErrDeclined},
-		{name: "overridden: as a script", p: forced, consent: typedName{yes: true, name: "prod"}},
+		{name: "overridden: empty answer", p: forced, asked: named, want: converge.ErrDeclined},
+		{name: "overridden: confirmed by flags", p: forced, consent: typedName{yes: true, name: "prod"}},
 		{name: "overridden: saved", p: forced, saved: true, typed: "prod", asked: named},
 		{name: "overridden: saved, and yes is not enough", p: forced, saved: true, typed: "y", asked: named,
 			want: converge.ErrDeclined},
@@ -181,7 +205,7 @@ func TestAgree(t *testing.T) {
 			cmd.SetErr(&out)
 			if err := agree(cmd, c.p, c.consent, c.saved, "prod"); !errors.Is(err, c.want) ||
 				!strings.HasSuffix(out.String(), c.asked) || c.asked == "" && out.Len() > 0 {
-				t.Errorf("it asks %q and says %v", out.String(), err)
+				t.Errorf("prompted %q and returned %v", out.String(), err)
 			}
 		})
 	}

@@ -11,19 +11,19 @@ import (
 	"golang.org/x/term"
 )
 
-// person says whether somebody is there to be asked, and where the answers come from.
+// terminalInput returns standard input, and reports whether it is a terminal that can answer prompts.
 func person(c *cobra.Command) (*os.File, bool) {
 	in, ok := c.InOrStdin().(*os.File)
 	return in, ok && term.IsTerminal(int(in.Fd()))
 }
 
-// mayAsk refuses a command that will have to ask where it cannot, before it does anything.
+// requireInteractive returns a usage error if the command cannot prompt. Commands call it before they do any work.
 func mayAsk(c *cobra.Command, output string) error {
 	if output == "json" {
-		return usageError{errors.New("with --output json nobody can be asked: say --yes")}
+		return usageError{errors.New("cannot prompt with --output json: pass --yes")}
 	}
 	if _, ok := person(c); !ok {
-		return usageError{fmt.Errorf("%w: say --yes", errNonInteractive)}
+		return usageError{fmt.Errorf("%w: pass --yes", errNonInteractive)}
 	}
 	return nil
 }
@@ -31,7 +31,7 @@ func mayAsk(c *cobra.Command, output string) error {
 // errNonInteractive means that a prompt is needed in a non-interactive run.
 var errNonInteractive = errors.New("cannot prompt in a non-interactive run")
 
-// ask asks a person for a yes; anything else is the error declined.
+// ask prompts with a yes/no question. It returns declined for any answer other than yes.
 func ask(c *cobra.Command, question string, declined error) error {
 	return askFor(c, question+" [y/N] ", declined, func(answer string) bool {
 		a := strings.ToLower(answer)
@@ -39,7 +39,7 @@ func ask(c *cobra.Command, question string, declined error) error {
 	})
 }
 
-// askFor asks a person for an answer that means consent; anything else is the error declined.
+// askFor prompts for one line of input. It returns declined unless consent accepts the answer.
 func askFor(c *cobra.Command, question string, declined error, consent func(answer string) bool) error {
 	in, ok := person(c)
 	if !ok {
@@ -47,7 +47,7 @@ func askFor(c *cobra.Command, question string, declined error, consent func(answ
 	}
 	fmt.Fprint(c.ErrOrStderr(), question)
 	answers := make(chan string, 1)
-	go func() { // ends with the answer or the program: a terminal cannot be read with a context
+	go func() { // may run until exit: a terminal read cannot be canceled
 		answer, err := bufio.NewReader(in).ReadString('\n')
 		if err != nil {
 			answer = ""

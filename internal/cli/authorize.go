@@ -16,14 +16,14 @@ import (
 	"github.com/kubewright/kubewright/internal/ui"
 )
 
-// authorization is what became of one host.
+// authorization is the result of the authorize command for one host.
 type authorization struct {
 	Host      string `json:"host"`
-	Installed string `json:"installed,omitempty"` // the fingerprint of the key, if the host needed one
+	Installed string `json:"installed,omitempty"` // key fingerprint; empty if no key had to be installed
 	Error     string `json:"error,omitempty"`
 }
 
-// authorizeAtOnce is how many hosts are worked on at a time.
+// authorizeConcurrency is the number of hosts that are processed in parallel.
 const authorizeAtOnce = 32
 
 func newAuthorize() *cobra.Command {
@@ -32,13 +32,17 @@ func newAuthorize() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "authorize [FILE]",
 		Short: "Install your SSH key on hosts, using a password",
-		Long: `Tries your keys on each host of a cluster file, cluster.yaml by default, and on its bastions. Where none is
-accepted, it logs in with a password, adds your public key to ~/.ssh/authorized_keys, and checks that the key logs in.
-Other hosts are not changed.
+		Long: `Tries your SSH keys on each host and bastion in the cluster file (default cluster.yaml). If a host
+accepts none of them, it logs in with a password, adds your public key to ~/.ssh/authorized_keys, and verifies that
+the key works. Other hosts are not changed.
 
-The key is ssh.key of the cluster file, or else the first of ~/.ssh/config, ~/.ssh/id_* and ssh-agent. A password is
-sent only after the host key is verified. One that you type is tried on the other hosts of that user, too; where it is
-refused, you are asked again. Exits with 1 if a host still accepts no key.`,
+The installed key is ssh.key from the cluster file, or else the first key found in ~/.ssh/config, ~/.ssh/id_* or
+ssh-agent.
+
+A password is sent only after the host key is verified. A password that you type is reused for other hosts with the
+same user. If a host rejects it, you are asked again.
+
+Exits with 1 if any host still accepts no key.`,
 		Example: `  kubewright authorize
   kubewright authorize --password-command 'pass show hosts/$KUBEWRIGHT_HOST'`,
 		Args: cobra.MaximumNArgs(1),
@@ -69,8 +73,7 @@ refused, you are asked again. Exits with 1 if a host still accepts no key.`,
 	}
 	f.addOutput(c, "o")
 	f.addAccept(c)
-	c.Flags().StringVar(&command, "password-command", "", "command (of /bin/sh) that prints the password of "+
-		"KUBEWRIGHT_USER on KUBEWRIGHT_HOST. By default it is asked for")
+	c.Flags().StringVar(&command, "password-command", "", "shell command that prints the password of $KUBEWRIGHT_USER on $KUBEWRIGHT_HOST (default: prompt)")
 	return c
 }
 
@@ -81,9 +84,9 @@ func (a authorization) String() string {
 	case a.Error != "":
 		return a.Host + ": " + a.Error
 	case a.Installed != "":
-		return a.Host + ": installed the key " + a.Installed + ", and logged in with it"
+		return a.Host + ": installed key " + a.Installed + " and verified the login"
 	}
-	return a.Host + ": accepts a key already"
+	return a.Host + ": already accepts a key"
 }
 
 func authorize(c *cobra.Command, hosts []v1alpha1.Host, dir string, accept bool,

@@ -18,9 +18,12 @@ func newBackup(components Components) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "backup",
 		Short: "Take, list, test and download backups",
-		Long: `Control planes back up the cluster by themselves, every hour unless the cluster file says otherwise (backup), and restore the newest backup every week to see that it can be.
-These commands do the same at once, and show what there is. A backup has etcd's state and the keys without which that is worthless. It is encrypted: the cluster itself can open it, and
-who has a key for one of backup.recipients.`,
+		Long: `Control plane nodes take a backup every hour, and test the newest one every week by restoring it into
+a temporary etcd. To change the schedule, see "kubewright explain backup". Use these commands to take, test and
+inspect backups on demand.
+
+A backup contains an etcd snapshot and the cluster keys that are needed to use it. It is encrypted, and can be
+decrypted only by the cluster itself or with the secret key for one of backup.recipients.`,
 		Example: "  kubewright backup now\n  kubewright backup list\n  kubewright backup test\n" +
 			"  kubewright backup get newest",
 		Args: cobra.NoArgs,
@@ -32,7 +35,7 @@ who has a key for one of backup.recipients.`,
 	return c
 }
 
-// backupFlags are those of all commands that ask hosts for backups.
+// backupFlags adds the flags shared by the backup commands that connect to hosts. It also returns the value of --file.
 func backupFlags(c *cobra.Command, components Components) (*clusterFlags, *string) {
 	f := &clusterFlags{components: components}
 	f.addOutput(c, "o")
@@ -40,7 +43,7 @@ func backupFlags(c *cobra.Command, components Components) (*clusterFlags, *strin
 	return f, c.Flags().StringP("file", "f", clusterFile, "cluster file")
 }
 
-// withBackups connects to the hosts of a cluster.
+// withBackups connects to the control plane nodes of a cluster and calls do.
 func withBackups(c *cobra.Command, f *clusterFlags, file, doing string, do func(w *work) error) error {
 	in, err := readInput(c, []string{file}, false)
 	if err != nil {
@@ -58,8 +61,9 @@ func withBackups(c *cobra.Command, f *clusterFlags, file, doing string, do func(
 func newBackupNow(components Components) *cobra.Command {
 	c := &cobra.Command{
 		Use: "now", Short: "Take a backup now", Args: cobra.NoArgs, Example: "  kubewright backup now",
-		Long: "Has a control plane take a backup, and copy it to all stores of the cluster file; exits with 1 if one " +
-			"of them has no copy. Those made by hand are kept besides the scheduled ones: the last 10 of them.",
+		Long: "Takes a backup on a control plane node and copies it to all backup stores in the cluster file. " +
+			"Exits with 1 if any copy fails.\n\nThe last 10 manual backups are kept in addition to the scheduled " +
+			"ones.",
 	}
 	f, file := backupFlags(c, components)
 	c.RunE = func(c *cobra.Command, _ []string) error {
@@ -71,10 +75,10 @@ func newBackupNow(components Components) *cobra.Command {
 			}
 			w.Close()
 			if uncopied != "" {
-				fmt.Fprintln(c.ErrOrStderr(), "Not copied:", ui.Printable(uncopied))
+				fmt.Fprintln(c.ErrOrStderr(), "Copy failed:", ui.Printable(uncopied))
 			}
 			return f.answer(c, i, uncopied == "", func(out io.Writer) error {
-				_, err := fmt.Fprintf(out, "%s: %s of etcd's state and the keys, as %s, in %s.\n", i.Name,
+				_, err := fmt.Fprintf(out, "Created backup %s (etcd snapshot %s, file %s) in %s.\n", i.Name,
 					size(i.State), size(i.Size), ui.Seconds(time.Since(start)))
 				return err
 			})
@@ -87,8 +91,8 @@ func newBackupList(components Components) *cobra.Command {
 	c := &cobra.Command{
 		Use: "list", Short: "List backups and where they are stored", Args: cobra.NoArgs,
 		Example: "  kubewright backup list\n  kubewright backup list --output json | jq -r '.[0].name'",
-		Long: "Asks control planes and the stores of the cluster file. Exits with 1 if one of them does not " +
-			"answer; the others are listed.",
+		Long: "Lists the backups on the control plane nodes and in the backup stores of the cluster file. If a " +
+			"node or store is unreachable, it lists the rest and exits with 1.",
 	}
 	f, file := backupFlags(c, components)
 	c.RunE = func(c *cobra.Command, _ []string) error {
@@ -99,7 +103,7 @@ func newBackupList(components Components) *cobra.Command {
 				all = []converge.KeptBackup{}
 			}
 			for _, why := range unreachable {
-				fmt.Fprintln(c.ErrOrStderr(), "Not asked:", ui.Printable(why))
+				fmt.Fprintln(c.ErrOrStderr(), "Could not list:", ui.Printable(why))
 			}
 			return f.answer(c, all, len(unreachable) == 0,
 				func(out io.Writer) error { return showBackups(out, all, time.Now()) })
@@ -108,7 +112,7 @@ func newBackupList(components Components) *cobra.Command {
 	return c
 }
 
-// showBackups is a table of them.
+// showBackups prints a table of backups.
 func showBackups(out io.Writer, all []converge.KeptBackup, now time.Time) error {
 	if len(all) == 0 {
 		_, err := fmt.Fprintln(out, "There are no backups yet; \"kubewright backup now\" takes one.")
@@ -123,7 +127,7 @@ func showBackups(out io.Writer, all []converge.KeptBackup, now time.Time) error 
 	return t.Flush()
 }
 
-// ago is an age in its largest unit: "3h".
+// ago formats an age in its largest unit, such as "3h".
 func ago(d time.Duration) string {
 	switch {
 	case d < time.Minute:
@@ -174,7 +178,7 @@ func showBackup(out io.Writer, k converge.KeptBackup) error {
 	t := tabwriter.NewWriter(out, 0, 0, 3, ' ', 0)
 	line := func(name, format string, args ...any) { fmt.Fprintf(t, name+"\t"+format+"\n", args...) }
 	line("Backup", "%s", k.Name)
-	line("Taken", "%s by %s, of %s", k.Time.Local().Format(time.DateTime), k.Host, k.Cluster)
+	line("Taken", "%s on %s, cluster %s", k.Time.Local().Format(time.DateTime), k.Host, k.Cluster)
 	line("Versions", "Kubernetes %s, etcd %s", k.Kubernetes, k.Etcd)
 	line("State", "%s at revision %d", size(k.State), k.Revision)
 	line("File", "%s, %s", size(k.Size), k.Digest)
@@ -182,7 +186,7 @@ func showBackup(out io.Writer, k converge.KeptBackup) error {
 	line("At", "%s", k.Where())
 	switch {
 	case k.Test == nil:
-		line("Tested", "no; \"kubewright backup test %s\" does it", k.Name)
+		line("Tested", "no; run \"kubewright backup test %s\"", k.Name)
 	case k.Test.Failed != "":
 		line("Tested", "FAILED at %s on %s: %s", k.Test.Time.Local().Format(time.DateTime), k.Test.Host, k.Test.Failed)
 	default:
@@ -193,7 +197,7 @@ func showBackup(out io.Writer, k converge.KeptBackup) error {
 		if i == 0 {
 			whose = " (the cluster itself)"
 		}
-		line("Opened by", "%s%s", r, whose)
+		line("Recipient", "%s%s", r, whose)
 	}
 	return t.Flush()
 }
@@ -202,14 +206,16 @@ func newBackupTest(components Components) *cobra.Command {
 	c := &cobra.Command{
 		Use: "test [NAME]", Short: "Test that a backup can be restored",
 		Args: cobra.MaximumNArgs(1),
-		Long: `Has a control plane fetch a backup from where it is kept, restore it, and start etcd and an API server from it, on its loopback alone, for some seconds. These count what there is, and
-read a Secret that was written just before the backup was taken. Without a name, that is done with the newest backup of the host and of each store.
+		Long: `Fetches a backup onto a control plane node, restores it, and runs a temporary etcd and API server on
+the loopback interface for a few seconds. The test counts the restored objects and reads a Secret that was written
+just before the backup was taken. Without NAME, it tests the newest backup on that node and in each backup store.
 
-With --identity the key in a file is tried here instead: whether it opens the backup, and whether all of that is intact.`,
+With --identity, it tests your key instead: it downloads the backup, decrypts it on this workstation, and verifies
+that it is intact.`,
 		Example: "  kubewright backup test\n  kubewright backup test newest --identity backup.key",
 	}
 	f, file := backupFlags(c, components)
-	identity := c.Flags().StringP("identity", "i", "", "file of the key to try")
+	identity := c.Flags().StringP("identity", "i", "", "key `file` to test")
 	c.RunE = func(c *cobra.Command, args []string) error {
 		return withBackups(c, f, *file, "backup test", func(w *work) error {
 			start := time.Now()
@@ -223,7 +229,7 @@ With --identity the key in a file is tried here instead: whether it opens the ba
 					fmt.Fprintln(c.ErrOrStderr(), "Warning:", warning)
 				}
 				return f.answer(c, i, true, func(out io.Writer) error {
-					_, err := fmt.Fprintf(out, "The key in %s opens %s, which is intact: %s of etcd's state.\n",
+					_, err := fmt.Fprintf(out, "The key in %s decrypts backup %s, and the backup is intact (etcd snapshot %s).\n",
 						*identity, i.Name, size(i.State))
 					return err
 				})
@@ -237,7 +243,7 @@ With --identity the key in a file is tried here instead: whether it opens the ba
 			}
 			w.Close()
 			return f.answer(c, struct{}{}, true, func(out io.Writer) error {
-				_, err := fmt.Fprintf(out, "It can be restored: tested in %s.\n", ui.Seconds(time.Since(start)))
+				_, err := fmt.Fprintf(out, "Restore test passed in %s.\n", ui.Seconds(time.Since(start)))
 				return err
 			})
 		})

@@ -20,11 +20,11 @@ import (
 func newBackupGet(components Components) *cobra.Command {
 	c := &cobra.Command{
 		Use: "get [NAME]", Short: "Download a backup, the newest by default", Args: cobra.MaximumNArgs(1),
-		Long:    "Writes the file of a backup, encrypted as it is, from a control plane or a store that has it.",
+		Long:    "Downloads a backup from a control plane node or a backup store. The file stays encrypted.",
 		Example: "  kubewright backup get\n  kubewright backup get prod-20261220T130000Z-m1 --to /mnt/usb/prod.backup",
 	}
 	f, file := backupFlags(c, components)
-	to := c.Flags().String("to", "", "file to write; NAME.backup here by default")
+	to := c.Flags().String("to", "", "file to write (default ./NAME.backup)")
 	c.RunE = func(c *cobra.Command, args []string) error {
 		return withBackups(c, f, *file, "backup get", func(w *work) error {
 			k, err := w.Backup(c.Context(), orNewest(args))
@@ -40,7 +40,7 @@ func newBackupGet(components Components) *cobra.Command {
 				fmt.Fprintf(c.ErrOrStderr(), "Warning: backup %s is %s\n", k.Name, k.Verdict)
 			}
 			return f.answer(c, i, true, func(out io.Writer) error {
-				_, err := fmt.Fprintf(out, "%s has %s, %s.\n", path, i.Name, size(i.Size))
+				_, err := fmt.Fprintf(out, "Wrote %s (backup %s, %s).\n", path, i.Name, size(i.Size))
 				return err
 			})
 		})
@@ -48,7 +48,7 @@ func newBackupGet(components Components) *cobra.Command {
 	return c
 }
 
-// fetch writes a backup into a file, all of it or nothing.
+// fetch downloads a backup to path. The file appears only when it is complete.
 func fetch(ctx context.Context, w *work, k converge.KeptBackup, path string) error {
 	file, err := renameio.NewPendingFile(path, renameio.WithTempDir(filepath.Dir(path)),
 		renameio.WithStaticPermissions(0o600))
@@ -65,7 +65,7 @@ func fetch(ctx context.Context, w *work, k converge.KeptBackup, path string) err
 	return file.CloseAtomicallyReplace()
 }
 
-// fetched downloads a backup into a temporary file, which exists while use runs.
+// withDownloadedBackup downloads a backup into a temporary file, which exists while use runs.
 func fetched(ctx context.Context, w *work, k converge.KeptBackup, use func(path string) error) error {
 	dir, err := os.MkdirTemp("", "kubewright-backup-")
 	if err != nil {
@@ -98,7 +98,7 @@ func tryIdentity(ctx context.Context, w *work, name, identity string) (i backup.
 		defer func() { _ = f.Close() }()
 		a, err := backup.Open(f, keys.Identities...)
 		if errors.As(err, &backup.KeyError{}) {
-			return fmt.Errorf("the key in %s does not open %s; these do: %v", identity, k.Name, k.Recipients)
+			return fmt.Errorf("the key in %s cannot decrypt backup %s, which is encrypted for these recipients: %v", identity, k.Name, k.Recipients)
 		}
 		if err != nil {
 			return err

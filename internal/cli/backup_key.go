@@ -16,10 +16,12 @@ import (
 func newBackupKey(components Components) *cobra.Command {
 	c := &cobra.Command{
 		Use: "key FILE", Short: "Create a key that decrypts backups", Args: cobra.ExactArgs(1),
-		Long: `Writes a new secret key to FILE, and prints its public part for backup.recipients in the cluster file. Store FILE outside the cluster: with it and a backup, you can restore the cluster
+		Long: `Writes a new secret key to FILE, and prints its public part for backup.recipients in the cluster
+file. Store FILE outside the cluster: with it and a backup, you can restore the cluster
 onto new machines when nothing else is left. Keys from age-keygen also work.
 
-If the cluster is running, its signer is recorded in FILE too: the public key that lets a restore without control planes refuse a forged backup. To add the signer to an existing file, for
+If the cluster is running, its signer is recorded in FILE too: the public key that lets a restore without control
+planes refuse a forged backup. To add the signer to an existing file, for
 example after the first apply, use --record-signer.`,
 		Example: "  kubewright backup key backup.key\n  kubewright backup key backup.key --record-signer",
 	}
@@ -44,7 +46,7 @@ example after the first apply, use --record-signer.`,
 				"Once the cluster is running, run %s.\n", ui.Printable(err.Error()), recordCommand(path))
 		}
 		fmt.Fprintf(c.ErrOrStderr(),
-			"%s has the secret key: store it outside the cluster. Add its public part to the cluster file:\n\n", path)
+			"%s contains the secret key: store it outside the cluster. Add the public key to the cluster file:\n\n", path)
 		_, err = fmt.Fprintf(c.OutOrStdout(), "backup:\n  recipients: [%s]\n", public)
 		return err
 	}
@@ -55,7 +57,7 @@ example after the first apply, use --record-signer.`,
 func createBackupKey(path string) (string, error) {
 	if _, err := os.Lstat(path); !errors.Is(err, os.ErrNotExist) {
 		return "", usageError{fmt.Errorf(
-			"%s is there already: a key that is lost makes backups useless, so none is replaced", path)}
+			"%s already exists and is not overwritten, because backups may depend on the key in it; choose another file name", path)}
 	}
 	key, err := pki.NewBackupKey()
 	if err != nil {

@@ -19,10 +19,14 @@ import (
 func newBackupOpen(components Components) *cobra.Command {
 	c := &cobra.Command{
 		Use: "open [NAME] [-- COMMAND...]", Short: "Browse a backup with kubectl",
-		Long: `Has a control plane start etcd and an API server from a backup, on its loopback alone, and leads a port of this workstation there. No controller runs and nothing leaves: what you change there
-is gone with it. With a command, KUBECONFIG leads that into the backup; otherwise a shell is started so. When it ends, all of it does.
+		Long: `Starts a temporary etcd and API server from a backup (default: the newest) on the loopback interface
+of a control plane node, and forwards a local port to that API server. It then runs COMMAND, or your shell, with
+KUBECONFIG pointing at the backup.
 
-A single object comes back with "kubewright backup recover".`,
+No controllers run, and the live cluster is not affected. When the command exits, the temporary servers stop and any
+changes are discarded.
+
+To restore a single object, use "kubewright backup recover".`,
 		Example: `  kubewright backup open
   kubewright backup open prod-20261220T130000Z-m1 -- kubectl get deployments -A`,
 	}
@@ -33,7 +37,7 @@ A single object comes back with "kubewright backup recover".`,
 			args, command = args[:at], args[at:]
 		}
 		if len(args) > 1 {
-			return usageError{fmt.Errorf("one backup can be open at a time; a command stands after --")}
+			return usageError{fmt.Errorf("expected at most one backup name; put the command after --")}
 		}
 		if len(command) == 0 {
 			shell := os.Getenv("SHELL")
@@ -71,7 +75,7 @@ func runInBackup(c *cobra.Command, name string, kubeconfig []byte, command []str
 	if err := writePrivate(path, kubeconfig); err != nil {
 		return err
 	}
-	fmt.Fprintf(c.ErrOrStderr(), "%s is open for %s: KUBECONFIG=%s\n", name, strings.Join(command, " "), path)
+	fmt.Fprintf(c.ErrOrStderr(), "Opened backup %s; running %s with KUBECONFIG=%s\n", name, strings.Join(command, " "), path)
 	return runWith(ctx, c, command, "KUBECONFIG="+path)
 }
 

@@ -17,8 +17,11 @@ func newBackupRecover(components Components) *cobra.Command {
 	c := &cobra.Command{
 		Use: "recover KIND/NAME", Short: "Restore one deleted object or namespace",
 		Args: cobra.ExactArgs(1),
-		Long: `Reads an object from a backup, the newest one by default, and makes it again in the cluster. Nothing that is there is changed. A namespace comes with all that was in it but what controllers
-re-create. A PersistentVolumeClaim asks for the volume that it had: whether that is still there depends on its storage.`,
+		Long: `Reads an object from a backup (default: the newest) and re-creates it in the cluster. Existing
+objects are never changed.
+
+A namespace is restored with its contents, except for objects that controllers re-create. A PersistentVolumeClaim
+requests its original volume; whether that volume still exists depends on your storage system.`,
 		Example: "  kubewright backup recover deployment/web --namespace shop\n" +
 			"  kubewright backup recover namespace/shop --from prod-20261220T130000Z-m1",
 	}
@@ -28,7 +31,7 @@ re-create. A PersistentVolumeClaim asks for the volume that it had: whether that
 	c.RunE = func(c *cobra.Command, args []string) error {
 		kind, name, ok := strings.Cut(args[0], "/")
 		if !ok || kind == "" || name == "" {
-			return usageError{errors.New("say kind and name, as in deployment/web")}
+			return usageError{errors.New("expected KIND/NAME, such as deployment/web")}
 		}
 		return withBackups(c, f, *file, "backup recover", func(w *work) error {
 			made, err := w.Recover(c.Context(), *from, backup.Wanted{Kind: strings.ToLower(kind), Name: name,
@@ -38,10 +41,10 @@ re-create. A PersistentVolumeClaim asks for the volume that it had: whether that
 			}
 			w.Close()
 			if err != nil {
-				fmt.Fprintln(c.ErrOrStderr(), "Not all came back:", ui.Printable(err.Error()))
+				fmt.Fprintln(c.ErrOrStderr(), "Some objects were not restored:", ui.Printable(err.Error()))
 			}
 			return f.answer(c, made, err == nil, func(out io.Writer) error {
-				_, err := fmt.Fprintf(out, "There again: %s.\n", strings.Join(made, ", "))
+				_, err := fmt.Fprintf(out, "Restored %s.\n", strings.Join(made, ", "))
 				return err
 			})
 		})

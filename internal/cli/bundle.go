@@ -13,7 +13,7 @@ import (
 	"github.com/kubewright/kubewright/internal/bundle/build"
 )
 
-// bundleFlags are common to all commands on bundles.
+// bundleFlags holds the flags shared by all bundle commands.
 type bundleFlags struct {
 	store, output string
 }
@@ -22,12 +22,12 @@ func newBundle() *cobra.Command {
 	f := &bundleFlags{}
 	c := &cobra.Command{
 		Use:   "bundle",
-		Short: "Build, download and move the software for nodes",
-		Long: `A bundle is all software of nodes for one version of Kubernetes and one platform: container images, binaries for hosts,
-and packages of the hosts' distribution. Clusters are built from bundles alone, so nodes need no internet.
+		Short: "Build, download and transfer node software",
+		Long: `A bundle contains all node software for one Kubernetes version and one platform: container images,
+binaries and operating system packages. Clusters are installed only from bundles, so nodes need no internet access.
 
-Bundles are kept in a store, a directory in the OCI image layout, which skopeo and others read, too.
-By default it is $XDG_DATA_HOME/kubewright/bundles, or ~/.local/share/kubewright/bundles.`,
+Bundles are kept in the bundle store, a directory in OCI image layout that tools such as skopeo can also read. The
+default is $XDG_DATA_HOME/kubewright/bundles, or ~/.local/share/kubewright/bundles.`,
 		Example: `  kubewright bundle build                    # newest Kubernetes, from source
   kubewright bundle pull                     # or from upstream's releases
   kubewright bundle list
@@ -47,15 +47,15 @@ By default it is $XDG_DATA_HOME/kubewright/bundles, or ~/.local/share/kubewright
 		},
 	}
 	p := c.PersistentFlags()
-	p.StringVar(&f.store, "store", defaultStore(), "directory that holds the bundles")
-	p.StringVarP(&f.output, "output", "o", "text", "text, or json on standard output")
+	p.StringVar(&f.store, "store", defaultStore(), "bundle store directory")
+	p.StringVarP(&f.output, "output", "o", "text", "output format: text or json")
 	c.AddCommand(newBundlePush(f))
 	c.AddCommand(newBundleBuild(f), newBundleList(f), newBundleShow(f), newBundleVerify(f), newBundleExport(f),
 		newBundlePull(f), newBundleImport(f), newBundlePrune(f), newBundleUnpack(f))
 	return c
 }
 
-// defaultStore is where the XDG Base Directory Specification has a user's data.
+// defaultStore returns the default bundle store directory, following the XDG Base Directory Specification.
 func defaultStore() string {
 	data := os.Getenv("XDG_DATA_HOME")
 	if home, err := os.UserHomeDir(); data == "" && err == nil {
@@ -67,7 +67,7 @@ func defaultStore() string {
 	return filepath.Join(data, "kubewright", "bundles")
 }
 
-// storeFlag is what a suggested command needs to reach the same store.
+// storeFlag returns the --store argument to append to a suggested command, or "" for the default store.
 func (f *bundleFlags) storeFlag() string {
 	if f.store == defaultStore() {
 		return ""
@@ -84,12 +84,12 @@ func (f *bundleFlags) open(c *cobra.Command) (*bundle.Store, error) {
 	return s, nil
 }
 
-// platformFlag adds the flag that tells bundles of one version apart.
+// platformFlag adds --platform, which selects among bundles of the same Kubernetes version.
 func platformFlag(c *cobra.Command, platform *string) {
-	c.Flags().StringVar(platform, "platform", "", "platform of the bundle, where there are several")
+	c.Flags().StringVar(platform, "platform", "", "platform of the bundle, if the store has several")
 }
 
-// version accepts a version of Kubernetes with and without the v.
+// withVersionPrefix adds the leading "v" to a Kubernetes version if it is missing.
 func version(s string) string {
 	if s == "" || strings.HasPrefix(s, "v") {
 		return s
@@ -97,8 +97,8 @@ func version(s string) string {
 	return "v" + s
 }
 
-// newestKubernetes is the version of a cluster that is to be: that of the newest bundle, or the newest that can be
-// built here; empty if there is neither. What is wrong with a store is said by the commands that need it.
+// newestKubernetes returns the Kubernetes version for a new cluster: the version of the newest bundle, or else the
+// newest version that can be built, or else "". It ignores store errors, which the commands that need the store report.
 func newestKubernetes(ctx context.Context) string {
 	if store, err := bundle.Open(defaultStore()); err == nil {
 		if list, _ := store.List(ctx); len(list) > 0 {

@@ -19,19 +19,19 @@ func newBundleBuild(f *bundleFlags) *cobra.Command {
 	var o build.Options
 	c := &cobra.Command{
 		Use:   "build",
-		Short: "Compile a bundle from upstream's source",
-		Long: `Compiles everything that runs on nodes from upstream's own Go modules, pinned by digest, and collects the packages that hosts
-need from this computer's own package sources. What is built, and why in that version, stands in the directory distro of
-Kubewright's source, which came with this program, too.
+		Short: "Build a bundle from upstream source code",
+		Long: `Compiles all node software from upstream's Go modules, pinned by digest, and downloads operating
+system packages from this machine's apt sources. The components and their versions are listed in the distro
+directory of Kubewright's source, a copy of which is built into this program.
 
-It needs Go, gcc, libseccomp, and Debian 12 with apt-utils for the packages; it names what is missing before it begins. The first
-build takes minutes and about 10 GB of caches. What has not changed is not built again, and an interrupted
-build goes on where it was. The same source, compilers and packages give the same digests.
+It requires Debian 12 with Go, gcc, libseccomp and apt-utils, and reports anything missing before it starts. The
+first build takes many minutes and about 10 GB of cache space. Unchanged components are not rebuilt, and an
+interrupted build resumes. The same source, compilers and packages produce the same digests.
 
-Packages are asked for once: --update-packages asks again, for what is newest then.
+Later builds reuse the packages of the first build. To get the newest packages, pass --update-packages.
 
-Calico is optional: --with calico adds it. Later builds of the same version of
-Kubernetes keep it, until --without calico removes it.`,
+Optional components (calico, cri-o, docker and registry) are added with --with. Later builds of the same Kubernetes
+version keep them until you pass --without.`,
 		Example: `  kubewright bundle build
   kubewright bundle build --kubernetes v1.36.4
   kubewright bundle build --with calico
@@ -58,18 +58,18 @@ Kubernetes keep it, until --without calico removes it.`,
 		},
 	}
 	p := c.Flags()
-	p.StringVar(&o.Kubernetes, "kubernetes", "", "version of Kubernetes (default the newest that distro declares)")
+	p.StringVar(&o.Kubernetes, "kubernetes", "", "Kubernetes version (default: the newest supported version)")
 	p.StringVar(&o.Platform, "platform", runtime.GOOS+"/"+runtime.GOARCH, "platform of the nodes")
 	p.StringVar(&o.Distro, "distro", defaultDistro(),
-		"the directory distro of Kubewright's source (default the clone's, or else that which came with this program)")
-	p.StringSliceVar(&o.With, "with", nil, "optional `components` to add: calico, docker, registry")
+		"distro directory of Kubewright's source (default: the one in the source checkout, or else the built-in copy)")
+	p.StringSliceVar(&o.With, "with", nil, "optional `components` to add: calico, cri-o, docker, registry")
 	p.StringSliceVar(&o.Without, "without", nil, "optional `components` to remove")
-	p.BoolVar(&o.UpdatePackages, "update-packages", false, "ask the package sources for the newest packages again")
+	p.BoolVar(&o.UpdatePackages, "update-packages", false, "download the newest operating system packages")
 	return c
 }
 
-// defaultDistro is the directory distro of the clone that this is run in, or that the program was built in; empty
-// outside of one.
+// defaultDistro returns the distro directory of the source checkout that the program runs in or was built in, or "" if
+// there is none.
 func defaultDistro() string {
 	places := []string{"distro"}
 	if program, err := os.Executable(); err == nil {
@@ -83,7 +83,7 @@ func defaultDistro() string {
 	return ""
 }
 
-// showBuilt says what was built, and where the time went.
+// showBuilt prints the build time of each rebuilt component, followed by a summary.
 func showBuilt(w io.Writer, r *build.Result, elapsed time.Duration, f *bundleFlags) error {
 	built := slices.DeleteFunc(slices.Clone(r.Built), func(b build.Built) bool { return b.Unchanged })
 	slices.SortFunc(built, func(a, b build.Built) int { return int(b.Elapsed - a.Elapsed) })
@@ -99,8 +99,7 @@ func showBuilt(w io.Writer, r *build.Result, elapsed time.Duration, f *bundleFla
 	}
 	_,
 		err := fmt.Fprintf(w,
-		"Kubernetes %s: %d parts, %s, %d of %d components built, in %s\n"+
-			"kubewright bundle show %s%s tells what is in it\n", r.Bundle.Name(), len(r.Bundle.Parts),
+		"Kubernetes %s: %d parts, %s, %d of %d components built, in %s\nTo list its contents, run: kubewright bundle show %s%s\n", r.Bundle.Name(), len(r.Bundle.Parts),
 		size(r.Bundle.Size), len(built), len(r.Built), round(elapsed), r.Bundle.Kubernetes, f.storeFlag())
 	return err
 }
@@ -112,7 +111,7 @@ func round(d time.Duration) time.Duration {
 	return d.Round(time.Second)
 }
 
-// buildProgress shows what a build is at.
+// buildProgress returns a callback that shows build progress on the status line.
 func buildProgress(line *statusLine) func(build.Progress) {
 	return func(p build.Progress) {
 		where := fmt.Sprintf("[%*d/%d] %s: ", len(fmt.Sprint(p.Total)), p.Number, p.Total, p.Component)

@@ -20,10 +20,11 @@ func newBundleExport(f *bundleFlags) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "export [VERSION…]",
 		Short: "Write bundles to a file, for an air-gapped site",
-		Long: `Writes bundles to one file: an OCI image layout as a tar archive, compressed with zstd. "bundle import" reads it; so do "ctr image
-import" and others. Without a version it is the newest bundle of the store. What several bundles share is in the file once.
+		Long: `Writes bundles to one file, a zstd-compressed tar archive in OCI image layout. "kubewright bundle
+import" reads it, as do tools such as "ctr image import". Without VERSION, it exports the newest bundle in the
+store.
 
-The file appears when it is complete.`,
+Content shared by several bundles is written once. The file appears only when it is complete.`,
 		Example: `  kubewright bundle export v1.37.3
   kubewright bundle export v1.36.8 v1.37.3 --file upgrade.tar.zst
   kubewright bundle export --file - | ssh site kubewright bundle import -`,
@@ -81,16 +82,17 @@ The file appears when it is complete.`,
 	return c
 }
 
-// exportTo lets write fill a file, which appears when it is complete, and returns its size in bytes; - is standard
-// output.
+// exportTo calls write to fill a file, and returns the file's size in bytes. The file appears only when it is complete.
+// The name "-" means standard output.
 func exportTo(file string, stdout io.Writer, write func(io.Writer) error) (int64, error) {
 	if file == "-" {
 		if out, ok := stdout.(*os.File); ok && term.IsTerminal(int(out.Fd())) {
-			return 0, usageError{errors.New("standard output is a terminal: redirect it, or name a file with --file")}
+			return 0, usageError{errors.New("standard output is a terminal: redirect it, or specify a file with --file")}
 		}
 		return 0, write(stdout)
 	}
-	// Beside the file, where whoever looks for a few hundred megabytes that a kill left finds them.
+	// Keep the temporary file next to the target. If the process is killed, the user can easily find the leftover,
+	// which may be hundreds of megabytes.
 	pending, err := renameio.NewPendingFile(file, renameio.WithTempDir(filepath.Dir(file)),
 		renameio.WithPermissions(0o644))
 	if err != nil {

@@ -7,8 +7,8 @@ import (
 	"testing"
 )
 
-// TestExportIsWrittenBeside has an export look at where it is written to: not in the directory for temporary files,
-// where nobody would find what a kill leaves.
+// TestExportIsWrittenBeside checks that an unfinished export is written next to its target. In the system's temporary
+// directory, the leftover of a killed export would be hard to find.
 func TestExportIsWrittenBeside(t *testing.T) {
 	dir, elsewhere := t.TempDir(), t.TempDir()
 	t.Setenv("TMPDIR", elsewhere)

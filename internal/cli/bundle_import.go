@@ -13,11 +13,13 @@ import (
 func newBundleImport(f *bundleFlags) *cobra.Command {
 	return &cobra.Command{
 		Use:   "import FILE",
-		Short: "Add the bundles of a file to the store",
-		Long: `Adds the bundles of a file that "bundle export" wrote. Everything is compared with its digest before it gets its place, and the bundles
-appear when all that they need is there. After an interruption, import it again: what is there already is not written again.
+		Short: "Import bundles from a file into the store",
+		Long: `Imports the bundles from a file written by "kubewright bundle export". All content is verified
+against its digest before it is stored, and a bundle appears only when it is complete. After an interruption, run
+the command again: content that is already stored is skipped.
 
-It prints the digest of each bundle, which is the one that "bundle export" printed if nobody changed the file on its way.`,
+It prints the digest of each bundle. To detect tampering, compare it with the digest that "kubewright bundle export"
+printed.`,
 		Example: "  kubewright bundle import kubewright-v1.37.3-linux-amd64.tar.zst\n" +
 			"  curl -sf https://files.example/v1.37.3.tar.zst | kubewright bundle import -",
 		Args: cobra.ExactArgs(1),
@@ -56,7 +58,7 @@ It prints the digest of each bundle, which is the one that "bundle export" print
 					b.Digest)
 				for _, old := range before {
 					if old.Name() == b.Name() && old.Digest != b.Digest {
-						fmt.Fprintf(c.OutOrStdout(), "  in place of %s\n", old.Digest)
+						fmt.Fprintf(c.OutOrStdout(), "  replaces %s\n", old.Digest)
 					}
 				}
 			}

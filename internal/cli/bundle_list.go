@@ -35,7 +35,7 @@ func newBundleList(f *bundleFlags) *cobra.Command {
 			}
 			if len(list) == 0 && damaged == nil {
 				fmt.Fprintf(c.ErrOrStderr(),
-					"The store %s holds no bundles: get one with \"kubewright bundle pull\", \"kubewright bundle build\" or "+
+					"No bundles in %s. Get one with \"kubewright bundle pull\", \"kubewright bundle build\" or "+
 						"\"kubewright bundle import\".\n", store.Dir())
 				return nil
 			}

@@ -15,11 +15,12 @@ func newBundlePrune(f *bundleFlags) *cobra.Command {
 	var yes, dryRun bool
 	c := &cobra.Command{
 		Use:   "prune [VERSION…]",
-		Short: "Remove unused data and the bundles that you name",
-		Long: `Removes from the store what no bundle needs: parts of bundles that were replaced, finished parts of builds that were never completed,
-and what interrupted commands left. Bundles that are named go, too, with all that no other bundle needs.
+		Short: "Remove unused data, and optionally bundles, from the store",
+		Long: `Removes data that no bundle uses: parts of replaced bundles, parts of unfinished builds, and files
+left by interrupted commands. With VERSION, it also removes that bundle and any data that only that bundle uses.
 
-It shows what it would remove, and asks. It waits until no other command adds to the store.`,
+It shows what it will remove and asks for confirmation. If another command is writing to the store, it waits for
+that command to finish.`,
 		Example: "  kubewright bundle prune\n  kubewright bundle prune v1.36.4\n  kubewright bundle prune --dry-run",
 		RunE: func(c *cobra.Command, versions []string) error {
 			store, err := f.open(c)
@@ -41,9 +42,9 @@ It shows what it would remove, and asks. It waits until no other command adds to
 				if err := f.showUnneeded(c.ErrOrStderr(), found, "will be removed"); err != nil {
 					return err
 				}
-				err := ask(c, "Remove it?", errors.New("nothing was removed"))
+				err := ask(c, "Remove this data?", errors.New("nothing was removed"))
 				if errors.Is(err, errNonInteractive) {
-					return usageError{fmt.Errorf("%w: say --yes, or --dry-run to see what it would do", err)}
+					return usageError{fmt.Errorf("%w: pass --yes, or --dry-run to preview", err)}
 				}
 				if err != nil {
 					return err
@@ -57,8 +58,8 @@ It shows what it would remove, and asks. It waits until no other command adds to
 		},
 	}
 	platformFlag(c, &platform)
-	c.Flags().BoolVar(&yes, "yes", false, "remove without asking")
-	c.Flags().BoolVar(&dryRun, "dry-run", false, "show what would be removed, and stop")
+	c.Flags().BoolVar(&yes, "yes", false, "do not ask for confirmation")
+	c.Flags().BoolVar(&dryRun, "dry-run", false, "only show what would be removed")
 	return c
 }
 
@@ -67,14 +68,14 @@ func (f *bundleFlags) showUnneeded(w io.Writer, u *bundle.Unneeded, what string)
 		return writeJSON(w, u)
 	}
 	if u.Empty() {
-		_, err := fmt.Fprintln(w, "All that is in the store is needed.")
+		_, err := fmt.Fprintln(w, "Nothing to remove.")
 		return err
 	}
 	for _, b := range u.Bundles {
-		fmt.Fprintf(w, "the bundle %s\n", b)
+		fmt.Fprintf(w, "bundle %s\n", b)
 	}
 	for _, n := range u.Notes {
-		fmt.Fprintf(w, "built, but in no bundle that stays: %s\n", n)
+		fmt.Fprintf(w, "unused build output: %s\n", n)
 	}
 	if u.Left > 0 {
 		fmt.Fprintf(w, "left by interrupted commands: %s\n", count(u.Left, "file"))

@@ -17,19 +17,18 @@ func newBundlePull(f *bundleFlags) *cobra.Command {
 	o := pull.Options{Program: "/proc/self/exe"}
 	c := &cobra.Command{
 		Use:   "pull",
-		Short: "Download upstream's releases into a bundle",
-		Long: `Downloads the binaries and images that upstream releases, verifies their
-checksums and the signatures that upstream makes, and says what was verified of
-each part. It needs no Go and no compiler. An interrupted pull resumes.
+		Short: "Download upstream releases into a bundle",
+		Long: `Downloads upstream's released binaries and images, verifies their checksums and any upstream
+signatures, and reports what was verified for each part. It does not need Go or a compiler. An interrupted pull
+resumes.
 
-The origins are dl.k8s.io, github.com, registry.k8s.io, ghcr.io and, for Calico,
-docker.io. HTTPS_PROXY, HTTP_PROXY and NO_PROXY apply.
+It downloads from these origins: dl.k8s.io, github.com, registry.k8s.io, ghcr.io and, for Calico, docker.io. It
+honors HTTPS_PROXY, HTTP_PROXY and NO_PROXY.
 
-Host images and packages are collected by apt, which needs Debian 12 with
-apt-utils. Elsewhere, --packages-from takes them from an imported bundle.
+Operating system packages and host images are collected with apt, which requires Debian 12 with apt-utils. On other
+systems, use --packages-from to take them from an imported bundle.
 
-It replaces the store's bundle of the same version, and keeps the optional
-components of that.`,
+The new bundle replaces any stored bundle of the same version, and keeps that bundle's optional components.`,
 		Example: `  kubewright bundle pull
   kubewright bundle pull --kubernetes v1.36.8 --with calico
   kubewright bundle pull --mirror registry.k8s.io=https://harbor.example/k8s`,
@@ -59,33 +58,32 @@ components of that.`,
 		},
 	}
 	p := c.Flags()
-	p.StringVar(&o.Kubernetes, "kubernetes", "", "version of Kubernetes (default the newest that distro declares)")
-	// Not the clone's by default: the current directory must not decide whose signatures count.
-	p.StringVar(&o.Distro, "distro", "", "a directory distro in the place of that which came with this program")
+	p.StringVar(&o.Kubernetes, "kubernetes", "", "Kubernetes version (default: the newest supported version)")
+	// Do not default to the source checkout: the current directory must not decide which signers are trusted.
+	p.StringVar(&o.Distro, "distro", "", "distro directory to use instead of the built-in one")
 	p.StringSliceVar(&o.With, "with", nil, "optional `components` to add: calico, registry")
 	p.StringSliceVar(&o.Without, "without", nil, "optional `components` to remove")
-	p.StringArrayVar(&o.Mirrors, "mirror", nil, "`ORIGIN=URL` to ask in the place of an origin; one for each")
-	p.StringVar(&o.CAFile, "ca-file", "", "PEM `file` with CAs of mirrors or the proxy, besides the system's")
-	p.StringVar(&o.TrustedRoot, "trusted-root", "", "Sigstore trusted root `file` in the place of the built-in one")
-	p.StringVar(&o.Keyring, "keyring", "", "`file` with runc's OpenPGP keys in the place of the built-in ones")
-	p.DurationVar(&o.Stall, "stall-timeout", 30*time.Second, "how long a server may send nothing")
+	p.StringArrayVar(&o.Mirrors, "mirror", nil, "mirror for an origin, as `ORIGIN=URL`; repeat for each origin")
+	p.StringVar(&o.CAFile, "ca-file", "", "PEM `file` with additional CAs to trust for mirrors or the proxy")
+	p.StringVar(&o.TrustedRoot, "trusted-root", "", "Sigstore trusted root `file` to use instead of the built-in one")
+	p.StringVar(&o.Keyring, "keyring", "", "`file` with runc's OpenPGP keys to use instead of the built-in ones")
+	p.DurationVar(&o.Stall, "stall-timeout", 30*time.Second, "how long to wait for a server that sends no data")
 	p.StringVar(&o.PackagesFrom, "packages-from", "", "take packages and host images from the bundle of this `version`")
-	p.BoolVar(&o.UpdatePackages, "update-packages", false, "ask the package sources for the newest packages again")
+	p.BoolVar(&o.UpdatePackages, "update-packages", false, "download the newest operating system packages")
 	return c
 }
 
 func showPulled(w io.Writer, r *pull.Result, elapsed time.Duration) error {
 	showVerified(w, r.Bundle)
 	if r.Replaced != "" {
-		fmt.Fprintf(w, "\nIt replaces the bundle %.19s. \"kubewright plan\" shows what that\n"+
-			"restarts in a running cluster.\n", r.Replaced)
+		fmt.Fprintf(w, "\nReplaced bundle %.19s. Run \"kubewright plan\" to see what\nthis restarts in a running cluster.\n", r.Replaced)
 	}
 	_, err := fmt.Fprintf(w, "\nKubernetes %s: %d parts, %s, %s downloaded, in %s\n", r.Bundle.Name(),
 		len(r.Bundle.Parts), size(r.Bundle.Size), size(r.Downloaded), round(elapsed))
 	return err
 }
 
-// showVerified lists the parts of a pulled bundle under what was verified of them.
+// showVerified lists the parts of a pulled bundle, grouped by how they were verified.
 func showVerified(w io.Writer, b *bundle.Bundle) {
 	parts := map[string]string{}
 	for _, p := range b.Parts {

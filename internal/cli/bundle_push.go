@@ -16,7 +16,7 @@ import (
 	"github.com/kubewright/kubewright/internal/registry/push"
 )
 
-// pushFlags are those of "bundle push".
+// pushFlags holds the flags of "bundle push".
 type pushFlags struct {
 	*bundleFlags
 	hosts                                  clusterFlags
@@ -29,15 +29,15 @@ func newBundlePush(common *bundleFlags) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "push [HOST/PROJECT]",
 		Short: "Copy the images of a bundle to a registry",
-		Long: `Copies the images of a bundle to a registry, so that nodes can pull one that they lost. What is there
-already is not sent again.
+		Long: `Copies the images of a bundle to a registry, so that a node can pull an image again if it loses its
+local copy. Content that the registry already has is skipped.
 
-Without an argument they go to the cluster's own registry, as the first of registry.users in the cluster file. Its CA
-is read from a control plane, over SSH.
+Without an argument, it pushes to the cluster's own registry, logging in as the first of registry.users in the
+cluster file. It reads the registry's CA from a control plane node over SSH.
 
-With HOST/PROJECT they go to another registry, such as Harbor, with the login that "docker login" saved. The project
-has to exist. The command prints the lines of the cluster file that make it a mirror. For a registry without TLS, write
-http://HOST/PROJECT.`,
+With HOST/PROJECT, it pushes to another registry, such as Harbor, using the credentials saved by "docker login". The
+project must already exist. It then prints the cluster file settings that make this registry a mirror. For a
+registry without TLS, use http://HOST/PROJECT.`,
 		Example: "  kubewright bundle push --save-ca ca.crt\n" +
 			"  kubewright bundle push harbor.example.com/kubernetes --ca harbor.crt\n" +
 			"  kubewright bundle push 192.0.2.7/k8s --username ci --password-stdin",
@@ -47,11 +47,11 @@ http://HOST/PROJECT.`,
 	p := c.Flags()
 	p.StringVarP(&f.file, "file", "f", clusterFile, "cluster file")
 	p.StringVar(&f.kubernetes, "kubernetes", "",
-		"version of the bundle; what the cluster file says, or the newest in the store by default")
+		"Kubernetes version of the bundle (default: from the cluster file, or else the newest in the store)")
 	p.StringVar(&f.saveCA, "save-ca", "", "write the CA of the cluster's registry to this `file`")
-	p.StringVar(&f.ca, "ca", "", "`file` with the CA of HOST")
-	p.StringVar(&f.username, "username", "", "user to log in to HOST as")
-	p.BoolVar(&f.passwordStdin, "password-stdin", false, "read that user's password from standard input")
+	p.StringVar(&f.ca, "ca", "", "`file` with the CA certificate of HOST")
+	p.StringVar(&f.username, "username", "", "user name for HOST")
+	p.BoolVar(&f.passwordStdin, "password-stdin", false, "read the password for --username from standard input")
 	f.hosts.addHosts(c)
 	return c
 }
@@ -80,13 +80,12 @@ func (f *pushFlags) run(c *cobra.Command, args []string) error {
 	})
 	switch {
 	case err != nil && len(args) == 0:
-		return fmt.Errorf("%w\nThis workstation has to reach %s, and the cluster file has to be applied: see "+
-			"\"kubewright status\"", err, to.Host)
+		return fmt.Errorf("%w\nCheck that this workstation can reach %s and that the cluster file has been "+
+			"applied; see \"kubewright status\"", err, to.Host)
 	case push.Denied(err):
-		return fmt.Errorf("%w\nCheck that the project exists, and log in: \"docker login %s\", or --username and "+
-			"--password-stdin", err, to.Host)
+		return fmt.Errorf("%w\nCheck that the project exists, and log in with \"docker login %s\" or with --username and --password-stdin", err, to.Host)
 	case errors.As(err, &x509.UnknownAuthorityError{}):
-		return fmt.Errorf("%w\nName the registry's CA with --ca", err)
+		return fmt.Errorf("%w\nPass the registry's CA certificate with --ca", err)
 	case err != nil:
 		return err
 	case f.output == "json":
@@ -96,10 +95,10 @@ func (f *pushFlags) run(c *cobra.Command, args []string) error {
 	return nil
 }
 
-// ownRegistry is that of the cluster file.
+// ownRegistry returns the cluster's own registry as the push target.
 func (f *pushFlags) ownRegistry(c *cobra.Command, _ []string) (to push.Target, err error) {
 	if f.ca+f.username != "" || f.passwordStdin {
-		return to, usageError{errors.New("--ca, --username and --password-stdin need HOST/PROJECT")}
+		return to, usageError{errors.New("--ca, --username and --password-stdin require HOST/PROJECT")}
 	}
 	in, err := readInput(c, []string{f.file}, false)
 	if err != nil {
@@ -110,8 +109,8 @@ func (f *pushFlags) ownRegistry(c *cobra.Command, _ []string) (to push.Target, e
 		return to, err
 	}
 	if !spec.HasRegistry() {
-		return to, usageError{fmt.Errorf("no host in %s has the role registry: add one, or name another registry: "+
-			"\"kubewright bundle push HOST/PROJECT\"", in.name)}
+		return to, usageError{fmt.Errorf("no host in %s has the registry role: add one, or push to another "+
+			"registry with \"kubewright bundle push HOST/PROJECT\"", in.name)}
 	}
 	w, err := f.hosts.open(c, in, "bundle push")
 	if err != nil {
@@ -131,28 +130,28 @@ func (f *pushFlags) ownRegistry(c *cobra.Command, _ []string) (to push.Target, e
 		}
 		return to, err
 	}
-	return to, errors.New("no reachable control plane has the cluster's CA: run \"kubewright apply\" first")
+	return to, errors.New("no reachable control plane node has the cluster's CA: run \"kubewright apply\" first")
 }
 
-// otherRegistry is that of the command line.
+// otherRegistry returns the push target given on the command line.
 func (f *pushFlags) otherRegistry(c *cobra.Command, args []string) (push.Target, error) {
 	to, err := push.ParseTarget(args[0])
 	switch {
 	case strings.HasSuffix(args[0], ".yaml") || strings.HasSuffix(args[0], ".yml"):
-		return to, usageError{errors.New("expected HOST/PROJECT: name a cluster file with --file")}
+		return to, usageError{errors.New("expected HOST/PROJECT: pass a cluster file with --file")}
 	case err != nil:
 		return to, usageError{err}
 	case c.Flags().Changed("file") || f.saveCA != "":
-		return to, usageError{errors.New("--file and --save-ca are for the cluster's registry: leave out HOST/PROJECT")}
+		return to, usageError{errors.New("--file and --save-ca apply only to the cluster's own registry: omit HOST/PROJECT")}
 	case f.passwordStdin != (f.username != ""):
-		return to, usageError{errors.New("--username and --password-stdin need each other")}
+		return to, usageError{errors.New("--username and --password-stdin must be used together")}
 	}
 	if f.ca != "" {
 		if to.CAs, err = os.ReadFile(f.ca); err != nil {
 			return to, usageError{fmt.Errorf("--ca: %w", err)}
 		}
 		if !x509.NewCertPool().AppendCertsFromPEM(to.CAs) {
-			return to, usageError{fmt.Errorf("--ca: %s holds no certificate in PEM form", f.ca)}
+			return to, usageError{fmt.Errorf("--ca: %s contains no PEM certificate", f.ca)}
 		}
 	}
 	if !f.passwordStdin {
@@ -167,7 +166,7 @@ func (f *pushFlags) otherRegistry(c *cobra.Command, args []string) (push.Target,
 }
 
 func (f *pushFlags) howToPush(w io.Writer, to push.Target, images []push.Image) {
-	fmt.Fprintf(w, "%s has the bundle's %d images. To push your own:\n\n", to.Host, len(images))
+	fmt.Fprintf(w, "%s now has the bundle's %d images. To push your own images:\n\n", to.Host, len(images))
 	if f.saveCA == "" {
 		fmt.Fprintf(w, "  kubewright bundle push --file %s --save-ca ca.crt%s\n", f.file,
 			f.storeFlag())

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// Another registry needs no cluster file. The store is empty, so nothing is sent.
+// Pushing to another registry needs no cluster file. The store is empty, so nothing is sent.
 func TestPushToAnotherRegistry(t *testing.T) {
 	t.Chdir(t.TempDir())
 	t.Setenv("HOME", t.TempDir())

@@ -17,9 +17,10 @@ func newBundleShow(f *bundleFlags) *cobra.Command {
 	var packages bool
 	c := &cobra.Command{
 		Use:   "show [VERSION]",
-		Short: "Show what is in a bundle",
-		Long: `Shows each part of a bundle: images, binaries for hosts, and packages for hosts, with versions, sizes, licences and where they
-come from. Without a version it is the newest bundle of the store. With --output json it shows every blob and why each version was chosen.`,
+		Short: "Show the contents of a bundle",
+		Long: `Lists the container images, binaries and operating system packages in a bundle, with their
+versions, sizes, licenses and sources. Without VERSION, it shows the newest bundle in the store. With --output json,
+it also lists every blob and the reason for each version.`,
 		Example: "  kubewright bundle show v1.37.3\n  kubewright bundle show v1.37.3 --output json",
 		Args:    cobra.MaximumNArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
@@ -38,18 +39,18 @@ come from. Without a version it is the newest bundle of the store. With --output
 		},
 	}
 	platformFlag(c, &platform)
-	c.Flags().BoolVar(&packages, "packages", false, "list the packages, too")
+	c.Flags().BoolVar(&packages, "packages", false, "also list individual packages")
 	return c
 }
 
-// findBundle finds the bundle that is named, or the newest.
+// findBundle returns the bundle whose version is given in args, or else the newest bundle.
 func findBundle(ctx context.Context, store *bundle.Store, args []string, platform string) (*bundle.Bundle, error) {
 	if len(args) > 0 {
 		return store.Find(ctx, version(args[0]), platform)
 	}
 	list, err := store.List(ctx)
 	if err != nil {
-		return nil, err // or an older one would be taken for the newest
+		return nil, err // a partial list could make an older bundle look newest
 	}
 	for _, b := range list {
 		if platform == "" || b.Platform == platform {
@@ -101,12 +102,12 @@ func showBundle(w io.Writer, b *bundle.Bundle, packages bool) error {
 	}
 	showVerified(w, b)
 	_, err := fmt.Fprintln(w,
-		"\nParts share what is equal, so sizes add up to more than the bundle's. --packages lists packages, --output "+
-			"json everything.")
+		"\nParts share content, so their sizes add up to more than the bundle's size. Use --packages to list "+
+			"packages, or --output json for all details.")
 	return err
 }
 
-// table prints rows under a header of words.
+// table prints rows under a header. Spaces in header separate the columns, and hyphens are printed as spaces.
 func table(w io.Writer, header string, rows [][]string) error {
 	if len(rows) == 0 {
 		return nil

@@ -13,9 +13,12 @@ func newBundleUnpack(f *bundleFlags) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "unpack VERSION programs|packages DIR",
 		Short: "Extract binaries or packages into a directory",
-		Long: `Puts the binaries for hosts below a directory that stands for a host's root directory, or the packages as a repository that a host's
-package manager can use by itself (see var/lib/kubewright/packages/apt.conf below it). Clusters don't need it; it is for looking inside
-and for what Kubewright does not manage. For images, use any program that reads OCI image layouts.`,
+		Long: `Extracts a bundle's binaries (programs) or packages into DIR, which is treated as a host's root
+directory. Packages are written as a repository that the package manager can use directly; see
+DIR/var/lib/kubewright/packages/apt.conf.
+
+Installing a cluster does not require this command. Use it to inspect a bundle, or for machines that Kubewright does
+not manage. To extract images, use any tool that reads OCI image layouts.`,
 		Example: `  kubewright bundle unpack v1.37.3 programs /tmp/root
   /tmp/root/usr/local/bin/kubectl version --client
   kubewright bundle unpack v1.37.3 packages /`,

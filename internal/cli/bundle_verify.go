@@ -10,8 +10,11 @@ func newBundleVerify(f *bundleFlags) *cobra.Command {
 	return &cobra.Command{
 		Use:   "verify",
 		Short: "Verify the digests of everything in the store",
-		Long: `Reads every blob of every bundle and compares it with its digest. Each one that is missing or damaged is named, with what cannot be used
-because of it. Exits with 1 if there are any. It changes nothing; "bundle build", "bundle pull" and "bundle import" repair what they find damaged.`,
+		Long: `Verifies every blob of every bundle against its digest. It lists each missing or damaged blob and the
+parts that need it, and exits with 1 if there are any.
+
+It changes nothing. To repair the store, run "kubewright bundle build", "kubewright bundle pull" or "kubewright
+bundle import".`,
 		Example: "  kubewright bundle verify",
 		Args:    cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
@@ -40,7 +43,7 @@ because of it. Exits with 1 if there are any. It changes nothing; "bundle build"
 			}
 			if len(v.Faults) > 0 {
 				return fmt.Errorf(
-					"%s of the store %s missing or damaged: build or import the bundles again, which repairs them",
+					"%s missing or damaged in store %s: to repair it, build or import the bundles again",
 					count(len(v.Faults), "blob"), store.Dir())
 			}
 			return nil
@@ -48,7 +51,7 @@ because of it. Exits with 1 if there are any. It changes nothing; "bundle build"
 	}
 }
 
-// count is a number of things.
+// count formats a number with a singular or plural noun, such as "1 host" or "2 hosts".
 func count(n int, thing string) string {
 	if n == 1 {
 		return "1 " + thing

@@ -24,12 +24,14 @@ func newCertificates(components Components) *cobra.Command {
 		Use:     "certificates [FILE]",
 		Aliases: []string{"certs"},
 		Short:   "List keys and certificates; rotate CAs and keys",
-		Long: `Lists the keys of a cluster, and the certificates on its hosts by who signed them. Certificates that are
-alike share a row, with the earliest expiry. FILE is cluster.yaml by default.
+		Long: `Lists the cluster's keys, and the certificates on its hosts grouped by issuer. Certificates with the
+same issuer and purpose share a row, which shows the earliest expiry date. FILE is the cluster file (default
+cluster.yaml).
 
-Kubelets renew their certificates, a timer on each host renews the others, and CAs are rotated.
+Kubelets renew their own certificates, and a timer on each host renews the others. To replace a CA, use "kubewright
+certificates rotate".
 
-Exits with 1 if a certificate is expired or unreadable, or a host is unreachable.`,
+Exits with 1 if a certificate is expired or unreadable, or if a host is unreachable.`,
 		Example: "  kubewright certificates\n  kubewright certificates prod.yaml --host cp1\n" +
 			"  kubewright certificates rotate --ca kubernetes",
 		Args: cobra.MaximumNArgs(1),
@@ -38,7 +40,7 @@ Exits with 1 if a certificate is expired or unreadable, or a host is unreachable
 			if err != nil {
 				return err
 			}
-			f.planes = f.only != "" // they know the keys
+			f.planes = f.only != "" // the key status comes from control plane nodes
 			w, err := f.open(c, in, "certificates")
 			if err != nil {
 				return err
@@ -57,7 +59,7 @@ Exits with 1 if a certificate is expired or unreadable, or a host is unreachable
 	}
 	f.addOutput(c, "o")
 	f.addHosts(c)
-	c.Flags().StringVar(&f.only, "host", "", "list the certificates of this host alone")
+	c.Flags().StringVar(&f.only, "host", "", "list only the certificates of this host")
 	c.AddCommand(newCertificatesRotate(components), newCertificatesDistrust(components),
 		newCertificatesForget(components))
 	return c
@@ -65,7 +67,7 @@ Exits with 1 if a certificate is expired or unreadable, or a host is unreachable
 
 func keyTable(list converge.CertificateList) string {
 	if list.NoKeys != "" {
-		return paragraph("The keys are unknown: " + list.NoKeys)
+		return paragraph("Cannot read the key status: " + list.NoKeys)
 	}
 	const row = "%-16s  %-10v  %s\n"
 	text := fmt.Sprintf(row, "KEY", "GENERATION", "STAGE")
@@ -84,13 +86,14 @@ func keyTable(list converge.CertificateList) string {
 	return text
 }
 
-// certificateRow stands for certificates that are alike; it is the one that expires first.
+// certificateRow is a table row for certificates with the same issuer and purpose. It embeds the one that expires
+// first.
 type certificateRow struct {
 	converge.ListedCertificate
 	hosts map[string]bool
 }
 
-// certificateRows are ordered by signer, CAs before what they signed.
+// certificateRows groups readable certificates into rows, sorted by issuer. For each issuer, CAs come first.
 func certificateRows(all []converge.ListedCertificate) []certificateRow {
 	rows := map[[5]string]certificateRow{}
 	for _, c := range all {
@@ -119,7 +122,7 @@ func certificateRows(all []converge.ListedCertificate) []certificateRow {
 	return list
 }
 
-// certificateName is a short name of a file: "etcd/peer", "admin.conf", "kubelet-client".
+// certificateName returns a short name for a certificate file, such as "etcd/peer", "admin.conf" or "kubelet-client".
 func certificateName(file string) string {
 	if name, ok := strings.CutPrefix(file, credential.PKIDir+"/"); ok {
 		return strings.TrimSuffix(name, ".crt")
@@ -140,7 +143,7 @@ func certificateTable(list converge.CertificateList) string {
 			last = signer
 		}
 		name := certificateName(r.Path)
-		if r.CA && r.KeyID != r.IssuerKeyID { // an intermediate, which heads rows of its own
+		if r.CA && r.KeyID != r.IssuerKeyID { // an intermediate CA, which is also listed as an issuer
 			name += keyHint(r.KeyID)
 		}
 		fmt.Fprintf(&b, row, "  "+ui.Cut(name, 30), len(r.hosts), r.Until.Format(time.DateOnly), orDash(r.UsedBy),
@@ -149,7 +152,7 @@ func certificateTable(list converge.CertificateList) string {
 	return b.String()
 }
 
-// keyHint tells CAs of one name apart.
+// keyHint returns a short key ID that distinguishes CAs with the same name.
 func keyHint(id string) string {
 	if id == "" {
 		return ""
@@ -157,16 +160,16 @@ func keyHint(id string) string {
 	return fmt.Sprintf(" (key %.8s)", id)
 }
 
-// certificateProblems has a paragraph for each problem, however many hosts have it.
+// certificateProblems returns one paragraph for each distinct problem, listing the affected hosts.
 func certificateProblems(list converge.CertificateList) string {
 	on := map[string][]string{}
 	for _, c := range list.Certificates {
 		var problem string
 		switch {
 		case c.State != converge.Healthy:
-			problem = "Error: " + c.Path + ": " + cmp.Or(c.Problem, "it is expired")
+			problem = "Error: " + c.Path + ": " + cmp.Or(c.Problem, "expired")
 		case c.Near:
-			problem = "Warning: " + c.Path + ": it expires soon"
+			problem = "Warning: " + c.Path + ": expires soon"
 		default:
 			continue
 		}
@@ -176,21 +179,21 @@ func certificateProblems(list converge.CertificateList) string {
 	for _, problem := range slices.Sorted(maps.Keys(on)) {
 		text += paragraph(problem + ", on " + fewNames(slices.Compact(on[problem])))
 	}
-	const reasons = 5 // each has its own, with its address
+	const reasons = 5 // each reason includes an address, so they cannot be merged
 	unknown := slices.Sorted(maps.Keys(list.Unknown))
 	for _, host := range unknown[:min(reasons, len(unknown))] {
-		text += paragraph("Error: the certificates of " + host + " are unknown: " + list.Unknown[host])
+		text += paragraph("Error: cannot read the certificates of " + host + ": " + list.Unknown[host])
 	}
 	if len(unknown) > reasons {
-		text += paragraph("Error: so are those of " + fewNames(unknown[reasons:]))
+		text += paragraph("Error: also cannot read the certificates of " + fewNames(unknown[reasons:]))
 	}
 	if text == "" {
 		return ""
 	}
-	return "\n" + text + "\"kubewright status\" says what to do.\n"
+	return "\n" + text + "Run \"kubewright status\" for suggested fixes.\n"
 }
 
-// paragraph is a text within 80 columns, with further lines indented.
+// paragraph wraps text at 80 columns and indents the continuation lines.
 func paragraph(text string) string {
 	return strings.ReplaceAll(folded(text, helpColumns-2), "\n", "\n  ") + "\n"
 }

@@ -14,8 +14,9 @@ func newCertificatesDistrust(components Components) *cobra.Command {
 	return k.command(components, &cobra.Command{
 		Use:   "distrust",
 		Short: "Block the old key of a rotation in progress",
-		Long: `Sets "distrust" of a key in the cluster file, and shows the plan. Once that is applied, the rotation in
-progress blocks the old key: certificates and tokens that it signed stop working. No new key is made.`,
+		Long: `Sets the "distrust" field of a key in the cluster file and shows the plan. Once you apply it, the
+rotation in progress blocks the old key: certificates and tokens signed by that key stop working. No new key is
+created.`,
 		Example: "  kubewright certificates distrust --ca kubernetes\n" +
 			"  kubewright certificates distrust --service-accounts --apply",
 	})

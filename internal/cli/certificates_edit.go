@@ -13,16 +13,17 @@ import (
 	"github.com/kubewright/kubewright/internal/rotation"
 )
 
-// keyEdit is a command that changes what the cluster file says of keys, by what the cluster has.
+// keyEdit implements the commands that edit key settings in the cluster file, based on the keys' current state in the
+// cluster.
 type keyEdit struct {
-	// offered are the keys that can be chosen.
+	// offered lists the keys that the user can select.
 	offered []rotation.Name
-	// want is what the file shall say of a key at least, and what the user should know.
+	// want returns the minimum values that the file must have for a key, and notes for the user.
 	want func(file v1alpha1.Authority, has converge.KeyStatus) (v1alpha1.Authority, []string, error)
 	all  bool
 }
 
-// command gives a command its flags and its work.
+// command adds the flags and the run function to c, and returns c.
 func (k *keyEdit) command(components Components, c *cobra.Command) *cobra.Command {
 	e := newNodeEdit(components, c.Flags().StringP("file", "f", clusterFile, "cluster file"))
 	e.plans = true
@@ -43,7 +44,7 @@ func (k *keyEdit) command(components Components, c *cobra.Command) *cobra.Comman
 			keys, err := w.KnownKeys()
 			w.Close()
 			if err != nil {
-				return nil, fmt.Errorf("%s is left as it is: %w", in.name, err)
+				return nil, fmt.Errorf("%s was not changed: %w", in.name, err)
 			}
 			content, notes, err := k.change(in, names, keys)
 			if err != nil {
@@ -58,7 +59,7 @@ func (k *keyEdit) command(components Components, c *cobra.Command) *cobra.Comman
 	return c
 }
 
-// addChoice adds the flags that choose keys, and returns what reads them.
+// addChoice adds the flags that select keys, and returns a function that reads the selection.
 func (k *keyEdit) addChoice(c *cobra.Command) func() ([]rotation.Name, error) {
 	var cas, flags []string
 	others := map[rotation.Name]*bool{}
@@ -69,8 +70,8 @@ func (k *keyEdit) addChoice(c *cobra.Command) func() ([]rotation.Name, error) {
 			others[name] = c.Flags().Bool(string(name), false, name.Title())
 		}
 	}
-	named := c.Flags().StringSlice("ca", nil, "a CA: "+strings.Join(cas, ", ")+"; may be repeated")
-	_ = c.RegisterFlagCompletionFunc("ca", offer(true, only(cas...))) // the flag is there
+	named := c.Flags().StringSlice("ca", nil, "CA to select: "+strings.Join(cas, ", ")+"; may be repeated")
+	_ = c.RegisterFlagCompletionFunc("ca", offer(true, only(cas...))) // cannot fail: the flag exists
 	return func() (names []rotation.Name, _ error) {
 		for _, ca := range *named {
 			if !slices.Contains(cas, ca) {
@@ -83,13 +84,13 @@ func (k *keyEdit) addChoice(c *cobra.Command) func() ([]rotation.Name, error) {
 			}
 		}
 		if len(names) == 0 && !k.all {
-			return nil, fmt.Errorf("name a key: %s", strings.Join(flags, ", "))
+			return nil, fmt.Errorf("select a key with one of: %s", strings.Join(flags, ", "))
 		}
 		return names, nil
 	}
 }
 
-// change is the file with what is wanted of the keys. It lowers no number.
+// change returns the cluster file updated for the selected keys, and notes for the user. It never decreases a value.
 func (k *keyEdit) change(in input, names []rotation.Name, keys []converge.KeyStatus) ([]byte, []string, error) {
 	spec, err := v1alpha1.Parse(in.name, in.content)
 	if err != nil {
@@ -117,7 +118,7 @@ func (k *keyEdit) change(in input, names []rotation.Name, keys []converge.KeySta
 			field     string
 			was, want int
 		}{
-			{".generation", was.Generation, want.Generation}, // first: the others must be below it
+			{".generation", was.Generation, want.Generation}, // set first: the other fields must be lower
 			{".distrust", was.Distrust, want.Distrust}, {".forget", was.Forget, want.Forget},
 		} {
 			if f.want <= f.was {
@@ -131,7 +132,7 @@ func (k *keyEdit) change(in input, names []rotation.Name, keys []converge.KeySta
 	return in.content, notes, nil
 }
 
-// keyInFile is what a cluster file says of a key, in the form that has all fields.
+// keyInFile returns a key's settings from the cluster file as an Authority, the type that has all the fields.
 func keyInFile(spec *v1alpha1.Cluster, name rotation.Name) v1alpha1.Authority {
 	cas, accounts := spec.Certificates.Authorities, spec.Certificates.ServiceAccounts
 	return map[rotation.Name]v1alpha1.Authority{
@@ -141,11 +142,10 @@ func keyInFile(spec *v1alpha1.Cluster, name rotation.Name) v1alpha1.Authority {
 	}[name]
 }
 
-// checkRotated refuses a key that has no earlier generation.
+// checkRotated returns an error if the key has never been rotated.
 func checkRotated(has converge.KeyStatus) error {
 	if has.Generation > 1 {
 		return nil
 	}
-	return fmt.Errorf("%s has no earlier generation in the cluster; \"kubewright certificates rotate %s --apply\" "+
-		"makes a new one", has.Name.Title(), has.Name.Flag())
+	return fmt.Errorf("%s has never been rotated; to rotate it, run \"kubewright certificates rotate %s --apply\"", has.Name.Title(), has.Name.Flag())
 }

@@ -12,9 +12,9 @@ func newCertificatesForget(components Components) *cobra.Command {
 	k := &keyEdit{want: forgottenKey, offered: []rotation.Name{rotation.Kubernetes, rotation.FrontProxy}}
 	return k.command(components, &cobra.Command{
 		Use:   "forget",
-		Short: "Drop the cross certificate of a rotated CA",
-		Long: `Sets "forget" of a CA in the cluster file, and shows the plan. Once that is applied, API servers stop
-sending the cross certificate, and clients that know only an old CA no longer recognize them.`,
+		Short: "Stop serving the cross-certificate of a rotated CA",
+		Long: `Sets the "forget" field of a CA in the cluster file and shows the plan. Once you apply it, API
+servers stop sending the cross-certificate, so clients that trust only an old CA can no longer verify them.`,
 		Example: "  kubewright certificates forget --ca kubernetes --apply",
 	})
 }

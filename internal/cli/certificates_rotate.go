@@ -20,21 +20,22 @@ func newCertificatesRotate(components Components) *cobra.Command {
 	c := k.command(components, &cobra.Command{
 		Use:   "rotate",
 		Short: "Replace CAs, the service account key or the encryption key",
-		Long: `Asks the control planes for the generation of a key, writes the next one into the cluster file, and shows
-the plan. Until that is applied, running it again changes nothing.
+		Long: `Reads the current generation of a key from the control plane nodes, writes the next generation to the
+cluster file, and shows the plan. Until you apply the plan, running this command again changes nothing.
 
-"kubewright apply" rotates the key, and continues a rotation that was interrupted or waits for those who use the old
-key. If that key was stolen, add --distrust-old.`,
+"kubewright apply" performs the rotation. It also resumes a rotation that was interrupted or is waiting for clients
+to stop using the old key. If the old key was stolen, add --distrust-old.`,
 		Example: "  kubewright certificates rotate --ca kubernetes\n" +
 			"  kubewright certificates rotate --service-accounts --encryption --apply\n" +
 			"  kubewright certificates rotate --all --distrust-old --apply --yes",
 	})
-	c.Flags().BoolVar(&k.all, "all", false, "all keys that the cluster has")
-	c.Flags().BoolVar(&distrust, "distrust-old", false, "block the old keys without waiting for those who use them")
+	c.Flags().BoolVar(&k.all, "all", false, "rotate all of the cluster's keys")
+	c.Flags().BoolVar(&distrust, "distrust-old", false, "block the old keys without waiting for clients to stop using them")
 	return c
 }
 
-// rotatedKey counts from the cluster's generation, so that neither a stale file nor a second call misleads it.
+// rotatedKey returns the settings that rotate a key, and notes for the user. It increments the cluster's generation,
+// not the file's, so a stale file or a repeated command gives the same result.
 func rotatedKey(file v1alpha1.Authority, has converge.KeyStatus, distrust bool) (v1alpha1.Authority, []string) {
 	want := v1alpha1.Authority{Generation: max(file.Generation, has.Generation+1)}
 	if distrust && has.Name != rotation.Encryption {
@@ -42,16 +43,15 @@ func rotatedKey(file v1alpha1.Authority, has converge.KeyStatus, distrust bool) 
 	}
 	var notes []string
 	if has.Generation > 0 && has.Stage != rotation.Done {
-		note := fmt.Sprintf("%s is being rotated to generation %d (%s).\n"+
-			"  Another rotation, to %d, follows it. To finish only the first, set the\n"+
-			"  generation back to %[2]d and apply.", has.Name.Title(), has.Generation, has.Stage, want.Generation)
+		note := fmt.Sprintf("%s is being rotated to generation %d (%s).\n  A second rotation, to %d, will follow. "+
+			"To finish only the first, set the\n  generation back to %[2]d and apply.", has.Name.Title(), has.Generation, has.Stage, want.Generation)
 		if has.Name != rotation.Encryption && has.Generation > 1 {
-			note += " To have the first stop waiting:\n  kubewright certificates distrust " + has.Name.Flag()
+			note += " To finish the first without waiting:\n  kubewright certificates distrust " + has.Name.Flag()
 		}
 		notes = append(notes, note)
 	}
 	if file.Certificate != "" {
-		notes = append(notes, fmt.Sprintf("%s is your own: %s has to hold the new one.", has.Name.Title(),
+		notes = append(notes, fmt.Sprintf("%s is supplied by you: put the new certificate in %s.", has.Name.Title(),
 			file.Certificate))
 	}
 	return want, notes

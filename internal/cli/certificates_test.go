@@ -73,7 +73,7 @@ func TestKeyEdits(t *testing.T) {
 	for _, c := range []struct {
 		edit             keyEdit
 		name             rotation.Name
-		file, want, says string // want has generation, distrust and forget
+		file, want, says string // want lists generation, distrust and forget
 	}{
 		{plain, rotation.Etcd, "", "etcd 2 0 0;", ""},
 		{plain, rotation.Kubernetes, "", "kubernetes 4 0 0;", "certificates distrust --ca kubernetes"},
@@ -107,7 +107,7 @@ func TestKeyEdits(t *testing.T) {
 				}
 			}
 			if got != c.want || !strings.Contains(says, c.says) || c.says == "" && says != "" {
-				t.Errorf("%s of %q: %q, %q; want %q, %q", c.name, c.file, got, says, c.want, c.says)
+				t.Errorf("%s with file %q: got %q, %q; want %q, %q", c.name, c.file, got, says, c.want, c.says)
 			}
 		}
 	}

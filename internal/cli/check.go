@@ -19,20 +19,24 @@ func newCheck(components Components) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "check [FILE]",
 		Short: "Run preflight checks on the hosts",
-		Long: `Connects to all hosts of a cluster file, cluster.yaml by default, and checks everything that can be
-known before a change: SSH and sudo, distribution, kernel, control groups, CPUs, memory and the size of etcd's disks
-against the tables of "kubewright size", disk space, fsync latency of etcd's disks (against etcd's documented limit),
-clock skew, name servers, duplicate IP addresses, the path MTU between hosts, ports in use, and what of the plan
-cannot be applied.
+		Long: `Connects to all hosts in the cluster file (default cluster.yaml) and checks:
+  - SSH and sudo access
+  - distribution, kernel and cgroups
+  - CPUs, memory and etcd disk size, against "kubewright size"
+  - free disk space
+  - fsync latency of etcd's disks, against etcd's documented limit
+  - clock skew, name servers and duplicate IP addresses
+  - the path MTU between hosts, and ports in use
+  - whether anything blocks the plan
 
-It takes no locks and changes no configuration. It writes to etcd's disks as etcd does, for 3 seconds, or 1 on a
-running cluster: a busy etcd may be slower meanwhile. It sends pings between hosts, asks by ARP who else has their
-addresses, and asks their name servers for kubernetes.io. It works on fresh machines and on a running cluster.
+It works on fresh machines and on a running cluster, takes no locks and changes no configuration. The disk test
+writes to etcd's disks for 3 seconds (1 second on a running cluster), which can briefly slow a busy etcd. The
+network tests send pings between hosts, ARP requests for the hosts' addresses, and DNS queries for kubernetes.io.
 
-Exits with 0 if nothing fails, warnings aside, and with 1 if something does or could not be found out.
+Exits with 1 if a check fails or cannot be completed. Warnings do not affect the exit code.
 
-With --output json the same is printed as one object: cluster, time, ready, checks (name, kind, host, outcome, value,
-message, remedy). Outcomes are pass, warn, fail or unknown.`,
+With --output json, it prints one object with the fields cluster, time, ready and checks (name, kind, host, outcome,
+value, message, remedy). An outcome is pass, warn, fail or unknown.`,
 		Example: `  kubewright check
   kubewright check -f prod.yaml -o json |
     jq '.checks[] | select(.outcome != "pass")'`,
@@ -59,16 +63,17 @@ message, remedy). Outcomes are pass, warn, fail or unknown.`,
 	return c
 }
 
-// titles are what users call checks whose names, which programs read, are other words.
+// titles maps check names, which are fixed because they appear in JSON output, to clearer titles for text output.
 var titles = map[string]string{
 	"reached": "SSH", "processors": "CPUs", "room": "disk space", "address": "duplicate IP", "packet size": "MTU",
 	"possible": "can be applied",
 }
 
-// titleOf is what users call a check.
+// titleOf returns the title of a check for text output.
 func titleOf(name string) string { return cmp.Or(titles[name], name) }
 
-// showChecks are a line for each check, and then what does not pass, worst last, where users look first.
+// showChecks prints one row for each check, followed by the details of checks that did not pass. Failures come last,
+// where users look first.
 func showChecks(out io.Writer, s converge.Checks) error {
 	byName := map[string][]converge.Check{}
 	var names []string
@@ -88,7 +93,7 @@ func showChecks(out io.Writer, s converge.Checks) error {
 			n[c.Outcome]++
 		}
 		for _, c := range list {
-			if c.Value != "" && c.Outcome == outcomeOf(n) { // of the hosts that the row is about
+			if c.Value != "" && c.Outcome == outcomeOf(n) { // only hosts with the row's outcome
 				values = append(values, c)
 			}
 		}
@@ -119,12 +124,12 @@ func showChecks(out io.Writer, s converge.Checks) error {
 	case bad == 0:
 		_, err = fmt.Fprintf(out, "\nAll checks of %s passed.\n", s.Cluster)
 	case s.Ready:
-		_, err = fmt.Fprintf(out, "\nNothing blocks %s: there are only warnings.\n", s.Cluster)
+		_, err = fmt.Fprintf(out, "\nNo check of %s failed, but there are warnings.\n", s.Cluster)
 	}
 	return err
 }
 
-// outcomeOf is the worst of several.
+// worstOutcome returns the worst outcome that has a nonzero count.
 func outcomeOf(n map[converge.Outcome]int) converge.Outcome {
 	for _, o := range []converge.Outcome{converge.Fail, converge.NotChecked, converge.Warn} {
 		if n[o] > 0 {
@@ -152,7 +157,8 @@ func hostsOf(list []converge.Check) string {
 	return fmt.Sprintf("%d", len(hosts))
 }
 
-// found is what was, if it is the same everywhere, or on the host where it is worst.
+// measuredValue formats the value that the checks measured. If the hosts differ, it returns the worst value and its
+// host.
 func found(list []converge.Check) string {
 	if len(list) == 0 {
 		return "-"
@@ -161,11 +167,11 @@ func found(list []converge.Check) string {
 		return list[0].Value
 	}
 	worst := converge.Worst(list)
-	return fmt.Sprintf("%s (%s, the worst)", worst.Value, worst.Host)
+	return fmt.Sprintf("%s (worst: %s)", worst.Value, worst.Host)
 }
 
-// alike are checks with an outcome, as findings about several hosts: those that say the same once, and of those that
-// differ in a measured value the worst.
+// groupChecks converts the checks with outcome o to findings. Checks with the same message become one finding for all
+// their hosts. Of checks that differ only in a measured value, the worst is reported.
 func alike(all []converge.Check, o converge.Outcome) []plan.Finding {
 	type kind struct{ name, message, fix string }
 	byKind := map[kind][]converge.Check{}
@@ -190,7 +196,7 @@ func alike(all []converge.Check, o converge.Outcome) []plan.Finding {
 			list = append(list, plan.Finding{Host: names(checks), Message: checks[0].Message, Remedy: k.fix})
 			continue
 		}
-		// All of the host that is worst, and the names of the others.
+		// Report the worst host in full, and only name the others.
 		worst := converge.Worst(checks)
 		for _, c := range checks {
 			if c.Host == worst.Host {
@@ -200,13 +206,13 @@ func alike(all []converge.Check, o converge.Outcome) []plan.Finding {
 		if others := slices.DeleteFunc(slices.Clone(checks), func(c converge.Check) bool {
 			return c.Host == worst.Host
 		}); len(others) > 0 {
-			list[len(list)-1].Message += ". Less badly so on " + names(others)
+			list[len(list)-1].Message += ". Also affected, less severely: " + names(others)
 		}
 	}
 	return list
 }
 
-// names of hosts, a few of them.
+// checkedHostNames returns a comma-separated list of the checks' hosts, truncated if it is long.
 func names(checks []converge.Check) string {
 	var names []string
 	for _, c := range checks {

@@ -11,7 +11,7 @@ import (
 	"github.com/kubewright/kubewright/internal/plan"
 )
 
-// What users are shown of what converge's own tests keep as JSON.
+// TestShowChecks renders the JSON golden files of package converge as text.
 func TestShowChecks(t *testing.T) {
 	for _, name := range []string{"well", "warnings", "failures", "no-bundle"} {
 		t.Run(name, func(t *testing.T) {
@@ -40,7 +40,7 @@ func TestShowDiagnosis(t *testing.T) {
 	}
 }
 
-// Of hosts that differ in a measured value, the worst is told, and all that is wrong with it.
+// If hosts differ only in a measured value, all findings of the worst host are reported.
 func TestWorstIsTold(t *testing.T) {
 	room := func(host, message string, worse float64) converge.Check {
 		of := plan.Finding{Host: host, Message: message}
@@ -56,11 +56,11 @@ func TestWorstIsTold(t *testing.T) {
 		t.Errorf("%+v", got)
 	}
 	if got := alike(rooms[1:], converge.Fail); len(got) != 2 || got[1].Message != "little is free in /var/log" {
-		t.Errorf("of one host: %+v", got)
+		t.Errorf("with one host: %+v", got)
 	}
 }
 
-// Of many hosts a few are named.
+// A finding that affects many hosts names only the first few.
 func TestAlike(t *testing.T) {
 	var all []converge.Check
 	for _, h := range []string{"a", "b", "c", "d", "e", "f", "g"} {

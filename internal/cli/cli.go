@@ -1,5 +1,5 @@
-// Package cli is the command line: one file a command. A command parses its flags, calls what does the work, and shows
-// what came of it; it decides nothing itself.
+// Package cli implements the kubewright command line, with one file for each command. A command parses its flags, calls
+// the package that does the work, and prints the result. Decisions about the cluster belong in those packages.
 package cli
 
 import (
@@ -22,8 +22,8 @@ import (
 
 // Exit codes of every command.
 const (
-	exitFailed = 1   // something could not be done; the message says what, where and why
-	exitUsage  = 2   // the command line is wrong; nothing was touched
+	exitFailed = 1   // the operation failed; the message gives the cause
+	exitUsage  = 2   // invalid command line; nothing was changed
 	exitSignal = 130 // interrupted
 )
 
@@ -32,7 +32,7 @@ type exitError struct{ code int }
 
 func (e exitError) Error() string { return fmt.Sprintf("exit code %d", e.code) }
 
-// failedError is an error that exits with exitFailed, whatever it is.
+// failedError makes the program exit with exitFailed, regardless of the error that it wraps.
 type failedError struct{ error }
 
 func (e failedError) Unwrap() error { return e.error }
@@ -42,13 +42,13 @@ type usageError struct{ error }
 
 func (e usageError) Unwrap() error { return e.error }
 
-// Components are what a cluster is made of, given its software.
+// Components returns the components of a cluster that is installed from the given bundle.
 type Components func(b *bundle.Bundle) converge.Components
 
-// Main runs the command line and returns the exit code. The first interrupt stops gracefully, a second one at
-// once. What clusters are made of is converge.Standard, but for tests.
+// Main runs the command line and returns the exit code. The first interrupt stops the command gracefully, and a second
+// one stops it immediately. components is converge.Standard, except in tests.
 func Main(args []string, components Components) int {
-	if main := own.Main(os.Args[0]); main != nil { // a pulled bundle has this program under other names
+	if main := own.Main(os.Args[0]); main != nil { // pulled bundles run this binary under other names
 		main()
 		return 0
 	}
@@ -56,8 +56,8 @@ func Main(args []string, components Components) int {
 	defer stop()
 	context.AfterFunc(ctx, stop)
 
-	// What is made for machines must be readable in them, whatever this user's mask; and the programs that root needs
-	// are there, even behind a plain su.
+	// Files created for local test machines must be readable inside them, whatever the user's umask. The sbin
+	// directories are added because plain su leaves them out of PATH.
 	syscall.Umask(0o022)
 	if err := os.Setenv("PATH", os.Getenv("PATH")+":/usr/sbin:/sbin"); err != nil {
 		fmt.Fprintln(os.Stderr, "Error:", err)
@@ -70,7 +70,8 @@ func Main(args []string, components Components) int {
 	if err == nil {
 		return 0
 	}
-	// Somebody else's exit code comes with somebody else's words; what is wrong with a file stands on lines of its own.
+	// An exitError has already been reported by the command that returned it. Cluster file errors are printed one per
+	// line, without a prefix.
 	switch {
 	case errors.As(err, &exitError{}):
 	case errors.As(err, &v1alpha1.InvalidError{}):
@@ -84,7 +85,7 @@ func Main(args []string, components Components) int {
 	return exitSignal
 }
 
-// exitCode is the exit code that an error stands for.
+// exitCode returns the exit code for an error.
 func exitCode(err error) int {
 	var exit exitError
 	switch {
@@ -103,16 +104,17 @@ func newRoot(components Components) *cobra.Command {
 	root := &cobra.Command{
 		Use:   "kubewright",
 		Short: "Install and maintain highly available Kubernetes clusters",
-		Long: `Kubewright installs and maintains highly available Kubernetes clusters on Linux machines over SSH. One file,
-cluster.yaml, describes the cluster: "plan" previews every change, and "apply" makes it.
+		Long: `Kubewright installs and maintains highly available Kubernetes clusters on Linux machines over SSH.
+One file, cluster.yaml, describes the cluster. "plan" previews the changes, and "apply" makes them.
 
-To upgrade, scale or repair a cluster, edit the file if need be and run "apply". To remove it, run "reset --all".
+To upgrade or scale a cluster, edit the file and run "apply". To repair a cluster, run "apply" again. To remove it,
+run "reset --all".
 
 Exit codes:
-  0    done
-  1    failed; the message says what, where and why
-  2    the command line or a file is wrong, and nothing was touched;
-       with "plan --detailed-exitcode": there is something to do
+  0    success
+  1    failure; the message gives the cause
+  2    invalid command line or file; nothing was changed
+       (with "plan --detailed-exitcode": changes are pending)
   130  interrupted`,
 		Example: `  kubewright bundle pull
   kubewright init admin@192.0.2.11 admin@192.0.2.12 admin@192.0.2.13
@@ -148,7 +150,7 @@ Exit codes:
 	return root
 }
 
-// walk visits a command and all below it.
+// walk calls visit for a command and all of its subcommands, recursively.
 func walk(c *cobra.Command, visit func(*cobra.Command)) {
 	visit(c)
 	for _, sub := range c.Commands() {

@@ -30,69 +30,68 @@ import (
 	"github.com/kubewright/kubewright/internal/ui"
 )
 
-// clusterFile is the name that a cluster file has unless somebody says otherwise.
+// clusterFile is the default name of the cluster file.
 const clusterFile = "cluster.yaml"
 
-// clusterFlags are common to all commands that work on a cluster's hosts.
+// clusterFlags holds the flags and options shared by the commands that connect to a cluster's hosts.
 type clusterFlags struct {
 	components Components
 
 	kubernetes, store, output, sudoCommand string
-	// the version of Kubernetes to look ahead to, whatever the cluster file says
+	// upgradeTo is the Kubernetes version to preview an upgrade to. It overrides the cluster file.
 	to             string
 	accept         bool
 	lockTimeout    time.Duration
-	force          bool   // findings that block and say what is lost are overridden
-	changes        bool   // the command changes hosts: it takes the locks, and is recorded
-	lockFirst      bool   // the command applies, and does nothing before
-	bundleOptional bool   // the command goes on without a bundle
-	only           string // the one host that it is about; empty for all
-	planes         bool   // it is about the control planes alone, besides that host
+	force          bool   // override refusals of destructive changes
+	changes        bool   // the command changes hosts, so it takes locks and is recorded
+	lockFirst      bool   // lock right away, because the command goes straight to apply
+	bundleOptional bool   // the command continues without a bundle
+	only           string // the only host to connect to; empty for all hosts
+	planes         bool   // connect only to control plane nodes, plus onlyHost
 }
 
-// add adds them; shorthand is that of --output.
+// add adds the bundle, output and connection flags to c. shorthand is the short form of --output.
 func (f *clusterFlags) add(c *cobra.Command, shorthand string) {
 	c.Flags().StringVar(&f.kubernetes, "kubernetes", "",
-		"version of Kubernetes whose bundle is used; what the cluster file says, or the newest in the store by default")
-	c.Flags().StringVar(&f.store, "store", defaultStore(), "directory that holds the bundles")
+		"Kubernetes version of the bundle (default: from the cluster file, or else the newest in the store)")
+	c.Flags().StringVar(&f.store, "store", defaultStore(), "bundle store directory")
 	f.addOutput(c, shorthand)
 	f.addHosts(c)
 }
 
-// addOutput adds the flag that says what is written; shorthand is its letter.
+// addOutput adds --output, with the given short form.
 func (f *clusterFlags) addOutput(c *cobra.Command, shorthand string) {
-	c.Flags().StringVarP(&f.output, "output", shorthand, "text", "text, or json on standard output")
+	c.Flags().StringVarP(&f.output, "output", shorthand, "text", "output format: text or json")
 }
 
-// addHosts adds those about connecting to hosts alone: a command that has no others needs no bundle.
+// addHosts adds the flags for connecting to hosts. A command that does not also call add runs without a bundle.
 func (f *clusterFlags) addHosts(c *cobra.Command) {
 	f.addAccept(c)
 	c.Flags().StringVar(&f.sudoCommand, "sudo-password-command", "",
-		"command (of /bin/sh) that prints the password that sudo wants; KUBEWRIGHT_HOST says on which host. By "+
-			"default it is asked for")
+		"shell command that prints the sudo password for $KUBEWRIGHT_HOST (default: prompt)")
 }
 
-// addAccept adds the flag about hosts that are not known yet.
+// addAccept adds --accept-new-host-keys.
 func (f *clusterFlags) addAccept(c *cobra.Command) {
 	c.Flags().BoolVar(&f.accept, "accept-new-host-keys", false,
 		"trust unknown host keys; changed keys are still refused")
 }
 
-// addLockTimeout adds the flag of commands that change hosts.
+// addLockTimeout adds --lock-timeout, and marks the command as one that changes hosts.
 func (f *clusterFlags) addLockTimeout(c *cobra.Command) {
 	f.changes = true
 	c.Flags().DurationVar(&f.lockTimeout, "lock-timeout", 10*time.Minute,
-		"how long to wait for another run; 0 is until it ends")
+		"how long to wait for another run to finish; 0 waits forever")
 }
 
-// work is a command's work on the hosts of a cluster.
+// clusterSession holds a command's connections to the hosts of a cluster, together with its bundle and its output.
 type work struct {
 	*converge.Session
 	cluster *cluster.Cluster
-	bundle  *bundle.Bundle // nil if the command has no use for one
-	// noBundle is why there is none, for a command that goes on without.
+	bundle  *bundle.Bundle // nil if the command needs no bundle
+	// noBundle is the reason why the bundle is missing, for commands that can continue without one.
 	noBundle string
-	saved    plan.Saved // what a plan of this would be saved with
+	saved    plan.Saved // metadata to store with a saved plan
 	view     ui.View
 	runID    string
 
@@ -100,15 +99,15 @@ type work struct {
 	close  []func()
 }
 
-// input is a cluster file, or a saved plan that holds one.
+// input is a cluster file, or a saved plan that contains one.
 type input struct {
 	name    string // for messages
-	dir     string // that paths in it are relative to
+	dir     string // base directory for relative paths in the file
 	content []byte
 	saved   *plan.Saved
 }
 
-// readInput reads a cluster file, or the plan that was saved of one.
+// readInput reads the cluster file named in args, or the default one. If plans is true, it also accepts a saved plan.
 func readInput(c *cobra.Command, args []string, plans bool) (input, error) {
 	in := input{name: clusterFile}
 	if len(args) > 0 {
@@ -120,8 +119,7 @@ func readInput(c *cobra.Command, args []string, plans bool) (input, error) {
 			return in,
 				usageError{
 					fmt.Errorf(
-						"there is no %s here; name a cluster file, go where it is, or have \"kubewright init\" write a "+
-							"first one", clusterFile)}
+						"%s not found in the current directory; specify a cluster file, or create one with \"kubewright init\"", clusterFile)}
 		}
 		return in, usageError{err}
 	}
@@ -135,7 +133,7 @@ func readInput(c *cobra.Command, args []string, plans bool) (input, error) {
 	case err != nil:
 		return in, usageError{fmt.Errorf("%s: %w", in.name, err)}
 	case ok && !plans:
-		return in, usageError{fmt.Errorf("%s is a saved plan; name the cluster file", in.name)}
+		return in, usageError{fmt.Errorf("%s is a saved plan; this command needs a cluster file", in.name)}
 	case ok:
 		in.saved, in.content, in.dir = &saved, saved.Content, filepath.Dir(saved.File)
 	}
@@ -150,7 +148,8 @@ func readFile(c *cobra.Command, name string) ([]byte, error) {
 	return os.ReadFile(name)
 }
 
-// open reads the cluster file and, if the command wants one, the bundle, and connects to all hosts.
+// open parses the cluster file, opens the bundle if the command needs one, and connects to the hosts. doing describes
+// the command in the run record and in the locks.
 func (f *clusterFlags) open(c *cobra.Command, in input, doing string) (w *work, err error) {
 	if f.output != "" && f.output != "text" && f.output != "json" {
 		return nil, usageError{fmt.Errorf("--output %q: expected text or json", f.output)}
@@ -161,13 +160,13 @@ func (f *clusterFlags) open(c *cobra.Command, in input, doing string) (w *work, 
 		name = in.saved.File
 	}
 	spec, warnings, err := v1alpha1.ParseWithWarnings(name, in.content)
-	if f.store != "" { // it plans
+	if f.store != "" { // only commands that plan print warnings
 		warn(c, warnings)
 	}
 	if err != nil {
 		return nil, err
 	}
-	begun := &work{} // not w, which is nothing by then where an error is returned
+	begun := &work{} // for the deferred cleanup: error returns set w to nil
 	w = begun
 	defer func() {
 		if err != nil {
@@ -202,7 +201,7 @@ func (f *clusterFlags) open(c *cobra.Command, in input, doing string) (w *work, 
 	}
 	if f.changes && f.output == "json" {
 		w.view = ui.New(c.OutOrStdout(), true)
-	} else { // of a command that only looks, what it found is what it says
+	} else { // progress goes to standard error, and the result to standard output
 		w.view = ui.New(c.ErrOrStderr(), false)
 	}
 	w.close = append(w.close, w.view.Close)
@@ -218,7 +217,7 @@ func (f *clusterFlags) open(c *cobra.Command, in input, doing string) (w *work, 
 		}
 		w.close = append(w.close, func() {
 			if err := journal.Close(); err != nil {
-				fmt.Fprintln(c.ErrOrStderr(), "Warning: the record of the run is not complete:", err)
+				fmt.Fprintln(c.ErrOrStderr(), "Warning: the run record is incomplete:", err)
 			}
 		})
 		w.events = func(v event.Event) {
@@ -256,8 +255,8 @@ func (f *clusterFlags) open(c *cobra.Command, in input, doing string) (w *work, 
 	return w, nil
 }
 
-// answer prints what a command that only looks has found, as text by show, and says by the exit code whether all is
-// healthy: what is not stands in what was printed.
+// printResult prints the result of a command as JSON, or as text by calling show. If healthy is false, the command
+// exits with 1 and no further message, because the output already describes the problem.
 func (f *clusterFlags) answer(c *cobra.Command, found any, healthy bool, show func(io.Writer) error) error {
 	var err error
 	if f.output == "json" {
@@ -274,14 +273,14 @@ func (f *clusterFlags) answer(c *cobra.Command, found any, healthy bool, show fu
 	return err
 }
 
-// limit has the work be about one host of the cluster, and about its control planes if they are wanted.
+// limit restricts the session to one host and, if planes is true, the control plane nodes.
 func (w *work) limit(host string, planes bool) error {
 	if w.cluster.Host(host) == nil {
 		var names []string
 		for _, h := range w.cluster.Hosts {
 			names = append(names, h.Name)
 		}
-		return usageError{fmt.Errorf("the cluster file has no host %s; it has %s", host, fewNames(names))}
+		return usageError{fmt.Errorf("host %s is not in the cluster file; its hosts are %s", host, fewNames(names))}
 	}
 	w.limitTo(slices.DeleteFunc(slices.Clone(w.cluster.Hosts), func(other v1alpha1.Host) bool {
 		return other.Name != host && (!planes || !slices.Contains(other.Roles, v1alpha1.ControlPlane))
@@ -289,7 +288,7 @@ func (w *work) limit(host string, planes bool) error {
 	return nil
 }
 
-// limitTo has the work be about some hosts of the cluster.
+// limitTo restricts the session to the given hosts.
 func (w *work) limitTo(hosts []v1alpha1.Host) {
 	spec := *w.cluster.Cluster
 	spec.Hosts = hosts
@@ -298,7 +297,7 @@ func (w *work) limitTo(hosts []v1alpha1.Host) {
 	w.cluster = &limited
 }
 
-// openBundle finds the node software, and has the session use it.
+// openBundle finds the bundle and adds it to the session and its options.
 func (f *clusterFlags) openBundle(ctx context.Context, w *work, in input, o *converge.Options) error {
 	store, err := bundle.Open(f.store)
 	if err != nil {
@@ -307,13 +306,13 @@ func (f *clusterFlags) openBundle(ctx context.Context, w *work, in input, o *con
 	version := &w.cluster.KubernetesVersion
 	if *version != "" && f.kubernetes != "" && *version != f.kubernetes {
 		return usageError{fmt.Errorf(
-			"the cluster file says kubernetesVersion: %s, and --kubernetes %s: leave one of them out", *version,
+			"kubernetesVersion: %s in the cluster file conflicts with --kubernetes %s; remove one of them", *version,
 			f.kubernetes)}
 	}
 	if in.saved != nil {
 		*version = in.saved.Kubernetes
 	}
-	*version = cmp.Or(f.to, f.kubernetes, *version) // whoever names it here asks for it as the file does
+	*version = cmp.Or(f.to, f.kubernetes, *version) // a flag requests a version just as the file does
 	if w.bundle, err = f.find(ctx, store, *version, in.saved); err != nil {
 		return err
 	}
@@ -328,7 +327,7 @@ func (f *clusterFlags) openBundle(ctx context.Context, w *work, in input, o *con
 	w.saved = plan.Saved{Made: time.Now().UTC().Truncate(time.Second), File: path, Content: in.content,
 		Kubernetes: w.bundle.Kubernetes, Bundle: w.bundle.Digest}
 	o.Components, o.Blobs, o.Kubernetes = f.components(w.bundle), storeBlobs{store}, w.bundle.Kubernetes
-	o.Bundles, _ = store.List(ctx) // one that cannot be read is missed when it is needed
+	o.Bundles, _ = store.List(ctx) // an unreadable bundle is reported only if it is needed
 	return nil
 }
 
@@ -337,12 +336,12 @@ func (w *work) event(v event.Event) {
 	w.events(v)
 }
 
-// end says how the work ended.
+// end emits the events that record the outcome of the run.
 func (w *work) end(err error) {
 	switch {
 	case errors.Is(err, converge.ErrDeclined):
 		w.event(event.Event{Kind: event.RunDeclined})
-	case errors.Is(err, context.Canceled): // before the run began
+	case errors.Is(err, context.Canceled): // interrupted before the run started
 		w.event(event.Event{Kind: event.RunInterrupted, Message: "nothing was changed"})
 	}
 	v := event.Event{Kind: event.RunDone}
@@ -352,7 +351,7 @@ func (w *work) end(err error) {
 	w.event(v)
 }
 
-// Close ends everything that was opened, last things first.
+// Close releases the session's resources in reverse order of acquisition. It can be called more than once.
 func (w *work) Close() {
 	for i := len(w.close) - 1; i >= 0; i-- {
 		w.close[i]()
@@ -360,13 +359,13 @@ func (w *work) Close() {
 	w.close = nil
 }
 
-// find is the bundle that is asked for, the one that a saved plan was made with, or the newest.
+// find returns the bundle that a saved plan was made with, or else the bundle for version, or else the newest bundle.
 func (f *clusterFlags) find(ctx context.Context, store *bundle.Store, version string,
 	saved *plan.Saved) (*bundle.Bundle, error) {
 	if saved != nil {
 		b, err := store.Find(ctx, saved.Kubernetes, "")
 		if err == nil && b.Digest != saved.Bundle {
-			err = fmt.Errorf("the bundle of %s is not the one that the plan was made with; plan again",
+			err = fmt.Errorf("the bundle for %s has changed since the plan was saved; run \"kubewright plan\" again",
 				saved.Kubernetes)
 		}
 		return b, err
@@ -383,11 +382,10 @@ func (f *clusterFlags) find(ctx context.Context, store *bundle.Store, version st
 	}
 	return nil,
 		fmt.Errorf(
-			"there is no bundle of node software in %s; get one with \"kubewright bundle pull\", "+
-				"\"kubewright bundle build\" or \"kubewright bundle import\"", f.store)
+			"no bundle found in %s; get one with \"kubewright bundle pull\", \"kubewright bundle build\" or \"kubewright bundle import\"", f.store)
 }
 
-// storeBlobs are the blobs of a store by their digests.
+// storeBlobs opens the blobs of a bundle store by digest.
 type storeBlobs struct{ *bundle.Store }
 
 func (s storeBlobs) Open(digest string) (io.ReadCloser, error) {
@@ -398,29 +396,30 @@ func (s storeBlobs) Open(digest string) (io.ReadCloser, error) {
 	return s.Blob(h)
 }
 
-// runsDir is where the XDG Base Directory Specification has what programs did.
+// runsDir returns the directory for run records, following the XDG Base Directory Specification.
 func runsDir() (string, error) {
 	state := os.Getenv("XDG_STATE_HOME")
 	if state == "" {
 		home, err := os.UserHomeDir()
 		if err != nil {
-			return "", fmt.Errorf("looking for your home directory: %w", err)
+			return "", fmt.Errorf("finding your home directory: %w", err)
 		}
 		state = filepath.Join(home, ".local", "state")
 	}
 	return filepath.Join(state, "kubewright", "runs"), nil
 }
 
-// asking asks a person, one question at a time.
+// prompter prompts the user, one question at a time.
 type asking struct {
 	c    *cobra.Command
 	view ui.View
 
 	mu       sync.Mutex
-	password []byte // that sudo wants, once it was asked for
+	password []byte // the sudo password, cached after the first prompt
 }
 
-// dialer makes connections for the cluster file in dir, and asks the person if there is one.
+// dialer returns an SSH dialer for the cluster file in dir. On a terminal, the dialer prompts for unknown host keys and
+// for passphrases.
 func (a *asking) dialer(dir string, accept bool, notice func(string)) (*ssh.Dialer, error) {
 	config := ssh.Config{Dir: dir, FirstContact: a.firstContact(accept), Notice: notice}
 	if _, ok := person(a.c); ok {
@@ -433,7 +432,7 @@ func (a *asking) firstContact(accept bool) func(context.Context, ssh.FirstContac
 	if accept {
 		return func(_ context.Context, f ssh.FirstContact) (bool, error) {
 			a.view.Event(event.Event{Time: time.Now(), Kind: event.Note, Host: f.Host,
-				Message: fmt.Sprintf("is new; its %s key is %s", f.KeyType, f.Fingerprint)})
+				Message: fmt.Sprintf("accepted new %s host key %s", f.KeyType, f.Fingerprint)})
 			return true, nil
 		}
 	}
@@ -446,7 +445,7 @@ func (a *asking) firstContact(accept bool) func(context.Context, ssh.FirstContac
 		a.view.Pause()
 		defer a.view.Resume()
 		question := fmt.Sprintf(
-			"%s (%s) answers for the first time. Its %s key has the fingerprint\n  %s\nIs it the right one?", f.Host,
+			"The host key of %s (%s) is unknown. Its %s key fingerprint is\n  %s\nTrust this key?", f.Host,
 			f.Address, f.KeyType, f.Fingerprint)
 		err := ask(a.c, question, errors.New("no"))
 		if a.c.Context().Err() != nil {
@@ -457,10 +456,10 @@ func (a *asking) firstContact(accept bool) func(context.Context, ssh.FirstContac
 }
 
 func (a *asking) passphrase(ctx context.Context, file string) ([]byte, error) {
-	return a.secret(ctx, fmt.Sprintf("Passphrase of %s: ", file))
+	return a.secret(ctx, fmt.Sprintf("Passphrase for %s: ", file))
 }
 
-// secret reads a line that is not shown; nothing in a non-interactive run.
+// secret reads a line without echoing it. It returns nil in a non-interactive run.
 func (a *asking) secret(ctx context.Context, prompt string) ([]byte, error) {
 	in, ok := person(a.c)
 	if !ok {
@@ -485,7 +484,7 @@ func (a *asking) read(ctx context.Context, in *os.File, prompt string) ([]byte, 
 		err  error
 	}
 	answers := make(chan answer, 1)
-	go func() { // ends with the answer or the program: a terminal cannot be read with a context
+	go func() { // may run until exit: a terminal read cannot be canceled
 		line, err := term.ReadPassword(fd)
 		answers <- answer{line, err}
 	}()
@@ -499,7 +498,8 @@ func (a *asking) read(ctx context.Context, in *os.File, prompt string) ([]byte, 
 	}
 }
 
-// sudo finds the password that sudo wants on a host: by a command, or from the person, who is asked once for all hosts.
+// sudo returns a function that gets a host's sudo password by running command or, if command is empty, by prompting
+// once for all hosts.
 func (a *asking) sudo(command string) func(ctx context.Context, host string) ([]byte, error) {
 	if command != "" {
 		return func(ctx context.Context, host string) ([]byte, error) {
@@ -519,6 +519,6 @@ func (a *asking) sudo(command string) func(ctx context.Context, host string) ([]
 				return nil, err
 			}
 		}
-		return append([]byte(nil), a.password...), nil // it is wiped when it was used
+		return append([]byte(nil), a.password...), nil // return a copy: the caller wipes it after use
 	}
 }

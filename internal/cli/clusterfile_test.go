@@ -3,6 +3,7 @@ package cli
 import (
 	"fmt"
 	"os"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -11,14 +12,14 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
-// clusterFilePage is the reference of the cluster file. What stands below the line that begins with generated is made
-// of the schema.
+// clusterFilePage is the cluster file reference. Everything after the line that starts with the marker in generated is
+// produced from the schema.
 const (
 	clusterFilePage = repository + "/docs/reference/cluster-file.md"
 	generated       = "<!-- From here on"
 )
 
-// The reference says of each field what the schema says.
+// The field reference matches the schema.
 func TestClusterFilePage(t *testing.T) {
 	content, err := os.ReadFile(clusterFilePage)
 	if err != nil {
@@ -33,7 +34,7 @@ func TestClusterFilePage(t *testing.T) {
 		t.Fatal(err)
 	}
 	want := head + generated +
-		", this page is made of the schema: go test ./internal/cli -run TestClusterFilePage -update -->\n\n" +
+		", this page is generated from the schema: go test ./internal/cli -run TestClusterFilePage -update -->\n\n" +
 		reference(t, s)
 	if *update {
 		if err := os.WriteFile(clusterFilePage, []byte(want), 0o644); err != nil {
@@ -42,16 +43,17 @@ func TestClusterFilePage(t *testing.T) {
 		return
 	}
 	if string(content) != want {
-		t.Errorf("%s is not what the schema says; go test ./internal/cli -update rewrites it:\n%s", clusterFilePage,
+		t.Errorf("%s does not match the schema; regenerate it with go test ./internal/cli -update:\n%s", clusterFilePage,
 			strings.Join(resource.DiffLines(string(content), want), "\n"))
 	}
 }
 
-// reference are all fields, a table for the file and for each object in it. Objects of one type share a table.
+// reference renders all fields as Markdown, with one table for the top level and one for each nested object. Objects of
+// the same type share a table.
 func reference(t *testing.T, s fileSchema) string {
 	t.Helper()
 	var b strings.Builder
-	first := map[string]string{} // by its fields, the object that a table was written for
+	first := map[string]string{} // maps table rows to the least nested object that has them
 	var section func(path string)
 	section = func(path string) {
 		f, err := s.find(path)
@@ -75,44 +77,56 @@ func reference(t *testing.T, s fileSchema) string {
 				deeper = append(deeper, sub.Field)
 				name = fmt.Sprintf("[%s](#%s)", name, anchor(sub.Field))
 			}
-			holds := sub.Holds
+			holds := sub.Type
 			if sub.Required {
 				holds += ", required"
 			}
 			if len(sub.Values) > 0 {
 				holds += ": " + strings.Join(sub.Values, ", ")
 			}
-			byDefault := ""
-			if sub.Default != nil {
-				byDefault = draft.InLine(sub.Default)
-			}
-			fmt.Fprintf(&rows, "| %s | %s | %s | %s |\n", name, plainMarkdown(holds), plainMarkdown(byDefault),
+			fmt.Fprintf(&rows, "| %s | %s | %s | %s |\n", name, plainMarkdown(holds), plainMarkdown(defaultColumn(sub)),
 				plainMarkdown(sub.What))
 		}
-		if same, is := first[rows.String()]; is {
-			fmt.Fprintf(&b, "As [%s](#%s).\n", same, anchor(same))
+		same, shared := first[rows.String()]
+		if shared && same != path && strings.Count(same, ".") <= strings.Count(path, ".") {
+			fmt.Fprintf(&b, "Same fields as [%s](#%s).\n", same, anchor(same))
 			return
 		}
 		first[rows.String()] = path
-		b.WriteString("| Field | Holds | By default | What it is |\n| --- | --- | --- | --- |\n" + rows.String())
+		b.WriteString("| Field | Type | Default | Description |\n| --- | --- | --- | --- |\n" + rows.String())
 		for _, sub := range deeper {
 			section(sub)
 		}
 	}
 	section("")
+	b.Reset() // the first pass only chose the objects that get the shared tables
+	section("")
 	return b.String()
 }
 
-// anchor is that of the heading of a field.
+// defaultColumn returns a field's default for the reference. A default that depends on other fields is only described.
+func defaultColumn(f explained) string {
+	switch {
+	case f.Default != nil:
+		return draft.InLine(f.Default)
+	case f.Type != "object" && describesDefault.MatchString(f.What):
+		return "see description"
+	}
+	return ""
+}
+
+var describesDefault = regexp.MustCompile(`(?i)by default|the default (is|comes|covers|policy)|if it is unset`)
+
+// anchor returns the link anchor of a field's heading.
 func anchor(field string) string { return strings.ToLower(strings.ReplaceAll(field, ".", "")) }
 
-// plainMarkdown is a text in which nothing means anything to Markdown.
+// plainMarkdown escapes the Markdown syntax in text.
 func plainMarkdown(text string) string {
 	return strings.NewReplacer(`\`, `\\`, "*", `\*`, "_", `\_`, "|", `\|`, "<", `\<`, "[", `\[`, "]", `\]`, "`",
 		"\\`").Replace(text)
 }
 
-// exampleFile is the cluster file that the reference begins with.
+// exampleFile returns the first example cluster file in the reference.
 func exampleFile(t *testing.T) string {
 	t.Helper()
 	for _, c := range readPage(t, clusterFilePage).fenced {
@@ -124,7 +138,7 @@ func exampleFile(t *testing.T) string {
 	return ""
 }
 
-// All cluster files that pages show whole are valid.
+// Every complete cluster file in the manual is valid.
 func TestExamplesOfPages(t *testing.T) {
 	examples := 0
 	for _, p := range pages(t) {

@@ -12,14 +12,14 @@ import (
 	"github.com/kubewright/kubewright/internal/bundle/build"
 )
 
-// choices are what may stand at a place of a command line.
+// choices returns the completion candidates for one argument or flag.
 type choices func(*cobra.Command) []string
 
-// completed has shells complete the arguments of commands, and their flags, with what there is.
+// addCompletions registers shell completion for the arguments and flags of all commands.
 func completed(root *cobra.Command) {
 	for _, of := range []struct {
 		commands []string
-		many     bool // the last of the choices may stand there again and again
+		many     bool // the last argument can be repeated
 		choices  []choices
 	}{
 		{[]string{"logs"}, false, []choices{hosts, only("kubelet", "containerd", "endpoint", "time", "kernel", "etcd",
@@ -32,14 +32,14 @@ func completed(root *cobra.Command) {
 		{[]string{"bundle unpack"}, false, []choices{versions, only("programs", "packages"), nil}},
 	} {
 		for _, command := range of.commands {
-			c, _, _ := root.Find(strings.Fields(command)) // a test completes each
+			c, _, _ := root.Find(strings.Fields(command)) // a test checks that each command exists
 			c.ValidArgsFunction = offer(of.many, of.choices...)
 		}
 	}
 	walk(root, completeFlags)
 }
 
-// completeFlags has the flags of a command completed by their names.
+// completeFlags registers completion for a command's flags, chosen by flag name.
 func completeFlags(c *cobra.Command) {
 	var roles []string
 	for _, r := range v1alpha1.Roles {
@@ -48,13 +48,14 @@ func completeFlags(c *cobra.Command) {
 	for name, of := range map[string]choices{"output": only("text", "json"), "role": only(roles...),
 		"kubernetes": versions, "from": hosts, "host": hosts} {
 		if c.Flag(name) != nil {
-			// a flag that comes from the command above has it already
+			// This fails harmlessly for an inherited flag, which is already registered.
 			_ = c.RegisterFlagCompletionFunc(name, offer(true, of))
 		}
 	}
 }
 
-// offer offers choices by place; where there are none for one, files. What is there already is not offered again.
+// offer returns a completion function that uses one element of of for each argument position. A nil element completes
+// file names. Values that are already on the command line are not offered again.
 func offer(many bool, of ...choices) cobra.CompletionFunc {
 	return func(c *cobra.Command, args []string, _ string) ([]string, cobra.ShellCompDirective) {
 		place := len(args)
@@ -72,12 +73,12 @@ func offer(many bool, of ...choices) cobra.CompletionFunc {
 	}
 }
 
-// only are choices that are always the same.
+// fixedChoices returns a constant list of candidates.
 func only(values ...string) choices {
 	return func(*cobra.Command) []string { return slices.Clone(values) }
 }
 
-// hosts are the hosts of the cluster file, if it is valid.
+// hostChoices returns the host names in the cluster file, or nil if the file is invalid.
 func hosts(c *cobra.Command) []string {
 	name := clusterFile
 	if f := c.Flag("file"); f != nil && f.Value.String() != "" {
@@ -98,7 +99,8 @@ func hosts(c *cobra.Command) []string {
 	return names
 }
 
-// versions are those of Kubernetes that there are bundles of, or for who builds one, that can be built.
+// versionChoices returns the Kubernetes versions in the bundle store or, for commands that create a bundle, the
+// supported versions.
 func versions(c *cobra.Command) []string {
 	var list []string
 	if distro := c.Flag("distro"); distro != nil {
@@ -120,5 +122,5 @@ func versions(c *cobra.Command) []string {
 	for _, b := range bundles {
 		list = append(list, b.Kubernetes)
 	}
-	return slices.Compact(list) // of several platforms
+	return slices.Compact(list) // a version appears once for each platform
 }

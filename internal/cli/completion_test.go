@@ -12,7 +12,7 @@ func TestCompletion(t *testing.T) {
 	store(t, "v1.30.1", "v1.31.2")
 	if got := offered(t, "bundle build --distro "+repository+"/distro --kubernetes "); len(got) < 2 ||
 		!strings.HasPrefix(got[0], "v1.") || slices.Contains(got, "v1.30.1") {
-		t.Errorf("what can be built is %q", got)
+		t.Errorf("buildable versions: %q", got)
 	}
 	t.Chdir(t.TempDir())
 	file := "apiVersion: kubewright.dev/v1alpha1\nkind: Cluster\nname: c\n" +
@@ -38,7 +38,7 @@ func TestCompletion(t *testing.T) {
 		"runs show --output ": "text json",
 	} {
 		if got := offered(t, line); strings.Join(got, " ") != want {
-			t.Errorf("%s is completed by %q, not %q", line, got, want)
+			t.Errorf("completions for %s: got %q, want %q", line, got, want)
 		}
 	}
 	help, err := said("logs", "--help")
@@ -48,21 +48,21 @@ func TestCompletion(t *testing.T) {
 	components := offered(t, "logs m1 ")
 	for _, component := range components {
 		if !strings.Contains(help, component) {
-			t.Errorf("the help of logs does not know %s", component)
+			t.Errorf("logs --help does not mention %s", component)
 		}
 	}
 	if len(components) < 10 {
-		t.Errorf("components are %q", components)
+		t.Errorf("too few components: %q", components)
 	}
 }
 
-// offered is what a shell is told when the Tab key is pressed behind a line.
+// completions returns the candidates that a shell receives when Tab is pressed at the end of line.
 func offered(t *testing.T, line string) []string {
 	t.Helper()
 	out, err := said(append([]string{"__complete"}, strings.Split(line, " ")...)...)
 	if err != nil {
 		t.Fatal(err)
 	}
-	list, _, _ := strings.Cut(out, ":") // what shells are to do with it comes after
+	list, _, _ := strings.Cut(out, ":") // the shell directive follows the colon
 	return strings.Fields(list)
 }

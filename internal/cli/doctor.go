@@ -16,19 +16,28 @@ func newDoctor(components Components) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "doctor [FILE]",
 		Short: "Find out why a cluster is unhealthy",
-		Long: `Gathers what "kubewright status" and "kubewright check" look at, what differs from the cluster file, and
-what the kernels of hosts complained of, and names the likely causes, the most fundamental first, each with its
-evidence, what it may explain, and how to fix it. It knows these: unreachable hosts, full or read-only disks, out of
-memory (OOM), clock skew, duplicate IP addresses, MTU mismatch, full conntrack and neighbour tables, disks too slow
-for etcd, expired or invalid certificates, swap, ports in use, missing kernel modules, missing images, dead name
-servers, what keeps Pods from other nodes, from Services and from DNS, and configuration drift.
+		Long: `Runs the checks of "kubewright status" and "kubewright check", compares the hosts with the cluster
+file, and reads their kernel logs. It then lists the likely causes, most fundamental first, each with its evidence,
+the symptoms it may explain, and a fix.
 
-It takes no locks and changes no configuration, and measures what "kubewright check" measures.
+It detects:
+  - unreachable hosts and clock skew
+  - full or read-only disks, and disks too slow for etcd
+  - out-of-memory (OOM) kills and swap
+  - duplicate IP addresses, MTU mismatches and ports in use
+  - full conntrack and neighbor tables
+  - expired or invalid certificates
+  - missing kernel modules and missing images
+  - unresponsive name servers
+  - Pods that cannot reach other nodes, Services or DNS
+  - configuration drift
 
-Exits with 0 if the cluster is healthy, and with 1 if it is not.
+It takes no locks and changes no configuration. It runs the same disk and network tests as "kubewright check". Exits
+with 0 if the cluster is healthy, and with 1 otherwise.
 
-With --output json it prints one object: cluster, time, well, causes (name, title, hosts, evidence, remedy, explains),
-unexplained, drift, kernel, and under status and checks all that those commands print.`,
+With --output json, it prints one object with the fields cluster, time, well (true if healthy), causes (name, title,
+hosts, evidence, remedy, explains), unexplained, drift, kernel, status and checks. The last two contain the output
+of "kubewright status" and "kubewright check".`,
 		Example: "  kubewright doctor\n  kubewright doctor prod.yaml --output json | jq .causes",
 		Args:    cobra.MaximumNArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
@@ -53,13 +62,13 @@ unexplained, drift, kernel, and under status and checks all that those commands 
 	return c
 }
 
-// Of each cause, so much is shown.
+// Limits on the number of lines shown for each cause.
 const (
 	maxEvidence = 6
 	maxExplains = 6
 )
 
-// showDiagnosis are the causes, and what none of them explains.
+// showDiagnosis prints the likely causes, followed by unexplained problems and checks that could not be run.
 func showDiagnosis(out io.Writer, d converge.Diagnosis) error {
 	var text strings.Builder
 	line := func(indent int, format string, args ...any) {
@@ -69,7 +78,7 @@ func showDiagnosis(out io.Writer, d converge.Diagnosis) error {
 	}
 	switch {
 	case d.Healthy && len(d.Causes) == 0 && len(d.Unknown) > 0:
-		line(0, "%s is healthy as far as is known: not everything could be checked.", d.Cluster)
+		line(0, "%s appears healthy, but some checks could not be run.", d.Cluster)
 	case d.Healthy && len(d.Causes) == 0:
 		line(0, "%s is healthy, and no risks were found.", d.Cluster)
 	case d.Healthy:
@@ -77,7 +86,7 @@ func showDiagnosis(out io.Writer, d converge.Diagnosis) error {
 	case len(d.Causes) == 0:
 		line(0, "%s is unhealthy, and none of the known causes was found.", d.Cluster)
 	default:
-		line(0, "%s is unhealthy. Likely causes, the most fundamental first:", d.Cluster)
+		line(0, "%s is unhealthy. Likely causes, most fundamental first:", d.Cluster)
 	}
 	for i, c := range d.Causes {
 		line(0, "")
@@ -91,7 +100,7 @@ func showDiagnosis(out io.Writer, d converge.Diagnosis) error {
 		}
 		line(3, "Fix: %s.", c.Remedy)
 		if len(c.Explains) > 0 {
-			line(3, "It may explain:")
+			line(3, "This may explain:")
 		}
 		for n, f := range c.Explains {
 			if more := len(c.Explains) - n; n >= maxExplains && more > 1 {
@@ -103,12 +112,12 @@ func showDiagnosis(out io.Writer, d converge.Diagnosis) error {
 	}
 	if len(d.Unexplained) > 0 && len(d.Causes) > 0 {
 		line(0, "")
-		line(0, "Not explained by these:")
+		line(0, "Other problems, with no known cause:")
 	} else if len(d.Unexplained) > 0 {
 		line(0, "")
 	}
 	for _, f := range d.Unexplained {
-		_ = showFinding(&text, d.Cluster, f) // into memory
+		_ = showFinding(&text, d.Cluster, f) // writing to memory cannot fail
 	}
 	if len(d.Unknown) > 0 {
 		line(0, "")
@@ -123,8 +132,8 @@ func showDiagnosis(out io.Writer, d converge.Diagnosis) error {
 	}
 	if !d.Healthy {
 		line(0, "")
-		line(0, "\"kubewright logs HOST COMPONENT\" shows the log of a component, "+
-			"\"kubewright support-bundle\" puts everything into one file for others.")
+		line(0, "To read a component's log, run \"kubewright logs HOST COMPONENT\". To collect diagnostics for a "+
+			"bug report, run \"kubewright support-bundle\".")
 	}
 	_, err := io.WriteString(out, text.String())
 	return err

@@ -26,7 +26,7 @@ func newEndpoint() *cobra.Command {
 	return c
 }
 
-// endpointFormats are the load balancers that configurations are printed for.
+// endpointFormats returns the configuration generator for each supported load balancer.
 func endpointFormats() map[string]func(*cluster.Cluster) string {
 	return map[string]func(*cluster.Cluster) string{"haproxy": loadbalancer.ExternalHAProxy,
 		"nginx": loadbalancer.ExternalNginx}
@@ -37,14 +37,19 @@ func newEndpointConfig() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "config [FILE]",
 		Short: "Print a configuration for an external HAProxy or nginx",
-		Long: `Prints a ready configuration for HAProxy or nginx in front of the control planes of a cluster file, cluster.yaml by default. It listens at endpoint.port, leads to the API servers at the addresses that
-other hosts reach them by, and leaves TLS to them and their clients. It looks at the file alone and touches nothing: configure your load balancer before the first "kubewright apply", and again when
-control planes come or go.
+		Long: `Prints an HAProxy or nginx configuration for an external load balancer in front of the control plane
+nodes in the cluster file (default cluster.yaml). The load balancer listens on endpoint.port, forwards to the API
+servers' internal addresses, and passes TLS through.
 
-HAProxy asks each API server for /readyz, and ends connections to one that is found dead. The configuration is a whole one, for HAProxy 2.2 or newer. That for nginx is for its module stream, and goes
-beside "http" in nginx.conf; nginx only notices when a server takes no connections.
+This command reads only the cluster file and connects to no host. Configure the load balancer before the first
+"kubewright apply", and again whenever you add or remove control plane nodes. Set its address in the cluster file
+with "endpoint: {kind: external, address: …}".
 
-In the cluster file, "endpoint: {kind: external, address: …}" says where the load balancer is.`,
+The HAProxy output is a complete configuration for HAProxy 2.2 or newer. It checks /readyz on each API server, and
+closes connections to a server that fails the check.
+
+The nginx output uses the stream module and belongs next to the "http" block in nginx.conf. nginx detects only
+servers that do not accept connections.`,
 		Example: "  kubewright endpoint config > /etc/haproxy/haproxy.cfg\n" +
 			"  kubewright endpoint config prod.yaml --format nginx",
 		Args: cobra.MaximumNArgs(1),
@@ -62,11 +67,11 @@ In the cluster file, "endpoint: {kind: external, address: …}" says where the l
 			if err != nil {
 				return err
 			}
-			// What the file names besides, passwords among it, is of no concern here.
+			// Skip cluster.Load: the files and passwords that the cluster file refers to are not needed here.
 			_, err = io.WriteString(c.OutOrStdout(), print(&cluster.Cluster{Cluster: spec}))
 			return err
 		},
 	}
-	c.Flags().StringVar(&format, "format", "haproxy", "haproxy or nginx")
+	c.Flags().StringVar(&format, "format", "haproxy", "load balancer type: haproxy or nginx")
 	return c
 }

@@ -33,14 +33,23 @@ func newEtcdRecover(components Components) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "recover --from HOST",
 		Short: "Rebuild etcd from one surviving member",
-		Long: `For when etcd has no quorum, and never will: most of its members are gone with their data. The member on HOST becomes a cluster of itself, with what it has. Writes are lost that only
-other members had. On all other hosts that answer, etcd ends, and its data is set aside, never deleted: it lies beside as member.aside-TIME.
+		Long: `Use this command when etcd has permanently lost quorum, because most members and their data are gone.
+The member on HOST becomes a new single-member cluster with its current data. Writes that reached only other members
+are lost. On all other reachable hosts, etcd is stopped and its data is renamed to member.aside-TIME, never deleted.
 
-It is refused while any member answers that has a quorum, and of a host that has no data of a member. Unreachable hosts must not come back as they are: with what they have they could
-make a second cluster. Have them reinstalled, or reset, or take them out of the cluster file.
+Recovery is refused if any reachable member still has quorum, or if HOST has no etcd data.
 
-It asks for the name of the cluster before. In scripts, --yes and --cluster NAME say the same. After it, the control planes restart, the API answers again, and "kubewright apply" has the other members rejoin with empty data, one
-after the other. With --events all of it is about the etcd for events alone. An interrupt (Ctrl-C) is heard before the member has begun to be alone, or when it runs as always again. An interrupted recovery goes on when it is run again.`,
+Unreachable hosts must not come back with their old data, because they could form a second cluster (split brain).
+Reinstall or reset them, or remove them from the cluster file.
+
+You must type the cluster name to confirm (in scripts, pass --yes and --cluster NAME). The control plane components
+then restart, and the API becomes available again. Afterwards, run "kubewright apply": the other members rejoin one
+at a time, with empty data directories.
+
+With --events, only the separate etcd cluster for events is recovered.
+
+Ctrl-C is deferred while the member runs with --force-new-cluster. To resume an interrupted recovery, run the
+command again.`,
 		Example: "  kubewright etcd recover --from cp1\n" +
 			"  kubewright etcd recover --from cp1 --file prod.yaml --yes --cluster prod",
 		Args: cobra.NoArgs,
@@ -70,14 +79,14 @@ after the other. With --events all of it is about the etcd for events alone. An 
 			w.end(err)
 			w.Close()
 			if err == nil && f.output == "text" {
-				next := "The others rejoin with"
+				next := "To rejoin the other members, run:"
 				if len(unreachable) > 0 {
-					next = "When " + strings.Join(unreachable, ", ") +
-						" were reinstalled, or are no longer in the cluster file, the others rejoin with"
+					next = "Reinstall " + strings.Join(unreachable, ", ") +
+						" or update the cluster file to remove them. Then, to rejoin the other members, run:"
 				}
 				apply := "kubewright apply" + unlessDefault(file)
 				fmt.Fprintf(c.OutOrStdout(),
-					"%s on %s is a cluster of one member, in %s; API servers come back by themselves. %s\n\n  %s\n", of,
+					"Recovered %s on %s as a single-member cluster in %s. API servers recover automatically. %s\n\n  %s\n", of,
 					from, ui.Seconds(time.Since(start)), next, apply)
 				fmt.Fprint(c.OutOrStdout(), afterRecovery(events))
 			}
@@ -87,45 +96,44 @@ after the other. With --events all of it is about the etcd for events alone. An 
 	f.add(c, "o")
 	f.addLockTimeout(c)
 	c.Flags().StringVarP(&file, "file", "f", clusterFile, "cluster file")
-	c.Flags().StringVar(&from, "from", "", "the host whose member has the data that is to be the cluster's")
-	c.Flags().BoolVar(&events, "events", false, "recover the etcd for events (etcd.events), not the main one")
-	c.Flags().BoolVarP(&consent.yes, "yes", "y", false, "do not ask; wants --cluster")
-	c.Flags().StringVar(&consent.name, "cluster", "", "name of the cluster, with --yes")
-	_ = c.MarkFlagRequired("from") // the flag is there
+	c.Flags().StringVar(&from, "from", "", "host whose etcd data is kept")
+	c.Flags().BoolVar(&events, "events", false, "recover the etcd cluster for events (etcd.events) instead of the main one")
+	c.Flags().BoolVarP(&consent.yes, "yes", "y", false, "do not ask for confirmation; requires --cluster")
+	c.Flags().StringVar(&consent.name, "cluster", "", "cluster name, to confirm together with --yes")
+	_ = c.MarkFlagRequired("from") // cannot fail: the flag exists
 	return c
 }
 
-// afterRecovery says what to restart. The member may have lagged, and a watch that resumes at a revision which it has
-// yet to reach misses all changes until then.
+// afterRecovery returns advice on what to restart. The surviving member may have lagged, and a watch that resumes at a
+// revision that the member has not reached yet misses all changes until then.
 func afterRecovery(events bool) string {
 	if events {
-		return "\nThen restart what watches events, such as event exporters: their watches may have gone silent.\n"
+		return "\nThen restart clients that watch events, such as event exporters: their watches may miss events.\n"
 	}
-	return "\nThen restart your controllers and operators: if that member lagged, their watches miss changes.\n"
+	return "\nThen restart your controllers and operators: if the surviving member lagged, their watches miss changes.\n"
 }
 
-// showRecovery says what is done, and what is lost by it.
+// showRecovery prints what the recovery will do and what will be lost.
 func showRecovery(out io.Writer, r converge.EtcdRecovery) error {
 	var b strings.Builder
 	if r.Again {
 		fmt.Fprintf(&b,
-			"The member of etcd on %s is a cluster of itself already; this completes an interrupted recovery.\n",
+			"The etcd member on %s is already a single-member cluster; resuming the interrupted recovery.\n",
 			r.Host)
 	} else {
 		fmt.Fprintf(&b,
-			"The data of the member of etcd on %s becomes the cluster's, and writes are lost that only other members "+
-				"had.\n", r.Host)
+			"etcd will be rebuilt from the data on %s. Writes that reached only other members will be lost.\n", r.Host)
 	}
 	if len(r.Ends) > 0 {
-		fmt.Fprintf(&b, "On %s etcd ends, and what it has is set aside, not deleted.\n", strings.Join(r.Ends, ", "))
+		fmt.Fprintf(&b, "On %s, etcd will be stopped and its data moved aside, not deleted.\n", strings.Join(r.Ends, ", "))
 	}
 	if len(r.Restarts) > 0 {
-		fmt.Fprintf(&b, "On %s the control plane, the kubelet and kube-proxy restart.\n", strings.Join(r.Restarts, ", "))
+		fmt.Fprintf(&b, "On %s, the control plane components, the kubelet and kube-proxy will restart.\n", strings.Join(r.Restarts, ", "))
 	}
 	if len(r.Unreachable) > 0 {
 		fmt.Fprintf(&b,
-			"No answer from %s: must not come back as before, for with what is there, that could be a second "+
-				"cluster. Reinstall, or remove from the cluster file.\n", strings.Join(r.Unreachable, ", "))
+			"Unreachable: %s. These hosts must not come back with their old data, because they could form a second "+
+				"cluster. Reinstall them, or remove them from the cluster file.\n", strings.Join(r.Unreachable, ", "))
 	}
 	_, err := io.WriteString(out, ui.Printable(b.String()))
 	return err

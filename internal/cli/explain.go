@@ -21,8 +21,9 @@ func newExplain() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "explain [FIELD]",
 		Short: "Describe the fields of the cluster file",
-		Long: `Describes a field of the cluster file: its type, what it does, its default and the fields within it. Without
-FIELD it lists the top level. If there is a cluster file, cluster.yaml by default, it shows that file's values too.`,
+		Long: `Describes a field of the cluster file: its type, purpose, default value and nested fields. Without
+FIELD, it lists the top-level fields. If the cluster file (default cluster.yaml) exists, it also shows the values
+set there.`,
 		Example: "  kubewright explain\n  kubewright explain hosts\n" +
 			"  kubewright explain network.flannel.backend\n  kubewright explain etcd --output json",
 		Args:              cobra.MaximumNArgs(1),
@@ -40,7 +41,7 @@ FIELD it lists the top level. If there is a cluster file, cluster.yaml by defaul
 				path = args[0]
 			}
 			if content, err := readFile(c, file); err == nil {
-				_ = yaml.Unmarshal(content, &s.file) // "kubewright validate" says what is wrong with it
+				_ = yaml.Unmarshal(content, &s.file) // reporting errors is left to "kubewright validate"
 			} else if c.Flags().Changed("file") {
 				return usageError{err}
 			}
@@ -54,7 +55,7 @@ FIELD it lists the top level. If there is a cluster file, cluster.yaml by defaul
 			return f.show(c.OutOrStdout(), file)
 		},
 	}
-	c.Flags().StringVarP(&output, "output", "o", "text", "text, or json on standard output")
+	c.Flags().StringVarP(&output, "output", "o", "text", "output format: text or json")
 	c.Flags().StringVarP(&file, "file", "f", clusterFile, "cluster file whose values are shown")
 	return c
 }
@@ -63,12 +64,13 @@ func newSchema() *cobra.Command {
 	return &cobra.Command{
 		Use:   "schema",
 		Short: "Print the JSON Schema of cluster files, for editors",
-		Long: `Prints the JSON Schema (draft 2020-12) of cluster files. Editors that speak with yaml-language-server, such as VS Code with the extension YAML, complete and check a file by it
-whose first line names where it was saved:
+		Long: `Prints the JSON Schema (draft 2020-12) for cluster files. Editors that use yaml-language-server, such
+as VS Code with the YAML extension, use it for completion and validation. Save the schema, and refer to it in the
+first line of the cluster file:
 
   # yaml-language-server: $schema=cluster.schema.json
 
-What a schema cannot say, "kubewright validate" does.`,
+"kubewright validate" also checks rules that a schema cannot express.`,
 		Example: "  kubewright schema >cluster.schema.json",
 		Args:    cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
@@ -81,7 +83,7 @@ What a schema cannot say, "kubewright validate" does.`,
 // fileSchema is the schema of cluster files.
 type fileSchema struct {
 	*schema.Node
-	file map[string]any // the one here; may be nil
+	file map[string]any // the user's cluster file; may be nil
 }
 
 func clusterSchema() (fileSchema, error) {
@@ -89,7 +91,8 @@ func clusterSchema() (fileSchema, error) {
 	return fileSchema{Node: n}, err
 }
 
-// said is what the file here says of a field; nil if that is nothing, or one thing here and another there: in lists.
+// valueInFile returns the value that the user's cluster file sets for a field. It returns nil if the field is unset or
+// is inside a list, where each item has its own value.
 func (s fileSchema) said(path string) any {
 	var at any = s.file
 	for name := range strings.SplitSeq(path, ".") {
@@ -99,26 +102,28 @@ func (s fileSchema) said(path string) any {
 	return at
 }
 
-// explained is a field, for text and JSON output.
+// fieldDoc describes a cluster file field, for text and JSON output.
 type explained struct {
-	// Field from the file's beginning: "network.flannel.backend"; empty for the file itself.
+	// Field is the full path, such as "network.flannel.backend". It is empty for the top level.
 	Field string `json:"field"`
-	// Holds is what may stand there: "text", "list of objects".
+	// Type is the type as users see it, such as "string", "list of objects" or "map of strings".
+	Type string `json:"type"`
+	// Holds is the type in the wording that JSON output was released with, such as "text" or "list of texts".
 	Holds    string   `json:"holds"`
 	Required bool     `json:"required,omitempty"`
-	Values   []string `json:"values,omitempty"` // the only ones
-	// Default is what it is if the file does not say it, and Said what the file here says; nil if that is nothing, or
-	// depends on others.
+	Values   []string `json:"values,omitempty"` // the allowed values
+	// Default is the default value, or nil if there is none or it depends on other fields. Said is the value in the
+	// user's cluster file, or nil if it is unset.
 	Default any         `json:"default,omitempty"`
 	Said    any         `json:"said,omitempty"`
 	What    string      `json:"what"`
-	Fields  []explained `json:"fields,omitempty"` // of it, or of each in a list
+	Fields  []explained `json:"fields,omitempty"` // nested fields, or the fields of each list item
 }
 
-// index is the place in a list, which says nothing of the field.
+// listIndex matches a list index in a field path. Lookups ignore it.
 var index = regexp.MustCompile(`\[[0-9]*\]`)
 
-// find follows a path of fields.
+// find returns the description of the field at a dotted path.
 func (s fileSchema) find(path string) (explained, error) {
 	at, done := s.Node, ""
 	f := s.explain("", at, true)
@@ -129,14 +134,14 @@ func (s fileSchema) find(path string) (explained, error) {
 		inside := s.inside(at)
 		next := inside.Properties[name]
 		if next == nil {
-			what, where := "the file", "there are"
+			what, where := "the cluster file", "its fields are"
 			if done != "" {
-				what, where = done, "it has"
+				what, where = done, "its fields are"
 			}
 			if len(inside.Properties) == 0 {
 				return f,
 					fmt.Errorf(
-						"%s has no fields of its own that are known here; \"kubewright explain %s\" says what it holds",
+						"%s has no documented nested fields; see \"kubewright explain %s\"",
 						what, done)
 			}
 			return f, fmt.Errorf("%s has no field %s; %s %s", what, name, where,
@@ -149,7 +154,7 @@ func (s fileSchema) find(path string) (explained, error) {
 	return f, nil
 }
 
-// inside is what has the fields of a field: its type, or that of the items of its list.
+// objectNode returns the schema node that lists n's nested fields: n's type or, for a list, the type of its items.
 func (s fileSchema) inside(n *schema.Node) *schema.Node {
 	for n.Items != nil {
 		n = n.Items
@@ -157,7 +162,7 @@ func (s fileSchema) inside(n *schema.Node) *schema.Node {
 	return s.Follow(n)
 }
 
-// explain says what a field is, and what its fields are.
+// explain describes a field and its direct children.
 func (s fileSchema) explain(path string, n *schema.Node, required bool) explained {
 	f := s.brief(path, n, required)
 	inside := s.inside(n)
@@ -165,7 +170,7 @@ func (s fileSchema) explain(path string, n *schema.Node, required bool) explaine
 		f.Fields = append(f.Fields, s.brief(strings.TrimPrefix(path+"."+name, "."), inside.Properties[name],
 			slices.Contains(inside.Required, name)))
 	}
-	slices.SortStableFunc(f.Fields, func(a, b explained) int { // what has to be said comes first
+	slices.SortStableFunc(f.Fields, func(a, b explained) int { // required fields first
 		switch {
 		case a.Required == b.Required:
 			return 0
@@ -178,14 +183,14 @@ func (s fileSchema) explain(path string, n *schema.Node, required bool) explaine
 }
 
 func (s fileSchema) brief(path string, n *schema.Node, required bool) explained {
-	f := explained{Field: path, Holds: s.holds(n, false), Required: required, What: n.Description,
-		Values: s.inside(n).Enum, Default: n.Default()}
+	f := explained{Field: path, Type: typeName(n), Holds: s.holds(n, false), Required: required,
+		What: n.Description, Values: s.inside(n).Enum, Default: n.Default()}
 	if n.Const != "" {
 		f.Values = []string{n.Const}
 	} else if len(s.inside(n).Properties) == 0 {
 		f.Said = s.said(path)
 	}
-	if f.Default != nil { // which stands by itself here; editors have nothing but the description
+	if f.Default != nil { // shown separately here; the description repeats it for editors
 		text := draft.InLine(f.Default)
 		f.What = strings.NewReplacer("; "+text+" by default.", ".", "; "+strings.Trim(text, "[]")+" by default.", ".",
 			" (default)", "").Replace(f.What)
@@ -193,7 +198,22 @@ func (s fileSchema) brief(path string, n *schema.Node, required bool) explained 
 	return f
 }
 
-// holds is what may stand in a field, in words.
+// typeName returns the name of a field's type for help and the field reference.
+func typeName(n *schema.Node) string {
+	switch values, isMap := n.Additional.(map[string]any); {
+	case n.Type == "array":
+		return "list of " + typeName(n.Items) + "s"
+	case isMap:
+		return fmt.Sprintf("map of %ss", values["type"])
+	case n.Additional == true:
+		return "free-form object"
+	case n.Type == "": // a reference to a struct type
+		return "object"
+	}
+	return n.Type
+}
+
+// holds returns the value of the JSON field "holds". Scripts may compare these words, so they must not change.
 func (s fileSchema) holds(n *schema.Node, many bool) string {
 	words := map[string][2]string{
 		"string": {"text", "texts"}, "integer": {"number", "numbers"}, "boolean": {"true or false", "true or false"},
@@ -214,7 +234,7 @@ func (s fileSchema) holds(n *schema.Node, many bool) string {
 	return words[n.Type][0]
 }
 
-// show writes it as text, for terminals of 80 columns.
+// show prints the description as text, wrapped at 80 columns.
 func (f explained) show(w io.Writer, file string) error {
 	var b strings.Builder
 	if f.Field != "" {
@@ -236,9 +256,9 @@ func (f explained) show(w io.Writer, file string) error {
 	return err
 }
 
-// holds is all that is said of a field's value.
+// summary returns a one-line summary of the field: its type, allowed values, default and current value.
 func (f explained) holds(file string) string {
-	text := f.Holds
+	text := f.Type
 	if f.Required {
 		text += ", required"
 	}
@@ -254,7 +274,7 @@ func (f explained) holds(file string) string {
 	return text
 }
 
-// wrapped breaks a text into lines of so many characters, at words.
+// wrapWords splits text at spaces into lines of at most width bytes, unless a single word is longer.
 func wrapped(text string, width int) []string {
 	var lines []string
 	line := ""

@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-// said runs the program and returns what it says.
+// runCLI runs the program and returns its combined standard output and standard error.
 func said(args ...string) (string, error) {
 	root := newRoot(nil)
 	root.SetArgs(args)
@@ -45,7 +45,7 @@ func TestExplain(t *testing.T) {
 		}
 		for _, want := range c.want {
 			if !strings.Contains(got, want) {
-				t.Errorf("of %q it says\n%s\nwithout %q", c.field, got, want)
+				t.Errorf("explain %q printed\n%s\nwhich lacks %q", c.field, got, want)
 			}
 		}
 	}
@@ -66,11 +66,11 @@ func TestExplain(t *testing.T) {
 		t.Errorf("as JSON: %s, %v", out, err)
 	}
 	if out, err := said("schema"); err != nil || !json.Valid([]byte(out)) {
-		t.Errorf("the schema is %q, %v", out, err)
+		t.Errorf("invalid schema %q: %v", out, err)
 	}
 }
 
-// What the cluster file here says of a field is said, too.
+// explain also shows the value from the local cluster file.
 func TestExplainSaysWhatTheFileSays(t *testing.T) {
 	t.Chdir(t.TempDir())
 	if err := os.WriteFile(clusterFile, []byte("hosts: [{name: m1}]\nnetwork: {nodeMask: 25}\n"), 0o600); err != nil {
@@ -87,7 +87,7 @@ func TestExplainSaysWhatTheFileSays(t *testing.T) {
 	}
 }
 
-// Each field can be explained.
+// Every field has a type and a description.
 func TestExplainAll(t *testing.T) {
 	s, err := clusterSchema()
 	if err != nil {
@@ -102,7 +102,7 @@ func TestExplainAll(t *testing.T) {
 		n := 1
 		for _, sub := range f.Fields {
 			if sub.What == "" || sub.Holds == "" {
-				t.Errorf("nothing is said of %s", sub.Field)
+				t.Errorf("%s has no description or type", sub.Field)
 			}
 			n += visit(sub.Field)
 		}
@@ -117,10 +117,10 @@ func TestFieldsAreCompleted(t *testing.T) {
 	for begun, want := range map[string]string{"netw": "network", "network.fl": "network.flannel",
 		"network.flannel.": "network.flannel.backend"} {
 		if got, _ := completeField(nil, nil, begun); !slices.Contains(got, want) {
-			t.Errorf("%s is completed by %q, without %s", begun, got, want)
+			t.Errorf("completions for %s are %q, which lack %s", begun, got, want)
 		}
 	}
 	if got, _ := completeField(nil, nil, "none.such"); got != nil {
-		t.Errorf("what is not there is completed by %q", got)
+		t.Errorf("an unknown field has completions %q", got)
 	}
 }

@@ -7,7 +7,8 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// addFileFlag lets a command whose last argument is the cluster file take it by --file too, as all others do.
+// addFileFlag adds --file to a command that takes the cluster file as its last argument, so that all commands accept
+// the flag.
 func addFileFlag(c *cobra.Command) {
 	if !strings.Contains(c.Use, "[FILE]") || c.Flag("file") != nil {
 		return
@@ -18,7 +19,7 @@ func addFileFlag(c *cobra.Command) {
 			return run(c, args)
 		}
 		if args = append(args, *file); check(c, args) != nil {
-			return usageError{fmt.Errorf("two cluster files are named, %s and --file %s: name one", args[len(args)-2],
+			return usageError{fmt.Errorf("two cluster files given (%s and --file %s); specify only one", args[len(args)-2],
 				*file)}
 		}
 		return run(c, args)

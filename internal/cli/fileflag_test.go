@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// Every command that reads the cluster file takes it by -f and --file. There is none, so no host is asked.
+// Every command that reads the cluster file accepts -f and --file. The file does not exist, so no host is contacted.
 func TestFileFlag(t *testing.T) {
 	t.Chdir(t.TempDir())
 	for _, line := range []string{
@@ -19,7 +19,7 @@ func TestFileFlag(t *testing.T) {
 	} {
 		for _, flag := range []string{"-f", "--file"} {
 			want := "open other.yaml: no such file"
-			if line == "logs a b" && flag == "-f" { // which follows
+			if line == "logs a b" && flag == "-f" { // here -f means --follow
 				want = "accepts 2 arg(s), received 3"
 			}
 			_, err := said(append(strings.Fields(line), flag, "other.yaml")...)

@@ -6,7 +6,7 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// addGroups sorts the list of commands in help by what people come for. Those in no group are listed last.
+// addGroups groups the commands in the help by task. Commands without a group are listed last.
 func addGroups(root *cobra.Command) {
 	for _, g := range []struct {
 		title    string

@@ -7,23 +7,23 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// helpColumns is how wide help is at most.
+// helpColumns is the maximum width of help text.
 const helpColumns = 80
 
-// narrow has the help of all commands fit a terminal: paragraphs are rewrapped, and so is the usage of flags. Help that
-// is asked for a command of another tool says what does that here.
+// customizeHelp wraps the descriptions and flag usage of all commands to helpColumns. If the user requests help for
+// another tool's command, such as "destroy", the help names the Kubewright equivalent.
 func narrow(root *cobra.Command) {
 	usage := root.UsageTemplate()
 	root.SetUsageTemplate(strings.NewReplacer(".LocalFlags.FlagUsages", ".LocalFlags.FlagUsagesWrapped 80",
 		".InheritedFlags.FlagUsages", ".InheritedFlags.FlagUsagesWrapped 80",
 		"more information about", "more about").Replace(usage))
-	// Cobra adds "completion" only when it runs, with examples behind tabs.
+	// Cobra adds the "completion" command only at run time, and its examples contain tabs and long lines.
 	examples := strings.NewReplacer("\t", "  ", " > $(brew", " \\\n    > $(brew")
 	show := root.HelpFunc()
 	root.SetHelpFunc(func(c *cobra.Command, args []string) {
 		typed := c.Flags().Arg(0)
 		if lead := commandLead(c.CommandPath(), typed); lead != "" {
-			fmt.Fprintf(c.OutOrStdout(), "There is no command \"%s %s\".\n%s\n", c.CommandPath(), typed, lead)
+			fmt.Fprintf(c.OutOrStdout(), "Unknown command \"%s %s\".\n%s\n", c.CommandPath(), typed, lead)
 			return
 		}
 		c.Long = folded(examples.Replace(c.Long), helpColumns)
@@ -31,11 +31,11 @@ func narrow(root *cobra.Command) {
 	})
 }
 
-// folded is a text whose lines have so many columns at most, if its words allow it. Lines that begin with a space stay
-// as they are.
+// reflow rewraps the paragraphs of text to the given width. Long words are not split, and lines that start with a space
+// are left unchanged.
 func folded(text string, columns int) string {
 	var lines []string
-	open := false // the last line may go on
+	open := false // more words can be appended to the last line
 	for line := range strings.SplitSeq(text, "\n") {
 		if line == "" || strings.HasPrefix(line, " ") {
 			lines, open = append(lines, line), false

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"maps"
 	"regexp"
 	"slices"
 	"strings"
@@ -8,10 +9,13 @@ import (
 	"unicode/utf8"
 
 	"github.com/spf13/cobra"
+
+	"github.com/kubewright/kubewright/api/v1alpha1"
+	"github.com/kubewright/kubewright/internal/bundle/build"
 )
 
-// Help fits a terminal of 80 columns, sends nobody to pages that an installed program lacks, and has no address in it
-// that a copied example would reach.
+// Help fits in 80 columns, does not refer to docs/ (which is not installed with the program), and uses only
+// documentation addresses, so that a copied example cannot reach a real machine.
 func TestHelp(t *testing.T) {
 	addresses := regexp.MustCompile(`\b\d+\.\d+\.\d+\.[\d[]`)
 	harmless := regexp.MustCompile(`^(192\.0\.2|198\.51\.100|203\.0\.113)\.|^198\.18\.0\.0`)
@@ -20,7 +24,7 @@ func TestHelp(t *testing.T) {
 	walk(root, func(c *cobra.Command) {
 		text, err := said(append([]string{"help"}, strings.Fields(c.CommandPath())[1:]...)...)
 		if err != nil || !strings.Contains(text, c.CommandPath()) && !c.Hidden || strings.Contains(text, "\t") {
-			t.Errorf("the help of %s: %v\n%s", c.CommandPath(), err, text)
+			t.Errorf("%s --help: %v\n%s", c.CommandPath(), err, text)
 		}
 		for line := range strings.Lines(text) {
 			if n := utf8.RuneCountInString(strings.TrimSuffix(line, "\n")); n > helpColumns {
@@ -30,10 +34,38 @@ func TestHelp(t *testing.T) {
 				slices.ContainsFunc(addresses.FindAllString(line, -1), func(a string) bool {
 					return !harmless.MatchString(a)
 				}) {
-				t.Errorf("%s --help says %s", c.CommandPath(), line)
+				t.Errorf("%s --help mentions docs/ or a real address: %s", c.CommandPath(), line)
 			}
 		}
 	})
+}
+
+// The help lists every role and every optional component.
+func TestHelpListsAllChoices(t *testing.T) {
+	releases, err := build.Releases("")
+	if err != nil {
+		t.Fatal(err)
+	}
+	var roles []string
+	for _, role := range v1alpha1.Roles {
+		roles = append(roles, string(role))
+	}
+	for _, c := range []struct {
+		command, flag string
+		choices       []string
+	}{
+		{"node add", "role", roles},
+		{"bundle build", "with", slices.Sorted(maps.Keys(releases[0].Optional))},
+	} {
+		command, _, err := newRoot(nil).Find(strings.Fields(c.command))
+		if err != nil {
+			t.Fatal(err)
+		}
+		usage, want := command.Flag(c.flag).Usage, ": "+strings.Join(c.choices, ", ")
+		if !strings.HasSuffix(usage, want) {
+			t.Errorf("%s --%s: the usage %q does not end in %q", c.command, c.flag, usage, want)
+		}
+	}
 }
 
 func TestHelpLeads(t *testing.T) {
@@ -57,7 +89,7 @@ func TestHelpHasGroups(t *testing.T) {
 	}
 	if err != nil || !strings.Contains(out, "\nMain commands:\n  apply ") ||
 		!slices.Equal(others, []string{"completion", "help", "version"}) {
-		t.Errorf("in no group are %q, %v:\n%s", others, err, out)
+		t.Errorf("ungrouped commands are %q, %v:\n%s", others, err, out)
 	}
 }
 

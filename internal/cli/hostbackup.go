@@ -11,7 +11,8 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/etcdmember"
 )
 
-// newHostBackup is what timers of control planes start. It is internal: users run "backup".
+// newHostBackup returns the internal command that systemd timers run on control plane nodes. Users run "backup"
+// instead.
 func newHostBackup() *cobra.Command {
 	c := &cobra.Command{Use: "host-backup", Hidden: true, Args: cobra.NoArgs}
 	for name, do := range map[string]func(context.Context, backup.Host) error{

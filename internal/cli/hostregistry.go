@@ -9,7 +9,7 @@ import (
 	"github.com/kubewright/kubewright/internal/registry"
 )
 
-// newHostRegistry is what systemd starts on hosts with the role registry. It is internal.
+// newHostRegistry returns the internal command that systemd runs on hosts with the registry role.
 func newHostRegistry() *cobra.Command {
 	c := &cobra.Command{Use: "host-registry", Hidden: true, Args: cobra.NoArgs}
 	for name, do := range map[string]func(context.Context, registry.Settings, io.Writer) error{

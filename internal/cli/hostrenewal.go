@@ -14,7 +14,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/local"
 )
 
-// newHostRenewal is what systemd starts on hosts to renew certificates. It is internal.
+// newHostRenewal returns the internal command that systemd runs on hosts to renew certificates.
 func newHostRenewal() *cobra.Command {
 	c := &cobra.Command{Use: "host-renewal", Hidden: true, Args: cobra.NoArgs}
 	for name, do := range map[string]func(context.Context, *resource.Env) error{

@@ -22,25 +22,25 @@ func newImport() *cobra.Command {
 	var planes, workers []string
 	c := &cobra.Command{
 		Use:   "import SOURCE [FILE]",
-		Short: "Convert a file of RKE, kubeadm, k0sctl or kubespray",
-		Long: `Converts RKE's cluster.yml, a kubeadm configuration, k0sctl.yaml or a kubespray
-inventory to a cluster file, cluster.yaml by default. Each key of the source is
-carried over, or named with its line and the reason. Secrets are never copied.
+		Short: "Convert an RKE, kubeadm, k0sctl or kubespray configuration",
+		Long: `Converts an RKE cluster.yml, a kubeadm configuration, a k0sctl.yaml or a kubespray inventory to a
+cluster file (default cluster.yaml). Each key in SOURCE is either converted, or reported with its line number and
+the reason. Secrets are never copied.
 
-It converts a file. It connects to no host and does not adopt a running cluster:
-"kubewright apply" builds a new one, and the hosts may still run the old one.
+This command only converts a file. It connects to no host and does not adopt a running cluster: "kubewright apply"
+builds a new cluster, so check whether the hosts still run the old one.
 
-An inventory is read with group_vars and host_vars beside it. A kubeadm
-configuration names few hosts: give them with --control-plane and --worker.
+For an inventory, the group_vars and host_vars directories next to it are also read. A kubeadm configuration does
+not list all hosts, so pass them with --control-plane and --worker.
 
-An existing file is never overwritten. - is standard input or standard output.
-Exits with 1 if the file is written but does not pass "kubewright validate" yet.`,
+An existing file is never overwritten. Use - for standard input or standard output. Exits with 1 if the file was
+written but does not yet pass "kubewright validate".`,
 		Example: "  kubewright import cluster.yml\n  kubewright import inventory/prod/hosts.ini prod.yaml --name prod\n" +
 			"  kubewright import kubeadm.yaml --control-plane 192.0.2.11 --worker 192.0.2.21\n" +
 			"  kubewright import k0sctl.yaml - --output json",
 		Args: func(c *cobra.Command, args []string) error {
 			if len(args) == 0 {
-				return errors.New("name the SOURCE to convert; --file is the cluster file to write")
+				return errors.New("missing SOURCE, the file to convert; --file is the cluster file to write")
 			}
 			return cobra.MaximumNArgs(2)(c, args)
 		},
@@ -70,22 +70,23 @@ Exits with 1 if the file is written but does not pass "kubewright validate" yet.
 		},
 	}
 	f := c.Flags()
-	f.StringVar(&in.Format, "format", "", strings.Join(importer.Formats(), ", ")+"; detected by default")
-	f.StringVar(&in.Name, "name", "", "name of the cluster, in place of the source's")
-	f.StringVar(&in.User, "user", "", "user to log in as, in place of the source's")
-	f.StringSliceVar(&planes, "control-plane", nil, "for kubeadm: control planes, as [NAME=][USER@]ADDRESS[:PORT]")
-	f.StringSliceVar(&workers, "worker", nil, "for kubeadm: workers, likewise")
-	f.StringVarP(&output, "output", "o", "text", "text, or json: the report on standard output")
-	_ = c.RegisterFlagCompletionFunc("format", offer(true, only(importer.Formats()...))) // the flag is there
+	f.StringVar(&in.Format, "format", "", strings.Join(importer.Formats(), ", ")+" (default: detected)")
+	f.StringVar(&in.Name, "name", "", "cluster name (default: from the source)")
+	f.StringVar(&in.User, "user", "", "SSH user (default: from the source)")
+	f.StringSliceVar(&planes, "control-plane", nil, "for kubeadm: control plane hosts, as [NAME=][USER@]ADDRESS[:PORT]")
+	f.StringSliceVar(&workers, "worker", nil, "for kubeadm: worker hosts, in the same form as --control-plane")
+	f.StringVarP(&output, "output", "o", "text", "format of the report: text or json")
+	// cannot fail: the flag exists
+	_ = c.RegisterFlagCompletionFunc("format", offer(true, only(importer.Formats()...)))
 	return c
 }
 
-// importedHosts are those that a flag names, in the form that init takes.
+// importedHosts parses the hosts given with a flag. The syntax is the same as for init, without ranges.
 func importedHosts(flag string, arguments []string) (hosts []importer.Host, err error) {
 	for _, argument := range arguments {
 		h, err := draft.ParseHost(argument)
 		if err == nil && strings.Contains(h.Address, "[") {
-			err = errors.New("import takes no range; name each address")
+			err = errors.New("import does not support ranges; list each address")
 		}
 		if err != nil {
 			return nil, fmt.Errorf("%s %q: %w", flag, argument, err)
@@ -95,7 +96,8 @@ func importedHosts(flag string, arguments []string) (hosts []importer.Host, err 
 	return hosts, nil
 }
 
-// readSource reads no more than it takes to see that a source is too large.
+// readSource reads the source file into in. It stops one byte past the size limit, which is enough to detect an
+// oversized file.
 func readSource(c *cobra.Command, in *importer.Input) (err error) {
 	source := c.InOrStdin()
 	if in.File != "-" {
@@ -105,7 +107,7 @@ func readSource(c *cobra.Command, in *importer.Input) (err error) {
 		}
 		defer file.Close()
 		if info, err := file.Stat(); err == nil && info.IsDir() {
-			return errors.New(in.File + " is a directory; name the inventory in it, such as inventory.ini or hosts.yaml")
+			return errors.New(in.File + " is a directory; specify the inventory file in it, such as inventory.ini or hosts.yaml")
 		}
 		source, in.Beside = file, os.DirFS(filepath.Dir(in.File))
 	}
@@ -113,7 +115,8 @@ func readSource(c *cobra.Command, in *importer.Input) (err error) {
 	return err
 }
 
-// deliverImport writes the cluster file and the report. If the file takes standard output, the report goes beside it.
+// deliverImport writes the cluster file and prints the report. If the file goes to standard output, a text report goes
+// to standard error.
 func deliverImport(c *cobra.Command, r *importer.Report, asJSON bool) (err error) {
 	out := c.OutOrStdout()
 	if r.File != "-" {
@@ -138,5 +141,5 @@ func deliverImport(c *cobra.Command, r *importer.Report, asJSON bool) (err error
 	for _, p := range r.Problems {
 		fmt.Fprintln(c.ErrOrStderr(), p)
 	}
-	return errors.New("the cluster file is written but incomplete; fix the above, then run \"kubewright validate\"")
+	return errors.New("the cluster file was written but is incomplete; fix the errors above, then run \"kubewright validate\"")
 }

@@ -32,7 +32,7 @@ func TestImport(t *testing.T) {
 		t.Errorf("%s%v", out, err)
 	}
 	if _, err := said("import", source); exitCode(err) != exitUsage || !strings.Contains(err.Error(), "already") {
-		t.Errorf("a second time: %v", err)
+		t.Errorf("second import: %v", err)
 	}
 	out, err = said("import", source, "-", "--name", "prod", "-o", "json")
 	var report importer.Report
@@ -58,7 +58,7 @@ func TestImportOfTooLittle(t *testing.T) {
 	source := importSample(t, "kubeadm-v1beta4/kubeadm.yaml")
 	_, err := said("import", source, "--control-plane", "192.0.2.11,192.0.2.12")
 	if err == nil || exitCode(err) != exitFailed {
-		t.Errorf("with two members of etcd: %v", err)
+		t.Errorf("with two etcd members: %v", err)
 	}
 	if _, err := os.Stat("cluster.yaml"); err != nil {
 		t.Error(err)

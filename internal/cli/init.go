@@ -26,23 +26,28 @@ func newInit() *cobra.Command {
 	local, at := &machinesFlags{cacheDir: machines.DefaultCacheDir}, &clusterFlags{}
 	c := &cobra.Command{
 		Use:   "init [FILE] [HOST...]",
-		Short: "Write a first cluster file",
-		Long: `Writes a short cluster file, cluster.yaml by default, for the hosts that you name. It never overwrites a file.
+		Short: "Create a cluster file",
+		Long: `Writes a minimal cluster file (default cluster.yaml) for the given hosts. It never overwrites a file.
 
-HOST is ` + hostForm + `. ADDRESS is an IP address, a DNS name or a range. An IPv6 address needs brackets before a
-port. The first three hosts become control planes, or the first one if there are fewer. With one or three hosts, control
-planes are workers too.
+HOST has the form ` + hostForm + `. ADDRESS is an IP address, a DNS name or a range. To add a port to an IPv6
+address, put the address in brackets. The first three hosts become control plane nodes, or only the first if there
+are fewer than three. With one or three hosts, the control plane nodes are also workers.
 
-FILE ends with .yaml, .yml or .json; - is standard output. For another name use --file. With --hosts or
---from-machines, a single argument is always FILE.
+FILE must end in .yaml, .yml or .json, or be - for standard output. For any other name, use --file. With --hosts or
+--from-machines, a single argument is always treated as FILE.
 
-The file pins kubernetesVersion, so that a newer bundle is not taken for an upgrade request: to that of the newest
-bundle in the store, or else to the newest that this program can build.
+The file sets kubernetesVersion to the version of the newest bundle in the store, or else to the newest supported
+version. This keeps a newer bundle from being treated as an upgrade request.
 
-It connects to no host unless you give --look. Then it asks each host over SSH what it is, changes no configuration, and
-writes what it found above the host. Hosts without a name keep their host names. One that is too small becomes a worker
-if there is a larger one. A host behind NAT, or with several addresses, gets internalAddresses. If some hosts are
-unreachable, the file says so and the exit code is 1; if all are, nothing is written.`,
+By default, init connects to no host. With --look, it inspects each host over SSH, without changing any
+configuration:
+  - The findings are written as a comment above each host.
+  - Hosts given without a name keep their current hostnames.
+  - A host that is too small for the control plane becomes a worker, if a
+    larger host is available.
+  - A host behind NAT or with several addresses gets internalAddresses.
+  - Unreachable hosts are marked in the file, and the exit code is 1. If all
+    hosts are unreachable, nothing is written.`,
 		Example: `  kubewright init 192.0.2.11 192.0.2.12 192.0.2.13 192.0.2.21
   kubewright init prod.yaml --name prod "admin@192.0.2.[11-19]:2222"
   kubewright init "cp[1-3]=192.0.2.[11-13]" "w[01-20]=198.51.100.[1-20]"
@@ -55,8 +60,7 @@ unreachable, the file says so and the exit code is 1; if all are, nothing is wri
 				return usageError{err}
 			}
 			if fromMachines == (len(args)+len(hosts) > 0) {
-				return usageError{errors.New("either name the hosts, as in \"kubewright init admin@192.0.2.11\", or " +
-					"say --from-machines")}
+				return usageError{errors.New("specify either hosts, as in \"kubewright init admin@192.0.2.11\", or --from-machines")}
 			}
 			if fromMachines {
 				if err := machinesOf(c, local, &in); err != nil {
@@ -70,7 +74,7 @@ unreachable, the file says so and the exit code is 1; if all are, nothing is wri
 			var unreachable []string
 			if look {
 				if _, err := os.Lstat(file); err == nil {
-					return thereAlready(file) // before hosts are troubled
+					return thereAlready(file) // fail before connecting to hosts
 				}
 				if unreachable, err = lookAt(c, at, &in); err != nil {
 					return err
@@ -88,40 +92,39 @@ unreachable, the file says so and the exit code is 1; if all are, nothing is wri
 					count(draft.Machines(in.Hosts), "host"), unlessDefault(file))
 			}
 			if err == nil && len(unreachable) > 0 {
-				err = fmt.Errorf("%s did not answer; the file is written, and says so where such a host stands",
+				err = fmt.Errorf("unreachable hosts: %s; the file was written, with a comment on each of them",
 					strings.Join(unreachable, ", "))
 			}
 			return err
 		},
 	}
 	f := c.Flags()
-	f.StringVarP(&out, "file", "f", "", "cluster file to write; "+clusterFile+" by default")
-	f.StringSliceVar(&hosts, "hosts", nil, "hosts, separated by commas, in place of arguments")
+	f.StringVarP(&out, "file", "f", "", "cluster file to write (default "+clusterFile+")")
+	f.StringSliceVar(&hosts, "hosts", nil, "comma-separated hosts, as an alternative to arguments")
 	f.StringVar(&in.Name, "name", "kubernetes", "name of the cluster")
 	f.StringVar(&in.Version, "kubernetes", "",
-		"version of Kubernetes, such as v1.37.1; that of the newest bundle by default, or the newest that can be "+
-			"built here")
-	f.StringVar(&in.User, "user", "", "user to log in as; what ~/.ssh/config says by default, or root")
+		"Kubernetes version, such as v1.37.1 (default: that of the newest bundle, or else the newest supported version)")
+	f.StringVar(&in.User, "user", "", "SSH user (default: from ~/.ssh/config, or else root)")
 	f.StringVar(&in.Key, "key", "",
-		"file of the private key to log in with; what ~/.ssh/config and ssh-agent say by default")
+		"SSH private key file (default: from ~/.ssh/config and ssh-agent)")
 	f.IntVar(&in.ControlPlanes, "control-planes", 0,
-		"how many hosts are control planes, the first ones; 3, or 1 of fewer hosts than 3, by default")
+		"number of control plane nodes, taken from the first hosts (default 3, or 1 with fewer than 3 hosts)")
 	f.BoolVar(&in.Full, "full", false, "add all other fields as comments, with their defaults")
-	f.BoolVar(&fromMachines, "from-machines", false, "use the local test machines of a set as hosts")
-	f.StringVar(&local.set, "set", defaultSet(), "name of the set of machines")
-	f.BoolVar(&look, "look", false, "connect to the hosts, and write what they are")
+	f.BoolVar(&fromMachines, "from-machines", false, "use the local test machines as hosts")
+	f.StringVar(&local.set, "set", defaultSet(), "machine set to use with --from-machines")
+	f.BoolVar(&look, "look", false, "inspect the hosts over SSH, and record the findings in the file")
 	at.addHosts(c)
 	return c
 }
 
-// lookAt asks hosts what they are, one by one where they were named by a range, and warns of those that are no good as
-// they are. It returns those that did not answer.
+// inspectHosts gathers facts from the hosts and stores them in in, expanding ranges into single hosts. It warns about
+// unsuitable hosts and returns the names of unreachable ones.
 func lookAt(c *cobra.Command, f *clusterFlags, in *draft.Input) (unreachable []string, err error) {
 	asked := *in
 	asked.Hosts, asked.Full = slices.Clone(in.Hosts), false
 	for i, h := range asked.Hosts {
 		if h.Name == "" && draft.IsName(h.Address) {
-			asked.Hosts[i].Name = h.Address // which users know it by until then
+			asked.Hosts[i].Name = h.Address // use the address in messages until the hostname is known
 		}
 	}
 	text, err := draft.File(asked)
@@ -135,7 +138,8 @@ func lookAt(c *cobra.Command, f *clusterFlags, in *draft.Input) (unreachable []s
 	defer w.Close()
 	hosts, missing := w.Facts()
 	w.Close()
-	in.Hosts, in.ControlPlanes = nil, len(w.cluster.With(v1alpha1.ControlPlane)) // a range counted as one
+	// a range counted as one host before
+	in.Hosts, in.ControlPlanes = nil, len(w.cluster.With(v1alpha1.ControlPlane))
 	for _, h := range w.cluster.Hosts {
 		host := draft.Host{Name: h.Name, Address: h.Address, User: h.SSH.User, Port: h.SSH.Port,
 			Unreachable: strings.TrimPrefix(missing[h.Name], h.Name+": ")}
@@ -155,18 +159,17 @@ func lookAt(c *cobra.Command, f *clusterFlags, in *draft.Input) (unreachable []s
 	if len(unreachable) == len(in.Hosts) {
 		return nil,
 			errors.New(
-				"no host answered, so nothing is written. The reason for each is above; without " +
-					"--look, hosts are not asked")
+				"all hosts are unreachable (see above), so no file was written; omit --look to write it without connecting")
 	}
 	return unreachable, nil
 }
 
-// thereAlready is that a file is there, which is left alone.
+// fileExistsError returns the usage error for an output file that already exists.
 func thereAlready(file string) error {
-	return usageError{fmt.Errorf("%s is there already, and stays; give another name, or - for standard output", file)}
+	return usageError{fmt.Errorf("%s already exists; choose another file name, or - for standard output", file)}
 }
 
-// machinesOf takes hosts and key from local machines.
+// addLocalMachines adds the local test machines to in as hosts, along with their SSH key unless in already has one.
 func machinesOf(c *cobra.Command, f *machinesFlags, in *draft.Input) error {
 	set, err := f.open(c)
 	if err != nil {
@@ -178,7 +181,7 @@ func machinesOf(c *cobra.Command, f *machinesFlags, in *draft.Input) error {
 		return err
 	}
 	if len(list) == 0 {
-		return usageError{fmt.Errorf("there are no machines in set %s; \"kubewright machines up --count 5\" makes some",
+		return usageError{fmt.Errorf("no machines in set %s; create some with \"kubewright machines up --count 5\"",
 			set.Name())}
 	}
 	for _, m := range list {
@@ -190,7 +193,7 @@ func machinesOf(c *cobra.Command, f *machinesFlags, in *draft.Input) error {
 	return nil
 }
 
-// unlessDefault is the argument that names a file, where it needs one.
+// fileArgument returns the file argument to append to a suggested command, or "" for the default cluster file.
 func unlessDefault(file string) string {
 	if file == "cluster.yaml" {
 		return ""
@@ -198,7 +201,7 @@ func unlessDefault(file string) string {
 	return " " + file
 }
 
-// writeNew writes a file that is not there yet, whole or not at all.
+// writeNew atomically creates a file. It fails if the file already exists.
 func writeNew(name string, content []byte) (err error) {
 	unfinished, err := os.CreateTemp(filepath.Dir(name), "."+filepath.Base(name)+"-*")
 	if err != nil {
@@ -209,7 +212,7 @@ func writeNew(name string, content []byte) (err error) {
 	if err = errors.Join(err, unfinished.Chmod(0o644), unfinished.Sync(), unfinished.Close()); err != nil {
 		return err
 	}
-	// a rename would take the place of what is there
+	// Use a hard link, because a rename would replace an existing file.
 	if err := os.Link(unfinished.Name(), name); errors.Is(err, fs.ErrExist) {
 		return thereAlready(name)
 	} else if err != nil {

@@ -13,11 +13,11 @@ import (
 	"github.com/kubewright/kubewright/internal/draft"
 )
 
-// hostForm is how a command line names a host.
+// hostForm is the syntax of a host on the command line.
 const hostForm = "[NAME=][USER@]ADDRESS[:PORT]"
 
-// fileAndHosts tells the file that init is to write from its hosts; file is that of --file, or empty. Where flags name
-// the hosts, a single argument is the file, whatever it is called.
+// fileAndHosts splits the arguments of init into the output file and the hosts. file is the value of --file, or empty.
+// If flags specify the hosts (byFlags), a single argument is the file, whatever its name.
 func fileAndHosts(file string, args []string, byFlags bool) (string, []string, error) {
 	var hosts []string
 	for _, arg := range args {
@@ -26,7 +26,7 @@ func fileAndHosts(file string, args []string, byFlags bool) (string, []string, e
 		case !isFile && (!byFlags || len(args) > 1 || file != ""):
 			hosts = append(hosts, strings.FieldsFunc(arg, func(r rune) bool { return r == ',' })...)
 		case file != "":
-			return "", nil, fmt.Errorf("two files to write are named, %s and %s: name one", file, arg)
+			return "", nil, fmt.Errorf("two output files given (%s and %s); specify only one", file, arg)
 		default:
 			file = arg
 		}
@@ -34,8 +34,8 @@ func fileAndHosts(file string, args []string, byFlags bool) (string, []string, e
 	return cmp.Or(file, clusterFile), hosts, nil
 }
 
-// withHosts adds the hosts of arguments, and then those of --hosts. With single, a range without names is written out:
-// each of its machines can get a name of its own then.
+// withHosts adds the hosts from the arguments, followed by those from --hosts. If single is true, ranges without names
+// are expanded, so that each machine can get its own name.
 func withHosts(in draft.Input, args, flags []string, single bool) (draft.Input, error) {
 	asOne := false
 	for i, text := range slices.Concat(args, flags) {
@@ -47,7 +47,7 @@ func withHosts(in draft.Input, args, flags []string, single bool) (draft.Input, 
 		if err != nil {
 			return in, fmt.Errorf("%q: %w; expected a range such as 192.0.2.[11-13]", text, err)
 		}
-		// Scripts rely on it: in --hosts, a range with names is one host to --control-planes.
+		// For compatibility with existing scripts, a named range in --hosts counts as one host for --control-planes.
 		asOne = asOne || i >= len(args) && h.Name != "" && len(addresses) > 1
 		if !single || h.Name != "" {
 			addresses = []string{h.Address}
@@ -62,7 +62,8 @@ func withHosts(in draft.Input, args, flags []string, single bool) (draft.Input, 
 	return draft.ByMachines(in)
 }
 
-// notAFile says why an input makes no cluster file, by the arguments that it came from: nobody has seen the lines.
+// draftError converts errors in a generated cluster file to a usage error. It refers to command-line arguments rather
+// than line numbers, because the user has not seen the file.
 func notAFile(in draft.Input, err error) error {
 	if invalid, ok := errors.AsType[v1alpha1.InvalidError](err); ok {
 		var lines []string
@@ -78,12 +79,12 @@ func notAFile(in draft.Input, err error) error {
 	return usageError{err}
 }
 
-// argumentOf is the argument that a problem of a draft comes from, or else its field.
+// argumentOf returns the command-line argument that caused a problem in a generated file, or else the field's path.
 func argumentOf(in draft.Input, p v1alpha1.Problem) string {
 	host := -1
 	if _, err := fmt.Sscanf(p.Field, "hosts[%d]", &host); err != nil && p.Field == "ssh.user" &&
 		!strings.Contains(p.Wrong, strconv.Quote(in.User)) {
-		host = 0 // all have the same user
+		host = 0 // all hosts have the same user
 	}
 	if host >= 0 && host < len(in.Hosts) && in.Hosts[host].Argument != "" {
 		return strconv.Quote(in.Hosts[host].Argument)

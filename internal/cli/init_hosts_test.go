@@ -25,7 +25,7 @@ func TestInitWithArguments(t *testing.T) {
 		"[2001:db8::1]:2222 2001:db8::[2-3]": "- {name: cp1, address: 2001:db8::1, ssh: {port: 2222}" + both +
 			`- {name: "cp[2-3]", address: "2001:db8::[2-3]"` + both +
 			`network: {podRanges: [fd00:10:244::/56], serviceRanges: [fd00:10:96::/112]}` + "\n",
-		// as it was released: such a range counts as one
+		// For compatibility, a named range in --hosts counts as one host.
 		"--hosts a[1-3]=192.0.2.[1-3],b=192.0.2.9 --control-planes 1": `- {name: "a[1-3]", address: "192.0.2.[1-3]"` +
 			planes + "- {name: b, address: 192.0.2.9" + worker,
 	} {

@@ -34,10 +34,10 @@ func TestInit(t *testing.T) {
 	}
 	if out, err := said("init", "--hosts", "10.0.0.99"); err == nil || exitCode(err) != exitUsage ||
 		!strings.Contains(err.Error(), "cluster.yaml is there already") {
-		t.Errorf("a second time: %s%v", out, err)
+		t.Errorf("second init: %s%v", out, err)
 	}
 	if now, err := os.ReadFile("cluster.yaml"); err != nil || string(now) != string(content) {
-		t.Errorf("what was there is now\n%s", now)
+		t.Errorf("the existing file was changed to\n%s", now)
 	}
 	if out, err := said("init", "-", "--hosts", "10.0.0.1", "--full"); err != nil ||
 		!strings.Contains(out, "#network:") {
@@ -54,7 +54,8 @@ func TestInit(t *testing.T) {
 	}
 }
 
-// The file says the version of Kubernetes: that of the newest bundle, or what can be built, or what is asked for.
+// The file sets kubernetesVersion from --kubernetes, or else from the newest bundle, or else to the newest supported
+// version.
 func TestInitSaysTheVersion(t *testing.T) {
 	releases, err := build.Releases("")
 	if err != nil {
@@ -75,7 +76,7 @@ func TestInitSaysTheVersion(t *testing.T) {
 	says("v1.30.1", "--kubernetes", "1.30.1")
 }
 
-// store puts bundles into the default store that hold nothing.
+// addEmptyBundles adds empty bundles to the default store.
 func store(t *testing.T, versions ...string) {
 	t.Helper()
 	s, err := bundle.Open(defaultStore())
@@ -102,7 +103,7 @@ func store(t *testing.T, versions ...string) {
 	}
 }
 
-// Of hosts none of which can be looked at, nothing is written; a file that is there keeps them from being asked.
+// With --look, nothing is written if all hosts are unreachable, and no host is contacted if the file already exists.
 func TestInitLooksInVain(t *testing.T) {
 	t.Chdir(t.TempDir())
 	t.Setenv("HOME", t.TempDir())
@@ -117,12 +118,12 @@ func TestInitLooksInVain(t *testing.T) {
 	}
 	if out, err := said("init", "--look", "--hosts", "10.0.0.1,10.0.0.1"); err == nil || exitCode(err) != exitUsage ||
 		strings.Contains(out, "FAILED") {
-		t.Errorf("of a host that is named twice: %s%v", out, err)
+		t.Errorf("with a duplicate host: %s%v", out, err)
 	}
 	if err := os.WriteFile("cluster.yaml", []byte("mine\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	if out, err := said(args...); err == nil || exitCode(err) != exitUsage || strings.Contains(out, "FAILED") {
-		t.Errorf("with a file there: %s%v", out, err)
+		t.Errorf("with an existing file: %s%v", out, err)
 	}
 }

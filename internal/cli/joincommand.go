@@ -8,7 +8,7 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// minJoinTTL is the shortest time that a token may be good for: nobody joins in less.
+// minJoinTTL is the minimum token lifetime. A shorter one would leave too little time to join.
 const minJoinTTL = time.Minute
 
 func newJoinCommand(components Components) *cobra.Command {
@@ -17,16 +17,19 @@ func newJoinCommand(components Components) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "join-command [FILE]",
 		Short: "Print a kubeadm join command with a new token",
-		Long: `Creates a bootstrap token, and prints the kubeadm command by which a machine joins as a worker that Kubewright
-does not manage. FILE is the cluster file, cluster.yaml by default. Its hosts need none of this: apply joins them.
+		Long: `Creates a bootstrap token and prints a "kubeadm join" command for a worker that Kubewright does not
+manage. FILE is the cluster file (default cluster.yaml). Hosts listed in that file do not need this command:
+"kubewright apply" joins them.
 
-The machine needs a container runtime, a kubelet, kubeadm, and the CNI configuration and plugins of another worker
-(/etc/cni/net.d, /opt/cni/bin); with Calico, its images too. Unless DNS knows the endpoint, it also needs a line in
-/etc/hosts, which is printed on standard error. Afterwards, approve its kubelet's serving certificate with "kubectl
-certificate approve". It gets no local load balancer for the API.
+The machine needs a container runtime, the kubelet, kubeadm, and the CNI configuration and plugins from another
+worker (/etc/cni/net.d and /opt/cni/bin). With Calico, it also needs Calico's images. Unless the API endpoint
+resolves in DNS, the machine needs a line in /etc/hosts, which is printed on standard error. It does not get a local
+load balancer for the API.
 
-Until the token expires, whoever has it can get a certificate in the name of any node. "kubeadm token list" on a control
-plane node shows tokens, and "kubeadm token delete" revokes one. Kubewright does not log the token.`,
+After it joins, approve its kubelet serving certificate with "kubectl certificate approve".
+
+Until the token expires, anyone who has it can get a certificate for any node name. To list or revoke tokens, run
+"kubeadm token list" or "kubeadm token delete" on a control plane node. Kubewright does not log the token.`,
 		Example: "  kubewright join-command\n  kubewright join-command prod.yaml --ttl 10m\n" +
 			"  kubewright join-command --output json | jq -r .hosts",
 		Args: cobra.MaximumNArgs(1),
@@ -45,12 +48,12 @@ plane node shows tokens, and "kubeadm token delete" revokes one. Kubewright does
 			defer w.Close()
 			j, err := w.Join(c.Context(), ttl)
 			if err != nil {
-				return fmt.Errorf("a token to join with cannot be had: %w", err)
+				return fmt.Errorf("cannot create a bootstrap token: %w", err)
 			}
 			w.Close()
 			if f.output == "text" {
 				if j.Hosts != "" {
-					fmt.Fprintf(c.ErrOrStderr(), "# The machine needs this line in its /etc/hosts before:\n# %s\n",
+					fmt.Fprintf(c.ErrOrStderr(), "# First add this line to /etc/hosts on the machine:\n# %s\n",
 						j.Hosts)
 				}
 				fmt.Fprintf(c.ErrOrStderr(), "# The token expires at %s.\n", j.Until.Format(time.RFC3339))

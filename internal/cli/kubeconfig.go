@@ -28,9 +28,9 @@ import (
 )
 
 const (
-	// adminsGroup may do everything: "kubewright apply" binds it to cluster-admin, as kubeadm does.
+	// adminsGroup has full access: "kubewright apply" binds it to cluster-admin, as kubeadm does.
 	adminsGroup = "kubeadm:cluster-admins"
-	// mastersGroup is that of those whom nothing can be taken from again.
+	// mastersGroup bypasses authorization, so its members' access cannot be revoked.
 	mastersGroup = "system:masters"
 )
 
@@ -40,20 +40,25 @@ func newKubeconfig(components Components) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "kubeconfig [FILE]",
 		Short: "Create a kubeconfig with temporary credentials",
-		Long: `Makes a key here, has the cluster sign a certificate for it, and prints a kubeconfig with both, for kubectl and all that reads such files. FILE is the cluster
-file, cluster.yaml by default. A control plane that answers over SSH asks its API for the certificate; the key never leaves this workstation, and no key of the cluster leaves
-the cluster. Which requests were made, "kubectl get csr" shows for an hour, and the audit log for longer.
+		Long: `Generates a private key, gets a client certificate for it from the cluster, and prints a kubeconfig.
+FILE is the cluster file (default cluster.yaml). The certificate is requested over SSH through a control plane node.
+Your key never leaves this workstation, and no CA key leaves the cluster. Requests appear in "kubectl get csr" for
+an hour, and in the audit log for longer.
 
-The user is your login name, or "admin" if you have none here. Without --group it is in kubeadm:cluster-admins, and may do everything. With --group it may do what somebody binds to
-its name and its groups (kubectl create rolebinding). system:masters is refused by the API: no rule could ever take anything from its members.
+The user name defaults to your login name, or "admin" if you have none. Without --group, the user is in
+kubeadm:cluster-admins and has full access. With --group, the user has only the permissions bound to that name and
+those groups (see "kubectl create rolebinding"). The API server refuses system:masters, because RBAC cannot restrict
+its members.
 
-A certificate cannot be revoked before it expires. --ttl is 24h by default, 10m at least, and at most what the controller manager signs for (a year, unless
-controllerManager.extraArgs says something else with cluster-signing-duration).
+A certificate cannot be revoked before it expires. --ttl must be at least 10m. The maximum is one year, unless you
+set cluster-signing-duration in controllerManager.extraArgs.
 
-The kubeconfig leads to endpoint.address of the cluster file, or if there is none to the address of the first control plane that answers, as the file has it. --server names another one: it has to be
-in the certificates of API servers, where apiServer.extraSANs in the cluster file puts it.
+The kubeconfig points to endpoint.address from the cluster file or, if that is not set, to the address of the first
+reachable control plane node. To use another address, add it to apiServer.extraSANs in the cluster file and pass
+--server.
 
-With --merge cluster, user and context go into the file that kubectl uses ($KUBECONFIG, or ~/.kube/config), beside what it holds, and the context becomes the current one.`,
+With --merge, the cluster, user and context are added to $KUBECONFIG or ~/.kube/config, and the new context becomes
+the current one.`,
 		Example: `  kubewright kubeconfig > prod.kubeconfig
   kubewright kubeconfig --merge && kubectl get nodes
   kubewright kubeconfig --user jane --group developers --ttl 8h --out jane.conf
@@ -85,7 +90,7 @@ With --merge cluster, user and context go into the file that kubectl uses ($KUBE
 	return c
 }
 
-// kubeconfigFlags are what a kubeconfig shall be like.
+// kubeconfigFlags holds the flags of the kubeconfig command.
 type kubeconfigFlags struct {
 	user, server, out string
 	groups            []string
@@ -94,19 +99,19 @@ type kubeconfigFlags struct {
 }
 
 func (k *kubeconfigFlags) add(c *cobra.Command) {
-	c.Flags().StringVar(&k.user, "user", login(), "name that the cluster knows the user by")
-	c.Flags().StringArrayVar(&k.groups, "group", []string{adminsGroup}, "group that the user is in; may be repeated")
-	c.Flags().DurationVar(&k.ttl, "ttl", 24*time.Hour, "how long it is valid; 10m at least")
+	c.Flags().StringVar(&k.user, "user", login(), "Kubernetes user name")
+	c.Flags().StringArrayVar(&k.groups, "group", []string{adminsGroup}, "group of the user; may be repeated")
+	c.Flags().DurationVar(&k.ttl, "ttl", 24*time.Hour, "how long the credentials are valid; at least 10m")
 	c.Flags().StringVar(&k.server, "server", "",
-		"address that the API is reached by from where it is used: HOST, HOST:PORT or https://HOST:PORT")
+		"API server address for the kubeconfig: HOST, HOST:PORT or https://HOST:PORT")
 	c.Flags().StringVarP(&k.out, "out", "o", "",
-		"write it to this file, for its owner's eyes only, instead of standard output")
+		"write to this file (mode 0600) instead of standard output")
 	c.Flags().BoolVar(&k.merge, "merge", false,
-		"put it into $KUBECONFIG or ~/.kube/config, and make its context the current one")
+		"merge into $KUBECONFIG or ~/.kube/config, and switch to the new context")
 	c.MarkFlagsMutuallyExclusive("out", "merge")
 }
 
-// login is the name of who runs this.
+// loginName returns the current user's login name, or "admin" if it is unknown.
 func login() string {
 	if u, err := user.Current(); err == nil && u.Username != "" {
 		return u.Username
@@ -114,19 +119,19 @@ func login() string {
 	return "admin"
 }
 
-// check finds invalid values, before anything is connected to.
+// check validates the flags. It runs before any connection is made.
 func (k *kubeconfigFlags) check() error {
 	switch {
 	case k.user == "":
-		return usageError{errors.New("--user: the user needs a name")}
+		return usageError{errors.New("--user must not be empty")}
 	case slices.Contains(k.groups, mastersGroup):
 		return usageError{fmt.Errorf(
-			"--group %s: the API signs no certificates for this group, since no rule could ever take anything from "+
-				"its members; %s may do everything, too", mastersGroup, adminsGroup)}
+			"--group %s: the API server does not sign certificates for this group, because RBAC cannot restrict "+
+				"its members; for full access, use %s", mastersGroup, adminsGroup)}
 	case slices.Contains(k.groups, ""):
-		return usageError{errors.New("--group: a group needs a name")}
+		return usageError{errors.New("--group must not be empty")}
 	case k.ttl < kubeapi.MinUserTTL:
-		return usageError{fmt.Errorf("--ttl %s: the API takes no less than 10m", k.ttl)}
+		return usageError{fmt.Errorf("--ttl %s: expected at least 10m", k.ttl)}
 	}
 	if k.server != "" {
 		if _, err := serverURL(k.server, 0); err != nil {
@@ -136,8 +141,7 @@ func (k *kubeconfigFlags) check() error {
 	return nil
 }
 
-// serverURL is an address of the API as kubeconfigs have it. The address is that of a host, with a port or without, or
-// a URL.
+// serverURL converts HOST, HOST:PORT or a URL to a server URL for a kubeconfig. port is the default for a plain HOST.
 func serverURL(address string, port int) (string, error) {
 	if !strings.Contains(address, "://") {
 		if _, _, err := net.SplitHostPort(address); err != nil {
@@ -155,7 +159,8 @@ func serverURL(address string, port int) (string, error) {
 	return strings.TrimSuffix(u.String(), "/"), nil
 }
 
-// certified says whether the certificates of API servers are for the host of a URL, as the cluster file has it.
+// inServingCertificate reports whether the API server certificates cover the host of the server URL, according to the
+// cluster file.
 func certified(c *cluster.Cluster, server string) bool {
 	u, err := url.Parse(server)
 	if err != nil {
@@ -168,7 +173,8 @@ func certified(c *cluster.Cluster, server string) bool {
 	return slices.Contains(names, u.Hostname())
 }
 
-// issue makes the kubeconfig, with a new key. Former are the digests of the CAs that the cluster ever had.
+// issue generates a key, gets a certificate for it, and returns the kubeconfig. former holds the digests of all CAs
+// that the cluster has ever had.
 func (k *kubeconfigFlags) issue(c *cobra.Command, w *work) (file *api.Config, former []string, err error) {
 	key, err := pki.NewKey(pki.Algorithm(w.cluster.Certificates.Algorithm))
 	if err != nil {
@@ -180,7 +186,7 @@ func (k *kubeconfigFlags) issue(c *cobra.Command, w *work) (file *api.Config, fo
 	}
 	issued, err := w.Issue(c.Context(), request, k.ttl)
 	if err != nil {
-		return nil, nil, fmt.Errorf("the certificate of %s cannot be had: %w", k.user, err)
+		return nil, nil, fmt.Errorf("cannot get a certificate for %s: %w", k.user, err)
 	}
 	if why := pki.Invalid(issued.Certificate, key, issued.CA, k.user, time.Now()); why != "" {
 		return nil, nil, fmt.Errorf("the certificate that the cluster signed for %s is invalid: %s", k.user, why)
@@ -188,19 +194,20 @@ func (k *kubeconfigFlags) issue(c *cobra.Command, w *work) (file *api.Config, fo
 	address := cmp.Or(k.server, w.cluster.PublicAddress(), issued.Host.Address)
 	server, err := serverURL(address, w.cluster.Cluster.APIServer.Port)
 	if err != nil {
-		return nil, nil, fmt.Errorf("the address of %s: %w", issued.Host.Name, err)
+		return nil, nil, fmt.Errorf("address of %s: %w", issued.Host.Name, err)
 	}
 	if !certified(w.cluster, server) {
 		fmt.Fprintf(c.ErrOrStderr(),
-			"Warning: the certificates of API servers are not for %s; name it in apiServer.extraSANs of the cluster "+
-				"file, and apply that\n", server)
+			"Warning: the API server certificates are not valid for %s; add the address to apiServer.extraSANs in "+
+				"the cluster file and apply it\n", server)
 	}
 	file = kubeconfig(w.cluster.Name, k.user, server, issued.CA, issued.Certificate, key)
 	file.Clusters[w.cluster.Name].TLSServerName = w.cluster.TLSServerName(server)
 	return file, issued.Former, nil
 }
 
-// kubeconfig is one for a user of a cluster. Several of them fit one file: the user bears the cluster's name, too.
+// kubeconfig returns a kubeconfig for one user of a cluster. The user entry includes the cluster name, so that
+// kubeconfigs for several clusters can be merged.
 func kubeconfig(cluster, user, server string, ca, certificate, key []byte) *api.Config {
 	name := user + "@" + cluster
 	return &api.Config{
@@ -211,7 +218,7 @@ func kubeconfig(cluster, user, server string, ca, certificate, key []byte) *api.
 	}
 }
 
-// write prints it, or puts it where it shall be.
+// write prints the kubeconfig, writes it to a file, or merges it into the user's kubeconfig, depending on the flags.
 func (k *kubeconfigFlags) write(c *cobra.Command, file *api.Config, former ...string) error {
 	if !k.merge && k.out == "" {
 		text, err := clientcmd.Write(*file)
@@ -224,7 +231,7 @@ func (k *kubeconfigFlags) write(c *cobra.Command, file *api.Config, former ...st
 	path := k.out
 	if k.merge {
 		path = clientcmd.NewDefaultPathOptions().GetDefaultFilename()
-		// It may be a link, which stays.
+		// If the path is a symlink, replace its target and keep the link.
 		if real, err := filepath.EvalSymlinks(path); err == nil {
 			path = real
 		}
@@ -255,30 +262,30 @@ func (k *kubeconfigFlags) write(c *cobra.Command, file *api.Config, former ...st
 	return err
 }
 
-// readKubeconfig reads a kubeconfig; one that is not there is empty.
+// readKubeconfig reads a kubeconfig. It returns an empty one if the file does not exist.
 func readKubeconfig(path string) (*api.Config, error) {
 	there, err := clientcmd.LoadFromFile(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return api.NewConfig(), nil
 	}
 	if err != nil {
-		return nil, fmt.Errorf("%s cannot be read as a kubeconfig, so nothing is put into it: %w", path, err)
+		return nil, fmt.Errorf("cannot merge into %s, which is not a readable kubeconfig: %w", path, err)
 	}
 	return there, nil
 }
 
-// mergeKubeconfig puts cluster, user and context of one kubeconfig into another, whose other content stays, and chooses
-// the context.
+// mergeKubeconfig returns a copy of existing with the cluster, user and context of add, and makes that context current.
+// Other entries are kept.
 func mergeKubeconfig(there, add *api.Config, former []string) (*api.Config, error) {
 	merged := there.DeepCopy()
 	for name, c := range add.Clusters {
-		// Another cluster of the same name must not be lost.
+		// Do not overwrite a different cluster that has the same name.
 		if was := merged.Clusters[name]; was != nil && !sameCluster(was.CertificateAuthorityData,
 			c.CertificateAuthorityData, former) {
 			return nil,
 				fmt.Errorf(
-					"it has another cluster named %s already, at %s. If that is gone, take it out with \"kubectl "+
-						"config delete-cluster %s\"; or write a file of its own with -o", name, was.Server, name)
+					"a different cluster named %s already exists, at %s. If it is obsolete, remove it with "+
+						"\"kubectl config delete-cluster %s\"; otherwise write a separate file with -o", name, was.Server, name)
 		}
 		merged.Clusters[name] = c
 	}
@@ -288,7 +295,7 @@ func mergeKubeconfig(there, add *api.Config, former []string) (*api.Config, erro
 	for name, x := range add.Contexts {
 		if was := merged.Contexts[name]; was != nil {
 			x = x.DeepCopy()
-			x.Namespace = was.Namespace // that somebody chose
+			x.Namespace = was.Namespace // keep the user's choice
 		}
 		merged.Contexts[name] = x
 	}
@@ -296,7 +303,7 @@ func mergeKubeconfig(there, add *api.Config, former []string) (*api.Config, erro
 	return merged, nil
 }
 
-// sameCluster says whether one of the CAs of a kubeconfig is among those that a cluster has now, or had before.
+// sameCluster reports whether any CA in an existing kubeconfig (known) is a current or former CA of the cluster.
 func sameCluster(known, now []byte, former []string) bool {
 	ours := append(pemDigests(now), former...)
 	return slices.ContainsFunc(pemDigests(known), func(digest string) bool { return slices.Contains(ours, digest) })

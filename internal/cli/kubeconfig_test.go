@@ -79,17 +79,17 @@ contexts: [{name: other, context: {cluster: other, user: me, namespace: mine}}]
 	c.SetErr(&said)
 	k := kubeconfigFlags{merge: true, ttl: time.Hour}
 	ca := testCA(t)
-	// twice: the second time it is replaced
+	// Merge twice: the second merge replaces the first.
 	for _, server := range []string{"https://10.0.0.11:6443", "https://10.0.0.12:6443"} {
 		if err := k.write(c, kubeconfig("prod", "jane", server, ca, []byte("c"), []byte("k"))); err != nil {
 			t.Fatal(err)
 		}
 	}
 	if i, err := os.Lstat(link); err != nil || i.Mode()&os.ModeSymlink == 0 {
-		t.Errorf("the link is gone: %v, %v", i, err)
+		t.Errorf("the symlink was replaced: %v, %v", i, err)
 	}
 	if i, err := os.Stat(real); err != nil || i.Mode().Perm() != 0o600 {
-		t.Errorf("it has the mode %v, %v", i.Mode(), err)
+		t.Errorf("file mode is %v, %v", i.Mode(), err)
 	}
 	got, err := clientcmd.LoadFromFile(real)
 	if err != nil {
@@ -98,28 +98,28 @@ contexts: [{name: other, context: {cluster: other, user: me, namespace: mine}}]
 	if got.CurrentContext != "jane@prod" || got.Contexts["jane@prod"].Cluster != "prod" ||
 		got.Clusters["prod"].Server != "https://10.0.0.12:6443" ||
 		string(got.AuthInfos["jane@prod"].ClientKeyData) != "k" {
-		t.Errorf("it became %+v", got)
+		t.Errorf("merged kubeconfig is %+v", got)
 	}
 	if got.AuthInfos["me"].Token != "abc" || got.Clusters["other"].Server != "https://other:6443" ||
 		got.Contexts["other"].Namespace != "mine" {
-		t.Errorf("what was there became %+v", got)
+		t.Errorf("existing entries were changed: %+v", got)
 	}
 	if out.Len() > 0 || !strings.Contains(said.String(), "kubectl get nodes") {
-		t.Errorf("it says %q and %q", &out, &said)
+		t.Errorf("stdout %q, stderr %q", &out, &said)
 	}
-	// Another cluster of the same name stays, and so does what is no kubeconfig.
+	// Neither a different cluster with the same name nor an unparsable file is overwritten.
 	if err := k.write(c, kubeconfig("prod", "jane", "https://x:6443", testCA(t), nil, nil)); err == nil ||
 		!strings.Contains(err.Error(), "another cluster named prod already, at https://10.0.0.12:6443") {
-		t.Errorf("over another cluster: %v", err)
+		t.Errorf("merging over a different cluster: %v", err)
 	}
 	if err := os.WriteFile(real, []byte("a: ["), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	if err := k.write(c, kubeconfig("prod", "jane", "https://x:6443", ca, nil, nil)); err == nil ||
 		!strings.Contains(err.Error(), "nothing is put into it") {
-		t.Errorf("over what is no kubeconfig: %v", err)
+		t.Errorf("merging into an invalid kubeconfig: %v", err)
 	}
-	// Where there is none, one is made.
+	// A missing kubeconfig is created.
 	fresh := filepath.Join(dir, "home", ".kube", "config")
 	t.Setenv("KUBECONFIG", fresh)
 	if err := k.write(c, kubeconfig("prod", "jane", "https://x:6443", ca, nil, nil)); err != nil {
@@ -140,7 +140,7 @@ func TestKubeconfigToStandardOutput(t *testing.T) {
 	}
 	got, err := clientcmd.Load(out.Bytes())
 	if err != nil || got.CurrentContext != "jane@prod" {
-		t.Errorf("it is %+v, %v", got, err)
+		t.Errorf("got %+v, %v", got, err)
 	}
 }
 
@@ -153,11 +153,11 @@ func TestMergeKubeconfigAfterRotation(t *testing.T) {
 		former     []string
 		same       bool
 	}{
-		"it began":         {old, slices.Concat(next, old), nil, true},
-		"it ended":         {slices.Concat(old, next), next, nil, true},
-		"it was missed":    {old, next, former, true},
-		"another cluster":  {testCA(t), next, former, false},
-		"one without a CA": {nil, next, former, false},
+		"rotation started":            {old, slices.Concat(next, old), nil, true},
+		"rotation finished":           {slices.Concat(old, next), next, nil, true},
+		"whole rotation missed":       {old, next, former, true},
+		"another cluster":             {testCA(t), next, former, false},
+		"existing entry without a CA": {nil, next, former, false},
 	} {
 		got, err := mergeKubeconfig(kubeconfig("prod", "jane", "", c.known, nil, nil),
 			kubeconfig("prod", "jane", "", c.now, nil, nil), c.former)

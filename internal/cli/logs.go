@@ -18,7 +18,7 @@ import (
 	"github.com/kubewright/kubewright/internal/ui"
 )
 
-// followEvery is how often a log is looked at that is followed.
+// followInterval is the polling interval for --follow.
 const followEvery = time.Second
 
 func newLogs(components Components) *cobra.Command {
@@ -29,11 +29,18 @@ func newLogs(components Components) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "logs HOST COMPONENT",
 		Short: "Show the logs of a component on a host",
-		Long: `Connects to one host and shows the last lines of what a component on it said. It asks the host itself, so it works for static Pods that no API server shows, and when the kubelet
-does not run.
+		Long: `Shows the last lines of a component's log on one host. It reads the log over SSH, so it works even
+when the API server or the kubelet is down.
 
-COMPONENT is kubelet, containerd, crio, docker, cri-docker, endpoint (the load balancer in front of the API), time (chrony), dns-cache, metrics-proxy, registry, kernel, a unit of systemd with its suffix (sshd.service), or the name of a container: etcd,
-kube-apiserver, kube-controller-manager, kube-scheduler, kube-proxy, kube-flannel, coredns, or any other. Of several containers of a name it is the newest.`,
+COMPONENT is one of:
+  - a service: kubelet, containerd, crio, docker, cri-docker, dns-cache,
+    metrics-proxy, registry, endpoint (the API load balancer) or time (chrony)
+  - kernel
+  - a systemd unit with its suffix, such as sshd.service
+  - a container name, such as etcd, kube-apiserver, kube-controller-manager,
+    kube-scheduler, kube-proxy, kube-flannel or coredns
+
+If several containers have the same name, the newest one is shown.`,
 		Example: "  kubewright logs m1 kubelet\n  kubewright logs m1 kube-apiserver --previous\n" +
 			"  kubewright logs m1 etcd --lines 1000 --follow\n  kubewright logs m1 kernel --file prod.yaml",
 		Args: cobra.ExactArgs(2),
@@ -43,7 +50,7 @@ kube-apiserver, kube-controller-manager, kube-scheduler, kube-proxy, kube-flanne
 			}
 			if follow && of.Previous {
 				return usageError{errors.New(
-					"a container that ended says no more: --follow and --previous exclude each other")}
+					"--follow and --previous cannot be used together")}
 			}
 			in, err := readInput(c, []string{cmp.Or(file, clusterFile)}, false)
 			if err != nil {
@@ -60,28 +67,28 @@ kube-apiserver, kube-controller-manager, kube-scheduler, kube-proxy, kube-flanne
 	}
 	f.addOutput(c, "o")
 	f.addHosts(c)
-	c.Flags().StringVar(&file, "file", clusterFile, "cluster file; -f is --follow here")
-	c.Flags().IntVarP(&of.Lines, "lines", "n", 100, "how many lines, the last ones")
+	c.Flags().StringVar(&file, "file", clusterFile, "cluster file (in this command, -f means --follow)")
+	c.Flags().IntVarP(&of.Lines, "lines", "n", 100, "number of most recent lines to show")
 	c.Flags().BoolVarP(&of.Previous, "previous", "p", false,
-		"of the container that ended last: the one before the one that runs")
+		"show the log of the previous, terminated container")
 	c.Flags().BoolVarP(&follow, "follow", "f", false, "keep printing new lines, until interrupted")
 	return c
 }
 
-// showLog prints the lines, and says on standard error what they are of. As JSON, each reading is an object on a line.
-// What is followed may go and come again.
+// showLog prints log lines, and names their source on standard error. In JSON output, each read is one object on its
+// own line. With follow, it keeps retrying while the component or its host restarts.
 func showLog(ctx context.Context, c *cobra.Command, output string, w *work, of converge.LogOf, follow bool) error {
-	w.view.Close() // what it draws would be drawn over the lines
+	w.view.Close() // the progress display would overwrite the log lines
 	lines := json.NewEncoder(c.OutOrStdout())
 	source := ""
 	for {
 		found, err := w.Log(ctx, of)
 		switch {
 		case ctx.Err() != nil && follow:
-			return nil // whoever follows ends it so
+			return nil // an interrupt is the normal way to end --follow
 		case err != nil && source == "":
 			return err
-		case err != nil: // what is followed is being restarted, or its host
+		case err != nil: // the component or its host is probably restarting
 			fmt.Fprintf(c.ErrOrStderr(), "-- %v; trying again\n", err)
 		case output == "json":
 			if len(found.Lines) > 0 || source == "" {
@@ -113,7 +120,7 @@ func printLog(c *cobra.Command, found container.LogFound, before string) error {
 	}
 	text := func(s string) string { return s }
 	if file, ok := c.OutOrStdout().(*os.File); ok && term.IsTerminal(int(file.Fd())) {
-		text = ui.Printable // who writes logs must not command terminals
+		text = ui.Printable // log content must not send escape sequences to the terminal
 	}
 	out := bufio.NewWriter(c.OutOrStdout())
 	for _, l := range found.Lines {

@@ -17,7 +17,7 @@ import (
 	"github.com/kubewright/kubewright/internal/machines"
 )
 
-// machinesFlags are common to all commands on machines.
+// machinesFlags holds the flags shared by all machines commands.
 type machinesFlags struct {
 	set, cacheDir, output string
 }
@@ -27,21 +27,22 @@ func newMachines() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "machines",
 		Short: "Manage local test machines",
-		Long: `Local test machines are systemd-nspawn containers on this computer that behave like fresh servers: systemd, sshd, a network, limits and
-disks of their own, root, and two users: admin (sudo without a password) and ops (sudo with the password
-"ops"). They know nothing of Kubernetes and reach nothing but each other and this computer.
+		Long: `Local test machines are systemd-nspawn containers on this computer that behave like fresh servers.
+Each has its own systemd, sshd, network, resource limits and disk. Besides root, there are two users: admin
+(passwordless sudo) and ops (sudo with the password "ops"). The machines have no Kubernetes software installed, and
+can reach only each other and this computer.
 
-Machines belong to a set. By default it bears your name (behind sudo, too), so that several users can use one computer.
-A set has an address range of its own out of 198.18.0.0/15.
+Machines are grouped into sets, so that several users can share one computer. The default set is named after your
+login name, even under sudo. Each set gets its own address range from 198.18.0.0/15.
 
-They need root, and a few Debian packages; "up" names what is missing.`,
-		Example: `  kubewright machines up --count 5          # five machines, m1 to m5
-  kubewright machines ssh m1                # a shell as root on the first
-  kubewright machines cut m1 m2             # they no longer reach each other
-  kubewright machines kill m3               # as in a power failure
-  kubewright machines start m3              # its disk is unchanged
-  kubewright machines reset --all           # all are fresh again
-  kubewright machines down --all            # only the cached image stays`,
+These commands require root and a few Debian packages. "kubewright machines up" reports any that are missing.`,
+		Example: `  kubewright machines up --count 5          # create five machines, m1 to m5
+  kubewright machines ssh m1                # open a root shell on m1
+  kubewright machines cut m1 m2             # block traffic between m1 and m2
+  kubewright machines kill m3               # simulate a power failure
+  kubewright machines start m3              # start it again, with its disk
+  kubewright machines reset --all           # wipe all machines
+  kubewright machines down --all            # remove all but the cached image`,
 		Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error { return c.Help() },
 		PersistentPreRunE: func(c *cobra.Command, _ []string) error {
@@ -52,16 +53,16 @@ They need root, and a few Debian packages; "up" names what is missing.`,
 				return err
 			}
 			if os.Geteuid() != 0 {
-				return errors.New("local machines need root: run it with sudo")
+				return errors.New("local test machines require root: run the command with sudo")
 			}
 			return nil
 		},
 	}
 	p := c.PersistentFlags()
-	p.StringVar(&f.set, "set", defaultSet(), "name of the set of machines")
+	p.StringVar(&f.set, "set", defaultSet(), "name of the machine set")
 	p.StringVar(&f.cacheDir, "cache-dir", machines.DefaultCacheDir,
-		"directory that holds the root file system new machines start from")
-	p.StringVarP(&f.output, "output", "o", "text", "text, or json on standard output")
+		"cache directory for the root file system of new machines")
+	p.StringVarP(&f.output, "output", "o", "text", "output format: text or json")
 	c.AddCommand(newMachinesUp(f), newMachinesList(f), newMachinesSSH(f), newMachinesStart(f), newMachinesStop(f),
 		newMachinesRestart(f), newMachinesKill(f),
 		newMachinesReset(f), newMachinesDown(f), newMachinesCut(f), newMachinesHeal(f), newMachinesLimit(f),
@@ -69,7 +70,7 @@ They need root, and a few Debian packages; "up" names what is missing.`,
 	return c
 }
 
-// defaultSet is the name of who runs this, as far as it makes a name for a set.
+// defaultSet returns the current user's name, converted to a valid set name.
 func defaultSet() string {
 	name := os.Getenv("SUDO_USER")
 	if u, err := user.Current(); name == "" && err == nil {
@@ -83,7 +84,7 @@ func defaultSet() string {
 	return strings.TrimRight(name[:min(len(name), 32)], "-")
 }
 
-// setFlag is what a suggested command needs to reach the same set.
+// setFlag returns the --set argument to append to a suggested command, or "" for the default set.
 func (f *machinesFlags) setFlag() string {
 	if f.set == defaultSet() {
 		return ""
@@ -91,7 +92,8 @@ func (f *machinesFlags) setFlag() string {
 	return " --set " + f.set
 }
 
-// open opens the set that the flags name. Progress goes to standard error, a line each, with the time since the start.
+// open opens the machine set selected by the flags. Progress messages go to standard error, prefixed with the elapsed
+// time.
 func (f *machinesFlags) open(c *cobra.Command) (*machines.Set, error) {
 	set, err := machines.Open(machines.Config{
 		Name: f.set, CacheDir: f.cacheDir, Progress: progress(c.ErrOrStderr()),
@@ -115,7 +117,7 @@ func progress(w io.Writer) func(machine, message string) {
 	}
 }
 
-// run opens the set, does something with it, and shows the machines afterwards where JSON is wanted.
+// run opens the set and calls do. With JSON output, it then prints the machines.
 func (f *machinesFlags) run(c *cobra.Command, do func(*machines.Set) error) error {
 	set, err := f.open(c)
 	if err != nil {
@@ -162,9 +164,9 @@ func writeJSON(w io.Writer, value any) error {
 	return e.Encode(value)
 }
 
-// namesOrAll lets a command take either names of machines or --all.
+// namesOrAll makes a command require either machine names or --all.
 func namesOrAll(c *cobra.Command) {
-	c.Flags().Bool("all", false, "all machines of the set")
+	c.Flags().Bool("all", false, "select all machines in the set")
 	c.Args = func(c *cobra.Command, args []string) error {
 		all, err := c.Flags().GetBool("all")
 		if err != nil {
@@ -172,9 +174,9 @@ func namesOrAll(c *cobra.Command) {
 		}
 		switch {
 		case all && len(args) > 0:
-			return fmt.Errorf("--all and names exclude each other")
+			return fmt.Errorf("machine names and --all cannot be used together")
 		case !all && len(args) == 0:
-			return fmt.Errorf("which machines? Give names, or --all")
+			return fmt.Errorf("specify machine names or --all")
 		}
 		return nil
 	}

@@ -9,11 +9,12 @@ import (
 func newMachinesCut(f *machinesFlags) *cobra.Command {
 	return &cobra.Command{
 		Use:   "cut NAME [OTHER…]",
-		Short: "Cut a machine off from the network, or from others",
-		Long: `Makes the switch drop what goes from and to a machine, or, with others, between it and these only. Its cable stays in:
-nothing inside notices but that no answers come. A cut holds across restarts until it is healed.`,
-		Example: "  kubewright machines cut m1          # from everybody, this computer included\n" +
-			"  kubewright machines cut m1 m2 m3    # from these two, in both directions",
+		Short: "Disconnect a machine from the network or from other machines",
+		Long: `Simulates a network partition by dropping all packets to and from a machine. With OTHER, it drops
+only the packets between NAME and those machines. The link stays up, so the machine sees only timeouts. The
+partition persists across restarts until you run "kubewright machines heal".`,
+		Example: "  kubewright machines cut m1          # from everything, including this computer\n  kubewright " +
+			"machines cut m1 m2 m3    # from m2 and m3, in both directions",
 		Args: cobra.MinimumNArgs(1),
 		RunE: func(c *cobra.Command, names []string) error {
 			return f.run(c, func(set *machines.Set) error { return set.Cut(c.Context(), names[0], names[1:]...) })

@@ -9,9 +9,10 @@ import (
 func newMachinesDown(f *machinesFlags) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "down NAME… | --all",
-		Short: "Remove machines with their disks",
-		Long: `Removes machines and their disks. With the last one goes everything else of the set: no mount, network device, control
-group, process or rule is left, also after a killed "up". The root file system stays in the cache.`,
+		Short: "Remove machines and their disks",
+		Long: `Removes machines and their disks. Removing the last machine also removes the set's mounts, network
+devices, cgroups, processes and rules, including any left by an interrupted "kubewright machines up". The cached
+root file system is kept.`,
 		Example: "  kubewright machines down m5\n  kubewright machines down --all",
 		RunE: func(c *cobra.Command, names []string) error {
 			return f.run(c, func(set *machines.Set) error { return set.Down(c.Context(), names...) })

@@ -10,7 +10,7 @@ func newMachinesHeal(f *machinesFlags) *cobra.Command {
 	return &cobra.Command{
 		Use:     "heal NAME [OTHER…]",
 		Short:   "Reconnect a machine that was cut off",
-		Long:    "Undoes all cuts of a machine or, with others, those between it and these.",
+		Long:    "Undoes \"kubewright machines cut\" for a machine. With OTHER, it reconnects NAME only to those machines.",
 		Example: "  kubewright machines heal m1\n  kubewright machines heal m1 m2",
 		Args:    cobra.MinimumNArgs(1),
 		RunE: func(c *cobra.Command, names []string) error {

@@ -7,7 +7,7 @@ import (
 	"github.com/kubewright/kubewright/internal/machines/inside"
 )
 
-// newMachinesSupervise is what "up" and "start" start for each machine. It is an internal command.
+// newMachinesSupervise returns the internal command that "up" and "start" run to supervise each machine.
 func newMachinesSupervise(f *machinesFlags) *cobra.Command {
 	return &cobra.Command{
 		Use: "supervise NAME", Hidden: true, Args: cobra.ExactArgs(1),
@@ -17,7 +17,7 @@ func newMachinesSupervise(f *machinesFlags) *cobra.Command {
 	}
 }
 
-// newMachinesBoot is process 1 of a machine until init is. It is an internal command.
+// newMachinesBoot returns the internal command that runs as a machine's PID 1 until it executes init.
 func newMachinesBoot() *cobra.Command {
 	return &cobra.Command{
 		Use: "boot", Hidden: true, Args: cobra.NoArgs,

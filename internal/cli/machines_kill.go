@@ -10,8 +10,8 @@ func newMachinesKill(f *machinesFlags) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "kill NAME… | --all",
 		Short: "Power machines off without a shutdown",
-		Long: `Ends machines as a power failure does: no process inside gets a chance. What they had written is on their disks, also what
-they had not synced: it is in the memory of this computer, which keeps its power.`,
+		Long: `Simulates a power failure by killing all processes of a machine immediately. Unlike in a real
+power failure, unsynced writes are not lost, because they remain in this computer's page cache.`,
 		Example: "  kubewright machines kill m1\n  kubewright machines kill --all",
 		RunE: func(c *cobra.Command, names []string) error {
 			return f.run(c, func(set *machines.Set) error { return set.Kill(c.Context(), names...) })

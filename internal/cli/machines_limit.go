@@ -13,13 +13,14 @@ import (
 func newMachinesLimit(f *machinesFlags) *cobra.Command {
 	var rate rateValue
 	return &cobra.Command{
-		Use:     "limit NAME… RATE",
-		Short:   "Limit the bandwidth of machines",
-		Long:    `Sets how fast a machine sends and receives, in each direction. RATE is such as 10mbit, 500kbit, 1gbit, or none.`,
+		Use:   "limit NAME… RATE",
+		Short: "Limit the bandwidth of machines",
+		Long: "Limits the network bandwidth of machines, in each direction. RATE is a value such as 500kbit, " +
+			"10mbit or 1gbit, or none to remove the limit.",
 		Example: "  kubewright machines limit m1 10mbit\n  kubewright machines limit m1 m2 none",
 		Args: func(_ *cobra.Command, args []string) error {
 			if len(args) < 2 {
-				return fmt.Errorf("expected names of machines and a rate")
+				return fmt.Errorf("expected machine names and a rate")
 			}
 			return rate.Set(args[len(args)-1])
 		},
@@ -31,7 +32,7 @@ func newMachinesLimit(f *machinesFlags) *cobra.Command {
 	}
 }
 
-// rateValue is a number of bits a second, written as tc(8) does: 10mbit.
+// rateValue is a bandwidth in bits per second, written in tc(8) syntax, such as 10mbit.
 type rateValue int64
 
 var rateUnits = []struct {

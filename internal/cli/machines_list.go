@@ -16,7 +16,7 @@ func newMachinesList(f *machinesFlags) *cobra.Command {
 	return &cobra.Command{
 		Use:     "list",
 		Aliases: []string{"ls"},
-		Short:   "List the machines of the set",
+		Short:   "List the machines in the set",
 		Example: "  kubewright machines list\n  kubewright machines list --output json",
 		Args:    cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {

@@ -10,8 +10,9 @@ func newMachinesReset(f *machinesFlags) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "reset NAME… | --all",
 		Short: "Wipe machines and start them fresh",
-		Long: `Takes the power from machines, gives them empty disks, heals their links, and starts them: what was on their disks is
-lost. They keep names, addresses, hardware and SSH host keys, and get a new machine ID.`,
+		Long: `Powers machines off, erases their disks, undoes network cuts, and starts the machines again. All
+data on them is lost. They keep their names, addresses, hardware settings and SSH host keys, and get new machine
+IDs.`,
 		Example: "  kubewright machines reset m1\n  kubewright machines reset --all",
 		RunE: func(c *cobra.Command, names []string) error {
 			return f.run(c, func(set *machines.Set) error { return set.Reset(c.Context(), names...) })

@@ -13,7 +13,7 @@ func newMachinesRestart(f *machinesFlags) *cobra.Command {
 	c := &cobra.Command{
 		Use:     "restart NAME… | --all",
 		Short:   "Shut machines down and start them again",
-		Long:    `Shuts machines down as "stop" does, and starts them again as "start" does.`,
+		Long:    `Equivalent to "kubewright machines stop" followed by "kubewright machines start".`,
 		Example: "  kubewright machines restart m1",
 		RunE: func(c *cobra.Command, names []string) error {
 			return f.run(c, func(set *machines.Set) error { return set.Restart(c.Context(), patience, names...) })

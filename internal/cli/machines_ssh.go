@@ -19,9 +19,10 @@ func newMachinesSSH(f *machinesFlags) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "ssh NAME [-- COMMAND…]",
 		Short: "Open a shell on a machine, or run a command there",
-		Long: `Runs ssh with the set's keys and host keys. The exit code is the command's, or 255 where ssh failed.
+		Long: `Runs ssh with the set's private key and known host keys. Exits with the exit code of the command, or
+with 255 if ssh fails.
 
-The same works without kubewright, for scp and others, too: ssh -F FILE NAME, with the FILE that "up" names.`,
+To use ssh or scp directly, pass -F with the SSH configuration file that "kubewright machines up" prints.`,
 		Example: "  kubewright machines ssh m1\n  kubewright machines ssh m1 -- uname -a\n" +
 			"  kubewright machines ssh --login ops m2",
 		Args: cobra.MinimumNArgs(1),
@@ -45,13 +46,13 @@ The same works without kubewright, for scp and others, too: ssh -F FILE NAME, wi
 			i := slices.IndexFunc(list, func(m machines.Status) bool { return m.Name == name })
 			switch {
 			case i < 0:
-				return fmt.Errorf("set %s has no machine %s; kubewright machines list%s shows what there is",
+				return fmt.Errorf("set %s has no machine %s; to list its machines, run: kubewright machines list%s",
 					set.Name(), name, f.setFlag())
 			case list[i].State != machines.Running:
-				return fmt.Errorf("machine %s is %s; kubewright machines start %s%s", name, list[i].State, name,
+				return fmt.Errorf("machine %s is %s; to start it, run: kubewright machines start %s%s", name, list[i].State, name,
 					f.setFlag())
 			}
-			// The terminal's interrupt goes to ssh and through it to the machine; it is not ours.
+			// Do not use the command's context: Ctrl-C is meant for ssh, which forwards it to the machine.
 			ssh := exec.Command("ssh", append([]string{"-F", set.SSHConfig(), "-l", login, name}, args...)...)
 			ssh.Stdin, ssh.Stdout, ssh.Stderr = os.Stdin, c.OutOrStdout(), c.ErrOrStderr()
 			err = ssh.Run()
@@ -67,13 +68,13 @@ The same works without kubewright, for scp and others, too: ssh -F FILE NAME, wi
 	return c
 }
 
-// flagsAfterName takes our own flags from what follows the name of a machine: ssh, whose options may stand there, too,
-// has none that begin with two dashes.
+// flagsAfterName parses Kubewright's flags after the machine name, and returns the remaining arguments. Options for ssh
+// can appear there too, but none of them starts with two dashes.
 func flagsAfterName(flags *pflag.FlagSet, args []string) (rest []string, err error) {
 	for len(args) > 0 && strings.HasPrefix(args[0], "--") && args[0] != "--" {
 		n := 1
 		if !strings.Contains(args[0], "=") {
-			n = min(2, len(args)) // all have a value
+			n = min(2, len(args)) // every flag takes a value
 		}
 		if err := flags.Parse(args[:n]); err != nil {
 			return nil, err

@@ -13,7 +13,7 @@ func TestFlagsAfterName(t *testing.T) {
 		{"--set demo", "demo", ""},
 		{"--set=demo uname -a", "demo", "uname -a"},
 		{"-- ls --set x", "", "-- ls --set x"},
-		{"-t top", "", "-t top"}, // ssh's own
+		{"-t top", "", "-t top"}, // an option for ssh
 		{"ls -l", "", "ls -l"},
 	} {
 		flags := pflag.NewFlagSet("ssh", pflag.ContinueOnError)
@@ -25,6 +25,6 @@ func TestFlagsAfterName(t *testing.T) {
 	}
 	if _, err := flagsAfterName(pflag.NewFlagSet("ssh", pflag.ContinueOnError),
 		[]string{"--no-such", "x"}); err == nil {
-		t.Error("an unknown flag is taken for a command")
+		t.Error("an unknown flag was accepted as a command")
 	}
 }

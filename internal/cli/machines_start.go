@@ -10,7 +10,7 @@ func newMachinesStart(f *machinesFlags) *cobra.Command {
 	c := &cobra.Command{
 		Use:     "start NAME… | --all",
 		Short:   "Start machines",
-		Long:    "Switches machines on and returns when they answer over SSH. Their disks are unchanged.",
+		Long:    "Starts machines with their existing disks, and waits until they accept SSH connections.",
 		Example: "  kubewright machines start m1 m2",
 		RunE: func(c *cobra.Command, names []string) error {
 			return f.run(c, func(set *machines.Set) error { return set.Start(c.Context(), names...) })

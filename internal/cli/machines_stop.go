@@ -13,7 +13,7 @@ func newMachinesStop(f *machinesFlags) *cobra.Command {
 	c := &cobra.Command{
 		Use:     "stop NAME… | --all",
 		Short:   "Shut machines down",
-		Long:    "Shuts machines down gracefully. One that takes longer than --patience is switched off.",
+		Long:    "Shuts machines down gracefully. A machine that takes longer than --patience is powered off.",
 		Example: "  kubewright machines stop m1\n  kubewright machines stop --all",
 		RunE: func(c *cobra.Command, names []string) error {
 			return f.run(c, func(set *machines.Set) error { return set.Stop(c.Context(), patience, names...) })
@@ -26,5 +26,5 @@ func newMachinesStop(f *machinesFlags) *cobra.Command {
 
 func patienceFlag(c *cobra.Command, patience *time.Duration) {
 	c.Flags().DurationVar(patience, "patience", 60*time.Second,
-		"how long a machine may take to shut down before it is switched off")
+		"how long to wait for a shutdown before powering the machine off")
 }

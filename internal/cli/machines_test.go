@@ -19,7 +19,7 @@ func TestRates(t *testing.T) {
 	for _, in := range []string{"", "10", "mbit", "-1mbit", "0mbit", "10mb", "NaNmbit", "infgbit", "101gbit"} {
 		var v rateValue
 		if err := v.Set(in); err == nil {
-			t.Errorf("%q is taken for %d", in, v)
+			t.Errorf("%q was accepted as %d", in, v)
 		}
 	}
 }
@@ -34,12 +34,12 @@ func FuzzRates(f *testing.F) {
 			return
 		}
 		if v < 0 || v > 100e9 {
-			t.Errorf("%q is taken for %d", s, v)
+			t.Errorf("%q was accepted as %d", s, v)
 		}
 		var again rateValue
 		if v >= 1e3 {
 			if err := again.Set(v.text()); err != nil {
-				t.Errorf("%q reads %q, which is not understood: %v", s, v.text(), err)
+				t.Errorf("%q is formatted as %q, which does not parse: %v", s, v.text(), err)
 			}
 		}
 	})
@@ -55,7 +55,7 @@ func TestSizes(t *testing.T) {
 	for _, in := range []string{"", "-1", "4X", "G"} {
 		var v bytesValue
 		if err := v.Set(in); err == nil {
-			t.Errorf("%q is taken for %d", in, v)
+			t.Errorf("%q was accepted as %d", in, v)
 		}
 	}
 }
@@ -98,7 +98,7 @@ func TestExitCodes(t *testing.T) {
 	}
 }
 
-// Everybody who is shown a command is shown how to use it.
+// Every visible subcommand has a short description and an example.
 func TestHelpIsComplete(t *testing.T) {
 	root := newRoot(nil)
 	for _, parent := range root.Commands() {

@@ -14,11 +14,12 @@ func newMachinesUp(f *machinesFlags) *cobra.Command {
 	memory, disk := bytesValue(o.Memory), bytesValue(o.Disk)
 	c := &cobra.Command{
 		Use:   "up",
-		Short: "Create machines, and start those that are off",
-		Long: `Makes the machines that are missing, starts those that are off, and returns when all of them answer over SSH. Existing
-machines keep what they have; --cpus and --memory, where given, take effect on them at once.
+		Short: "Create machines, and start stopped ones",
+		Long: `Creates missing machines, starts stopped ones, and waits until all of them accept SSH connections.
+Existing machines keep their data. If you pass --cpus or --memory, the new limits also apply to existing machines
+immediately.
 
-The first time on a computer it builds a root file system from the Debian packages that this computer is configured to use.`,
+On first use, it builds a root file system from this computer's Debian package sources.`,
 		Example: "  kubewright machines up --count 5\n  kubewright machines up --count 3 --name-prefix cp --cpus 4 " +
 			"--memory 8G",
 		Args: cobra.NoArgs,
@@ -34,20 +35,20 @@ The first time on a computer it builds a root file system from the Debian packag
 						return err
 					}
 					fmt.Fprintf(c.OutOrStdout(),
-						"\nA shell:   kubewright machines ssh %[1]s1%[3]s\nOr:        ssh -F %[2]s %[1]s1\n"+
-							"Away:      kubewright machines down --all%[3]s\n",
+						"\nShell:     kubewright machines ssh %[1]s1%[3]s\nOr:        ssh -F %[2]s "+
+							"%[1]s1\nRemove:    kubewright machines down --all%[3]s\n",
 						o.NamePrefix, set.SSHConfig(), f.setFlag())
 				}
 				return nil
 			})
 		},
 	}
-	c.Flags().IntVar(&o.Count, "count", 3, "how many machines, 1 to 100")
-	c.Flags().StringVar(&o.NamePrefix, "name-prefix", "m", "they are named with this and a number from 1")
-	c.Flags().Float64Var(&o.CPUs, "cpus", o.CPUs, "CPUs that each may use; 0 is no limit")
-	c.Flags().Var(&memory, "memory", "memory that each may use; 0 is no limit")
-	c.Flags().Var(&disk, "disk", "size of each new machine's disk; it takes up what is written only")
-	c.Flags().IntVar(&o.Debian, "debian", machines.DefaultDebian, "version of Debian on new machines: 12 or 13")
+	c.Flags().IntVar(&o.Count, "count", 3, "number of machines, 1 to 100")
+	c.Flags().StringVar(&o.NamePrefix, "name-prefix", "m", "prefix of the machine names, which are numbered from 1")
+	c.Flags().Float64Var(&o.CPUs, "cpus", o.CPUs, "CPU limit for each machine; 0 means no limit")
+	c.Flags().Var(&memory, "memory", "memory limit for each machine; 0 means no limit")
+	c.Flags().Var(&disk, "disk", "disk size of each new machine; space is allocated on demand")
+	c.Flags().IntVar(&o.Debian, "debian", machines.DefaultDebian, "Debian version of new machines: 12 or 13")
 	return c
 }
 

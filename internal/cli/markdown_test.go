@@ -10,16 +10,16 @@ import (
 	"unicode"
 )
 
-// markdown is what tests of the documentation look at in a page: code, and the rest.
+// markdown is a page split into code and prose, for the documentation tests.
 type markdown struct {
 	fenced []fencedCode
-	// indented are lines of code that stand four columns to the right, and prose all others, outside of fences.
+	// indented holds the code lines indented by four spaces. prose holds all other lines outside code fences.
 	indented, prose []markdownLine
 }
 
-// fencedCode is code between fences.
+// fencedCode is a fenced code block.
 type fencedCode struct {
-	line     int // of its first line
+	line     int // number of the block's first line
 	language string
 	text     string
 }
@@ -31,7 +31,7 @@ type markdownLine struct {
 
 var fence = regexp.MustCompile("^ {0,3}(```+|~~~+) *([A-Za-z0-9-]*) *$")
 
-// parseMarkdown takes a page apart.
+// parseMarkdown splits a page into code and prose.
 func parseMarkdown(page string) (markdown, error) {
 	var m markdown
 	var open *fencedCode
@@ -56,7 +56,7 @@ func parseMarkdown(page string) (markdown, error) {
 		}
 	}
 	if open != nil {
-		return m, fmt.Errorf("line %d: the code that begins here has no end", open.line)
+		return m, fmt.Errorf("line %d: unclosed code fence", open.line)
 	}
 	return m, nil
 }
@@ -67,10 +67,10 @@ var (
 	heading      = regexp.MustCompile(`^#{1,6} +(.*?) *#*$`)
 )
 
-// spans are the pieces of code within lines of prose.
+// spans returns the inline code in the prose.
 func (m markdown) spans() []markdownLine { return m.matches(inlineCode, 1) }
 
-// links are the targets of links in prose.
+// links returns the targets of the links in the prose.
 func (m markdown) links() []markdownLine {
 	without := markdown{}
 	for _, l := range m.prose {
@@ -89,7 +89,7 @@ func (m markdown) matches(form *regexp.Regexp, group int) []markdownLine {
 	return found
 }
 
-// anchors are the names that headings can be linked to by, as GitHub makes them.
+// anchors returns the link anchors that GitHub generates for the headings.
 func (m markdown) anchors() []string {
 	var list []string
 	for _, l := range m.prose {
@@ -125,21 +125,21 @@ func TestParseMarkdown(t *testing.T) {
 	}
 	if want := []fencedCode{{6, "sh", "kubewright plan\n    deep\n"},
 		{13, "yaml", "```\n"}}; !reflect.DeepEqual(m.fenced, want) {
-		t.Errorf("the code is %v, not %v", m.fenced, want)
+		t.Errorf("fenced code is %v, want %v", m.fenced, want)
 	}
 	if want := []markdownLine{{10, "bin/kubewright apply  # so"}}; !reflect.DeepEqual(m.indented, want) {
-		t.Errorf("the indented code is %v, not %v", m.indented, want)
+		t.Errorf("indented code is %v, want %v", m.indented, want)
 	}
 	if want := []markdownLine{{3, "x.md#y"}, {17, "z.md"}}; !reflect.DeepEqual(m.links(), want) {
-		t.Errorf("the links are %v, not %v", m.links(), want)
+		t.Errorf("links are %v, want %v", m.links(), want)
 	}
 	if want := []markdownLine{{1, "b"}, {3, "code [not](a.md)"}}; !reflect.DeepEqual(m.spans(), want) {
-		t.Errorf("the spans are %v, not %v", m.spans(), want)
+		t.Errorf("spans are %v, want %v", m.spans(), want)
 	}
 	if want := []string{"a-b-c", "sub-part-2", "sub-part-2-1", "linked-中文"}; !reflect.DeepEqual(m.anchors(), want) {
-		t.Errorf("the anchors are %q, not %q", m.anchors(), want)
+		t.Errorf("anchors are %q, want %q", m.anchors(), want)
 	}
 	if _, err := parseMarkdown("a\n```sh\nb\n"); err == nil || !strings.Contains(err.Error(), "line 3") {
-		t.Errorf("code without an end: %v", err)
+		t.Errorf("unclosed code fence: %v", err)
 	}
 }

@@ -33,14 +33,25 @@ func newNetworkRoutes(components Components) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "routes",
 		Short: "Print the route to each node's Pod CIDR",
-		Long: `Prints a route for each node, from its Pod CIDR to its address, as the API knows them. With "network: {plugin: routed}" in the cluster file, your routers have to hold
-these; with flannel they let others than nodes reach Pods. The routers are those that nodes send by: a node sends what is for Pods of others to its gateway, the router there to the other node.
+		Long: `Prints a route from each node's Pod CIDR to the node's address, as reported by the API server. It
+takes no locks and changes no configuration.
 
-Put them on your routers as soon as nodes are registered, from another terminal while the first "kubewright apply" waits for CoreDNS, and again when
-nodes come or go. A node keeps its range as long as it is a node of the cluster. It takes no locks and changes no configuration.
+With "network: {plugin: routed}", you must configure these routes on the nodes' gateways: a node sends traffic for
+Pods on other nodes to its gateway, which forwards it. With flannel, the routes are optional, and let machines
+outside the cluster reach Pods.
 
-Formats: text, a table; ip, commands for a router that is a Linux machine, to be run there as root; frr, static routes of FRR; bird, protocols of BIRD 2; json.
-Nodes that have no range yet are named on standard error, and the exit code is 1.`,
+Add the routes as soon as the nodes are registered. Use a second terminal while the first "kubewright apply" waits
+for CoreDNS. Update the routes whenever you add or remove nodes. A node keeps its Pod CIDR until it leaves the
+cluster.
+
+Formats:
+  text   a table
+  ip     commands to run as root on a Linux router
+  frr    static routes for FRR
+  bird   protocol blocks for BIRD 2
+  json   a JSON array
+
+If any node has no Pod CIDR yet, it is listed on standard error and the exit code is 1.`,
 		Example: "  kubewright network routes\n  kubewright network routes --format ip | ssh root@router sh\n" +
 			"  kubewright network routes --format frr > pods.conf\n" +
 			"  kubewright network routes --format json | jq -r '.[].to'",
@@ -54,9 +65,9 @@ Nodes that have no range yet are named on standard error, and the exit code is 1
 			}
 			nodes, model, err := f.nodes(c, file, "network routes")
 			if err == nil && model.Network.Plugin == v1alpha1.Calico {
-				err = errors.New("with network.plugin calico, nodes take blocks of addresses as they need them: make " +
-					"your routers BGP peers, by Calico's BGPPeer objects. " +
-					"\"kubectl get blockaffinities\" lists the blocks")
+				err = errors.New("routes are not static with network.plugin calico, because nodes claim address " +
+					"blocks on demand; make your routers BGP peers with Calico BGPPeer objects. To list the " +
+					"blocks, run \"kubectl get blockaffinities\"")
 			}
 			if err != nil {
 				return err
@@ -70,14 +81,14 @@ Nodes that have no range yet are named on standard error, and the exit code is 1
 				return err
 			}
 			if len(without) > 0 {
-				return failedError{fmt.Errorf("some routes are missing: %s; run it again when these nodes are ready",
+				return failedError{fmt.Errorf("some routes are missing: %s; run the command again when these nodes are ready",
 					strings.Join(without, "; "))}
 			}
 			return nil
 		},
 	}
 	c.Flags().StringVarP(&file, "file", "f", clusterFile, "cluster file")
-	c.Flags().StringVar(&format, "format", "text", "text, ip, frr, bird or json")
+	c.Flags().StringVar(&format, "format", "text", "output format: text, ip, frr, bird or json")
 	f.addHosts(c)
 	return c
 }

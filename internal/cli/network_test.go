@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// A format that there is not is said before anything is asked, whether there is a cluster or not.
+// An unknown format is rejected before the cluster file is read or any host is contacted.
 func TestRoutesInAFormatThatIsNone(t *testing.T) {
 	root := newRoot(nil)
 	root.SetArgs([]string{"network", "routes", "--format", "ios"})

@@ -15,10 +15,13 @@ func newNode(components Components) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "node",
 		Short: "Add, remove, replace, list and drain nodes",
-		Long: `"add", "remove" and "replace" change the cluster file, cluster.yaml by default, and say what is to be applied; with --apply they go on with it.
+		Long: `"add", "remove" and "replace" edit the cluster file (default cluster.yaml) and show the diff. With
+--apply, they also apply the change.
 
-The others work on nodes by way of a control plane of the cluster file whose API server answers: neither kubectl nor a kubeconfig is needed here.
-What a person cordons stays cordoned: apply changes nothing about it.`,
+The other commands call the API server through a control plane node over SSH, so you do not need kubectl or a
+kubeconfig.
+
+"kubewright apply" never uncordons a node that you cordoned.`,
 		Example: "  kubewright node add worker21 198.51.100.21\n  kubewright node remove worker07 --apply\n" +
 			"  kubewright node list\n  kubewright node drain worker07\n  kubewright node uncordon worker07",
 		Args: cobra.NoArgs,
@@ -31,19 +34,20 @@ What a person cordons stays cordoned: apply changes nothing about it.`,
 	return c
 }
 
-// unknownNode says which nodes there are to who names one that there is not.
+// unknownNode converts an UnknownNodeError to a usage error that lists the existing nodes. It returns other errors
+// unchanged.
 func unknownNode(err error) error {
 	unknown, ok := errors.AsType[*converge.UnknownNodeError](err)
 	switch {
 	case !ok:
 		return err
 	case len(unknown.Known) == 0:
-		return usageError{fmt.Errorf("%w; it has none yet", err)}
+		return usageError{fmt.Errorf("%w; the cluster has no nodes yet", err)}
 	}
-	return usageError{fmt.Errorf("%w; it has %s", err, fewNames(unknown.Known))}
+	return usageError{fmt.Errorf("%w; existing nodes: %s", err, fewNames(unknown.Known))}
 }
 
-// fewNames are some names, and how many more there are.
+// fewNames joins names with commas. It truncates a long list and adds the number of omitted names.
 func fewNames(names []string) string {
 	const most = 20
 	if more := len(names) - most; more > 1 {

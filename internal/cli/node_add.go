@@ -16,12 +16,14 @@ func newNodeAdd(components Components, file *string) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "add NAME ADDRESS [NAME ADDRESS]...",
 		Short: "Add hosts to the cluster file",
-		Long: `Writes hosts into the cluster file, behind the last one of their role, and leaves the rest of it as it is, comments included. The file is replaced at once, and only if it is valid then.
-"kubewright apply" has the hosts join, or --apply right away.
+		Long: `Adds hosts to the cluster file, after the last host with the same role. The rest of the file,
+including comments, is preserved. The file is replaced atomically, and only if the result is valid. To join the
+hosts to the cluster, run "kubewright apply" or pass --apply.
 
-Names and addresses may be ranges of as many: "worker[21-24]" "198.51.100.[21-24]".
+NAME and ADDRESS can be ranges of the same length, such as "worker[21-24]" "198.51.100.[21-24]".
 
-The number of control planes is odd, so they come in pairs: name two at once. Each comes as a learner of etcd, and votes when it has caught up.`,
+The number of control plane nodes must be odd, so add them in pairs. Each joins etcd as a learner, and is promoted
+to a voting member once it has caught up.`,
 		Example: `  kubewright node add worker21 198.51.100.21
   kubewright node add cp4 192.0.2.14 cp5 192.0.2.15 --role control-plane
   kubewright node add worker21 198.51.100.21 --apply --yes`,
@@ -50,6 +52,6 @@ The number of control planes is odd, so they come in pairs: name two at once. Ea
 	}
 	e.add(c)
 	c.Flags().StringSliceVar(&roles, "role", []string{string(v1alpha1.Worker)},
-		"roles of the hosts: worker, control-plane; several with commas between")
+		"comma-separated roles: control-plane, etcd, worker, loadbalancer, registry")
 	return c
 }

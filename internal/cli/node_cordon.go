@@ -8,21 +8,20 @@ import (
 	"github.com/kubewright/kubewright/internal/plan"
 )
 
-// newNodeCordon is the command that cordons, or the one that uncordons.
+// newNodeCordon returns the cordon command if cordoned is true, and the uncordon command otherwise.
 func newNodeCordon(components Components, file *string, cordoned bool) *cobra.Command {
 	f := &clusterFlags{components: components}
 	name, is := "cordon", "cordoned"
 	c := &cobra.Command{
 		Short: "Mark a node unschedulable",
-		Long: `Has no Pods be put on a node any more; those that are on it stay, and so do those of DaemonSets that come. It stays so until somebody uncordons it, also if it is restarted and
-whatever is applied.`,
+		Long: `Marks a node unschedulable. Existing Pods keep running, and DaemonSet Pods can still be scheduled on
+it. The node stays cordoned across reboots and "kubewright apply" until you uncordon it.`,
 		Args: cobra.ExactArgs(1),
 	}
 	if !cordoned {
 		name, is = "uncordon", "not cordoned"
 		c.Short, c.Long = "Mark a node schedulable",
-			"Has Pods be put on a node again that was cordoned or drained. What left it does not come back by that: "+
-				"it stays where it is until something moves it."
+			"Marks a cordoned or drained node schedulable again. Pods that were evicted from it do not move back automatically."
 	}
 	c.Use, c.Example = name+" NAME", "  kubewright node "+name+" worker07\n  kubewright node "+name+
 		" worker07 --file prod.yaml"

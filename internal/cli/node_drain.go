@@ -21,14 +21,18 @@ func newNodeDrain(components Components, file *string) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "drain NAME",
 		Short: "Cordon a node and evict its Pods",
-		Long: `Cordons a node, so that no Pods are put on it any more, and evicts those that are on it: their controllers re-create them on other nodes. Pods of DaemonSets, static Pods and
-those that have ended stay. It shows before what becomes of them, and asks: which are lost because no controller re-creates them, whose data in emptyDir volumes is lost, and which
-PodDisruptionBudgets let none go at the moment.
+		Long: `Cordons a node and evicts its Pods, so that their controllers re-create them on other nodes.
+DaemonSet Pods, static Pods and completed Pods are not evicted.
 
-Budgets are respected: a Pod that its budget needs is asked again every few seconds. What has not left when --timeout is over is named, and why; the node stays cordoned, and running it again
-goes on. Once it is drained, the node stays so until somebody uncordons it, also if it is restarted and whatever is applied.
+Before asking for confirmation, it shows which Pods will be lost because they have no controller, which will lose
+emptyDir data, and which PodDisruptionBudgets currently allow no evictions.
 
-The first interrupt (Ctrl-C) ends the waiting; Pods that were told to leave do so.`,
+PodDisruptionBudgets are respected: a blocked eviction is retried every few seconds. When --timeout expires, the
+remaining Pods are listed with the reason. Run the command again to continue.
+
+The node stays cordoned, even after a timeout, a reboot or "kubewright apply", until you uncordon it.
+
+Ctrl-C stops the wait. Pods that were already evicted still terminate.`,
 		Example: "  kubewright node drain worker07\n  kubewright node drain worker07 --timeout 30m --yes",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
@@ -68,10 +72,10 @@ The first interrupt (Ctrl-C) ends the waiting; Pods that were told to leave do s
 			switch {
 			case err != nil || f.output != "text":
 			case nothing:
-				fmt.Fprintf(c.OutOrStdout(), "%s is cordoned, and there is nothing on it that has to leave.\n", name)
+				fmt.Fprintf(c.OutOrStdout(), "%s is already cordoned and has no Pods to evict.\n", name)
 			default:
 				fmt.Fprintf(c.OutOrStdout(),
-					"%s is drained, in %s. To make it schedulable again: kubewright node uncordon %s\n", name,
+					"Drained %s in %s. To make it schedulable again, run: kubewright node uncordon %s\n", name,
 					ui.Seconds(time.Since(start)), name)
 			}
 			return err
@@ -80,12 +84,12 @@ The first interrupt (Ctrl-C) ends the waiting; Pods that were told to leave do s
 	f.addOutput(c, "o")
 	f.addHosts(c)
 	f.addLockTimeout(c)
-	c.Flags().DurationVar(&timeout, "timeout", kubeapi.DrainTime, "how long Pods may take to leave; at least 1s")
-	c.Flags().BoolVarP(&yes, "yes", "y", false, "do not ask")
+	c.Flags().DurationVar(&timeout, "timeout", kubeapi.DrainTime, "how long to wait for Pods to be evicted; at least 1s")
+	c.Flags().BoolVarP(&yes, "yes", "y", false, "do not ask for confirmation")
 	return c
 }
 
-// showDrain shows what becomes of a node and its Pods, each thing once.
+// showDrain prints the planned changes to a node and its Pods, without duplicates.
 func showDrain(out io.Writer, node string, p *plan.Plan) error {
 	var lines []string
 	for _, s := range p.Steps {

@@ -15,12 +15,12 @@ import (
 	"github.com/kubewright/kubewright/internal/ui"
 )
 
-// nodeEdit is a command that changes a cluster file, and may go on with apply.
+// nodeEdit implements the commands that edit the cluster file and optionally apply it.
 type nodeEdit struct {
 	f                *clusterFlags
 	file             *string
 	apply, yes, full bool
-	plans            bool // without --apply it shows the plan
+	plans            bool // show the plan when --apply is not given
 }
 
 func newNodeEdit(components Components, file *string) *nodeEdit {
@@ -29,9 +29,9 @@ func newNodeEdit(components Components, file *string) *nodeEdit {
 
 func (e *nodeEdit) add(c *cobra.Command) {
 	c.Flags().BoolVar(&e.apply, "apply", false,
-		"go on with what \"kubewright apply\" does; the file stays changed if that is declined, or fails")
-	c.Flags().BoolVarP(&e.yes, "yes", "y", false, "with --apply: do not ask")
-	full := "show all lines of files that change"
+		"also run \"kubewright apply\"; the file stays changed even if apply fails or you decline it")
+	c.Flags().BoolVarP(&e.yes, "yes", "y", false, "with --apply: do not ask for confirmation")
+	full := "show complete file diffs, and all notes"
 	if !e.plans {
 		full = "with --apply: " + full
 	}
@@ -40,17 +40,18 @@ func (e *nodeEdit) add(c *cobra.Command) {
 	e.f.addLockTimeout(c)
 }
 
-// edited is what was done to a cluster file, for JSON output.
+// editResult describes a change to the cluster file, for JSON output.
 type edited struct {
 	File    string `json:"file"`
 	Changed bool   `json:"changed"`
-	// Diff is what was changed, in the unified form.
+	// Diff is the change in unified diff format.
 	Diff string `json:"diff,omitempty"`
-	// Plan is what "kubewright plan" prints, of commands that show it.
+	// Plan is the output of "kubewright plan", for commands that show the plan.
 	Plan any `json:"plan,omitempty"`
 }
 
-// run changes the file, says how, and applies it if that is wanted.
+// run edits the cluster file, prints the diff, and applies the file if --apply is set. It treats errors from change as
+// usage errors.
 func (e *nodeEdit) run(c *cobra.Command, change func(file string, content []byte) ([]byte, error)) error {
 	return e.edit(c, func(in input) ([]byte, error) {
 		content, err := change(in.name, in.content)
@@ -61,15 +62,16 @@ func (e *nodeEdit) run(c *cobra.Command, change func(file string, content []byte
 	})
 }
 
-// edit is run for a change that can fail for other reasons than the command line.
+// edit is like run, but returns errors from change as they are. Use it if change can fail for reasons other than
+// invalid arguments.
 func (e *nodeEdit) edit(c *cobra.Command, change func(input) ([]byte, error)) error {
 	switch {
 	case *e.file == "-":
-		return usageError{errors.New("--file -: expected a file that can be changed")}
+		return usageError{errors.New("--file -: cannot edit standard input; specify a file")}
 	case e.f.output != "text" && e.f.output != "json":
 		return usageError{fmt.Errorf("--output %q: expected text or json", e.f.output)}
 	case e.yes && !e.apply:
-		return usageError{errors.New("--yes is for --apply: nothing else is asked")}
+		return usageError{errors.New("--yes requires --apply")}
 	}
 	in, err := readInput(c, []string{*e.file}, false)
 	if err != nil {
@@ -89,7 +91,7 @@ func (e *nodeEdit) edit(c *cobra.Command, change func(input) ([]byte, error)) er
 	done := edited{File: in.name, Diff: udiff.Unified(in.name, in.name, before, after)}
 	if done.Changed = done.Diff != ""; done.Changed {
 		if err := replaceFile(in.name, content); err != nil {
-			return fmt.Errorf("writing %s, which is unchanged: %w", in.name, err)
+			return fmt.Errorf("cannot write %s (the file is unchanged): %w", in.name, err)
 		}
 	}
 	in.content = content
@@ -107,7 +109,7 @@ func (e *nodeEdit) edit(c *cobra.Command, change func(input) ([]byte, error)) er
 	return apply(c, e.f, in, typedName{yes: e.yes}, e.full)
 }
 
-// showWithPlan shows what was changed, even if no plan can be made, and then the plan.
+// showWithPlan prints the diff and then the plan. The diff is printed even if planning fails.
 func (e *nodeEdit) showWithPlan(c *cobra.Command, in input, done edited) error {
 	out := c.OutOrStdout()
 	if e.f.output == "json" {
@@ -127,41 +129,40 @@ func (e *nodeEdit) showWithPlan(c *cobra.Command, in input, done edited) error {
 	if err := errors.Join(showPlan(c, p, e.full), checkComplete(p)); err != nil || p.Empty() {
 		return err
 	}
-	_, err = fmt.Fprintf(out, "\nNothing was done on hosts. Now: kubewright apply%s\n", unlessDefault(in.name))
+	_, err = fmt.Fprintf(out, "\nNo hosts were changed. Next, run: kubewright apply%s\n", unlessDefault(in.name))
 	return err
 }
 
-// plan makes the plan, without locks and without a record of a run.
+// plan computes the plan without taking locks or recording a run.
 func (e *nodeEdit) plan(c *cobra.Command, in input) (*plan.Plan, error) {
 	f := *e.f
 	f.changes, f.lockFirst = false, false
 	w, err := f.open(c, in, "plan")
 	if err != nil {
-		return nil, failedError{fmt.Errorf("%s has the change, but no plan can be made: %w", in.name, err)}
+		return nil, failedError{fmt.Errorf("%s was updated, but planning failed: %w", in.name, err)}
 	}
 	defer w.Close()
 	return w.Plan(c.Context())
 }
 
-// showEdited shows what was changed, and what to do next.
+// showEdited prints the diff and, if next is true, the commands to run next.
 func showEdited(out io.Writer, e edited, next bool) error {
 	text := e.Diff
 	if !e.Changed {
-		text = e.File + " says so already.\n"
+		text = e.File + " is already up to date.\n"
 	}
 	if next {
 		file := ""
 		if e.File != clusterFile {
 			file = " " + e.File
 		}
-		text += fmt.Sprintf("Nothing was done on hosts. Now: kubewright plan%s, kubewright apply%s\n", file, file)
+		text += fmt.Sprintf("No hosts were changed. Next, run: kubewright plan%s, then kubewright apply%s\n", file, file)
 	}
 	_, err := io.WriteString(out, ui.Printable(text))
 	return err
 }
 
-// replaceFile replaces a file of the user's at once, with the permissions that it has: whatever happens, it is the old
-// one or the new one. Where a link stands, what it leads to is replaced.
+// replaceFile atomically replaces a file and preserves its permissions. If path is a symlink, it replaces the target.
 func replaceFile(path string, content []byte) error {
 	path, err := filepath.EvalSymlinks(path)
 	if err != nil {

@@ -7,9 +7,9 @@ import (
 	"testing"
 )
 
-// The file is replaced as a whole where it really is, with the permissions that it had, or is left alone.
+// An edit either replaces the symlink's target atomically, keeping its permissions, or leaves the file unchanged.
 func TestNodeEdit(t *testing.T) {
-	t.Setenv("XDG_DATA_HOME", t.TempDir()) // without a bundle, an --apply that is not refused reaches no host
+	t.Setenv("XDG_DATA_HOME", t.TempDir()) // with no bundle, --apply cannot reach any host
 	example := exampleFile(t)
 	t.Chdir(t.TempDir())
 	for _, err := range []error{os.WriteFile("real.yaml", []byte(example), 0o600),
@@ -30,7 +30,7 @@ func TestNodeEdit(t *testing.T) {
 	const line = "- {name: worker21, address: 192.0.2.41, roles: [worker]}\n"
 	if err != nil || !strings.Contains(out, "\n+"+line) ||
 		!strings.HasSuffix(out, "Nothing was done on hosts. Now: kubewright plan, kubewright apply\n") {
-		t.Fatalf("%v, and it says\n%s", err, out)
+		t.Fatalf("%v, output:\n%s", err, out)
 	}
 	if got := file(); strings.Replace(got, line, "", 1) != example {
 		t.Errorf("the file is\n%s", got)
@@ -39,19 +39,19 @@ func TestNodeEdit(t *testing.T) {
 		t.Errorf("its mode is %v, %v", i.Mode(), err)
 	}
 	if to, err := os.Readlink("cluster.yaml"); err != nil || to != "real.yaml" {
-		t.Errorf("the link leads to %q, %v", to, err)
+		t.Errorf("the symlink points to %q, %v", to, err)
 	}
 
 	out, err = said("node", "replace", "worker21", "192.0.2.41", "--file", "prod.yaml")
 	if want := "prod.yaml says so already.\nNothing was done on hosts. Now: kubewright plan prod.yaml, kubewright " +
 		"apply prod.yaml\n"; err != nil || out != want {
-		t.Errorf("%v, and it says %q", err, out)
+		t.Errorf("%v, output: %q", err, out)
 	}
 	out, err = said("node", "remove", "worker21", "--output", "json")
 	var done edited
 	if err != nil || json.Unmarshal([]byte(out), &done) != nil || !done.Changed || done.File != "cluster.yaml" ||
 		!strings.Contains(done.Diff, "\n-"+line) || file() != example {
-		t.Errorf("%v, and it says %s", err, out)
+		t.Errorf("%v, output: %s", err, out)
 	}
 
 	for args, want := range map[string]string{
@@ -74,13 +74,13 @@ func TestNodeEdit(t *testing.T) {
 	} {
 		if out, err := said(strings.Fields(args)...); exitCode(err) != exitUsage ||
 			!strings.Contains(err.Error(), want) {
-			t.Errorf("%s: %v, and it says %s", args, err, out)
+			t.Errorf("%s: %v, output: %s", args, err, out)
 		}
 	}
 	if file() != example {
 		t.Errorf("the file is\n%s", file())
 	}
 	if left, err := os.ReadDir("."); err != nil || len(left) != 3 {
-		t.Errorf("there are %v, %v", left, err)
+		t.Errorf("unexpected directory entries: %v, %v", left, err)
 	}
 }

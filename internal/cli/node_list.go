@@ -18,8 +18,8 @@ func newNodeList(components Components, file *string) *cobra.Command {
 		Use:     "list",
 		Aliases: []string{"ls"},
 		Short:   "List the nodes of the cluster",
-		Long: `Shows the nodes as the API knows them, in order of their names, also those of hosts that the cluster file does not have. It takes no locks and changes no configuration. How they are, and what is
-wrong, "kubewright status" says.`,
+		Long: `Lists the Node objects in the cluster, sorted by name, including nodes that are not in the cluster
+file. It takes no locks and changes no configuration. For node health and problems, run "kubewright status".`,
 		Example: `  kubewright node list
   kubewright node list -o json | jq -r '.[] | select(.cordoned) | .name'`,
 		Args: cobra.NoArgs,
@@ -57,7 +57,7 @@ func yesOrNo(b bool) string {
 	return "no"
 }
 
-// nodes are those that the cluster has.
+// nodes connects to the cluster and returns its Nodes, together with the loaded cluster file.
 func (f *clusterFlags) nodes(c *cobra.Command, file, doing string) ([]kubeapi.NodeFound, *cluster.Cluster, error) {
 	in, err := readInput(c, []string{file}, false)
 	if err != nil {

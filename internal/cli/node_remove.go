@@ -12,12 +12,17 @@ func newNodeRemove(components Components, file *string) *cobra.Command {
 		Use:     "remove NAME...",
 		Aliases: []string{"rm"},
 		Short:   "Remove hosts from the cluster file",
-		Long: `Takes hosts out of the cluster file, and leaves the rest of it as it is, comments included; a range is split. The file is replaced at once, and only if it is valid then.
-"kubewright apply" has the hosts leave, or --apply right away: they are drained, their API servers and etcd members are removed, they are reset, and their
-Node objects are deleted. Hosts that do not answer leave without having been reached.
+		Long: `Removes hosts from the cluster file, splitting a range if necessary. The rest of the file, including
+comments, is preserved. The file is replaced atomically, and only if the result is valid.
 
-The number of control planes is odd, so they leave in pairs, or another one takes the place: "kubewright node replace". The last one does not leave.
-Half of all hosts, all workers or most control planes at once are refused by apply, unless it is told --force.`,
+To remove the hosts from the cluster, run "kubewright apply" or pass --apply. This drains them, removes their API
+servers and etcd members, resets them, and deletes their Node objects. Unreachable hosts are removed from the
+cluster without being reset.
+
+The number of control plane nodes must be odd, so remove them in pairs, or use "kubewright node replace". The last
+one cannot be removed.
+
+Without --force, apply refuses to remove half of all hosts, all workers, or most control plane nodes at once.`,
 		Example: "  kubewright node remove worker07\n  kubewright node remove cp4 cp5\n" +
 			"  kubewright node remove worker07 worker08 --apply --yes",
 		Args: cobra.MinimumNArgs(1),

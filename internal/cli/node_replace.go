@@ -12,11 +12,15 @@ func newNodeReplace(components Components, file *string) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "replace NAME ADDRESS",
 		Short: "Replace a host in the cluster file",
-		Long: `Gives a host of the cluster file another address, and with --as another name, and leaves the rest of it as it is, comments included; a range is split. The file is replaced at once, and
-only if it is valid then. "kubewright apply" does the rest, or --apply right away.
+		Long: `Changes a host's address in the cluster file and, with --as, its name, splitting a range if
+necessary. The rest of the file, including comments, is preserved. The file is replaced atomically, and only if the
+result is valid. To update the cluster, run "kubewright apply" or pass --apply.
 
-With --as the new host joins, and the old one leaves the cluster gracefully, or without being reached if it is dead. Without it the new machine has the name of the old one, which has to be
-gone by then: nothing tells it to end.`,
+With --as, the new host joins and the old host is removed: gracefully if it is reachable, or else without being
+contacted.
+
+Without --as, the new machine takes over the old name. Shut the old machine down first, because Kubewright does not
+stop it.`,
 		Example: "  kubewright node replace cp2 192.0.2.14 --as cp4\n  kubewright node replace worker07 198.51.100.37\n" +
 			"  kubewright node replace cp2 192.0.2.14 --as cp4 --apply",
 		Args: cobra.ExactArgs(2),
@@ -27,6 +31,6 @@ gone by then: nothing tells it to end.`,
 		},
 	}
 	e.add(c)
-	c.Flags().StringVar(&as, "as", "", "another name for it; the host NAME leaves the cluster then")
+	c.Flags().StringVar(&as, "as", "", "name of the new host; the old host is then removed from the cluster")
 	return c
 }

@@ -25,11 +25,11 @@ cp1        control-plane   yes     no         v1.37.1   10.0.0.11
 worker07   -               no      yes        -         -
 `
 	if got := out.String(); got != want {
-		t.Errorf("it shows\n%s\nwant\n%s", got, want)
+		t.Errorf("got\n%s\nwant\n%s", got, want)
 	}
 }
 
-// What both of its resources change is said once, and what hosts say commands no terminal.
+// A change made by two resources is shown once, and escape sequences from hosts do not reach the terminal.
 func TestShowDrain(t *testing.T) {
 	cordoned := resource.Change{What: "cordoned", Old: "no", New: "yes"}
 	p := &plan.Plan{Steps: []plan.StepChange{{Changes: []plan.ResourceChange{
@@ -43,7 +43,7 @@ func TestShowDrain(t *testing.T) {
 	}
 	if got, want := out.String(),
 		"worker07\n  cordoned: no → yes\n  Pods: 1 (default/a [2J) → moved to other nodes\n"; got != want {
-		t.Errorf("it shows %q, want %q", got, want)
+		t.Errorf("got %q, want %q", got, want)
 	}
 }
 
@@ -64,7 +64,7 @@ func TestUnknownNode(t *testing.T) {
 		}
 	}
 	if err := unknownNode(converge.ErrDeclined); err != converge.ErrDeclined || unknownNode(nil) != nil {
-		t.Errorf("another error is %v", err)
+		t.Errorf("an unrelated error was changed to %v", err)
 	}
 }
 

@@ -12,19 +12,19 @@ import (
 	"github.com/kubewright/kubewright/internal/ssh"
 )
 
-// passwordFrom runs the command of a flag, which prints a password.
+// passwordFrom runs the shell command given with a flag, and returns its output as a password.
 func (a *asking) passwordFrom(ctx context.Context, flag, command string, env ...string) ([]byte, error) {
 	cmd := exec.CommandContext(ctx, "/bin/sh", "-c", command)
 	cmd.Env = append(os.Environ(), env...)
 	cmd.Stderr = a.c.ErrOrStderr()
 	out, err := cmd.Output()
 	if err != nil {
-		return nil, fmt.Errorf("the command of %s: %w", flag, err)
+		return nil, fmt.Errorf("%s failed: %w", flag, err)
 	}
 	return out[:len(bytes.TrimRight(out, "\r\n"))], nil
 }
 
-// passwords finds those to log in with: by a command, or from the person.
+// passwords returns the source of SSH login passwords: command, or a prompt if command is empty.
 func (a *asking) passwords(command string) ssh.Passwords {
 	if _, ok := person(a.c); ok && command == "" {
 		return (&typedPasswords{ask: a.secret, worked: map[ssh.Account][]byte{}}).login
@@ -39,24 +39,24 @@ func (a *asking) passwords(command string) ssh.Passwords {
 			return err
 		}
 		if len(password) == 0 {
-			return fmt.Errorf("the command of --password-command printed nothing for %s@%s", of.User, of.Host)
+			return fmt.Errorf("--password-command printed nothing for %s@%s", of.User, of.Host)
 		}
 		return try(password)
 	}
 }
 
-// typedPasswords asks a person. A password goes to other hosts only after one has accepted it, so that a typing error
-// does not lock an account.
+// typedPasswords prompts for SSH passwords. A password is tried on other hosts only after one host has accepted it, so
+// that a typo does not lock an account.
 type typedPasswords struct {
 	ask func(ctx context.Context, prompt string) ([]byte, error)
 
-	mu     sync.Mutex // held from a question until the host has judged the answer
+	mu     sync.Mutex // held from the prompt until the host accepts or rejects the password
 	worked map[ssh.Account][]byte
 }
 
 func (p *typedPasswords) login(ctx context.Context, of ssh.Account, try func([]byte) error) error {
 	shared := of
-	if !of.Bastion { // a bastion's password is its own
+	if !of.Bastion { // a bastion's password is not shared with other hosts
 		shared.Host = ""
 	}
 	var err error
@@ -73,7 +73,7 @@ func (p *typedPasswords) login(ctx context.Context, of ssh.Account, try func([]b
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}
-		prompt := fmt.Sprintf("Password of %s@%s (Enter skips it): ", of.User, of.Host)
+		prompt := fmt.Sprintf("Password for %s@%s (Enter to skip): ", of.User, of.Host)
 		if err != nil {
 			prompt = "Refused. " + prompt
 		}

@@ -13,7 +13,7 @@ import (
 	"github.com/kubewright/kubewright/internal/plan"
 )
 
-// shownLines of each file that changes are shown unless all are asked for.
+// shownLines is the number of diff lines shown for each changed file, unless --full is set.
 const shownLines = 12
 
 func newPlan(components Components) *cobra.Command {
@@ -23,20 +23,21 @@ func newPlan(components Components) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "plan [FILE]",
 		Short: "Preview what apply would change",
-		Long: `Connects to all hosts of a cluster file, cluster.yaml by default, compares them with the file, and shows
-the difference by host and step: changed lines of files, what restarts and why, what is unknown. It takes no locks and
-changes no configuration; the agent's binary stays in /var/lib/kubewright/agent.
+		Long: `Connects to all hosts in the cluster file (default cluster.yaml), compares them with the file, and
+shows the changes by host and step: file diffs, restarts and their reasons, and anything that could not be
+determined. It takes no locks and changes no configuration, but leaves the agent binary in
+/var/lib/kubewright/agent.
 
-Where it is refused for what would be lost, it says so, and whether "kubewright apply --force" overrides that; with
---force here it shows what that would do.
+If a destructive change is refused, the plan states whether "kubewright apply --force" can override the refusal. To
+preview the result, pass --force.
 
-With --to it shows the upgrade to another version of Kubernetes, as if the cluster file named that one.
+With --to, it previews an upgrade, as if the cluster file specified that Kubernetes version.
 
-With --out the plan is saved, to be executed by "kubewright apply FILE" until it is stale. -o json is short for
---output json, and -o with any other name for --out.
+With --out, it saves the plan. "kubewright apply FILE" runs a saved plan unless it has become stale. "-o json" is
+short for "--output json", and -o with any other value is short for --out.
 
-Exits with 0 if the plan could be made, 1 if something blocks it: an unreachable host, something unknown. With
---detailed-exitcode it exits with 0 if there is nothing to do, 1 on errors, 2 if there is something to do.`,
+Exits with 0 if the plan is complete, and with 1 if something blocks it, such as an unreachable host. With
+--detailed-exitcode, it exits with 0 if there are no changes, 1 on errors, and 2 if changes are pending.`,
 		Example: "  kubewright plan\n  kubewright plan prod.yaml --full\n" +
 			"  kubewright plan --out changes.plan && kubewright apply changes.plan\n" +
 			"  kubewright plan --detailed-exitcode --output json\n  kubewright plan --force\n" +
@@ -44,7 +45,7 @@ Exits with 0 if the plan could be made, 1 if something blocks it: an unreachable
 		Args: cobra.MaximumNArgs(1),
 		RunE: func(c *cobra.Command, args []string) (err error) {
 			if detailed {
-				// 2 says that there is something to do, and nothing else.
+				// Exit code 2 must mean only "changes are pending", so usage errors exit with 1.
 				defer func() {
 					if err != nil && !errors.As(err, &exitError{}) {
 						err = failedError{err}
@@ -84,7 +85,7 @@ Exits with 0 if the plan could be made, 1 if something blocks it: an unreachable
 				if len(p.Overridden()) > 0 {
 					force = " --force"
 				}
-				fmt.Fprintf(c.ErrOrStderr(), "Saved. Execute it with: kubewright apply %s%s\n", out, force)
+				fmt.Fprintf(c.ErrOrStderr(), "Plan saved. To apply it, run: kubewright apply %s%s\n", out, force)
 			}
 			if detailed && !p.Empty() {
 				return exitError{exitUsage}
@@ -93,21 +94,21 @@ Exits with 0 if the plan could be made, 1 if something blocks it: an unreachable
 		},
 	}
 	f.add(c, "")
-	c.Flags().StringVar(&out, "out", "", "save the plan in this `file`")
+	c.Flags().StringVar(&out, "out", "", "save the plan to this `file`")
 	addOutOrOutput(c)
-	c.Flags().BoolVar(&detailed, "detailed-exitcode", false, "exit with 2 if there is something to do")
+	c.Flags().BoolVar(&detailed, "detailed-exitcode", false, "exit with 2 if changes are pending")
 	c.Flags().BoolVar(&f.force, "force", false,
-		"override refusals that say what is lost by that, as \"kubewright apply --force\" would")
+		"preview what \"kubewright apply --force\" would do")
 	c.Flags().StringVar(&f.to, "to", "",
-		"show the upgrade to this version of Kubernetes; apply makes it when kubernetesVersion in the cluster file "+
-			"says so")
-	c.MarkFlagsMutuallyExclusive("to", "out") // what is applied is in the file
+		"preview an upgrade to this Kubernetes version; to perform it, set kubernetesVersion and apply")
+	c.MarkFlagsMutuallyExclusive("to", "out") // a saved plan must match the cluster file
 	c.MarkFlagsMutuallyExclusive("to", "kubernetes")
-	c.Flags().BoolVar(&full, "full", false, "show all lines of files that change")
+	c.Flags().BoolVar(&full, "full", false, "show complete file diffs, and all notes")
 	return c
 }
 
-// addOutOrOutput adds -o, which is the format on other commands and was released as the file on this one.
+// addOutOrOutput adds -o. Other commands use -o for the output format, but plan was released with -o as the output
+// file, so it accepts both.
 func addOutOrOutput(c *cobra.Command) {
 	c.Flags().FuncP("o", "o", "", func(value string) error {
 		if value == "json" {
@@ -118,15 +119,16 @@ func addOutOrOutput(c *cobra.Command) {
 	c.Flag("o").Hidden = true
 }
 
-// checkComplete fails for a plan that something blocks.
+// checkComplete returns an error if the plan is blocked or incomplete.
 func checkComplete(p *plan.Plan) error {
 	if n := p.Counts(); len(p.Missing) > 0 || n.Unknown > 0 || n.Blocked > 0 || p.Blocked() {
-		return errors.New("the plan is incomplete: see above what blocks it")
+		return errors.New("the plan is incomplete: fix the problems shown above")
 	}
 	return nil
 }
 
-// planJSON is a plan for JSON output. Of each problem it says whether it blocks, which other findings say nothing of.
+// planJSON returns a plan in the form used for JSON output. It adds a "blocks" field to each problem, which other
+// findings do not have.
 func planJSON(p *plan.Plan) any {
 	type problem struct {
 		plan.Finding
@@ -145,13 +147,14 @@ func planJSON(p *plan.Plan) any {
 }
 
 func showPlan(c *cobra.Command, p *plan.Plan, full bool) error {
-	o := plan.TextOptions{Lines: shownLines, Columns: 80, Rows: 24} // of a log, which is read from its end, too
+	// defaults for logs, which are also read from the end
+	o := plan.TextOptions{Lines: shownLines, Columns: 80, Rows: 24}
 	if full {
 		o.Lines, o.Notes = 0, true
 	}
 	if file, ok := c.OutOrStdout().(*os.File); ok && term.IsTerminal(int(file.Fd())) {
 		o.Color = os.Getenv("NO_COLOR") == ""
-		// a serial line does not know
+		// A serial console reports no size.
 		if width, height, err := term.GetSize(int(file.Fd())); err == nil && width > 0 && height > 0 {
 			o.Columns, o.Rows = width, height
 		}
@@ -159,7 +162,8 @@ func showPlan(c *cobra.Command, p *plan.Plan, full bool) error {
 	return p.Text(c.OutOrStdout(), o)
 }
 
-// savePlan writes a plan for apply, for its owner's eyes: the cluster file may say more than others should know.
+// savePlan writes a plan for apply. Only the owner can read it, because it contains the cluster file, which may be
+// sensitive.
 func savePlan(p *plan.Plan, s plan.Saved, file string) error {
 	s, err := p.Save(s)
 	if err != nil {
@@ -172,12 +176,11 @@ func savePlan(p *plan.Plan, s plan.Saved, file string) error {
 	return writePrivate(file, append(bytes.TrimSpace(b), '\n'))
 }
 
-// errStale is that a saved plan is not what would be done now.
+// errStale means that a saved plan no longer matches the current plan.
 var errStale = errors.New(
-	"the plan is stale: the cluster is not as it was when it was made, so it is not executed; plan again with " +
-		"\"kubewright plan\"")
+	"the plan is stale and was not applied: the cluster has changed since it was saved; run \"kubewright plan\" again")
 
-// checkSaved refuses a plan that is not the one that was saved.
+// checkSaved returns errStale if p differs from the saved plan s. s may be nil.
 func checkSaved(p *plan.Plan, s *plan.Saved) error {
 	if s != nil && p.Digest() != s.Digest {
 		return errStale

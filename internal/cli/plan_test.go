@@ -12,7 +12,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
-// What "plan --output json" printed when it was released: fields, values, and what is omitted.
+// "plan --output json" keeps its released format: the same fields, values and omissions.
 func TestPlanJSON(t *testing.T) {
 	unit, file := resource.ID{Kind: "unit", Name: "a.service"}, resource.ID{Kind: "file", Name: "/etc/a"}
 	id := plan.StepID{Host: "m1", Name: "a"}
@@ -50,7 +50,7 @@ func TestPlanJSON(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	var is, want any // the order of fields says nothing
+	var is, want any // compare decoded values, to ignore field order
 	if json.Unmarshal(got, &is) != nil || json.Unmarshal(released, &want) != nil || !reflect.DeepEqual(is, want) {
 		t.Errorf("%s differs from what is printed now:\n%s", golden, got)
 	}

@@ -6,7 +6,7 @@ import (
 	"github.com/google/renameio/v2"
 )
 
-// writePrivate replaces a file by one that its owner alone may read, whatever was there.
+// writePrivate atomically writes a file with mode 0600, regardless of the mode of any existing file.
 func writePrivate(path string, content []byte) error {
 	file, err := renameio.NewPendingFile(path, renameio.WithTempDir(filepath.Dir(path)),
 		renameio.WithStaticPermissions(0o600))

@@ -22,17 +22,18 @@ func newRecoverConfig() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "recover-config {--from HOST | --last-healthy [FILE]}",
 		Short: "Restore cluster.yaml from a control plane node",
-		Long: `Writes the cluster file that was applied last, byte by byte, with its comments. Every apply leaves it on the control planes: one of them that answers by SSH is enough, when the
-workstation that had the file is lost. "kubewright plan" on it finds nothing, if nothing was changed since. A file that is there is not touched. - writes to standard output.
+		Long: `Recovers the most recently applied cluster file, exactly as it was, including comments. Every apply
+stores a copy on the control plane nodes, so SSH access to one of them (--from) is enough. An existing file is never
+overwritten, and no configuration is changed on the host. Afterwards, run "kubewright plan" to verify that the
+cluster matches the file.
 
-Files that the cluster file names are not in it: keys, CAs and passwords of registries, user-supplied files. Those that are not here are named, and where hosts have what was in
-them. Paths in the cluster file are relative to where it lies.
+Files that the cluster file refers to are not recovered, such as keys, registry CAs and passwords, and user-supplied
+files. Each missing file is listed, along with any place on the hosts that has its content. Paths are relative to
+the cluster file.
 
---last-healthy prints the cluster file of the last run after which all was healthy: the way back from a setting that is
-none. Who to ask says the cluster file that is here, cluster.yaml by default, or --from. With -o it is written to a new
-file instead.
-
-No configuration is changed on the host.`,
+With --last-healthy, it prints the cluster file from the last run that left the cluster healthy. Use it to undo a
+bad setting. The hosts are read from the local cluster file (default cluster.yaml), unless you pass --from. To write
+the result to a new file, pass --out.`,
 		Example: `  kubewright recover-config --from admin@192.0.2.11
   kubewright recover-config --from root@cp2.example.com:2222 \
     --key ~/.ssh/rescue --out prod.yaml
@@ -41,18 +42,18 @@ No configuration is changed on the host.`,
 		RunE: func(c *cobra.Command, args []string) error {
 			switch {
 			case !healthy && from == "":
-				return usageError{errors.New("name a control plane that answers by SSH: --from [USER@]HOST[:PORT]")}
+				return usageError{errors.New("specify a reachable control plane node with --from [USER@]HOST[:PORT]")}
 			case len(args) > 0 && (!healthy || from != ""):
-				return usageError{errors.New("a cluster file is for --last-healthy without --from: it says who to ask")}
+				return usageError{errors.New("a cluster file can be given only with --last-healthy and without --from")}
 			case healthy && !c.Flags().Changed("out"):
-				out = "-" // the one that is no good lies where it would go
+				out = "-" // the default path holds the bad cluster file
 			}
 			in, host, err := whoRemembers(c, args, from, key)
 			if err != nil {
 				return err
 			}
 			if _, err := os.Lstat(out); out != "-" && err == nil {
-				return thereAlready(out) // before the host is troubled
+				return thereAlready(out) // fail before connecting to the host
 			}
 			f.planes = host == ""
 			w, err := f.open(c, in, "recover the file of")
@@ -73,19 +74,18 @@ No configuration is changed on the host.`,
 			return writeRecovered(c, r, out, healthy)
 		},
 	}
-	c.Flags().StringVar(&from, "from", "", "a control plane that answers by SSH: [USER@]HOST[:PORT]")
+	c.Flags().StringVar(&from, "from", "", "control plane node to read from, as [USER@]HOST[:PORT]")
 	c.Flags().StringVar(&key, "key", "",
-		"file of the private key to log in with; what ~/.ssh/config and ssh-agent say by default. It does not come "+
-			"into the file")
-	c.Flags().StringVarP(&out, "out", "o", clusterFile, "where to write it; - is standard output")
+		"SSH private key file; not written to the recovered file (default: from ~/.ssh/config and ssh-agent)")
+	c.Flags().StringVarP(&out, "out", "o", clusterFile, "file to write, or - for standard output")
 	c.Flags().BoolVar(&healthy, "last-healthy", false,
-		"the file of the last run after which all was healthy, to standard output unless -o says otherwise")
+		"recover the last cluster file that left the cluster healthy; prints it unless --out is given")
 	f.addHosts(c)
 	return c
 }
 
-// whoRemembers is a cluster file of the hosts that are to be asked, and the name of the one that --from says; empty if
-// it is the user's file, whose control planes are asked.
+// recoverySource returns a cluster file that lists the hosts to query. With --from, the file is generated and host is
+// the name of its only host. Otherwise, it is the user's file and host is empty.
 func whoRemembers(c *cobra.Command, args []string, from, key string) (in input, host string, err error) {
 	if from == "" {
 		in, err = readInput(c, args, false)
@@ -98,7 +98,8 @@ func whoRemembers(c *cobra.Command, args []string, from, key string) (in input, 
 	return input{name: "--from", content: []byte(text)}, host, nil
 }
 
-// fileOfOne is a cluster file of the host alone that is to be asked, and the name that it has there.
+// singleHostFile generates a cluster file that contains only the host given with --from. It also returns the host's
+// name in that file.
 func fileOfOne(from, key string) (host, text string, err error) {
 	h, err := draft.ParseHost(from)
 	if err != nil {
@@ -108,15 +109,15 @@ func fileOfOne(from, key string) (host, text string, err error) {
 		return "", "", errors.New("expected [USER@]HOST[:PORT]")
 	}
 	if h.Name = h.Address; !draft.IsName(h.Name) {
-		h.Name = "control-plane" // an address with colons is no name
+		h.Name = "control-plane" // an IPv6 address is not a valid name
 	}
 	if text, err = draft.File(draft.Input{Name: "cluster", Key: key, Hosts: []draft.Host{h}}); err != nil {
-		return "", "", errors.New("expected [USER@]HOST[:PORT], with an address or a name of a host")
+		return "", "", errors.New("expected [USER@]HOST[:PORT], where HOST is an IP address or a DNS name")
 	}
 	return h.Name, text, nil
 }
 
-// writeRecovered writes the file, and says what is to be known about it.
+// writeRecovered writes the recovered cluster file, and prints warnings and the next step.
 func writeRecovered(c *cobra.Command, r converge.Remembered, out string, healthy bool) error {
 	if out == "-" {
 		if _, err := c.OutOrStdout().Write(r.File); err != nil {
@@ -128,7 +129,7 @@ func writeRecovered(c *cobra.Command, r converge.Remembered, out string, healthy
 	spec, err := v1alpha1.Parse(out, r.File)
 	if err != nil {
 		return fmt.Errorf(
-			"the file is written as it was applied last, and this version of Kubewright does not read it:\n%w", err)
+			"the file was recovered, but this version of Kubewright cannot parse it:\n%w", err)
 	}
 	if err := warnOfRecovered(c.ErrOrStderr(), spec, r, filepath.Dir(out)); err != nil {
 		return err
@@ -136,17 +137,18 @@ func writeRecovered(c *cobra.Command, r converge.Remembered, out string, healthy
 	if out == "-" {
 		return nil
 	}
-	when := "as it was applied last"
+	when := "as last applied"
 	if healthy {
-		when = "as it was when all was healthy last, " + r.Written.UTC().Format("2006-01-02 15:04 UTC")
+		when = "last healthy at " + r.Written.UTC().Format("2006-01-02 15:04 UTC")
 	}
 	_, err = fmt.Fprintf(c.OutOrStdout(),
-		"%s: cluster %s, %s, %s. Whether all is as it says, says\n\n  kubewright plan%s\n",
+		"%s: cluster %s, %s, %s. To compare it with the cluster, run:\n\n  kubewright plan%s\n",
 		out, spec.Name, count(len(spec.Hosts), "host"), when, unlessDefault(out))
 	return err
 }
 
-// warnOfRecovered says which hosts are not as the file has them, and which files it names that are not here.
+// warnAboutRecovered warns about hosts that differ from the recovered file, and about referenced files that are missing
+// locally.
 func warnOfRecovered(say io.Writer, spec *v1alpha1.Cluster, r converge.Remembered, dir string) error {
 	for _, d := range converge.Differences(spec, r.Inventory) {
 		if _, err := fmt.Fprintf(say, "Warning: %s\n", d); err != nil {
@@ -157,7 +159,7 @@ func warnOfRecovered(say io.Writer, spec *v1alpha1.Cluster, r converge.Remembere
 		if _, err := os.Stat(cluster.Resolve(dir, n.Path)); err == nil {
 			continue
 		}
-		if _, err := fmt.Fprintf(say, "Warning: %s names %s, which is not here: %s\n", n.Field, n.Path,
+		if _, err := fmt.Fprintf(say, "Warning: %s refers to %s, which is missing: %s\n", n.Field, n.Path,
 			n.Lost); err != nil {
 			return err
 		}

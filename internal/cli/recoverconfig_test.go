@@ -28,7 +28,7 @@ func TestWhoIsAskedForTheClusterFile(t *testing.T) {
 		host, text, err := fileOfOne(c.from, "~/k")
 		if c.wrong {
 			if err == nil {
-				t.Errorf("%q is taken for %s", c.from, host)
+				t.Errorf("%q was accepted as host %s", c.from, host)
 			}
 			continue
 		}
@@ -65,7 +65,7 @@ func TestRecoverConfigInVain(t *testing.T) {
 	}
 	if out, err := said("recover-config", "--from", "10.0.0.1", "--key", "no-such-key"); err == nil ||
 		exitCode(err) != exitUsage || !strings.Contains(err.Error(), "is there already") {
-		t.Errorf("with a file there: %s%v", out, err)
+		t.Errorf("with an existing file: %s%v", out, err)
 	}
 }
 
@@ -99,7 +99,7 @@ func TestRecoveredFileIsTheVeryFile(t *testing.T) {
 			written = string(content)
 		}
 		if written != file {
-			t.Errorf("%s: written is\n%s", where, written)
+			t.Errorf("%s: wrote\n%s", where, written)
 		}
 		want := "Warning: c1 is at 10.0.0.1 in the file, and was reached at 10.0.0.7 before\n" +
 			"Warning: files[0].source names motd, which is not here: all hosts have it as /etc/motd\n"

@@ -14,18 +14,19 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
-// removed stands for what was taken out.
+// removed is the placeholder for redacted text.
 var removed = []byte("[removed]")
 
-// word matches the end of a name whose value is secret: DB_PASSWORD, --token, secretKey, AWS_SECRET_ACCESS_KEY.
+// secretName matches the end of a name whose value is secret: DB_PASSWORD, --token, secretKey, AWS_SECRET_ACCESS_KEY.
 const word = `(?:password|passwd|passphrase|secret|token|auth|key-data|` +
 	`(?:api|access|private|signing|encryption|certificate)[_-]?key)(?:[_.-]?(?:key|value|data|hash|base64))*`
 
-// secrets are what keys, tokens and passwords look like. Where there is a group, only that is taken out. Quotes may
-// have backslashes before them: JSON within JSON. They are compiled when they are first used, as agents never do.
+// secrets returns patterns that match keys, tokens and passwords. If a pattern has a capture group, only the group is
+// redacted. Quotes may be escaped with backslashes, as in JSON nested in JSON. The patterns are compiled lazily,
+// because agents never use them.
 var secrets = sync.OnceValue(func() []*regexp.Regexp {
 	return []*regexp.Regexp{
-		// or the beginning of one that was cut
+		// a PEM private key, even if it is truncated
 		regexp.MustCompile(`(?s)-----BEGIN [A-Z ]*PRIVATE KEY-----.*?(?:-----END [A-Z ]*PRIVATE KEY-----|$)`),
 		// a bootstrap token (Kubernetes' documentation, "Authenticating with Bootstrap Tokens")
 		regexp.MustCompile(`\b[a-z0-9]{6}\.[a-z0-9]{16}\b`),
@@ -33,15 +34,15 @@ var secrets = sync.OnceValue(func() []*regexp.Regexp {
 		regexp.MustCompile(`AGE-SECRET-KEY-(?:PQ-)?1[0-9A-Z]+`),
 		// the arguments of a command that prints a password
 		regexp.MustCompile(`passwordCommand\\*["']?\s*:\s*(\[(?:"(?:[^"\\\n]|\\.)*"|'[^'\n]*'|[^\]])*\])`),
-		// a token of a service account (RFC 7519)
+		// a service account token (RFC 7519)
 		regexp.MustCompile(`\beyJ[A-Za-z0-9_-]{8,}\.[A-Za-z0-9_-]{8,}\.[A-Za-z0-9_-]+`),
 		regexp.MustCompile(`(?i)\b(?:bearer|basic) ([A-Za-z0-9+/._~=-]{8,})`),
-		regexp.MustCompile(`://[^/\s:@"']+:([^/\s@"']+)@`), // in an address
+		regexp.MustCompile(`://[^/\s:@"']+:([^/\s@"']+)@`), // a password in a URL
 		regexp.MustCompile(`(?i)` + word + `\\*["']?\s*[:=]\s*\\*"([^"\\]+)`),
 		regexp.MustCompile(`(?i)` + word + `["']?\s*[:=]\s*'([^']+)`),
 		regexp.MustCompile(`(?i)` + word + `\\*["']?\s*[:=]\s*([^\s"'\\,;{}\[\]]{6,})`),
 		regexp.MustCompile(`(?i)--?[a-z-]*(?:password|token|secret|(?:secret|access|certificate)-key)\s+([^\s"'-][^\s"']{5,})`),
-		// environments of containers
+		// container environment variables
 		regexp.MustCompile(
 			`(?i)name\\*["']?\s*:\s*\\*["']?[\w.-]*(?:password|passwd|secret|token|key)[\w.-]*\\*["']?,?\s*\\*["']?value\\*["']?\s*:\s*\\*["']?([^\s"'\\,}]+)`),
 	}
@@ -122,7 +123,8 @@ func maskConfiguration(text []byte) ([]byte, int) {
 	return []byte(strings.ReplaceAll(masked, resource.Hidden, string(removed))), strings.Count(masked, resource.Hidden)
 }
 
-// harmless are words that stand where secrets may: names of files and types, truth values.
+// harmless returns a pattern for values that follow a secret-looking name but are not secret, such as file names and
+// booleans.
 var harmless = sync.OnceValue(func() *regexp.Regexp {
 	return regexp.MustCompile(
 		`^(?:/(?:etc|var|run|root|usr)/[\w./-]*|true|false|null|none|absent|present|[\w.-]+\.(?:go:\d+|conf|key|crt|pem|yaml|json|service))$`)

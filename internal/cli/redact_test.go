@@ -42,7 +42,7 @@ func TestRedact(t *testing.T) {
 		}
 		got, n := redact([]byte(c.text))
 		if string(got) != want || n != c.removed {
-			t.Errorf("%q becomes %q, with %d pieces out; want %q and %d", c.text, got, n, want, c.removed)
+			t.Errorf("%q became %q with %d redactions; want %q and %d", c.text, got, n, want, c.removed)
 		}
 		if again, n := redact(got); string(again) != want || n != 0 {
 			t.Errorf("redacted again, %q becomes %q", got, again)
@@ -82,7 +82,7 @@ hosts:
 	}
 }
 
-// Whatever a secret is, in each format that they come in, nothing is left of it.
+// Any secret is removed completely, in every supported format.
 func FuzzRedact(f *testing.F) {
 	f.Add("hunter22xyz")
 	f.Add("c29tZSBzZWNyZXQ=")
@@ -102,7 +102,7 @@ func FuzzRedact(f *testing.F) {
 		} {
 			if got, n := redact([]byte(strings.ReplaceAll(format, "§", secret))); n == 0 ||
 				strings.Contains(string(got), secret) {
-				t.Errorf("of %q is left %q", format, got)
+				t.Errorf("format %q: the secret survived in %q", format, got)
 			}
 		}
 	})

@@ -20,22 +20,26 @@ func newReset(components Components) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "reset HOST... | --all | --forget HOST...",
 		Short: "Uninstall from some hosts, or remove the whole cluster",
-		Long: `Removes all that Kubewright put on hosts, in reverse order, and restores what was there before: files, units, packages, kernel parameters, swap.
-What the cluster's containers and images stored on them is lost; a registry's images stay. A host that left the cluster file is forgotten after it.
+		Long: `Removes everything that Kubewright installed on the hosts, in reverse order, and restores their
+previous files, systemd units, packages, kernel parameters and swap. The cluster's containers and images on these
+hosts are deleted, but images stored in the cluster's registry are kept.
 
-Only hosts of the file's own cluster are reset. A host that left the file and is gone for good can be forgotten with --forget: it is not reached, what may be on it
-stays there, and plans mention it no more.
+Only hosts that belong to this cluster are reset. A host that is no longer in the cluster file is forgotten after it
+is reset.
 
-First Ctrl-C: finish the running steps, then stop. Second: abort.
-Both are safe; run the command again.`,
+If a host was removed from the cluster file and is permanently gone, use --forget to stop plans from mentioning it.
+The host is not contacted, and nothing is removed from it.
+
+Press Ctrl-C once to stop after the running steps, or twice to abort. Both are safe: run the command again to
+resume.`,
 		Example: "  kubewright reset worker07\n  kubewright reset --all --file prod.yaml\n" +
 			"  kubewright reset --forget worker09",
 		RunE: func(c *cobra.Command, args []string) error {
 			if all == (len(args) > 0) {
-				return usageError{errors.New("name hosts, or say --all")}
+				return usageError{errors.New("specify either host names or --all")}
 			}
 			if all && forget {
-				return usageError{errors.New("--forget wants the names of hosts")}
+				return usageError{errors.New("--forget requires host names and cannot be used with --all")}
 			}
 			in, err := readInput(c, []string{file}, false)
 			if err != nil {
@@ -60,11 +64,11 @@ Both are safe; run the command again.`,
 			w.end(err)
 			w.Close()
 			if err == nil && f.output == "text" {
-				done := "as found"
+				done := "reset"
 				if forget {
 					done = "forgotten"
 				}
-				fmt.Fprintf(c.OutOrStdout(), "%s %s, in %s.\n", count(len(names), "host"), done,
+				fmt.Fprintf(c.OutOrStdout(), "%s %s in %s.\n", count(len(names), "host"), done,
 					ui.Seconds(time.Since(start)))
 			}
 			return err
@@ -73,29 +77,29 @@ Both are safe; run the command again.`,
 	f.add(c, "o")
 	f.addLockTimeout(c)
 	c.Flags().BoolVar(&forget, "forget", false,
-		"do not reach the hosts, which left the cluster file and are gone for good; only remember them no longer")
-	c.Flags().BoolVarP(&yes, "yes", "y", false, "do not ask")
-	c.Flags().BoolVar(&all, "all", false, "all hosts, also those that left the cluster file")
+		"stop tracking hosts that were removed from the cluster file and are permanently gone, without contacting them")
+	c.Flags().BoolVarP(&yes, "yes", "y", false, "do not ask for confirmation")
+	c.Flags().BoolVar(&all, "all", false, "reset all hosts, including those removed from the cluster file")
 	c.Flags().StringVarP(&file, "file", "f", clusterFile, "cluster file")
 	return c
 }
 
-// reset resets or forgets hosts, after asking.
+// reset resets or forgets hosts. If confirm is true, it asks for confirmation first.
 func reset(c *cobra.Command, w *work, names []string, forget, asks bool) error {
 	known := w.Known()
 	for _, name := range names {
 		if !slices.Contains(known, name) {
 			return usageError{fmt.Errorf(
-				"there is no host %s, neither in the cluster file nor among those that left it", name)}
+				"unknown host %s: it is neither in the cluster file nor a former host of this cluster", name)}
 		}
 	}
 	all, hosts := strings.Join(names, ", "), count(len(names), "host")
 	question := fmt.Sprintf(
-		"Take everything that Kubewright put there away from %s? Containers and images on %s are lost.", all, hosts)
+		"Remove everything that Kubewright installed from %s? Containers and images on %s will be deleted.", all, hosts)
 	if forget {
 		question = fmt.Sprintf(
-			"Forget %s? What Kubewright put on %s stays there, cannot be removed by a reset of this cluster, and "+
-				"plans mention it no more.", all, hosts)
+			"Forget %s? Everything that Kubewright installed on %s will remain, and resetting this cluster will no "+
+				"longer remove it. Plans will stop mentioning forgotten hosts.", all, hosts)
 	}
 	if asks {
 		w.view.Pause()

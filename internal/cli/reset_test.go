@@ -11,7 +11,7 @@ import (
 	"github.com/kubewright/kubewright/internal/run"
 )
 
-// TestOutcomes is what records of runs say of how they ended.
+// TestOutcomes checks the outcome that a run record reports for each kind of error.
 func TestOutcomes(t *testing.T) {
 	for _, c := range []struct {
 		err  error

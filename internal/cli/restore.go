@@ -24,18 +24,29 @@ func newRestore(components Components) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "restore BACKUP",
 		Short: "Restore the cluster from a backup",
-		Long: `BACKUP is a file, or the name of a backup as "kubewright backup list" shows it; "newest" is the newest one. The cluster becomes what it was then: what was written since is lost.
+		Long: `Restores the whole cluster from a backup. All changes made after the backup are lost. BACKUP is a
+file, a name from "kubewright backup list", or "newest".
 
-Hosts are those of the cluster file. They may be the same as then, others, more or fewer; control planes that have lost all get their keys from the backup. All control-plane and etcd hosts have
-to answer. First the backup is checked on them: nothing stops if it is damaged or does not fit on the disk. Then the control plane ends everywhere, and what etcd has is set aside, never deleted. API
-servers start first, alone; controllers come when nodes are forgotten that are no more. Pods on workers run on meanwhile.
+The cluster is restored onto the hosts in the cluster file, which can differ from the original hosts. All control
+plane and etcd hosts must be reachable. Control plane nodes that have lost their keys get them from the backup.
 
-Without a cluster file, the one that is in the backup is written: say there which hosts it is to be now, and run the command again. With --identity your own key opens the backup, which is
-needed when no control plane is left.
+The restore has these stages:
+  1. The backup is verified on the hosts. If it is damaged or does not fit on
+     the disk, nothing is stopped.
+  2. The control plane is stopped on all hosts, and etcd's current data is
+     moved aside, never deleted.
+  3. etcd and the API servers start from the backup.
+  4. Obsolete Node objects are deleted, and then the controllers start.
+Pods on workers keep running throughout.
 
-A backup is refused unless it comes from this cluster. Its signature is verified with the key of a control plane, or with the signer that "kubewright backup key" recorded in your key file.
+If no control plane node survives, pass --identity to decrypt the backup with your own key. If the cluster file is
+also lost, the command writes the one from the backup and stops. Update its hosts, and run the command again.
 
-It asks for the name of the cluster before. In scripts, --yes and --cluster NAME say the same. An interrupted restore goes on when it is run again.`,
+A backup is refused unless it comes from this cluster. Its signature is verified with the key of a control plane
+node, or with the signer that "kubewright backup key" recorded in your key file.
+
+You must type the cluster name to confirm (in scripts, pass --yes and --cluster NAME). To resume an interrupted
+restore, run the command again.`,
 		Example: "  kubewright restore newest\n  kubewright restore prod-20261220T130000Z-m1.backup --identity " +
 			"backup.key",
 		Args: cobra.ExactArgs(1),
@@ -67,8 +78,7 @@ It asks for the name of the cluster before. In scripts, --yes and --cluster NAME
 			w.Close()
 			if err == nil && f.output == "text" {
 				fmt.Fprintf(c.OutOrStdout(),
-					"%s is what it was, after %s. Restart what keeps state of the cluster in memory and is none of "+
-						"Kubewright's: operators, above all.\n", w.cluster.Name, ui.Seconds(time.Since(start)))
+					"Restored %s in %s. Restart your operators and any other programs that cache cluster state.\n", w.cluster.Name, ui.Seconds(time.Since(start)))
 			}
 			return err
 		},
@@ -77,14 +87,14 @@ It asks for the name of the cluster before. In scripts, --yes and --cluster NAME
 	f.addLockTimeout(c)
 	c.Flags().StringVarP(&file, "file", "f", clusterFile, "cluster file")
 	c.Flags().BoolVar(&f.force, "force", false,
-		"override what blocks it and says what would be lost, as with apply")
-	c.Flags().StringVarP(&identity, "identity", "i", "", "file of your key that opens the backup")
-	c.Flags().BoolVarP(&consent.yes, "yes", "y", false, "do not ask; wants --cluster")
-	c.Flags().StringVar(&consent.name, "cluster", "", "name of the cluster, with --yes")
+		"continue despite destructive changes that would be refused, as with apply --force")
+	c.Flags().StringVarP(&identity, "identity", "i", "", "key `file` that decrypts the backup")
+	c.Flags().BoolVarP(&consent.yes, "yes", "y", false, "do not ask for confirmation; requires --cluster")
+	c.Flags().StringVar(&consent.name, "cluster", "", "cluster name, to confirm together with --yes")
 	return c
 }
 
-// isFile says whether a backup is meant by its file and not by its name.
+// isFile reports whether the BACKUP argument is a local file rather than a backup name.
 func isFile(name string) bool {
 	i, err := os.Stat(name)
 	return err == nil && i.Mode().IsRegular()
@@ -106,10 +116,10 @@ func readKeyFile(path string) (backup.KeyFile, error) {
 	return keys, nil
 }
 
-// restore has the backup here for as long as it takes.
+// restore restores the cluster from a backup. A backup given by name is first downloaded to a temporary file.
 func restore(c *cobra.Command, w *work, name string, keys backup.KeyFile, ask func(converge.Restoration) error) error {
 	if begun := w.Interrupted(); name == converge.Newest && begun != "" {
-		name = begun // there may be newer ones of what the cluster is by now
+		name = begun // resume with the same backup, even if a newer one exists by now
 	}
 	from := func(path string) error { return w.Restore(c.Context(), w.bundle, path, keys, ask) }
 	if isFile(name) {
@@ -126,7 +136,7 @@ func restore(c *cobra.Command, w *work, name string, keys backup.KeyFile, ask fu
 // can name commands that run on the workstation.
 func writeClusterFile(c *cobra.Command, from string, keys backup.KeyFile, to string) error {
 	if len(keys.Identities) == 0 {
-		return usageError{fmt.Errorf("there is no %s; the one in the backup can be had with your key (--identity)", to)}
+		return usageError{fmt.Errorf("%s not found; to extract the cluster file from the backup, pass your key with --identity", to)}
 	}
 	f, err := os.Open(from)
 	if err != nil {
@@ -140,7 +150,7 @@ func writeClusterFile(c *cobra.Command, from string, keys backup.KeyFile, to str
 	content := a.Files[files.ClusterFilePath].Content
 	if len(content) == 0 {
 		return fmt.Errorf(
-			"there is no %s, and %s has none either: write one with the hosts that the cluster is to have", to, from)
+			"%s not found, and %s contains no cluster file; write one that lists the hosts to restore onto", to, from)
 	}
 	if err := writePrivate(to, content); err != nil {
 		return err
@@ -152,12 +162,11 @@ func writeClusterFile(c *cobra.Command, from string, keys backup.KeyFile, to str
 		fmt.Fprintln(c.ErrOrStderr(), "Warning:", warning)
 	}
 	_, err = fmt.Fprintf(c.OutOrStdout(),
-		"%s is the cluster file of %s, as it was on %s. Say in it which hosts the cluster is to have now, and run "+
-			"the command again.\n", to, ui.Printable(a.Cluster), a.Time.Local().Format(time.DateTime))
+		"Wrote %s, the cluster file of %s as of %s. Update its hosts, and run the command again.\n", to, ui.Printable(a.Cluster), a.Time.Local().Format(time.DateTime))
 	return err
 }
 
-// showObjects names the first of some objects.
+// showObjects prints the number of objects and the names of the first few.
 func showObjects(out io.Writer, what string, o backup.Objects) {
 	fmt.Fprintf(out, "%s: %d.\n", what, o.Count)
 	const most = 20
@@ -173,43 +182,42 @@ func hasVolumes(o backup.Objects) bool {
 	return slices.ContainsFunc(o.Named, func(name string) bool { return strings.HasPrefix(name, "PersistentVolume") })
 }
 
-// showRestoration says what is done, and what is lost by it.
+// showRestoration prints what the restore will do and what will be lost.
 func showRestoration(out io.Writer, r converge.Restoration, now time.Time) error {
 	var b strings.Builder
-	fmt.Fprintf(&b, "The cluster %s goes back to %s, %s ago (%s). What was written since is lost.\n", r.Backup.Cluster,
+	fmt.Fprintf(&b, "Cluster %s will be restored to %s, %s ago (%s). All later changes will be lost.\n", r.Backup.Cluster,
 		r.Backup.Time.Local().Format(time.DateTime), ago(now.Sub(r.Backup.Time)), r.Backup.Name)
 	if r.Again {
-		b.WriteString("A restore from this backup was interrupted; it goes on.\n")
+		b.WriteString("Resuming an interrupted restore from this backup.\n")
 	}
 	if r.Instead != "" {
-		fmt.Fprintf(&b, "A restore from %s was interrupted, and is given up for this one.\n", r.Instead)
+		fmt.Fprintf(&b, "An interrupted restore from %s will be abandoned.\n", r.Instead)
 	}
 	if d := r.Difference; d != nil {
-		showObjects(&b, "Lost, because they were made since", d.Lost)
-		showObjects(&b, "Back, although they were deleted since", d.Back)
-		fmt.Fprintf(&b, "As they were: %d that were changed since.\n", d.Changed)
+		showObjects(&b, "Objects that will be lost (created after the backup)", d.Lost)
+		showObjects(&b, "Objects that will reappear (deleted after the backup)", d.Back)
+		fmt.Fprintf(&b, "Objects that will be reverted (changed after the backup): %d.\n", d.Changed)
 		if hasVolumes(d.Lost) {
 			b.WriteString(
-				"Data of volumes that are lost here stays where it is, and nobody knows of it any more. Note their " +
-					"names.\n")
+				"The data of the lost volumes stays in your storage system, but the cluster will no longer track it. Note their names.\n")
 		}
 		if hasVolumes(d.Back) {
-			b.WriteString("Volumes that come back may have lost their data when they were deleted.\n")
+			b.WriteString("Volumes that reappear may have lost their data when they were deleted.\n")
 		}
 	} else if r.Unknown != "" {
-		fmt.Fprintf(&b, "Which objects that are cannot be said: %s\n", r.Unknown)
+		fmt.Fprintf(&b, "Cannot list the affected objects: %s\n", r.Unknown)
 	}
 	if len(r.Ends) > 0 {
-		fmt.Fprintf(&b, "On %s the control plane ends, and what etcd has is set aside, not deleted.\n",
+		fmt.Fprintf(&b, "On %s, the control plane will be stopped and etcd's data moved aside, not deleted.\n",
 			strings.Join(r.Ends, ", "))
 	}
 	for _, h := range r.Old {
 		fmt.Fprintf(&b,
-			"%s (%s) was a control-plane or etcd host then, and is not in the cluster file: it must not run any "+
-				"more, or has to be reset.\n", h.Name, h.Address)
+			"%s (%s) was a control plane or etcd host when the backup was taken, but is not in the cluster file. "+
+				"Shut it down or reset it.\n", h.Name, h.Address)
 	}
 	for _, p := range r.Careful {
-		fmt.Fprintf(&b, "In the end: %s\n", p)
+		fmt.Fprintf(&b, "After the restore: %s\n", p)
 	}
 	_, err := io.WriteString(out, ui.Printable(b.String()))
 	return err

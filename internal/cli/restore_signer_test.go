@@ -10,7 +10,8 @@ import (
 	"github.com/kubewright/kubewright/internal/pki"
 )
 
-// A restore from nothing writes the cluster file of a backup only if the key file does not contradict its origin.
+// A restore without a cluster file writes the one from the backup, unless the key file shows that the backup is from
+// another cluster.
 func TestRestoreFromNothingVerifiesTheBackup(t *testing.T) {
 	const stored = "../backup/testdata/"
 	must := func(content []byte, err error) []byte {

@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/kubewright/kubewright/internal/event"
+	"github.com/kubewright/kubewright/internal/plan"
 	"github.com/kubewright/kubewright/internal/run"
 	"github.com/kubewright/kubewright/internal/ui"
 	"github.com/kubewright/kubewright/internal/ui/picture"
@@ -19,8 +20,11 @@ func newRuns() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "runs",
 		Short: "Show past runs",
-		Long: `Lists the runs of apply, reset and node that were made from this workstation, newest first; "runs show" tells of one which steps the end waited for.
-They lie in $XDG_STATE_HOME/kubewright/runs, or ~/.local/state/kubewright/runs, one file of JSON lines each. No command needs them: delete what you like.`,
+		Long: `Lists past runs of commands that change hosts, such as apply, reset and node, newest first. Only runs
+from this workstation are listed. For details, use "kubewright runs show".
+
+Each run is stored as a JSON Lines file in $XDG_STATE_HOME/kubewright/runs, or ~/.local/state/kubewright/runs. You
+can safely delete these files.`,
 		Example: "  kubewright runs\n  kubewright runs show\n" +
 			"  kubewright runs show 20261121-103000-1a2b3c --output json",
 		Args: cobra.NoArgs,
@@ -68,7 +72,7 @@ They lie in $XDG_STATE_HOME/kubewright/runs, or ~/.local/state/kubewright/runs, 
 			return w.Flush()
 		},
 	}
-	c.PersistentFlags().StringVarP(&output, "output", "o", "text", "text, or json on standard output")
+	c.PersistentFlags().StringVarP(&output, "output", "o", "text", "output format: text or json")
 	c.AddCommand(newRunsShow(&output))
 	return c
 }
@@ -77,15 +81,18 @@ func newRunsShow(output *string) *cobra.Command {
 	var html string
 	c := &cobra.Command{
 		Use:   "show [RUN]",
-		Short: "Show a run: what failed, and where the time went",
-		Long: `Shows a run, the last one by default: what failed, and which steps the end waited for. With --html it is drawn instead, with a line of time for each host, as one
-file that any browser shows and that needs nothing else. It names hosts and says what they said, so it is for its owner's eyes only until you give it away.`,
+		Short: "Show the failures and timings of a run",
+		Long: `Shows the failures of a run (default: the latest) and its critical path: the chain of steps that
+determined the total time.
+
+With --html, it writes a self-contained HTML page with a timeline for each host. The page contains host names and
+their output, so the file is readable only by you.`,
 		Example: "  kubewright runs show\n  kubewright runs show 20261121-103000-1a2b3c\n" +
 			"  kubewright runs show --html run.html\n  kubewright runs show --html - > run.html",
 		Args: cobra.MaximumNArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
 			if html != "" && *output == "json" {
-				return usageError{fmt.Errorf("--html and --output json are two ways to show a run; expected one of them")}
+				return usageError{fmt.Errorf("--html and --output json cannot be used together")}
 			}
 			dir, err := runsDir()
 			if err != nil {
@@ -115,11 +122,11 @@ file that any browser shows and that needs nothing else. It names hosts and says
 			return showRun(c, args[0], r)
 		},
 	}
-	c.Flags().StringVar(&html, "html", "", "draw it in this file, for browsers; - for standard output")
+	c.Flags().StringVar(&html, "html", "", "write an HTML timeline to this file, or - for standard output")
 	return c
 }
 
-// drawRun writes the picture of a run, and says where it is.
+// drawRun writes the HTML timeline of a run to path, and prints the path.
 func drawRun(out io.Writer, path, id string, events []event.Event) error {
 	t := run.MakeTimeline(events)
 	if path == "-" {
@@ -130,19 +137,19 @@ func drawRun(out io.Writer, path, id string, events []event.Event) error {
 		return err
 	}
 	if err := writePrivate(path, b.Bytes()); err != nil {
-		return fmt.Errorf("writing the picture of run %s: %w", id, err)
+		return fmt.Errorf("writing the timeline of run %s: %w", id, err)
 	}
-	_, err := fmt.Fprintf(out, "%s shows run %s; open it in a browser\n", path, id)
+	_, err := fmt.Fprintf(out, "Wrote %s, the timeline of run %s. Open it in a browser.\n", path, id)
 	return err
 }
 
-// shownResources of each step on the critical path.
+// shownResources is the number of resources shown for each step on the critical path.
 const shownResources = 3
 
 func showRun(c *cobra.Command, id string, r run.Report) error {
 	w := tabwriter.NewWriter(c.OutOrStdout(), 0, 0, 2, ' ', 0)
 	fmt.Fprintf(w, "%s: %s, %s in %s\n", id, r.What, r.Outcome, ui.Seconds(r.Elapsed))
-	fmt.Fprintf(w, "%s, %s done, %d failed, %d not begun, %s\n", count(r.Hosts, "host"), count(r.Done, "step"),
+	fmt.Fprintf(w, "%s, %s done, %d failed, %d skipped, %s\n", count(r.Hosts, "host"), count(r.Done, "step"),
 		r.Failed, r.Skipped, count(r.Rounds, "round"))
 	for _, v := range r.Failures {
 		fmt.Fprintln(w, ui.Line(v))
@@ -151,18 +158,19 @@ func showRun(c *cobra.Command, id string, r run.Report) error {
 		fmt.Fprintln(w, r.Error)
 	}
 	if len(r.Critical) > 0 {
-		fmt.Fprintln(w, "\nCritical path: the end waited for these, one after the other\nAT\tTOOK\tHOST\tWHAT")
+		fmt.Fprintln(w, "\nCritical path (the steps that determined the total time)\nAT\tTOOK\tHOST\tWHAT")
 		for _, s := range r.Critical {
-			fmt.Fprintf(w, "%s\t%s\t%s\t%s\n", ui.Seconds(s.Begin), ui.Seconds(s.Elapsed), s.Host, s.Step)
+			fmt.Fprintf(w, "%s\t%s\t%s\t%s\n", ui.Seconds(s.Begin), ui.Seconds(s.Elapsed), s.Host,
+				plan.DisplayName(s.Step))
 			for _, part := range s.Resources[:min(len(s.Resources), shownResources)] {
 				fmt.Fprintf(w, "\t%s\t\t  %s\n", ui.Seconds(part.Elapsed), part.Resource)
 			}
 		}
 	}
 	if len(r.Slowest) > 0 {
-		fmt.Fprintln(w, "\nSlowest of all\n\tTOOK\tHOST\tWHAT")
+		fmt.Fprintln(w, "\nSlowest resources\n\tTOOK\tHOST\tWHAT")
 		for _, s := range r.Slowest {
-			fmt.Fprintf(w, "\t%s\t%s\t%s: %s\n", ui.Seconds(s.Elapsed), s.Host, s.Step, s.Resource)
+			fmt.Fprintf(w, "\t%s\t%s\t%s: %s\n", ui.Seconds(s.Elapsed), s.Host, plan.DisplayName(s.Step), s.Resource)
 		}
 	}
 	return w.Flush()

@@ -11,7 +11,7 @@ import (
 	"github.com/kubewright/kubewright/internal/run"
 )
 
-// TestDrawRun has a run drawn in a file for its owner's eyes, or on standard output.
+// TestDrawRun checks that a run's timeline is written to a file with mode 0600, or to standard output.
 func TestDrawRun(t *testing.T) {
 	dir := t.TempDir()
 	t.Setenv("XDG_STATE_HOME", dir)
@@ -33,16 +33,16 @@ func TestDrawRun(t *testing.T) {
 	out, err := said("runs", "show", "--html", "-")
 	if err != nil || !strings.HasPrefix(out, "<!doctype html>") ||
 		!strings.Contains(out, "apply 20260302-120000-bbbbbb") {
-		t.Errorf("on standard output there is %.100q, %v", out, err)
+		t.Errorf("standard output is %.100q, %v", out, err)
 	}
 	file := filepath.Join(dir, "run.html")
 	out, err = said("runs", "show", "20260301-120000-aaaaaa", "--html", file)
 	if want := file + " shows run 20260301-120000-aaaaaa; open it in a browser\n"; err != nil || out != want {
-		t.Errorf("it says %q, %v; want %q", out, err, want)
+		t.Errorf("got %q, %v; want %q", out, err, want)
 	}
 	written, err := os.ReadFile(file)
 	if err != nil || !strings.Contains(string(written), "apply 20260301-120000-aaaaaa") {
-		t.Errorf("in the file there is %.100q, %v", written, err)
+		t.Errorf("the file contains %.100q, %v", written, err)
 	}
 	if info, err := os.Stat(file); err != nil || info.Mode().Perm() != 0o600 {
 		t.Errorf("the file has the mode %v, %v", info.Mode(), err)
@@ -52,6 +52,6 @@ func TestDrawRun(t *testing.T) {
 	}
 	if _, err := said("runs", "show", "--html", filepath.Join(dir, "none", "run.html")); err == nil ||
 		!strings.Contains(err.Error(), "writing the picture of run 20260302-120000-bbbbbb") {
-		t.Errorf("in a directory that is not there: %v", err)
+		t.Errorf("writing to a missing directory: %v", err)
 	}
 }

@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// shellCommand is a command in a script: its words, and the file that its output goes to, if it does.
+// shellCommand is a command in a script: its words, and the file that its output is redirected to, if any.
 type shellCommand struct {
 	line   int
 	words  []string
@@ -24,9 +24,9 @@ type shellToken struct {
 
 var assignment = regexp.MustCompile(`^[A-Za-z_][A-Za-z0-9_]*=`)
 
-// shellCommands are the commands of a script, as far as documentation needs them: words with quotes, comments, lines
-// that go on, and what joins commands or leads their output elsewhere. What stands before a command, such as sudo or a
-// variable, is left out. first is the number of the script's first line.
+// shellCommands parses a script into commands. It supports only what the documentation uses: quoting, comments, line
+// continuations, command separators, pipes and redirections. It drops leading sudo and variable assignments. first is
+// the number of the script's first line.
 func shellCommands(script string, first int) ([]shellCommand, error) {
 	tokens, err := shellTokens(script, first)
 	if err != nil {
@@ -53,7 +53,7 @@ func shellCommands(script string, first int) ([]shellCommand, error) {
 			c.words = append(c.words, t.text)
 		case t.text == ">" || t.text == ">>" || t.text == "<":
 			if i+1 == len(tokens) || tokens[i+1].operator {
-				return nil, fmt.Errorf("line %d: there is no file after %s", t.line, t.text)
+				return nil, fmt.Errorf("line %d: missing file name after %s", t.line, t.text)
 			}
 			if i++; t.text != "<" {
 				c.output = tokens[i].text
@@ -69,7 +69,7 @@ func shellCommands(script string, first int) ([]shellCommand, error) {
 func shellTokens(script string, line int) ([]shellToken, error) {
 	var tokens []shellToken
 	var word strings.Builder
-	in := false // a word
+	in := false // inside a word
 	end := func() {
 		if in {
 			tokens = append(tokens, shellToken{line: line, text: word.String()})
@@ -91,7 +91,7 @@ func shellTokens(script string, line int) ([]shellToken, error) {
 		case c == '\'' || c == '"':
 			close := strings.IndexRune(string(r[i+1:]), c)
 			if close < 0 {
-				return nil, fmt.Errorf("line %d: a quote has no end", line)
+				return nil, fmt.Errorf("line %d: unclosed quote", line)
 			}
 			quoted := string(r[i+1:])[:close]
 			word.WriteString(quoted)
@@ -116,7 +116,7 @@ func shellTokens(script string, line int) ([]shellToken, error) {
 				i++
 			}
 			if op == "<<" {
-				return nil, fmt.Errorf("line %d: text within a script is not understood; name a file", line)
+				return nil, fmt.Errorf("line %d: here-documents are not supported; use a file", line)
 			}
 			tokens = append(tokens, shellToken{line, op, true})
 		default:
@@ -147,12 +147,12 @@ func TestShellCommands(t *testing.T) {
 	} {
 		got, err := shellCommands(c.script, 1)
 		if err != nil || !reflect.DeepEqual(got, c.want) {
-			t.Errorf("%q is %v, %v; want %v", c.script, got, err, c.want)
+			t.Errorf("%q parsed as %v, %v; want %v", c.script, got, err, c.want)
 		}
 	}
 	for _, script := range []string{"a 'b", "a >", "a > | b", "cat <<END\nx\nEND"} {
 		if got, err := shellCommands(script, 1); err == nil {
-			t.Errorf("%q is taken for %v", script, got)
+			t.Errorf("%q was accepted as %v", script, got)
 		}
 	}
 }

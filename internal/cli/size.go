@@ -17,7 +17,7 @@ import (
 	"github.com/kubewright/kubewright/internal/sizing"
 )
 
-// sizeFlags are what is asked.
+// sizeFlags holds the flags of the size command.
 type sizeFlags struct {
 	nodes, pods                                int
 	worker, kubeReserved, systemReserved, evic map[string]string
@@ -29,12 +29,14 @@ func newSize() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "size",
 		Short: "Recommend machine sizes and CIDRs",
-		Long: `Says how many control planes a cluster of so many nodes needs, what they and etcd's disk have at least, and how large the Pod CIDR must be
-for twice as many nodes. The values are those of etcd's and Kubernetes' own documentation; what a cluster does with them depends on what runs on it.
+		Long: `Recommends the number of control plane nodes, their minimum CPUs and memory, and etcd's disk size for
+a cluster with the given number of nodes. It also suggests a Pod CIDR with room for twice as many nodes. The values
+come from the etcd and Kubernetes documentation; your actual needs depend on your workloads.
 
-With --worker it says, too, what a worker has left for Pods after what is kept for the system, for Kubernetes and before eviction.
+With --worker, it also shows a worker's allocatable resources: what remains for Pods after system and Kubernetes
+reservations and eviction thresholds.
 
-Below that stands a cluster file for such a cluster, with examples of names and addresses. What is above it are comments, so that all can be kept as one file.`,
+The output is a valid cluster file with example names and addresses. The recommendations are comments at the top.`,
 		Example: `  kubewright size --nodes 200
   kubewright size --nodes 200 >cluster.yaml
   kubewright size --nodes 50 --pods 30 --output json
@@ -47,7 +49,7 @@ Below that stands a cluster file for such a cluster, with examples of names and 
 				return usageError{fmt.Errorf("--output %q: expected text or json", f.output)}
 			}
 			if !c.Flags().Changed("nodes") {
-				return usageError{errors.New("say how many nodes there are to be, such as --nodes 20")}
+				return usageError{errors.New("specify the number of nodes, such as --nodes 20")}
 			}
 			s, err := sizing.For(f.nodes, f.pods)
 			if err != nil {
@@ -73,24 +75,24 @@ Below that stands a cluster file for such a cluster, with examples of names and 
 		},
 	}
 	p := c.Flags()
-	p.IntVar(&f.nodes, "nodes", 0, fmt.Sprintf("how many nodes, control planes counted, 1 to %d", sizing.MaxNodes))
-	p.IntVar(&f.pods, "pods", 110, "how many Pods a node carries at most, 1 to 1000")
-	p.StringToStringVar(&f.worker, "worker", nil, "what a worker has: cpu, memory and disk")
+	p.IntVar(&f.nodes, "nodes", 0, fmt.Sprintf("number of nodes, including control plane nodes, 1 to %d", sizing.MaxNodes))
+	p.IntVar(&f.pods, "pods", 110, "maximum number of Pods per node, 1 to 1000")
+	p.StringToStringVar(&f.worker, "worker", nil, "capacity of a worker: cpu, memory and disk")
 	p.StringToStringVar(&f.kubeReserved, "kube-reserved", nil,
-		"what it keeps for Kubernetes, as kubelet.kubeReserved in the cluster file")
+		"resources reserved for Kubernetes, as in kubelet.kubeReserved")
 	p.StringToStringVar(&f.systemReserved, "system-reserved", nil,
-		"what it keeps for the system, as kubelet.systemReserved")
+		"resources reserved for the system, as in kubelet.systemReserved")
 	p.StringToStringVar(&f.evic, "eviction", map[string]string{"memory": "100Mi", "disk": "10%"},
-		"what it keeps free by evicting Pods, as kubelet.evictionHard")
-	p.StringVarP(&f.output, "output", "o", "text", "text, or json on standard output")
+		"hard eviction thresholds, as in kubelet.evictionHard")
+	p.StringVarP(&f.output, "output", "o", "text", "output format: text or json")
 	return c
 }
 
-// diskResource is how Kubernetes calls what a node has of its disk for Pods.
+// diskResource is the Kubernetes resource name for a node's local disk space.
 const diskResource = "ephemeral-storage"
 
-// kubelet is what the cluster file is to say of kubelets, and what a worker has left for Pods, by resource; nothing if
-// it is not said what workers have. evict says whether to say when Pods are evicted.
+// kubelet returns the kubelet settings for the cluster file, and a worker's allocatable resources (nil without
+// --worker). If evict is true, the settings include the eviction thresholds.
 func (f *sizeFlags) kubelet(evict bool) (k v1alpha1.Kubelet, left map[string]string, err error) {
 	has, err := quantities("--worker", f.worker, nil)
 	if err != nil {
@@ -121,7 +123,7 @@ func (f *sizeFlags) kubelet(evict bool) (k v1alpha1.Kubelet, left map[string]str
 			signal := map[string]string{"memory": "memory.available", "disk": "nodefs.available",
 				diskResource: "nodefs.available"}[name]
 			if signal == "" {
-				return k, nil, fmt.Errorf("--eviction: there is none by %s; expected memory or disk", name)
+				return k, nil, fmt.Errorf("--eviction: %s has no eviction threshold; expected memory or disk", name)
 			}
 			k.EvictionHard[signal] = amount
 		}
@@ -133,7 +135,7 @@ func (f *sizeFlags) kubelet(evict bool) (k v1alpha1.Kubelet, left map[string]str
 	return k, texts(map[string]resource.Quantity{"cpu": cpu, "memory": memory, diskResource: disk}), err
 }
 
-// texts are amounts as the cluster file has them.
+// formatQuantities converts quantities to the strings used in the cluster file.
 func texts(amounts map[string]resource.Quantity) map[string]string {
 	list := map[string]string{}
 	for name, q := range amounts {
@@ -142,7 +144,8 @@ func texts(amounts map[string]resource.Quantity) map[string]string {
 	return list
 }
 
-// quantities are amounts by resource. Percentages are of something, where there is something.
+// parseQuantities parses a flag's values by resource name. A percentage is allowed only for a resource whose total is
+// in totals.
 func quantities(flag string, said map[string]string, of map[string]resource.Quantity) (map[string]resource.Quantity,
 	error) {
 	list := map[string]resource.Quantity{}
@@ -151,7 +154,7 @@ func quantities(flag string, said map[string]string, of map[string]resource.Quan
 			name = diskResource
 		}
 		if !slices.Contains([]string{"cpu", "memory", diskResource}, name) {
-			return nil, fmt.Errorf("%s: there is no %q; expected cpu, memory or disk", flag, name)
+			return nil, fmt.Errorf("%s: unknown resource %q; expected cpu, memory or disk", flag, name)
 		}
 		percent, isPercent := strings.CutSuffix(text, "%")
 		if whole, known := of[name]; isPercent && known {
@@ -171,7 +174,7 @@ func quantities(flag string, said map[string]string, of map[string]resource.Quan
 	return list, nil
 }
 
-// sized is a cluster of a size, with examples of names and addresses.
+// exampleCluster returns a draft cluster of the given size, with example names and addresses.
 func sized(s sizing.Size) draft.Input {
 	in := draft.Input{Name: "kubernetes", ControlPlanes: 1,
 		Network: v1alpha1.Network{PodRanges: []string{s.PodRange.String()}, NodeMask: s.NodeMask}}
@@ -186,8 +189,8 @@ func sized(s sizing.Size) draft.Input {
 	return in
 }
 
-// several are so many hosts, as a range if they are more than one. Their addresses are nobody's: of a /24 for
-// documentation (RFC 5737), or names under .example (RFC 2606) if that is too small.
+// exampleHosts returns n hosts, as a range if n is greater than 1. The addresses cannot reach real machines: they come
+// from a documentation /24 (RFC 5737) or, if that is too small, are names under .example (RFC 2606).
 func several(name string, n int, first netip.Addr) draft.Host {
 	if n == 1 {
 		return draft.Host{Name: name + "1", Address: first.String()}
@@ -203,11 +206,12 @@ func several(name string, n int, first netip.Addr) draft.Host {
 	return draft.Host{Name: names, Address: first.String() + "-" + last.String()}
 }
 
-// showSize says what a cluster wants as comments of its file, so that all of it can be kept as one.
+// showSize prints the recommendations as YAML comments, followed by the cluster file, so that the whole output can be
+// saved as one file.
 func showSize(w io.Writer, s sizing.Size, pods int, left map[string]string, file string) error {
 	var b strings.Builder
 	line := func(format string, args ...any) { fmt.Fprintf(&b, "# "+format+"\n", args...) }
-	line("For %s, with at most %s each, at least:", count(s.Nodes, "node"), count(pods, "Pod"))
+	line("Minimum sizes for %s, with at most %s each:", count(s.Nodes, "node"), count(pods, "Pod"))
 	line("  control planes   %d, each with %d CPUs and %d GB of memory", s.ControlPlanes, s.ControlPlane.CPUs,
 		s.ControlPlane.Memory)
 	if s.EtcdHosts == 0 {
@@ -216,18 +220,18 @@ func showSize(w io.Writer, s sizing.Size, pods int, left map[string]string, file
 		line("  etcd             %d more hosts, each with %d CPUs and %d GB of memory", s.EtcdHosts, s.Etcd.CPUs,
 			s.Etcd.Memory)
 	}
-	line("  disks of etcd    %d GB of SSD, %d writes a second, many at once, %d MB/s", s.Etcd.Size, s.Etcd.IOPS,
+	line("  etcd disks       %d GB of SSD, %d concurrent write IOPS, %d MB/s", s.Etcd.Size, s.Etcd.IOPS,
 		s.Etcd.Bandwidth)
 	line("  Pod CIDR         %s, enough for twice as many nodes", s.PodRange)
 	if len(left) > 0 {
-		line("  a worker's Pods  %s CPUs, %s of memory, %s of disk", left["cpu"], left["memory"],
+		line("  allocatable      %s CPUs, %s of memory, %s of disk on each worker", left["cpu"], left["memory"],
 			left[diskResource])
 	}
 	for _, l := range strings.Split("The values are from "+sizing.Sources+".", "\n") {
 		line("%s", l)
 	}
-	line("Below is a cluster file for that. Keep it as %s, and put names and", clusterFile)
-	line("addresses of your hosts in the place of these examples.")
+	line("Save this output as %s, and replace the example names and", clusterFile)
+	line("addresses with those of your hosts.")
 	_, err := io.WriteString(w, b.String()+"\n"+file)
 	return err
 }

@@ -19,7 +19,7 @@ func TestSize(t *testing.T) {
 	for _, want := range []string{"200 nodes, with at most 110 Pods each", "3, each with 8 CPUs and 32 GB",
 		"4500 writes a second", "are from https://etcd.io/", "30 CPUs, 61964Mi of memory, 88Gi of disk"} {
 		if !strings.Contains(out, want) {
-			t.Errorf("it says\n%s\nwithout %q", out, want)
+			t.Errorf("the output\n%s\nlacks %q", out, want)
 		}
 	}
 	out, err = said("size", "--nodes", "5000", "--pods", "30", "-o", "json")
@@ -47,7 +47,7 @@ func TestSize(t *testing.T) {
 	}
 }
 
-// All that it says is a cluster file, of as many nodes.
+// The whole output is a valid cluster file with the requested number of nodes.
 func TestSizeIsAFile(t *testing.T) {
 	for _, test := range []struct {
 		args                    string
@@ -67,7 +67,7 @@ func TestSizeIsAFile(t *testing.T) {
 		for _, h := range c.Hosts {
 			if !strings.HasPrefix(h.Address, "192.0.2.") && !strings.HasPrefix(h.Address, "198.51.100.") &&
 				!strings.HasSuffix(h.Address, ".example") {
-				t.Fatalf("%s: %s may be somebody's address", test.args, h.Address)
+				t.Fatalf("%s: %s is not a documentation address", test.args, h.Address)
 			}
 			for _, r := range h.Roles {
 				roles[r]++
@@ -82,7 +82,7 @@ func TestSizeIsAFile(t *testing.T) {
 	out, err := said("size", "--nodes", "20", "--kube-reserved", "cpu=1,memory=2Gi", "--system-reserved", "disk=1Gi",
 		"--eviction", "memory=500Mi,disk=10%")
 	if want := `kubelet: {evictionHard: {memory.available: 500Mi, nodefs.available: 10%}, kubeReserved: {cpu: "1", memory: 2Gi}, maxPods: 110, systemReserved: {ephemeral-storage: 1Gi}}`; err != nil || !strings.Contains(out, want) {
-		t.Errorf("what is kept is not in the file: %v\n%s", err, out)
+		t.Errorf("the reservations are missing from the file: %v\n%s", err, out)
 	}
 	if _, err := said("size"); err == nil || !strings.Contains(err.Error(), "--nodes") {
 		t.Errorf("without a number of nodes: %v", err)

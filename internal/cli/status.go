@@ -22,27 +22,33 @@ func newStatus(components Components) *cobra.Command {
 	var interval time.Duration
 	c := &cobra.Command{
 		Use:   "status [FILE]",
-		Short: "Show the health of a cluster, its problems, and how to fix them",
-		Long: `Connects to all hosts of a cluster file, cluster.yaml by default, and shows nodes, control planes, etcd,
-the endpoint, certificates, versions, the add-ons that Kubewright manages, and what Pods reach over the network; then
-problems with their fixes, and warnings. It takes no locks, changes no setting, and needs no bundle. Hosts are
-asked directly, so it also works when no API server does. What could not be asked is "unknown", which does not mean that it
-is down.
+		Short: "Show cluster health, problems and suggested fixes",
+		Long: `Connects to all hosts in the cluster file (default cluster.yaml) and shows the state of the nodes,
+control plane, etcd, API endpoint, certificates, versions, managed add-ons and Pod network. It then lists problems
+with their fixes, and warnings. Hints show Pods that are pending for lack of CPU or memory, the effect of adding a
+worker, and idle workers.
 
-Hints say which Pods are pending for want of CPU or memory and what one more worker would do, and which workers are
-idle.
+It takes no locks, changes no configuration and needs no bundle. It queries the hosts directly, so it also works
+when all API servers are down. The state "unknown" means that a component could not be queried, not that it is down.
 
-Exits with 0 if the cluster is healthy, warnings and hints aside, and with 1 if it is not.
+Exits with 0 if the cluster is healthy, and with 1 otherwise. Warnings and hints do not affect the exit code.
 
-With --watch it looks again and again, over the same connections, until it is interrupted (Ctrl-C), and then exits
-with 0. Unreachable hosts are retried all the while. On a terminal each look is drawn over the one before, problems
-first; elsewhere they are written one after another.
+With --watch, it refreshes the status over the same connections until you press Ctrl-C, and then exits with 0.
+Unreachable hosts are retried continuously. On a terminal, each update replaces the previous one, with problems
+first. Otherwise, updates are printed one after another.
 
-With --output json the same is printed as one object: cluster, time, well, findings (severity, kind, host, message,
-remedy), nodes, controlPlanes, etcd (members, quorum, voters, healthy, mayFail, alarms), etcdEvents (likewise, if
-there is one for events), endpoint, certificates, versions, addons, requests, podNetwork (nodes, asked, pods, api,
-dns, from), backups (newest, tested), capacity (pending, idle, hints). States are well (healthy), wrong (unhealthy) or
-unknown. Fields that are there stay as they are; new ones may come. With --watch each look is an object on a line of its own.`,
+With --output json, it prints one object (with --watch, one per line) with these fields:
+  cluster, time, well (true if healthy)
+  findings (severity, kind, host, message, remedy)
+  nodes, controlPlanes
+  etcd (members, quorum, voters, healthy, mayFail, alarms)
+  etcdEvents (like etcd; only with a separate etcd for events)
+  endpoint, certificates, versions, addons, requests
+  podNetwork (nodes, asked, pods, api, dns, from)
+  backups (newest, tested)
+  capacity (pending, idle, hints)
+A state is "well" (healthy), "wrong" (unhealthy) or "unknown". Existing fields are stable; later releases may add
+more.`,
 		Example: "  kubewright status\n  kubewright status prod.yaml --output json | jq .findings\n" +
 			"  kubewright status --watch\n" +
 			"  kubewright status --watch --interval 30s --output json |\n" +
@@ -77,16 +83,16 @@ unknown. Fields that are there stay as they are; new ones may come. With --watch
 	}
 	f.addOutput(c, "o")
 	f.addHosts(c)
-	c.Flags().BoolVarP(&watch, "watch", "w", false, "look again and again until it is interrupted")
+	c.Flags().BoolVarP(&watch, "watch", "w", false, "refresh the status until interrupted")
 	c.Flags().DurationVar(&interval, "interval", defaultInterval,
-		"how long --watch rests between two looks; at least 1s")
+		"pause between updates with --watch; at least 1s")
 	return c
 }
 
 func checkInterval(c *cobra.Command, watch bool, interval time.Duration) error {
 	switch {
 	case !watch && c.Flags().Changed("interval"):
-		return usageError{errors.New("--interval is of --watch: say both")}
+		return usageError{errors.New("--interval requires --watch")}
 	case interval < time.Second:
 		return usageError{fmt.Errorf("--interval %s: expected at least 1s", interval)}
 	}
@@ -115,7 +121,7 @@ func showStatus(out io.Writer, s converge.Status) error {
 	return showFindings(out, s)
 }
 
-// statusSums are what it comes to, a line each.
+// statusSummary returns the summary lines of a status, one for each topic.
 func statusSums(s converge.Status) []string {
 	list := []string{fmt.Sprintf("Etcd: %s.", s.Etcd.Text())}
 	if s.EtcdEvents != nil {
@@ -128,13 +134,14 @@ func statusSums(s converge.Status) []string {
 	if s.Backups != nil {
 		list = append(list, fmt.Sprintf("Backups: %s.", s.Backups.Text(s.Time)))
 	}
-	if c := s.Capacity; c != nil && (len(c.Hints) > 0 || c.Why != "") { // --watch has no line to spare
+	// only if relevant, to save a line in --watch
+	if c := s.Capacity; c != nil && (len(c.Hints) > 0 || c.Why != "") {
 		list = append(list, fmt.Sprintf("Capacity: %s.", c.Text()))
 	}
 	return list
 }
 
-// showFindings are problems and warnings, each with its fix, or that there are none.
+// showFindings prints problems and warnings with their fixes, or reports that the cluster is healthy.
 func showFindings(out io.Writer, s converge.Status) error {
 	if len(s.Findings) == 0 {
 		_, err := fmt.Fprintf(out, "\n%s is healthy.\n", s.Cluster)
@@ -154,7 +161,7 @@ func showFindings(out io.Writer, s converge.Status) error {
 	return nil
 }
 
-// showFinding is what is wrong with a host or the cluster, and below it what to do.
+// showFinding prints a finding about a host or the cluster, with its fix on the next line.
 func showFinding(out io.Writer, cluster string, f plan.Finding) error {
 	text := fmt.Sprintf("%s: %s", cmp.Or(f.Host, cluster), f.Message)
 	if f.Remedy != "" {
@@ -175,7 +182,7 @@ func endpointText(e converge.EndpointStatus) string {
 	for _, part := range []struct {
 		list      []converge.BalancerStatus
 		how, what string
-	}{{e.Paths, "answers there from", "host"}, {e.Balancers, "answers through", "load balancer"}} {
+	}{{e.Paths, "is reachable at that address from", "host"}, {e.Balancers, "is reachable through", "load balancer"}} {
 		if len(part.list) == 0 {
 			continue
 		}
@@ -196,10 +203,10 @@ func endpointText(e converge.EndpointStatus) string {
 	return text
 }
 
-// certificatesText says until when all of those that are known are valid.
+// certificatesText returns the number of certificates and the earliest expiry date among the readable ones.
 func certificatesText(list []converge.CertificateStatus) string {
 	if len(list) == 0 {
-		return "none were found"
+		return "none found"
 	}
 	readable := slices.DeleteFunc(slices.Clone(list), func(c converge.CertificateStatus) bool {
 		return c.Problem != ""
@@ -212,7 +219,7 @@ func certificatesText(list []converge.CertificateStatus) string {
 		len(list), first.Until.Format(time.DateOnly), first.Path, first.Host)
 }
 
-// versionsText names the versions of Kubernetes, and where there are several, whose they are.
+// versionsText lists the Kubernetes versions in use. If there are several, it adds which components run each version.
 func versionsText(list []converge.VersionStatus) string {
 	switch len(list) {
 	case 0:

@@ -10,18 +10,18 @@ import (
 	"golang.org/x/term"
 )
 
-// quietTime is how long a status line says nothing new where there is no terminal.
+// quietTime is the interval between progress lines when the output is not a terminal.
 const quietTime = 15 * time.Second
 
-// statusLine shows what goes on: on a terminal in one line that changes, elsewhere a line now and then. It draws by
-// itself, until end is called.
+// statusLine shows the progress of a long operation. On a terminal, it redraws a single line; otherwise, it prints a
+// line every quietTime. It updates in the background until end is called.
 type statusLine struct {
 	w     io.Writer
-	width int // columns of the terminal; 0 where there is none
+	width int // terminal width in columns; 0 if w is not a terminal
 
 	mu      sync.Mutex
-	text    func() string // nil: nothing goes on
-	drawn   string        // what stands on the terminal
+	text    func() string // nil when idle
+	drawn   string        // the text currently on the terminal
 	printed time.Time     // when the last line was printed
 	stop    chan struct{}
 	stopped sync.WaitGroup
@@ -52,14 +52,14 @@ func newStatusLine(w io.Writer) *statusLine {
 	return s
 }
 
-// set changes what the line says from now on.
+// set sets the function that returns the current progress text.
 func (s *statusLine) set(text func() string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.text = text
 }
 
-// print ends what goes on with a line that stays.
+// print clears the progress text and prints a permanent line.
 func (s *statusLine) print(line string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -94,7 +94,7 @@ func (s *statusLine) draw() {
 			fmt.Fprintf(s.w, "\r\x1b[K%s", line)
 		}
 	case s.printed.IsZero():
-		s.printed = time.Now() // what takes less than that needs no line
+		s.printed = time.Now() // operations shorter than quietTime print nothing
 	case time.Since(s.printed) >= quietTime:
 		s.printed = time.Now()
 		fmt.Fprintln(s.w, s.text())

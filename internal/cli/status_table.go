@@ -10,19 +10,19 @@ import (
 	"github.com/kubewright/kubewright/internal/converge"
 )
 
-// statusTable is one of the tables of a status.
+// statusTable is a table in the output of the status command.
 type statusTable struct {
-	head string // cells, with tabs between them
+	head string // tab-separated column titles
 	rows []statusRow
 }
 
-// statusRow is a row of it.
+// statusRow is a row of a statusTable.
 type statusRow struct {
 	cells string
-	state converge.Health // the worst of what it shows
+	state converge.Health // the worst state in the row
 }
 
-// write writes the table with some of its rows.
+// write prints the table's header and the given rows.
 func (t statusTable) write(out io.Writer, rows []statusRow) error {
 	w := tabwriter.NewWriter(out, 0, 0, 3, ' ', 0)
 	fmt.Fprintln(w, t.head)
@@ -42,7 +42,7 @@ func (t *statusTable) add(states []converge.Health, format string, args ...any) 
 	t.rows = append(t.rows, r)
 }
 
-// statusTables are those of nodes, control planes, etcd, and what runs in the cluster if anything shall.
+// statusTables returns the tables for nodes, control plane components, etcd and, if there are any, add-ons.
 func statusTables(s converge.Status) []statusTable {
 	nodes := statusTable{head: "NODE\tSTATE\tROLES\tVERSION\tRUNTIME\tADDRESS"}
 	for _, n := range s.Nodes {
@@ -68,7 +68,7 @@ func statusTables(s converge.Status) []statusTable {
 		tables = append(tables, memberTable("EVENTS MEMBER", *s.EtcdEvents))
 	}
 	if len(s.Addons) > 0 {
-		inside := statusTable{head: "IN THE CLUSTER\tSTATE"}
+		inside := statusTable{head: "ADD-ON\tSTATE"}
 		for _, a := range s.Addons {
 			inside.add([]converge.Health{a.State}, "%s\t%s", a.Name, stateOf(a.State))
 		}
@@ -77,7 +77,7 @@ func statusTables(s converge.Status) []statusTable {
 	return tables
 }
 
-// memberTable is that of the members of an etcd.
+// memberTable returns the table of an etcd cluster's members.
 func memberTable(head string, e converge.EtcdStatus) statusTable {
 	t := statusTable{head: head + "\tSTATE\tROLE\tVERSION\tDATABASE"}
 	for _, m := range e.Members {
@@ -93,7 +93,7 @@ func memberRole(m converge.MemberStatus) string {
 		return "leader"
 	case m.Learner:
 		return "learner"
-	case m.State != converge.Healthy: // it follows nobody
+	case m.State != converge.Healthy: // an unhealthy member is not a follower
 		return "-"
 	}
 	return "follower"

@@ -15,11 +15,11 @@ import (
 
 var update = flag.Bool("update", false, "regenerate the golden files")
 
-// TestShowStatus shows the clusters of the tests of what makes a status.
+// TestShowStatus renders the status golden files of package converge as text.
 func TestShowStatus(t *testing.T) {
 	files, err := filepath.Glob("../converge/testdata/status-*.json")
 	if err != nil || len(files) == 0 {
-		t.Fatalf("there are no files: %v", err)
+		t.Fatalf("no status files found: %v", err)
 	}
 	for _, file := range files {
 		name := strings.TrimSuffix(filepath.Base(file), ".json")
@@ -41,7 +41,7 @@ func TestShowStatus(t *testing.T) {
 	}
 }
 
-// sameText compares what users are shown with a golden file.
+// compareGolden compares output with a golden file.
 func sameText(t *testing.T, name, got string) {
 	t.Helper()
 	golden := filepath.Join("testdata", name)

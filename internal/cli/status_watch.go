@@ -21,17 +21,17 @@ import (
 	"github.com/kubewright/kubewright/internal/ui"
 )
 
-// defaultInterval is how long a watch rests between two looks.
+// defaultInterval is the default pause between updates for --watch.
 const defaultInterval = 5 * time.Second
 
-// watchStatus shows one status after another until it is interrupted, which is no failure.
+// watchStatus shows the status repeatedly until it is interrupted. An interrupt is not an error.
 func watchStatus(c *cobra.Command, output string, w *work, every time.Duration) error {
 	begin, show := func() {}, printStatuses(c, output)
 	out, isFile := c.OutOrStdout().(*os.File)
 	if live, ok := w.view.(ui.Live); ok && output == "text" && isFile && term.IsTerminal(int(out.Fd())) {
 		begin, show = drawStatuses(live, every)
 	} else {
-		w.view.Close() // what it draws would be drawn over what is printed
+		w.view.Close() // the progress display would overwrite the output
 	}
 	err := w.Watch(c.Context(), every, begin, show)
 	if errors.Is(err, context.Canceled) {
@@ -40,7 +40,8 @@ func watchStatus(c *cobra.Command, output string, w *work, every time.Duration) 
 	return err
 }
 
-// printStatuses writes each status: as a line of JSON, or as text after the time of it, with an empty line between two.
+// printStatuses returns a function that prints each status as a line of JSON, or as text under a timestamp. Text
+// updates are separated by blank lines.
 func printStatuses(c *cobra.Command, output string) func(converge.Status) error {
 	out := c.OutOrStdout()
 	if output == "json" {
@@ -49,7 +50,7 @@ func printStatuses(c *cobra.Command, output string) func(converge.Status) error 
 	}
 	between := ""
 	return func(s converge.Status) error {
-		var b bytes.Buffer // whole, for who reads along
+		var b bytes.Buffer // write each update at once, so readers never see part of one
 		fmt.Fprintf(&b, "%s%s\n", between, s.Time.Local().Format(time.DateTime))
 		between = "\n"
 		if err := showStatus(&b, s); err != nil {
@@ -60,7 +61,7 @@ func printStatuses(c *cobra.Command, output string) func(converge.Status) error 
 	}
 }
 
-// drawStatuses draws each status over the one before.
+// drawStatuses returns callbacks that draw each status over the previous one.
 func drawStatuses(live ui.Live, every time.Duration) (begin func(), show func(converge.Status) error) {
 	v := watched{every: every}
 	begin = func() {
@@ -77,31 +78,31 @@ func drawStatuses(live ui.Live, every time.Duration) (begin func(), show func(co
 	return begin, show
 }
 
-// watched is what a watch has seen last.
+// watchState is the state of the --watch display.
 type watched struct {
 	status  converge.Status
-	looked  time.Time     // when that was known
-	looking time.Time     // since when it looks again; zero if it rests
-	every   time.Duration // how long it rests
+	looked  time.Time     // when status was received
+	looking time.Time     // start of the current refresh; zero between refreshes
+	every   time.Duration // pause between refreshes
 }
 
-// rows are what is shown of it, fewer than a terminal has and narrower than it is: how old it is, what it comes to,
-// problems, then as much of the tables as there is room for, what is unhealthy first.
+// rows renders the display to fit within the terminal. It shows the age of the status, the summary, the problems, and
+// then as much of the tables as fits, unhealthy rows first.
 func (v watched) rows(now time.Time, width, height int) []ui.Row {
 	width, room := max(1, width-1), max(1, height-1)
-	head := fmt.Sprintf("%s at %s, looked %s ago, ", v.status.Cluster, v.looked.Format(time.TimeOnly),
+	head := fmt.Sprintf("%s at %s, updated %s ago, ", v.status.Cluster, v.looked.Format(time.TimeOnly),
 		ui.Elapsed(now.Sub(v.looked)))
 	if v.looking.IsZero() {
 		head += fmt.Sprintf("every %s", ui.Elapsed(v.every))
 	} else {
-		head += fmt.Sprintf("looking again for %s", ui.Elapsed(now.Sub(v.looking)))
+		head += fmt.Sprintf("refreshing for %s", ui.Elapsed(now.Sub(v.looking)))
 	}
 	rows := []ui.Row{{Text: head}}
 	if room > 2 {
-		rows = append([]ui.Row{{}}, rows...) // where the cursor is
+		rows = append([]ui.Row{{}}, rows...) // the cursor's line
 	}
 	sums := append([]string{nodesText(v.status)}, statusSums(v.status)...)
-	// What it comes to gives way to problems, unless there are more of them than have room anyway.
+	// Drop the summary to make room for problems, unless the problems would not all fit anyway.
 	const few = 6 // findings
 	n, beside := max(1, len(v.status.Findings)), room-len(rows)-len(sums)-1
 	if n <= beside || n > room-len(rows) && beside >= few {
@@ -119,7 +120,7 @@ func (v watched) rows(now time.Time, width, height int) []ui.Row {
 	return rows
 }
 
-// nodesText says how many nodes and control planes are healthy.
+// nodesText returns a line with the number of healthy nodes and control plane nodes.
 func nodesText(s converge.Status) string {
 	nodes, cordoned, planes := 0, 0, 0
 	for _, n := range s.Nodes {
@@ -143,8 +144,8 @@ func nodesText(s converge.Status) string {
 	return fmt.Sprintf("%s. Control planes: %d of %d are healthy.", text, planes, len(s.ControlPlanes))
 }
 
-// findingRows are problems, then warnings, in at most so many rows: with their fixes if there is room for all of
-// that, or whole, or in a row each.
+// findingRows renders problems and then warnings in at most room rows. It uses the most detailed form that fits: with
+// fixes, with full messages, or one row each.
 func findingRows(s converge.Status, width, room int) []ui.Row {
 	if len(s.Findings) == 0 {
 		return []ui.Row{{Text: fmt.Sprintf("%s is healthy.", s.Cluster)}}
@@ -164,14 +165,14 @@ func findingRows(s converge.Status, width, room int) []ui.Row {
 				append(withFixes, ui.Row{Text: line, Red: red})
 		}
 		fix, _, commands := strings.Cut(f.Remedy, "\n")
-		if commands { // too long to leave room for the rest, and nobody can copy them from a screen that changes
-			fix += " \"kubewright status\" shows the commands"
+		if commands { // commands take too many rows, and are hard to copy from a changing screen
+			fix += " Run \"kubewright status\" to see the commands"
 		}
 		for _, line := range ui.Fold(fix, width-4, 4) {
 			withFixes = append(withFixes, ui.Row{Text: "    " + line})
 		}
 	}
-	elsewhere := ui.Row{Text: "\"kubewright status\" shows how to fix them."}
+	elsewhere := ui.Row{Text: "Run \"kubewright status\" for suggested fixes."}
 	switch {
 	case len(withFixes) <= room:
 		return withFixes
@@ -186,17 +187,17 @@ func findingRows(s converge.Status, width, room int) []ui.Row {
 	return append(short[:room-1], ui.Row{Text: fmt.Sprintf("and %d more", more), Red: short[room-1].Red})
 }
 
-// tableRows are as much of tables as there is room for: first what is unhealthy in each, then tables as a whole, in
-// their order.
+// tableRows renders the tables in at most room rows. Unhealthy rows get space first, and any remaining space goes to
+// complete tables, in order.
 func tableRows(tables []statusTable, room int) []ui.Row {
 	taken := func(shown, all int) int {
 		switch shown {
 		case 0:
 			return 0
 		case all:
-			return 2 + shown // an empty row and the head
+			return 2 + shown // plus a blank row and the header
 		}
-		return 3 + shown // and how many more there are
+		return 3 + shown // plus the "and N more" row
 	}
 	shown, unhealthy := make([][]statusRow, len(tables)), make([]int, len(tables))
 	for i, t := range tables {
@@ -216,7 +217,7 @@ func tableRows(tables []statusTable, room int) []ui.Row {
 			continue
 		}
 		var b bytes.Buffer
-		_ = t.write(&b, shown[i]) // into memory
+		_ = t.write(&b, shown[i]) // writing to memory cannot fail
 		rows = append(rows, ui.Row{})
 		for k, line := range slices.Collect(strings.Lines(b.String())) {
 			red := k > 0 && shown[i][k-1].state == converge.Unhealthy

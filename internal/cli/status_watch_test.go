@@ -29,7 +29,7 @@ func readStatus(t *testing.T, name string) converge.Status {
 	return s
 }
 
-// wide is a status of a cluster of 500 nodes, of which some are down.
+// largeStatus returns the status of a 500-node cluster in which the given number of nodes are down.
 func wide(t *testing.T, down int) converge.Status {
 	s := readStatus(t, "well")
 	for i := len(s.Nodes); i < 500; i++ {
@@ -87,7 +87,7 @@ func TestWatchRows(t *testing.T) {
 	}
 }
 
-// TestWatchRowsFit tries all sizes. What is wrong is always there.
+// TestWatchRowsFit checks that the display fits a wide range of terminal sizes, and still shows the problems.
 func TestWatchRowsFit(t *testing.T) {
 	for _, name := range []string{"well", "broken", "no-cluster", "warnings"} {
 		v := watchedAt(readStatus(t, name))
@@ -96,12 +96,12 @@ func TestWatchRowsFit(t *testing.T) {
 			for height := 1; height < 80; height++ {
 				rows := v.rows(watchTime.Add(30*time.Second), width, height)
 				if len(rows) == 0 || len(rows) > max(1, height-1) {
-					t.Errorf("%s: %d rows on a terminal of %d", name, len(rows), height)
+					t.Errorf("%s: %d rows on a terminal of height %d", name, len(rows), height)
 				}
 				all := ""
 				for _, r := range rows {
 					if n := len([]rune(r.Text)); n > max(1, width-1) {
-						t.Fatalf("%s: a row of %d columns on a terminal of %d: %q", name, n, width, r.Text)
+						t.Fatalf("%s: a row of %d columns on a terminal of width %d: %q", name, n, width, r.Text)
 					}
 					all += r.Text + "\n"
 				}
@@ -109,20 +109,20 @@ func TestWatchRowsFit(t *testing.T) {
 					for _, f := range v.status.Findings {
 						if !strings.Contains(strings.Join(strings.Fields(all), " "),
 							f.Message[:min(len(f.Message), 40)]) {
-							t.Errorf("%s: on %dx%d nobody says that %s:\n%s", name, width, height, f.Message, all)
+							t.Errorf("%s: at %dx%d, the finding %q is missing:\n%s", name, width, height, f.Message, all)
 						}
 					}
 				}
 				if height >= 3 && width >= 60 &&
 					!strings.Contains(all, "prod at 12:00:00, looked 30s ago, looking again for 25s") {
-					t.Errorf("%s: it does not say how old it is:\n%s", name, all)
+					t.Errorf("%s: the age of the status is missing:\n%s", name, all)
 				}
 			}
 		}
 	}
 }
 
-// TestPrintedWatch writes one status after another.
+// TestPrintedWatch checks that --watch without a terminal prints one status after another.
 func TestPrintedWatch(t *testing.T) {
 	var out bytes.Buffer
 	c := &cobra.Command{}
@@ -140,7 +140,7 @@ func TestPrintedWatch(t *testing.T) {
 	}
 	at := s.Time.Local().Format("2006-01-02 15:04:05") + "\n"
 	if want := at + one.String() + "\n" + at + one.String(); out.String() != want {
-		t.Errorf("it is\n%s\nwant\n%s", out.String(), want)
+		t.Errorf("got\n%s\nwant\n%s", out.String(), want)
 	}
 	out.Reset()
 	show = printStatuses(c, "json")
@@ -152,7 +152,7 @@ func TestPrintedWatch(t *testing.T) {
 	lines := strings.Split(strings.TrimSpace(out.String()), "\n")
 	var last converge.Status
 	if len(lines) != 2 || json.Unmarshal([]byte(lines[1]), &last) != nil || last.Cluster != "prod" {
-		t.Errorf("as JSON it is\n%s", out.String())
+		t.Errorf("JSON output:\n%s", out.String())
 	}
 }
 
@@ -170,7 +170,7 @@ func TestWatchFlags(t *testing.T) {
 		cmd.SetArgs(c.args)
 		cmd.SilenceErrors, cmd.SilenceUsage = true, true
 		if err := cmd.Execute(); err == nil || !strings.Contains(err.Error(), c.want) || exitCode(err) != exitUsage {
-			t.Errorf("%q: %v, want %q in it", c.args, err, c.want)
+			t.Errorf("%q: got %v, want an error containing %q", c.args, err, c.want)
 		}
 	}
 }

@@ -28,11 +28,14 @@ func newSupportBundle(components Components) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "support-bundle [FILE]",
 		Short: "Collect logs and diagnostics into an archive",
-		Long: `Gathers what "kubewright doctor" finds, the plan, what hosts are, the last lines of what all components on them said, the cluster file, and the last runs from this workstation, and writes
-one compressed archive that only you may read. What looks like a key, a token or a password is taken out and counted; look through it all the same before you hand it on: names and addresses
-of hosts are in it.
+		Long: `Writes a compressed archive, readable only by you, that contains the output of "kubewright doctor",
+the plan, host facts, recent logs of all components, the cluster file, and the latest runs from this workstation.
 
-Hosts that do not answer are named in it, and nothing waits for them. It takes no locks and changes no configuration, and measures what "kubewright check" measures.`,
+Anything that looks like a key, token or password is redacted. Review the archive before you share it: it still
+contains host names and addresses.
+
+Unreachable hosts are noted in the archive and skipped. The command takes no locks and changes no configuration. It
+runs the same disk and network tests as "kubewright check".`,
 		Example: "  kubewright support-bundle\n  kubewright support-bundle prod.yaml --out prod.tar.gz",
 		Args:    cobra.MaximumNArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
@@ -69,20 +72,21 @@ Hosts that do not answer are named in it, and nothing waits for them. It takes n
 				}{out, len(content), a.files, a.removed})
 			}
 			_, err = fmt.Fprintf(c.OutOrStdout(),
-				"%s: %s in %d files; %s that looked like secrets taken out. Look through it before you hand it on.\n",
-				out, size(int64(len(content))), a.files, count(a.removed, "piece"))
+				"Wrote %s (%s, %d files, %s redacted). Review it before you share it.\n",
+				out, size(int64(len(content))), a.files, count(a.removed, "possible secret"))
 			return err
 		},
 	}
 	f.add(c, "o")
-	c.Flags().StringVar(&out, "out", "", "the file to write; by default kubewright-CLUSTER-TIME.tar.gz here")
+	c.Flags().StringVar(&out, "out", "", "file to write (default ./kubewright-CLUSTER-TIME.tar.gz)")
 	return c
 }
 
-// runsKept are how many of the last runs are put in.
+// runsKept is the number of recent runs to include in a support bundle.
 const runsKept = 5
 
-// gather puts in everything that can be found out. What cannot says so in its place.
+// gather adds all available diagnostics to the archive. For hosts and logs that cannot be read, it adds the error
+// instead.
 func gather(ctx context.Context, a *archive, w *work, in input) error {
 	a.passwords = w.cluster.Passwords()
 	a.addConfiguration("cluster.yaml", in.content)
@@ -98,7 +102,7 @@ func gather(ctx context.Context, a *archive, w *work, in input) error {
 		a.addText("plan.txt", func(b *bytes.Buffer) error { return d.Plan.Text(b, plan.TextOptions{Notes: true}) })
 	}
 	hosts, missing := w.Facts()
-	w.event(event.Event{Kind: event.Note, Message: fmt.Sprintf("gathering what the components of %s said",
+	w.event(event.Event{Kind: event.Note, Message: fmt.Sprintf("collecting logs from %s",
 		count(len(hosts), "host"))})
 	logs := make([][]file, len(w.cluster.Hosts))
 	var gathering errgroup.Group
@@ -111,7 +115,7 @@ func gather(ctx context.Context, a *archive, w *work, in input) error {
 			})
 		}
 	}
-	_ = gathering.Wait() // what failed stands in its place
+	_ = gathering.Wait() // errors are recorded in the archive
 	for i, h := range w.cluster.Hosts {
 		dir := path.Join("hosts", h.Name)
 		facts, answered := hosts[h.Name]
@@ -131,19 +135,20 @@ func gather(ctx context.Context, a *archive, w *work, in input) error {
 }
 
 const (
-	// logTime is how long a host may take for what its components said.
+	// logTimeout limits the time for collecting the logs of one host.
 	logTime = time.Minute
-	// hostsAtOnce are asked for it: all of it is held in memory.
+	// logConcurrency limits how many hosts are queried in parallel, because all logs are held in memory.
 	hostsAtOnce = 16
 )
 
-// file of an archive.
+// archiveFile is a file in a support bundle.
 type file struct {
 	name    string
 	content []byte
 }
 
-// logsOf are what the components of a host said, or why that cannot be read.
+// collectLogs returns the logs of a host's components. If they cannot be read, it returns a file that contains the
+// error.
 func logsOf(ctx context.Context, w *work, host string) []file {
 	limited, cancel := context.WithTimeout(ctx, logTime)
 	defer cancel()
@@ -155,14 +160,14 @@ func logsOf(ctx context.Context, w *work, host string) []file {
 	for _, l := range logs {
 		text := "-- " + l.Source + "\n" + strings.Join(l.Lines, "\n") + "\n"
 		if l.Problem != "" {
-			text += "-- it cannot be read: " + l.Problem + "\n"
+			text += "-- cannot read this log: " + l.Problem + "\n"
 		}
 		list = append(list, file{filepath.Base(l.Name) + ".log", []byte(text)})
 	}
 	return list
 }
 
-// addRuns are the last runs on a cluster from this workstation.
+// addRuns adds this workstation's most recent runs on the cluster to the archive.
 func addRuns(a *archive, cluster string) error {
 	dir, err := runsDir()
 	if err != nil {
@@ -194,11 +199,11 @@ func addRuns(a *archive, cluster string) error {
 	return nil
 }
 
-// archive is one that is written: everything goes through redact.
+// archive builds a support bundle in memory. It redacts all content that is added.
 type archive struct {
-	dir     string // that all files are in
+	dir     string // top-level directory in the archive
 	files   int
-	removed int // pieces that looked like secrets
+	removed int // number of redactions
 	// passwords are removed wherever they occur.
 	passwords []string
 
@@ -206,7 +211,7 @@ type archive struct {
 	zip     *gzip.Writer
 	tar     *tar.Writer
 	made    time.Time
-	err     error // all that failed
+	err     error // all errors so far
 }
 
 func newArchive(dir string) *archive {

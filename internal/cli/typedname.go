@@ -9,45 +9,47 @@ import (
 	"github.com/kubewright/kubewright/internal/converge"
 )
 
-// typedName is consent to a loss: the name of the cluster, typed by a person, or said by scripts, with --yes and
-// --cluster.
+// nameConfirmation confirms a destructive operation with the cluster name. Users type the name at a prompt, and scripts
+// pass --yes and --cluster.
 type typedName struct {
 	yes  bool
 	name string
 }
 
-// check refuses half of what scripts have to say, and to ask where nobody can be asked, before anything is done.
+// check returns a usage error if only one of --yes and --cluster is set, or if a prompt is needed but impossible.
+// Commands call it before they do any work.
 func (n typedName) check(c *cobra.Command, output string) error {
 	if n.yes != (n.name != "") {
-		return usageError{errors.New("without being asked, it wants both --yes and --cluster NAME")}
+		return usageError{errors.New("to skip the prompt, pass both --yes and --cluster NAME")}
 	}
 	if n.yes {
 		return nil
 	}
 	if _, ok := person(c); !ok || output == "json" {
-		return usageError{fmt.Errorf("%w: say --yes and --cluster NAME", errNonInteractive)}
+		return usageError{fmt.Errorf("%w: pass --yes and --cluster NAME", errNonInteractive)}
 	}
 	return nil
 }
 
-// fits refuses the name of another cluster than that of a file.
+// checkName returns a usage error if --cluster does not match the name in the cluster file.
 func (n typedName) fits(file, cluster string) error {
 	if n.yes && n.name != cluster {
-		return usageError{fmt.Errorf("the cluster of %s is %s, and --cluster says %s", file, cluster, n.name)}
+		return usageError{fmt.Errorf("%s describes cluster %s, but --cluster is %s", file, cluster, n.name)}
 	}
 	return nil
 }
 
-// ask has a person type the name, unless it was said.
+// ask prompts for the cluster name, unless flags have already confirmed it.
 func (n typedName) ask(c *cobra.Command, cluster string) error {
 	if n.yes {
 		return nil
 	}
-	return askFor(c, fmt.Sprintf("If that is what you want, type the name of the cluster (%s): ", cluster),
+	return askFor(c, fmt.Sprintf("To confirm, type the cluster name (%s): ", cluster),
 		converge.ErrDeclined, func(a string) bool { return a == cluster })
 }
 
-// open begins a run that is only for who names the cluster, before anything of that is done.
+// open validates the confirmation flags and opens a session for a destructive command. If --cluster does not match, it
+// fails before anything is changed.
 func (n typedName) open(c *cobra.Command, f *clusterFlags, file, doing string) (*work, error) {
 	if err := n.check(c, f.output); err != nil {
 		return nil, err

@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/pflag"
 )
 
-// explainArguments makes wrong arguments of a command a usageError, which says what may have been meant.
+// explainArguments wraps a command's argument validation, so that it returns a usageError with suggestions.
 func explainArguments(c *cobra.Command) {
 	check := c.Args
 	if check == nil {
@@ -28,8 +28,8 @@ func explainArguments(c *cobra.Command) {
 	}
 }
 
-// unknownCommand refuses a first argument that stands in the place of a subcommand. Where a file may stand there too,
-// it is one unless there is no such file and it looks like a command.
+// unknownCommand returns an error if the first argument is an unknown subcommand. If the command also accepts a file
+// there, the argument is treated as a file unless no such file exists and it resembles a command.
 func unknownCommand(c *cobra.Command, check cobra.PositionalArgs, args []string) error {
 	if !c.HasSubCommands() || len(args) == 0 {
 		return nil
@@ -43,7 +43,7 @@ func unknownCommand(c *cobra.Command, check cobra.PositionalArgs, args []string)
 	return misused(c, fmt.Errorf("unknown command %q for %q", args[0], c.CommandPath()), advice)
 }
 
-// explainFlags makes a wrong flag a usageError, which says what may have been meant.
+// explainFlags converts a flag parsing error to a usageError with suggestions.
 func explainFlags(c *cobra.Command, err error) error {
 	unknown, ok := errors.AsType[*pflag.NotExistError](err)
 	if !ok {
@@ -51,10 +51,10 @@ func explainFlags(c *cobra.Command, err error) error {
 	}
 	if args := c.Flags().Args(); c.HasSubCommands() && len(args) > 0 {
 		if err := c.ValidateArgs(args[:1]); err != nil {
-			return err // the flag may be one of the command that was meant
+			return err // the flag may belong to the intended subcommand
 		}
 	}
-	// Terraform's flags have one dash.
+	// Also handle long flags typed with one dash, as in Terraform.
 	name, _, _ := strings.Cut(cmp.Or(unknown.GetSpecifiedShortnames(), unknown.GetSpecifiedName()), "=")
 	var names []string
 	c.Flags().VisitAll(func(f *pflag.Flag) {
@@ -73,7 +73,8 @@ func misused(c *cobra.Command, err error, advice string) error {
 	return usageError{fmt.Errorf("%w\nSee '%s --help'", err, c.CommandPath())}
 }
 
-// similarCommands are those below a command that have a name, at any depth, or else its own that nearly have it.
+// similarCommands returns the subcommands at any depth that have the typed name. If there are none, it returns direct
+// subcommands with a similar name.
 func similarCommands(c *cobra.Command, typed string) []string {
 	var exact, names []string
 	walk(c, func(sub *cobra.Command) {
@@ -91,9 +92,9 @@ func similarCommands(c *cobra.Command, typed string) []string {
 	return similar(typed, names, c.CommandPath()+" ")
 }
 
-// similar are the names that are nearest to a typed one or begin with it, each behind a prefix.
+// similar returns the names that are closest to typed or start with it, each with prefix prepended.
 func similar(typed string, names []string, prefix string) []string {
-	matcher := &cobra.Command{} // cobra has the edit distance, for commands only
+	matcher := &cobra.Command{} // cobra exposes its edit distance only through commands
 	for _, name := range names {
 		matcher.AddCommand(&cobra.Command{Use: name, Run: func(*cobra.Command, []string) {}})
 	}

@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// A wrong command line does nothing, exits with 2, and leads to a right one.
+// An invalid command line does nothing, exits with 2, and suggests only valid commands.
 func TestWrongCommandsLeadOn(t *testing.T) {
 	t.Chdir(t.TempDir())
 	for line, want := range map[string]string{
@@ -41,7 +41,7 @@ func TestWrongCommandsLeadOn(t *testing.T) {
 		}
 		for _, m := range regexp.MustCompile(`"kubewright ([^"]+)"`).FindAllStringSubmatch(err.Error(), -1) {
 			if err := accepts(strings.Fields(m[1]), false); err != nil {
-				t.Errorf("%s leads to %s: %v", line, m[0], err)
+				t.Errorf("%s suggests %s, which is invalid: %v", line, m[0], err)
 			}
 		}
 	}

@@ -16,11 +16,12 @@ func newValidate() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "validate [FILE]",
 		Short: "Check a cluster file for errors",
-		Long: `Reads a cluster file, cluster.yaml by default, and reports all its errors at once, each with line, column,
-reason and expected form. It warns of settings that have no effect. It connects to no host. Exits with 2 on errors.
+		Long: `Validates the cluster file (default cluster.yaml) and reports all errors at once, each with its line,
+column, reason and expected value. It also warns about settings that have no effect. It connects to no host. Exits
+with 2 if there are errors.
 
-With --print it shows the file as Kubewright reads it: with defaults filled in, and one entry for each host. With
---output json that is the field "cluster".`,
+With --print, it prints the file with defaults filled in and ranges expanded to one entry for each host. With
+--output json, that result is in the field "cluster".`,
 		Example: "  kubewright validate\n  kubewright validate prod.yaml --output json\n" +
 			"  kubewright validate --print\n  generate | kubewright validate -",
 		Args: cobra.MaximumNArgs(1),
@@ -71,12 +72,12 @@ With --print it shows the file as Kubewright reads it: with defaults filled in, 
 			return err
 		},
 	}
-	c.Flags().StringVarP(&output, "output", "o", "text", "text, or json on standard output")
-	c.Flags().BoolVar(&complete, "print", false, "print the file with defaults filled in and ranges written out")
+	c.Flags().StringVarP(&output, "output", "o", "text", "output format: text or json")
+	c.Flags().BoolVar(&complete, "print", false, "print the file with defaults filled in and ranges expanded")
 	return c
 }
 
-// warn says what has no effect in a cluster file.
+// warn prints cluster file warnings to standard error.
 func warn(c *cobra.Command, warnings []v1alpha1.Problem) {
 	for _, w := range warnings {
 		fmt.Fprintln(c.ErrOrStderr(), "Warning:", w)

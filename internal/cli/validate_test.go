@@ -59,7 +59,7 @@ func TestValidate(t *testing.T) {
 	}
 }
 
-// Who plans hears of what has no effect, too. This plan ends before any host is asked.
+// plan also prints cluster file warnings. This plan fails before any host is contacted.
 func TestPlanWarns(t *testing.T) {
 	root := newRoot(nil)
 	root.SetArgs([]string{"plan", "-", "--store", t.TempDir(), "--kubernetes", "v1.36.4"})
@@ -70,11 +70,11 @@ func TestPlanWarns(t *testing.T) {
 	root.SetErr(&stderr)
 	if err := root.Execute(); exitCode(err) != exitUsage || !strings.HasPrefix(stderr.String(),
 		"Warning: -:7:29: kubelet.config.maxpods: ") {
-		t.Errorf("it says %q, %v", &stderr, err)
+		t.Errorf("got %q, %v", &stderr, err)
 	}
 }
 
-// Without a cluster file, commands say what is missing, whether they take it as an argument or by a flag.
+// Commands report a missing cluster file, whether they take it as an argument or as a flag.
 func TestNoClusterFile(t *testing.T) {
 	t.Chdir(t.TempDir())
 	for _, args := range [][]string{{"validate"}, {"plan"}, {"node", "list"}} {

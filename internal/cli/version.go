@@ -12,24 +12,23 @@ import (
 	"github.com/kubewright/kubewright/internal/bundle/build"
 )
 
-// programVersion is what a program says of itself.
+// programVersion is the output of the version command.
 type programVersion struct {
-	// of the module: "v1.2.3", or "(devel)" where it was built in a clone that is at no tag
+	// Version is the module version, such as "v1.2.3", or "(devel)" for a build from an untagged checkout.
 	Version  string `json:"version"`
-	Commit   string `json:"commit,omitempty"` // with "+dirty" if files were changed
+	Commit   string `json:"commit,omitempty"` // ends in "+dirty" if there were uncommitted changes
 	Go       string `json:"go"`
 	Platform string `json:"platform"`
-	// Kubernetes are the versions whose bundles it can build, newest first.
+	// Kubernetes lists the versions that the program can build bundles for, newest first.
 	Kubernetes []string `json:"kubernetes"`
 }
 
 func newVersion() *cobra.Command {
 	output := ""
 	c := &cobra.Command{
-		Use:   "version",
-		Short: "Print the version, and the Kubernetes versions it builds",
-		Long: "Says version, commit and platform of this program, and the versions of Kubernetes whose bundles it " +
-			"can build.",
+		Use:     "version",
+		Short:   "Print the version and the supported Kubernetes versions",
+		Long:    "Prints the version, commit and platform of this program, and the Kubernetes versions that it can build bundles for.",
 		Example: "  kubewright version\n  kubewright version --output json",
 		Args:    cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
@@ -50,11 +49,11 @@ func newVersion() *cobra.Command {
 			return v.show(c.OutOrStdout())
 		},
 	}
-	c.Flags().StringVarP(&output, "output", "o", "text", "text, or json on standard output")
+	c.Flags().StringVarP(&output, "output", "o", "text", "output format: text or json")
 	return c
 }
 
-// ofProgram is what the Go toolchain wrote into a program.
+// versionFromBuildInfo extracts the version information that the Go toolchain embedded in the binary.
 func ofProgram(info *debug.BuildInfo, ok bool) programVersion {
 	v := programVersion{Version: "unknown", Go: runtime.Version(), Platform: runtime.GOOS + "/" + runtime.GOARCH}
 	if !ok {

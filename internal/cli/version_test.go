@@ -17,11 +17,11 @@ func TestVersion(t *testing.T) {
 		{"a release", &debug.BuildInfo{Main: debug.Module{Version: "v1.2.3"},
 			Settings: []debug.BuildSetting{setting("vcs.revision", "abc"), setting("vcs.modified", "false")}}, "v1.2.3",
 			"abc"},
-		{"changed files", &debug.BuildInfo{Main: debug.Module{Version: "(devel)"},
+		{"uncommitted changes", &debug.BuildInfo{Main: debug.Module{Version: "(devel)"},
 			Settings: []debug.BuildSetting{setting("vcs.revision", "abc"), setting("vcs.modified", "true")}}, "(devel)",
 			"abc+dirty"},
-		{"without a clone", &debug.BuildInfo{}, "unknown", "unknown"},
-		{"nothing is known", nil, "unknown", "unknown"},
+		{"no version control information", &debug.BuildInfo{}, "unknown", "unknown"},
+		{"no build information", nil, "unknown", "unknown"},
 	} {
 		v := ofProgram(c.info, c.info != nil)
 		v.Kubernetes = []string{"v1.37.3", "v1.36.8"}
