@@ -14,7 +14,7 @@ import (
 	"filippo.io/age"
 )
 
-// snapshotOf is a snapshot of etcd as a member sends it: pages, and their checksum.
+// fakeSnapshot returns an etcd snapshot as a member sends it: database pages followed by their checksum.
 func snapshotOf(pages int) []byte {
 	b := make([]byte, pages*databasePageSize)
 	r := rand.NewChaCha8([32]byte{byte(pages)})
@@ -48,7 +48,7 @@ func sealed(t *testing.T, info Info, files []File, state []byte, keys ...*age.X2
 	return b.Bytes()
 }
 
-// read opens a backup, and reads all of it.
+// read opens a backup and reads it to the end.
 func read(content []byte, key age.Identity) (*Archive, []byte, error) {
 	a, err := Open(bytes.NewReader(content), key)
 	if err != nil {
@@ -69,17 +69,17 @@ func TestArchive(t *testing.T) {
 	state := snapshotOf(300)
 	content := sealed(t, info, files, state, cluster, person)
 	if bytes.Contains(content, []byte("secret")) {
-		t.Error("it can be read without a key")
+		t.Error("the backup contains a secret in plain text")
 	}
 	for _, k := range []age.Identity{cluster, person} {
 		a, got, err := read(content, k)
 		if err != nil || !bytes.Equal(got, state) || a.Name != info.Name || !a.Time.Equal(info.Time) ||
 			len(a.Files) != 2 {
-			t.Fatalf("it comes back as %+v, %d bytes of state, %v", a, len(got), err)
+			t.Fatalf("read back %+v and a snapshot of %d bytes, %v", a, len(got), err)
 		}
 		for _, f := range files {
 			if is := a.Files[f.Path]; is.Mode != f.Mode || !bytes.Equal(is.Content, f.Content) {
-				t.Errorf("%s comes back as %+v", f.Path, is)
+				t.Errorf("%s was read back as %+v", f.Path, is)
 			}
 		}
 	}
@@ -88,10 +88,10 @@ func TestArchive(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, got, err := read(content, age.NewInjectedFileKeyIdentity(key)); err != nil || !bytes.Equal(got, state) {
-		t.Errorf("by its file key, it comes back with %d bytes, %v", len(got), err)
+		t.Errorf("with the file key, read back %d bytes, %v", len(got), err)
 	}
 	if _, _, err := read(sealed(t, info, files, state, cluster), age.NewInjectedFileKeyIdentity(key)); err == nil {
-		t.Error("its file key opens another one")
+		t.Error("the file key decrypts a different backup")
 	}
 }
 
@@ -109,15 +109,15 @@ func TestArchiveIsRefused(t *testing.T) {
 	for _, end := range []int{0, 1, 100, len(whole) / 2, len(whole) - 1} {
 		refused("truncated", whole[:end], key, "")
 	}
-	refused("half of it", whole[:len(whole)/2], key, "truncated")
+	refused("first half only", whole[:len(whole)/2], key, "truncated")
 	for _, at := range []int{30, 400, len(whole) / 2, len(whole) - 5} {
 		changed := slices.Clone(whole)
 		changed[at] ^= 1
 		refused("changed", changed, key, "")
 	}
-	refused("no backup", []byte("hello, this is a text of somebody's"), key, "or no backup")
+	refused("not a backup", []byte("hello, this is a text of somebody's"), key, "or no backup")
 	refused("another key", whole, newKey(t), "none of the keys given opens it")
-	refused("of a later release", sealed(t, Info{Format: Format + 1}, nil, state, key), key, "use a newer one")
+	refused("newer format", sealed(t, Info{Format: Format + 1}, nil, state, key), key, "use a newer one")
 
 	damaged := slices.Clone(state)
 	damaged[5] ^= 1
@@ -129,7 +129,7 @@ func TestArchiveIsRefused(t *testing.T) {
 		i.State = int64(len(c.state))
 		if err := Write(io.Discard, []age.Recipient{key.Recipient()}, i, nil, bytes.NewReader(c.state)); err == nil ||
 			!strings.Contains(err.Error(), c.want) {
-			t.Errorf("a snapshot that is %s is saved: %v", what, err)
+			t.Errorf("writing a %s snapshot returned %v", what, err)
 		}
 	}
 	full := errors.New("no space left on device")
@@ -139,7 +139,7 @@ func TestArchiveIsRefused(t *testing.T) {
 	}
 	defer a.Close()
 	if err := a.WriteState(failing{full}); !errors.Is(err, full) || strings.Contains(err.Error(), "damaged") {
-		t.Errorf("a full disk is told as %v", err)
+		t.Errorf("a full disk is reported as %v", err)
 	}
 }
 

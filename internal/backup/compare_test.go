@@ -31,16 +31,16 @@ func TestCompareKeys(t *testing.T) {
 	if err != nil || d.Changed != 1 || d.Lost.Count != 2 || d.Back.Count != 1 ||
 		!slices.Equal(d.Lost.Named, []string{"PersistentVolumeClaim a/data", "Deployment a/web"}) ||
 		!slices.Equal(d.Back.Named, []string{"Namespace old"}) {
-		t.Errorf("it is %+v, %v", d, err)
+		t.Errorf("compareKeys returned %+v, %v", d, err)
 	}
 	broken := errors.New("the member went away")
 	if _, err := compareKeys(then, func(yield func(etcd.Key, error) bool) { yield(etcd.Key{}, broken) },
 		10); !errors.Is(err, broken) {
-		t.Errorf("a member that goes away is told as %v", err)
+		t.Errorf("a failing member is reported as %v", err)
 	}
 }
 
-// TestCompareKeysAtRandom holds it against sets.
+// TestCompareKeysAtRandom checks compareKeys against a set-based model on random input.
 func TestCompareKeysAtRandom(t *testing.T) {
 	for seed := range uint64(300) {
 		r := rand.New(rand.NewPCG(seed, 1))

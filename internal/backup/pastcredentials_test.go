@@ -11,7 +11,7 @@ import (
 	"github.com/kubewright/kubewright/internal/pki"
 )
 
-// archiveWithKeys returns an archive that has the keys of a cluster but no state.
+// archiveWithKeys returns an archive that has a cluster's keys but no etcd snapshot.
 func archiveWithKeys(t *testing.T) *Archive {
 	t.Helper()
 	a := &Archive{Files: map[string]File{}}
@@ -70,7 +70,7 @@ func TestOpenedBackupHasItsOwnKeys(t *testing.T) {
 	}
 }
 
-// The keys of a backup are not used to open it, but a restore needs them.
+// A temporary cluster does not use the backup's keys, but they are still checked because a restore needs them.
 func TestOpeningChecksTheKeysOfTheBackup(t *testing.T) {
 	for _, c := range []struct{ file, replacement, want string }{
 		{"ca.key", "etcd/ca.key", "no usable CA ca: the key does not belong"},

@@ -8,12 +8,12 @@ import (
 	"time"
 )
 
-// TestRetention has clusters live for weeks: backups are taken, tested and deleted, by clocks that are right or not.
+// TestRetention simulates weeks of taking, testing and pruning backups, with both correct and erratic clocks.
 func TestRetention(t *testing.T) {
 	for seed := range uint64(20) {
 		r := rand.New(rand.NewPCG(seed, 0))
 		keep := Retention{Hourly: r.IntN(5), Daily: r.IntN(4), Weekly: r.IntN(3)}
-		right := seed%2 == 0 // a clock that never goes back
+		right := seed%2 == 0 // the clock never jumps
 		now := time.Date(2026, 12, 20, 13, 0, 0, 0, time.UTC)
 		var all, kept []Info
 		for n := range 80 {
@@ -38,7 +38,7 @@ func TestRetention(t *testing.T) {
 				}
 			}
 			if len(newestGood(all)) > 0 && len(newestGood(kept)) == 0 {
-				t.Fatalf("seed %d, backup %d: no good one is left", seed, n)
+				t.Fatalf("seed %d, backup %d: no successfully tested backup is left", seed, n)
 			}
 			if right {
 				if p := missing(keep, all, kept); p != "" {
@@ -46,11 +46,11 @@ func TestRetention(t *testing.T) {
 				}
 			}
 			if again := keep.Expired(kept); len(again) > 0 {
-				t.Fatalf("seed %d, backup %d: of those that are kept, %v expire at once", seed, n, again)
+				t.Fatalf("seed %d, backup %d: a second pass also expires %v", seed, n, again)
 			}
 		}
 		if most := keep.Hourly + keep.Daily + keep.Weekly + keptByHand + 2; len(kept) > most {
-			t.Errorf("seed %d: %d are kept, and %d are to be at most", seed, len(kept), most)
+			t.Errorf("seed %d: %d backups are kept, want at most %d", seed, len(kept), most)
 		}
 	}
 }
@@ -68,7 +68,8 @@ func newestGood(all []Info) []Info {
 	return nil
 }
 
-// missing is the first backup that retention promises by all that were ever taken, and that is gone.
+// missing describes the first backup that the retention policy should have kept, given all backups ever taken, but that
+// is not in kept. It returns "" if there is none.
 func missing(r Retention, all, kept []Info) string {
 	for _, rule := range []struct {
 		n      int
@@ -76,7 +77,7 @@ func missing(r Retention, all, kept []Info) string {
 	}{{r.Hourly, "2006-01-02 15"}, {r.Daily, "2006-01-02"}} {
 		newest := map[string]Info{}
 		var periods []string
-		for _, i := range all { // in the order of time
+		for _, i := range all { // in chronological order
 			p := i.Time.Format(rule.format)
 			if _, seen := newest[p]; !seen {
 				periods = append(periods, p)
@@ -85,7 +86,7 @@ func missing(r Retention, all, kept []Info) string {
 		}
 		for _, p := range periods[max(0, len(periods)-rule.n):] {
 			if !has(kept, newest[p]) {
-				return fmt.Sprintf("the newest of %s is gone", p)
+				return fmt.Sprintf("the newest backup of %s was deleted", p)
 			}
 		}
 	}

@@ -16,15 +16,15 @@ import (
 	"time"
 )
 
-// uploadStore is a bucket that keeps the content of metadata and only the sizes of backups.
+// uploadStore is a fake S3 bucket. It stores the content of metadata objects, but only the sizes of backups.
 type uploadStore struct {
 	mu       sync.Mutex
 	metadata map[string][]byte
 	sizes    map[string]int64
 	parts    map[string]int64
-	// fault may answer a request in place of the store, and reports whether it did.
+	// fault may handle a request instead of the store, and reports whether it did.
 	fault func(s *uploadStore, w http.ResponseWriter, r *http.Request) bool
-	// faults counts for fault, which runs under mu.
+	// faults is a counter for use by fault, which runs with mu held.
 	faults int
 }
 
@@ -70,11 +70,11 @@ func (s *uploadStore) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// An old backup is pruned, and the new one is listed, only if the store has the whole new one.
+// The new backup is listed and the old one pruned only if the store has received the complete new backup.
 func TestPruningNeedsAConfirmedUpload(t *testing.T) {
 	type fault = func(*uploadStore, http.ResponseWriter, *http.Request) bool
 	const always = 1000
-	// answer replaces the first n answers to the requests whose method and URL contain the given texts.
+	// answer overrides the first n responses to requests that have the given method and whose URL contains url.
 	answer := func(n int, method, url string, status int, body string) fault {
 		return func(s *uploadStore, w http.ResponseWriter, r *http.Request) bool {
 			if r.Method != method || !strings.Contains(r.URL.String(), url) || s.faults == n {
@@ -93,17 +93,17 @@ func TestPruningNeedsAConfirmedUpload(t *testing.T) {
 	for name, c := range map[string]struct {
 		size  int64
 		fault fault
-		want  string // in the error; empty for success
+		want  string // expected in the error; empty for success
 	}{
-		"no fault":             {small, answer(0, "", "", 0, ""), ""},
-		"one request timeout":  {small, answer(1, "PUT", backupEnd, 400, failure("RequestTimeout")), ""},
-		"one late error":       {large, answer(1, "POST", "uploadId", 200, failure("InternalError")), ""},
-		"permanent late error": {large, answer(1, "POST", "uploadId", 200, failure("InvalidPart")), "InvalidPart"},
-		"only blanks":          {large, answer(always, "POST", "uploadId", 200, "  \n "), "incomplete"},
-		"page of a proxy":      {large, answer(always, "POST", "uploadId", 200, "<html/>"), "did not confirm"},
-		"lost part":            {large, answer(always, "PUT", "partNumber=2", 200, ""), "instead of"},
-		"lost object":          {small, answer(always, "PUT", backupEnd, 200, ""), "did not confirm"},
-		"redirected metadata":  {small, answer(always, "PUT", InfoEnd, 302, ""), "302"},
+		"no fault":               {small, answer(0, "", "", 0, ""), ""},
+		"one request timeout":    {small, answer(1, "PUT", backupEnd, 400, failure("RequestTimeout")), ""},
+		"one late error":         {large, answer(1, "POST", "uploadId", 200, failure("InternalError")), ""},
+		"permanent late error":   {large, answer(1, "POST", "uploadId", 200, failure("InvalidPart")), "InvalidPart"},
+		"only whitespace":        {large, answer(always, "POST", "uploadId", 200, "  \n "), "incomplete"},
+		"HTML page from a proxy": {large, answer(always, "POST", "uploadId", 200, "<html/>"), "did not confirm"},
+		"lost part":              {large, answer(always, "PUT", "partNumber=2", 200, ""), "instead of"},
+		"lost object":            {small, answer(always, "PUT", backupEnd, 200, ""), "did not confirm"},
+		"redirected metadata":    {small, answer(always, "PUT", InfoEnd, 302, ""), "302"},
 		"metadata stored despite an error": {small, func(s *uploadStore, w http.ResponseWriter, r *http.Request) bool {
 			if r.Method != http.MethodPut || !IsInfo(r.URL.Path) {
 				return false

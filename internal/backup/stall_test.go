@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// TestStall has a store take some of a body and then no more.
+// TestStall simulates a store that accepts part of a request body and then stops reading.
 func TestStall(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r, err := http.NewRequestWithContext(t.Context(), http.MethodPut, "http://store/backup",
@@ -22,17 +22,17 @@ func TestStall(t *testing.T) {
 		for range 5 {
 			time.Sleep(stallTime - time.Second)
 			if _, err := io.ReadFull(r.Body, make([]byte, 1)); err != nil || r.Context().Err() != nil {
-				t.Fatalf("it ends while something moves: %v, %v", err, r.Context().Err())
+				t.Fatalf("the request was cancelled while making progress: %v, %v", err, r.Context().Err())
 			}
 		}
 		time.Sleep(stallTime + time.Second)
 		if r.Context().Err() == nil {
-			t.Error("it goes on although nothing moves")
+			t.Error("a stalled request was not cancelled")
 		}
 	})
 }
 
-// Who reads an answer slowly is not taken for a store that stalls.
+// A caller that reads a response slowly must not be mistaken for a stalled store.
 func TestSlowReader(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r, err := http.NewRequestWithContext(t.Context(), http.MethodGet, "http://store/backup", nil)
@@ -49,7 +49,7 @@ func TestSlowReader(t *testing.T) {
 			}
 		}
 		if err := body.Close(); err != nil || r.Context().Err() == nil {
-			t.Errorf("after its end: %v, %v", err, r.Context().Err())
+			t.Errorf("after Close: %v, %v", err, r.Context().Err())
 		}
 	})
 }

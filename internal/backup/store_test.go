@@ -13,11 +13,11 @@ import (
 	"testing"
 )
 
-// TestDirectory keeps a backup in a directory where others have files, too.
+// TestDirectory stores a backup in a directory that also contains unrelated files.
 func TestDirectory(t *testing.T) {
 	d := Directory(filepath.Join(t.TempDir(), "backups"))
 	if all, err := d.List(t.Context()); err != nil || len(all) != 0 {
-		t.Fatalf("before there is a directory, it has %v, %v", all, err)
+		t.Fatalf("List on a nonexistent directory returned %v, %v", all, err)
 	}
 	from := filepath.Join(t.TempDir(), "one")
 	if err := os.WriteFile(from, []byte("content"), 0o600); err != nil {
@@ -44,14 +44,14 @@ func TestDirectory(t *testing.T) {
 	}
 	all, err := d.List(t.Context())
 	if err != nil || len(all) != 1 || all[0].Name != i.Name || all[0].Test == nil {
-		t.Fatalf("it has %+v, %v", all, err)
+		t.Fatalf("List returned %+v, %v", all, err)
 	}
 	r, err := d.Open(t.Context(), i.Name)
 	if err != nil {
 		t.Fatal(err)
 	}
 	if got, err := io.ReadAll(r); err != nil || string(got) != "content" || r.Close() != nil {
-		t.Errorf("it is %q, %v", got, err)
+		t.Errorf("read back %q, %v", got, err)
 	}
 	fresh, err := d.create()
 	if err != nil {
@@ -59,18 +59,18 @@ func TestDirectory(t *testing.T) {
 	}
 	defer func() { _ = fresh.Close() }()
 	if _, err := os.Stat(filepath.Join(string(d), ".new-1")); !os.IsNotExist(err) {
-		t.Errorf("what was never finished stays: %v", err)
+		t.Errorf("the leftover temporary file was not removed: %v", err)
 	}
 	if err := d.Delete(t.Context(), i.Name); err != nil {
 		t.Error(err)
 	}
 	if all, err := d.List(t.Context()); err != nil || len(all) != 0 {
-		t.Errorf("after it was deleted, there are %v, %v", all, err)
+		t.Errorf("after Delete, List returned %v, %v", all, err)
 	}
 }
 
-// TestStoreRefuses has a store say no in the ways in which stores do. That backups come and go is tested with a real
-// one (TestBackups).
+// TestStoreRefuses checks the messages for common S3 errors. TestBackups tests uploads and deletes against a real
+// store.
 func TestStoreRefuses(t *testing.T) {
 	var asked atomic.Int32
 	answers := map[string]func(w http.ResponseWriter){}
@@ -78,7 +78,7 @@ func TestStoreRefuses(t *testing.T) {
 		asked.Add(1)
 		if got := r.Header.Get("Authorization"); !strings.Contains(got, "Credential=key/") ||
 			strings.Contains(got, "secret") {
-			t.Errorf("it is asked with %q", got)
+			t.Errorf("unexpected Authorization header %q", got)
 		}
 		answers[r.URL.Path](w)
 	}))
@@ -106,10 +106,10 @@ func TestStoreRefuses(t *testing.T) {
 		_, err := s.List(t.Context())
 		if err == nil || !strings.Contains(err.Error(), "the store offsite ("+server.URL+"): "+c.want) ||
 			asked.Load() != 1 {
-			t.Errorf("%s: after %d questions: %v; want %q", bucket, asked.Load(), err, c.want)
+			t.Errorf("%s: after %d requests: %v; want %q", bucket, asked.Load(), err, c.want)
 		}
 	}
-	// What may pass is asked again.
+	// Temporary errors are retried.
 	answers["/busy"] = func(w http.ResponseWriter) {
 		if asked.Load() < 2 {
 			refuse(http.StatusServiceUnavailable, "SlowDown")(w)
@@ -121,11 +121,11 @@ func TestStoreRefuses(t *testing.T) {
 	s := S3{Called: "offsite", Endpoint: server.URL, Region: "eu", Bucket: "busy", AccessKey: "key",
 		SecretKey: "secret"}
 	if _, err := s.List(t.Context()); err != nil || asked.Load() != 2 {
-		t.Errorf("after %d questions: %v", asked.Load(), err)
+		t.Errorf("after %d requests: %v", asked.Load(), err)
 	}
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	if _, err := s.List(ctx); err == nil {
-		t.Error("it goes on when nobody waits any more")
+		t.Error("List succeeded with a cancelled context")
 	}
 }

@@ -26,7 +26,7 @@ func noError[T any](v T, err error) T {
 	return v
 }
 
-// origin is a cluster that writes backups.
+// origin is a fake cluster that writes backups.
 type origin struct {
 	identity *age.X25519Identity
 	key      SigningKey
@@ -46,14 +46,14 @@ func (o origin) files() []File {
 	return files
 }
 
-// infoAt returns the metadata of a backup that was taken some hours after the first.
+// infoAt returns the metadata of a backup taken the given number of hours after a fixed start time.
 func infoAt(hour int) Info {
 	at := time.Date(2026, 12, 20, 13+hour, 0, 0, 0, time.UTC)
 	return Info{Format: Format, Name: nameOf("prod", "m1", at), Cluster: "prod", ClusterID: "id", Time: at, Host: "m1",
 		Revision: int64(100 + hour), State: int64(len(snapshotOf(1))), Keys: Keys{Directory: "/pki"}}
 }
 
-// backup returns a backup of this cluster that is encrypted to another, or the same, cluster.
+// backup returns a backup written by o and encrypted to the key of to, which may be the same cluster.
 func (o origin) backup(t *testing.T, to origin, i Info, signed bool) (Info, []byte) {
 	t.Helper()
 	write := Write
@@ -205,7 +205,7 @@ func TestStoredBackupsOpen(t *testing.T) {
 	wantText(t, "a damaged signer", errorText(err), "line 2 has an invalid signer")
 }
 
-// host returns a control plane of the cluster that has an empty backup directory.
+// host returns a control plane node of the cluster, with an empty backup directory.
 func (o origin) host(t *testing.T) Host {
 	t.Helper()
 	dir := t.TempDir()
@@ -298,13 +298,13 @@ func TestForgedMetadataDeletesNoBackup(t *testing.T) {
 	for name, c := range map[string]struct {
 		local   bool
 		stored  []Info
-		deleted []int // hours
+		deleted []int // identified by their infoAt hour
 	}{
-		"signed ones expire":        {false, []Info{sign(ours, 0), sign(ours, 1), sign(ours, 2)}, []int{0}},
-		"newer unsigned ones":       {false, []Info{infoAt(0), sign(ours, 1), infoAt(7), infoAt(8), infoAt(9)}, nil},
-		"newer invalid ones":        {true, []Info{sign(ours, 0), sign(other, 7), sign(other, 8), sign(other, 9)}, nil},
-		"signed replace unsigned":   {false, []Info{infoAt(0), sign(ours, 1), sign(ours, 2)}, []int{0}},
-		"unsigned ones on the host": {true, []Info{sign(ours, 0), infoAt(1), infoAt(2), infoAt(3)}, []int{1}},
+		"signed backups expire":                {false, []Info{sign(ours, 0), sign(ours, 1), sign(ours, 2)}, []int{0}},
+		"newer unsigned backups":               {false, []Info{infoAt(0), sign(ours, 1), infoAt(7), infoAt(8), infoAt(9)}, nil},
+		"newer invalid backups":                {true, []Info{sign(ours, 0), sign(other, 7), sign(other, 8), sign(other, 9)}, nil},
+		"signed backups replace unsigned ones": {false, []Info{infoAt(0), sign(ours, 1), sign(ours, 2)}, []int{0}},
+		"unsigned backups on the host":         {true, []Info{sign(ours, 0), infoAt(1), infoAt(2), infoAt(3)}, []int{1}},
 	} {
 		h := ours.host(t)
 		h.Retention = Retention{Hourly: 2}

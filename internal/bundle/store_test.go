@@ -30,7 +30,7 @@ func newStore(t testing.TB) *Store {
 	return s
 }
 
-// hold keeps the lock that who adds to a store holds, until the test ends or release is called.
+// hold takes the store's lock for adding blobs. The caller must call release.
 func hold(t testing.TB, s *Store) (release func()) {
 	t.Helper()
 	release, err := s.Add(t.Context())
@@ -62,11 +62,11 @@ func put(t testing.TB, s *Store, content string) (v1.Hash, int64) {
 	return h, n
 }
 
-// thingSettings say that the program thing has a flag v.
+// thingSettings declares one flag, v, for the program "thing".
 const thingSettings = `{"flags":{"thing":{"v":{"deprecated":"be silent"}}},"gates":{}}`
 
-// addBundle publishes a bundle of one image with the layers "shared" and "of VERSION", and of binaries with the layer
-// "shared" and settings.
+// addBundle publishes a bundle with two parts: an image with the layers "shared" and "of VERSION", and a binaries
+// artifact with the layer "shared" and thingSettings.
 func addBundle(t testing.TB, s *Store, version, platform string) {
 	t.Helper()
 	defer hold(t, s)()
@@ -113,7 +113,7 @@ func names(list []*Bundle) []string {
 	return n
 }
 
-// prune finds what is not needed, and removes it.
+// prune calls Unneeded and then Prune.
 func prune(t testing.TB, s *Store, drop ...BundleID) (*Unneeded, error) {
 	t.Helper()
 	u, err := s.Unneeded(drop...)
@@ -123,7 +123,7 @@ func prune(t testing.TB, s *Store, drop ...BundleID) (*Unneeded, error) {
 	return s.Prune(t.Context(), u)
 }
 
-// intact fails the test unless the store verifies and holds the bundles with these names.
+// intact fails the test unless the store passes Verify and contains exactly the named bundles.
 func intact(t testing.TB, s *Store, want ...string) {
 	t.Helper()
 	if _, err := os.Stat(s.Dir()); err == nil || len(want) > 0 {
@@ -140,12 +140,12 @@ func intact(t testing.TB, s *Store, want ...string) {
 		t.Fatal(err)
 	}
 	if got := names(list); !slices.Equal(got, want) {
-		t.Errorf("the store holds %q, not %q", got, want)
+		t.Errorf("the store contains %q, want %q", got, want)
 	}
 	for _, b := range list {
 		if s, version := b.Settings("thing"); s == nil || s.Flags["thing"]["v"].Deprecated != "be silent" ||
 			version != b.Kubernetes {
-			t.Errorf("%s: the settings of its binaries are %+v, of version %q", b.Name(), s, version)
+			t.Errorf("%s: unexpected settings %+v for version %q", b.Name(), s, version)
 		}
 	}
 }
@@ -153,12 +153,12 @@ func intact(t testing.TB, s *Store, want ...string) {
 func TestBundlesAreListedAndFound(t *testing.T) {
 	s := newStore(t)
 	if list, err := s.List(context.Background()); err != nil || len(list) > 0 {
-		t.Fatalf("a store that is not there holds %v, %v", list, err)
+		t.Fatalf("List on a nonexistent store returned %v, %v", list, err)
 	}
 	addBundle(t, s, "v1.9.10", "linux/amd64")
 	addBundle(t, s, "v1.37.1", "linux/amd64")
 	addBundle(t, s, "v1.37.1", "linux/arm64")
-	addBundle(t, s, "v1.37.1", "linux/amd64") // again: takes its own place
+	addBundle(t, s, "v1.37.1", "linux/amd64") // replaces the existing bundle
 	intact(t, s, "v1.37.1 for linux/amd64", "v1.37.1 for linux/arm64", "v1.9.10 for linux/amd64")
 
 	b, err := s.Find(t.Context(), "v1.9.10", "")
@@ -172,14 +172,14 @@ func TestBundlesAreListedAndFound(t *testing.T) {
 	var notFound NotFoundError
 	if _, err := s.Find(t.Context(), "v1.38.0", ""); !errors.As(err, &notFound) ||
 		!strings.Contains(err.Error(), "v1.9.10 for linux/amd64") {
-		t.Errorf("finding what is not there: %v", err)
+		t.Errorf("Find for a missing bundle: %v", err)
 	}
 	if _, err := s.Find(t.Context(), "v1.37.1", ""); err == nil || !strings.Contains(err.Error(), "--platform") {
-		t.Errorf("finding what is not unique: %v", err)
+		t.Errorf("Find for an ambiguous version: %v", err)
 	}
 }
 
-// Other tools find images by their names in index.json.
+// Other OCI tools must be able to find images by name in index.json.
 func TestIndexNamesImages(t *testing.T) {
 	s := newStore(t)
 	addBundle(t, s, "v1.37.1", "linux/amd64")
@@ -199,7 +199,7 @@ func TestIndexNamesImages(t *testing.T) {
 	want := []string{"kubewright-bundle:v1.37.1-linux-amd64", "kubewright-bundle:v1.37.1-linux-arm64",
 		"registry.example/thing:v1.37.1 linux/amd64", "registry.example/thing:v1.37.1 linux/arm64"}
 	if !slices.Equal(got, want) {
-		t.Errorf("index.json names %q, not %q", got, want)
+		t.Errorf("index.json lists %q, want %q", got, want)
 	}
 }
 
@@ -209,14 +209,14 @@ func TestOpenRefusesWhatIsNoStore(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, err := Open(dir); err == nil {
-		t.Error("a directory of somebody else's was opened")
+		t.Error("Open accepted a directory with unrelated files")
 	}
 	if err := os.WriteFile(filepath.Join(dir, layoutFile), []byte(`{"imageLayoutVersion":"2.0.0"}`),
 		0o600); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := Open(dir); err == nil {
-		t.Error("a layout of an unknown version was opened")
+		t.Error("Open accepted an unknown layout version")
 	}
 }
 
@@ -256,13 +256,13 @@ func TestVerifyNamesWhatIsBroken(t *testing.T) {
 				c.breaks != nil && !slices.Equal(v.Faults[0].Breaks, c.breaks) {
 				t.Errorf("faults are %+v", v.Faults)
 			}
-			put(t, s, "shared") // putting it again repairs it
+			put(t, s, "shared") // storing the blob again repairs it
 			put(t, s, "of v1.37.1")
 			intact(t, s, "v1.37.1 for linux/amd64", "v1.36.0 for linux/amd64")
 		})
 	}
 
-	// A bundle whose index is gone is named, too, and does not hide the others.
+	// A bundle with a missing index is reported too, and does not hide the other bundles.
 	b, err := s.Find(t.Context(), "v1.36.0", "")
 	if err != nil {
 		t.Fatal(err)
@@ -279,7 +279,7 @@ func TestVerifyNamesWhatIsBroken(t *testing.T) {
 		t.Errorf("listing: %q, %v", names(list), err)
 	}
 	if _, err := s.Unneeded(); err == nil {
-		t.Error("pruning went on, though nobody knows what a bundle needs")
+		t.Error("Unneeded succeeded although the blobs of a bundle are unknown")
 	}
 	if _, err := prune(t, s, BundleID{"v1.36.0", ""}); err != nil {
 		t.Errorf("pruning the damaged bundle itself: %v", err)
@@ -348,8 +348,8 @@ func TestExportRefusesDamage(t *testing.T) {
 	}
 }
 
-// However much of a file arrives, the store verifies, holds all or nothing of its bundles, and takes the whole file
-// afterwards.
+// After importing a file truncated at any point, the store is consistent, has none of the file's bundles, and can still
+// import the complete file.
 func TestImportOfPartOfAFile(t *testing.T) {
 	from := newStore(t)
 	addBundle(t, from, "v1.37.1", "linux/amd64")
@@ -357,7 +357,7 @@ func TestImportOfPartOfAFile(t *testing.T) {
 	for n := 0; n < len(file); n += 1 + len(file)/60 {
 		to := newStore(t)
 		if _, err := to.Import(t.Context(), bytes.NewReader(file[:n]), nil); err == nil {
-			t.Fatalf("%d of %d bytes were imported", n, len(file))
+			t.Fatalf("import succeeded with only %d of %d bytes", n, len(file))
 		}
 		intact(t, to)
 		if _, err := to.Import(t.Context(), bytes.NewReader(file), nil); err != nil {
@@ -365,12 +365,12 @@ func TestImportOfPartOfAFile(t *testing.T) {
 		}
 		intact(t, to, "v1.37.1 for linux/amd64")
 		if u, err := to.Unneeded(); err != nil || !u.Empty() {
-			t.Fatalf("after %d bytes and the whole, left are %+v, %v", n, u, err)
+			t.Fatalf("after importing %d bytes and then the whole file, leftovers are %+v, %v", n, u, err)
 		}
 	}
 }
 
-// rewrite unpacks an exported file and packs it again after change.
+// rewrite unpacks an exported file, passes each entry through change and packs it again. An empty name drops the entry.
 func rewrite(t testing.TB, file []byte, change func(name string, content []byte) (string, []byte)) []byte {
 	t.Helper()
 	z, err := zstd.NewReader(bytes.NewReader(file))
@@ -423,7 +423,7 @@ func TestImportRefusesWhatIsWrong(t *testing.T) {
 		file []byte
 		says string
 	}{
-		{"something else", []byte("PK\x03\x04 a zip file"), "bundle export"},
+		{"not an export", []byte("PK\x03\x04 a zip file"), "bundle export"},
 		{"nothing", nil, "bundle export"},
 		{"a changed blob", rewrite(t, file, func(name string, b []byte) (string, []byte) {
 			return name, bytes.ReplaceAll(b, []byte("shared"), []byte("Shared"))
@@ -434,7 +434,7 @@ func TestImportRefusesWhatIsWrong(t *testing.T) {
 			}
 			return name, b
 		}), "the blob " + shared.String() + " is missing"},
-		{"a file outside", rewrite(t, file, func(name string, b []byte) (string, []byte) {
+		{"path traversal", rewrite(t, file, func(name string, b []byte) (string, []byte) {
 			if strings.HasSuffix(name, shared.Hex) {
 				return "blobs/sha256/../../../../evil", b
 			}
@@ -482,7 +482,7 @@ func FuzzImport(f *testing.F) {
 	f.Fuzz(func(t *testing.T, b []byte) {
 		s := newStore(t)
 		_, err := s.Import(t.Context(), bytes.NewReader(b), nil)
-		// The same as what is within the compression.
+		// Also import the input as the uncompressed content of an archive.
 		var packed bytes.Buffer
 		w, zerr := zstd.NewWriter(&packed)
 		if zerr != nil {
@@ -502,11 +502,11 @@ func FuzzImport(f *testing.F) {
 func TestPruneRemovesOnlyWhatIsNotNeeded(t *testing.T) {
 	s := newStore(t)
 	if u, err := prune(t, s); err != nil || !u.Empty() {
-		t.Fatalf("pruning a store that is not there: %+v, %v", u, err)
+		t.Fatalf("pruning a nonexistent store: %+v, %v", u, err)
 	}
 	addBundle(t, s, "v1.36.0", "linux/amd64")
 	addBundle(t, s, "v1.37.1", "linux/amd64")
-	// What was built for a bundle that is there, and for one that never came to be.
+	// Create build records for a published bundle and for one that was never published.
 	shared, _ := put(t, s, "shared")
 	stray, _ := put(t, s, "stray")
 	for name, h := range map[string]v1.Hash{"kept": shared, "stray": stray} {
@@ -520,14 +520,14 @@ func TestPruneRemovesOnlyWhatIsNotNeeded(t *testing.T) {
 	}
 	u, err := s.Unneeded()
 	if err != nil || u.Blobs != 1 || u.Left != 1 || !slices.Equal(u.Notes, []string{"stray"}) {
-		t.Fatalf("not needed are %+v, %v", u, err)
+		t.Fatalf("Unneeded returned %+v, %v", u, err)
 	}
 	if _, err := prune(t, s); err != nil {
 		t.Fatal(err)
 	}
 	intact(t, s, "v1.37.1 for linux/amd64", "v1.36.0 for linux/amd64")
 	if _, err := os.Stat(s.BlobPath(stray)); !errors.Is(err, fs.ErrNotExist) {
-		t.Errorf("the stray blob: %v", err)
+		t.Errorf("the stray blob was not removed: %v", err)
 	}
 	if _, err := os.Stat(filepath.Join(s.Builds(), "kept.json")); err != nil {
 		t.Error(err)
@@ -539,14 +539,15 @@ func TestPruneRemovesOnlyWhatIsNotNeeded(t *testing.T) {
 	}
 	intact(t, s, "v1.37.1 for linux/amd64")
 	if _, err := os.Stat(s.BlobPath(of36)); !errors.Is(err, fs.ErrNotExist) {
-		t.Errorf("the blob of the bundle that was named: %v", err)
+		t.Errorf("the blob of the pruned bundle was not removed: %v", err)
 	}
 	if u, err := s.Unneeded(); err != nil || !u.Empty() {
-		t.Errorf("left are %+v, %v", u, err)
+		t.Errorf("leftovers after pruning: %+v, %v", u, err)
 	}
 }
 
-// Many import and prune at once; each has locks of its own, as processes have.
+// Imports and prunes run concurrently. Each opens its own Store and therefore has its own locks, like a separate
+// process.
 func TestManyAtOnce(t *testing.T) {
 	from := newStore(t)
 	var files [][]byte
@@ -581,7 +582,7 @@ func TestManyAtOnce(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, f := range files { // the last prune may have come before an import of each, but none after it lost anything
+	for _, f := range files { // whatever the interleaving, every bundle must be intact after this
 		if _, err := s.Import(t.Context(), bytes.NewReader(f), nil); err != nil {
 			t.Fatal(err)
 		}
@@ -589,7 +590,7 @@ func TestManyAtOnce(t *testing.T) {
 	intact(t, s, want...)
 }
 
-// What others put into index.json is named, and neither removed nor forgotten.
+// Entries that other tools add to index.json are reported and preserved.
 func TestForeignImages(t *testing.T) {
 	s := newStore(t)
 	addBundle(t, s, "v1.37.1", "linux/amd64")
@@ -619,7 +620,7 @@ func TestForeignImages(t *testing.T) {
 	}
 }
 
-// A store that lost its index is not an empty one.
+// A store with a missing index must not be treated as empty.
 func TestIndexIsLost(t *testing.T) {
 	s := newStore(t)
 	addBundle(t, s, "v1.37.1", "linux/amd64")
@@ -630,15 +631,15 @@ func TestIndexIsLost(t *testing.T) {
 		t.Errorf("verifying: %v", err)
 	}
 	if u, err := s.Unneeded(); err == nil {
-		t.Errorf("not needed are %+v", u)
+		t.Errorf("Unneeded succeeded without an index: %+v", u)
 	}
 	nowhere := newStore(t)
 	if _, err := nowhere.Verify(t.Context(), nil); err == nil {
-		t.Error("a store that is not there verifies")
+		t.Error("Verify succeeded on a nonexistent store")
 	}
 }
 
-// Of several bundles in a file, all appear or none.
+// If a file has several bundles, either all or none are imported.
 func TestImportIsAllOrNothing(t *testing.T) {
 	from := newStore(t)
 	addBundle(t, from, "v1.36.0", "linux/amd64")
@@ -652,12 +653,12 @@ func TestImportIsAllOrNothing(t *testing.T) {
 	})
 	to := newStore(t)
 	if _, err := to.Import(t.Context(), bytes.NewReader(file), nil); err == nil {
-		t.Error("it was imported")
+		t.Error("an incomplete file was imported")
 	}
 	intact(t, to)
 }
 
-// What bundles say of themselves may come from others, and must do nothing to terminals and files.
+// Bundle metadata is untrusted and must not be able to inject terminal escapes or file paths.
 func TestHostileBundles(t *testing.T) {
 	for name, change := range map[string]func(*v1.IndexManifest, *v1.Manifest){
 		"version":  func(i *v1.IndexManifest, _ *v1.Manifest) { i.Annotations[VersionAnnotation] = "../../v1.1.1" },
@@ -730,7 +731,7 @@ func TestHostileBundles(t *testing.T) {
 	}
 }
 
-// A cancelled prune removes nothing, and one that was shown something else neither.
+// Prune removes nothing if it is cancelled, or if a selected bundle has been replaced since Unneeded ran.
 func TestPruneMindsWhatChanged(t *testing.T) {
 	s := newStore(t)
 	addBundle(t, s, "v1.36.0", "linux/amd64")

@@ -10,7 +10,7 @@ import (
 
 const head = "# ours\napiVersion: kubewright.dev/v1alpha1\nkind: Cluster\nname: prod   # to be renamed\n"
 
-// flow has one host a line, and more behind the hosts.
+// flow has one host per line, and another section after the hosts.
 const flow = head + `hosts:
 # control planes
 - {name: m1, address: 10.0.0.11, roles: [control-plane]}   # rack 1
@@ -80,7 +80,7 @@ func TestEdits(t *testing.T) {
 	for _, c := range []struct {
 		name, before string
 		edit         func([]byte) ([]byte, error)
-		old, made    string // made stands in place of old; the rest is as it was
+		old, made    string // made replaces old; the rest must be unchanged
 		wrong        string
 	}{
 		{name: "add a worker", before: flow, edit: add(worker, "m6", "10.0.0.16"), old: "'10.0.0.15'}\n",
@@ -89,32 +89,32 @@ func TestEdits(t *testing.T) {
 			old: "10.0.0.13, roles: [control-plane]}\n",
 			made: "10.0.0.13, roles: [control-plane]}\n- {name: m6, address: 10.0.0.16, roles: [control-plane]}\n" +
 				"- {name: m7, address: 10.0.0.17, roles: [control-plane]}\n"},
-		{name: "add to a block without an end", before: block, edit: add(worker, "m6", "10.0.0.16"),
+		{name: "add to a block without a final newline", before: block, edit: add(worker, "m6", "10.0.0.16"),
 			old:  "10.0.0.15\n    roles: [worker]",
 			made: "10.0.0.15\n    roles: [worker]\n  - name: m6\n    address: 10.0.0.16\n    roles: [worker]\n"},
 		{name: "add a range", before: block, edit: add(plane, "cp[1-2]", "10.0.0.[21-22]"),
 			old:  "    - control-plane\n",
 			made: "    - control-plane\n  - name: \"cp[1-2]\"\n    address: \"10.0.0.[21-22]\"\n    roles: [control-plane]\n"},
-		{name: "add with a role that has nothing to do", before: ranges,
+		{name: "add with an unused role", before: ranges,
 			edit:  add([]v1alpha1.Role{v1alpha1.LoadBalancer}, "lb1", "10.0.3.1"),
 			wrong: "lb1 has the role loadbalancer"},
-		{name: "add behind ranges", before: ranges, edit: add([]v1alpha1.Role{v1alpha1.Worker}, "lb1", "10.0.3.1"),
+		{name: "add after ranges", before: ranges, edit: add([]v1alpha1.Role{v1alpha1.Worker}, "lb1", "10.0.3.1"),
 			old:  "---\n",
 			made: "- name: lb1\n  address: 10.0.3.1\n  roles: [worker]\n---\n"},
-		{name: "lines of Windows", before: strings.ReplaceAll(flow, "\n", "\r\n"), edit: add(worker, "m6", "10.0.0.16"),
+		{name: "Windows line endings", before: strings.ReplaceAll(flow, "\n", "\r\n"), edit: add(worker, "m6", "10.0.0.16"),
 			old: "'10.0.0.15'}\r\n", made: "'10.0.0.15'}\r\n- {name: m6, address: 10.0.0.16, roles: [worker]}\r\n"},
-		{name: "add with an address of IPv6", before: six, edit: add(worker, "m2", "fd00::12"),
+		{name: "add with an IPv6 address", before: six, edit: add(worker, "m2", "fd00::12"),
 			old:  "[control-plane]\n",
 			made: "[control-plane]\n-   name: m2\n    address: \"fd00::12\"\n    roles: [worker]\n"},
-		{name: "add one that is there", before: ranges, edit: add(worker, "worker09", "10.0.0.16"),
+		{name: "add an existing host", before: ranges, edit: add(worker, "worker09", "10.0.0.16"),
 			wrong: "cluster.yaml has a host worker09 already"},
-		{name: "add one twice", before: flow, edit: add(worker, "m6", "10.0.0.16", "m6", "10.0.0.17"),
+		{name: "add a host twice", before: flow, edit: add(worker, "m6", "10.0.0.16", "m6", "10.0.0.17"),
 			wrong: "cluster.yaml has a host m6 already"},
 		{name: "add one control plane", before: flow, edit: add(plane, "m6", "10.0.0.16"),
 			wrong: "cluster.yaml is left as it is, since it would not be valid:"},
 		{name: "add at an address that is taken", before: flow, edit: add(worker, "m6", "10.0.0.11"),
 			wrong: "10.0.0.11"},
-		{name: "add at none", before: flow, edit: add(worker, "m6", "10.0.0.256"), wrong: "is invalid"},
+		{name: "add with an invalid address", before: flow, edit: add(worker, "m6", "10.0.0.256"), wrong: "is invalid"},
 
 		{name: "remove a worker", before: flow, edit: remove("m5"),
 			old: "- {\"name\": \"m5\", roles: [worker], address: '10.0.0.15'}\n"},
@@ -123,7 +123,7 @@ func TestEdits(t *testing.T) {
 			made: "- {name: m2, address: 10.0.0.12, roles: [control-plane]}   # rack 2\n"},
 		{name: "remove all workers", before: flow, edit: remove("m4", "m5"),
 			old: flow[strings.Index(flow, "- {name: m4"):strings.Index(flow, "\n# what follows")]},
-		{name: "remove with the comment of its own", before: block, edit: remove("m4"),
+		{name: "remove a host with its comment", before: block, edit: remove("m4"),
 			old: block[strings.Index(block, "  # 4 CPUs"):strings.Index(block, "  # 8 CPUs")]},
 		{name: "remove the last", before: block, edit: remove("m5"), old: block[strings.Index(block, "  # 8 CPUs"):]},
 		{name: "remove from a range", before: ranges, edit: remove("worker10"),
@@ -141,22 +141,22 @@ func TestEdits(t *testing.T) {
 - name: db[2-3]
   address: 10.0.2.2-10.0.2.3
 `},
-		{name: "leave one of a range", before: ranges, edit: remove("cp1", "cp3"),
+		{name: "keep one host of a range", before: ranges, edit: remove("cp1", "cp3"),
 			old: `"cp[1-3]", address: "10.0.0.[11-13]"`, made: `"cp2", address: "10.0.0.12"`},
 		{name: "remove a whole range", before: ranges, edit: remove("db1", "db2", "db3"),
 			old: ranges[strings.Index(ranges, "- name: db"):strings.Index(ranges, "---")]},
-		{name: "remove one that is not there", before: flow, edit: remove("m9"), wrong: "cluster.yaml has no host m9"},
+		{name: "remove an unknown host", before: flow, edit: remove("m9"), wrong: "cluster.yaml has no host m9"},
 		{name: "remove one control plane", before: flow, edit: remove("m1"), wrong: "an even number"},
 		{name: "remove the last control plane", before: block, edit: remove("m1"),
 			wrong: "m1: no control plane would be left"},
 
 		{name: "replace a host", before: flow, edit: replace("m1", "10.0.0.21", ""), old: "m1, address: 10.0.0.11",
 			made: "m1, address: 10.0.0.21"},
-		{name: "replace by another name", before: flow, edit: replace("m5", "10.0.0.25", "m6"),
+		{name: "replace with another name", before: flow, edit: replace("m5", "10.0.0.25", "m6"),
 			old: `"m5", roles: [worker], address: '10.0.0.15'`, made: `"m6", roles: [worker], address: '10.0.0.25'`},
 		{name: "replace in a block", before: block, edit: replace("m4", "m6.example.com", "m6"),
 			old: "    name: m4\n    address: 10.0.0.14", made: "    name: m6\n    address: m6.example.com"},
-		{name: "replace with an address of IPv6", before: six, edit: replace("m1", "fd00::12", ""), old: "fd00::11",
+		{name: "replace with an IPv6 address", before: six, edit: replace("m1", "fd00::12", ""), old: "fd00::11",
 			made: "\"fd00::12\""},
 		{name: "replace in a range", before: ranges, edit: replace("cp2", "10.0.0.22", "cp4"),
 			old: `- {name: "cp[1-3]", address: "10.0.0.[11-13]", roles: [control-plane]}
@@ -164,14 +164,14 @@ func TestEdits(t *testing.T) {
 - {name: "cp4", address: "10.0.0.22", roles: [control-plane]}
 - {name: "cp3", address: "10.0.0.13", roles: [control-plane]}
 `},
-		{name: "replace by itself", before: flow, edit: replace("m1", "10.0.0.11", "")},
-		{name: "replace where more has to be said", before: ranges, edit: replace("worker09", "10.0.1.19", ""),
+		{name: "replace without a change", before: flow, edit: replace("m1", "10.0.0.11", "")},
+		{name: "replace a host with internalAddresses", before: ranges, edit: replace("worker09", "10.0.1.19", ""),
 			wrong: "worker09 has internalAddresses"},
-		{name: "replace by a name that is taken", before: flow, edit: replace("m1", "10.0.0.21", "m2"),
+		{name: "replace with a name that is taken", before: flow, edit: replace("m1", "10.0.0.21", "m2"),
 			wrong: "cluster.yaml has a host m2 already"},
-		{name: "replace one that is not there", before: flow, edit: replace("m9", "10.0.0.21", ""),
+		{name: "replace an unknown host", before: flow, edit: replace("m9", "10.0.0.21", ""),
 			wrong: "cluster.yaml has no host m9"},
-		{name: "replace by an address that is taken", before: flow, edit: replace("m1", "10.0.0.12", ""),
+		{name: "replace with an address that is taken", before: flow, edit: replace("m1", "10.0.0.12", ""),
 			wrong: "would not be valid"},
 
 		{name: "a list in one line", before: head + "hosts: [{name: m1, address: 10.0.0.11, roles: [control-plane]}]\n",
@@ -185,12 +185,12 @@ func TestEdits(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			if strings.Count(c.before, c.old) != 1 && c.old != "" {
-				t.Fatalf("%q does not stand there once", c.old)
+				t.Fatalf("%q does not occur exactly once", c.old)
 			}
 			got, err := c.edit([]byte(c.before))
 			if c.wrong != "" {
 				if err == nil || !strings.Contains(err.Error(), c.wrong) {
-					t.Errorf("it says %v, want %s", err, c.wrong)
+					t.Errorf("got error %v, want %s", err, c.wrong)
 				}
 				return
 			}
@@ -198,12 +198,12 @@ func TestEdits(t *testing.T) {
 				t.Fatal(err)
 			}
 			if want := strings.Replace(c.before, c.old, c.made, 1); string(got) != want {
-				t.Errorf("it makes\n%s\nwant\n%s", got, want)
+				t.Errorf("got\n%s\nwant\n%s", got, want)
 			}
 		})
 	}
 	_, err := Remove("cluster.yaml", []byte(flow), "m1")
 	if !errors.As(err, &v1alpha1.InvalidError{}) {
-		t.Errorf("what would be invalid is %T", err)
+		t.Errorf("the error for an invalid result has type %T", err)
 	}
 }

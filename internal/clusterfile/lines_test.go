@@ -20,7 +20,7 @@ func edits() map[string]func([]byte) ([]byte, error) {
 	}
 }
 
-// However a file was saved, it gets the same change, and is saved as it was.
+// An edit gives the same result for every encoding and line ending, and preserves both.
 func TestEditsKeepHowAFileWasSaved(t *testing.T) {
 	windows := strings.NewReplacer("\n", "\r\n").Replace
 	inUTF16 := func(order unicode.Endianness) func(string) string {
@@ -33,7 +33,7 @@ func TestEditsKeepHowAFileWasSaved(t *testing.T) {
 		}
 	}
 	for form, save := range map[string]func(string) string{
-		"Windows line ends": windows, "carriage returns": strings.NewReplacer("\n", "\r").Replace,
+		"Windows line endings": windows, "carriage returns": strings.NewReplacer("\n", "\r").Replace,
 		"byte order mark": func(s string) string { return "\ufeff" + s },
 		"UTF-16 LE":       inUTF16(unicode.LittleEndian), "UTF-16 BE": inUTF16(unicode.BigEndian),
 	} {
@@ -45,7 +45,7 @@ func TestEditsKeepHowAFileWasSaved(t *testing.T) {
 					t.Fatalf("%s: %v\n%s", name, err, want)
 				}
 				if got, err := edit([]byte(save(text))); err != nil || string(got) != save(string(want)) {
-					t.Errorf("%s, %s: %v, and it makes\n%q", form, name, err, got)
+					t.Errorf("%s, %s: %v; got\n%q", form, name, err, got)
 				}
 			}
 		}

@@ -8,7 +8,7 @@ import (
 const oneHost = head + "hosts:\n- {name: m1, address: 10.0.0.11, roles: [control-plane]}\n"
 
 func TestSet(t *testing.T) {
-	// What is within « and » comes, what is within ‹ and › goes.
+	// Set is expected to add the text between « and », and to remove the text between ‹ and ›.
 	without := func(text, from, to string) string {
 		before, rest, _ := strings.Cut(text, from)
 		_, rest, _ = strings.Cut(rest, to)
@@ -39,7 +39,7 @@ func TestSet(t *testing.T) {
 			got, err := Set("cluster.yaml", []byte(without(text, "«", "»")), "certificates.serviceAccounts.generation",
 				12)
 			if want := without(text, "‹", "›"); err != nil || string(got) != want {
-				t.Errorf("%v, and it makes\n%q\nwant\n%q", err, got, want)
+				t.Errorf("%v; got\n%q\nwant\n%q", err, got, want)
 			}
 		}
 	}

@@ -9,7 +9,7 @@ import (
 	"github.com/kubewright/kubewright/api/v1alpha1"
 )
 
-// What is printed of a valid file is a valid file that says the same.
+// The completed form of a valid file is itself valid and equivalent.
 func TestComplete(t *testing.T) {
 	files, _ := filepath.Glob("../../api/v1alpha1/testdata/*.yaml")
 	examples, _ := filepath.Glob("../../docs/examples/*.yaml")
@@ -33,7 +33,7 @@ func TestComplete(t *testing.T) {
 		if c, err = v1alpha1.Parse("printed", []byte(text)); err != nil {
 			t.Errorf("%s: %v", file, err)
 		} else if again, err := Complete(c); err != nil || again != text {
-			t.Errorf("%s: %v; it becomes\n%s\nand then\n%s", file, err, text, again)
+			t.Errorf("%s: %v; the first pass produced\n%s\nand the second\n%s", file, err, text, again)
 		}
 	}
 	if valid < 3 {

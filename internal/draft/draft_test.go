@@ -45,7 +45,7 @@ func TestFile(t *testing.T) {
 	}
 }
 
-// sameFile compares a file with testdata/NAME.golden.yaml.
+// sameFile compares the generated file with testdata/NAME.golden.yaml.
 func sameFile(t *testing.T, name string, in Input) {
 	t.Helper()
 	got, err := File(in)
@@ -60,14 +60,14 @@ func sameFile(t *testing.T, name string, in Input) {
 	}
 	want, err := os.ReadFile(file)
 	if err != nil || got != string(want) {
-		t.Errorf("%v; it is\n%s", err, got)
+		t.Errorf("%v; got\n%s", err, got)
 	}
 	if _, err := v1alpha1.Parse(file, []byte(got)); err != nil {
 		t.Error(err)
 	}
 }
 
-// Whoever takes the # away from all fields of a full file says what was so anyway.
+// Uncommenting all fields of a full file does not change its meaning.
 func TestFullIsValid(t *testing.T) {
 	full, err := File(Input{Name: "prod", Hosts: hosts(5), Full: true})
 	if err != nil {
@@ -78,7 +78,8 @@ func TestFullIsValid(t *testing.T) {
 		t.Fatal(err)
 	}
 	head, rest, _ := strings.Cut(full, "\n\n")
-	// A number or a list that nothing is said of has no value to write that would be taken: it is left empty there.
+	// An empty placeholder for an unset list, map or string would not pass validation, so leave those fields without a
+	// value.
 	rest = regexp.MustCompile(`(?m)^#( *)([A-Za-z0-9]+:)( (\[\]|\{\}|"")$)?`).ReplaceAllString(rest, "$1$2")
 	c, err := v1alpha1.Parse("cluster.yaml", []byte(head+"\n"+rest))
 	if err != nil {
@@ -90,7 +91,7 @@ func TestFullIsValid(t *testing.T) {
 	}
 	if c.Network.Plugin != want.Network.Plugin || c.Etcd.Quota != want.Etcd.Quota ||
 		c.HostPreparation.OpenFiles != want.HostPreparation.OpenFiles {
-		t.Errorf("it says %+v; the short one %+v", c, want)
+		t.Errorf("the full file parses as %+v; the short one as %+v", c, want)
 	}
 }
 
@@ -100,16 +101,16 @@ func TestFileRefuses(t *testing.T) {
 		t.Errorf("more control planes than hosts: %v", err)
 	}
 	if _, err := File(Input{Name: "prod"}); err == nil {
-		t.Error("a cluster without hosts is drafted")
+		t.Error("File accepted a cluster without hosts")
 	}
 	var invalid v1alpha1.InvalidError
 	for what, in := range map[string]Input{
-		"a name that is none": {Name: "My cluster", Hosts: hosts(3)},
-		"an address twice": {Name: "prod", Hosts: []Host{{Name: "a", Address: "10.0.0.1"},
+		"invalid cluster name": {Name: "My cluster", Hosts: hosts(3)},
+		"duplicate address": {Name: "prod", Hosts: []Host{{Name: "a", Address: "10.0.0.1"},
 			{Name: "b", Address: "10.0.0.1"}}},
-		"two control planes":   {Name: "prod", Hosts: hosts(4), ControlPlanes: 2},
-		"YAML in an address":   {Name: "prod", Hosts: []Host{{Name: "a", Address: "10.0.0.1, roles: [x]"}}},
-		"a name of a host, no": {Name: "prod", Hosts: []Host{{Name: "A b", Address: "10.0.0.1"}}},
+		"two control planes": {Name: "prod", Hosts: hosts(4), ControlPlanes: 2},
+		"YAML in an address": {Name: "prod", Hosts: []Host{{Name: "a", Address: "10.0.0.1, roles: [x]"}}},
+		"invalid host name":  {Name: "prod", Hosts: []Host{{Name: "A b", Address: "10.0.0.1"}}},
 	} {
 		if got, err := File(in); !errors.As(err, &invalid) {
 			t.Errorf("%s: %v\n%s", what, err, got)

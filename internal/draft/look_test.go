@@ -10,7 +10,7 @@ import (
 	"github.com/kubewright/kubewright/internal/facts"
 )
 
-// found is a host that was looked at, its first address the one that it has in the file, if that is one.
+// inspectedHost returns a host with gathered facts. If address is an IP address, it is also the host's first address.
 func found(address, hostname string, change func(*facts.Host)) Host {
 	f := &facts.Host{Hostname: hostname, OS: facts.OS{Name: "Debian GNU/Linux 12 (bookworm)"}, Kernel: "6.1.0-18-amd64",
 		Arch: "amd64", CPUs: 4, Memory: 16 << 30}
@@ -61,7 +61,7 @@ func TestLookedAt(t *testing.T) {
 	}
 }
 
-// What hosts call themselves makes no invalid file.
+// Duplicate or invalid host names of machines do not produce an invalid file.
 func TestNamed(t *testing.T) {
 	for _, c := range []struct{ hostnames, want string }{
 		{"a b c", "a b c"},
@@ -80,12 +80,12 @@ func TestNamed(t *testing.T) {
 			got = append(got, h.Name)
 		}
 		if strings.Join(got, " ") != c.want {
-			t.Errorf("%s are called %v; want %s", c.hostnames, got, c.want)
+			t.Errorf("host names %s resulted in %v; want %s", c.hostnames, got, c.want)
 		}
 	}
 }
 
-// Hosts keep their order but for those that are too small to come first.
+// Hosts keep their order, except that hosts that are too small move to the end.
 func TestArranged(t *testing.T) {
 	list := []Host{found("10.0.0.11", "a", small), {Address: "10.0.0.12", Unreachable: "no route to host"},
 		found("10.0.0.13", "c", nil), found("10.0.0.14", "d", small), found("10.0.0.15", "e", nil)}
@@ -100,11 +100,11 @@ func TestArranged(t *testing.T) {
 	}
 	list[4].Name = "worker"
 	if got := order(arranged(list)); got != "12345" {
-		t.Errorf("hosts that somebody named are in the order %s", got)
+		t.Errorf("explicitly named hosts were reordered to %s", got)
 	}
 }
 
-// A file of what was found is the one that it would be without, but for names, order, and how others reach hosts.
+// Inspecting hosts affects only their names, order and internal addresses in the generated file.
 func TestLookingChangesNothingElse(t *testing.T) {
 	var looked []Host
 	for _, h := range hosts(5) {
@@ -126,6 +126,6 @@ func TestLookingChangesNothingElse(t *testing.T) {
 		return a.Name == b.Name && a.Address == b.Address && slices.Equal(a.InternalAddresses, b.InternalAddresses) &&
 			slices.Equal(a.Roles, b.Roles)
 	}) {
-		t.Errorf("hosts are\n%+v\nand were\n%+v", b.Hosts, a.Hosts)
+		t.Errorf("with inspection, hosts are\n%+v\nwithout it\n%+v", b.Hosts, a.Hosts)
 	}
 }

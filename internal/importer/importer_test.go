@@ -18,14 +18,14 @@ import (
 	"github.com/kubewright/kubewright/api/v1alpha1"
 )
 
-var update = flag.Bool("update", false, "rewrite the files that tests compare with")
+var update = flag.Bool("update", false, "regenerate the golden files")
 
 func input(text string) Input {
 	return Input{File: "source", Content: []byte(text), Beside: fstest.MapFS{}, Output: "cluster.yaml",
 		Versions: []string{"v1.37.3", "v1.37.1", "v1.36.4"}}
 }
 
-// samples are the sources in testdata, by directory.
+// samples returns the sample sources in testdata, by directory.
 func samples(t testing.TB) map[string]Input {
 	all := map[string]Input{}
 	for dir, file := range map[string]string{"rke": "cluster.yml", "rke-minimal": "cluster.yml",
@@ -56,7 +56,7 @@ func convert(t *testing.T, in Input) *Report {
 	return r
 }
 
-// shown is all that a user may get to see.
+// shown returns everything in a report that a user could see.
 func shown(t *testing.T, r *Report) string {
 	t.Helper()
 	all, err := json.Marshal(r)
@@ -152,7 +152,7 @@ func TestRefusals(t *testing.T) {
 	}
 }
 
-// What only the user knows stays a problem of the file, and nothing is made up for it.
+// Information that only the user has is reported as a problem in the cluster file and is never guessed.
 func TestIncompleteSources(t *testing.T) {
 	const kubeadm, planes = "apiVersion: kubeadm.k8s.io/v1beta3\nkind: InitConfiguration\n", "[kube_control_plane]\n"
 	for _, c := range []struct{ text, field string }{
@@ -163,13 +163,14 @@ func TestIncompleteSources(t *testing.T) {
 		{planes + "a kube_service_addresses=10.0.0.0/11", "network.serviceRanges[0]"},
 	} {
 		if r := convert(t, input(c.text)); len(r.Problems) != 1 || r.Problems[0].Field != c.field {
-			t.Errorf("%s\nhas the problems %v; want one of %s", c.text, r.Problems, c.field)
+			t.Errorf("%s\nhas the problems %v; want exactly one, in %s", c.text, r.Problems, c.field)
 		}
 	}
 }
 
 func TestPrecedenceOfVariables(t *testing.T) {
-	// From the weakest to the strongest. A file name stands for a file; anything else is added to the inventory.
+	// The layers go from lowest to highest precedence. A file name creates that file; anything else is added to the
+	// inventory.
 	layers := []string{"[all:vars]\n", "[kube_node:vars]\n", "[a:vars]\n", "[b:vars]\n", "group_vars/all/1.yml",
 		"group_vars/all/2/x", "group_vars/k8s_cluster.yaml", "group_vars/kube_node.json", "group_vars/a",
 		"[a]\nh.example ", "host_vars/h.example"}
@@ -183,7 +184,7 @@ func TestPrecedenceOfVariables(t *testing.T) {
 		in := input(text)
 		in.Beside = files
 		if r := convert(t, in); !strings.Contains(r.Content, fmt.Sprintf("{user: u%d}", i)) {
-			t.Errorf("%q does not win:\n%s", layer, r.Content)
+			t.Errorf("%q does not take precedence:\n%s", layer, r.Content)
 		}
 	}
 }
@@ -231,7 +232,8 @@ func TestRanges(t *testing.T) {
 	}
 }
 
-// Validation would name a misspelled field as the user's mistake; field.child panics instead. Here each rule runs.
+// A misspelled field in a rule table makes field.child panic, rather than being reported as the user's mistake. This
+// test runs every rule to catch that.
 func TestTablesNameFieldsThatExist(t *testing.T) {
 	for _, value := range []string{"true", "false", "6"} {
 		c := &conversion{file: &field{typ: reflect.TypeFor[v1alpha1.Cluster]()}}

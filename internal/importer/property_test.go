@@ -14,7 +14,7 @@ import (
 	"github.com/kubewright/kubewright/api/v1alpha1"
 )
 
-// documents reads YAML without the importer's reader.
+// documents parses YAML independently of the importer's reader.
 func documents(content []byte) (docs []*yaml.Node) {
 	for decoder := yaml.NewDecoder(bytes.NewReader(content)); ; {
 		var doc yaml.Node
@@ -25,7 +25,8 @@ func documents(content []byte) (docs []*yaml.Node) {
 	}
 }
 
-// walk visits a value and all within it, with the path and the line of its key. It follows no aliases or merges.
+// walk visits a value and all its descendants, with the path and line of each key. It does not follow aliases or merge
+// keys.
 func walk(y *yaml.Node, path string, line int, visit func(y *yaml.Node, path string, line int)) {
 	visit(y, path, line)
 	for i, k := range y.Content {
@@ -42,7 +43,8 @@ func within(path, outer string) bool {
 	return ok && (rest == "" || rest[0] == '.' || rest[0] == '[')
 }
 
-// keysAt are the entries for a leaf: its own, those of its parts, or that of a secret or a flag around it.
+// keysAt returns the report entries that cover a leaf value: its own, those of its parts, or the entry of an enclosing
+// secret or flag.
 func keysAt(r *Report, file, path string, line int) []Key {
 	flag := strings.TrimSuffix(strings.TrimSuffix(path, ".name"), ".value")
 	return slices.DeleteFunc(slices.Clone(r.Keys), func(k Key) bool {
@@ -53,7 +55,8 @@ func keysAt(r *Report, file, path string, line int) []Key {
 	})
 }
 
-// checkReport holds what is true of every report: a key has a reason, or fields that the cluster file has.
+// checkReport checks the invariants of every report: each key has either a reason or fields that exist in the cluster
+// file.
 func checkReport(t *testing.T, r *Report) {
 	t.Helper()
 	docs, has := documents([]byte(r.Content)), map[string]bool{}
@@ -69,11 +72,11 @@ func checkReport(t *testing.T, r *Report) {
 		}
 	}
 	if _, err := v1alpha1.Parse("", []byte(r.Content)); err != nil && len(r.Problems) == 0 {
-		t.Errorf("no problem is reported, and: %v", err)
+		t.Errorf("the report has no problems, but the cluster file is invalid: %v", err)
 	}
 }
 
-// mutations changes each value of each YAML file of the samples in turn, converts, and lets check look at the result.
+// mutations changes each value in each YAML sample in turn, converts the sample and passes the result to check.
 func mutations(t *testing.T, change func(y *yaml.Node) bool, check func(r *Report, path string, keys []Key)) {
 	for _, in := range samples(t) {
 		files := fstest.MapFS{}
@@ -149,7 +152,8 @@ func replaceBy(text string) func(*yaml.Node) bool {
 	}
 }
 
-// Wherever a key is added, the report has it, and calls it carried over just if the cluster file has it.
+// A key that is added anywhere appears in the report, and is reported as carried over exactly if it is in the cluster
+// file.
 func TestEveryKeyIsCarriedOrNamed(t *testing.T) {
 	seen := map[bool]int{}
 	check := func(r *Report, path string, keys []Key) {
@@ -169,7 +173,7 @@ func TestEveryKeyIsCarriedOrNamed(t *testing.T) {
 	}
 }
 
-// The texts take turns, as one function withholds them all.
+// Each position is tested with only one of the texts, because the same function withholds all of them.
 func TestSecretsAndTemplatesGoNowhere(t *testing.T) {
 	texts := []string{"https://me:canary@example.com", "-----BEGIN PRIVATE KEY-----\ncanary",
 		"{{ canary }}", "${canary}"}
@@ -195,7 +199,7 @@ func TestTextStaysText(t *testing.T) {
 	in := input(fmt.Sprintf("nodes: []\n%q: 1\n", text))
 	in.File = text
 	if r := convert(t, in); strings.Contains(settings(r), "injected") || strings.Contains(r.Summary(), "\x1b") {
-		t.Errorf("as a key and a file's name:\n%s", r.Content)
+		t.Errorf("with the text as a key and as the file name:\n%s", r.Content)
 	}
 }
 
@@ -213,9 +217,10 @@ func FuzzConvert(f *testing.F) {
 		}
 		checkReport(t, r)
 		if again := convert(t, input(string(content))); again.Content != r.Content {
-			t.Errorf("the second time it is\n%s\nand not\n%s", again.Content, r.Content)
+			t.Errorf("the second conversion produced\n%s\ninstead of\n%s", again.Content, r.Content)
 		}
-		// The reader changes other characters, and the report cuts long keys.
+		// Skip input whose keys may not match literally: the reader normalizes other characters, and the report
+		// shortens long keys.
 		if bytes.ContainsFunc(content, func(r rune) bool { return r != '\n' && (r < ' ' || r > '~' || r == '`') }) ||
 			isINI(string(content)) {
 			return

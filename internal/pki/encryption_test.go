@@ -10,7 +10,7 @@ import (
 	"sigs.k8s.io/yaml"
 )
 
-// What API servers get is what their own types take, wildcards too.
+// The generated configuration must parse with the API server's own types, including wildcards.
 func TestNewEncryption(t *testing.T) {
 	secrets := map[string]bool{}
 	for _, provider := range []string{"secretbox", "aesgcm", "aescbc"} {
@@ -26,7 +26,7 @@ func TestNewEncryption(t *testing.T) {
 		if c.APIVersion != "apiserver.config.k8s.io/v1" || c.Kind != "EncryptionConfiguration" ||
 			len(c.Resources) != 1 || !slices.Equal(c.Resources[0].Resources, resources) ||
 			len(c.Resources[0].Providers) != 2 {
-			t.Fatalf("%s: it is %+v", provider, c)
+			t.Fatalf("%s: got %+v", provider, c)
 		}
 		first, second := c.Resources[0].Providers[0], c.Resources[0].Providers[1]
 		var keys []apiserver.Key
@@ -43,16 +43,16 @@ func TestNewEncryption(t *testing.T) {
 		}
 		if b, err := base64.StdEncoding.DecodeString(keys[0].Secret); err != nil || len(b) != 32 ||
 			secrets[keys[0].Secret] {
-			t.Errorf("%s: the key has %d bytes, or is that of another (%v)", provider, len(b), err)
+			t.Errorf("%s: the key has %d bytes or is a duplicate (%v)", provider, len(b), err)
 		}
 		secrets[keys[0].Secret] = true
 		if p, r, err := Encryption(content); p != provider || !slices.Equal(r, resources) || err != nil {
-			t.Errorf("%s: it is read as %s, %q, %v", provider, p, r, err)
+			t.Errorf("%s: Encryption returned %s, %q, %v", provider, p, r, err)
 		}
 	}
 }
 
-// What others wrote is understood, too, and no key is ever told.
+// Encryption also parses configurations from other sources, and its errors never contain a key.
 func TestEncryption(t *testing.T) {
 	const begin, secretbox = "apiVersion: apiserver.config.k8s.io/v1\nkind: EncryptionConfiguration\n",
 		"  providers:\n  - secretbox:\n      keys:\n      - name: key1\n        secret: tiger\n  - identity: {}\n"
@@ -61,11 +61,11 @@ func TestEncryption(t *testing.T) {
 		resources               []string
 		says                    string
 	}{
-		{"the first release's", begin + "resources:\n- resources:\n  - secrets\n  - configmaps\n" + secretbox,
+		{"written by the first release", begin + "resources:\n- resources:\n  - secrets\n  - configmaps\n" + secretbox,
 			"secretbox", []string{"secrets", "configmaps"}, ""},
-		{"the first release's with a wildcard", begin + "resources:\n- resources:\n  - *.*\n" + secretbox, "", nil,
+		{"written by the first release, with a wildcard", begin + "resources:\n- resources:\n  - *.*\n" + secretbox, "", nil,
 			"no EncryptionConfiguration"},
-		{"a service for keys", begin + "resources:\n- resources: [secrets]\n  providers: [{kms: {name: vault}}, " +
+		{"KMS provider", begin + "resources:\n- resources: [secrets]\n  providers: [{kms: {name: vault}}, " +
 			"{identity: {}}]\n", "kms", []string{"secrets"}, ""},
 		{"several", begin + "resources:\n- resources: [secrets]\n" + secretbox +
 			"- resources: [events]\n  providers: [{identity: {}}]\n", "several", []string{"secrets", "events"}, ""},
@@ -75,10 +75,10 @@ func TestEncryption(t *testing.T) {
 	} {
 		provider, resources, err := Encryption([]byte(c.content))
 		if provider != c.provider || !slices.Equal(resources, c.resources) || (err == nil) != (c.says == "") {
-			t.Errorf("%s: it is %q, %q, %v", c.name, provider, resources, err)
+			t.Errorf("%s: got %q, %q, %v", c.name, provider, resources, err)
 		}
 		if err != nil && (!strings.Contains(err.Error(), c.says) || strings.Contains(err.Error(), "tiger")) {
-			t.Errorf("%s: it says %v", c.name, err)
+			t.Errorf("%s: got error %v", c.name, err)
 		}
 	}
 }

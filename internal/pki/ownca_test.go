@@ -12,7 +12,7 @@ import (
 	"time"
 )
 
-// companyCA is a CA that a root has signed, with that behind it.
+// companyCA returns an intermediate CA, whose certificate file also contains the root, and the root CA that signed it.
 func companyCA(t *testing.T, change func(*x509.Certificate)) (own, root KeyPair) {
 	t.Helper()
 	root, errRoot := NewCA("root", ECDSAP256, time.Hour, time.Now())
@@ -48,7 +48,7 @@ func TestCheckOwnCA(t *testing.T) {
 		"passphrase":      {Certificate: good.Certificate, Key: encode("ENCRYPTED PRIVATE KEY", []byte("x"))},
 	} {
 		if got := fmt.Sprint(CheckOwnCA(pair.Certificate, pair.Key)); !strings.Contains(got, says) {
-			t.Errorf("it says %q; want %q", got, says)
+			t.Errorf("got %q; want %q", got, says)
 		}
 	}
 }
@@ -60,13 +60,13 @@ func TestAdoptTrustsNoRoot(t *testing.T) {
 		!SignedByFirst(adopted.Certificate, adopted.Certificate) ||
 		KeyID(adopted.Certificate) != KeyID(own.Certificate) ||
 		!slices.Equal(Digests(adopted.Chain), Digests(own.Certificate)[:1]) {
-		t.Fatalf("%v: it trusts\n%s and sends\n%s", err, adopted.Certificate, adopted.Chain)
+		t.Fatalf("%v: the trust anchor is\n%s and the chain is\n%s", err, adopted.Certificate, adopted.Chain)
 	}
 	for name, c := range map[string]struct {
 		by      KeyPair
 		in      time.Duration
 		bridges bool
-	}{"adopted": {adopted, 0, true}, "may sign no CA": {own, 0, false}, "expired": {adopted, 2 * time.Hour, false}} {
+	}{"adopted": {adopted, 0, true}, "may not sign CAs": {own, 0, false}, "expired": {adopted, 2 * time.Hour, false}} {
 		cross, err := CrossSign(c.by, root.Certificate, time.Now().Add(c.in))
 		if err != nil || (cross != nil) != c.bridges {
 			t.Errorf("%s: %v, %s", name, err, cross)

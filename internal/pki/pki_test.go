@@ -72,17 +72,17 @@ func apiServer() Request {
 	}
 }
 
-// TestCA compares with what kubeadm v1.37.1 makes.
+// TestCA compares a generated CA with one created by kubeadm v1.37.1.
 func TestCA(t *testing.T) {
 	ca := testCA(t, "etcd-ca", 10*year, now)
 	c := parsed(t, ca.Certificate)
 	switch {
 	case c.Subject.String() != "CN=etcd-ca", !slices.Equal(c.DNSNames, []string{"etcd-ca"}):
-		t.Errorf("it is called %s, %q", c.Subject, c.DNSNames)
+		t.Errorf("unexpected subject or DNS names: %s, %q", c.Subject, c.DNSNames)
 	case !c.IsCA, !c.BasicConstraintsValid,
 		c.KeyUsage != x509.KeyUsageKeyEncipherment|x509.KeyUsageDigitalSignature|x509.KeyUsageCertSign,
 		len(c.ExtKeyUsage) > 0:
-		t.Errorf("it is for %v %v", c.KeyUsage, c.ExtKeyUsage)
+		t.Errorf("unexpected key usages: %v %v", c.KeyUsage, c.ExtKeyUsage)
 	case !c.NotBefore.Equal(now.Add(-early)), !c.NotAfter.Equal(now.Add(10 * year)):
 		t.Errorf("it is valid from %v to %v", c.NotBefore, c.NotAfter)
 	}
@@ -96,13 +96,13 @@ func TestCA(t *testing.T) {
 		certificate, key []byte
 		want             string
 	}{
-		"right":              {ca.Certificate, ca.Key, ""},
-		"key of another":     {ca.Certificate, other.Key, "does not belong"},
-		"none":               {leaf, leafKey, "not that of a CA"},
-		"no certificate":     {nil, ca.Key, "no certificate"},
-		"no key":             {ca.Certificate, nil, "no private key"},
-		"half a key":         {ca.Certificate, encode(ecKeyBlock, []byte("x")), "damaged"},
-		"half a certificate": {encode(certificateBlock, []byte("x")), ca.Key, "cannot be read"},
+		"right":               {ca.Certificate, ca.Key, ""},
+		"key of another CA":   {ca.Certificate, other.Key, "does not belong"},
+		"none":                {leaf, leafKey, "not that of a CA"},
+		"no certificate":      {nil, ca.Key, "no certificate"},
+		"no key":              {ca.Certificate, nil, "no private key"},
+		"corrupt key":         {ca.Certificate, encode(ecKeyBlock, []byte("x")), "damaged"},
+		"corrupt certificate": {encode(certificateBlock, []byte("x")), ca.Key, "cannot be read"},
 	} {
 		_, err := ParseCA(c.certificate, c.key)
 		if (err == nil) != (c.want == "") || err != nil && !strings.Contains(err.Error(), c.want) {
@@ -111,7 +111,7 @@ func TestCA(t *testing.T) {
 	}
 	if !Same(ca.Certificate, append([]byte("a comment\n"), ca.Certificate...)) ||
 		Same(ca.Certificate, other.Certificate) || Same(nil, nil) {
-		t.Error("certificates are told apart by something else than themselves")
+		t.Error("Same does not compare exactly the certificates")
 	}
 	if f := Fingerprint(ca.Certificate); len(f) != 23 || f == Fingerprint(other.Certificate) ||
 		Fingerprint(nil) != "unreadable" {
@@ -119,7 +119,8 @@ func TestCA(t *testing.T) {
 	}
 }
 
-// What kubeadm's own test has (cmd/kubeadm/app/util/pubkeypin of Kubernetes v1.37), and two certificates in one text.
+// TestPins uses the test vector of kubeadm (cmd/kubeadm/app/util/pubkeypin, Kubernetes v1.37), followed by a second
+// certificate.
 func TestPins(t *testing.T) {
 	const certificate, want = `-----BEGIN CERTIFICATE-----
 MIIDRDCCAiygAwIBAgIJAJgVaCXvC6HkMA0GCSqGSIb3DQEBBQUAMB8xHTAbBgNV
@@ -148,7 +149,7 @@ aH+sfuxT8xeTPb3kjzF9eJTlnEquUDLM
 		t.Errorf("%q, %v", got, err)
 	}
 	if got, err := Pins(nil); err == nil {
-		t.Errorf("of nothing: %q", got)
+		t.Errorf("Pins(nil) succeeded with %q", got)
 	}
 }
 
@@ -168,7 +169,7 @@ func TestSign(t *testing.T) {
 		}
 		switch {
 		case c.Subject.String() != "CN=kube-apiserver,O=g":
-			t.Errorf("it is for %s", c.Subject)
+			t.Errorf("unexpected subject %s", c.Subject)
 		case !slices.Equal(c.DNSNames, []string{"api.prod.internal", "cp1", "kubernetes"}):
 			t.Errorf("its names are %q", c.DNSNames)
 		case len(c.IPAddresses) != 2, !c.IPAddresses[0].Equal(net.ParseIP("10.96.0.1")),
@@ -177,14 +178,14 @@ func TestSign(t *testing.T) {
 		case c.KeyUsage != x509.KeyUsageKeyEncipherment|x509.KeyUsageDigitalSignature,
 			!slices.Equal(c.ExtKeyUsage, []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth}),
 			c.IsCA:
-			t.Errorf("it is for %v %v", c.KeyUsage, c.ExtKeyUsage)
+			t.Errorf("unexpected key usages: %v %v", c.KeyUsage, c.ExtKeyUsage)
 		case !c.NotBefore.Equal(now.Add(-early)), !c.NotAfter.Equal(now.Add(year)):
 			t.Errorf("it is valid from %v to %v", c.NotBefore, c.NotAfter)
 		case c.SerialNumber.BitLen() < 64, c.SerialNumber.BitLen() > 128:
-			t.Errorf("its number is %v", c.SerialNumber)
+			t.Errorf("unexpected serial number %v", c.SerialNumber)
 		}
 		if why := Problem(text, key, ca.Certificate, r, now); why != "" {
-			t.Errorf("what was signed is not what was asked for: %s", why)
+			t.Errorf("the signed certificate does not match the request: %s", why)
 		}
 		public, err := PublicKeyOf(key)
 		if err != nil {
@@ -197,11 +198,11 @@ func TestSign(t *testing.T) {
 	long := apiServer()
 	long.Validity = 20 * year
 	if c := parsed(t, signed(t, ca, long, newKey(t, ECDSAP256), now)); !c.NotAfter.Equal(now.Add(10 * year)) {
-		t.Errorf("it outlives its CA: %v", c.NotAfter)
+		t.Errorf("the certificate outlives its CA: %v", c.NotAfter)
 	}
 }
 
-// TestSignTakesTheKeyAlone has the request ask for more than it shall have.
+// TestSignTakesTheKeyAlone signs a request that asks for extra names and privileges, which must be ignored.
 func TestSignTakesTheKeyAlone(t *testing.T) {
 	ca := testCA(t, "kubernetes", 10*year, now)
 	key, err := parseKey(newKey(t, ECDSAP256))
@@ -211,7 +212,7 @@ func TestSignTakesTheKeyAlone(t *testing.T) {
 	der, err := x509.CreateCertificateRequest(rand.Reader, &x509.CertificateRequest{
 		Subject:  pkix.Name{CommonName: "admin", Organization: []string{"system:masters"}},
 		DNSNames: []string{"evil"},
-		// a CA
+		// basic constraints with CA set to true
 		ExtraExtensions: []pkix.Extension{{Id: []int{2, 5, 29, 19}, Critical: true, Value: []byte{0x30, 3, 1, 1,
 			0xff}}},
 	}, key)
@@ -224,7 +225,7 @@ func TestSignTakesTheKeyAlone(t *testing.T) {
 	}
 	if c := parsed(t, text); c.Subject.String() != "CN=kube-apiserver" || slices.Contains(c.DNSNames, "evil") ||
 		c.IsCA {
-		t.Errorf("it says %s %q, CA: %v", c.Subject, c.DNSNames, c.IsCA)
+		t.Errorf("the certificate has subject %s, names %q, CA: %v", c.Subject, c.DNSNames, c.IsCA)
 	}
 }
 
@@ -248,13 +249,13 @@ func TestSignRefuses(t *testing.T) {
 		"a forged signature": {apiServer(), encode(requestBlock, forged), now, "did not prove"},
 		"another algorithm": {apiServer(), request(t, newKey(t, ECDSAP384)), now,
 			"is of ECDSA-P384, not of ECDSA-P256"},
-		"no request":    {apiServer(), []byte("x"), now, "none in PEM form"},
-		"a certificate": {apiServer(), ca.Certificate, now, "none in PEM form"},
-		"a damaged one": {apiServer(), encode(requestBlock, block.Bytes[:20]), now, "cannot be read"},
-		"no name":       {with(func(r *Request) { r.CommonName = "" }), good, now, "needs a common name"},
-		"no use":        {with(func(r *Request) { r.Server = false }), good, now, "neither"},
-		"no time":       {with(func(r *Request) { r.Validity = 0 }), good, now, "not be valid"},
-		"too late":      {apiServer(), good, now.Add(2 * year), "expired on 2027-03-01"},
+		"no request":        {apiServer(), []byte("x"), now, "none in PEM form"},
+		"a certificate":     {apiServer(), ca.Certificate, now, "none in PEM form"},
+		"a corrupt request": {apiServer(), encode(requestBlock, block.Bytes[:20]), now, "cannot be read"},
+		"no name":           {with(func(r *Request) { r.CommonName = "" }), good, now, "needs a common name"},
+		"no usage":          {with(func(r *Request) { r.Server = false }), good, now, "neither"},
+		"no validity":       {with(func(r *Request) { r.Validity = 0 }), good, now, "not be valid"},
+		"expired CA":        {apiServer(), good, now.Add(2 * year), "expired on 2027-03-01"},
 	} {
 		if _, err := Sign(ca, c.r, c.request, c.at); err == nil || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: %v, want %q", name, err, c.want)
@@ -262,7 +263,7 @@ func TestSignRefuses(t *testing.T) {
 	}
 	unfit := KeyPair{Certificate: ca.Certificate, Key: newKey(t, ECDSAP256)}
 	if _, err := Sign(unfit, apiServer(), good, now); err == nil {
-		t.Error("a CA signs with a key that is not its")
+		t.Error("Sign accepted a CA with a mismatched key")
 	}
 }
 
@@ -284,10 +285,10 @@ func TestProblem(t *testing.T) {
 		"fine":             {fine, key, ca.Certificate, now, ""},
 		"one of two CAs":   {fine, key, slices.Concat(other.Certificate, ca.Certificate), now, ""},
 		"two thirds later": {fine, key, ca.Certificate, now.Add(year*2/3 - time.Hour), ""},
-		"near its end": {fine, key, ca.Certificate, now.Add(year*2/3 + time.Hour),
+		"close to expiry": {fine, key, ca.Certificate, now.Add(year*2/3 + time.Hour),
 			"it expires on 2027-03-01, and less than a third of its time is left"},
-		"past its end": {fine, key, ca.Certificate, now.Add(2 * year), "it expired on 2027-03-01"},
-		"before its beginning": {fine, key, ca.Certificate, now.Add(-time.Hour),
+		"already expired": {fine, key, ca.Certificate, now.Add(2 * year), "it expired on 2027-03-01"},
+		"not yet valid": {fine, key, ca.Certificate, now.Add(-time.Hour),
 			"it is not valid before 2026-03-01 11:55 UTC; is the machine's clock right?"},
 		"another key":    {fine, another, ca.Certificate, now, "its key is another's"},
 		"another CA":     {fine, key, other.Certificate, now, "it is of another CA"},
@@ -303,7 +304,7 @@ func TestProblem(t *testing.T) {
 			r.DNSNames = []string{"kubernetes", "cp1", "old.internal"}
 			r.Addresses = r.Addresses[:1]
 		}), key, ca.Certificate, now, "it lacks api.prod.internal, fd00::1, and it also says old.internal"},
-		"groups and use": {with(func(r *Request) { r.Organizations, r.Client, r.Server = []string{"g"}, true, false }),
+		"groups and usages": {with(func(r *Request) { r.Organizations, r.Client, r.Server = []string{"g"}, true, false }),
 			key, ca.Certificate, now,
 			"it is also in the group g, and it is not for servers, and it is also for clients"},
 		"a CA": {ca.Certificate, ca.Key, ca.Certificate, now, "it is for kubernetes, not for kube-apiserver"},
@@ -315,11 +316,11 @@ func TestProblem(t *testing.T) {
 	algorithm := wanted
 	algorithm.Algorithm = ECDSAP384
 	if got := Problem(fine, key, ca.Certificate, algorithm, now); got != "" {
-		t.Errorf("another algorithm has it renewed: %s", got)
+		t.Errorf("a different algorithm causes a renewal: %s", got)
 	}
 	if got := Problem(ca.Certificate, ca.Key, ca.Certificate, Request{CommonName: "kubernetes"},
 		now); got != "it is that of a CA" {
-		t.Errorf("a CA for a certificate: %q", got)
+		t.Errorf("a CA certificate used as a leaf: %q", got)
 	}
 	if got := Invalid(fine, key, ca.Certificate, wanted.CommonName, now.Add(year*9/10)); got != "" {
 		t.Errorf("a certificate that expires soon is invalid: %s", got)
@@ -339,14 +340,14 @@ func TestKeys(t *testing.T) {
 		t.Errorf("the public key is %T, %v", key, err)
 	}
 	if again, err := PublicKeyOf(private); err != nil || !bytes.Equal(again, public) {
-		t.Errorf("it has another public key: %v", err)
+		t.Errorf("PublicKeyOf returned a different key: %v", err)
 	}
 	if _, err := NewKey("DSA"); err == nil || !strings.Contains(err.Error(), `"DSA"`) {
-		t.Errorf("a key of no algorithm: %v", err)
+		t.Errorf("NewKey with an unknown algorithm: %v", err)
 	}
 }
 
-// FuzzSign has anybody ask: what is signed says what it shall and nothing else.
+// FuzzSign checks that, for any signing request, the certificate contains only what the Request specifies.
 func FuzzSign(f *testing.F) {
 	ca := testCA(f, "kubernetes", year, now)
 	block, _ := pem.Decode(request(f, newKey(f, ECDSAP256)))
@@ -362,7 +363,7 @@ func FuzzSign(f *testing.F) {
 		}
 		if c := parsed(t, text); c.Subject.String() != "CN=n" || c.IsCA || len(c.DNSNames)+len(c.IPAddresses)+
 			len(c.URIs)+len(c.EmailAddresses) > 0 || algorithmOf(c.PublicKey) != ECDSAP256 {
-			t.Errorf("it says %s %q", c.Subject, c.DNSNames)
+			t.Errorf("the certificate has subject %s and names %q", c.Subject, c.DNSNames)
 		}
 	})
 }

@@ -10,7 +10,8 @@ import (
 	"time"
 )
 
-// TestHostsAgree has hosts with wrong clocks push, delete and copy in part, while they reach some of each other.
+// TestHostsAgree checks that hosts converge after random pushes, deletes and partial copies, with wrong clocks and
+// partial connectivity.
 func TestHostsAgree(t *testing.T) {
 	all := func(s state) []entry {
 		return slices.SortedFunc(maps.Values(s), func(a, b entry) int {
@@ -23,7 +24,7 @@ func TestHostsAgree(t *testing.T) {
 		for i := range hosts {
 			hosts[i] = state{}
 		}
-		// As the ledger does it, without a second comparison.
+		// Copy entries as the ledger does, without comparing them again.
 		copies := func(to state, entries []entry) {
 			for _, e := range to.missing(entries) {
 				to[e.key] = e
@@ -58,12 +59,12 @@ func TestHostsAgree(t *testing.T) {
 		}
 		for _, h := range hosts {
 			if !maps.Equal(h, hosts[0]) || len(h.missing(all(hosts[0]))) > 0 {
-				t.Fatalf("seed %d: hosts differ, or copy for ever", seed)
+				t.Fatalf("seed %d: the hosts did not converge, or would keep copying", seed)
 			}
 		}
 		for e := range written {
 			if last := hosts[0][e.key]; !written[last] || replaced[last] {
-				t.Fatalf("seed %d: %s is lost, or back at what a later write replaced", seed, e)
+				t.Fatalf("seed %d: %s was lost, or reverted to a value that a later write replaced", seed, e)
 			}
 		}
 	}
@@ -76,7 +77,7 @@ func TestTokens(t *testing.T) {
 		"b" + users.token("a", 100)[1:]: "", Users{"a": {Hash: []byte("old")}}.token("a", 100): "", "a": "",
 	} {
 		if got := users.bearer(token, now); got != want {
-			t.Errorf("%s is of %q; want %q", token, got, want)
+			t.Errorf("token %s belongs to %q; want %q", token, got, want)
 		}
 	}
 }
@@ -86,9 +87,9 @@ func TestDeleteOfDigestSparesTagThatMovedOn(t *testing.T) {
 	here.merge(here.push(tag, "sha256:old", time.Unix(1, 0))...)
 	unseen := here.push(tag, "sha256:new", time.Unix(2, 0))
 	if here.merge(here.remove(key{"app", "sha256:old"}, nil, time.Unix(3, 0))...); here[tag].Digest != "" {
-		t.Error("the tag outlives its image")
+		t.Error("the tag was not deleted with its image")
 	}
 	if here.merge(unseen...); here[tag].Digest != "sha256:new" {
-		t.Error("the delete of the old image took the tag of the new one")
+		t.Error("deleting the old image also deleted the tag of the new one")
 	}
 }

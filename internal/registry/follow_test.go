@@ -25,7 +25,7 @@ func TestCopyingEndsOnlyWhenThePeerIsGone(t *testing.T) {
 		b := backend{"b", &url.URL{Scheme: "http", Host: web.Listener.Addr().String()}, &http.Transport{}}
 		f := &follower{server: &server{local: b}, peer: b}
 		if err := f.takeAll(t.Context(), missing); err == nil || (int(tried.Load()) < len(missing)) != gone {
-			t.Errorf("gone %v: %d were tried: %v", gone, tried.Load(), err)
+			t.Errorf("peer gone: %v; %d entries were attempted: %v", gone, tried.Load(), err)
 		}
 	}
 }

@@ -42,7 +42,7 @@ func TestOversizedAnswersAreErrors(t *testing.T) {
 	_, manifestErr := peer.manifest(t.Context(), manifestPath("app", "1"))
 	for _, err := range []error{listErr, manifestErr} {
 		if !errors.Is(err, errTooLarge) {
-			t.Errorf("the error is %v", err)
+			t.Errorf("got error %v, want errTooLarge", err)
 		}
 	}
 }

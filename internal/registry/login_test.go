@@ -13,7 +13,7 @@ import (
 	"testing"
 )
 
-// logIn requests a token from a source address, and returns the status, or 0 if there is no answer.
+// logIn requests a token from the source address from. It returns the HTTP status, or 0 if there is no response.
 func logIn(ctx context.Context, s *server, address, from, user, password string) int {
 	roots, err := s.keys.roots()
 	if err != nil {
@@ -54,7 +54,7 @@ func TestRightLoginAmidWrongOnes(t *testing.T) {
 	defer clients.Wait()
 	defer cancel()
 	status := make(chan int, 1)
-	s.hashing.do(ctx, netip.Addr{}, func() { // no password is checked until all requests wait
+	s.hashing.do(ctx, netip.Addr{}, func() { // block password checks until all requests are queued
 		for range flood {
 			clients.Go(func() { logIn(ctx, s, address, "127.0.0.2", "admin", "wrong") })
 		}
@@ -67,7 +67,7 @@ func TestRightLoginAmidWrongOnes(t *testing.T) {
 		}
 	})
 	if got, left := <-status, s.hashing.waiting(); got != http.StatusOK || left < flood/2 {
-		t.Errorf("the right login got %d after %d of %d wrong ones", got, flood-left, flood)
+		t.Errorf("the correct login got status %d after %d of %d wrong ones", got, flood-left, flood)
 	}
 }
 

@@ -46,7 +46,7 @@ func check(err error) {
 	}
 }
 
-// host runs the real distribution.
+// host is a registry that runs the real distribution binary.
 type host struct {
 	Settings
 	t    *testing.T
@@ -64,7 +64,7 @@ func issue(ca pki.KeyPair, names ...string) (certificate, key []byte) {
 		Validity: time.Hour}, must(pki.NewRequest(key)), time.Now())), key
 }
 
-// newHosts are three that are not started.
+// newHosts returns three registries that are configured as peers but not started.
 func newHosts(t *testing.T) (a, b, c *host) {
 	ca, all := newCA(), map[string]string{}
 	for _, name := range []string{"a", "b", "c"} {
@@ -100,7 +100,7 @@ func start(hosts ...*host) {
 	}
 }
 
-// balancer is the worst one: it sends each request to another host.
+// balancer simulates the worst-case load balancer, which sends each request to a different host.
 func balancer(hosts ...*host) *http.Transport {
 	var turn atomic.Int64
 	return &http.Transport{DisableKeepAlives: true,
@@ -145,7 +145,7 @@ func pushed(tag string, hosts ...*host) v1.ImageIndex {
 	return index
 }
 
-// has pulls every byte; nil is that there is no such image.
+// checkImages pulls each image completely and compares it. A nil index means that the image must not exist.
 func (h *host) has(images map[string]v1.ImageIndex) {
 	h.t.Helper()
 	for end, want := range images {
@@ -155,7 +155,7 @@ func (h *host) has(images map[string]v1.ImageIndex) {
 			continue
 		case err != nil:
 		case want == nil || at(got) != at(want):
-			err = errors.New("it is " + at(got))
+			err = errors.New("got " + at(got))
 		default:
 			err = validate.Index(got)
 		}
@@ -191,7 +191,7 @@ func TestHostThatIsBehindAnswersRightly(t *testing.T) {
 	check(remote.Delete(ref(":deleted"), via(a)...))
 	images := map[string]v1.ImageIndex{":moved": pushed(":moved", a), ":new": pushed(":new", a), ":deleted": nil}
 	uploads := b.DataDir + "/docker/registry/v2/repositories/team/app/_uploads"
-	check(errors.Join(os.RemoveAll(uploads), os.WriteFile(uploads, nil, 0o600))) // it can store nothing
+	check(errors.Join(os.RemoveAll(uploads), os.WriteFile(uploads, nil, 0o600))) // makes every upload to b fail
 	start(b)
 	b.has(images)
 	b.says(ReplicatedPath, "503 behind a by 8 tags and manifests, and copying fails")
@@ -235,7 +235,7 @@ func TestOnlyDeletedImagesAreCollected(t *testing.T) {
 	check(remote.WriteIndex(ref(":2"), sharing, via(a)...))
 	check(remote.Delete(ref(at(deleted)), via(a)...))
 	if CollectGarbage(t.Context(), b.Settings, t.Output()) == nil {
-		t.Error("garbage is collected under a running registry")
+		t.Error("garbage collection ran while the registry was serving")
 	}
 	a.stop()
 	b.stop()

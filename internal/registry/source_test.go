@@ -23,7 +23,7 @@ func noError(t *testing.T, err error) {
 	}
 }
 
-// front creates registries without storage that share a CA.
+// front creates registry servers that share a CA and have no storage backend.
 type front struct {
 	t  *testing.T
 	ca pki.KeyPair
@@ -95,7 +95,8 @@ func TestPeersWriteOnlyFromTheirAddresses(t *testing.T) {
 		if strings.Contains(logged.String(), "from "+c.from) == c.allowed {
 			t.Errorf("a write from %s logs %q", c.from, &logged)
 		}
-		if _, err := peer.call(t.Context(), listPath, query{}); err != nil { // a moved host has to catch up
+		// a host with a new address must catch up
+		if _, err := peer.call(t.Context(), listPath, query{}); err != nil {
 			t.Errorf("a read from %s: %v", c.from, err)
 		}
 		peer.transport.CloseIdleConnections()

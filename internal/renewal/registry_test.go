@@ -23,7 +23,7 @@ func TestRegistryRenewsOnlyItself(t *testing.T) {
 		plane.Grants["e1"][own.ID().String()] = own.Request
 		check(t, plane.runAt(250*day))
 		if err := h.runAt(250 * day); h.fresh() != c.renewed {
-			t.Errorf("%s by %s: renewed %v, %v", c.wants.Path, c.shows.Path, h.fresh(), err)
+			t.Errorf("requesting %s with identity %s: renewed %v, %v", c.wants.Path, c.shows.Path, h.fresh(), err)
 		}
 	}
 }

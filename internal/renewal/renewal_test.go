@@ -51,7 +51,7 @@ type host struct {
 	leaves []resource.Resource
 }
 
-// newHost is one after an apply.
+// newHost returns a fake host on which the given certificates have just been applied.
 func newHost(t *testing.T, leaves ...resource.Resource) *host {
 	h := &host{Machine: fake.New("m", nil), t: t, lock: agent.FileLock{Path: filepath.Join(t.TempDir(), "lock")}}
 	h.write("/proc/sys/kernel/random/boot_id", "1")
@@ -97,7 +97,7 @@ func (h *host) runAt(at time.Duration) error {
 	return Run(h.t.Context(), h.Env(nil), h.lock)
 }
 
-// fresh says that an apply would find nothing to do.
+// upToDate reports whether an apply would find nothing to change.
 func (h *host) fresh() bool {
 	for _, l := range h.leaves {
 		o, err := l.Observe(h.t.Context(), h.Env(nil))
@@ -119,7 +119,7 @@ func controlPlane(t *testing.T) *host {
 	return h
 }
 
-// etcdHost is e1, for which a control plane signs.
+// etcdHost returns the etcd host e1, whose certificates are signed by plane.
 func etcdHost(t *testing.T, plane *host) *host {
 	server, peer := member("server", "e1"), member("peer", "e1")
 	plane.Grants = map[string]map[string]pki.Request{
@@ -132,7 +132,7 @@ func etcdHost(t *testing.T, plane *host) *host {
 	var serving sync.WaitGroup
 	serving.Go(func() {
 		for conn, err := l.Accept(); err == nil; conn, err = l.Accept() {
-			_ = Serve(plane.Env(nil), conn) // the client is told
+			_ = Serve(plane.Env(nil), conn) // the client sees the error
 		}
 	})
 	t.Cleanup(func() { _ = l.Close(); serving.Wait() })
@@ -179,7 +179,7 @@ func TestOnlyAgeCounts(t *testing.T) {
 	h.apply(member("server", "changed by an apply that was interrupted"))
 	h.save()
 	before := h.State()
-	check(t, Run(t.Context(), h.Env(nil), nil)) // there is no lock to take
+	check(t, Run(t.Context(), h.Env(nil), nil)) // a nil lock: Run must not need it
 	if !maps.Equal(before, h.State()) {
 		t.Error("the machine was changed")
 	}
@@ -190,11 +190,11 @@ func TestNotDuringAnApply(t *testing.T) {
 	release, _, err := h.lock.TryLock(agent.Holder{})
 	check(t, err)
 	if err := h.runAt(2 * year); err != nil || h.fresh() {
-		t.Errorf("during it: renewed %v, %v", h.fresh(), err)
+		t.Errorf("during the apply: renewed %v, %v", h.fresh(), err)
 	}
 	release()
 	if err := h.runAt(2 * year); err != nil || !h.fresh() {
-		t.Errorf("after it: renewed %v, %v", h.fresh(), err)
+		t.Errorf("after the apply: renewed %v, %v", h.fresh(), err)
 	}
 }
 
@@ -260,12 +260,12 @@ func TestSignerRefuses(t *testing.T) {
 		file    string
 		refused bool
 	}{
-		"nothing of its own":   {ours, e1, 0, "server", false},
-		"that of another host": {ours, e1, 0, "other", true},
-		"an unknown host":      {ours, member("server", "e3").Request, 0, "server", true},
-		"a client of etcd":     {ours, request(pki.Etcd, "e1"), 0, "server", true},
-		"another CA":           {resourcetest.NewCA(), e1, 0, "server", true},
-		"an expired host":      {ours, e1, year + day, "server", true},
+		"its own certificate":        {ours, e1, 0, "server", false},
+		"another host's certificate": {ours, e1, 0, "other", true},
+		"an unknown host":            {ours, member("server", "e3").Request, 0, "server", true},
+		"an etcd client":             {ours, request(pki.Etcd, "e1"), 0, "server", true},
+		"another CA":                 {resourcetest.NewCA(), e1, 0, "server", true},
+		"an expired identity":        {ours, e1, year + day, "server", true},
 	} {
 		h := etcdHost(t, controlPlane(t))
 		certificate, key := resourcetest.Pair(c.ca, c.shows, c.ago)

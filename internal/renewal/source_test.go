@@ -15,7 +15,7 @@ func addresses(texts ...string) (list []netip.Addr) {
 	return list
 }
 
-// The kernel connects from 127.0.0.1, unless the asking host's settings name another address.
+// The kernel uses 127.0.0.1 as the source address, unless the requesting host's settings specify another.
 func TestSignerChecksTheSourceAddress(t *testing.T) {
 	recorded := source.Addresses{"e1": addresses("127.0.0.2", "127.0.0.3"), "e2": addresses("127.0.0.4")}
 	for name, c := range map[string]struct {

@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// A record of format 1 at the stage Issued, with stand-ins for keys.
+// recorded is a format 1 record in the stage Issued, with placeholders for the keys.
 const recorded = `{"format": 1, "serial": 5,
 "keys": {"encryption": {"generation": 2, "from": 1, "stage": "issued", "since": {"made": "2026-12-24T00:00:00Z"}},
 "service-accounts": {"generation": 2, "from": 1, "stage": "issued", "since": {}, "old": "old.pub\n", "new": "new.pub\n"}},
@@ -31,7 +31,7 @@ func TestRestoredReadsButNeverTrustsOldKeys(t *testing.T) {
 	r, err = r.Advance([]Move{{Name: Encryption, From: Issued, To: Retiring},
 		{Name: ServiceAccounts, From: Issued, To: Retiring}}, Wanted{}, nil, time.Now())
 	is("new.pub\n", "new")
-	for range 2 { // a restore may be run again
+	for range 2 { // a restore may be repeated
 		r, err = r.Restored(backup, time.Now())
 		is("new.pub\n", "new old")
 	}
@@ -59,7 +59,7 @@ func FuzzParse(f *testing.F) {
 			if m, moves := r.Next(name, WantedKey{}, false); moves {
 				next, err := r.Advance([]Move{m}, Wanted{}, nil, time.Now())
 				if err == nil && next.Key(name).Stage != m.To {
-					t.Errorf("%+v leads to %s", m, next.Key(name).Stage)
+					t.Errorf("move %+v resulted in stage %s", m, next.Key(name).Stage)
 				}
 			}
 		}

@@ -30,21 +30,21 @@ func TestFor(t *testing.T) {
 			t.Error(err)
 		}
 		if got.PodRange.String() != c.podRange {
-			t.Errorf("%d nodes want the range %s; want %s", c.nodes, got.PodRange, c.podRange)
+			t.Errorf("%d nodes: got Pod CIDR %s; want %s", c.nodes, got.PodRange, c.podRange)
 		}
 		c.want.Nodes, c.want.PodRange = c.nodes, got.PodRange
 		if got != c.want {
-			t.Errorf("%d nodes want %+v; want %+v", c.nodes, got, c.want)
+			t.Errorf("%d nodes: got %+v; want %+v", c.nodes, got, c.want)
 		}
 	}
 	for _, c := range [][2]int{{0, 110}, {5001, 110}, {10, 0}, {10, 1001}, {5000, 1000}, {5000, 300}} {
 		if got, err := For(c[0], c[1]); err == nil {
-			t.Errorf("%d nodes of %d Pods want %+v", c[0], c[1], got)
+			t.Errorf("%d nodes with %d Pods each: got %+v; want an error", c[0], c[1], got)
 		}
 	}
 }
 
-// The example of RKE's guide: a node of 32 CPUs, 64 GiB and 100 GiB.
+// This is the example from the RKE guide: a node with 32 CPUs, 64 GiB of memory and 100 GiB of disk.
 func TestAllocatable(t *testing.T) {
 	q := resource.MustParse
 	reserved := map[string]resource.Quantity{"cpu": q("1"), "memory": q("2Gi"), "ephemeral-storage": q("1Gi")}
@@ -57,6 +57,6 @@ func TestAllocatable(t *testing.T) {
 	}
 	n.Memory = q("3Gi")
 	if _, _, _, err := n.Allocatable(); err == nil {
-		t.Error("a node has less than nothing")
+		t.Error("Allocatable accepted reservations that exceed the capacity")
 	}
 }

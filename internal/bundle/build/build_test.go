@@ -19,11 +19,11 @@ import (
 	"github.com/kubewright/kubewright/internal/bundle"
 )
 
-// upstream serves the modules of a make-believe upstream from a directory, and points the go command at it. It needs no
+// upstream is a fake Go module proxy in a local directory, which the go command is configured to use. It needs no
 // network.
 type upstream struct {
 	t    *testing.T
-	dir  string // of the module proxy
+	dir  string // root of the module proxy
 	work string
 }
 
@@ -47,7 +47,7 @@ func write(t *testing.T, file, content string) {
 	}
 }
 
-// publish makes a version of a module of files.
+// publish adds a module version with the given files to the proxy.
 func (u *upstream) publish(mod, version string, files map[string]string) {
 	u.t.Helper()
 	src := u.t.TempDir()
@@ -68,14 +68,14 @@ func (u *upstream) publish(mod, version string, files map[string]string) {
 	}
 }
 
-// say is a program that says its version, or another if that is lied about.
+// versionProgram returns the source of a program that prints the given version.
 func say(version string) string {
 	return "package main\n\nimport (\n\t\"os\"\n)\n\nvar Commit string\n\n" +
 		"func main() { os.Stdout.WriteString(os.Args[0] + \" " + version + " \" + Commit + \"\\n\") }\n"
 }
 
-// distro writes a release of two components: "one", a program of its own, and "many", two binaries in one, both of the
-// module example.com/thing in a version.
+// distro writes a release with two components from the given version of example.com/thing: "one", a single program, and
+// "many", a multi-call binary with two commands.
 func (u *upstream) distro(dir, version string) {
 	u.t.Helper()
 	write(u.t, filepath.Join(dir, "v1.2.yaml"), fmt.Sprintf("kubernetes: v1.2.3\nplatforms: [%s]\ncomponents:\n"+
@@ -116,7 +116,7 @@ func (u *upstream) thing(version string) {
 
 func platform() string { return runtime.GOOS + "/" + runtime.GOARCH }
 
-// build builds and returns which components were rebuilt, and the digest of the bundle.
+// build runs Build and returns the rebuilt components and the bundle digest.
 func build(t *testing.T, dir, distro string) (built []string, digest string) {
 	t.Helper()
 	s, err := bundle.Open(dir)
@@ -163,14 +163,14 @@ func TestBuild(t *testing.T) {
 		t.Errorf("a second build built %q and gave %s, not %s", built, again, digest)
 	}
 
-	// Elsewhere, with nothing compiled yet, the same comes out.
+	// Building in another directory with an empty cache gives the same digest.
 	elsewhere := filepath.Join(u.work, "some", "other", "place")
 	if err := os.CopyFS(elsewhere, os.DirFS(distro)); err != nil {
 		t.Fatal(err)
 	}
 	t.Run("elsewhere", func(t *testing.T) {
 		t.Setenv("GOCACHE", filepath.Join(u.work, "cache"))
-		// What a user has set for own work has no say.
+		// The user's Go settings must not affect the result.
 		t.Setenv("GOFLAGS", "-race")
 		t.Setenv("GOAMD64", "v3")
 		config := filepath.Join(u.work, "goenv")
@@ -203,30 +203,30 @@ func TestBuild(t *testing.T) {
 		f := strings.Fields(call)
 		out, err := tools.output(t.Context(), root, filepath.Join(root, f[0]), append(f[1:], "x")...)
 		if err != nil || !strings.Contains(string(out), want) {
-			t.Errorf("%s says %q, not %q: %v", call, out, want, err)
+			t.Errorf("%s printed %q, want %q: %v", call, out, want, err)
 		}
 	}
 
-	// One layer is both the program of hosts and of images.
+	// Hosts and images share the same layer for a binary.
 	layers := map[string]int{}
 	for _, p := range b.Parts {
 		if p.Source != "example.com/thing v1.0.0" || p.Licences != "MIT" || p.Version != "v1.0.0" ||
 			p.Choice != "it is the newest" || !strings.HasPrefix(p.Sum, "h1:") || p.Platform != platform() {
-			t.Errorf("a part does not say what it is: %+v", p)
+			t.Errorf("a part has incorrect metadata: %+v", p)
 		}
 		for _, blob := range p.Blobs {
 			layers[blob.Title]++
 		}
 	}
 	if layers["many"] != 2 || layers["one"] != 2 {
-		t.Errorf("layers are in so many parts: %v", layers)
+		t.Errorf("unexpected number of parts per layer: %v", layers)
 	}
 
-	// A component that changes is built alone; so is one whose blob is damaged.
+	// Only a component that has changed, or whose blob is corrupt, is rebuilt.
 	write(t, filepath.Join(distro, "one", "component.yaml"),
 		strings.Replace(read(t, filepath.Join(distro, "one", "component.yaml")), "MIT", "MIT OR Apache-2.0", 1))
 	if built, _ := build(t, store, distro); !slices.Equal(built, []string{"one"}) {
-		t.Errorf("after a change of one, %q were built", built)
+		t.Errorf("after changing component one, %q were rebuilt", built)
 	}
 	for _, p := range b.Parts {
 		if p.Component == "many" && p.Kind == bundle.Programs {
@@ -236,26 +236,26 @@ func TestBuild(t *testing.T) {
 		}
 	}
 	if built, _ := build(t, store, distro); !slices.Equal(built, []string{"many"}) {
-		t.Errorf("after damage to many, %q were built", built)
+		t.Errorf("after corrupting component many, %q were rebuilt", built)
 	}
 
-	// Another version replaces the bundle; what it does not need can go, and nothing else.
+	// A new component version replaces the bundle. Pruning then removes only what the new bundle does not need.
 	u.distro(distro, "v1.0.1")
 	if built, other := build(t, store, distro); len(built) != 2 || other == digest {
 		t.Errorf("for another version, %q were built, and the bundle is %s", built, other)
 	}
 	if unneeded, err := s.Unneeded(); err != nil || unneeded.Empty() {
-		t.Errorf("not needed are %+v, %v", unneeded, err)
+		t.Errorf("Unneeded returned %+v, %v", unneeded, err)
 	} else if pruned, err := s.Prune(t.Context(), unneeded); err != nil || pruned.Empty() {
 		t.Errorf("pruned %+v, %v", pruned, err)
 	}
 	if built, _ := build(t, store, distro); len(built) > 0 {
-		t.Errorf("pruning made %q be built again", built)
+		t.Errorf("pruning caused %q to be rebuilt", built)
 	}
 }
 
-// A release stays what it was when a newer patch comes and its pins go aside, and with it what was built, by earlier
-// versions of this program, too.
+// When a newer patch is added and the older release's pins move to VERSION.mod, the older bundle keeps its digest and
+// its cached builds, including those from earlier kubewright versions.
 func TestBuildOlder(t *testing.T) {
 	u := newUpstream(t)
 	u.thing("v1.0.0")
@@ -297,7 +297,7 @@ func TestBuildOlder(t *testing.T) {
 	}
 	again()
 
-	// Earlier versions of this program had the name of the pin in the key.
+	// Earlier kubewright versions included the name of the pin file in the cache key.
 	w, err := load(t.Context(), testStore(t), distro, Options{Kubernetes: "v1.2.3", Platform: platform()})
 	if err != nil {
 		t.Fatal(err)
@@ -362,7 +362,7 @@ func TestBuildSaysWhichModuleIsMissing(t *testing.T) {
 	}
 }
 
-// An interrupted build leaves a store that verifies, and the next goes on from there.
+// An interrupted build leaves a consistent store, and the next build resumes.
 func TestBuildInterrupted(t *testing.T) {
 	u := newUpstream(t)
 	u.thing("v1.0.0")
@@ -375,7 +375,7 @@ func TestBuildInterrupted(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	_, err = Build(ctx, s, Options{Distro: u.work, Platform: platform(), Progress: func(p Progress) {
-		if p.Component == "one" { // the other is finished
+		if p.Component == "one" { // "many" has finished by now
 			cancel()
 		}
 	}})
@@ -384,11 +384,11 @@ func TestBuildInterrupted(t *testing.T) {
 	}
 	verifies(t, store)
 	if built, _ := build(t, store, u.work); !slices.Equal(built, []string{"one"}) {
-		t.Errorf("the build after it built %q", built)
+		t.Errorf("the next build built %q", built)
 	}
 }
 
-// Of two builds at once, each component is built by one.
+// With concurrent builds, each component is built only once.
 func TestTwoBuildsAtOnce(t *testing.T) {
 	u := newUpstream(t)
 	u.thing("v1.0.0")
@@ -422,7 +422,7 @@ func TestTwoBuildsAtOnce(t *testing.T) {
 	}
 	wg.Wait()
 	if len(digests) != 1 || built["one"] != 1 || built["many"] != 1 {
-		t.Errorf("built %v, as %v", built, digests)
+		t.Errorf("build counts are %v and digests are %v", built, digests)
 	}
 	verifies(t, store)
 }
@@ -432,17 +432,17 @@ func TestCheckRequirements(t *testing.T) {
 		Libraries: []string{"no-such-library"}, Packages: []string{"thing-dev"}}}
 	err := checkRequirements(t.Context(), []Component{c}, []tool{{"no-such-tool", "tool-dev"}}, t.TempDir())
 	if err == nil {
-		t.Fatal("nothing was missing")
+		t.Fatal("no missing requirement was reported")
 	}
 	for _, want := range []string{"the program no-such-compiler, for thing", "the static library no-such-library",
 		"apt-get install --no-install-recommends thing-dev tool-dev"} {
 		if !strings.Contains(err.Error(), want) {
-			t.Errorf("%v does not say %q", err, want)
+			t.Errorf("%v does not contain %q", err, want)
 		}
 	}
 }
 
-// What a command starts ends with it, when it is interrupted.
+// Cancelling a command also stops its child processes.
 func TestRunEndsAllThatItStarted(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)
 	defer cancel()
@@ -452,14 +452,14 @@ func TestRunEndsAllThatItStarted(t *testing.T) {
 		t.Fatalf("running: %v", err)
 	}
 	pid := strings.TrimSpace(read(t, file))
-	// A process that was told to end may have to wait for its turn to do so.
+	// A signalled process may not exit until it is next scheduled.
 	for until := time.Now().Add(10 * time.Second); ; time.Sleep(10 * time.Millisecond) {
 		b, err := os.ReadFile("/proc/" + pid + "/stat")
 		if err != nil || strings.Contains(string(b), ") Z ") {
 			return
 		}
 		if time.Now().After(until) {
-			t.Fatalf("process %s goes on: %s", pid, b)
+			t.Fatalf("process %s is still running: %s", pid, b)
 		}
 	}
 }

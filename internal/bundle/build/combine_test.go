@@ -49,7 +49,7 @@ func Main() { fmt.Println("main") }
 	if err != nil {
 		t.Fatal(err)
 	}
-	// The comment of an import that is gone stays behind.
+	// The comment on a removed import remains.
 	if string(got) != want {
 		t.Errorf("the copy is\n%s", got)
 	}
@@ -58,7 +58,7 @@ func Main() { fmt.Println("main") }
 	}
 	for _, bad := range []string{"package other\n", "no Go at all"} {
 		if _, _, err := importable("x.go", []byte(bad), "p", nil); err == nil {
-			t.Errorf("%q was taken", bad)
+			t.Errorf("%q was accepted", bad)
 		}
 	}
 }
@@ -110,7 +110,7 @@ func TestExecutable(t *testing.T) {
 		"example.com/version":            "version",
 	} {
 		if got := executable(pkg); got != want {
-			t.Errorf("the program of %s is called %s, not %s", pkg, got, want)
+			t.Errorf("executable(%s) = %s, want %s", pkg, got, want)
 		}
 	}
 }

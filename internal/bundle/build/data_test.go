@@ -14,8 +14,8 @@ import (
 
 const realDistro = "../../../distro"
 
-// What is declared fits together: every component of every release can be read, and is pinned in the version that the
-// release names.
+// The data in distro/ is consistent: every component of every release can be read and is pinned to the version that the
+// release specifies.
 func TestDeclared(t *testing.T) {
 	releases, err := Releases(realDistro)
 	if err != nil {
@@ -25,10 +25,11 @@ func TestDeclared(t *testing.T) {
 		t.Errorf("only %d releases are declared", len(releases))
 	}
 	used := map[string]bool{}
-	newest := "" // what a component asks of Go; all are 1.2x.y
+	newest := "" // highest Go version required; 1.2x.y sorts as a string
 	minor := ""
 	for _, r := range releases {
-		// The newest patch of a minor goes by the name of the minor, so that a newer one is a change of that file.
+		// The file for the newest patch is named after the minor version, so that a patch update is a diff of that
+		// file.
 		name := r.Kubernetes
 		if semver.MajorMinor(r.Kubernetes) != minor {
 			minor = semver.MajorMinor(r.Kubernetes)
@@ -36,7 +37,7 @@ func TestDeclared(t *testing.T) {
 		}
 		if is, err := readRelease(filepath.Join(realDistro, name+".yaml")); err != nil ||
 			is.Kubernetes != r.Kubernetes {
-			t.Errorf("%s.yaml is not of %s, but of %q: %v", name, r.Kubernetes, is.Kubernetes, err)
+			t.Errorf("%s.yaml should declare %s, but declares %q: %v", name, r.Kubernetes, is.Kubernetes, err)
 		}
 		r = r.with(r.offered())
 		layers := map[string]bool{}
@@ -65,7 +66,7 @@ func TestDeclared(t *testing.T) {
 			}
 			newest = max(newest, goLine(t, p.mod))
 		}
-		// The versions that kubeadm checks against each other.
+		// kubeadm checks the versions of these components against each other.
 		for _, name := range []string{"kubernetes", "etcd", "coredns", "pause"} {
 			if _, ok := r.Components[name]; !ok {
 				t.Errorf("release %s lacks %s", r.Kubernetes, name)
@@ -77,7 +78,7 @@ func TestDeclared(t *testing.T) {
 		t.Fatal(err)
 	}
 	if asked := goLine(t, filepath.Join(realDistro, "go.mod")); asked != newest {
-		t.Errorf("distro/go.mod asks for Go %s, and a component for %s", asked, newest)
+		t.Errorf("distro/go.mod requires Go %s, but the components require %s", asked, newest)
 	}
 	for _, m := range mods {
 		if !used[m] {
@@ -86,7 +87,7 @@ func TestDeclared(t *testing.T) {
 	}
 }
 
-// goLine is the version of Go that a go.mod asks for.
+// goLine returns the Go version that a go.mod file requires.
 func goLine(t *testing.T, file string) string {
 	t.Helper()
 	m, err := modfile.ParseLax(file, []byte(read(t, file)), nil)
@@ -107,14 +108,14 @@ func TestInvalidData(t *testing.T) {
 			"expected a version such as v1.37.1"},
 		{"no source", strings.Replace(release, "so it is", `""`, 1), component, "",
 			"components.thing: expected version, date and source"},
-		{"odd commit", strings.Replace(release, "source:", "commit: abc, source:", 1), component, "",
+		{"invalid commit", strings.Replace(release, "source:", "commit: abc, source:", 1), component, "",
 			"40 hexadecimal digits"},
 		{"no component", release, "", "", "does not exist"},
 		{"path outside", release, strings.Replace(component, "usr/bin/thing", "../thing", 1), "",
 			"below the root directory"},
 		{"two kinds", release, strings.Replace(component, "path:", "c: x.c, path:", 1), "",
 			"one of package, commands and c"},
-		{"image of nothing", release, component + "images:\n- {name: a/b, tag: x, programs: [other]}\n", "",
+		{"image with unknown program", release, component + "images:\n- {name: a/b, tag: x, programs: [other]}\n", "",
 			"there is no program other"},
 		{"other version pinned", release, component, "module m\nrequire example.com/thing v1.0.1\n",
 			"requires example.com/thing v1.0.0"},
@@ -144,8 +145,7 @@ func TestInvalidData(t *testing.T) {
 	}
 }
 
-// Releases are in the order of their whole versions, whatever their files are called, and the newest is built unless
-// another is asked for.
+// Releases are sorted by their full version regardless of file names, and the newest is the default.
 func TestChoose(t *testing.T) {
 	dir := t.TempDir()
 	for name, version := range map[string]string{
@@ -212,7 +212,7 @@ func TestMerged(t *testing.T) {
 	for name, want := range map[string]string{"bin/kmod": "usr/bin/kmod", "lib64/ld.so": "usr/lib64/ld.so",
 		"lib": "lib", "usr/lib/x": "usr/lib/x", "library/x": "library/x"} {
 		if got := merged(name); got != want {
-			t.Errorf("%s lies at %s, not %s", name, got, want)
+			t.Errorf("merged(%s) = %s, want %s", name, got, want)
 		}
 	}
 }
@@ -234,7 +234,7 @@ func TestAddMade(t *testing.T) {
 	}
 }
 
-// An older version builds from the same main, without the plugins that it lacks.
+// An older version is built from the same main package, without the plugins that it lacks.
 func TestVersionWithoutAnImport(t *testing.T) {
 	u, distro := newUpstream(t), t.TempDir()
 	u.thing("v1.0.0")
@@ -244,7 +244,7 @@ func TestVersionWithoutAnImport(t *testing.T) {
 	recipe, release := filepath.Join(distro, "one", "component.yaml"), filepath.Join(distro, "v1.2.yaml")
 	write(t, recipe, strings.Replace(read(t, recipe), "package: example.com/thing/one", "package: .", 1))
 	if _, err := Build(t.Context(), testStore(t), Options{Distro: distro, Platform: platform()}); err == nil {
-		t.Fatal("it builds with a package that upstream lacks")
+		t.Fatal("the build succeeded with an import that upstream lacks")
 	}
 	write(t, release, strings.Replace(read(t, release), "one: {", "one: {without: [example.com/thing/later], ", 1))
 	if built, _ := build(t, t.TempDir(), distro); !slices.Contains(built, "one") {

@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// ofThisComputer are some of its files, as if packages had them.
+// localFiles returns files from this machine as if they had been unpacked from packages.
 func ofThisComputer(t *testing.T, patterns ...string) map[string]entry {
 	t.Helper()
 	all := map[string]entry{}
@@ -36,7 +36,7 @@ func TestHostImageHasWhatItsProgramsNeed(t *testing.T) {
 	root := t.TempDir()
 	for name, e := range chosen {
 		if strings.Contains(name, "libm.so") {
-			t.Errorf("it has %s, which nothing links", name)
+			t.Errorf("the image contains %s, which no binary links against", name)
 		}
 		name = filepath.Join(root, name)
 		err := os.MkdirAll(filepath.Dir(name), 0o755)
@@ -51,11 +51,11 @@ func TestHostImageHasWhatItsProgramsNeed(t *testing.T) {
 	}
 	out, err := exec.Command(root+"/host/bin/cat", "/proc/self/comm", "/proc/self/maps").CombinedOutput()
 	if err != nil || !strings.HasPrefix(string(out), "cat\n") {
-		t.Fatalf("the launcher says %s: %v", out, err)
+		t.Fatalf("the launcher printed %s: %v", out, err)
 	}
 	for line := range strings.Lines(string(out)) {
 		if strings.Contains(line, ".so") && !strings.Contains(line, root) {
-			t.Errorf("it runs with a library of the host: %s", line)
+			t.Errorf("the binary loaded a library from the host: %s", line)
 		}
 	}
 	_, err = recipe.choose(ofThisComputer(t, "/usr/bin/cat", "/usr/lib*/ld-linux*", "/usr/lib/*/ld-linux*"))

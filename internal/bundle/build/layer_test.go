@@ -44,7 +44,7 @@ func TestPutLayer(t *testing.T) {
 		t.Fatal(err)
 	}
 	if again, err := putLayer(testStore(t), entries); err != nil || again != l {
-		t.Errorf("equal entries give %+v and %+v, %v", l, again, err)
+		t.Errorf("identical entries produced %+v and %+v, %v", l, again, err)
 	}
 	r, err := storedLayer{l, s}.Uncompressed()
 	if err != nil {
@@ -70,16 +70,16 @@ func TestPutLayer(t *testing.T) {
 	want := []string{
 		"etc/ 755 0:0 0", "etc/passwd 644 0:0 0 root", "tmp/ 1777 0:0 0", "usr/ 755 0:0 0", "usr/bin/ 755 0:0 0",
 		"usr/bin/other 777 0:0 0 program",
-		// What "setcap cap_net_bind_service=+ep" writes, as "getfattr -e hex" shows it.
+		// The value that "setcap cap_net_bind_service=+ep" writes, as shown by "getfattr -e hex".
 		"usr/bin/program 755 0:0 0 content" + "0100000200040000000000000000000000000000",
 	}
 	for i := range want {
 		if i >= len(got) || strings.ReplaceAll(got[i], "\n", "") != want[i] {
-			t.Errorf("the layer holds\n%s\nnot\n%s", strings.Join(got, "\n"), strings.Join(want, "\n"))
+			t.Errorf("the layer contains\n%s\nwant\n%s", strings.Join(got, "\n"), strings.Join(want, "\n"))
 			break
 		}
 	}
 	if _, err := putLayer(s, map[string]entry{"x": {file: "/does/not/exist"}}); err == nil {
-		t.Error("a layer of a file that is not there was made")
+		t.Error("putLayer succeeded with a nonexistent file")
 	}
 }

@@ -38,12 +38,12 @@ func TestOptional(t *testing.T) {
 	write(t, recipe, strings.Replace(read(t, recipe), "registry.example/first,",
 		"docker.io/many/first, files: [{path: src, upstream: first}],", 1))
 	if run(Options{}).Bundle.Digest != plain {
-		t.Error("a component that nobody asked for changes the bundle")
+		t.Error("an unselected optional component changed the bundle")
 	}
 	with := run(Options{With: []string{"many"}}, "many").Bundle
 	image, found := with.Image("many/first")
 	if !found || !slices.Equal(with.Optional, []string{"many"}) || image.Blobs[1].Title != "files" {
-		t.Fatalf("with it: %+v", with)
+		t.Fatalf("bundle with the optional component: %+v", with)
 	}
 	if run(Options{}).Bundle.Digest != with.Digest {
 		t.Error("a build without flags changes the bundle")
@@ -58,7 +58,7 @@ func TestOptional(t *testing.T) {
 	}
 	verifies(t, store.Dir())
 	if run(Options{Without: []string{"many"}}).Bundle.Digest != plain {
-		t.Error("without it, the bundle is not what it was before")
+		t.Error("removing the optional component did not restore the original bundle")
 	}
 }
 

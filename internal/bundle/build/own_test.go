@@ -9,8 +9,8 @@ import (
 	"github.com/kubewright/kubewright/internal/bundle"
 )
 
-// What is Kubewright's own has no upstream: its module is the go.mod's. Its binaries may lie in directories of it, and
-// change with any file there but tests.
+// Kubewright's own components have no upstream module; they are built from the module in their go.mod. Their commands
+// may be in subdirectories, and any change to a non-test Go file causes a rebuild.
 func TestBuildOwn(t *testing.T) {
 	u := newUpstream(t)
 	distro, store := filepath.Join(u.work, "distro"), filepath.Join(u.work, "store")
@@ -44,17 +44,17 @@ func TestBuildOwn(t *testing.T) {
 	for _, p := range b.Parts {
 		if p.Source != "distro.example/mine v1.0.0" || p.Sum != "" || p.Kind == bundle.Programs &&
 			!slices.Equal(p.Blobs[0].Commands, []string{"first", "second"}) {
-			t.Errorf("a part does not say what it is: %+v", p)
+			t.Errorf("a part has incorrect metadata: %+v", p)
 		}
 	}
 
 	write(t, filepath.Join(mine, "second", "main_test.go"), "package main\n")
 	if built, _ := build(t, store, distro); len(built) > 0 {
-		t.Errorf("a new test made %q be built again", built)
+		t.Errorf("adding a test file caused %q to be rebuilt", built)
 	}
 	write(t, filepath.Join(mine, "second", "main.go"), strings.Replace(say("v1.0.0"), "Commit string",
 		"Commit = \"new\"", 1))
 	if built, _ := build(t, store, distro); !slices.Equal(built, []string{"mine"}) {
-		t.Errorf("after a change in a directory of it, %q were built", built)
+		t.Errorf("after a change in a subdirectory, %q were rebuilt", built)
 	}
 }

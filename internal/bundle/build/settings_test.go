@@ -9,7 +9,7 @@ import (
 	"github.com/kubewright/kubewright/internal/bundle"
 )
 
-// As kube-apiserver, kube-proxy and etcd write them.
+// Help texts in the formats of kube-apiserver, kube-proxy and etcd.
 const (
 	kubernetesHelp = `The Kubernetes API server validates and configures data
 
@@ -75,12 +75,12 @@ func TestFlagsIn(t *testing.T) {
 		got := flagsIn(help)
 		for _, name := range slices.Sorted(maps.Keys(want)) {
 			if f, found := got[name]; !found || f != want[name] {
-				t.Errorf("--%s is %+v (there: %t), want %+v", name, f, found, want[name])
+				t.Errorf("--%s is %+v (found: %t), want %+v", name, f, found, want[name])
 			}
 			delete(got, name)
 		}
 		if len(got) > 0 {
-			t.Errorf("there are also %+v", got)
+			t.Errorf("unexpected flags: %+v", got)
 		}
 	}
 }
@@ -95,7 +95,7 @@ func TestGatesIn(t *testing.T) {
 	}
 }
 
-// Whoever is asked is built, of each release, and there is a file that asks its modules.
+// Every binary in queriedBinaries is built in every release, and its component has a query program in ask/.
 func TestAsked(t *testing.T) {
 	const distro = "../../../distro"
 	releases, err := Releases(distro)
@@ -114,7 +114,7 @@ func TestAsked(t *testing.T) {
 			}
 			for _, p := range binaries {
 				if !slices.Contains(built, p) {
-					t.Errorf("%s, component %s: there is no program %s", r.Kubernetes, name, p)
+					t.Errorf("%s, component %s: no program named %s", r.Kubernetes, name, p)
 				}
 			}
 			if _, err := ask.ReadFile("ask/" + name + ".go"); err != nil {
@@ -134,6 +134,6 @@ func TestMarking(t *testing.T) {
 		got = append(got, m[1]+": "+m[2])
 	}
 	if want := []string{`port: use \"x\"`, "count: it goes", "old: ", "secret: "}; !slices.Equal(got, want) {
-		t.Errorf("hidden are %q, want %q", got, want)
+		t.Errorf("hidden flags are %q, want %q", got, want)
 	}
 }

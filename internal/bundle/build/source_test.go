@@ -12,7 +12,7 @@ import (
 
 var update = flag.Bool("update", false, "regenerate distro.zip")
 
-// contents are the files of a directory by their paths.
+// contents returns the content of every file below dir, by path.
 func contents(t *testing.T, dir string) map[string]string {
 	t.Helper()
 	all := map[string]string{}
@@ -53,18 +53,18 @@ func TestArchive(t *testing.T) {
 	is, want := contents(t, dir), contents(t, distro)
 	for path, content := range want {
 		if is[path] != content {
-			t.Errorf("%s is another one in distro.zip; go test -update rewrites that", path)
+			t.Errorf("%s is out of date in distro.zip; regenerate it with go test -update", path)
 		}
 		delete(is, path)
 	}
 	for path := range is {
-		t.Errorf("%s is in distro.zip alone", path)
+		t.Errorf("%s is in distro.zip but not in distro/", path)
 	}
 	release()
 	if _, err := os.Stat(dir); !os.IsNotExist(err) {
-		t.Errorf("%s is left: %v", dir, err)
+		t.Errorf("%s was not removed: %v", dir, err)
 	}
 	if releases, err := Releases(""); err != nil || len(releases) < 2 {
-		t.Errorf("it declares %d releases, %v", len(releases), err)
+		t.Errorf("the embedded distro declares %d releases, %v", len(releases), err)
 	}
 }

@@ -21,7 +21,8 @@ func sampleDigest() v1.Hash {
 	return h
 }
 
-// downloads gets the sample from handlers that answer in turn, the last one for good, and counts the bytes.
+// downloads fetches the sample from a server that uses each handler for one request, and the last handler for all
+// further requests. It returns the number of bytes received.
 func downloads(t *testing.T, store *bundle.Store, wantError string, handlers ...http.HandlerFunc) int {
 	t.Helper()
 	var asked atomic.Int64
@@ -64,10 +65,10 @@ func cut(first string) http.HandlerFunc {
 func TestInterruptedAtAnyByte(t *testing.T) {
 	for n := range len(sample) + 1 {
 		if got := downloads(t, newStore(t), "", cut(sample[:n]), withRanges); got != len(sample) {
-			t.Errorf("cut at %d: %d bytes travelled", n, got)
+			t.Errorf("connection cut at byte %d: %d bytes were transferred", n, got)
 		}
 		downloads(t, newStore(t), "", func(w http.ResponseWriter, _ *http.Request) {
-			w.Header().Set("Transfer-Encoding", "identity") // neither a length nor chunks
+			w.Header().Set("Transfer-Encoding", "identity") // no Content-Length and no chunked encoding
 			fmt.Fprint(w, sample[:n])
 		}, withRanges)
 		downloads(t, newStore(t), "", cut(sample[:n]), status(429), withoutRanges)

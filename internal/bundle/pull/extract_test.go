@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-// Whatever an archive holds, only the wanted file is written, as a plain one.
+// Regardless of the archive's content, extract writes only the wanted file, as a regular file.
 func FuzzExtract(f *testing.F) {
 	for _, headers := range [][]tar.Header{
 		{{Name: "./bin/a", Mode: 0o4777}, {Name: "bin/a"}},
@@ -33,11 +33,11 @@ func FuzzExtract(f *testing.F) {
 		lacks, failed := extract(bytes.NewReader(archive), []string{"bin/a"}, dir)
 		info, err := os.Lstat(filepath.Join(dir, "a"))
 		if err == nil && info.Mode() != 0o700 || failed == nil && (err == nil) != (len(lacks) == 0) {
-			t.Errorf("the file is %v, %v; it lacks %q", info, err, lacks)
+			t.Errorf("extracted file: %v, %v; reported as missing: %q", info, err, lacks)
 		}
 		says(t, fs.WalkDir(os.DirFS(outer), ".", func(name string, _ fs.DirEntry, err error) error {
 			if name != "." && name != "in" && name != "in/a" {
-				t.Errorf("%s was written", name)
+				t.Errorf("unexpected file %s was written", name)
 			}
 			return err
 		}), "")

@@ -23,7 +23,7 @@ import (
 	"github.com/kubewright/kubewright/internal/bundle/pull/pulltest"
 )
 
-// says fails unless an error has a text, or there is none of either.
+// checkError fails the test unless err contains want or, if want is empty, err is nil.
 func says(t testing.TB, err error, want string) {
 	t.Helper()
 	if (err == nil) != (want == "") || err != nil && !strings.Contains(err.Error(), want) {
@@ -41,7 +41,8 @@ func newStore(t *testing.T) *bundle.Store {
 	return s
 }
 
-// serve serves a release of the real distro with scripts as binaries. It has no packages, so that apt does not run.
+// serve serves a release from the real distro directory, with shell scripts as binaries. The release has no packages,
+// so apt does not run.
 func serve(t *testing.T, r build.Release) (*pulltest.Upstream, Options) {
 	t.Helper()
 	distro := t.TempDir()
@@ -92,7 +93,7 @@ func pulls(t *testing.T, s *bundle.Store, o Options, wantError string) *Result {
 	return r
 }
 
-// Each release gets the images, programs and commands that its build has.
+// A pulled bundle has the same images, programs and commands as a built one, for every release.
 func TestLikeBuilt(t *testing.T) {
 	for _, r := range releases(t) {
 		_, o := serve(t, r)
@@ -111,7 +112,7 @@ func TestLikeBuilt(t *testing.T) {
 			}
 			for _, p := range c.Programs {
 				if blob, found := b.Program(p.Name); p.Host && (!found || len(blob.Commands) != len(p.Commands)) {
-					t.Errorf("%s has the program %s as %+v", b.Name(), p.Name, blob)
+					t.Errorf("%s: program %s is missing or has the wrong commands: %+v", b.Name(), p.Name, blob)
 				}
 			}
 		}
@@ -148,7 +149,7 @@ func TestPull(t *testing.T) {
 		"usr/local/bin/etcdutl": "etcdutl",
 	} {
 		if out, _ := exec.Command("sh", "-c", root+"/"+command).CombinedOutput(); !bytes.HasPrefix(out, []byte(want)) {
-			t.Errorf("%s says %s", command, out)
+			t.Errorf("%s printed %s", command, out)
 		}
 	}
 
@@ -157,7 +158,7 @@ func TestPull(t *testing.T) {
 	says(t, os.WriteFile(store.BlobPath(pause.Blobs[1].Digest), []byte("damaged"), 0o600), "")
 	u.Set(changing(`(kubelet|gz)$`, missing))
 	if r := pulls(t, store, o, ""); r.Bundle.Digest != b.Digest || r.Replaced != "" {
-		t.Errorf("the second pull gives another bundle")
+		t.Errorf("the second pull produced a different bundle")
 	}
 	if v, err := store.Verify(t.Context(), nil); err != nil || len(v.Faults) > 0 {
 		t.Errorf("%v, %v", v, err)
@@ -167,11 +168,11 @@ func TestPull(t *testing.T) {
 	r := pulls(t, store, o, "")
 	before, _ := b.Program("cni")
 	if now, _ := r.Bundle.Program("cni"); now.Content == before.Content || r.Replaced != b.Digest {
-		t.Error("another member is not another program and bundle")
+		t.Error("changing a member binary did not change the program and the bundle")
 	}
 }
 
-// changing changes what is served at the paths that match.
+// changing returns a Change that applies change to responses whose path matches pattern.
 func changing(pattern string, change func([]byte) []byte) pulltest.Change {
 	paths := regexp.MustCompile(pattern)
 	return func(_ http.ResponseWriter, r *http.Request, content []byte) []byte {
@@ -186,7 +187,8 @@ func missing([]byte) []byte { return nil }
 
 func flipped(b []byte) []byte { b[len(b)/2] ^= 1; return b }
 
-// replaced serves other content for a file, with a checksum that fits, and signed by Kubernetes if s is not nil.
+// replaced returns a Change that serves different content for a file, with a matching checksum. If s is not nil, the
+// content is also signed with the Kubernetes identity.
 func replaced(pattern, content string, s *pulltest.Sigstore) pulltest.Change {
 	paths, sum := regexp.MustCompile(pattern), fmt.Appendf(nil, "%x", sha256.Sum256([]byte(content)))
 	files := map[string][]byte{"": []byte(content), ".gz": []byte(content), "." + runtime.GOARCH: []byte(content),
@@ -242,7 +244,8 @@ func TestRefusals(t *testing.T) {
 			if list, err := store.List(t.Context()); err != nil || len(list) > 0 {
 				t.Errorf("the store has %v, %v", list, err)
 			}
-			if name == "changed layer" || name == "other kubelet" { // refused before and after it is stored
+			// one fails before it is stored, the other after
+			if name == "changed layer" || name == "other kubelet" {
 				u.Set(nil)
 				pulls(t, store, o, "")
 			}
@@ -291,7 +294,7 @@ func TestMirrors(t *testing.T) {
 	}
 }
 
-// Nothing vouches for an unsigned manifest, and hosts would trust its sizes.
+// An unsigned manifest is not authenticated, and hosts would trust its sizes, so pull must check them.
 func TestWrongSize(t *testing.T) {
 	u, o := serve(t, releases(t)[0])
 	o.With = []string{"calico"}
@@ -311,7 +314,7 @@ func TestWrongSize(t *testing.T) {
 	pulls(t, newStore(t), o, "a wrong size")
 }
 
-// An optional component without a source is kept if the store's bundle has it, and refused otherwise.
+// An optional component without an upstream source is kept if the stored bundle has it, and is an error otherwise.
 func TestOptional(t *testing.T) {
 	_, o := serve(t, releases(t)[0])
 	store := newStore(t)
@@ -322,7 +325,7 @@ func TestOptional(t *testing.T) {
 	o.With = nil
 	node, kept := pulls(t, store, o, "").Bundle.Image("calico/node")
 	if !kept {
-		t.Fatal("Calico is lost")
+		t.Fatal("Calico was dropped from the bundle")
 	}
 	says(t, os.Remove(store.BlobPath(node.Blobs[1].Digest)), "")
 	pulls(t, store, o, "no intact build")
@@ -330,11 +333,11 @@ func TestOptional(t *testing.T) {
 	pulls(t, store, o, "pull upstream's with --with calico")
 	o.Without = []string{"calico"}
 	if _, kept := pulls(t, store, o, "").Bundle.Image("calico/node"); kept {
-		t.Error("Calico stays")
+		t.Error("Calico was kept despite --without")
 	}
 }
 
-// A program that is linked with the C library runs in its image.
+// A binary that is dynamically linked against the C library can run in its image.
 func TestOwnImageHasLibraries(t *testing.T) {
 	if os.Geteuid() != 0 {
 		t.Skip("chroot needs root")

@@ -38,7 +38,7 @@ func TestPlainHTTPOnlyOnRequest(t *testing.T) {
 			err = pusher.Push(t.Context(), tag, empty.Image)
 		}
 		if asked.Load() != plain {
-			t.Errorf("with PlainHTTP %v, the server was asked: %v; %v", plain, asked.Load(), err)
+			t.Errorf("with PlainHTTP %v, the server received a request: %v; %v", plain, asked.Load(), err)
 		}
 	}
 }

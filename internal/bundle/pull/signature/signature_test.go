@@ -14,7 +14,7 @@ import (
 	"github.com/kubewright/kubewright/internal/bundle/pull/pulltest"
 )
 
-// says fails unless an error has a text, or there is none of either.
+// checkError fails the test unless err contains want or, if want is empty, err is nil.
 func says(t *testing.T, err error, want string) {
 	t.Helper()
 	if (err == nil) != (want == "") || err != nil && !strings.Contains(err.Error(), want) {
@@ -22,7 +22,7 @@ func says(t *testing.T, err error, want string) {
 	}
 }
 
-// The provenance of sigstore-js 1.3.0, from the examples of sigstore-go, is by the real Fulcio and Rekor.
+// The provenance of sigstore-js 1.3.0, taken from the sigstore-go examples, was issued by the real Fulcio and Rekor.
 func TestRealAttestation(t *testing.T) {
 	root, err := ParseRoot(PublicRoot)
 	says(t, err, "")
