@@ -8,34 +8,35 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
-// Check says what is wrong with steps as such: that would be an internal error.
+// Check validates steps and groups: unique names and resources, valid references and no dependency cycle. An error
+// indicates a bug in Kubewright.
 func Check(steps []Step, groups []Group) error {
 	known := map[StepID]bool{}
 	group := map[string]bool{}
 	for _, g := range groups {
 		if g.AtOnce < 1 {
-			return fmt.Errorf("group %s may disrupt %d members at once", g.Name, g.AtOnce)
+			return fmt.Errorf("group %s allows %d disrupted members at a time, expected at least 1", g.Name, g.AtOnce)
 		}
 		group[g.Name] = true
 	}
 	for _, s := range steps {
 		if known[s.StepID] {
-			return fmt.Errorf("two steps are called %s", s.StepID)
+			return fmt.Errorf("duplicate step %s", s.StepID)
 		}
 		known[s.StepID] = true
 		if s.Group != "" && !group[s.Group] {
-			return fmt.Errorf("step %s names the group %q, which is none", s.StepID, s.Group)
+			return fmt.Errorf("step %s refers to unknown group %q", s.StepID, s.Group)
 		}
 	}
 	resources := map[string]map[resource.ID]bool{}
 	for _, s := range steps {
 		if s.Until != (StepID{}) && !known[s.Until] {
-			return fmt.Errorf("step %s disrupts until %s, which is none", s.StepID, s.Until)
+			return fmt.Errorf("step %s disrupts its host until unknown step %s", s.StepID, s.Until)
 		}
 		for _, c := range s.Requires {
 			for _, id := range c.Of {
 				if !known[id] {
-					return fmt.Errorf("step %s waits for %s, which is none", s.StepID, id)
+					return fmt.Errorf("step %s waits for unknown step %s", s.StepID, id)
 				}
 			}
 		}
@@ -44,7 +45,7 @@ func Check(steps []Step, groups []Group) error {
 		}
 		for _, r := range s.Resources {
 			if resources[s.Host][r.ID()] {
-				return fmt.Errorf("%s has the resource %s twice", s.Host, r.ID())
+				return fmt.Errorf("host %s has a duplicate resource %s", s.Host, r.ID())
 			}
 			resources[s.Host][r.ID()] = true
 		}
@@ -52,14 +53,14 @@ func Check(steps []Step, groups []Group) error {
 	return circle(steps)
 }
 
-// circle finds steps that wait for each other, by doing all of them as far as that goes: a condition may hold by some
-// of its steps although another of them waits for it.
+// checkCycles returns an error if steps wait for each other. It simulates a run instead of searching the graph, because
+// a condition may be satisfied by some of its steps even though another of them is part of a cycle.
 func circle(steps []Step) error {
 	type waiting struct {
 		step   int
-		needed int // steps that have to be done yet
+		needed int // number of steps that must still finish
 	}
-	unmet := make([]int, len(steps)) // conditions of each step
+	unmet := make([]int, len(steps)) // number of unmet conditions of each step
 	by := map[StepID][]*waiting{}
 	var ready []int
 	for i, s := range steps {
@@ -92,10 +93,10 @@ func circle(steps []Step) error {
 	if len(done) == len(steps) {
 		return nil
 	}
-	return fmt.Errorf("steps wait for each other: %s", strings.Join(circleOf(steps, done), " for "))
+	return fmt.Errorf("dependency cycle: %s", strings.Join(circleOf(steps, done), " waits for "))
 }
 
-// circleOf are the names of steps each of which waits for the next, the last one for one before it.
+// findCycle returns a chain of unfinished steps in which each waits for the next. The last name repeats an earlier one.
 func circleOf(steps []Step, done map[StepID]bool) []string {
 	byID := map[StepID]Step{}
 	for _, s := range steps {

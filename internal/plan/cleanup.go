@@ -7,11 +7,12 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
-// CleanUp is the name of the step that takes away what is no longer wanted on a host.
+// CleanUp is the name of the step that removes a host's orphaned resources.
 const CleanUp = "no longer wanted"
 
-// cleanUp adds the step that removes resources after all other steps of their host, and after those that replace them.
-// If a removal stops something that runs, hosts take turns, and each must be healthy afterwards.
+// cleanUp adds the step that removes a host's orphaned resources. It runs after the host's other steps, and after the
+// steps that replace these resources. If a removal stops something that is running, the step needs a disruption slot
+// and the host must be healthy afterwards.
 func (p *Plan) cleanUp(host string, steps []Step, ids, running []resource.ID, replaced map[resource.ID][]StepID) {
 	if len(ids) == 0 {
 		return
@@ -22,7 +23,7 @@ func (p *Plan) cleanUp(host string, steps []Step, ids, running []resource.ID, re
 	}
 	for _, id := range ids {
 		if by := replaced[id]; len(by) > 0 {
-			s.Requires = append(s.Requires, Condition{Name: "nothing needs " + id.String() + " any more", Of: by})
+			s.Requires = append(s.Requires, Condition{Name: "the replacement of " + id.String(), Of: by})
 		}
 	}
 	if slices.ContainsFunc(ids, func(id resource.ID) bool { return slices.Contains(running, id) }) {
@@ -41,8 +42,9 @@ func groupAndProbes(host string, steps []Step) (group string, probes []resource.
 	return group, probes
 }
 
-// removeDropIns has files go first whose unit is to be started or restarted anyway: they may be why it is down, and
-// then the clean-up would never come. It returns the other removals.
+// removeDropIns adds a step that removes orphaned drop-in files before their unit is started or restarted, if the plan
+// does that anyway. Such a file may be the reason why the unit is down, in which case the regular cleanup would never
+// run. It returns the remaining removals.
 func (p *Plan) removeDropIns(host string, d Difference) (later []resource.ID) {
 	first := Step{StepID: StepID{host, "drop-ins " + CleanUp}}
 	var ids []resource.ID
@@ -69,7 +71,7 @@ func (s *StepChange) changesReaderOf(id resource.ID) bool {
 	})
 }
 
-// remove adds a step that removes resources, which some steps before it may read.
+// remove adds step s, which removes the resources in ids. The steps in before may use these resources.
 func (p *Plan) remove(s Step, ids, running []resource.ID, before []Step) {
 	c := StepChange{Step: s, ID: s.StepID}
 	for _, id := range ids {
@@ -80,7 +82,7 @@ func (p *Plan) remove(s Step, ids, running []resource.ID, before []Step) {
 	p.Steps, p.Graph = append(p.Steps, c), append(p.Graph, s)
 }
 
-// afterRemoval names the restart that follows in the next round once a resource is gone; empty if none does.
+// afterRemoval describes the restart that removing a resource causes in the next round, or returns "" if there is none.
 func afterRemoval(steps []Step, id resource.ID) string {
 	for _, s := range steps {
 		for _, r := range s.Resources {

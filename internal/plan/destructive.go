@@ -22,7 +22,7 @@ func (s *StepChange) destroys(id resource.ID) bool {
 	})
 }
 
-// target identifies a resource whichever host applies it. The host is empty for a resource of the cluster.
+// target identifies a resource regardless of which host applies it. The host is empty for a cluster-wide resource.
 type target struct {
 	host string
 	id   resource.ID
@@ -39,14 +39,15 @@ func (s *StepChange) target(id resource.ID) target {
 // later plans are not shown.
 type Announcement struct {
 	targets map[target]bool
-	// leaving holds the hosts whose removal was announced. Which of its steps have work may depend on an earlier round.
+	// leaving holds the hosts whose removal was announced. Which of the removal steps have work may depend on an
+	// earlier round, so all of them count as announced.
 	leaving map[string]bool
 	// incomplete holds the hosts whose cleanup was not shown.
 	incomplete map[string]bool
 }
 
-// Announcement returns what the plan announces. A destructive resource that could not be observed counts as announced
-// if its host has a warning.
+// Announcement returns the destructive changes that the plan shows. A destructive resource that could not be observed
+// counts as shown if its host has a warning.
 func (p *Plan) Announcement() Announcement {
 	a := Announcement{targets: map[target]bool{}, leaving: map[string]bool{}, incomplete: map[string]bool{}}
 	warned := map[string]bool{}
@@ -85,7 +86,7 @@ func (a Announcement) Exceeded(later *Plan) []Finding {
 			}
 			findings = append(findings, Finding{Blocks: true,
 				Message: fmt.Sprintf("apply stopped before a destructive change that was not in the plan: %s: %s: %s",
-					s.Host, s.Name, r.Resource),
+					s.Host, DisplayName(s.Name), r.Resource),
 				Remedy: "Run \"kubewright plan\" to review it, then apply again"})
 		}
 	}

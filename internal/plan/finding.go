@@ -1,58 +1,61 @@
 package plan
 
-// Kind says what a finding is about, for who looks for causes: messages are for humans.
+// Kind classifies a finding, so that code which diagnoses causes does not have to parse messages.
 type Kind string
 
-// The kinds that somebody looks for; all else has none.
+// The kinds that code checks for. All other findings have no kind.
 const (
-	KindClock         Kind = "clock"           // a clock is off
-	KindClockSync     Kind = "clock-sync"      // what keeps a clock that is right, or that nothing does
-	KindSwap          Kind = "swap"            // swap is on, or comes back
-	KindKernel        Kind = "kernel"          // a kernel module or parameter
+	KindClock Kind = "clock" // a host's clock is wrong
+	// the clock is right; concerns time synchronisation, or the lack of it
+	KindClockSync     Kind = "clock-sync"
+	KindSwap          Kind = "swap"            // swap is on, or will be after a reboot
+	KindKernel        Kind = "kernel"          // a kernel module or parameter is wrong
 	KindPorts         Kind = "ports"           // a port is in use
 	KindNoImage       Kind = "no-image"        // an image is missing or incomplete
 	KindNoNameServers Kind = "no-name-servers" // no name server is configured
-	KindFull          Kind = "full"            // the database of etcd has reached its quota
+	KindFull          Kind = "full"            // the etcd database has reached its quota
 	KindStaleData     Kind = "stale-data"      // an etcd member has data that the cluster cannot use
 	KindCertificate   Kind = "certificate"     // certificates are expired or invalid
-	KindRotation      Kind = "rotation"        // the rotation of a key waits for somebody
+	KindRotation      Kind = "rotation"        // a key rotation is waiting for the user
 	KindManifest      Kind = "manifest"        // a static Pod has a second manifest
 	KindMount         Kind = "mount"           // a file system that holds state is not mounted
-	KindPodRoute      Kind = "pod-route"       // there is no route between Pods of two nodes
-	KindPodFirewall   Kind = "pod-firewall"    // something drops what Pods send to other nodes
+	KindPodRoute      Kind = "pod-route"       // Pods on two nodes have no route to each other
+	KindPodFirewall   Kind = "pod-firewall"    // traffic from Pods to other nodes is dropped
 	KindServices      Kind = "services"        // Services do not work on a node
-	KindClusterDNS    Kind = "cluster-dns"     // the cluster's DNS does not answer Pods
+	KindClusterDNS    Kind = "cluster-dns"     // the cluster DNS does not answer queries from Pods
 )
 
-// Severity says how bad a finding is.
+// Severity ranks a finding.
 type Severity string
 
-// The severities. What is only to be known has none.
+// The severities. An informational finding has none.
 const (
 	SeverityError   Severity = "wrong"
 	SeverityWarning Severity = "warning"
 )
 
-// Finding is something that was found out about a host or a cluster. "status" and "doctor" show it as it is, "check"
-// with what was measured; in a plan it says what it means for the change.
+// Finding is a problem or an observation about a host or the cluster. "status" and "doctor" print it unchanged, and
+// "check" adds the measured value. In a plan, it also states the effect on the planned change.
 type Finding struct {
 	Severity Severity `json:"severity,omitempty"` // see Judged
-	Kind     Kind     `json:"kind,omitempty"`     // empty of most
-	Host     string   `json:"host,omitempty"`     // empty if it is about the cluster
+	Kind     Kind     `json:"kind,omitempty"`     // empty for most findings
+	Host     string   `json:"host,omitempty"`     // empty if the finding concerns the whole cluster
 	Message  string   `json:"message,omitempty"`
 	Remedy   string   `json:"remedy,omitempty"`
 
-	// Blocks says that a plan changes nothing on the host while it is so, or nothing at all if it is about the cluster.
+	// Blocks prevents the plan from changing the host, or from changing anything if the finding concerns the whole
+	// cluster.
 	Blocks bool `json:"blocks,omitempty"`
-	// Careful says that it is a destructive change of the plan itself: what is lost, or may be.
+	// Careful marks a warning about a destructive change in the plan itself. The message states what is or may be lost.
 	Careful bool `json:"careful,omitempty"`
-	// Loss says of what blocks what is lost if it is overridden, as a sentence without its end. It is empty of what
-	// cannot be overridden, which is most: where the steps could not succeed, or nobody knows what would come of them.
+	// Loss states what is lost if a blocking finding is overridden with --force, as a sentence without a final period.
+	// It is empty if the finding cannot be overridden, which is the usual case: the steps could not succeed, or their
+	// effect is unknown.
 	Loss string `json:"loss,omitempty"`
 }
 
-// Judged is a plan's finding as one about the cluster: an error if it blocks, a warning if there is something to do
-// about it.
+// Judged converts a plan's finding into a finding about the cluster's health: an error if it blocks, and a warning if
+// it has a remedy.
 func (f Finding) Judged() Finding {
 	switch {
 	case f.Blocks:
@@ -64,7 +67,7 @@ func (f Finding) Judged() Finding {
 	return f
 }
 
-// Override has what blocks be a warning instead, if what is lost by it is known; all else stays what it is.
+// Override turns a blocking finding into a warning if its Loss is known. It returns other findings unchanged.
 func (f Finding) Override() Finding {
 	if f.Blocks && f.Loss != "" {
 		f.Blocks, f.Careful, f.Remedy = false, true, ""
@@ -72,10 +75,10 @@ func (f Finding) Override() Finding {
 	return f
 }
 
-// Overridden says that it would block if nobody had overridden it.
+// Overridden reports whether the finding would block the plan without --force.
 func (f Finding) Overridden() bool { return f.Careful && f.Loss != "" }
 
-// harmless says that nothing can be done about it, and nothing has to be.
+// harmless reports whether the finding is purely informational: it neither blocks nor warns, and has no remedy.
 func (f Finding) harmless() bool { return !f.Blocks && !f.Careful && f.Remedy == "" }
 
 func (f Finding) String() string {

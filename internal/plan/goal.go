@@ -7,22 +7,24 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
-// Goal is what steps wait for by name, whoever brings it about. Its values are the same wherever it is named.
+// Goal is a named state that steps can wait for without knowing which steps provide it. Goals are compared by value, so
+// all uses of a goal must set the same fields.
 type Goal struct {
-	// Name as users read it: "etcd member".
+	// Name is shown to users, for example "etcd member".
 	Name string
-	// Host is the one that it is about; empty for what is the cluster's.
+	// Host is the host that the goal concerns. It is empty for a cluster-wide goal.
 	Host string
-	// AtLeast is how many of the steps that provide it have to be done; 0 is all of them.
+	// AtLeast is the number of providing steps that must be done. Zero means all of them.
 	AtLeast int
-	// Mostly has it hold when none of them is still to come, and at most a tenth of them, or one, is not done.
+	// Mostly makes the goal hold once all providing steps have ended and at most a tenth of them, rounded up, failed.
 	Mostly bool
 }
 
 func (g Goal) String() string { return strings.TrimSpace(g.Host + " " + g.Name) }
 
-// Wire turns the goals that steps need, stop and provide into conditions. A goal that no step provides holds already:
-// its provider has nothing to do. If an unreachable host must keep a goal from holding, a placeholder provides it.
+// Wire converts the goals that steps need, stop and provide into conditions. A goal that no step provides already
+// holds, because its provider has nothing to do. If an unreachable host must keep a goal from holding, a placeholder
+// step provides the goal.
 func Wire(steps []Step) []Step {
 	by, index := map[Goal][]StepID{}, map[StepID]int{}
 	for i, s := range steps {
@@ -56,7 +58,7 @@ func Wire(steps []Step) []Step {
 	return wired
 }
 
-// stop subjects a step to the limits of another step whose service it interrupts.
+// stop applies the groups and outages of provider to s, which interrupts the provider's service.
 func (s *Step) stop(provider Step) {
 	if slices.Contains(s.Affects, provider.StepID) {
 		return
@@ -67,17 +69,18 @@ func (s *Step) stop(provider Step) {
 		s.OtherGroups = append(s.OtherGroups, provider.Group)
 	}
 	for _, o := range provider.Outages {
-		o.Causes = nil // they are resources of the provider
+		o.Causes = nil // these are the provider's resources, which s does not change
 		s.Outages = append(s.Outages, o)
 	}
 }
 
-// restart is stop for a step that also waits for the service to return. Awaited reports whether the provider runs
-// first.
+// restart is like stop, but s also waits for the service to become healthy again. The argument awaited is true if the
+// provider runs before s.
 func (s *Step) restart(provider Step, awaited bool) {
 	s.stop(provider)
 	for _, p := range provider.Ensures {
-		// A provider that has not run may have yet to write the resource that such a probe follows.
+		// A Follower probe checks a resource that the provider may not have written yet, unless the provider runs
+		// first.
 		if _, follows := p.(resource.Follower); !follows || awaited {
 			s.Restores = append(s.Restores, p)
 		}

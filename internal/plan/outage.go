@@ -11,7 +11,7 @@ import (
 type Outage struct {
 	// Service identifies the service, and names it in messages: "etcd".
 	Service string
-	// Instance is the one that the step stops.
+	// Instance is the instance that the step stops.
 	Instance Instance
 	Others   []Instance
 	// Needed is the number of other instances that must be healthy.
@@ -42,8 +42,8 @@ func (s *StepChange) Fails(p resource.Probe) bool {
 	return slices.ContainsFunc(s.Unhealthy, func(r Remark) bool { return r.Resource == p.ID() })
 }
 
-// Repairs reports whether the step's disruption concerns something that is down. A step that replaces several static
-// Pods does so only if its replicated service is down, or else every Pod that it replaces.
+// Repairs reports whether the step only disrupts something that is already down. For a step that replaces several
+// static Pods, this requires that its replicated service is down, or that every Pod it replaces is.
 func (s *StepChange) Repairs() bool {
 	for _, o := range s.Outages {
 		if o.Instance.Probe != nil && s.Fails(o.Instance.Probe) {
@@ -53,8 +53,8 @@ func (s *StepChange) Repairs() bool {
 	return len(s.Unhealthy) > 0 && !slices.ContainsFunc(s.Ensures, s.replacesHealthy)
 }
 
-// replacesHealthy reports whether a probe follows a resource that the step changes, while all probes of the same name
-// pass.
+// replacesHealthy reports whether the step replaces a healthy service: p follows a resource that the step changes
+// disruptively, and all probes with the same name pass.
 func (s *StepChange) replacesHealthy(p resource.Probe) bool {
 	f, follows := p.(resource.Follower)
 	replaced := func(r ResourceChange) bool { return r.Resource == f.Follows() && r.disturbs() }

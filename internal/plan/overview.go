@@ -10,15 +10,15 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
-// overview is the summary of a plan, on a few lines, whatever the number of hosts: by step what is done to how many.
-// Who is tired reads this and the warnings, and no more.
+// overview writes the summary of a plan: one line per step name, with its hosts and number of changes, so its length
+// does not depend on the number of hosts. A user in a hurry reads only this and the warnings.
 func (t *textWriter) overview(p *Plan) {
 	if p.Counts().Hosts == 0 {
 		return
 	}
 	t.printf(bold, "\nSummary\n")
 	rows := byStep(p)
-	var names, hosts int // columns
+	var names, hosts int // column widths
 	for _, r := range rows {
 		names, hosts = max(names, utf8.RuneCountInString(r.name)), max(hosts, utf8.RuneCountInString(r.on(p)))
 	}
@@ -27,8 +27,8 @@ func (t *textWriter) overview(p *Plan) {
 	}
 }
 
-// warnings are destructive changes, and, of a plan that changes nothing, too, what is wrong with something that is not
-// Kubewright's to change. Unless all of them are wanted, they are as many as a screen has room for.
+// warnings writes the destructive changes, and problems outside Kubewright's control, which even a plan without changes
+// can have. Unless all is true, the list is cut to fit on a screen.
 func (t *textWriter) warnings(p *Plan, all bool) {
 	careful := dangers(p)
 	if len(careful) == 0 {
@@ -39,7 +39,7 @@ func (t *textWriter) warnings(p *Plan, all bool) {
 		if more := len(careful) - i; !all && i >= maxDangers && more > 1 {
 			where := "--full shows all"
 			if t.o.Notes {
-				where = "all are above"
+				where = "see the full list above"
 			}
 			t.printf(d.color, "  %d more; %s\n", more, where)
 			break
@@ -52,10 +52,10 @@ func (t *textWriter) warnings(p *Plan, all bool) {
 	}
 }
 
-// maxDangers are shown at most, unless all are wanted.
+// maxDangers is the number of warnings shown without --full.
 const maxDangers = 12
 
-// stepRow is what a step does, on all hosts that have it.
+// stepRow is one line of the summary: the changes of a step, added up over all hosts.
 type stepRow struct {
 	name                              string
 	hosts                             []string
@@ -72,7 +72,7 @@ func byStep(p *Plan) []*stepRow {
 		}
 		r := rows[s.Name]
 		if r == nil {
-			r = &stepRow{name: s.Name}
+			r = &stepRow{name: DisplayName(s.Name)}
 			rows[s.Name] = r
 			order = append(order, r)
 		}
@@ -94,7 +94,7 @@ func byStep(p *Plan) []*stepRow {
 	return order
 }
 
-// on are the hosts of a row.
+// hostsText returns the row's hosts, or their number if there are many.
 func (r *stepRow) on(p *Plan) string {
 	switch {
 	case len(r.hosts) > 1 && len(r.hosts) == len(p.Hosts):
@@ -111,7 +111,7 @@ func (r *stepRow) does() string {
 		n    int
 		what string
 	}{{r.create, "to create"}, {r.update, "to change"}, {r.remove, "to remove"},
-		{r.unhealthy, "to wait for: unhealthy"}} {
+		{r.unhealthy, "unhealthy (apply waits for recovery)"}} {
 		if n.n > 0 {
 			all = append(all, fmt.Sprintf("%d %s", n.n, n.what))
 		}
@@ -119,18 +119,18 @@ func (r *stepRow) does() string {
 	return strings.Join(all, ", ")
 }
 
-// danger is a destructive change, and the hosts that it is about.
+// danger is a destructive or disruptive change, with the hosts that it affects.
 type danger struct {
 	what, color string
 	hosts       []string
 }
 
-// does says what a change that disrupts does to what runs, by the names that users know it by: a Pod, and not the file
-// that the kubelet runs it from.
+// describeDisruption describes the effect of a disruptive change in terms that users know: for example, it names the
+// static Pod instead of its manifest file.
 func does(id resource.ID, c resource.Change) string {
 	what := id.String()
 	switch id.Kind {
-	case "file": // of files, only manifests of static Pods disrupt
+	case "file": // the only disruptive files are static Pod manifests
 		what = "static Pod " + strings.TrimSuffix(path.Base(id.Name), ".yaml")
 	case "pod-restart":
 		what = "static Pod " + id.Name
@@ -138,7 +138,7 @@ func does(id resource.ID, c resource.Change) string {
 		what = "static Pod " + c.What
 	case "unit-stopped":
 		what = "unit " + id.Name
-	case "object": // of objects, only templates of Pods disrupt
+	case "object": // the only disruptive objects are workloads with a changed Pod template
 		how := " by a rolling update"
 		if strings.HasPrefix(id.Name, "DaemonSet ") {
 			how = ", node by node"
@@ -161,8 +161,8 @@ func does(id resource.ID, c resource.Change) string {
 	return what
 }
 
-// alarm is the colour of what happens to a resource that disrupts or goes: red if something is lost or Pods are
-// evicted, yellow if something that runs stops, and none if only Kubewright itself had a use for it.
+// warningColor returns the color for a disruptive change or a removal: red if data is lost or Pods are evicted, yellow
+// if something running stops, and none if only Kubewright used the resource.
 func alarm(id resource.ID, a Action) string {
 	switch {
 	case id.Kind == "drain" || id.Kind == "host":
@@ -173,8 +173,8 @@ func alarm(id resource.ID, a Action) string {
 	return yellow
 }
 
-// dangers are what is said to be one, then what is lost, what stops, for a moment or for good, and what goes; the same
-// on several hosts once.
+// dangers returns the warnings of a plan: first explicit warnings and data loss, then temporary or permanent stops,
+// then other removals. Identical warnings for several hosts are merged.
 func dangers(p *Plan) []*danger {
 	groups := map[string]Group{}
 	for _, g := range p.Groups {
@@ -206,7 +206,7 @@ func dangers(p *Plan) []*danger {
 			color := alarm(r.Resource, r.Action)
 			switch {
 			case r.Resource.Kind == "host":
-				add(color, s.Host, "all that the cluster stored there is lost")
+				add(color, s.Host, "all cluster data on the host is deleted")
 				continue
 			case r.Action == Remove:
 				what := fmt.Sprintf("%s is removed", r.Resource)
@@ -218,7 +218,7 @@ func dangers(p *Plan) []*danger {
 			}
 			host := s.Host
 			if s.ofCluster(r.Resource) {
-				host = "" // that is only where it is done from
+				host = "" // the host only applies the change and is not affected by it
 			}
 			for _, c := range r.Changes {
 				if !c.Disturbs {
@@ -226,7 +226,7 @@ func dangers(p *Plan) []*danger {
 				}
 				at := ""
 				if g, ok := groups[s.Group]; ok && len(g.Members) > 1 {
-					at = fmt.Sprintf(", %s of %s at a time", plural(g.AtOnce, "host"), g.Name)
+					at = fmt.Sprintf(", %s of the %s at a time", plural(g.AtOnce, "host"), g.Name)
 				}
 				add(color, host, does(r.Resource, c)+at)
 			}

@@ -15,7 +15,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/files"
 )
 
-// Action is what happens to a resource.
+// Action is the kind of change made to a resource.
 type Action string
 
 // The actions.
@@ -25,18 +25,20 @@ const (
 	Remove Action = "remove"
 )
 
-// Observation is what an agent found on its host: of resources only what differs, or is to be known.
+// Observation is the state that an agent observed on its host. It includes only resources that differ from the desired
+// state or have something to report.
 type Observation struct {
 	Resources map[string]resource.Observed `json:"resources,omitempty"` // by resource.ID.String
-	// Removals are resources that Kubewright put there and that are no longer wanted, in the order in which they go.
+	// Removals lists the orphaned resources, in removal order: Kubewright installed them, but no step wants them any
+	// more.
 	Removals []resource.ID `json:"removals,omitempty"`
 	// Running lists the removals that stop something: units, Pods and manifests.
 	Running []resource.ID `json:"running,omitempty"`
-	// Unhealthy says why a probe does not hold, by resource.ID.String.
+	// Unhealthy holds the reason for each failing probe, by resource.ID.String.
 	Unhealthy map[string]string `json:"unwell,omitempty"`
 }
 
-// ResourceChange is what happens to a resource.
+// ResourceChange describes the planned change of one resource.
 type ResourceChange struct {
 	Resource resource.ID       `json:"resource"`
 	Action   Action            `json:"action"`
@@ -49,31 +51,31 @@ func (r ResourceChange) disturbs() bool {
 	return r.stops || slices.ContainsFunc(r.Changes, func(c resource.Change) bool { return c.Disturbs })
 }
 
-// Remark is what was observed of one resource. It is no Finding: it has no host, severity or remedy, and the list of a
-// StepChange that holds it says what it means.
+// Remark is an observation about one resource. Unlike a Finding, it has no host, severity or remedy; its meaning
+// depends on which list of a StepChange holds it.
 type Remark struct {
 	Resource resource.ID `json:"resource"`
 	Text     string      `json:"text"`
 }
 
-// StepChange is what a step does.
+// StepChange describes the planned changes of one step.
 type StepChange struct {
 	Step    `json:"-"`
 	ID      StepID           `json:"step"`
 	Changes []ResourceChange `json:"changes,omitempty"`
-	// Unhealthy is what does not work although all is as it shall be, or that has to work when it is.
+	// Unhealthy lists the step's failing probes. They must pass once the step's changes, if any, are applied.
 	Unhealthy []Remark `json:"unwell,omitempty"`
-	// Unknown is what could not be found out.
+	// Unknown lists the resources that could not be observed.
 	Unknown []Remark `json:"unknown,omitempty"`
-	// Blocked is what cannot be made so.
+	// Blocked lists the resources that cannot be applied.
 	Blocked []Remark `json:"blocked,omitempty"`
 	Notes   []Remark `json:"notes,omitempty"`
 }
 
-// Disturbs reports whether the step stops something that runs.
+// Disturbs reports whether the step stops something that is running.
 func (s *StepChange) Disturbs() bool { return slices.ContainsFunc(s.Changes, ResourceChange.disturbs) }
 
-// ofCluster says whether a resource of the step is the cluster's, and not the host's.
+// ofCluster reports whether one of the step's resources belongs to the cluster rather than to the host.
 func (s *StepChange) ofCluster(id resource.ID) bool {
 	return slices.ContainsFunc(s.Resources, func(r resource.Resource) bool {
 		_, is := r.(resource.OfCluster)
@@ -81,36 +83,36 @@ func (s *StepChange) ofCluster(id resource.ID) bool {
 	})
 }
 
-// Work says whether there is something to do: resources to change, or something to wait for that is unhealthy.
+// Work reports whether the step has resources to change or a failing probe to wait for.
 func (s *StepChange) Work() bool { return len(s.Changes) > 0 || len(s.Unhealthy) > 0 }
 
-// Plan is the difference between what was observed and what shall be.
+// Plan is the difference between the observed and the desired state.
 type Plan struct {
-	// Steps that do something or of which something is to be known, in the order of hosts and of steps on them.
+	// Steps lists the steps that have work or something to report, ordered by host and then by step.
 	Steps []StepChange `json:"steps"`
-	// Problems that were found before.
+	// Problems holds the findings made while planning.
 	Problems []Finding `json:"problems,omitempty"`
-	// Missing says of hosts why nothing is known of them.
+	// Missing holds the reason for each host that could not be observed.
 	Missing map[string]string `json:"missing,omitempty"`
-	// Hosts are all that the plan is about.
+	// Hosts lists all hosts that the plan covers.
 	Hosts []string `json:"hosts"`
-	// Groups that steps may disrupt.
+	// Groups lists the disruption groups that the steps refer to.
 	Groups []Group `json:"-"`
-	// Graph are all steps that were asked for, those with nothing to do included: others wait for them.
+	// Graph holds all steps, including those without changes, because other steps depend on them.
 	Graph []Step `json:"-"`
 }
 
-// Input is what a plan is made of.
+// Input holds the arguments of Make.
 type Input struct {
 	Steps    []Step
 	Groups   []Group
 	Problems []Finding
-	Hosts    []string              // in the order in which they are shown
+	Hosts    []string              // in display order
 	Found    map[string]Difference // by host
-	Missing  map[string]string     // by host: why there is no observation
+	Missing  map[string]string     // by host: why it could not be observed
 }
 
-// Difference is how a host differs from what it shall be.
+// Difference describes how a host differs from its desired state.
 type Difference struct {
 	steps    []StepChange
 	removals []resource.ID
@@ -118,14 +120,14 @@ type Difference struct {
 	warnings []Finding
 }
 
-// Comparison makes differences of observations, which can then be forgotten: of thousands of hosts they are large. The
-// zero one is ready. It is safe for use by several goroutines.
+// Comparison reduces observations to differences, so that the observations, which are large for thousands of hosts, can
+// be discarded. The zero value is ready to use. It is safe for concurrent use.
 type Comparison struct {
 	mu    sync.Mutex
-	lines map[[sha256.Size]byte][]string // changed lines, each text once: on most hosts they are the same
+	lines map[[sha256.Size]byte][]string // diffs by hash, stored once because most hosts have the same
 }
 
-// Compare compares the steps of a host with what was observed there.
+// Compare compares the steps of a host with the state observed on that host.
 func (all *Comparison) Compare(steps []Step, o Observation) Difference {
 	d := Difference{removals: o.Removals, running: o.Running}
 	for _, s := range steps {
@@ -154,14 +156,14 @@ func (all *Comparison) share(changes []ResourceChange) {
 			}
 			hash.Reset()
 			for _, l := range c.Lines {
-				_, _ = io.WriteString(hash, l+"\n") // a hash takes everything
+				_, _ = io.WriteString(hash, l+"\n") // writing to a hash never fails
 			}
 			c.Lines = all.shared([sha256.Size]byte(hash.Sum(nil)), c.Lines)
 		}
 	}
 }
 
-// shared are the lines that were first said to have a hash.
+// shared returns the first slice of lines that was stored under hash, and stores lines if there is none.
 func (all *Comparison) shared(hash [sha256.Size]byte, lines []string) []string {
 	all.mu.Lock()
 	defer all.mu.Unlock()
@@ -175,10 +177,10 @@ func (all *Comparison) shared(hash [sha256.Size]byte, lines []string) []string {
 	return lines
 }
 
-// Make compares what shall be with what was observed. An error is an internal one.
+// Make builds a plan from the desired steps and the observed differences. An error indicates a bug in Kubewright.
 func Make(in Input) (*Plan, error) {
 	if err := Check(in.Steps, in.Groups); err != nil {
-		return nil, fmt.Errorf("internal error, please report it: the steps contradict each other: %w", err)
+		return nil, fmt.Errorf("internal error, please report it: invalid steps: %w", err)
 	}
 	p := &Plan{Steps: []StepChange{}, Problems: slices.Clip(in.Problems), Missing: in.Missing, Hosts: in.Hosts,
 		Groups: in.Groups, Graph: slices.Clone(in.Steps)}
@@ -214,7 +216,7 @@ func Make(in Input) (*Plan, error) {
 	return p, nil
 }
 
-// reset is what comes of resetting a host.
+// reset returns the change of a step that resets a host.
 func reset(s Step) StepChange {
 	return StepChange{Step: s, ID: s.StepID,
 		Changes: []ResourceChange{{Resource: resource.ID{Kind: "host", Name: s.Host}, Action: Remove,
@@ -245,7 +247,8 @@ func compare(s Step, all Observation) StepChange {
 		}
 		if t, ok := r.(resource.Triggered); ok {
 			if by := triggers(t, changed, o.Pending); len(by) > 0 {
-				if c := t.Trigger(o, by); c.What != "" { // nothing: what reads it does not run
+				// empty if the service that reads the resource is not running
+				if c := t.Trigger(o, by); c.What != "" {
 					changes = append(changes, c)
 				}
 			}
@@ -271,8 +274,8 @@ func compare(s Step, all Observation) StepChange {
 	return c
 }
 
-// triggers are what a resource has to be applied after: what changes now, and what changed before without that, also if
-// it is not asked for any more.
+// triggers returns the resources whose change requires t to be applied again: those that change in this plan, and those
+// that changed earlier without t being applied, even if they are no longer wanted.
 func triggers(t resource.Triggered, changed map[resource.ID]bool, pending []resource.ID) []resource.ID {
 	var by []resource.ID
 	for _, id := range t.TriggeredBy() {
@@ -288,19 +291,19 @@ func triggers(t resource.Triggered, changed map[resource.ID]bool, pending []reso
 	return by
 }
 
-// Counts are how many resources a plan touches.
+// Counts holds the totals of a plan. Unless noted, they count resources.
 type Counts struct {
 	Create    int `json:"create"`
 	Update    int `json:"update"`
 	Remove    int `json:"remove"`
-	Disturb   int `json:"disturb"` // steps that stop something for a moment that the cluster works by
+	Disturb   int `json:"disturb"` // steps that briefly stop a cluster service
 	Unhealthy int `json:"unwell"`
 	Unknown   int `json:"unknown"`
 	Blocked   int `json:"blocked"`
-	Hosts     int `json:"hosts"` // with something to do
+	Hosts     int `json:"hosts"` // hosts that have work
 }
 
-// Counts of the plan.
+// Counts returns the totals of the plan.
 func (p *Plan) Counts() Counts {
 	var n Counts
 	hosts := map[string]bool{}
@@ -332,18 +335,18 @@ func (p *Plan) Counts() Counts {
 	return n
 }
 
-// Empty says that everything is as it shall be, and known.
+// Empty reports whether all hosts were fully observed and are in the desired state.
 func (p *Plan) Empty() bool {
 	n := p.Counts()
 	return n.Hosts == 0 && n.Unknown == 0 && n.Blocked == 0 && len(p.Missing) == 0 && !p.Blocked()
 }
 
-// Blocked says whether any problem blocks.
+// Blocked reports whether any finding blocks the plan.
 func (p *Plan) Blocked() bool {
 	return slices.ContainsFunc(p.Problems, func(q Finding) bool { return q.Blocks })
 }
 
-// Overridden are problems that would block if nobody had overridden them.
+// Overridden returns the findings that would block the plan without --force.
 func (p *Plan) Overridden() []Finding {
 	var list []Finding
 	for _, q := range p.Problems {
@@ -354,7 +357,8 @@ func (p *Plan) Overridden() []Finding {
 	return list
 }
 
-// BlockedHosts are hosts on which nothing may be done, with the first reason; "" is the cluster as a whole.
+// BlockedHosts returns the first blocking reason for each host that must not be changed. The key "" stands for the
+// whole cluster.
 func (p *Plan) BlockedHosts() map[string]string {
 	m := map[string]string{}
 	for _, q := range p.Problems {
@@ -365,13 +369,13 @@ func (p *Plan) BlockedHosts() map[string]string {
 	return m
 }
 
-// Digest of what the plan does: of it as users read it, and of the contents of files, which they may not see whole.
-// Health, notes and problems are no part of it: they come and go.
+// Digest returns a hash of the plan's changes and of the contents of changed files, which users may not see in full. It
+// excludes health, notes and findings, because these vary between runs.
 func (p *Plan) Digest() string {
 	type change struct {
 		Step    StepID
 		Changes []ResourceChange
-		// Contents of files that change, by their digests.
+		// Contents holds the digests of the files that change.
 		Contents []string
 	}
 	var all []change
@@ -391,7 +395,7 @@ func (p *Plan) Digest() string {
 	slices.SortStableFunc(all, func(a, b change) int { return cmp.Compare(a.Step.String(), b.Step.String()) })
 	b, err := json.Marshal(all)
 	if err != nil {
-		panic(fmt.Sprintf("a plan has no JSON: %v", err)) // only strings and lists are in it
+		panic(fmt.Sprintf("cannot encode a plan as JSON: %v", err)) // it holds only strings and lists
 	}
 	sum := sha256.Sum256(b)
 	return "sha256:" + hex.EncodeToString(sum[:])

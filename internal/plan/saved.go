@@ -7,49 +7,49 @@ import (
 	"time"
 )
 
-// savedKind tells a saved plan from a cluster file.
+// savedKind is the kind that distinguishes a saved plan from a cluster file.
 const savedKind = "SavedPlan"
 
-// Saved is a plan to be executed later, if nothing changed since. It holds what the plan was made of and what it
-// comes to, not the steps: those may hold secrets.
+// Saved is a plan stored for later execution, provided that nothing has changed in the meantime. It holds the plan's
+// inputs and digest, but not its steps, which may contain secrets.
 type Saved struct {
 	Kind    string    `json:"kind"`
 	Version int       `json:"version"`
 	Made    time.Time `json:"made"`
-	// File is the cluster file's absolute path; Content what was in it.
+	// File is the absolute path of the cluster file, and Content is its content at the time.
 	File    string `json:"file"`
 	Content []byte `json:"content"`
-	// Kubernetes names the bundle.
+	// Kubernetes and Bundle identify the bundle.
 	Kubernetes string `json:"kubernetes"`
 	Bundle     string `json:"bundle"`
-	// Digest of the plan.
+	// Digest is the result of Plan.Digest.
 	Digest string `json:"digest"`
 	Counts Counts `json:"counts"`
 }
 
-// Save makes a plan ready to be kept. One that is not certain cannot be.
+// Save completes s with the plan's digest and totals. It fails if the plan is incomplete or blocked.
 func (p *Plan) Save(s Saved) (Saved, error) {
 	n := p.Counts()
 	switch {
 	case len(p.Missing) > 0 || n.Unknown > 0:
 		return s,
 			errors.New(
-				"a plan in which something is unknown cannot be saved: it would be executed without anybody having " +
-					"seen it all")
+				"cannot save an incomplete plan: some hosts or resources could not be observed, so applying it " +
+					"could make changes that were never reviewed")
 	case p.Blocked() || n.Blocked > 0:
-		return s, errors.New("a plan that cannot be executed cannot be saved")
+		return s, errors.New("cannot save a blocked plan")
 	}
 	s.Kind, s.Version, s.Digest, s.Counts = savedKind, 1, p.Digest(), n
 	return s, nil
 }
 
-// ParseSaved reads a saved plan; ok is false if it is something else.
+// ParseSaved parses a saved plan. The result ok is false if content is not a saved plan.
 func ParseSaved(content []byte) (s Saved, ok bool, err error) {
 	if json.Unmarshal(content, &s) != nil || s.Kind != savedKind {
 		return Saved{}, false, nil
 	}
 	if s.Version != 1 {
-		return s, true, fmt.Errorf("the plan is of version %d, which this version of kubewright does not know",
+		return s, true, fmt.Errorf("the saved plan has format version %d, which this version of kubewright does not support",
 			s.Version)
 	}
 	return s, true, nil

@@ -1,6 +1,6 @@
-// Package plan is what shall be done, before it is done: steps with their resources, what they have to wait for, what
-// they may disrupt; and the difference between what was observed and what shall be, as users read it. It is pure: it
-// connects to nothing and does nothing.
+// Package plan describes changes before they are made. It defines steps with their resources, prerequisites and
+// disruption limits, computes the difference between the observed and the desired state, and renders it for users. It
+// opens no connections and changes nothing.
 package plan
 
 import (
@@ -10,81 +10,82 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
-// StepID names a step.
+// StepID identifies a step.
 type StepID struct {
 	Host string `json:"host"`
-	Name string `json:"name"` // "containerd"; unique on a host
+	Name string `json:"name"` // for example "container runtime"; unique per host
 }
 
 func (id StepID) String() string { return id.Host + " " + id.Name }
 
-// Step is the unit of order and progress: some resources of one host, in order.
+// Step is the unit of ordering and progress: a list of resources that are applied in order on one host.
 type Step struct {
 	StepID
 	Resources []resource.Resource
-	// Ensures is what has to be healthy when the resources are as they shall be. A step of which that does not come
-	// true has failed; nothing builds on it.
+	// Ensures lists the probes that must pass once the resources are applied. If they do not, the step fails and its
+	// dependents do not run.
 	Ensures []resource.Probe
-	// Requires has to hold before the step starts.
+	// Requires lists the conditions that must hold before the step starts.
 	Requires []Condition
-	// Needs are goals that have to be reached before it starts, and Provides those that it is part of. Wire makes
-	// conditions of them.
+	// Needs lists the goals that must be reached before the step starts, and Provides the goals that it contributes to.
+	// Wire converts both into conditions.
 	Needs, Provides []Goal
-	// Stops lists goals of the step's own host that it interrupts. Wire gives the step the groups and outages of their
-	// providers, and lists the providers in Affects.
+	// Stops lists the goals on the step's own host that it interrupts. Wire gives the step the groups and outages of
+	// their providers, and lists the providers in Affects.
 	Stops []Goal
 	// Restarts is like Stops, but the step also waits for the goals to hold again: Wire adds their probes to Restores.
 	Restarts []Goal
 	Affects  []StepID
 	// Outages lists the instances of replicated services that the step stops if it is disruptive.
 	Outages []Outage
-	// Restores has to be healthy again before it is done. Unlike Ensures, it says nothing of the step beforehand.
+	// Restores lists probes that must pass again before the step is done. Unlike Ensures, they are not checked during
+	// planning.
 	Restores []resource.Probe
-	// OtherGroups have to admit it besides Group.
+	// OtherGroups lists groups that must admit the step in addition to Group.
 	OtherGroups []string
-	// Leads says that it restarts the leader of etcd, whose host takes its turn last therefore.
+	// Leads marks a step that restarts the etcd leader, whose host is therefore disrupted last.
 	Leads bool
-	// Steady has the next steps on its host wait until that stayed healthy. After others they begin as soon as it is
-	// healthy.
+	// Steady makes the next steps on the same host wait until this step has stayed healthy. By default they start as
+	// soon as it is healthy.
 	Steady bool
-	// HealthyFor is how long that has to stay healthy at least, for changes that others act on late.
+	// HealthyFor is the minimum time for which the probes must keep passing. It is meant for changes that other
+	// components react to with a delay.
 	HealthyFor time.Duration
-	// Group is the name of the group whose member the step disrupts (Member); empty if it disrupts none.
+	// Group names the disruption group of the host that the step disrupts (see Member). It is empty if the step
+	// disrupts no host.
 	Group string
-	// Until is the step that ends the disruption, where that is not its own end: one that drains a node, until it is
-	// back.
+	// Until names the step that ends the disruption, if it outlasts this step. For example, a drain lasts until the
+	// node is uncordoned.
 	Until StepID
-	// Replaces are resources of other hosts that its host needs no more once it is done: where they are no longer
-	// wanted, they go after it.
+	// Replaces lists resources on other hosts that this step's host stops needing once the step is done. If they are
+	// orphaned, they are removed only after this step.
 	Replaces []resource.ID
-	// About is the host that it waits for, where that is not its own: when that one is lost, the step fails. It is
-	// empty of most.
+	// About names another host that the step waits for, if any. The step fails if that host is lost.
 	About string
-	// Leaves is the name of the host whose leaving the cluster it is part of; empty for all other steps.
+	// Leaves names the host that this step helps to remove from the cluster, if any.
 	Leaves string
-	// Reset says that everything goes that Kubewright put on its host. Such a step has no resources.
+	// Reset marks a step that removes everything Kubewright installed on the host. Such a step has no resources.
 	Reset bool
 	// Incomplete marks a placeholder for steps of its host that could not be computed. Resources that no step mentions
 	// are then not known to be orphaned, so the host gets no cleanup.
 	Incomplete bool
 }
 
-// Member is the host that the step disrupts: the one that it is about, or its own.
+// Member returns the host that the step disrupts: About if it is set, otherwise the step's own host.
 func (s Step) Member() string { return cmp.Or(s.About, s.Host) }
 
-// Condition holds while enough of some steps are done and what they ensure is healthy. It fails when too few are left
-// that could still come true.
+// Condition holds while enough of its steps are done and healthy. It fails when too few of them can still succeed.
 type Condition struct {
-	// Name as users read it: "containerd of m1 answers".
+	// Name is shown to users while a step waits for the condition.
 	Name string
 	Of   []StepID
-	// AtLeast is how many; 0 is all of them.
+	// AtLeast is the number of steps that must be done. Zero means all of them.
 	AtLeast int
-	// Mostly has it hold when none of them is still to come, and at most a tenth of them, or one, is not done.
+	// Mostly makes the condition hold once all its steps have ended and at most a tenth of them, rounded up, failed.
 	Mostly bool
 }
 
-// Needed is how many steps have to be done for it.
+// Needed returns the number of steps that must be done.
 func (c Condition) Needed() int {
 	if c.AtLeast == 0 {
 		return len(c.Of)
@@ -92,7 +93,7 @@ func (c Condition) Needed() int {
 	return min(c.AtLeast, len(c.Of))
 }
 
-// After is the condition that all of some steps are done.
+// After returns a condition that holds when all the given steps are done.
 func After(ids ...StepID) Condition {
 	name := ""
 	for i, id := range ids {
@@ -104,17 +105,16 @@ func After(ids ...StepID) Condition {
 	return Condition{Name: name, Of: ids}
 }
 
-// Group rules how many of its members are disrupted at once.
+// Group limits how many of its member hosts are disrupted at a time.
 type Group struct {
 	Name    string
-	Members []string // hosts
-	// AtOnce is how many members may be disrupted at once; at least 1.
+	Members []string // host names
+	// AtOnce is the maximum number of members that are disrupted at a time. It must be at least 1.
 	AtOnce int
-	// MinHealthy is how many members have to stay healthy: a member that is healthy is disrupted only if this many
-	// others are.
+	// MinHealthy is the number of other members that must be healthy before a healthy member is disrupted.
 	MinHealthy int
-	// Canary has one member go first, alone.
+	// Canary requires one member to succeed before any other is disrupted.
 	Canary bool
-	// StopAfter is after how many failed members no further one is disrupted; 0 is never.
+	// StopAfter is the number of failed members at which the rollout stops. Zero means no limit.
 	StopAfter int
 }

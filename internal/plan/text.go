@@ -11,20 +11,20 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
-// TextOptions are how a plan is written for humans.
+// TextOptions controls how Plan.Text renders a plan.
 type TextOptions struct {
-	// Lines of each file that are shown at most; 0 is all.
+	// Lines is the maximum number of changed lines shown per file. Zero means no limit.
 	Lines int
-	// Notes says whether what cannot be done and is harmless is shown, or only counted.
+	// Notes shows harmless findings and skipped host settings, and does not shorten lists.
 	Notes bool
-	// Color says that the terminal has colours.
+	// Color enables colored output.
 	Color bool
-	// Columns and Rows are how large the screen is on which it is read from its end; of a plan that does not fit there,
-	// the end repeats the warnings. 0 is that nobody does.
+	// Columns and Rows give the size of the screen. If the plan does not fit, the warnings are repeated at the end,
+	// where the user sees them. Zero disables this.
 	Columns, Rows int
 }
 
-// Colours of ECMA-48.
+// ECMA-48 color sequences.
 const (
 	red    = "\x1b[31m"
 	green  = "\x1b[32m"
@@ -33,13 +33,14 @@ const (
 	plain  = "\x1b[0m"
 )
 
-// sumRows are what the sum of a plan takes on a screen: a line that may be broken, one above it, and a question below.
+// sumRows is the number of screen rows reserved for the final totals: a blank line, a line that may wrap, and the
+// confirmation prompt.
 const sumRows = 4
 
 type textWriter struct {
 	w    io.Writer
 	o    TextOptions
-	rows int // of the screen that were written so far
+	rows int // screen rows written so far
 	err  error
 }
 
@@ -50,7 +51,7 @@ func (t *textWriter) printf(color, format string, args ...any) {
 	s := fmt.Sprintf(format, args...)
 	if t.o.Rows > 0 {
 		for line := range strings.Lines(s) {
-			t.rows += 1 + (utf8.RuneCountInString(line)-2)/t.o.Columns // without the end of the line, which is one more
+			t.rows += 1 + (utf8.RuneCountInString(line)-2)/t.o.Columns // the rune count includes the newline
 		}
 	}
 	if t.o.Color && color != "" {
@@ -59,9 +60,9 @@ func (t *textWriter) printf(color, format string, args ...any) {
 	_, t.err = io.WriteString(t.w, s)
 }
 
-// Text writes a plan for humans: first on a few lines what it comes to, then by host and step, changed lines of files,
-// why something restarts, what is unknown. What is the same as on a host before is only counted; what is new is only
-// named, unless all lines are asked for.
+// Text writes the plan for users: a short summary and the warnings, then the details by host and step, with file diffs,
+// reasons for restarts and resources that could not be observed. Changes already shown for an earlier host are only
+// counted. New resources are only named, unless o.Lines is zero. A plan without changes or findings is a single line.
 func (p *Plan) Text(w io.Writer, o TextOptions) error {
 	t := &textWriter{w: w, o: o}
 	for _, name := range p.Hosts {
@@ -73,7 +74,7 @@ func (p *Plan) Text(w io.Writer, o TextOptions) error {
 	t.overview(p)
 	above := t.rows
 	t.warnings(p, o.Notes)
-	shown := map[string]string{} // step and change → the host that it was shown for
+	shown := map[string]string{} // maps a step and change to the host for which it was shown
 	host := ""
 	for i := range p.Steps {
 		s := &p.Steps[i]
@@ -84,7 +85,7 @@ func (p *Plan) Text(w io.Writer, o TextOptions) error {
 			host = s.Host
 			t.printf(bold, "\n%s\n", host)
 		}
-		t.printf("", "  %s\n", s.Name)
+		t.printf("", "  %s\n", DisplayName(s.Name))
 		t.step(s, shown)
 	}
 	t.notes(p)
@@ -95,7 +96,7 @@ func (p *Plan) Text(w io.Writer, o TextOptions) error {
 	return t.err
 }
 
-// problems are written once each, with the hosts that have them.
+// problems writes each distinct finding once, with the hosts that it affects.
 func (t *textWriter) problems(p *Plan) {
 	hosts := map[Finding][]string{}
 	var order []Finding
@@ -123,7 +124,7 @@ func (t *textWriter) problems(p *Plan) {
 	}
 }
 
-// some are a few names, and how many more there are.
+// listNames joins up to five names and counts the rest.
 func some(names []string) string {
 	const many = 5
 	if len(names) > many {
@@ -150,22 +151,22 @@ func (t *textWriter) step(s *StepChange, shown map[string]string) {
 		t.change(r)
 	}
 	if same > 0 {
-		t.printf("", "    … %s as on %s\n", plural(same, "change"), like)
+		t.printf("", "    … %s, same as on %s\n", plural(same, "change"), like)
 	}
 	for _, r := range s.Blocked {
 		t.printf(red, "    ! %s cannot be applied: %s\n", r.Resource, r.Text)
 	}
 	for i, r := range s.Unknown {
-		// When an API server does not answer, all that lies there is unknown for the same reason.
+		// When the API server is unreachable, all of its objects are unknown for the same reason.
 		if more := len(s.Unknown) - i; i > 0 && more > 1 && !t.o.Notes {
-			t.printf(red, "    ? %s unknown, too; --full shows all\n", verb(more, "more is", "more are"))
+			t.printf(red, "    ? %s unknown; --full shows all\n", verb(more, "more resource is", "more resources are"))
 			break
 		}
-		t.printf(red, "    ? %s is unknown: %s\n", r.Resource, r.Text)
+		t.printf(red, "    ? %s could not be observed: %s\n", r.Resource, r.Text)
 	}
 	for _, r := range s.Unhealthy {
 		if len(s.Changes) == 0 {
-			t.printf(yellow, "    ! unhealthy, although everything is in place: %s: %s\n", r.Resource, r.Text)
+			t.printf(yellow, "    ! up to date but unhealthy: %s: %s\n", r.Resource, r.Text)
 		}
 	}
 }
@@ -193,7 +194,8 @@ func (t *textWriter) change(r ResourceChange) {
 		t.printf(yellow, "    ~ %s\n", r.Resource)
 	}
 	for _, c := range r.Changes {
-		if r.Action != Create || c.What != "present" && len(c.Lines) == 0 || c.Why != "" { // that it is new says it
+		// "+" already shows that it is new
+		if r.Action != Create || c.What != "present" && len(c.Lines) == 0 || c.Why != "" {
 			color := ""
 			if c.Disturbs {
 				color = alarm(r.Resource, r.Action)
@@ -226,8 +228,11 @@ func (t *textWriter) lines(c resource.Change) {
 	}
 }
 
-// notes are written once each, with the hosts that they are about.
+// notes writes each skipped host setting once, with its hosts. It writes nothing unless TextOptions.Notes is set.
 func (t *textWriter) notes(p *Plan) {
+	if !t.o.Notes {
+		return
+	}
 	hosts := map[Remark][]string{}
 	var order []Remark
 	for i := range p.Steps {
@@ -238,26 +243,10 @@ func (t *textWriter) notes(p *Plan) {
 			hosts[n] = append(hosts[n], p.Steps[i].Host)
 		}
 	}
-	if !t.o.Notes {
-		n := len(order)
-		seen := map[string]bool{}
-		for _, q := range p.Problems {
-			if q.harmless() && !seen[q.Message] {
-				seen[q.Message] = true
-				n++
-			}
-		}
-		if n > 0 {
-			t.printf("",
-				"\n%s of these hosts cannot be changed, or need not be, which is harmless; --full says what and why.\n",
-				verb(n, "thing", "things"))
-		}
-		return
-	}
 	if len(order) == 0 {
 		return
 	}
-	t.printf("", "\nNotes:\n")
+	t.printf("", "\n%s skipped:\n", plural(len(order), "host setting"))
 	for _, n := range order {
 		t.printf("", "  %s: %s (%s)\n", n.Resource, n.Text, some(hosts[n]))
 	}
@@ -268,7 +257,7 @@ func (t *textWriter) summary(p *Plan) {
 	if p.Empty() {
 		said := ", everything matches the cluster file"
 		if slices.ContainsFunc(p.Problems, func(q Finding) bool { return q.Careful }) {
-			said = "" // on these hosts
+			said = "" // a warning was printed, so only these hosts are known to match
 		}
 		t.printf(green, "%s: nothing to do%s.\n", plural(len(p.Hosts), "host"), said)
 		return
@@ -276,13 +265,13 @@ func (t *textWriter) summary(p *Plan) {
 	t.printf(bold, "\nPlan: %d to create, %d to change, %d to remove, on %s.", n.Create, n.Update, n.Remove,
 		plural(n.Hosts, "host"))
 	if n.Disturb > 0 {
-		t.printf(yellow, " %s something that runs, for a moment.", verb(n.Disturb, "step disrupts", "steps disrupt"))
+		t.printf(yellow, " %s a running service.", verb(n.Disturb, "step briefly disrupts", "steps briefly disrupt"))
 	}
 	if n.Unhealthy > 0 {
-		t.printf(yellow, " %s in place but unhealthy.", verb(n.Unhealthy, "step is", "steps are"))
+		t.printf(yellow, " %s up to date but unhealthy.", verb(n.Unhealthy, "step is", "steps are"))
 	}
 	if n.Unknown > 0 {
-		t.printf(red, " %d unknown.", n.Unknown)
+		t.printf(red, " %d could not be observed.", n.Unknown)
 	}
 	if n.Blocked > 0 {
 		t.printf(red, " %d cannot be applied.", n.Blocked)

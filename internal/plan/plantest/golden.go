@@ -1,5 +1,4 @@
-// Package plantest writes down steps, so that tests of components can compare what they ask for with what they shall
-// ask for.
+// Package plantest renders steps as text, so that component tests can compare them with golden files.
 package plantest
 
 import (
@@ -42,8 +41,8 @@ func Golden(t *testing.T, name string, steps []plan.Step, problems []plan.Findin
 	}
 }
 
-// Render writes down steps and problems: resources as they travel, the content of files, and objects as users read
-// them.
+// Render returns steps and findings as text: resources in their wire encoding, followed by the contents of files and
+// the YAML of objects.
 func Render(t *testing.T, steps []plan.Step, problems []plan.Finding) string {
 	t.Helper()
 	var text strings.Builder
@@ -73,7 +72,7 @@ func Render(t *testing.T, steps []plan.Step, problems []plan.Finding) string {
 				t.Fatal(err)
 			}
 			if _, err := kinds.Decode(e); err != nil {
-				t.Errorf("no agent understands %s: %v", r.ID(), err)
+				t.Errorf("the agent cannot decode %s: %v", r.ID(), err)
 			}
 			fmt.Fprintf(&text, "  %s %s\n", e.Kind, spec(t, e))
 			if o, ok := r.(kubeapi.Object); ok {
@@ -86,7 +85,7 @@ func Render(t *testing.T, steps []plan.Step, problems []plan.Finding) string {
 			}
 			if f, ok := r.(files.File); ok {
 				if f.Digest != resource.DigestOf(f.Content) {
-					t.Errorf("%s has not the content that its digest says", f.Path)
+					t.Errorf("the content of %s does not match its digest", f.Path)
 				}
 				text.WriteString(indent(string(f.Content)))
 			}
@@ -97,7 +96,7 @@ func Render(t *testing.T, steps []plan.Step, problems []plan.Finding) string {
 				t.Fatal(err)
 			}
 			if _, err := kinds.DecodeProbe(e); err != nil {
-				t.Errorf("no agent understands %s: %v", p.ID(), err)
+				t.Errorf("the agent cannot decode %s: %v", p.ID(), err)
 			}
 			fmt.Fprintf(&text, "  ensures %s %s\n", e.Kind, spec(t, e))
 		}
@@ -105,7 +104,8 @@ func Render(t *testing.T, steps []plan.Step, problems []plan.Finding) string {
 	return text.String()
 }
 
-// spec is a resource without what is shown below it: digests of content, and objects.
+// spec returns a resource's JSON without the fields that Render prints separately: a file's digest and an object's
+// body.
 func spec(t *testing.T, e resource.Encoded) string {
 	t.Helper()
 	shown := map[string]string{"file": "digest", "object": "object"}[e.Kind]

@@ -14,7 +14,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
 )
 
-// objectKinds are those that components make, by version and kind.
+// objectKinds maps the kinds that components create to a constructor for their Go type.
 var objectKinds = map[metav1.TypeMeta]func() any{
 	{APIVersion: "v1", Kind: "Namespace"}: func() any {
 		return new(corev1.Namespace)
@@ -45,12 +45,12 @@ var objectKinds = map[metav1.TypeMeta]func() any{
 	{APIVersion: "rbac.authorization.k8s.io/v1", Kind: "ClusterRoleBinding"}: func() any {
 		return new(rbacv1.ClusterRoleBinding)
 	},
-	// their types are in modules of their own
+	// The Go types of these kinds are in separate modules.
 	{APIVersion: "crd.projectcalico.org/v1", Kind: "IPPool"}:      func() any { return new(map[string]any) },
 	{APIVersion: "apiregistration.k8s.io/v1", Kind: "APIService"}: func() any { return new(map[string]any) },
 }
 
-// checkObject says what the API would not understand of an object, or what is the API's own to say.
+// checkObject fails the test if an object has unknown fields, or sets a status, which only the cluster may do.
 func checkObject(t *testing.T, o kubeapi.Object) {
 	t.Helper()
 	var meta metav1.TypeMeta
@@ -59,19 +59,19 @@ func checkObject(t *testing.T, o kubeapi.Object) {
 	}
 	make, known := objectKinds[meta]
 	if !known {
-		t.Errorf("%s is of a kind that the test does not know: %v", o.ID(), meta)
+		t.Errorf("%s has a kind that is missing from objectKinds: %v", o.ID(), meta)
 		return
 	}
 	d := json.NewDecoder(bytes.NewReader(o.Object))
 	d.DisallowUnknownFields()
 	if err := d.Decode(make()); err != nil {
-		t.Errorf("the API does not understand %s: %v", o.ID(), err)
+		t.Errorf("%s does not match its API type: %v", o.ID(), err)
 	}
 	var fields map[string]any
 	if err := json.Unmarshal(o.Object, &fields); err != nil {
 		t.Fatal(err)
 	}
 	if _, has := fields["status"]; has {
-		t.Errorf("%s says a status, which is not what shall be", o.ID())
+		t.Errorf("%s has a status, which does not belong in the desired state", o.ID())
 	}
 }
