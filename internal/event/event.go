@@ -1,56 +1,57 @@
-// Package event says what happens in a run, in one stream that the terminal, JSON lines and the journal all show. It
-// knows nothing of who makes events or who shows them.
+// Package event defines the events of a run. The terminal display, the JSON output and the journal all consume the same
+// stream. The package does not depend on any producer or consumer.
 package event
 
 import "time"
 
-// Kind of an event.
+// Kind is the type of an event.
 type Kind string
 
 // The kinds of events.
 const (
 	RunStarted     Kind = "run-started"
-	RoundStarted   Kind = "round-started"   // a plan was made and its steps begin; Total is how many
-	HostConnecting Kind = "host-connecting" // Message says what is being done
-	HostConnected  Kind = "host-connected"  //
-	HostFailed     Kind = "host-failed"     // it cannot be worked with; the others go on
-	HostLost       Kind = "host-lost"       // its connection ended, and it is being tried again
-	// it has had nothing in progress for a while; Step would be next, and Message says what it waits for
+	RoundStarted   Kind = "round-started"   // a plan's steps start; Total is their number
+	HostConnecting Kind = "host-connecting" // Message describes the progress
+	HostConnected  Kind = "host-connected"  // the host is connected
+	HostFailed     Kind = "host-failed"     // the host cannot be used; other hosts continue
+	HostLost       Kind = "host-lost"       // the connection was lost and is being reopened
+	// HostWaiting reports a host that has been idle for a while. Step is its next step, and Message names what that
+	// step waits for.
 	HostWaiting      Kind = "host-waiting"
-	LockWaiting      Kind = "lock-waiting"      // Message says who holds the lock
-	LockTaken        Kind = "lock-taken"        //
-	StepWaiting      Kind = "step-waiting"      // Message says for what and why it does not hold yet
-	StepStarted      Kind = "step-started"      // After is the step that it waited for last
-	ResourceStarted  Kind = "resource-started"  //
-	ResourceProgress Kind = "resource-progress" // Message says how far it is
-	ResourceDone     Kind = "resource-done"     //
-	StepDone         Kind = "step-done"         //
-	StepFailed       Kind = "step-failed"       //
-	StepRetried      Kind = "step-retried"      // it failed in a way that may pass; Message says why
-	StepSkipped      Kind = "step-skipped"      // what it needs has failed; Message says what
-	Note             Kind = "note"              // what a user should know
-	RunInterrupted   Kind = "run-interrupted"   // what is in progress is finished, nothing else begins
-	RunDeclined      Kind = "run-declined"      // the person who was asked did not want it; nothing was changed
-	RunDone          Kind = "run-done"          // Error is empty if all is as it should be
+	LockWaiting      Kind = "lock-waiting"      // Message names the holder of the lock
+	LockTaken        Kind = "lock-taken"        // the run holds its locks
+	StepWaiting      Kind = "step-waiting"      // Message explains what the step waits for
+	StepStarted      Kind = "step-started"      // After is the prerequisite that finished last
+	ResourceStarted  Kind = "resource-started"  // work on a resource starts
+	ResourceProgress Kind = "resource-progress" // Message describes the progress
+	ResourceDone     Kind = "resource-done"     // a resource was changed
+	StepDone         Kind = "step-done"         // a step succeeded
+	StepFailed       Kind = "step-failed"       // Error is the cause
+	StepRetried      Kind = "step-retried"      // a transient failure; Message is the cause
+	StepSkipped      Kind = "step-skipped"      // a prerequisite failed; Message names it
+	Note             Kind = "note"              // a notice for the user
+	RunInterrupted   Kind = "run-interrupted"   // running steps finish, and no new ones start
+	RunDeclined      Kind = "run-declined"      // the user declined the plan; nothing was changed
+	RunDone          Kind = "run-done"          // Error is empty if the run succeeded
 )
 
-// Event is something that happened.
+// Event is one occurrence during a run.
 type Event struct {
 	Time time.Time `json:"time"`
 	Kind Kind      `json:"kind"`
 	Host string    `json:"host,omitempty"`
 	Step string    `json:"step,omitempty"`
-	// Resource is what a step makes true: "file /etc/hosts".
+	// Resource identifies a resource of the step, for example "file /etc/hosts".
 	Resource string `json:"resource,omitempty"`
-	// After is the step ("host step") that had to be done before this one, and was so last.
+	// After names the prerequisite that finished last, as "host step".
 	After   string `json:"after,omitempty"`
 	Message string `json:"message,omitempty"`
 	Error   string `json:"error,omitempty"`
-	// Elapsed is how long what is done took.
+	// Elapsed is the duration of the operation that finished.
 	Elapsed time.Duration `json:"elapsed,omitempty"`
-	// Total is how many steps a round has.
+	// Total is the number of steps in a round.
 	Total int `json:"total,omitempty"`
 }
 
-// Sink takes events. It may be called from several goroutines at once and must not block for long.
+// Sink receives events. It must be safe for concurrent use and must not block for long.
 type Sink func(Event)

@@ -7,7 +7,7 @@ import (
 	"github.com/kubewright/kubewright/internal/plan"
 )
 
-// need is a condition with its steps.
+// need is a plan condition together with the nodes of the steps that it names.
 type need struct {
 	plan.Condition
 	of []*node
@@ -32,8 +32,8 @@ type tally struct {
 	failure, taint *becauseError
 }
 
-// tally counts the steps for a step on the given host. A step on that host counts as done once it is healthy again;
-// only other hosts wait until it has stayed healthy.
+// tally counts the condition's steps by outcome, as seen by a waiting step on the given host. A step on the same host
+// counts as done as soon as it is healthy again; steps on other hosts count only once they have stayed healthy.
 func (c need) tally(host string) (t tally) {
 	for _, other := range c.of {
 		finished := other.state == done || other.state == running && other.healthy && other.Host == host
@@ -74,7 +74,7 @@ func (c need) judge(t tally) (verdict, *becauseError) {
 	return unsatisfiable, t.failure
 }
 
-// cause returns the first failure behind a step that failed or was skipped.
+// cause returns the original failure that made a step fail or be skipped.
 func (n *node) cause() *becauseError {
 	if why, ok := errors.AsType[*becauseError](n.err); ok {
 		return why
@@ -82,7 +82,8 @@ func (n *node) cause() *becauseError {
 	return &becauseError{n}
 }
 
-// consider advances a step whose prerequisites may have changed. The step that changed is because, which may be nil.
+// consider advances step n after its prerequisites may have changed. The argument because is the step that changed, or
+// nil.
 func (e *execution) consider(n, because *node) {
 	switch {
 	case n.state == idle:
@@ -151,8 +152,8 @@ func (n *node) harmless() bool {
 	return !n.disruptive() || n.change.Repairs()
 }
 
-// healthy records that the host of a running step became healthy or unhealthy, and advances or holds the next steps on
-// that host.
+// setHealthy records that the host of a running step became healthy or unhealthy, and releases or holds the next steps
+// on that host.
 func (e *execution) healthy(n *node, now bool) {
 	n.healthy = now && !n.Steady
 	if !n.healthy {
@@ -163,7 +164,7 @@ func (e *execution) healthy(n *node, now bool) {
 	}
 }
 
-// unready makes steps wait again that became ready while the host of n was healthy.
+// unready returns steps to the waiting state if they became ready while the host of n was healthy.
 func (e *execution) unready(n *node) {
 	e.ready = slices.DeleteFunc(e.ready, func(other *node) bool {
 		back := other.Host == n.Host && slices.Contains(n.blocks, other)

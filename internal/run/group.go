@@ -9,32 +9,33 @@ import (
 	"github.com/kubewright/kubewright/internal/plan"
 )
 
-// group is the state of a group while a plan is executed.
+// group is the state of a disruption group during a run.
 type group struct {
 	plan.Group
-	// why members are unhealthy: the names of steps, or gone; others are taken to be healthy
+	// unhealthy holds, for each member, the reasons why it is unhealthy: step names or reasonUnreachable. A member
+	// without reasons counts as healthy.
 	unhealthy map[string]map[string]bool
-	disrupted map[string]int // members that were healthy and are being worked on: how many steps do
-	// members that were disrupted and did not become healthy again, in this run or before
+	disrupted map[string]int // number of steps that are disrupting each previously healthy member
+	// failed holds the members that did not recover from a disruption, in this run or an earlier one.
 	failed    map[string]bool
-	succeeded bool    // one was disrupted and became healthy again
-	trials    *trials // of all groups
+	succeeded bool    // whether any member has recovered from a disruption
+	trials    *trials // shared by all groups
 }
 
-// trials are what is known of steps by their names, whatever group their hosts are of: what ends the kubelet of a
-// control plane ends those of workers.
+// trials tracks the outcome of each step name across all groups. A change that breaks the kubelet on a control plane
+// node would also break it on workers.
 type trials struct {
-	broken map[string]map[string]*group // hosts that have what a step brings and are not healthy, with their groups
-	at     map[string]map[string]int    // in which groups healthy members are disrupted by it now: how many
-	passed map[string]bool              // one was disrupted by it and became healthy again
+	broken map[string]map[string]*group // by step: hosts that are unhealthy after it, with their groups
+	at     map[string]map[string]int    // by step and group: number of healthy members being disrupted
+	passed map[string]bool              // by step: whether any host has recovered from it
 }
 
 func newTrials() *trials {
 	return &trials{broken: map[string]map[string]*group{}, at: map[string]map[string]int{}, passed: map[string]bool{}}
 }
 
-// fails notes that a member has all that a step brings, and is not healthy: most likely others would not be by it
-// either. Who applies again what broke one host shall not break the next by that.
+// recordFailure records that a host has all of a step's changes but is unhealthy. The step would probably break other
+// hosts too, so a repeated apply must not roll it out further.
 func (t *trials) fails(step, host string, of *group) {
 	if t.broken[step] == nil {
 		t.broken[step] = map[string]*group{}
@@ -42,7 +43,7 @@ func (t *trials) fails(step, host string, of *group) {
 	t.broken[step][host] = of
 }
 
-// elsewhere says whether a step is tried for the first time in another group now.
+// canaryInOtherGroup reports whether a step that has not yet succeeded anywhere is running in another group.
 func (t *trials) elsewhere(step, group string) bool {
 	if t.passed[step] {
 		return false
@@ -55,7 +56,7 @@ func (t *trials) elsewhere(step, group string) bool {
 	return false
 }
 
-// begin and end note that a healthy member is disrupted by a step.
+// begin records that a step starts to disrupt a healthy member of a group; end undoes that.
 func (t *trials) begin(step, group string) {
 	if t.at[step] == nil {
 		t.at[step] = map[string]int{}
@@ -69,10 +70,10 @@ func (t *trials) end(step, group string) {
 	}
 }
 
-// gone is why a member is not counted on that does not answer. It may be healthy all the same.
+// reasonUnreachable marks a member that cannot be reached. The group does not rely on it, although it may be healthy.
 const gone = ""
 
-// newGroup is a group of which some members failed in runs before.
+// newGroup returns the initial state of a group. The list failed names the members that failed in earlier runs.
 func newGroup(g plan.Group, failed []string, all *trials) *group {
 	s := &group{
 		Group: g, unhealthy: map[string]map[string]bool{}, disrupted: map[string]int{}, failed: map[string]bool{},
@@ -87,29 +88,33 @@ func newGroup(g plan.Group, failed []string, all *trials) *group {
 	return s
 }
 
-// recovered has those count again that failed in runs before, and are healthy now with nothing left to do.
+// forgetRecovered clears the failure of members that failed in an earlier run but are now healthy and have no work
+// left.
 func (g *group) recovered(atWork func(host string) bool) {
 	maps.DeleteFunc(g.failed, func(host string, _ bool) bool { return g.countsOn(host) && !atWork(host) })
 }
 
-// isHealthy says whether a member is healthy as far as is known, so that work on it may disrupt it.
+// isHealthy reports whether a member has no known failure, which means that working on it may disrupt it. An
+// unreachable member counts as healthy here.
 func (g *group) isHealthy(host string) bool {
 	u := g.unhealthy[host]
 	return len(u) == 0 || len(u) == 1 && u[gone]
 }
 
-// countsOn says whether others may be disrupted because a member is healthy.
+// countsOn reports whether a member is known to be healthy, so that the group can rely on it while others are
+// disrupted.
 func (g *group) countsOn(host string) bool { return len(g.unhealthy[host]) == 0 }
 
-// markUnhealthy notes that a member is not, because of a step or because it is gone.
+// markUnhealthy records that a member is unhealthy. The reason is a step name or reasonUnreachable.
 func (g *group) markUnhealthy(host, why string) {
 	if u, member := g.unhealthy[host]; member {
 		u[why] = true
 	}
 }
 
-// broken are the hosts that speak against having a step on another one, sorted. Those of other groups do only if they
-// were healthy until they were disrupted: of thousands of workers, one is always broken for a reason of its own.
+// broken returns, sorted, the failed hosts that count against running a step on the given host. A host in another group
+// counts only if it was healthy before it was disrupted: among thousands of workers, some are always broken for
+// unrelated reasons.
 func (g *group) broken(host, step string) []string {
 	all := maps.Clone(g.failed)
 	for other, of := range g.trials.broken[step] {
@@ -121,26 +126,26 @@ func (g *group) broken(host, step string) []string {
 	return slices.Sorted(maps.Keys(all))
 }
 
-// refusal returns why a host cannot have a disruption slot for a step now, or "" if it can. MinHealthy applies only to
-// a host that is counted.
+// refusal returns why a host cannot get a disruption slot for a step now, or "" if it can. MinHealthy is checked only
+// if counted is true.
 func (g *group) refusal(host, step string, counted bool) string {
 	broken, tooFew := g.broken(host, step), g.tooFew(host)
 	switch {
 	case g.StopAfter > 0 && len(broken) >= g.StopAfter:
-		return few(broken) + " failed, so no further one is disrupted"
+		return few(broken) + " failed, so no more hosts are disrupted"
 	case counted && tooFew != "":
 		return tooFew
 	case len(g.disrupted) >= g.AtOnce:
-		return fmt.Sprintf("%d of the %s may be disrupted at once", g.AtOnce, g.Name)
+		return fmt.Sprintf("at most %d of the %s may be disrupted at a time", g.AtOnce, g.Name)
 	case g.Canary && !g.succeeded && len(g.disrupted) > 0:
-		return fmt.Sprintf("one of the %s goes first, alone", g.Name)
+		return fmt.Sprintf("one of the %s must finish first, as a canary", g.Name)
 	case g.trials.elsewhere(step, g.Name):
-		return "the first host that gets it shows whether it goes well"
+		return "the canary host must finish this step first"
 	}
 	return ""
 }
 
-// tooFew says that the others are not enough without a member; empty if they are.
+// tooFew returns a message if fewer than MinHealthy members other than host are healthy, and "" otherwise.
 func (g *group) tooFew(host string) string {
 	others := 0
 	for m := range g.unhealthy {
@@ -154,11 +159,11 @@ func (g *group) tooFew(host string) string {
 	if others >= g.MinHealthy {
 		return ""
 	}
-	return fmt.Sprintf("%d of the other %s are healthy, and %d have to be while it is disrupted", others, g.Name,
+	return fmt.Sprintf("only %d of the other %s are healthy; %d must be healthy to disrupt this host", others, g.Name,
 		g.MinHealthy)
 }
 
-// few names some hosts.
+// listHosts joins up to five host names and counts the rest.
 func few(hosts []string) string {
 	const most = 5
 	if more := len(hosts) - most; more > 0 {
@@ -183,7 +188,7 @@ func (g *group) release(host, step string) {
 	g.trials.end(step, g.Name)
 }
 
-// end records the outcome of a step. Disrupted reports whether the step holds a slot.
+// end records the outcome of a step. The argument disrupted is true if the step holds a slot.
 func (g *group) end(host, step string, disrupted, success bool) {
 	if disrupted {
 		g.release(host, step)
@@ -193,7 +198,7 @@ func (g *group) end(host, step string, disrupted, success bool) {
 		delete(g.unhealthy[host], gone)
 		delete(g.trials.broken[step], host)
 		if len(g.unhealthy[host]) == 0 {
-			delete(g.failed, host) // what failed in a run before is done
+			delete(g.failed, host) // the failure from an earlier run is resolved
 		}
 		g.succeeded = g.succeeded || disrupted
 		g.trials.passed[step] = g.trials.passed[step] || disrupted

@@ -14,14 +14,14 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
-// Probing starts with the shortest pause and doubles it up to the longest.
+// The pause between health probes starts at shortestPause and doubles up to longestPause.
 const (
 	shortestPause = 50 * time.Millisecond
 	longestPause  = time.Second
 )
 
-// healthyNow waits until what a step ensures is healthy, and says why it is not yet. On a member that was healthy
-// before it has to stay so for a while.
+// waitHealthy waits until a step's probes pass, and emits events that explain why they do not yet. If the host was
+// healthy before the step disrupted it, the probes must keep passing for a while.
 func (e *execution) healthyNow(ctx context.Context, h Host, n *node) error {
 	probes := slices.Concat(n.Ensures, n.Restores)
 	if len(probes) == 0 {
@@ -39,7 +39,7 @@ func (e *execution) healthyNow(ctx context.Context, h Host, n *node) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, within+lasting, errUnhealthy)
 	defer cancel()
 	pause, said, patience := shortestPause, "", time.Now().Add(e.o.RemediateAfter)
-	var since time.Time // when it was found healthy, and without a gap since
+	var since time.Time // start of the current run of passing probes
 	for {
 		unhealthy, err := h.Check(ctx, probes)
 		healthy := err == nil && len(unhealthy) == 0
@@ -54,7 +54,7 @@ func (e *execution) healthyNow(ctx context.Context, h Host, n *node) error {
 			since = time.Now()
 			e.ended <- ending{node: n, healthy: true}
 			e.event(event.Event{Kind: event.StepWaiting, Host: n.Host, Step: n.Name,
-				Message: fmt.Sprintf("healthy again; it has to stay so for %s", lasting)})
+				Message: fmt.Sprintf("healthy again; checking that it stays healthy for %s", lasting)})
 		}
 		if err != nil && !errors.Is(err, context.DeadlineExceeded) {
 			return err
@@ -80,20 +80,19 @@ func (e *execution) healthyNow(ctx context.Context, h Host, n *node) error {
 		case <-ctx.Done():
 			timer.Stop()
 			if errors.Is(context.Cause(ctx), errUnhealthy) && said == "" {
-				return fmt.Errorf("all is in place, but whether it is healthy could not be found out within %s: "+
-					"the check did not come to an end", within)
+				return fmt.Errorf("the configuration is applied, but the health check did not finish within %s", within)
 			}
 			if errors.Is(context.Cause(ctx), errUnhealthy) {
-				return fmt.Errorf("all is in place, but after %s it is unhealthy: %s", within, said)
+				return fmt.Errorf("the configuration is applied, but still unhealthy after %s: %s", within, said)
 			}
 			return ctx.Err()
 		}
 	}
 }
 
-var errUnhealthy = errors.New("it is not healthy in time")
+var errUnhealthy = errors.New("health check timed out")
 
-// fixesOf are what helps those that are unhealthy.
+// remediations returns the resources that can repair the failing probes.
 func fixesOf(probes []resource.Probe, unhealthy map[string]string) []resource.Resource {
 	var fixes []resource.Resource
 	for _, p := range probes {
@@ -104,7 +103,7 @@ func fixesOf(probes []resource.Probe, unhealthy map[string]string) []resource.Re
 	return fixes
 }
 
-// describe says what is unhealthy, in one line.
+// describe lists the failing probes and their reasons on one line.
 func describe(unhealthy map[string]string) string {
 	var all []string
 	for _, id := range slices.Sorted(maps.Keys(unhealthy)) {

@@ -16,8 +16,8 @@ import (
 	"github.com/kubewright/kubewright/internal/event"
 )
 
-// Journal is the record of a run: its events, one JSON line each, in a file that is named after it. It is for humans to
-// look back at; no run reads another's.
+// Journal records the events of a run, one JSON object per line, in a file named after the run's ID. Journals are for
+// users to review; no run depends on an earlier run's journal.
 type Journal struct {
 	mu   sync.Mutex
 	file *os.File
@@ -25,19 +25,19 @@ type Journal struct {
 	err  error
 }
 
-// NewJournal begins the record of a run in a directory.
+// NewJournal creates the journal file for a run in dir.
 func NewJournal(dir, id string) (*Journal, error) {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
-		return nil, fmt.Errorf("making the directory of runs: %w", err)
+		return nil, fmt.Errorf("creating the directory for run journals: %w", err)
 	}
 	f, err := os.OpenFile(filepath.Join(dir, id+".jsonl"), os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 	if err != nil {
-		return nil, fmt.Errorf("beginning the record of the run: %w", err)
+		return nil, fmt.Errorf("creating the run journal: %w", err)
 	}
 	return &Journal{file: f, w: bufio.NewWriter(f)}, nil
 }
 
-// Record writes an event. What tells how far a resource is stays out of it.
+// Record appends an event to the journal. ResourceProgress events are not recorded.
 func (j *Journal) Record(v event.Event) {
 	if v.Kind == event.ResourceProgress {
 		return
@@ -48,21 +48,21 @@ func (j *Journal) Record(v event.Event) {
 	if err == nil {
 		_, err = j.w.Write(append(b, '\n'))
 	}
-	// A run that is killed leaves what it did; few lines a second are worth a write each.
+	// Flush after almost every event, so that a killed run leaves a usable journal. There are only a few per second.
 	j.err = errors.Join(j.err, err)
 	if j.err == nil && v.Kind != event.ResourceStarted {
 		j.err = j.w.Flush()
 	}
 }
 
-// Close ends the record, and says whether all of it was written.
+// Close closes the journal. It returns an error if any event could not be written.
 func (j *Journal) Close() error {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	return errors.Join(j.err, j.w.Flush(), j.file.Close())
 }
 
-// Runs are the IDs of recorded runs in a directory, newest first.
+// Runs returns the IDs of the runs that have a journal in dir, newest first.
 func Runs(dir string) ([]string, error) {
 	entries, err := os.ReadDir(dir)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -82,14 +82,14 @@ func Runs(dir string) ([]string, error) {
 	return ids, nil
 }
 
-// ReadRun reads the record of a run. A truncated last line is left out.
+// ReadRun returns the events in a run's journal. It ignores a truncated last line.
 func ReadRun(dir, id string) ([]event.Event, error) {
 	if id != filepath.Base(id) {
-		return nil, fmt.Errorf("%q is not the ID of a run", id)
+		return nil, fmt.Errorf("invalid run ID %q", id)
 	}
 	f, err := os.Open(filepath.Join(dir, id+".jsonl"))
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil, fmt.Errorf("there is no run %s; \"kubewright runs\" lists them", id)
+		return nil, fmt.Errorf("run %s not found; \"kubewright runs\" lists the recorded runs", id)
 	}
 	if err != nil {
 		return nil, err
@@ -111,7 +111,7 @@ func readEvents(r io.Reader) ([]event.Event, error) {
 		}
 		var v event.Event
 		if err := json.Unmarshal(line, &v); err != nil {
-			return events, fmt.Errorf("line %d of the record cannot be understood: %w", len(events)+1, err)
+			return events, fmt.Errorf("cannot parse line %d of the run journal: %w", len(events)+1, err)
 		}
 		events = append(events, v)
 	}

@@ -2,16 +2,16 @@ package run
 
 import "slices"
 
-// leader has the host that leads etcd take its turn after the others. Writes time out that reach etcd while its leader
-// changes, and a leader that ends hands over to the member that ran longest: in any other order, leadership runs ahead
-// of a rolling restart and changes with each member.
+// leader makes the host of the etcd leader restart after the other members. Writes time out while the leader changes,
+// and a leader that stops hands over to the longest-running member. In any other order, leadership would move ahead of
+// a rolling restart and change with every member.
 //
-// It is a preference. Where it would hold up the run, it is dropped.
+// This order is only a preference. It is dropped if it would stall the run.
 type leader struct {
-	host string // empty if no step makes it hand over
-	// peers are the steps that disrupt members of a group in the same way.
+	host string // empty if no step restarts the leader
+	// peers holds the steps that make the same disruptive change on the members of a group.
 	peers map[turn][]*node
-	// first is the member that each was begun on first.
+	// first holds the member on which each of these changes started first.
 	first map[turn]string
 }
 
@@ -33,15 +33,15 @@ func newLeader(nodes []*node) leader {
 	return l
 }
 
-// waits says whether a step lets other members go first.
+// waits reports whether a step on the leader's host must let other members go first.
 func (l *leader) waits(n *node) bool {
 	return n.Member() == l.host && !n.resumed() && slices.ContainsFunc(l.peers[n.turn()], func(other *node) bool {
 		return other.Member() != l.host && other.state < running
 	})
 }
 
-// begin notes that a step begins. The member that restarted first has run longest when the leader ends, so it leads
-// during the next round of restarts.
+// begin records that a step starts. The member that restarted first has run longest when the leader stops, so it is the
+// leader during the next round of restarts.
 func (l *leader) begin(n *node) {
 	if l.first[n.turn()] == "" {
 		l.first[n.turn()] = n.Member()
@@ -51,7 +51,7 @@ func (l *leader) begin(n *node) {
 	}
 }
 
-// drop ends the preference, and says whether there was one.
+// drop gives up the leader-last order, and reports whether it was in effect.
 func (l *leader) drop() bool {
 	had := l.host != ""
 	l.host = ""

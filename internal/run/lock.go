@@ -9,51 +9,51 @@ import (
 	"github.com/kubewright/kubewright/internal/agent"
 )
 
-// LockHost is a host whose lock can be taken; agent.Client is one.
+// LockHost is a host that can be locked. It is implemented by agent.Client.
 type LockHost interface {
 	Lock(ctx context.Context, h agent.Holder) (busy *agent.Holder, err error)
 	Unlock(ctx context.Context) error
 }
 
-// CoreHost is a host whose lock counts. A run needs those of most of them.
+// CoreHost is a control plane or etcd host. A run must hold the locks of a majority of these hosts.
 type CoreHost struct {
 	Name string
-	// Host is nil if it does not answer.
+	// Host is nil if the host is unreachable.
 	Host LockHost
 }
 
-// BusyError is another run that has the locks.
+// BusyError reports that another run holds the lock of a host.
 type BusyError struct {
 	Host   string
 	Holder agent.Holder
 }
 
 func (e *BusyError) Error() string {
-	return fmt.Sprintf("another run holds the lock of %s: %s", e.Host, e.Holder)
+	return fmt.Sprintf("another run holds the lock on %s: %s", e.Host, e.Holder)
 }
 
-// FewLocksError is that the locks of most lock hosts could not be had, because too few of them answer.
+// FewLocksError reports that too few core hosts are reachable to lock a majority of them.
 type FewLocksError struct {
-	CoreHosts int // that there are
-	Held      int // whose locks could be had
+	CoreHosts int // total number of core hosts
+	Held      int // number of locks acquired
 	Err       error
 }
 
 func (e *FewLocksError) Error() string {
 	return fmt.Sprintf(
-		"the locks of most of the %d control-plane and etcd hosts are needed, so that no two runs change the cluster "+
-			"at once, but only %d could be had: %v",
+		"cannot lock a majority of the %d control plane and etcd hosts (locked: %d), which is required to keep two "+
+			"runs from changing the cluster at once: %v",
 		e.CoreHosts, e.Held, e.Err)
 }
 
 func (e *FewLocksError) Unwrap() error { return e.Err }
 
-// lockPause is how long to wait before locks are tried again.
+// lockPause is the delay between attempts to acquire the locks.
 const lockPause = time.Second
 
-// Lock takes the locks of most lock hosts, which come in the order of their addresses: two runs meet at the first host
-// that both reach. It waits for another run as long as the context lasts, and says so. The locks end with the
-// connections.
+// Lock locks a majority of lockHosts. They must be sorted by address, so that two concurrent runs conflict at the first
+// host that both can reach. While another run holds a lock, Lock calls waiting and retries until ctx is done. A lock is
+// released when its connection closes.
 func Lock(ctx context.Context, lockHosts []CoreHost, h agent.Holder, waiting func(*BusyError)) error {
 	said := ""
 	var last *BusyError
@@ -80,18 +80,18 @@ func Lock(ctx context.Context, lockHosts []CoreHost, h agent.Holder, waiting fun
 	}
 }
 
-// tryLock takes the locks of most lock hosts or none.
+// tryLock locks a majority of the hosts, or none of them.
 func tryLock(ctx context.Context, lockHosts []CoreHost, h agent.Holder) (*BusyError, error) {
 	var held []CoreHost
 	giveBack := func() {
 		for _, k := range held {
-			_ = k.Host.Unlock(ctx) // a connection that is gone has given it back
+			_ = k.Host.Unlock(ctx) // a closed connection has already released the lock
 		}
 	}
 	var unreachable []error
 	for _, k := range lockHosts {
 		if k.Host == nil {
-			unreachable = append(unreachable, fmt.Errorf("%s does not answer", k.Name))
+			unreachable = append(unreachable, fmt.Errorf("%s is unreachable", k.Name))
 			continue
 		}
 		busy, err := k.Host.Lock(ctx, h)

@@ -26,21 +26,23 @@ const (
 	probePause   = 500 * time.Millisecond
 )
 
-// ErrUnsafe is the error of a step that did not start because a service could not spare the instance it would stop.
+// ErrUnsafe is the error of a step that did not start because stopping its instance would leave a replicated service
+// with too few healthy instances.
 var ErrUnsafe = errors.New("nothing was changed")
 
-// gate admits the outages of a run. Groups decide from the plan, which is minutes old by the time a step starts; the
-// gate decides from probes made just before.
+// gate decides whether a step may stop an instance of a replicated service. Groups decide from the plan, which may be
+// minutes old when a step starts; the gate decides from probes made immediately before the step.
 type gate struct {
 	mu       sync.Mutex
 	services map[string]*service
-	// turns counts the admitted outages of healthy instances. Probes made before the last one are out of date.
+	// turns counts the admitted outages of healthy instances. Probes made before the latest such outage are out of
+	// date.
 	turns int
 }
 
 // service is the state of a replicated service during a run. All instances are identified by name.
 type service struct {
-	// holder is the instance that was healthy and is being disrupted. There is at most one.
+	// holder is the previously healthy instance that is being disrupted. There is at most one.
 	holder string
 	// steps holds the instance of each admitted step that has not ended.
 	steps map[*node]string
@@ -52,9 +54,9 @@ type service struct {
 type survey struct {
 	// unhealthy holds the reason for each instance that failed its probe.
 	unhealthy map[string]string
-	// downSince holds the time of the first failed probe of the instance to be stopped; zero if it passes.
+	// downSince is when the instance to be stopped first failed its probe. It is zero if the probe passes.
 	downSince time.Time
-	// expected reports whether the plan already found that instance unhealthy.
+	// expected reports whether the plan already found the instance to be stopped unhealthy.
 	expected bool
 }
 
@@ -77,7 +79,7 @@ func (e *execution) admit(ctx context.Context, n *node) error {
 			continue
 		case why == "":
 			return nil
-		case busy: // the steps in progress end by themselves, and may restore what is missing
+		case busy: // running steps will finish, and may bring the missing instances back
 			deadline = time.Now().Add(outagePatience)
 		case time.Now().After(deadline):
 			return fmt.Errorf("%w: %s. Repair the unhealthy hosts (\"kubewright doctor\" shows why they fail), then "+
@@ -94,8 +96,8 @@ func (e *execution) admit(ctx context.Context, n *node) error {
 	return nil
 }
 
-// survey probes all instances of a service at once. An instance that cannot be probed does not count as healthy, nor
-// as down.
+// survey probes all instances of a service concurrently. An instance that cannot be probed counts as neither healthy
+// nor down.
 func (e *execution) survey(n *node, o plan.Outage, previous survey) survey {
 	ctx, cancel := context.WithTimeout(e.connecting, probeTimeout)
 	defer cancel()
@@ -126,7 +128,8 @@ func (e *execution) survey(n *node, o plan.Outage, previous survey) survey {
 	return s
 }
 
-// probe returns why an instance is not healthy, or "" if it is, and whether that answer came from its host.
+// probe returns why an instance is unhealthy, or "" if it is healthy. It also reports whether the instance's host
+// answered.
 func (e *execution) probe(ctx context.Context, instance plan.Instance) (why string, answered bool) {
 	if instance.Probe == nil {
 		return "", true
@@ -151,8 +154,8 @@ func (g *gate) service(name string) *service {
 	return g.services[name]
 }
 
-// inspect returns the current turn, and why the outages must wait for another instance's turn to end, if they must.
-// Busy reports whether a step is working on another instance of any of the services.
+// inspect returns the current value of turns and, if another instance of one of the services is being disrupted, the
+// reason to wait. The result busy reports whether any step is working on another instance of these services.
 func (g *gate) inspect(outages []plan.Outage) (turns int, why string, busy bool) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -168,8 +171,8 @@ func (g *gate) inspect(outages []plan.Outage) (turns int, why string, busy bool)
 	return g.turns, why, busy
 }
 
-// enter admits all outages of a step, or none. It returns the reason for a refusal, or reports that another turn has
-// begun since the surveys did.
+// enter admits all outages of a step, or none. It returns the reason for a refusal, or reports that the surveys are
+// outdated because another outage was admitted after they began.
 func (g *gate) enter(n *node, turns int, outages []plan.Outage, surveys []survey) (why string, outdated bool) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -195,7 +198,8 @@ func (g *gate) enter(n *node, turns int, outages []plan.Outage, surveys []survey
 	return "", false
 }
 
-// decide returns whether an outage stops an instance that may be healthy, or why the service cannot spare it.
+// decide returns why the service cannot spare an instance, or "" if it can. The result holds reports whether the outage
+// stops an instance that may be healthy.
 func (s *service) decide(o plan.Outage, found survey) (holds bool, why string) {
 	down := !found.downSince.IsZero()
 	if down && (found.expected || s.stopped[o.Instance.Name]) {
@@ -208,13 +212,13 @@ func (s *service) decide(o plan.Outage, found survey) (holds bool, why string) {
 	return why == "", why
 }
 
-// shortage returns why the other instances are not enough, or "" if they are.
+// shortage returns why too few of the other instances are healthy, or "" if enough are.
 func (s *service) shortage(o plan.Outage, unhealthy map[string]string) string {
 	var missing []string
 	for _, other := range o.Others {
 		switch why := unhealthy[other.Name]; {
 		case s.inProgress(other.Name):
-			missing = append(missing, other.Name+": it is restarting")
+			missing = append(missing, other.Name+": restarting")
 		case why != "" && s.stopped[other.Name]:
 			return fmt.Sprintf("%s has not recovered on %s since this run restarted it: %s", o.Service, other.Name, why)
 		case why != "":
@@ -222,7 +226,7 @@ func (s *service) shortage(o plan.Outage, unhealthy map[string]string) string {
 		}
 	}
 	if healthy := len(o.Others) - len(missing); healthy < o.Needed {
-		return fmt.Sprintf("to stop on %s, %s must be healthy on %d other hosts, but is on %d (%s)", o.Instance.Name,
+		return fmt.Sprintf("stopping it on %s requires %s to be healthy on %d other hosts, but it is healthy on %d (%s)", o.Instance.Name,
 			o.Service, o.Needed, healthy, strings.Join(missing, "; "))
 	}
 	return ""

@@ -8,13 +8,13 @@ import (
 	"github.com/kubewright/kubewright/internal/event"
 )
 
-// Report is what a run's events tell together.
+// Report summarizes the events of a run.
 type Report struct {
 	Started time.Time     `json:"started"`
 	Elapsed time.Duration `json:"elapsed"`
 	What    string        `json:"what"`
-	// Outcome is done, failed, interrupted, declined (by the person who was asked), or unfinished: nobody wrote its
-	// end.
+	// Outcome is "done", "failed", "interrupted", "declined" (the user did not confirm the plan) or "unfinished" (the
+	// journal has no final event).
 	Outcome string `json:"outcome"`
 	Error   string `json:"error,omitempty"`
 	Rounds  int    `json:"rounds"`
@@ -22,35 +22,35 @@ type Report struct {
 	Done    int    `json:"done"`
 	Failed  int    `json:"failed"`
 	Skipped int    `json:"skipped"`
-	// Failures and notes of it.
+	// Failures holds the events of the hosts and steps that failed.
 	Failures []event.Event `json:"failures,omitempty"`
-	// Critical is the chain of steps that the end of each round waited for, in order, with what came before rounds and
-	// after the last: a run is not faster than it.
+	// Critical is the critical path: the chain of steps that determined the length of each round, in order, plus the
+	// phases between rounds and at both ends of the run.
 	Critical []Spent `json:"critical,omitempty"`
-	// Slowest resources, the slowest first.
+	// Slowest lists the resources that took longest, slowest first.
 	Slowest []Spent `json:"slowest,omitempty"`
 }
 
-// Spent is what took time.
+// Spent records the time taken by a phase, a step or a resource.
 type Spent struct {
 	Host     string `json:"host,omitempty"`
 	Step     string `json:"step"`
 	Resource string `json:"resource,omitempty"`
-	// Begin is how long after the start of the run.
+	// Begin is the offset from the start of the run.
 	Begin time.Duration `json:"begin"`
-	// Elapsed is how long it took.
+	// Elapsed is the duration.
 	Elapsed time.Duration `json:"elapsed"`
-	// Resources of a step, the slowest first.
+	// Resources lists the resources of a step, slowest first.
 	Resources []Spent `json:"resources,omitempty"`
 }
 
 // maxSlowest bounds the list of slowest resources.
 const maxSlowest = 10
 
-// MakeReport tells what a run's events tell together.
+// MakeReport summarizes the events of a run.
 func MakeReport(events []event.Event) Report { return MakeTimeline(events).Report() }
 
-// Report is what it comes to.
+// Report returns a summary of the timeline.
 func (t *Timeline) Report() Report {
 	r := Report{Started: t.Started, Elapsed: t.Elapsed, What: t.What, Outcome: t.Outcome, Error: t.Error,
 		Rounds: len(t.Rounds), Failures: t.Failures}

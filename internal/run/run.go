@@ -1,6 +1,6 @@
-// Package run executes a plan: a step starts the moment its own conditions hold, groups say how many hosts are
-// disrupted at once, what may pass by itself is tried again, an interrupt finishes what is in progress. It also takes
-// the locks of a run and keeps its journal. It knows nothing of how hosts are connected to, or of what steps are for.
+// Package run executes a plan. Each step starts as soon as its conditions hold, groups limit how many hosts are
+// disrupted at a time, transient failures are retried, and an interrupt lets running steps finish. The package also
+// acquires a run's locks and writes its journal. It does not know how hosts are connected or what the steps are for.
 package run
 
 import (
@@ -20,80 +20,82 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
-// Host is a machine that is worked on; agent.Client is one.
+// Host is a machine on which steps run. It is implemented by agent.Client.
 type Host interface {
 	Apply(ctx context.Context, s plan.Step, progress func(agent.Progress)) error
 	Remove(ctx context.Context, ids []resource.ID, progress func(agent.Progress)) error
 	Check(ctx context.Context, probes []resource.Probe) (map[string]string, error)
-	// Reset takes away all that Kubewright put there, and all that it remembers.
+	// Reset removes everything that Kubewright installed on the host, including its own records.
 	Reset(ctx context.Context, progress func(agent.Progress)) error
-	// Finish has calls end after the resource in progress.
+	// Finish makes running calls return after their current resource.
 	Finish()
 }
 
-// Options of a run.
+// Options configures a run.
 type Options struct {
-	// Host connects to a host, or to one again whose connection ended, and has its lock. An error means that it cannot
-	// be worked with. Its context ends when the run is interrupted; the host that it returned goes on.
+	// Host connects to a host, or reconnects if the connection was lost, and acquires its lock. An error means that the
+	// host cannot be used. The context is canceled when the run is interrupted, but the returned Host stays usable.
 	Host func(ctx context.Context, name string) (Host, error)
-	// Events are told what happens.
+	// Events receives the run's events.
 	Events event.Sink
-	// Waits is told which hosts wait and for what, when that may have changed and at most a few times a second; nil if
-	// nobody wants to know. It must not block for long. That is no event: what waits is plain from the plan and what is
-	// done, and there may be thousands.
+	// Waits, if not nil, is called with the hosts that are waiting and what they wait for, whenever that may have
+	// changed but at most a few times per second. It must not block for long. Waits are not events: they follow from
+	// the plan and the finished steps, and there can be thousands.
 	Waits func([]Wait)
-	// Interrupt, when it is closed, has the run begin nothing more and finish what is in progress.
+	// Closing Interrupt makes the run finish the running steps and start no new ones.
 	Interrupt <-chan struct{}
-	// Parallel is how many steps run at once; 128 if 0.
+	// Parallel is the maximum number of steps that run at once. The default is 128.
 	Parallel int
-	// HealthyWithin is how long what a step ensures may take to come true; 3 minutes if 0.
+	// HealthyWithin is the timeout for a step's probes to pass. The default is 3 minutes.
 	HealthyWithin time.Duration
-	// HealthyFor is how long a member of a group that was healthy before a step disrupted it has to be healthy again
-	// without a gap until the step is done, and the next one's turn comes; 12 seconds if 0: what ends soon after its
-	// start is restarted after 10, by kubelets and by systemd, and would be taken for healthy while it happens to run.
+	// HealthyFor is how long a previously healthy group member must stay healthy after a disruptive step before the
+	// step is done and the next member may be disrupted. The default is 12 seconds: the kubelet and systemd restart a
+	// crashed process after 10, and a crash-looping process looks healthy while it runs.
 	HealthyFor time.Duration
-	// Broken are members of groups that failed in a run before this one, as its result has them.
+	// Broken lists, by group, the members that failed in an earlier run. It comes from Result.Broken.
 	Broken map[string][]string
-	// RemediateAfter is how long a resource.Remediable is waited for before it is remediated; 75 seconds if 0:
-	// beside an API server that hangs, a kubelet needs 34 to end a static Pod after its containers have ended.
+	// RemediateAfter is how long a resource.Remediable probe may fail before its remediation is applied. The default is
+	// 75 seconds: when the API server hangs, a kubelet needs 34 seconds to terminate a static Pod whose containers have
+	// already exited.
 	RemediateAfter time.Duration
-	// Attempts is how often in a row a step is tried whose host is lost, without anything getting done; 5 if 0.
+	// Attempts is the maximum number of consecutive attempts at a step that lose the connection without making
+	// progress. The default is 5.
 	Attempts int
-	// TransientFor is how long a step is tried again that fails in ways that may pass (resource.TransientError); 10
-	// minutes if 0: unattended upgrades hold the lock of package managers for some.
+	// TransientFor is how long a step is retried after a resource.TransientError. The default is 10 minutes, because
+	// unattended upgrades can hold the package manager's lock for several minutes.
 	TransientFor time.Duration
 }
 
-// Failure of a step.
+// Failure is a step that failed or was skipped, with its error.
 type Failure struct {
 	Step plan.StepID
 	Err  error
 }
 
-// Result of a run.
+// Result is the outcome of a run.
 type Result struct {
-	// Done are the steps that did something, or waited for something that is healthy now.
+	// Done is the number of steps that made a change, or waited for something that is now healthy.
 	Done int
-	// Failed are steps that were tried or could not be, in the order in which that was found out; those of hosts that
-	// the plan says are missing or blocked are not among them.
+	// Failed lists the steps that failed or could not be attempted, in the order of failure. It omits the steps of
+	// hosts that the plan already reports as unreachable or blocked.
 	Failed []Failure
-	// Skipped are steps that were not begun because of others: the error names the one that failed first, and wraps
-	// why.
+	// Skipped lists the steps that did not start because of other steps. Each error names the step that failed first
+	// and wraps its error.
 	Skipped []Failure
-	// Interrupted says that steps are left because the run was.
+	// Interrupted reports whether steps remain because the run was interrupted.
 	Interrupted bool
-	// Broken are the members of groups, by the names of these, that were disrupted and did not become healthy again, in
-	// this run or one before. They stop the rest of their group.
+	// Broken lists, by group name, the members that did not recover from a disruption in this run or an earlier one.
+	// They stop the rollout to the rest of their group.
 	Broken map[string][]string
 }
 
-// state of a step in a run.
+// state is the state of a step during a run.
 type state int
 
 const (
-	idle state = iota // there is nothing to do, but what it waits for is in progress
+	idle state = iota // the step has no changes, but its prerequisites have not finished
 	waiting
-	ready // its conditions hold
+	ready // the step's conditions hold
 	running
 	done
 	failed
@@ -102,42 +104,42 @@ const (
 
 type node struct {
 	plan.Step
-	change *plan.StepChange // nil if there is nothing to do
+	change *plan.StepChange // nil if the step has nothing to do
 	groups []*group
-	slots  []*group // the groups in which it holds a disruption slot
+	slots  []*group // the groups in which the step holds a disruption slot
 	state  state
 	err    error
-	// taint is a failure among the indirect prerequisites of a step that is done or may run nevertheless.
+	// taint is a failure among the indirect prerequisites of a step that is done, or that may run despite the failure.
 	taint *becauseError
-	// until is the step that Until names. Affects holds it and the steps that Affects names.
+	// until is the step named by Step.Until. The list affects holds that step and those named by Step.Affects.
 	until   *node
 	affects []*node
 	// uncordons reports whether the step ends the disruption of a drain.
 	uncordons bool
 	// admitted reports whether the gate let the step start.
 	admitted bool
-	// known says that the plan told about the failure, for the host as a whole.
+	// reportedByPlan is true if the plan already reported this failure for the whole host.
 	known bool
-	// did is what got done, and moved says that something did for the first time since its host was lost last. They are
-	// the step's own while it runs.
+	// applied holds the resources that the step has changed, and progressed reports whether a new one was added since
+	// the connection was last lost. Only the step's goroutine uses them while it runs.
 	did   map[resource.ID]bool
 	moved bool
-	// cut ends it while it runs.
+	// cancel aborts the step while it runs.
 	cut context.CancelCauseFunc
-	// disrupts says that its host was healthy before it began, as a member of its group.
+	// disrupts reports whether the step disrupts a group member that was healthy before.
 	disrupts bool
-	// healthy says that its host is that again while it runs, and only has to stay so.
+	// healthy reports whether the host of a running step is healthy again, and now only has to stay healthy.
 	healthy bool
-	// after is the step that it waited for last.
+	// after names the prerequisite that finished last.
 	after  string
 	needs  []need
-	blocks []*node // whose conditions name this one
-	// ends are steps that are done and disrupt their members until this one has ended.
+	blocks []*node // steps whose conditions name this step
+	// ends lists finished steps that keep their disruption slots until this step has ended.
 	ends []*node
 }
 
-// trial is what steps have in common that do the same on several hosts: their name, without that of a host that they
-// are about.
+// trial returns the key shared by steps that make the same change on different hosts: the step's name without a
+// trailing host name.
 func (n *node) trial() string { return strings.TrimSuffix(n.Name, " "+n.Member()) }
 
 type execution struct {
@@ -147,42 +149,43 @@ type execution struct {
 	groups map[string]*group
 	leader leader
 	gate   gate
-	gone   map[string]bool // hosts that were given up
+	gone   map[string]bool // hosts that were lost and are no longer retried
 	ready  []*node
 	result Result
 
 	ended    chan ending
 	stopping bool
 
-	// connecting ends when the run is interrupted, and with it what waits for a host or its lock.
+	// connecting is canceled when the run is interrupted, which aborts any wait for a connection or a lock.
 	connecting context.Context
 	connected  context.CancelFunc
 	owned      sync.WaitGroup
 
 	mu    sync.Mutex
-	hosts map[string]Host // of steps in progress, or that were
+	hosts map[string]Host // hosts on which a step is running or has run
 }
 
-// ending is how a step ended.
+// stepUpdate is a message from a step's goroutine to the scheduler. Unless one of the flags is set, it means that the
+// step has ended.
 type ending struct {
 	node *node
 	err  error
-	// lost says that it has not, but that its host does not answer at the moment.
+	// lost means that the step is still running, but its host is unreachable at the moment.
 	lost bool
-	// healthy and unhealthy say that it has not, but that its host is healthy again, or is not any more.
+	// healthy and unhealthy mean that the step is still running, and its host has just become healthy or unhealthy.
 	healthy, unhealthy bool
 }
 
-// ErrUnknown is why a step is not begun of which something could not be observed.
-var ErrUnknown = errors.New("what is there could not be found out")
+// ErrUnknown is the error of a step that did not start because one of its resources could not be observed.
+var ErrUnknown = errors.New("current state is unknown")
 
-// ErrHostLost is why a step fails that is about a host which was given up.
-var ErrHostLost = errors.New("was lost")
+// ErrHostLost is the error of a step that waits for a host with which the run has lost contact.
+var ErrHostLost = errors.New("became unreachable")
 
-// errInterrupted is what a step ends with that has more to do when the run is interrupted.
+// errInterrupted is the error of a step that still had work left when the run was interrupted.
 var errInterrupted = errors.New("interrupted")
 
-// Run executes a plan. What fails is in the result; an error is the end of the context.
+// Run executes a plan. Failed steps are reported in the result; the error is non-nil only if ctx is done.
 func Run(ctx context.Context, p *plan.Plan, o Options) (Result, error) {
 	if o.Parallel == 0 {
 		o.Parallel = 128
@@ -227,11 +230,11 @@ func newExecution(p *plan.Plan, o Options) *execution {
 		why, missing := p.Missing[s.Host]
 		switch {
 		case missing:
-			n.state, n.known, n.err = failed, true, fmt.Errorf("%s is not there: %s", s.Host, why)
+			n.state, n.known, n.err = failed, true, fmt.Errorf("%s is unreachable: %s", s.Host, why)
 		case blocked[""] != "":
 			n.state, n.known, n.err = failed, true, errors.New(blocked[""])
 		case blocked[s.Host] != "" && c != nil && c.Work():
-			n.state, n.known, n.err = failed, true, fmt.Errorf("%s cannot be worked on: %s", s.Host, blocked[s.Host])
+			n.state, n.known, n.err = failed, true, fmt.Errorf("%s is blocked: %s", s.Host, blocked[s.Host])
 		case c == nil:
 		case len(c.Blocked) > 0:
 			n.state, n.err = failed, fmt.Errorf("%s: %s", c.Blocked[0].Resource, c.Blocked[0].Text)
@@ -260,7 +263,7 @@ func newExecution(p *plan.Plan, o Options) *execution {
 	for host := range p.Missing {
 		e.lost(host)
 	}
-	left := map[string]bool{} // hosts with something to do as members
+	left := map[string]bool{} // group members that have work left
 	for _, n := range e.order {
 		g := e.groups[n.Group]
 		left[n.Member()] = left[n.Member()] || g != nil && n.state == waiting
@@ -282,7 +285,8 @@ func newExecution(p *plan.Plan, o Options) *execution {
 				n.affects = append(n.affects, other)
 			}
 		}
-		// A node that a run or a user drained before waits for its slot like any other: what follows disrupts it.
+		// A node that a user or an earlier run already drained still needs a disruption slot, because the steps after
+		// the drain disrupt it.
 		if n.until = e.nodes[n.Until]; n.until != nil {
 			n.until.uncordons = true
 			if n.state == idle && n.until.state == waiting {
@@ -297,7 +301,7 @@ func newExecution(p *plan.Plan, o Options) *execution {
 	return e
 }
 
-// lost notes that a host does not answer, so that none of the groups that it is in counts on it.
+// markUnreachable records that a host is unreachable, so that none of its groups relies on it.
 func (e *execution) lost(host string) {
 	for _, g := range e.groups {
 		g.markUnhealthy(host, gone)
@@ -315,8 +319,8 @@ func (e *execution) run(ctx context.Context) error {
 	}
 	interrupt := e.o.Interrupt
 	inHand := 0
-	changed := true            // since waits were told
-	var again <-chan time.Time // when they may be told again
+	changed := true            // whether anything changed since the last call of Options.Waits
+	var again <-chan time.Time // fires when Options.Waits may be called again
 	e.hosts = map[string]Host{}
 	e.connecting, e.connected = context.WithCancel(ctx)
 	defer e.owned.Wait()
@@ -389,16 +393,16 @@ func (e *execution) run(ctx context.Context) error {
 	return ctx.Err()
 }
 
-// holdBack resolves a stall: no step is running, and the groups admit none of the ready ones. It drops the preference
-// for the etcd leader or, failing that, skips the refused steps. Repairs behind them may then proceed, and the next
-// round tries the refused steps again. It reports whether anything changed.
+// resolveStall handles the case that no step is running and the groups refuse all ready steps. It drops the leader-last
+// order or, failing that, skips the refused steps. Repairs queued behind them may then proceed, and the next round
+// retries the refused steps. It reports whether anything changed.
 func (e *execution) holdBack() bool {
 	if e.leader.drop() {
 		return true
 	}
 	refused := e.ready
 	e.ready = nil
-	reasons := make([]string, len(refused)) // before a skipped step releases its slot
+	reasons := make([]string, len(refused)) // collected before skipping a step releases its slot
 	for i, n := range refused {
 		reasons[i] = e.refusal(n)
 	}
@@ -432,7 +436,7 @@ func (e *execution) breakCycle() bool {
 	return false
 }
 
-// interrupted has nothing more begin, and what is in progress finish.
+// interrupted stops the run from starting new steps, and asks the running ones to finish.
 func (e *execution) interrupted() {
 	if e.stopping {
 		return
@@ -450,20 +454,21 @@ func (e *execution) interrupted() {
 	defer e.mu.Unlock()
 	for name, h := range e.hosts {
 		if inHand[name] {
-			e.owned.Go(h.Finish) // one that does not answer takes its time
+			e.owned.Go(h.Finish) // may block for a long time if the host is unreachable
 		}
 	}
 }
 
-// InterruptedMessage says what an interrupt does, for events.
-const InterruptedMessage = "finishing what is in progress; interrupt again to cut it off"
+// InterruptedMessage is the message of the RunInterrupted event.
+const InterruptedMessage = "finishing the running steps; interrupt again to abort them"
 
 func (e *execution) event(v event.Event) {
 	v.Time = time.Now()
 	e.o.Events(v)
 }
 
-// becauseError is why a step was not begun: another one failed, of which was told then, or was held back itself.
+// becauseError is the error of a skipped step. It refers to the prerequisite that failed, and whose error was already
+// reported, or that was skipped itself.
 type becauseError struct{ failed *node }
 
 func (b *becauseError) Error() string {
@@ -471,21 +476,21 @@ func (b *becauseError) Error() string {
 	case b.failed.known, b.failed.state == skipped:
 		return b.failed.err.Error()
 	case errors.Is(b.failed.err, ErrUnknown):
-		return b.failed.StepID.String() + " could not be looked at"
+		return fmt.Sprintf("step %q could not be observed on %s", plan.DisplayName(b.failed.Name), b.failed.Host)
 	}
-	return b.failed.StepID.String() + " failed"
+	return fmt.Sprintf("step %q failed on %s", plan.DisplayName(b.failed.Name), b.failed.Host)
 }
 
 func (b *becauseError) Unwrap() error { return b.failed.err }
 
-// goneError is how a step ends that is about a host which was lost.
+// hostLostError is the error of a step that waits for a host with which the run has lost contact.
 type goneError struct{ host string }
 
 func (g *goneError) Error() string { return g.host + " " + ErrHostLost.Error() }
 
 func (g *goneError) Unwrap() error { return ErrHostLost }
 
-// giveUp ends what is about a host that does not come back.
+// giveUp fails all steps that wait for a host that stays unreachable.
 func (e *execution) giveUp(host string) {
 	if e.gone[host] {
 		return
@@ -534,11 +539,11 @@ func (e *execution) end(end ending) {
 	case errors.Is(end.err, errInterrupted):
 		n.state = waiting
 		e.result.Interrupted = true
-		e.interrupted() // it may have heard of it first
+		e.interrupted() // the step may have noticed the interrupt before the scheduler did
 	default:
 		e.fail(n, end.err)
 	}
-	if lost != nil && lost.Host == n.Host { // the run itself may be lost, too: its locks
+	if lost != nil && lost.Host == n.Host { // a LostError for another host means that the run has lost its locks
 		e.giveUp(n.Host)
 	}
 }
@@ -549,8 +554,8 @@ func (e *execution) fail(n *node, err error) {
 	e.over(n, false)
 	e.result.Failed = append(e.result.Failed, Failure{n.StepID, err})
 	if errors.Is(err, ErrUnknown) {
-		// Nothing was tried. As a rule what did not answer yet does when the rest is done, and whoever plans again sees
-		// more.
+		// Nothing was attempted, so the step counts as skipped. Whatever did not respond usually does once the other
+		// steps are done, and the next plan can then observe it.
 		e.event(event.Event{Kind: event.StepSkipped, Host: n.Host, Step: n.Name, Message: err.Error()})
 	} else {
 		e.event(event.Event{Kind: event.StepFailed, Host: n.Host, Step: n.Name, Error: err.Error()})

@@ -3,7 +3,7 @@ package run
 import "slices"
 
 // next removes a step that may start from the ready list and gives it its disruption slots. It returns nil if there is
-// none. Drains that an earlier run left come first, then steps that need no slot, then steps on unhealthy hosts.
+// none. It prefers drains left over from an earlier run, then steps that need no slot, then steps on unhealthy hosts.
 func (e *execution) next() *node {
 	anyStep := func(*node) bool { return true }
 	for _, inClass := range []func(*node) bool{(*node).resumed, (*node).free, (*node).onUnhealthyHost, anyStep} {
@@ -66,11 +66,12 @@ func (e *execution) refusalBy(g *group, n *node) string {
 	case g.holdsSlot(host), n.repairs():
 		return ""
 	}
-	// The group does not count on an unhealthy host, and its repair may depend on this step. A drain repairs nothing.
+	// The group does not rely on an unhealthy host, whose repair may depend on this step, so MinHealthy does not apply.
+	// A drain is the exception, because it repairs nothing.
 	counted := g.isHealthy(host) || n.until != nil
 	why := g.refusal(host, n.trial(), counted)
 	if why == "" && g.Name == n.Group && g.isHealthy(host) && e.leader.waits(n) {
-		return "the leader of etcd goes last"
+		return "the etcd leader is restarted last"
 	}
 	return why
 }
@@ -109,7 +110,7 @@ func (n *node) returnSlots() {
 	n.slots = nil
 }
 
-// over releases the slots of steps whose disruption lasts until n has ended.
+// releaseHeldSlots releases the slots of finished steps whose disruption lasts until n has ended.
 func (e *execution) over(n *node, success bool) {
 	for _, before := range n.ends {
 		before.releaseSlots(success)

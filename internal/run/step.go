@@ -12,18 +12,18 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
-// Trying again starts with the shortest pause and doubles it up to the longest.
+// The pause between retries starts at shortestRetry and doubles up to longestRetry.
 const (
 	shortestRetry = time.Second
 	longestRetry  = 15 * time.Second
 )
 
-// step makes a step true, again if what blocks it may pass.
+// step runs a step, and retries it after a lost connection or a transient error.
 func (e *execution) step(ctx context.Context, n *node) error {
 	defer e.gate.leave(n)
 	start := time.Now()
 	pause, lost := shortestRetry, 0
-	var transient time.Time // since when it fails in ways that may pass
+	var transient time.Time // time of the first of the current series of transient errors
 	for {
 		err := e.attempt(ctx, n)
 		switch {
@@ -34,16 +34,16 @@ func (e *execution) step(ctx context.Context, n *node) error {
 			e.connecting.Err() != nil:
 			return errInterrupted
 		case errors.Is(err, context.Canceled):
-			// Nobody interrupted it here: its agent heard nothing for too long.
-			err = &agent.LostError{Host: n.Host, Err: errors.New("it ended its work")}
+			// The run was not interrupted, so the agent canceled the call after missing heartbeats for too long.
+			err = &agent.LostError{Host: n.Host, Err: errors.New("the agent canceled the operation")}
 		}
 		if _, ok := errors.AsType[*agent.LostError](err); ok {
 			transient = time.Time{}
-			if n.moved { // a bad connection is no dead host
+			if n.moved { // the step made progress, so the connection is flaky but the host is alive
 				n.moved, lost, pause = false, 0, shortestRetry
 			}
 			if lost++; lost == e.o.Attempts {
-				return fmt.Errorf("%w (tried %d times)", err, lost)
+				return fmt.Errorf("%w (after %d attempts)", err, lost)
 			}
 			e.ended <- ending{node: n, lost: true}
 		} else if _, ok := errors.AsType[resource.TransientError](err); ok {
@@ -51,7 +51,7 @@ func (e *execution) step(ctx context.Context, n *node) error {
 				transient, pause = time.Now(), shortestRetry
 			}
 			if time.Since(transient) >= e.o.TransientFor {
-				return fmt.Errorf("%w (tried for %s)", err, time.Since(transient).Round(time.Second))
+				return fmt.Errorf("%w (retried for %s)", err, time.Since(transient).Round(time.Second))
 			}
 		} else {
 			return err
@@ -92,7 +92,7 @@ func (e *execution) attempt(ctx context.Context, n *node) error {
 	e.hosts[n.Host] = h
 	e.mu.Unlock()
 	select {
-	case <-e.o.Interrupt: // it was not in progress when the others were told
+	case <-e.o.Interrupt: // this step was not yet running when the others were asked to finish
 		return errInterrupted
 	default:
 	}
@@ -120,7 +120,7 @@ func (e *execution) attempt(ctx context.Context, n *node) error {
 	return e.healthyNow(ctx, h, n)
 }
 
-// progress makes events of what an agent says of a step.
+// progress returns a callback that turns an agent's progress reports for a step into events.
 func (e *execution) progress(n *node) func(agent.Progress) {
 	begun := map[resource.ID]time.Time{}
 	return func(p agent.Progress) {
@@ -133,10 +133,10 @@ func (e *execution) progress(n *node) func(agent.Progress) {
 			v.Kind = event.ResourceProgress
 		case agent.End:
 			if !p.Changed {
-				return // it was so already
+				return // the resource was already up to date
 			}
 			v.Kind, v.Elapsed = event.ResourceDone, time.Since(begun[p.Resource])
-			n.moved = n.moved || !n.did[p.Resource] // what is done over and over is no progress
+			n.moved = n.moved || !n.did[p.Resource] // changing the same resource again is not progress
 			n.did[p.Resource] = true
 		}
 		e.event(v)

@@ -7,114 +7,113 @@ import (
 	"github.com/kubewright/kubewright/internal/event"
 )
 
-// Timeline is what a run's events tell of when it did what, host by host. Moments are how long after its start they
-// were.
+// Timeline describes what a run did and when, host by host. All points in time are offsets from the start of the run.
 type Timeline struct {
 	Started time.Time
 	Elapsed time.Duration
 	What    string
-	// Outcome and Error are those of Report.
+	// Outcome and Error have the same meaning as in Report.
 	Outcome, Error string
-	// Hosts that it had to do with, in the order in which it first had.
+	// Hosts lists the hosts in the order of their first event.
 	Hosts []*HostTimeline
-	// Rounds are when each began.
+	// Rounds holds the start of each round.
 	Rounds []time.Duration
-	// Phases are what no host in particular took: what came before rounds, and after the last.
+	// Phases holds the spans that belong to no host: the time before each round and after the last one.
 	Phases []*Span
-	// Locks are how long it waited for those of other runs.
+	// Locks holds the periods spent waiting for locks held by other runs.
 	Locks []Pause
-	// Interrupts are when it was.
+	// Interrupts holds the times at which the run was interrupted.
 	Interrupts []time.Duration
-	// Critical is the chain of steps and phases that the end waited for, in order: a run is not faster than it. They
-	// are among those of Phases and Hosts.
+	// Critical is the critical path: the chain of steps and phases that determined the length of the run, in order. Its
+	// spans also appear in Phases or Hosts.
 	Critical []*Span
-	// Failures of hosts and steps, in their order.
+	// Failures holds the events of failed hosts and steps, in order.
 	Failures []event.Event
 }
 
-// HostTimeline is what a run did on a host.
+// HostTimeline describes what a run did on one host.
 type HostTimeline struct {
 	Name string
-	// Connected says that it was.
+	// Connected reports whether the run ever connected to the host.
 	Connected bool
-	// Connecting is how long that took, each time.
+	// Connecting holds one span per connection attempt.
 	Connecting []*Span
-	// Steps in the order in which they began.
+	// Steps holds the host's steps in the order in which they started.
 	Steps []*Span
-	// Idle is when nothing was done although something was to be.
+	// Idle holds the periods in which the host had work left but no step was running.
 	Idle []Idle
-	// Lost are when its connection ended.
+	// Lost holds the times at which the connection was lost.
 	Lost []time.Duration
-	// Skipped are its steps that were not begun, with what they needed.
+	// Skipped holds the events of the host's skipped steps, with their reasons.
 	Skipped []event.Event
 
-	inHand int           // steps
-	since  time.Duration // when the last of them ended
+	inHand int           // number of running steps
+	since  time.Duration // when the latest step ended
 }
 
-// State is how a span ended.
+// State is the outcome of a span.
 type State int
 
-// The states of a span. Unfinished is one that nobody wrote the end of: the run was interrupted or killed.
+// The states of a span. A span is Unfinished if the journal does not record its end, because the run was interrupted or
+// killed.
 const (
 	Unfinished State = iota
 	Done
 	Failed
 )
 
-// Span is a step, a connection that was made, or a phase.
+// Span is a step, a connection attempt or a phase of the run.
 type Span struct {
-	// Spent is what took time. Resources of a step come in the order in which they were done.
+	// Spent holds the timing. Here, a step's resources are in the order in which they finished.
 	Spent
 	State State
 	Error string
-	// After is the step ("host step") that had to be done before this one, and was so last.
+	// After names the prerequisite that finished last, as "host step".
 	After string
-	// SlotWait is how long it could have begun before it did, and waited for a disruption slot: only so many hosts are
-	// disrupted, and only so many steps run at once.
+	// SlotWait is the delay between the step becoming ready and starting. It is caused by the limits on disrupted hosts
+	// and on parallel steps.
 	SlotWait time.Duration
-	// Waits are when everything was made as it shall be and was not healthy yet, or something blocked it that may
-	// pass.
+	// Waits holds the periods in which the step waited for its health checks to pass or for a transient error to clear.
 	Waits []Pause
-	// Retries are when it was tried again, and why.
+	// Retries holds the time and reason of each retry.
 	Retries []Moment
-	// Said is what a connection went through.
+	// Said holds the progress messages of a connection attempt.
 	Said []Moment
-	// Critical is the place on the critical path, from 1; 0 if it is not on it.
+	// Critical is the span's position on the critical path, starting at 1, or 0 if it is not on the path.
 	Critical int
 
-	waiting bool  // the last of Waits goes on
-	before  *Span // that it waited for last, in the same round
+	waiting bool  // whether the last element of Waits is still open
+	before  *Span // the span in the same round that this one waited for last
 }
 
-// End is when it ended.
+// End returns the time at which the span ended.
 func (s *Span) End() time.Duration { return s.Begin + s.Elapsed }
 
-// Pause is a time in which something was waited for.
+// Pause is a period of waiting.
 type Pause struct {
 	Begin, Elapsed time.Duration
-	// Why says what for, and why it does not hold yet.
+	// Why describes what was awaited and why it was not ready.
 	Why string
 }
 
-// Moment is something that was said at a time.
+// Moment is a message with its time.
 type Moment struct {
 	At   time.Duration
 	Text string
 }
 
-// Idle is a time in which a host had nothing to do until a step of it could begin.
+// Idle is a period in which a host ran no step because its next step could not start yet.
 type Idle struct {
 	Begin, Elapsed time.Duration
-	// Next is that step.
+	// Next is the step that started at the end of the period.
 	Next *Span
 }
 
-// soon is within what a step begins that waits for nothing but other steps; one that begins later had to wait for a
-// disruption slot.
+// startLatency is the longest normal delay between a step's prerequisites finishing and the step starting. A longer
+// delay means that the step waited for a disruption slot.
 const soon = 100 * time.Millisecond
 
-// MakeTimeline tells what a run's events tell of when it did what.
+// MakeTimeline builds the timeline of a run from its events.
 func MakeTimeline(events []event.Event) *Timeline {
 	t := &Timeline{Outcome: "unfinished"}
 	if len(events) == 0 {
@@ -130,29 +129,29 @@ func MakeTimeline(events []event.Event) *Timeline {
 	return t
 }
 
-// gathering makes a timeline of events.
+// timelineBuilder builds a Timeline from a sequence of events.
 type gathering struct {
 	*Timeline
 	hosts      map[string]*HostTimeline
-	connecting map[string]*Span // those that are being connected to
-	locked     bool             // the locks were taken, so what waits for one now is a step
-	waiting    bool             // the last of Locks goes on
+	connecting map[string]*Span // open connection attempts, by host
+	locked     bool             // the run holds its locks, so any further lock wait belongs to a step
+	waiting    bool             // whether the last element of Locks is still open
 	now        *round
 }
 
-// round is what is gathered of one.
+// round holds the spans of the current round.
 type round struct {
 	begin  time.Duration
-	steps  map[string]*Span // by host and name
-	latest *Span            // that ended last
-	end    time.Duration    // of it, or of what came before it
+	steps  map[string]*Span // by host and step name
+	latest *Span            // the step that ended last
+	end    time.Duration    // the end of latest, or the start of the round
 }
 
 func newRound(begin time.Duration) *round {
 	return &round{begin: begin, steps: map[string]*Span{}, end: begin}
 }
 
-// path is the chain of steps that its end waited for, in order.
+// path returns the critical path of the round, in order.
 func (r *round) path() []*Span {
 	var path []*Span
 	for s := r.latest; s != nil; s = s.before {
@@ -200,7 +199,7 @@ func (g *gathering) event(v event.Event) {
 		if step != nil {
 			step.Retries = append(step.Retries, Moment{at, v.Message})
 		}
-		step.wait(at, "trying again: "+v.Message)
+		step.wait(at, "retrying: "+v.Message)
 	case event.ResourceStarted:
 		step.endWait(at)
 	case event.ResourceDone:
@@ -231,7 +230,7 @@ func (g *gathering) event(v event.Event) {
 	}
 }
 
-// connection notes what is told of one.
+// connection records an event about a host's connection.
 func (g *gathering) connection(v event.Event, at time.Duration) {
 	h := g.host(v.Host)
 	if v.Kind == event.HostLost {
@@ -258,7 +257,8 @@ func (g *gathering) connection(v event.Event, at time.Duration) {
 	h.Connected = true
 }
 
-// lockWaiting notes that a lock is waited for: by the run, or, once it has its own, by the steps of a host.
+// lockWaiting records a wait for a lock. The wait belongs to the run until it holds its locks, and to the host's
+// running steps after that.
 func (g *gathering) lockWaiting(v event.Event, at time.Duration) {
 	if g.locked {
 		for _, s := range g.host(v.Host).Steps {
@@ -281,7 +281,7 @@ func (g *gathering) endLockWait(at time.Duration) {
 	g.waiting = false
 }
 
-// begin notes that a step does, and what it waited for last.
+// begin records the start of a step, and which step it waited for last.
 func (g *gathering) begin(v event.Event, at time.Duration) {
 	s := &Span{Spent: Spent{Host: v.Host, Step: v.Step, Begin: at}, After: v.After, before: g.now.steps[v.After]}
 	could := g.now.begin
@@ -289,7 +289,7 @@ func (g *gathering) begin(v event.Event, at time.Duration) {
 		could = s.before.End()
 	}
 	if at-could >= soon {
-		// It could begin, and did when another step ended.
+		// The step was ready earlier, and started when another step released a slot.
 		s.SlotWait, s.before = at-could, g.now.latest
 	}
 	h := g.host(v.Host)
@@ -301,13 +301,13 @@ func (g *gathering) begin(v event.Event, at time.Duration) {
 	h.Steps = append(h.Steps, s)
 }
 
-// stepEnded notes how a step ended.
+// stepEnded records the outcome of a step.
 func (g *gathering) stepEnded(v event.Event, at time.Duration) {
 	h, s := g.host(v.Host), g.now.steps[v.Host+" "+v.Step]
 	began := s != nil
 	if began {
 		h.inHand, h.since = h.inHand-1, at
-	} else { // it failed before
+	} else { // the step failed without starting
 		s = &Span{Spent: Spent{Host: v.Host, Step: v.Step, Begin: at}}
 		h.Steps = append(h.Steps, s)
 	}
@@ -322,23 +322,23 @@ func (g *gathering) stepEnded(v event.Event, at time.Duration) {
 	}
 }
 
-// endRound notes the path of a round that was, and the phase that goes on until the next one begins.
+// endRound adds the finished round's steps to the critical path, followed by the planning phase before the next round.
 func (g *gathering) endRound(at time.Duration) {
 	g.Critical = append(g.Critical, g.now.path()...)
 	what := "looking and planning again"
 	if len(g.Rounds) == 0 {
 		what = "connecting, looking and planning"
 	}
-	g.phase(what, at) // it is on every path
+	g.phase(what, at) // planning is always on the critical path
 }
 
-// phase notes what went on since the last step ended, or since the beginning.
+// phase records a phase that lasted from the end of the last step, or the start of the run, until at.
 func (g *gathering) phase(what string, at time.Duration) {
 	s := &Span{Spent: Spent{Step: what, Begin: g.now.end, Elapsed: at - g.now.end}, State: Done}
 	g.Phases, g.Critical = append(g.Phases, s), append(g.Critical, s)
 }
 
-// end notes what goes on until the end.
+// end records the final phase and closes all spans that are still open.
 func (g *gathering) end() {
 	g.Critical = append(g.Critical, g.now.path()...)
 	if last := g.Elapsed - g.now.end; last >= soon && g.Outcome != "unfinished" {
@@ -365,7 +365,8 @@ func (g *gathering) end() {
 	}
 }
 
-// wait notes that something is waited for, and why. A step that nobody told about waits for nothing.
+// wait starts a new waiting period with the given reason. It does nothing on a nil span, which stands for a step whose
+// start was not recorded.
 func (s *Span) wait(at time.Duration, why string) {
 	if s == nil {
 		return

@@ -7,25 +7,25 @@ import (
 	"github.com/kubewright/kubewright/internal/plan"
 )
 
-// Wait is of a host that has nothing in progress and something left to do.
+// Wait describes a host that has work left but no running step.
 type Wait struct {
-	// Step is the first of those that are left on the host.
+	// Step is the host's first remaining step.
 	Step plan.StepID
-	// For is what it waits for: a condition by its name, or Slot.
+	// For is the name of the condition that the step waits for, or Slot.
 	For string
-	// Of are the steps of the condition that are not done yet and may be.
+	// Of lists the condition's steps that have not finished yet.
 	Of []plan.StepID
-	// Why it is not the step's turn.
+	// Why explains why the step cannot get a slot.
 	Why string
 }
 
-// Slot is what a step waits for whose conditions hold.
+// Slot is the value of Wait.For for a step whose conditions hold, but which may not start yet.
 const Slot = "a slot"
 
-// waitsEvery is how often somebody is told of waits, at most.
+// waitsEvery is the minimum interval between calls of Options.Waits.
 const waitsEvery = 250 * time.Millisecond
 
-// waits are those of all hosts, in the order of the plan; inHand is how many steps are.
+// waits returns a Wait for each waiting host, in plan order. The argument active is the number of running steps.
 func (e *execution) waits(inHand int) []Wait {
 	said := map[string]bool{}
 	for _, n := range e.order {
@@ -42,20 +42,20 @@ func (e *execution) waits(inHand int) []Wait {
 		w := Wait{Step: n.StepID, For: Slot}
 		switch {
 		case e.stopping:
-			w.Why = "the run is interrupted"
+			w.Why = "the run was interrupted"
 		case n.state == waiting:
 			w.For, w.Of = e.lacks(n)
 		case e.refusal(n) != "":
 			w.Why = e.refusal(n)
 		default:
-			w.Why = fmt.Sprintf("%d steps are in progress, on all hosts together", inHand)
+			w.Why = fmt.Sprintf("the limit of %d parallel steps is reached", inHand)
 		}
 		list = append(list, w)
 	}
 	return list
 }
 
-// lacks is the first condition of a step that does not hold yet, and those of its steps that may still be done.
+// pendingCondition returns the name of a step's first pending condition, and the condition's unfinished steps.
 func (e *execution) lacks(n *node) (name string, of []plan.StepID) {
 	for _, c := range n.needs {
 		if v, _ := c.judge(c.tally(n.Host)); v != pending {

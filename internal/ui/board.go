@@ -7,53 +7,54 @@ import (
 	"time"
 
 	"github.com/kubewright/kubewright/internal/event"
+	"github.com/kubewright/kubewright/internal/plan"
 	"github.com/kubewright/kubewright/internal/run"
 )
 
-// board is what is known of a run: who does what and since when, who waits for what and why, what failed. Events go in,
-// rows come out (boardrows.go); it does nothing else.
+// board holds the state of a run for the live display: the running steps and their start times, the waiting hosts and
+// their reasons, and the failures. It consumes events and produces rows (see boardrows.go), and does no I/O.
 type board struct {
-	what        string    // "apply prod"
-	start       time.Time // of the run
-	round       int       // 0 before anything is done
-	total       int       // steps of the round
+	what        string    // the command and cluster, for example "apply prod"
+	start       time.Time // start of the run
+	round       int       // 0 until the first round starts
+	total       int       // number of steps in this round
 	done        int
 	failed      int
 	skipped     int
 	interrupted bool
 	over        bool
 	hosts       map[string]*boardHost
-	names       []string // of the hosts, in the order in which they are shown
-	widestName  int      // in columns
-	widestStep  int      // of those that have begun, so that columns stay where they are
+	names       []string // host names in display order
+	widestName  int      // in terminal columns
+	widestStep  int      // widest step name so far, which keeps the columns from shifting
 }
 
-// boardHost is what is known of a host.
+// boardHost holds the displayed state of one host.
 type boardHost struct {
 	name        string
-	since       time.Time  // when what it does with nothing in progress began
-	connecting  string     // what is being done to connect to it; empty if nothing is
-	unreachable string     // why it does not answer
-	inHand      []handStep // longest first
-	last        string     // the step that ended last
-	done        int        // steps of this round
-	failures    []string   // "etcd: no room"
-	skipped     string     // why a step was not begun
-	wait        *run.Wait  // nil if it has something in progress or nothing left
+	since       time.Time  // when the host began to connect, wait or idle
+	connecting  string     // progress message while connecting, otherwise empty
+	unreachable string     // why the host is unreachable
+	inHand      []handStep // running steps, oldest first
+	last        string     // display name of the step that ended last
+	done        int        // number of steps done in this round
+	failures    []string   // for example "etcd: disk full"
+	skipped     string     // why a step was skipped
+	wait        *run.Wait  // nil if a step is running or none is left
 }
 
-// handStep is a step in progress.
+// runningStep is the displayed state of a running step.
 type handStep struct {
 	name     string
 	since    time.Time
 	resource string
 	message  string
-	waits    bool // the message says why it does not go on
+	waits    bool // whether message explains why the step is stalled
 }
 
 func newBoard() *board { return &board{hosts: map[string]*boardHost{}} }
 
-// host is what is known of one, which may be nothing so far.
+// host returns the state of a host, and creates it on first use.
 func (b *board) host(name string) *boardHost {
 	h := b.hosts[name]
 	if h == nil {
@@ -66,7 +67,7 @@ func (b *board) host(name string) *boardHost {
 	return h
 }
 
-// step in progress by its name; nil if it is not.
+// step returns the running step with the given name, or nil.
 func (h *boardHost) step(name string) *handStep {
 	for i := range h.inHand {
 		if h.inHand[i].name == name {
@@ -76,7 +77,7 @@ func (h *boardHost) step(name string) *handStep {
 	return nil
 }
 
-// event takes what happened.
+// event updates the board from an event.
 func (b *board) event(v event.Event) {
 	switch v.Kind {
 	case event.RunStarted:
@@ -104,7 +105,7 @@ func (b *board) event(v event.Event) {
 	}
 }
 
-// connection takes what happened to the connection to a host.
+// connection handles an event about a host's connection.
 func (b *board) connection(h *boardHost, v event.Event) {
 	switch v.Kind {
 	case event.HostConnecting:
@@ -113,27 +114,27 @@ func (b *board) connection(h *boardHost, v event.Event) {
 		}
 		h.connecting = v.Message
 	case event.HostLost:
-		h.connecting, h.since = "connecting again", v.Time
+		h.connecting, h.since = "reconnecting", v.Time
 	case event.HostConnected:
 		h.connecting, h.unreachable, h.since = "", "", v.Time
 	case event.HostFailed:
 		h.connecting, h.since = "", v.Time
-		h.unreachable = cmp.Or(withoutPrefix(v.Error, v.Host+": "), "why is not known")
+		h.unreachable = cmp.Or(withoutPrefix(v.Error, v.Host+": "), "reason unknown")
 	}
 }
 
-// work takes what happened to a step of a host.
+// work handles an event about a step or one of its resources.
 func (b *board) work(h *boardHost, v event.Event) {
 	s := h.step(v.Step)
 	ended := func() {
 		h.inHand = slices.DeleteFunc(h.inHand, func(s handStep) bool { return s.name == v.Step })
-		h.last, h.since = v.Step, v.Time
+		h.last, h.since = plan.DisplayName(v.Step), v.Time
 	}
 	switch v.Kind {
 	case event.StepStarted:
 		h.inHand = append(h.inHand, handStep{name: v.Step, since: v.Time})
 		h.wait = nil
-		b.widestStep = max(b.widestStep, columns(v.Step))
+		b.widestStep = max(b.widestStep, columns(plan.DisplayName(v.Step)))
 	case event.StepDone:
 		ended()
 		b.done++
@@ -141,10 +142,10 @@ func (b *board) work(h *boardHost, v event.Event) {
 	case event.StepFailed:
 		ended()
 		b.failed++
-		h.failures = append(h.failures, v.Step+": "+withoutPrefix(v.Error, v.Host+": "))
+		h.failures = append(h.failures, plan.DisplayName(v.Step)+": "+withoutPrefix(v.Error, v.Host+": "))
 	case event.StepSkipped:
 		b.skipped++
-		h.skipped = cmp.Or(h.skipped, v.Message, "why is not known")
+		h.skipped = cmp.Or(h.skipped, v.Message, "reason unknown")
 	}
 	if s == nil {
 		return
@@ -157,11 +158,11 @@ func (b *board) work(h *boardHost, v event.Event) {
 	case event.StepWaiting:
 		s.resource, s.message, s.waits = "", "waiting: "+v.Message, true
 	case event.StepRetried:
-		s.resource, s.message, s.waits = "", "trying again: "+v.Message, true
+		s.resource, s.message, s.waits = "", "retrying: "+v.Message, true
 	}
 }
 
-// waits takes who waits for what by now.
+// waits replaces the list of waiting hosts.
 func (b *board) waits(list []run.Wait) {
 	for _, h := range b.hosts {
 		h.wait = nil
@@ -173,9 +174,9 @@ func (b *board) waits(list []run.Wait) {
 	}
 }
 
-// staying are the lines of an event that stay on a terminal: what failed, and what is to be known. What passes by
-// itself is shown while it lasts, and what was not begun, of which there may be thousands, is counted; the end says
-// what it goes back to.
+// permanentRows returns the lines that an event leaves in the terminal's scrollback: failures and notices. Transient
+// states appear only in the live display. Skipped steps, of which there can be thousands, are only counted; the final
+// message names their cause.
 func staying(v event.Event) []Row {
 	switch v.Kind {
 	case event.HostFailed, event.StepFailed:
@@ -186,7 +187,7 @@ func staying(v event.Event) []Row {
 	return nil
 }
 
-// count is a number of things: "1 step", "2 steps".
+// count formats a number with a noun: "1 step", "2 steps".
 func count(n int, what string) string {
 	if n == 1 {
 		return "1 " + what

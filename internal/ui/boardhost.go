@@ -5,20 +5,22 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/kubewright/kubewright/internal/plan"
 )
 
-// hostLine is a row of a host.
+// hostLine holds the cells of a host's row.
 type hostLine struct {
 	name    string
-	elapsed string // how long it is at it
+	elapsed string // time spent in the current state
 	what    string
-	more    int // steps in progress besides
+	more    int // number of other running steps
 	text    string
-	stuck   bool // the text says why it does not go on
+	stuck   bool // whether text explains why the host is stalled
 	red     bool
 }
 
-// line is what a host is at.
+// line returns the row that describes a host's current state.
 func (b *board) line(h *boardHost, now time.Time) hostLine {
 	l := hostLine{name: h.name}
 	switch b.condition(h, now) {
@@ -28,28 +30,28 @@ func (b *board) line(h *boardHost, now time.Time) hostLine {
 			l.text += fmt.Sprintf(" (and %d more)", more)
 		}
 	case unreachable:
-		l.elapsed, l.what, l.text, l.stuck, l.red = Elapsed(now.Sub(h.since)), "no answer", h.unreachable, true, true
+		l.elapsed, l.what, l.text, l.stuck, l.red = Elapsed(now.Sub(h.since)), "unreachable", h.unreachable, true, true
 	case working:
 		if len(h.inHand) == 0 {
 			l.what, l.text = h.last, "done"
 			break
 		}
 		s := h.inHand[0]
-		l.elapsed, l.what, l.more, l.text, l.stuck = Elapsed(now.Sub(s.since)), s.name, len(h.inHand)-1, s.text(),
-			s.waits
+		l.elapsed, l.what = Elapsed(now.Sub(s.since)), plan.DisplayName(s.name)
+		l.more, l.text, l.stuck = len(h.inHand)-1, s.text(), s.waits
 	case connecting:
 		l.elapsed, l.what = Elapsed(now.Sub(h.since)), "connecting"
 		if h.connecting != l.what {
 			l.text = h.connecting
 		}
 	case waiting:
-		l.elapsed, l.what, l.text, l.stuck = Elapsed(now.Sub(h.since)), h.wait.Step.Name, waitsFor+b.waitText(h.wait),
-			true
+		l.elapsed, l.what = Elapsed(now.Sub(h.since)), plan.DisplayName(h.wait.Step.Name)
+		l.text, l.stuck = waitsFor+b.waitText(h.wait), true
 		if b.interrupted {
-			l.elapsed, l.text = "", "begins no more"
+			l.elapsed, l.text = "", "not started"
 		}
 	case leftOut:
-		l.what, l.text, l.stuck = "not begun", h.skipped, true
+		l.what, l.text, l.stuck = "skipped", h.skipped, true
 	case finished:
 		l.what = "done"
 	case unused:
@@ -61,7 +63,7 @@ func (b *board) line(h *boardHost, now time.Time) hostLine {
 	return l
 }
 
-// text is how far a step is.
+// text returns the step's current resource and progress message.
 func (s handStep) text() string {
 	switch {
 	case s.resource == "":
@@ -72,13 +74,13 @@ func (s handStep) text() string {
 	return s.resource + ": " + s.message
 }
 
-// On terminals of fewer columns than these what a host is at has no column of its own, and nothing is indented.
+// Terminal widths. Below narrow, the step name has no column of its own; below veryNarrow, rows are not indented.
 const (
 	narrow     = 100
 	veryNarrow = 60
 )
 
-// layOut puts rows of hosts into columns.
+// layOut aligns host rows in columns.
 func (b *board) layOut(lines []hostLine, width int) []Row {
 	const more = " +1"
 	indent, gap := "  ", "  "
@@ -106,15 +108,15 @@ func (b *board) layOut(lines []hostLine, width int) []Row {
 	return rows
 }
 
-// details are, in at most so many rows, why hosts do not go on whose rows do not say all of it: it was cut, or is about
-// another step in progress.
+// details returns at most room rows that explain why hosts are stalled, where the host's own row was truncated or shows
+// a different running step.
 func (b *board) details(lines []hostLine, rows []Row, width, room int) []Row {
-	const indent, most = "  ", 3 // rows of each
+	const indent, most = "  ", 3 // most is the row limit per explanation
 	type detail struct {
 		text string
 		red  bool
 	}
-	names := map[detail][]string{} // of the hosts that it is about
+	names := map[detail][]string{} // the hosts that each explanation applies to
 	var all []detail
 	add := func(host, what, text string, red bool) {
 		d := detail{what + ": " + text, red}
@@ -129,7 +131,7 @@ func (b *board) details(lines []hostLine, rows []Row, width, room int) []Row {
 		}
 		for k, s := range b.hosts[l.name].inHand {
 			if k > 0 && s.waits && !l.red {
-				add(l.name, s.name, s.text(), false)
+				add(l.name, plan.DisplayName(s.name), s.text(), false)
 			}
 		}
 	}

@@ -7,22 +7,22 @@ import (
 	"time"
 )
 
-// condition is what a host is at.
+// hostState classifies a host for the display.
 type condition int
 
 const (
-	failing     condition = iota // a step of it failed
-	unreachable                  // it does not answer
-	working                      // it has something in progress, or had a moment ago
-	connecting                   // it is being connected to
-	waiting                      // it has something left to do
-	leftOut                      // what was left is not done, because of something else
-	finished                     // it has done what it had to
-	unused                       // it had nothing to do, or nothing so far
+	failing     condition = iota // one of its steps failed
+	unreachable                  // it cannot be reached
+	working                      // a step is running or has only just ended
+	connecting                   // a connection is being opened
+	waiting                      // it has steps left that cannot start yet
+	leftOut                      // its remaining steps were skipped
+	finished                     // all its steps are done
+	unused                       // it has had nothing to do so far
 )
 
-// moment is how long a host is taken to be at work after a step of it has ended: what comes next is known a little
-// later.
+// workingGrace is how long a host is still shown as working after a step ends, because its next step is reported
+// slightly later.
 const moment = 300 * time.Millisecond
 
 func (b *board) condition(h *boardHost, now time.Time) condition {
@@ -47,8 +47,8 @@ func (b *board) condition(h *boardHost, now time.Time) condition {
 	return unused
 }
 
-// rows are what is shown of a run, fewer than a terminal has and narrower than it is: a row a host if they fit, or else
-// how many hosts are at what, and those that tell the most. The first is empty, apart from the cursor.
+// rows returns the live display, which is shorter and narrower than the terminal. It has one row per host if they fit.
+// Otherwise it counts the hosts by state and lists the most relevant ones. The first row is left empty for the cursor.
 func (b *board) rows(now time.Time, width, height int) []Row {
 	if b.what == "" || b.over {
 		return nil
@@ -75,7 +75,7 @@ func (b *board) rows(now time.Time, width, height int) []Row {
 	return rows
 }
 
-// head is how far the run is.
+// head returns the headline with the run's overall progress.
 func (b *board) head(now time.Time) string {
 	inHand, connects := 0, 0
 	for _, h := range b.hosts {
@@ -87,11 +87,11 @@ func (b *board) head(now time.Time) string {
 	var parts []string
 	switch {
 	case b.interrupted:
-		parts = append(parts, "interrupted, finishing "+count(inHand, "step")+" in progress")
+		parts = append(parts, "interrupted, waiting for "+count(inHand, "step")+" to finish")
 	case b.round == 0 && connects > 0:
 		parts = append(parts, "connecting to hosts")
 	case b.round == 0:
-		parts = append(parts, "looking at hosts")
+		parts = append(parts, "inspecting hosts")
 	}
 	if b.round > 0 {
 		parts = append(parts, fmt.Sprintf("%d of %s done", b.done, count(b.total, "step")))
@@ -99,7 +99,7 @@ func (b *board) head(now time.Time) string {
 	for _, n := range []struct {
 		n    int
 		what string
-	}{{b.failed, "failed"}, {b.skipped, "not begun"}} {
+	}{{b.failed, "failed"}, {b.skipped, "skipped"}} {
 		if n.n > 0 {
 			parts = append(parts, fmt.Sprintf("%d %s", n.n, n.what))
 		}
@@ -108,12 +108,12 @@ func (b *board) head(now time.Time) string {
 		parts = append(parts, fmt.Sprintf("round %d", b.round))
 	}
 	if b.round > 0 && inHand == 0 && b.done+b.failed+b.skipped >= b.total && !b.interrupted {
-		parts = append(parts, "looking again")
+		parts = append(parts, "checking the result")
 	}
 	return fmt.Sprintf("%s, %s: %s", b.what, Elapsed(now.Sub(b.start)), strings.Join(parts, ", "))
 }
 
-// Elapsed is a time that passed, in whole seconds: "7s", "2m05s", "1h02m".
+// Elapsed formats a duration in whole seconds: "7s", "2m05s", "1h02m".
 func Elapsed(d time.Duration) string {
 	s := int(max(0, d) / time.Second)
 	switch {

@@ -7,9 +7,11 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/kubewright/kubewright/internal/plan"
 )
 
-// sum is how many hosts are at what, in at most so many rows.
+// sum returns rows that count the hosts in each state. It shortens the list of waits to fit into room rows.
 func (b *board) sum(now time.Time, width, room int) []Row {
 	of := map[condition][]*boardHost{}
 	for _, name := range b.names {
@@ -35,9 +37,9 @@ func (b *board) sum(now time.Time, width, room int) []Row {
 	} else if b.round > 0 {
 		add("failed", 0, "", false)
 	}
-	add("not answering", len(of[unreachable]), names(of[unreachable]), len(of[unreachable]) > 0)
+	add("unreachable", len(of[unreachable]), names(of[unreachable]), len(of[unreachable]) > 0)
 	if n := len(of[leftOut]); n > 0 {
-		add("not begun", n, of[leftOut][0].skipped, false)
+		add("skipped", n, of[leftOut][0].skipped, false)
 	}
 	if b.round == 0 {
 		add("answered", len(of[unused]), "", false)
@@ -50,7 +52,7 @@ func (b *board) sum(now time.Time, width, room int) []Row {
 	}
 	add("done", len(of[finished]), idle, false)
 	add("running", len(of[working])+len(of[connecting]), tally(slices.Concat(of[working], of[connecting])), false)
-	const shownWaits = 4 // rows
+	const shownWaits = 4 // maximum number of rows
 	what := "waiting"
 	for _, text := range b.waitTexts(of[waiting], width-labels, max(1, min(shownWaits, (room-len(rows))/4))) {
 		add(what, len(of[waiting]), text, false)
@@ -59,7 +61,7 @@ func (b *board) sum(now time.Time, width, room int) []Row {
 	return rows
 }
 
-// names of hosts, in a line that is cut where it ends.
+// names joins host names with commas. The caller truncates the line.
 func names(hosts []*boardHost) string {
 	var list []string
 	for _, h := range hosts {
@@ -68,13 +70,13 @@ func names(hosts []*boardHost) string {
 	return strings.Join(list, ", ")
 }
 
-// tally counts hosts by the step that they have had in progress the longest, most first.
+// tally counts hosts by their longest-running step, most frequent first.
 func tally(hosts []*boardHost) string {
 	n := map[string]int{}
 	for _, h := range hosts {
 		switch {
 		case len(h.inHand) > 0:
-			n[h.inHand[0].name]++
+			n[plan.DisplayName(h.inHand[0].name)]++
 		case h.connecting != "":
 			n["connecting"]++
 		default:
@@ -89,19 +91,19 @@ func tally(hosts []*boardHost) string {
 	return strings.Join(list, ", ")
 }
 
-// waitGroup are hosts that wait for the same.
+// waitGroup counts the hosts that wait for the same thing.
 type waitGroup struct {
 	n    int
 	text string
 }
 
-// waitTexts are what hosts wait for and why, in at least one row and at most so many.
+// waitTexts describes what hosts wait for and why, in at least one and at most room rows.
 func (b *board) waitTexts(hosts []*boardHost, width, room int) []string {
 	if len(hosts) == 0 {
 		return []string{""}
 	}
 	if b.interrupted {
-		return []string{"begin no more; run it again to go on"}
+		return []string{"not started; run the command again to continue"}
 	}
 	groups := b.waitGroups(hosts)
 	if len(groups) == 1 {
@@ -119,16 +121,16 @@ func (b *board) waitTexts(hosts []*boardHost, width, room int) []string {
 		texts = append(texts, Fold(fmt.Sprintf("%d for %s", g.n, g.text), width, max(1, room/len(groups)))...)
 	}
 	if left > 0 {
-		what := "other thing"
+		what := "other condition"
 		if len(shown) == 0 {
-			what = "thing"
+			what = "condition"
 		}
 		texts = append(texts, fmt.Sprintf("%d for %s", left, count(len(groups)-len(shown), what)))
 	}
 	return texts
 }
 
-// waitGroups are what hosts wait for, most first.
+// waitGroups groups hosts by what they wait for, largest group first.
 func (b *board) waitGroups(hosts []*boardHost) []*waitGroup {
 	type key struct{ what, why string }
 	of := map[key]*waitGroup{}
@@ -143,7 +145,8 @@ func (b *board) waitGroups(hosts []*boardHost) []*waitGroup {
 		func(x, y *waitGroup) int { return cmp.Or(cmp.Compare(y.n, x.n), cmp.Compare(x.text, y.text)) })
 }
 
-// telling are the hosts that tell the most: what is wrong first, then those that are at something the longest.
+// notableHosts returns rows for the most relevant hosts: failed and unreachable ones first, then those that have been
+// busy longest.
 func (b *board) telling(now time.Time, width, room int) []Row {
 	var wrong, busy []*boardHost
 	for _, name := range b.names {
@@ -166,7 +169,7 @@ func (b *board) telling(now time.Time, width, room int) []Row {
 	slices.SortStableFunc(wrong,
 		func(x, y *boardHost) int { return cmp.Compare(b.condition(x, now), b.condition(y, now)) })
 	slices.SortStableFunc(busy, func(x, y *boardHost) int { return begun(x).Compare(begun(y)) })
-	// What is wrong does not hide what goes on.
+	// Leave room for busy hosts, even if many have failed.
 	shown := min(len(wrong), max(room-len(busy), room*2/3))
 	var lines []hostLine
 	for _, h := range wrong[:shown] {
@@ -175,7 +178,7 @@ func (b *board) telling(now time.Time, width, room int) []Row {
 	more := len(wrong) - shown
 	rest := room - shown
 	if rest < len(busy) || more > 0 {
-		rest-- // for how many there are
+		rest-- // reserve a row for the number of omitted hosts
 	}
 	rest = max(0, min(rest, len(busy)))
 	for _, h := range busy[:rest] {
@@ -184,10 +187,10 @@ func (b *board) telling(now time.Time, width, room int) []Row {
 	rows := b.layOut(lines, width)
 	var left []string
 	if more > 0 {
-		left = append(left, fmt.Sprintf("%d more that failed or do not answer", more))
+		left = append(left, fmt.Sprintf("%d more failed or unreachable", more))
 	}
 	if n := len(busy) - rest; n > 0 {
-		left = append(left, fmt.Sprintf("%d more that are at work", n))
+		left = append(left, fmt.Sprintf("%d more running", n))
 	}
 	if len(left) > 0 {
 		rows = append(rows, Row{Text: Cut("  and "+strings.Join(left, ", "), width)})

@@ -8,24 +8,24 @@ import (
 	"github.com/kubewright/kubewright/internal/run"
 )
 
-// waitsFor begins what is said of a host that waits.
-const waitsFor = "waits for "
+// waitsFor is the prefix of a waiting host's message.
+const waitsFor = "waiting for "
 
-// waitText is what is waited for, and why it is not there.
+// waitText describes what a host waits for, and why that is not ready.
 func (b *board) waitText(w *run.Wait) string {
 	if why := b.because(w); why != "" {
-		return w.For + ": " + why
+		return DisplaySteps(w.For) + ": " + why
 	}
-	return w.For
+	return DisplaySteps(w.For)
 }
 
-// because is why something that is waited for is not there: what is in progress that it takes, however many others wait
-// for each other in between.
+// rootCause explains a wait. It follows the chain of waiting hosts to the running step, refused slot or unreachable
+// host at its end.
 func (b *board) because(w *run.Wait) string {
 	known := w.For
-	for i := range len(b.hosts) { // no longer than there are hosts
+	for i := range len(b.hosts) { // a chain cannot be longer than the number of hosts
 		if w.Why != "" && i > 0 {
-			return fmt.Sprintf("%s waits for %s: %s", w.Step, w.For, w.Why)
+			return fmt.Sprintf("%s is waiting for %s: %s", w.Step.Display(), w.For, w.Why)
 		}
 		if w.Why != "" {
 			return w.Why
@@ -41,7 +41,7 @@ func (b *board) because(w *run.Wait) string {
 		case h == nil:
 			return ""
 		case h.unreachable != "":
-			return fmt.Sprintf("%s does not answer: %s", h.name, h.unreachable)
+			return fmt.Sprintf("%s is unreachable: %s", h.name, h.unreachable)
 		case len(h.inHand) > 0:
 			return stepText(plan.StepID{Host: h.name, Name: h.inHand[0].name}, h.inHand[0], known)
 		case h.wait == nil:
@@ -52,7 +52,7 @@ func (b *board) because(w *run.Wait) string {
 	return ""
 }
 
-// inHandOf is the first of some steps that is in progress.
+// firstRunning describes the first of the given steps that is running, and reports whether there is one.
 func (b *board) inHandOf(of []plan.StepID, known string) (string, bool) {
 	for _, id := range of {
 		if h := b.hosts[id.Host]; h != nil && h.unreachable == "" {
@@ -64,11 +64,12 @@ func (b *board) inHandOf(of []plan.StepID, known string) (string, bool) {
 	return "", false
 }
 
-// stepText is how far a step is that others wait for; its name is not said if that is known.
+// stepText describes the progress of a step that others wait for. It omits the step's name if it equals known, which is
+// already shown.
 func stepText(id plan.StepID, s handStep, known string) string {
 	text := cmp.Or(s.text(), "in progress")
 	if id.String() == known {
 		return text
 	}
-	return id.String() + ": " + text
+	return id.Display() + ": " + text
 }

@@ -8,8 +8,8 @@ import (
 	"golang.org/x/text/width"
 )
 
-// ColumnsOf is how many columns of a terminal a character takes: two if it is wide, as those of Chinese are, none if it
-// belongs to the one before it.
+// RuneWidth returns the number of terminal columns that a character occupies: two for wide characters such as Chinese,
+// and zero for combining characters.
 func ColumnsOf(r rune) int {
 	switch {
 	case r < 0x300: // neither wide nor combining
@@ -24,7 +24,7 @@ func ColumnsOf(r rune) int {
 	return 1
 }
 
-// columns is how many of them a text takes.
+// columns returns the number of terminal columns that s occupies.
 func columns(s string) int {
 	n := 0
 	for _, r := range s {
@@ -33,8 +33,8 @@ func columns(s string) int {
 	return n
 }
 
-// plainText has no control characters: what other programs said must not command a terminal. Line breaks are kept if
-// they are asked for.
+// plainText replaces control characters with spaces, so that output from other programs cannot control the terminal. It
+// keeps newlines if lines is true.
 func plainText(s string, lines bool) string {
 	return strings.Map(func(r rune) rune {
 		switch {
@@ -47,8 +47,8 @@ func plainText(s string, lines bool) string {
 	}, s)
 }
 
-// Printable is a text that may be hosts' or Pods' with spaces for what commands a terminal instead of being shown on
-// it. Line ends and tabs stay.
+// Printable replaces control characters, except newlines and tabs, with spaces. Use it for text from hosts or Pods,
+// which must not be able to control the terminal.
 func Printable(s string) string {
 	return strings.Map(func(r rune) rune {
 		if unicode.IsControl(r) && r != '\n' && r != '\t' {
@@ -58,13 +58,13 @@ func Printable(s string) string {
 	}, s)
 }
 
-// ellipsis ends what was cut.
+// ellipsis marks truncated text.
 const ellipsis = "…"
 
-// Cut is as much of a text as fits into n columns, in one line.
+// Cut returns s as a single line, truncated to n columns.
 func Cut(s string, n int) string {
 	s = plainText(s, false)
-	used, fits := 0, 0 // fits is where it is cut if there has to be room for the sign of that
+	used, fits := 0, 0 // fits is the last offset that leaves room for the ellipsis
 	for i, r := range s {
 		if used < n {
 			fits = i
@@ -79,13 +79,13 @@ func Cut(s string, n int) string {
 	return s
 }
 
-// pad is a text that takes n columns: cut, or with spaces after it.
+// pad truncates s or pads it with spaces to exactly n columns.
 func pad(s string, n int) string {
 	s = Cut(s, n)
 	return s + strings.Repeat(" ", max(0, n-columns(s)))
 }
 
-// foldAll is a text in lines of at most n columns, at least 1, broken at spaces where there are some.
+// foldAll wraps s into lines of at most n columns, at spaces where possible. It treats n below 1 as 1.
 func foldAll(s string, n int) []string {
 	n = max(1, n)
 	var lines []string
@@ -110,7 +110,8 @@ func foldAll(s string, n int) []string {
 	return append(lines, line)
 }
 
-// Fold is a text in lines of at most n columns, and at most so many of them, at least 1; the last is cut.
+// Fold wraps s into at most the given number of lines, which must be at least 1, of at most n columns each. It
+// truncates the last line if necessary.
 func Fold(s string, n, lines int) []string {
 	all := foldAll(s, n)
 	if len(all) > lines {
@@ -119,7 +120,7 @@ func Fold(s string, n, lines int) []string {
 	return all
 }
 
-// natural compares names as users do: m9 comes before m10.
+// natural compares names in natural order, so that m9 sorts before m10.
 func natural(a, b string) int {
 	whole := cmp.Compare(a, b)
 	for a != "" && b != "" {

@@ -11,11 +11,11 @@ import (
 	"github.com/kubewright/kubewright/internal/run"
 )
 
-// longWait is how long a host waits for others before a line says so. Shorter waits are many, and plain from what
-// begins and ends.
+// longWait is how long a host must wait for others before a line is printed about it. Shorter waits are frequent, and
+// evident from the lines about steps.
 const longWait = 10 * time.Second
 
-// lines writes what happens, one thing after the other, and once of each long wait what is waited for.
+// lines is a view that writes events one after another, and reports each long wait once.
 type lines struct {
 	stop    context.CancelFunc
 	stopped sync.WaitGroup
@@ -23,11 +23,11 @@ type lines struct {
 	mu          sync.Mutex
 	write       func(event.Event)
 	waits       []run.Wait
-	since       map[wait]time.Time // zero of those that were told
+	since       map[wait]time.Time // start of each wait; zero once it has been reported
 	interrupted bool
 }
 
-// wait tells one from another: why it lasts changes meanwhile.
+// wait identifies a wait. It excludes the reason, which can change while the wait lasts.
 type wait struct {
 	step plan.StepID
 	what string
@@ -57,7 +57,7 @@ func (l *lines) Event(v event.Event) {
 	switch v.Kind {
 	case event.StepStarted:
 		l.waits = slices.DeleteFunc(l.waits, func(w run.Wait) bool { return w.Step.Host == v.Host })
-	case event.RunInterrupted: // nobody waits any more: nothing else begins
+	case event.RunInterrupted: // no more steps will start, so no host is waiting
 		l.waits, l.interrupted = nil, true
 	}
 	l.write(v)
@@ -81,7 +81,7 @@ func (l *lines) Waits(list []run.Wait) {
 	l.waits, l.since = list, since
 }
 
-// tell writes which hosts have waited long by now, and were not told of.
+// reportLongWaits writes an event for each long wait that has not been reported yet.
 func (l *lines) tell(now time.Time) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -7,15 +7,15 @@ import (
 	"strings"
 )
 
-// Row is a row of a terminal.
+// Row is one row of terminal output.
 type Row struct {
 	Text string
-	// Red says that something is wrong.
+	// Red highlights the row as a problem.
 	Red bool
 }
 
-// Control sequences of ECMA-48, DEC's terminals, and one that has those that know it show a frame at once; the others
-// pass over it.
+// Control sequences from ECMA-48 and DEC terminals. The sequences beginFrame and endFrame request synchronized output;
+// terminals without that feature ignore them.
 const (
 	clearBelow = "\x1b[J"
 	clearRight = "\x1b[K"
@@ -32,21 +32,21 @@ const (
 	endFrame   = "\x1b[?2026l"
 )
 
-// region is the rows at the end of what a terminal shows that change. It makes what is to be written, and writes
-// nothing.
+// region is the block of rows at the bottom of the terminal that is redrawn in place. It returns the bytes to write and
+// does no I/O itself.
 //
-// Between frames the cursor rests at the first of the rows. So nothing has to be counted that terminals break or join
-// when their size changes: where the cursor is, the rows begin, and below it there is nothing else.
+// Between frames, the cursor rests on the first row. The region therefore need not track how the terminal rewraps lines
+// on a resize: it starts at the cursor, and nothing else is below it.
 type region struct {
 	color         bool
-	rows          []Row // as they were drawn
-	width, height int   // of the terminal by then
-	below         bool  // the cursor was left below them
+	rows          []Row // the rows of the last frame
+	width, height int   // the terminal's size at the last frame
+	below         bool  // whether the cursor was left below the rows
 }
 
-// frame is what draws rows over those of before, below lines that stay. It is empty if nothing changes. Rows are
-// narrower than the terminal, and there are fewer than it has; lines that stay may be of any length. Below leaves the
-// cursor below them, where the next program writes if this one is killed.
+// frame returns the bytes that print the permanent lines in stays and then redraw the region with rows, or nil if
+// nothing changed. The rows must be narrower and fewer than the terminal's; permanent lines may have any length. If
+// below is true, the cursor is left below the region, where the next program would write if this one is killed.
 func (r *region) frame(stays, rows []Row, width, height int, below bool) []byte {
 	resized := width != r.width || height != r.height
 	if !resized && len(stays) == 0 && below == r.below && slices.Equal(rows, r.rows) ||
@@ -61,11 +61,12 @@ func (r *region) frame(stays, rows []Row, width, height int, below bool) []byte 
 	case r.below:
 		fmt.Fprintf(&b, upRows, r.taken(width))
 	case !resized:
-		b.WriteString(goToSaved) // somebody may have pressed keys
+		b.WriteString(goToSaved) // key presses may have moved the cursor
 	}
 	b.WriteString("\r")
 	if resized || len(stays) > 0 || len(old) == 0 || len(rows) == 0 {
-		// Behind a space: tmux keeps for its history what is cleared from the first place of a screen on.
+		// Clear after a space, because tmux copies the screen to its history when it is cleared from the top left
+		// corner.
 		b.WriteString(" " + clearBelow + "\r")
 		old = nil
 	}
@@ -101,7 +102,7 @@ func (r *region) frame(stays, rows []Row, width, height int, below bool) []byte 
 	return b.Bytes()
 }
 
-// leave is what leaves the rows as they are, with the cursor below them.
+// leave returns the bytes that move the cursor below the region, leaving its rows on screen.
 func (r *region) leave() []byte {
 	if len(r.rows) == 0 || r.below {
 		return nil
@@ -119,8 +120,8 @@ func (r *region) write(b *bytes.Buffer, row Row) {
 	b.WriteString(text)
 }
 
-// taken is how many rows of a terminal those take that were drawn when it was of another width: most break what is too
-// wide.
+// wrappedHeight returns the number of rows that the last frame occupies after a resize to the given width. Most
+// terminals rewrap lines that are too wide.
 func (r *region) taken(width int) int {
 	n := 0
 	for _, row := range r.rows {

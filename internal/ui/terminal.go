@@ -9,24 +9,24 @@ import (
 	"github.com/kubewright/kubewright/internal/run"
 )
 
-// frameTime is how often a terminal is drawn at most, and how soon a new size of it is seen.
+// frameTime is the minimum interval between redraws, and the delay until a resize is noticed.
 const frameTime = 100 * time.Millisecond
 
-// terminal draws what is known of a run below lines that stay. Events only change what is known; a frame is drawn now
-// and then, by one write, and never by who tells.
+// terminal is a view that redraws the state of a run below the permanent lines. Events only update the state. A
+// separate goroutine draws each frame with a single write, so senders of events do not wait for the terminal.
 type terminal struct {
 	w    io.Writer
 	size func() (width, height int)
 
-	drawing sync.Mutex // held while something is drawn
+	drawing sync.Mutex // held while drawing
 	region  region
 
-	mu      sync.Mutex // held for what follows, and never while something is written: a terminal may be stopped
+	mu      sync.Mutex // guards the fields below; never held while writing, because a terminal can block
 	board   *board
-	content Content // nil is the run
-	stays   []Row   // to be written before the next frame
+	content Content // nil shows the run
+	stays   []Row   // permanent lines to print before the next frame
 	changed bool
-	second  int64 // of the last frame, of Unix time: it shows what time has passed
+	second  int64 // Unix time of the last frame; elapsed times are redrawn every second
 	paused  bool
 	closed  bool
 
@@ -62,7 +62,7 @@ func (t *terminal) Event(v event.Event) {
 	t.changed = true
 	t.mu.Unlock()
 	if v.Kind == event.RunDone {
-		t.draw() // nothing of the run is there when others write
+		t.draw() // clear the live display before the caller prints anything else
 	}
 }
 
@@ -79,7 +79,7 @@ func (t *terminal) Show(c Content) {
 	t.content, t.changed = c, true
 }
 
-// draw draws a frame if there is something new.
+// draw draws a frame if anything has changed.
 func (t *terminal) draw() {
 	t.drawing.Lock()
 	defer t.drawing.Unlock()
@@ -102,14 +102,14 @@ func (t *terminal) draw() {
 	t.write(t.region.frame(stays, rows, width, height, below))
 }
 
-// write writes a frame. That it cannot be seen is no reason to stop what is shown.
+// write writes a frame. It ignores errors, because a broken terminal is no reason to stop the run.
 func (t *terminal) write(frame []byte) {
 	if len(frame) > 0 {
 		_, _ = t.w.Write(frame)
 	}
 }
 
-// clear leaves nothing but lines that stay.
+// clear erases the live display and leaves only the permanent lines.
 func (t *terminal) clear() {
 	width, height := t.size()
 	t.mu.Lock()
@@ -148,7 +148,7 @@ func (t *terminal) Close() {
 	t.mu.Lock()
 	t.closed = true
 	t.mu.Unlock()
-	if shown { // it is what somebody wanted to see
+	if shown { // the user asked for this content, so leave it on screen
 		t.write(t.region.leave())
 		return
 	}

@@ -1,5 +1,5 @@
-// Package ui draws events: on a terminal what all hosts are at, in rows that change, elsewhere plain lines, or JSON
-// lines for programs. It knows what events are, and nothing of what makes them.
+// Package ui displays events: as a live status of all hosts on a terminal, as plain lines elsewhere, or as JSON lines
+// for programs. It does not depend on what produces the events.
 package ui
 
 import (
@@ -7,80 +7,83 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"strings"
 	"time"
 
 	"golang.org/x/term"
 
 	"github.com/kubewright/kubewright/internal/event"
+	"github.com/kubewright/kubewright/internal/plan"
 	"github.com/kubewright/kubewright/internal/run"
 )
 
-// View shows events.
+// View displays the events of a run.
 type View interface {
-	// Event shows one. It may be called from several goroutines at once.
+	// Event displays one event. It is safe for concurrent use.
 	Event(v event.Event)
-	// Waits shows which hosts wait and for what, all of them each time. It may be called like Event.
+	// Waits replaces the list of waiting hosts. It is safe for concurrent use.
 	Waits(list []run.Wait)
-	// Pause clears what changes, so that something else can be written or asked; Resume goes on.
+	// Pause clears the live display, so that the caller can print or prompt. Resume restores it.
 	Pause()
 	Resume()
-	// Close ends drawing and leaves what stays.
+	// Close stops drawing and leaves the permanent lines on screen.
 	Close()
 }
 
-// Live is a view on a terminal, which can show something else than a run.
+// Live is a terminal view that can also show content other than a run.
 type Live interface {
 	View
-	// Show shows what content says from now on, below lines that stay. Close leaves it there.
+	// Show displays content below the permanent lines from now on. Close leaves it on screen.
 	Show(content Content)
 }
 
-// Content is what is shown at a time on a terminal of some columns and rows: rows that are narrower than it, and fewer
-// than it has. It is asked whenever something was redrawn, the terminal has another size, or a second has passed.
+// Content returns the rows to show at a given time. They must be narrower than width and fewer than height. It is
+// called after an update, after a resize, and once per second.
 type Content func(now time.Time, width, height int) []Row
 
-// New is the view that fits: JSON lines if they are asked for, lines that change on a terminal, or plain lines.
+// New returns a view for w: JSON lines if jsonLines is true, a live display if w is a terminal, and plain lines
+// otherwise.
 func New(w io.Writer, jsonLines bool) View {
 	if jsonLines {
 		encoder := json.NewEncoder(w)
-		// a reader that went away is noticed by what runs next
+		// If the reader has gone away, a later write reports the error.
 		return newLines(func(v event.Event) { _ = encoder.Encode(v) })
 	}
 	if f, ok := w.(*os.File); ok && term.IsTerminal(int(f.Fd())) && os.Getenv("TERM") != "dumb" {
 		return newTerminal(w, os.Getenv("NO_COLOR") == "", func() (int, int) {
 			width, height, err := term.GetSize(int(f.Fd()))
-			if err != nil || width < 1 || height < 1 { // a serial line does not know
+			if err != nil || width < 1 || height < 1 { // a serial line reports no size
 				return 80, 24
 			}
 			return width, height
 		})
 	}
 	start := time.Now()
-	return newLines(func(v event.Event) { // what a person would want to find in a log
+	return newLines(func(v event.Event) { // plain lines, suitable for a log
 		if line := Line(v); line != "" {
 			_, _ = fmt.Fprintf(w, "%6.1fs  %s\n", time.Since(start).Seconds(), line)
 		}
 	})
 }
 
-// Line is an event in a line that stays; empty for those that only tell how far something is.
+// Line formats an event as a log line. It returns "" for events that only report progress.
 func Line(v event.Event) string {
 	where := v.Host
 	if v.Step != "" {
-		where += ": " + v.Step
+		where += ": " + plan.DisplayName(v.Step)
 	}
 	switch v.Kind {
 	case event.HostFailed:
 		return fmt.Sprintf("%s: FAILED: %s", v.Host, withoutPrefix(v.Error, v.Host+": "))
 	case event.HostLost:
-		return v.Host + ": the connection was lost; connecting again"
+		return v.Host + ": connection lost; reconnecting"
 	case event.LockWaiting, event.Note:
 		if v.Host != "" {
 			return v.Host + ": " + v.Message
 		}
 		return v.Message
 	case event.HostWaiting:
-		return fmt.Sprintf("%s: %s%s", where, waitsFor, v.Message)
+		return fmt.Sprintf("%s: %s%s", where, waitsFor, DisplaySteps(v.Message))
 	case event.StepStarted:
 		return where
 	case event.StepWaiting:
@@ -90,13 +93,25 @@ func Line(v event.Event) string {
 	case event.StepFailed:
 		return fmt.Sprintf("%s: FAILED: %s", where, v.Error)
 	case event.StepRetried:
-		return fmt.Sprintf("%s: trying again: %s", where, v.Message)
+		return fmt.Sprintf("%s: retrying: %s", where, v.Message)
 	case event.StepSkipped:
-		return fmt.Sprintf("%s: not begun: %s", where, v.Message)
+		return fmt.Sprintf("%s: skipped: %s", where, v.Message)
 	case event.RunInterrupted:
 		return "interrupted: " + v.Message
 	}
 	return ""
+}
+
+// DisplaySteps applies plan.DisplayName to a comma-separated list of "host step" pairs, such as the name of a
+// condition. It leaves other text unchanged.
+func DisplaySteps(list string) string {
+	pairs := strings.Split(list, ", ")
+	for i, pair := range pairs {
+		if host, step, ok := strings.Cut(pair, " "); ok {
+			pairs[i] = plan.StepID{Host: host, Name: step}.Display()
+		}
+	}
+	return strings.Join(pairs, ", ")
 }
 
 func withoutPrefix(s, prefix string) string {
@@ -106,7 +121,7 @@ func withoutPrefix(s, prefix string) string {
 	return s
 }
 
-// Seconds is a duration as users read it.
+// Seconds formats a duration for users: in tenths of a second below a minute, and in whole seconds above.
 func Seconds(d time.Duration) string {
 	if d >= time.Minute {
 		return d.Round(time.Second).String()

@@ -8,10 +8,10 @@ import (
 	"github.com/kubewright/kubewright/internal/run"
 )
 
-// tick is a line at a time, with the time.
+// tick is a labeled grid line on the time axis.
 type tick struct{ X, Text string }
 
-// tickSteps are the distances of ticks that users count in.
+// tickSteps lists round intervals between ticks.
 var tickSteps = []time.Duration{
 	10 * time.Millisecond, 20 * time.Millisecond, 50 * time.Millisecond, 100 * time.Millisecond, 200 * time.Millisecond,
 	500 * time.Millisecond,
@@ -20,7 +20,7 @@ var tickSteps = []time.Duration{
 	time.Hour, 2 * time.Hour, 6 * time.Hour, 12 * time.Hour, 24 * time.Hour,
 }
 
-// maxTicks fit on a narrow page.
+// maxTicks is the number of ticks that fit on a narrow page.
 const maxTicks = 8
 
 func ticks(total time.Duration) []tick {
@@ -41,7 +41,7 @@ func ticks(total time.Duration) []tick {
 	return all
 }
 
-// round is a duration without the zeros that Go ends it with.
+// round formats a duration without trailing zero units: "2m" instead of "2m0s".
 func round(d time.Duration) string {
 	s := d.String()
 	if strings.HasSuffix(s, "m0s") {
@@ -53,27 +53,27 @@ func round(d time.Duration) string {
 	return s
 }
 
-// share is a moment as a part of the whole.
+// share returns at as a fraction of total, between 0 and 1.
 func share(at, total time.Duration) float64 {
 	return min(max(float64(at)/float64(max(total, 1)), 0), 1)
 }
 
-// mark is a line at a time, with what it stands for.
+// mark is a labeled vertical line at a point in time.
 type mark struct {
 	X, Class, Text string
-	// Named says that there is room for the text, to the right, or to the left of it.
+	// Named reports whether there is room for the text, and Left whether it goes to the left of the line.
 	Named, Left bool
 
-	late bool // where the end has its name
+	late bool // whether the mark is close to the label at the end of the axis
 }
 
-// markRoom is the share of the whole that the name of a mark takes on a narrow page.
+// markRoom is the fraction of the chart's width that a mark's label needs on a narrow page.
 const markRoom = 0.12
 
-// marks are the beginnings of rounds, and interrupts.
+// marks returns a mark for the start of each round and for each interrupt.
 func marks(t *run.Timeline, total time.Duration) []mark {
 	var all []mark
-	free := 0.0 // from where on there is room for a name
+	free := 0.0 // the position from which there is room for another label
 	add := func(at time.Duration, class, text string) {
 		x := share(at, total)
 		m := mark{X: percent(x), Class: class, Text: text, Left: x > 1-markRoom, late: x > 1-2*markRoom}

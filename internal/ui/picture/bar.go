@@ -6,11 +6,13 @@ import (
 	"slices"
 	"time"
 
+	"github.com/kubewright/kubewright/internal/plan"
 	"github.com/kubewright/kubewright/internal/run"
 	"github.com/kubewright/kubewright/internal/ui"
 )
 
-// bar is a span. What lies along the time is in percent of the chart, or within a bar, of that.
+// bar is the drawing of a span. Its horizontal position and width are percentages of the chart; those of its waits and
+// retries are percentages of the bar.
 type bar struct {
 	X, Width string
 	Y        int
@@ -21,25 +23,27 @@ type bar struct {
 	Label    label
 }
 
-// segment is a part of a line.
+// segment is a horizontal section of a bar or line.
 type segment struct{ X, Width, Class string }
 
-// sign is a moment.
+// sign marks a point in time, such as a retry or a lost connection.
 type sign struct {
 	X, Tell string
 	Y       int
 }
 
-// How much of a label is worth showing that its bar cuts off, in pixels: of what is critical, its number.
+// The minimum visible width of a truncated label, in pixels. On the critical path, showing the position number is
+// enough.
 const (
 	leastLabel  = 30
 	leastNumber = 18
 )
 
-// drawBar draws a span that has room in its lane until another begins; taken are pixels of it that something else has.
+// drawBar draws a span. Its label may use the lane up to next, the start of the following span, minus taken pixels that
+// another label uses.
 func drawBar(s *run.Span, total, next time.Duration, taken float64) bar {
 	b := bar{X: percent(share(s.Begin, total)), Width: percent(share(s.Elapsed, total)), Class: "step", Tell: tell(s)}
-	text, least := s.Step, float64(leastLabel)
+	text, least := plan.DisplayName(s.Step), float64(leastLabel)
 	switch {
 	case s.Critical > 0:
 		b.Class = "critical"
@@ -64,23 +68,24 @@ func drawBar(s *run.Span, total, next time.Duration, taken float64) bar {
 	}
 	for _, m := range s.Retries {
 		b.Retries = append(b.Retries, sign{X: percent(share(m.At-s.Begin, s.Elapsed)),
-			Tell: fmt.Sprintf("tried again at %s: %s", ui.Seconds(m.At), m.Text)})
+			Tell: fmt.Sprintf("retried at %s: %s", ui.Seconds(m.At), m.Text)})
 	}
 	b.Label = place(text, least, share(s.Elapsed, total), share(next-s.End(), total), taken)
 	return b
 }
 
-// pack puts spans into lanes, so that none overlaps another there; what is critical, one thing after the other, is in
-// the first.
+// pack distributes spans over lanes so that they do not overlap. Spans on the critical path, which are sequential, go
+// into the first lane.
 func pack(spans []*run.Span) [][]*run.Span {
-	const alike = 100 * time.Millisecond // of those that begin at once, the longest is first
+	const alike = 100 * time.Millisecond // among spans that start this close together, the longest comes first
 	ordered := slices.SortedStableFunc(slices.Values(spans), func(a, b *run.Span) int {
 		if (a.Critical > 0) != (b.Critical > 0) {
 			return cmp.Compare(b.Critical, a.Critical)
 		}
 		return cmp.Or(cmp.Compare(a.Begin/alike, b.Begin/alike), cmp.Compare(b.Elapsed, a.Elapsed))
 	})
-	end := func(s *run.Span) time.Duration { return s.Begin + max(s.Elapsed, 1) } // what took no time has a place, too
+	// a span of zero length needs a place too
+	end := func(s *run.Span) time.Duration { return s.Begin + max(s.Elapsed, 1) }
 	var lanes [][]*run.Span
 next:
 	for _, s := range ordered {

@@ -5,40 +5,40 @@ import (
 	"slices"
 	"time"
 
+	"github.com/kubewright/kubewright/internal/plan"
 	"github.com/kubewright/kubewright/internal/run"
 	"github.com/kubewright/kubewright/internal/ui"
 )
 
-// Heights in pixels of what is drawn from the top down.
+// Vertical dimensions in pixels.
 const (
 	barHeight  = 15
-	laneHeight = 19 // from one bar to the one below
+	laneHeight = 19 // from the top of one bar to the top of the next
 	rowGap     = 8  // between hosts
 )
 
-// nameLength is how many characters of a host's name are shown beside its bars; nameMargin is what is free around it,
-// in pixels.
+// nameLength is the maximum number of characters shown of a host name, and nameMargin is the space around it in pixels.
 const (
 	nameLength = 16
 	nameMargin = 16
 )
 
-// chart is the picture itself.
+// chart holds the data for the SVG timeline.
 type chart struct {
 	Height int
-	// NameWidth is what the names of rows take, in pixels.
+	// NameWidth is the width of the column of row names, in pixels.
 	NameWidth int
 	Ticks     []tick
 	Marks     []mark
 	End       string
-	// EndNamed says that there is room for it.
+	// EndNamed reports whether there is room for the End label.
 	EndNamed bool
 	Rows     []row
 	Thin     *thin
 	Links    []link
 }
 
-// row is a host, or the run as a whole, with its bars.
+// row holds the bars of one host, or of the run as a whole.
 type row struct {
 	Y, NameY          int
 	Name, Class, Tell string
@@ -47,14 +47,14 @@ type row struct {
 	Lost              []sign
 }
 
-// idle is a time in which a host had nothing to do.
+// idle is the drawing of a period in which a host ran no step.
 type idle struct {
 	X1, X2, Tell string
 	Y            int
 	Label        label
 }
 
-// link is a part of the line that joins what is critical.
+// link is a segment of the line that connects the critical path.
 type link struct {
 	X1, X2 string
 	Y1, Y2 int
@@ -65,7 +65,7 @@ func draw(t *run.Timeline) chart {
 	c := chart{Ticks: ticks(total), Marks: marks(t, total), End: ui.Seconds(t.Elapsed)}
 	c.EndNamed = !slices.ContainsFunc(c.Marks, func(m mark) bool { return m.Named && m.late })
 	full, rest := fold(t)
-	middle := map[*run.Span]int{} // of bars that are critical: where the line that joins them goes through
+	middle := map[*run.Span]int{} // vertical center of each critical bar, for the connecting line
 	y := rowGap
 	longest := len("the run")
 	add := func(r row, height int) {
@@ -73,8 +73,8 @@ func draw(t *run.Timeline) chart {
 		c.Rows = append(c.Rows, r)
 		y += height + rowGap
 	}
-	add(drawRow(row{Y: y, Name: "the run", Tell: "what belongs to no host"}, slices.Concat(t.Phases, locks(t)), nil,
-		total, middle))
+	add(drawRow(row{Y: y, Name: "the run", Tell: "phases that belong to no host"},
+		slices.Concat(t.Phases, locks(t)), nil, total, middle))
 	for _, h := range full {
 		add(drawHost(h, total, y, middle))
 	}
@@ -86,7 +86,7 @@ func draw(t *run.Timeline) chart {
 	return c
 }
 
-// drawRow draws spans, and says how high they are together. Times in which nothing was done are in the first lane.
+// drawRow draws spans into a row, and returns it with its height. Idle periods are in the first lane.
 func drawRow(r row, spans []*run.Span, idle []run.Idle, total time.Duration, middle map[*run.Span]int) (row, int) {
 	r.NameY = r.Y + 11
 	lanes := pack(spans)
@@ -113,7 +113,7 @@ func drawRow(r row, spans []*run.Span, idle []run.Idle, total time.Duration, mid
 	return r, max(1, len(lanes)) * laneHeight
 }
 
-// drawHost draws what a host did.
+// drawHost returns a host's row and its height.
 func drawHost(h *run.HostTimeline, total time.Duration, y int, middle map[*run.Span]int) (row, int) {
 	r := row{Y: y, Name: shorten(h.Name, nameLength), Tell: tellHost(h)}
 	if failed(h) > 0 {
@@ -123,7 +123,8 @@ func drawHost(h *run.HostTimeline, total time.Duration, y int, middle map[*run.S
 		why := waitedFor(n)
 		r.Idle = append(r.Idle, idle{
 			X1: percent(share(n.Begin, total)), X2: percent(share(n.Begin+n.Elapsed, total)), Y: y + barHeight/2,
-			Tell:  fmt.Sprintf("%s had nothing to do: %s\n%s %s", h.Name, span(n.Begin, n.Elapsed), n.Next.Step, why),
+			Tell: fmt.Sprintf("%s was idle: %s\n%s %s", h.Name, span(n.Begin, n.Elapsed),
+				plan.DisplayName(n.Next.Step), why),
 			Label: label{Text: why, Class: widthClass(needs(textWidth(why), share(n.Elapsed, total)))},
 		})
 	}
@@ -134,7 +135,7 @@ func drawHost(h *run.HostTimeline, total time.Duration, y int, middle map[*run.S
 	return drawRow(r, slices.Concat(h.Connecting, h.Steps), h.Idle, total, middle)
 }
 
-// links join what is critical, where it is drawn.
+// links returns the line segments that connect the drawn spans of the critical path.
 func links(critical []*run.Span, total time.Duration, middle map[*run.Span]int) []link {
 	var all []link
 	var last *run.Span
@@ -157,7 +158,7 @@ func links(critical []*run.Span, total time.Duration, middle map[*run.Span]int) 
 	return all
 }
 
-// locks are the times in which other runs were waited for, as spans.
+// locks returns a span for each period spent waiting for another run's lock.
 func locks(t *run.Timeline) []*run.Span {
 	var all []*run.Span
 	for _, w := range t.Locks {

@@ -8,12 +8,13 @@ import (
 	"github.com/kubewright/kubewright/internal/run"
 )
 
-// maxFull is how many hosts are drawn in full.
+// maxFull is the maximum number of hosts that are drawn in full.
 const maxFull = 24
 
-// fold says which hosts are drawn in full, by name, and which in a thin line. When there are many, the former are those
-// that tell where the time went: some that were longest on the critical path, some where something failed, and the last
-// to end. Of the others, those where something failed come first, and then the last to end.
+// fold splits the hosts into those drawn in full, sorted by name, and those drawn as a thin line. If there are too many
+// hosts, it draws in full the ones that explain the run's duration: some with the most time on the critical path, some
+// with failures, and those that finished last. The thin lines list hosts with failures first, then those that finished
+// last.
 func fold(t *run.Timeline) (full, thin []*run.HostTimeline) {
 	hosts := slices.SortedStableFunc(slices.Values(t.Hosts), func(a, b *run.HostTimeline) int {
 		return compareNames(a.Name, b.Name)
@@ -49,14 +50,14 @@ func fold(t *run.Timeline) (full, thin []*run.HostTimeline) {
 	return full, most(most(thin, late), wrong)
 }
 
-// most sorts hosts by something, those first that have most of it.
+// sortDescending returns the hosts sorted by a key, highest first.
 func most(hosts []*run.HostTimeline, of func(*run.HostTimeline) int64) []*run.HostTimeline {
 	return slices.SortedStableFunc(slices.Values(hosts), func(a, b *run.HostTimeline) int {
 		return cmp.Compare(of(b), of(a))
 	})
 }
 
-// ended is when the last thing on a host did.
+// ended returns the time at which a host's last span ended.
 func ended(h *run.HostTimeline) time.Duration {
 	var last time.Duration
 	for _, s := range slices.Concat(h.Connecting, h.Steps) {
@@ -65,7 +66,7 @@ func ended(h *run.HostTimeline) time.Duration {
 	return last
 }
 
-// failed is how much did on a host.
+// failed returns the number of a host's failed steps and connection attempts.
 func failed(h *run.HostTimeline) int {
 	n := 0
 	for _, s := range slices.Concat(h.Connecting, h.Steps) {

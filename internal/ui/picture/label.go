@@ -6,22 +6,24 @@ import (
 	"slices"
 )
 
-// label is a text of the chart.
+// label is a text in the chart.
 type label struct {
 	Text string
-	// Outside says that it is to the right of its bar; else it is within it, which may cut it off.
+	// Outside places the label to the right of its bar. Otherwise it is inside the bar, which may truncate it.
 	Outside bool
-	// Class says how wide the chart has to be for it; empty if there is never room.
+	// Class is the CSS class for the minimum chart width at which the label is shown. It is empty if the label never
+	// fits.
 	Class string
 }
 
-// labelWidths are the widths of a chart, in pixels, from which on labels are shown; the page has a rule for each.
+// labelWidths lists the chart widths, in pixels, at which more labels appear. The page has a CSS rule for each.
 var labelWidths = []int{300, 400, 500, 600, 700, 800, 900, 1000, 1200, 1400, 1700, 2000, 2500, 3000, 4500, 7000, 12000}
 
-// noRoom is the width that a chart would need for what never fits.
+// noRoom is the required chart width of a label that never fits.
 const noRoom = math.MaxInt
 
-// needs is the width that a chart has to have, so that a share of it is so many pixels.
+// requiredWidth returns the smallest of labelWidths at which the given fraction of the chart is at least the given
+// number of pixels wide, or noRoom.
 func needs(pixels, share float64) int {
 	if i := slices.IndexFunc(labelWidths, func(w int) bool { return pixels <= share*float64(w) }); i >= 0 {
 		return labelWidths[i]
@@ -36,12 +38,12 @@ func widthClass(width int) string {
 	return fmt.Sprintf("w%d", width)
 }
 
-// textWidth is what a text takes in pixels, with some space around it, in a wide font.
+// textWidth estimates the width of a text in pixels, assuming a wide font and including padding.
 func textWidth(text string) float64 { return 6.2*float64(len([]rune(text))) + 10 }
 
-// place says where the text of a bar goes. Within it, least pixels of it are worth showing. What is within the bar, and
-// free to the right of it until the next, are shares of the chart; taken are pixels of the latter that something else
-// has.
+// place positions a bar's label inside the bar or to its right. The arguments within and right are the bar's width and
+// the free space after it, as fractions of the chart. Inside the bar, at least least pixels of the label must be
+// visible; to its right, taken pixels are used by another label.
 func place(text string, least, within, right, taken float64) label {
 	in, out := needs(textWidth(text), within), needs(textWidth(text)+taken, right)
 	if out < in {

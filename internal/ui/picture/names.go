@@ -5,7 +5,7 @@ import (
 	"strings"
 )
 
-// compareNames puts m2 before m10.
+// compareNames compares names in natural order, so that m2 sorts before m10.
 func compareNames(a, b string) int {
 	for a != "" && b != "" {
 		na, nb := digits(a), digits(b)
@@ -25,10 +25,10 @@ func compareNames(a, b string) int {
 	return cmp.Compare(len(a), len(b))
 }
 
-// digits are how many s begins with.
+// digits returns the number of leading digits in s.
 func digits(s string) int { return len(s) - len(strings.TrimLeft(s, "0123456789")) }
 
-// shorten leaves out what is in the middle of a long name: hosts of a site often begin alike.
+// shorten elides the middle of a long name, because host names often share a prefix.
 func shorten(name string, most int) string {
 	r := []rune(name)
 	if len(r) <= most {
@@ -38,7 +38,7 @@ func shorten(name string, most int) string {
 	return string(r[:most-tail-1]) + "…" + string(r[len(r)-tail:])
 }
 
-// cut leaves out the end of a long text, and all lines but the first.
+// cut returns the first line of text, truncated to most characters.
 func cut(text string, most int) string {
 	first, _, more := strings.Cut(text, "\n")
 	r := []rune(first)

@@ -1,6 +1,5 @@
-// Package picture draws a run as one file of HTML that needs nothing else: a line of time for each host, and in words
-// what the end waited for. It has no script. It knows timelines, and nothing of where they come from or where the file
-// goes.
+// Package picture renders a run as a self-contained HTML page without scripts: a timeline for each host, and a
+// description of the critical path. It takes a run.Timeline and does not read or create files.
 package picture
 
 import (
@@ -16,6 +15,7 @@ import (
 	"time"
 	"unicode"
 
+	"github.com/kubewright/kubewright/internal/plan"
 	"github.com/kubewright/kubewright/internal/run"
 	"github.com/kubewright/kubewright/internal/ui"
 )
@@ -23,7 +23,7 @@ import (
 //go:embed picture.html
 var page string
 
-// Write draws a run, given its ID.
+// Write renders the timeline of the run with the given ID.
 func Write(w io.Writer, id string, t *run.Timeline) error {
 	parsed, err := template.New("picture").Parse(page)
 	if err != nil {
@@ -37,8 +37,8 @@ func Write(w io.Writer, id string, t *run.Timeline) error {
 	return err
 }
 
-// visible has control characters, which hosts may say, shown as unknown ones: they have no place in pages, and some
-// turn text around.
+// visible maps control characters, which can come from hosts, to the replacement character. They are invalid in HTML,
+// and some reverse the text direction.
 func visible(r rune) rune {
 	if r != '\n' && r != '\t' && unicode.In(r, unicode.Cc, unicode.Bidi_Control) {
 		return '\ufffd'
@@ -46,31 +46,31 @@ func visible(r rune) rune {
 	return r
 }
 
-// What is told at most of one thing.
+// Limits on the length of lists in the page.
 const (
-	maxFailures  = 20 // that differ
-	maxNames     = 8  // of hosts or steps in a line
-	maxResources = 12 // of a step
-	maxSaid      = 6  // of what a step waited for, or a connection went through: the last of it
-	maxCompared  = 12 // names of steps
-	maxLongest   = 3  // of the critical path, in the sentence at the top
-	maxParts     = 3  // resources of each step on it
+	maxFailures  = 20 // distinct failures
+	maxNames     = 8  // host or step names per line
+	maxResources = 12 // resources per step
+	maxSaid      = 6  // most recent waits of a step, or messages of a connection
+	maxCompared  = 12 // steps in the comparison table
+	maxLongest   = 3  // critical steps named in the sentence at the top
+	maxParts     = 3  // resources per critical step
 )
 
-// maxWhy is how much of the reason of a wait stands on the critical path, in characters; all of it is told to who
-// points at the bar.
+// maxWhy is the number of characters of a wait's reason shown in the critical path table. The bar's tooltip has the
+// full text.
 const maxWhy = 120
 
-// What a resource, and a wait, has to have taken to be listed below its step.
+// The minimum durations at which a resource or a wait is listed below its step.
 const (
 	leastPart = 100 * time.Millisecond
 	leastWait = time.Second
 )
 
-// described is what the page shows.
+// pageData holds the values for the page template.
 type described struct {
 	ID, What, Outcome, Elapsed, Began, Counts string
-	// Longest says what the end waited longest for.
+	// Longest names the longest steps on the critical path.
 	Longest      string
 	Failed       bool
 	Failures     []failure
@@ -84,22 +84,22 @@ type described struct {
 	Compared     []compared
 }
 
-// failure is what failed alike on some hosts.
+// failure is an error shared by one or more hosts.
 type failure struct{ Where, Error string }
 
-// critical is a step on the critical path.
+// critical is a row of the critical path table.
 type critical struct {
 	Place                      int
 	At, Took, Host, What, Note string
-	// Share of what took longest.
+	// Share is the duration as a percentage of the longest step's.
 	Share string
 	Parts []slow
 }
 
-// slow is what took time.
+// slow is a resource or a wait, with its duration.
 type slow struct{ Took, Host, What string }
 
-// compared is how long a step took on hosts that all have it.
+// compared holds the durations of a step that ran on several hosts.
 type compared struct {
 	Step                          string
 	Hosts                         int
@@ -110,13 +110,13 @@ func describe(id string, t *run.Timeline) described {
 	r := t.Report()
 	hosts := count(len(t.Hosts), "host")
 	if unmet := len(t.Hosts) - r.Hosts; unmet > 0 {
-		hosts += fmt.Sprintf(", %d of them never connected to", unmet)
+		hosts += fmt.Sprintf(", %d of them never reached", unmet)
 	}
 	d := described{
 		ID: id, What: cmp.Or(r.What, "a run"), Outcome: r.Outcome, Elapsed: "after " + ui.Seconds(r.Elapsed),
 		Began:  r.Started.UTC().Format("2006-01-02 15:04:05 UTC"),
 		Failed: r.Outcome == "failed", Error: r.Error,
-		Counts: fmt.Sprintf("%s · %s done, %d failed, %d not begun · %s", hosts, count(r.Done, "step"), r.Failed,
+		Counts: fmt.Sprintf("%s · %s done, %d failed, %d skipped · %s", hosts, count(r.Done, "step"), r.Failed,
 			r.Skipped, count(r.Rounds, "round")),
 		Chart: draw(t), Compared: compare(t), NotBegun: count(r.Skipped, "step"),
 	}
@@ -130,12 +130,12 @@ func describe(id string, t *run.Timeline) described {
 	d.Skipped = skipped(t)
 	d.Critical, d.Longest = path(t)
 	for _, s := range r.Slowest {
-		d.Slowest = append(d.Slowest, slow{ui.Seconds(s.Elapsed), s.Host, s.Step + ": " + s.Resource})
+		d.Slowest = append(d.Slowest, slow{ui.Seconds(s.Elapsed), s.Host, plan.DisplayName(s.Step) + ": " + s.Resource})
 	}
 	return d
 }
 
-// path is the critical path, and what took longest of it in words.
+// path returns the rows of the critical path table, and a phrase that names its longest steps.
 func path(t *run.Timeline) ([]critical, string) {
 	longestFirst := slices.SortedStableFunc(slices.Values(t.Critical),
 		func(a, b *run.Span) int { return byElapsed(a.Spent, b.Spent) })
@@ -146,8 +146,8 @@ func path(t *run.Timeline) ([]critical, string) {
 	var all []critical
 	for i, s := range t.Critical {
 		c := critical{
-			Place: i + 1, At: ui.Seconds(s.Begin), Took: ui.Seconds(s.Elapsed), Host: s.Host, What: s.Step,
-			Note:  note(s),
+			Place: i + 1, At: ui.Seconds(s.Begin), Took: ui.Seconds(s.Elapsed), Host: s.Host,
+			What: plan.DisplayName(s.Step), Note: note(s),
 			Share: percent(share(s.Elapsed, longestFirst[0].Elapsed)),
 		}
 		for _, part := range parts(s) {
@@ -158,7 +158,7 @@ func path(t *run.Timeline) ([]critical, string) {
 	return all, strings.Join(longest, ", ")
 }
 
-// skipped are the steps of each host that were not begun, with why.
+// skipped returns one line per host that lists its skipped steps and the reason.
 func skipped(t *run.Timeline) []string {
 	var all []string
 	for _, h := range t.Hosts {
@@ -170,7 +170,7 @@ func skipped(t *run.Timeline) []string {
 		}
 		var steps []string
 		for _, s := range h.Skipped {
-			steps = append(steps, s.Step)
+			steps = append(steps, plan.DisplayName(s.Step))
 		}
 		line := h.Name + ": " + some(steps)
 		if why := h.Skipped[0].Message; why != "" {
@@ -181,7 +181,7 @@ func skipped(t *run.Timeline) []string {
 	return all
 }
 
-// failures are what failed, with those together that are alike but for their hosts.
+// failures returns the run's failures, and merges those that differ only in the host.
 func failures(r run.Report) []failure {
 	type alike struct{ step, err string }
 	hosts := map[alike][]string{}
@@ -198,35 +198,35 @@ func failures(r run.Report) []failure {
 		slices.SortFunc(hosts[a], compareNames)
 		where := some(hosts[a])
 		if a.step != "" {
-			where += ": " + a.step
+			where += ": " + plan.DisplayName(a.step)
 		}
 		all = append(all, failure{where, a.err})
 	}
 	return all
 }
 
-// name is what a step and its host are called in a sentence.
+// name returns a span's step and host as a phrase.
 func name(s *run.Span) string {
 	if s.Host == "" {
-		return s.Step
+		return plan.DisplayName(s.Step)
 	}
-	return s.Step + " on " + s.Host
+	return plan.DisplayName(s.Step) + " on " + s.Host
 }
 
-// note says of a step what else took its time.
+// note describes a step's failure, waits and retries.
 func note(s *run.Span) string {
 	var notes []string
 	if s.State == run.Failed {
 		notes = append(notes, "failed")
 	}
 	if w := waited(s); w > 0 {
-		notes = append(notes, "of it waiting: "+ui.Seconds(w))
+		notes = append(notes, "time spent waiting: "+ui.Seconds(w))
 	}
 	if len(s.Retries) > 0 {
-		notes = append(notes, "tried again: "+times(len(s.Retries)))
+		notes = append(notes, "retried "+times(len(s.Retries)))
 	}
 	if s.SlotWait > 0 {
-		notes = append(notes, "had waited for a disruption slot: "+ui.Seconds(s.SlotWait))
+		notes = append(notes, "waited for a disruption slot: "+ui.Seconds(s.SlotWait))
 	}
 	return strings.Join(notes, "; ")
 }
@@ -239,7 +239,7 @@ func waited(s *run.Span) time.Duration {
 	return w
 }
 
-// parts are what of a step took longest, and what it waited longest for.
+// parts returns a step's slowest resources and its longest wait.
 func parts(s *run.Span) []run.Spent {
 	var all []run.Spent
 	for _, r := range s.Resources {
@@ -262,10 +262,10 @@ func parts(s *run.Span) []run.Spent {
 	return all
 }
 
-// byElapsed puts first what took longest.
+// byElapsed sorts by duration, longest first.
 func byElapsed(a, b run.Spent) int { return cmp.Compare(b.Elapsed, a.Elapsed) }
 
-// compare is how long steps took that several hosts have, those first that took longest.
+// compare returns the median and maximum durations of steps that ran on several hosts, longest first.
 func compare(t *run.Timeline) []compared {
 	byName := map[string][]*run.Span{}
 	for _, h := range t.Hosts {
@@ -288,13 +288,13 @@ func compare(t *run.Timeline) []compared {
 	var all []compared
 	for _, name := range names[:min(len(names), maxCompared)] {
 		n := len(byName[name])
-		all = append(all, compared{name, n, ui.Seconds(byName[name][n/2].Elapsed), ui.Seconds(last(name).Elapsed),
-			last(name).Host})
+		all = append(all, compared{plan.DisplayName(name), n, ui.Seconds(byName[name][n/2].Elapsed),
+			ui.Seconds(last(name).Elapsed), last(name).Host})
 	}
 	return all
 }
 
-// some are the first of names, and how many more there are.
+// listNames joins up to maxNames names and counts the rest.
 func some(names []string) string {
 	if more := len(names) - maxNames; more > 0 {
 		return fmt.Sprintf("%s and %d more", strings.Join(names[:maxNames], ", "), more)
@@ -316,7 +316,7 @@ func times(n int) string {
 	return fmt.Sprintf("%d times", n)
 }
 
-// percent writes a share of 1 as SVG and CSS have it.
+// percent formats a fraction as an SVG or CSS percentage.
 func percent(share float64) string {
 	s := fmt.Sprintf("%.2f", 100*min(max(share, 0), 1))
 	return strings.TrimSuffix(strings.TrimRight(s, "0"), ".") + "%"

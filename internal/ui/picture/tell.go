@@ -6,31 +6,32 @@ import (
 	"strings"
 	"time"
 
+	"github.com/kubewright/kubewright/internal/plan"
 	"github.com/kubewright/kubewright/internal/run"
 	"github.com/kubewright/kubewright/internal/ui"
 )
 
-// connecting is what timelines call the step in which a host is.
+// connecting is the step name that a timeline gives to a connection attempt.
 const connecting = "connecting"
 
-// tell is all about a span in some lines, for who points at it.
+// tooltip returns the multi-line description shown when the pointer is over a span.
 func tell(s *run.Span) string {
 	var lines []string
 	say := func(format string, a ...any) { lines = append(lines, fmt.Sprintf(format, a...)) }
 	if s.Host == "" {
-		say("%s", s.Step)
+		say("%s", plan.DisplayName(s.Step))
 	} else {
-		say("%s: %s", s.Host, s.Step)
+		say("%s: %s", s.Host, plan.DisplayName(s.Step))
 	}
 	say("%s", span(s.Begin, s.Elapsed))
 	if s.Critical > 0 {
-		say("on the critical path, place %d", s.Critical)
+		say("on the critical path, position %d", s.Critical)
 	}
 	if s.After != "" {
-		say("after %s", s.After)
+		say("after %s", ui.DisplaySteps(s.After))
 	}
 	if s.SlotWait > 0 {
-		say("had waited for a disruption slot: %s", ui.Seconds(s.SlotWait))
+		say("waited for a disruption slot: %s", ui.Seconds(s.SlotWait))
 	}
 	switch s.State {
 	case run.Failed:
@@ -39,7 +40,7 @@ func tell(s *run.Span) string {
 		say("its end was not recorded")
 	}
 	for _, m := range lastOf(s.Retries) {
-		say("tried again at %s: %s", ui.Seconds(m.At), m.Text)
+		say("retried at %s: %s", ui.Seconds(m.At), m.Text)
 	}
 	slowest := slices.SortedStableFunc(slices.Values(s.Resources), byElapsed)
 	for i, r := range slowest {
@@ -65,7 +66,7 @@ func tell(s *run.Span) string {
 	return strings.Join(lines, "\n")
 }
 
-// tellHost is all about a host in some lines.
+// hostTooltip returns the multi-line description shown when the pointer is over a host.
 func tellHost(h *run.HostTimeline) string {
 	lines := []string{h.Name}
 	var slowest *run.Span
@@ -77,39 +78,40 @@ func tellHost(h *run.HostTimeline) string {
 	if slowest != nil {
 		lines = append(lines, fmt.Sprintf("%s, the last ended at %s", count(len(h.Steps), "step"),
 			ui.Seconds(ended(h))))
-		lines = append(lines, fmt.Sprintf("the longest: %s, %s", slowest.Step, ui.Seconds(slowest.Elapsed)))
+		lines = append(lines, fmt.Sprintf("longest step: %s, %s", plan.DisplayName(slowest.Step),
+			ui.Seconds(slowest.Elapsed)))
 	}
 	if len(h.Skipped) > 0 {
-		lines = append(lines, count(len(h.Skipped), "step")+" not begun")
+		lines = append(lines, count(len(h.Skipped), "step")+" skipped")
 	}
 	for _, s := range slices.Concat(h.Connecting, h.Steps) {
 		if s.State == run.Failed {
-			lines = append(lines, s.Step+": FAILED: "+s.Error)
+			lines = append(lines, plan.DisplayName(s.Step)+": FAILED: "+s.Error)
 		}
 	}
 	return strings.Join(lines, "\n")
 }
 
-// waitedFor says why a host had nothing to do.
+// waitedFor describes why a host was idle.
 func waitedFor(i run.Idle) string {
 	switch {
 	case i.Next.After == "" || i.Next.SlotWait >= i.Elapsed:
-		return "waits for a disruption slot"
+		return "waited for a disruption slot"
 	case i.Next.SlotWait > 0:
-		return "waits for " + i.Next.After + ", then for a disruption slot"
+		return "waited for " + ui.DisplaySteps(i.Next.After) + ", then for a disruption slot"
 	}
-	return "waits for " + i.Next.After
+	return "waited for " + ui.DisplaySteps(i.Next.After)
 }
 
-// span says how long something took, and when.
+// span formats a duration with its start and end.
 func span(begin, elapsed time.Duration) string {
 	return fmt.Sprintf("%s, from %s to %s", ui.Seconds(elapsed), ui.Seconds(begin), ui.Seconds(begin+elapsed))
 }
 
-// maxReason is how much of an error stands in the chart, in characters.
+// maxReason is the number of characters of an error shown in the chart.
 const maxReason = 50
 
-// reason is an error without the name of its host before it.
+// reason returns an error message without its host name prefix.
 func reason(host, err string) string { return strings.TrimPrefix(err, host+": ") }
 
 func lastOf[T any](all []T) []T { return all[max(0, len(all)-maxSaid):] }

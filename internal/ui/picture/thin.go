@@ -10,7 +10,7 @@ import (
 	"github.com/kubewright/kubewright/internal/ui"
 )
 
-// thin are the hosts that are not drawn in full: a line each.
+// thin is the chart section for hosts that are drawn as a single line each.
 type thin struct {
 	Y          int
 	Name, Tell string
@@ -23,32 +23,33 @@ type thinRow struct {
 	Segments []segment
 }
 
-// Heights in pixels: of a line, from one to the next, and of what is said above them.
+// Heights in pixels: of a line, of the step from one line to the next, and of the heading.
 const (
 	thinHeight = 4
 	thinPitch  = 5
 	thinHead   = 28
 )
 
-// maxThin bounds the lines, and with them the file: 2,000 are about a megabyte.
+// maxThin limits the number of lines, and so the file size: 2,000 lines take about a megabyte.
 const maxThin = 2000
 
-// drawThin draws hosts from y on, notes where what is critical is, and says where they end.
+// drawThin draws one line per host starting at y, and returns the y below them. It records the positions of critical
+// spans in middle.
 func drawThin(hosts []*run.HostTimeline, total time.Duration, y int, middle map[*run.Span]int) (*thin, int) {
 	t := &thin{Y: y, Name: fmt.Sprintf("%d more", len(hosts))}
 	var ends []time.Duration
-	order := "the last to end first"
+	order := "slowest first"
 	for _, h := range hosts {
 		ends = append(ends, ended(h))
 		if failed(h) > 0 {
-			order = "those where something failed first, then the last to end"
+			order = "failed hosts first, then the slowest"
 		}
 	}
 	slices.Sort(ends)
-	t.Tell = fmt.Sprintf("one line each, %s; half of them ended by %s", order, ui.Seconds(ends[len(ends)/2]))
+	t.Tell = fmt.Sprintf("one line per host, %s; half of them finished by %s", order, ui.Seconds(ends[len(ends)/2]))
 	if more := len(hosts) - maxThin; more > 0 {
 		hosts = hosts[:maxThin]
-		t.Tell += fmt.Sprintf("; the %d that ended first are left out", more)
+		t.Tell += fmt.Sprintf("; the %d that finished first are omitted", more)
 	}
 	y += thinHead
 	for _, h := range hosts {
@@ -63,11 +64,11 @@ func drawThin(hosts []*run.HostTimeline, total time.Duration, y int, middle map[
 	return t, y + rowGap
 }
 
-// smallest is what is seen in a line, as a share of the whole.
+// smallest is the smallest visible fraction of a line.
 const smallest = 0.001
 
-// segments are what a host did in one line: waiting and connecting lightly, work over it, over that what is critical,
-// and what failed.
+// segments returns the layers of a host's line, from bottom to top: waiting and connecting in a light color, work, the
+// critical path, and failures.
 func segments(h *run.HostTimeline, total time.Duration) []segment {
 	var light, work, critical, bad []run.Pause
 	for _, s := range slices.Concat(h.Connecting, h.Steps) {
@@ -101,7 +102,7 @@ func segments(h *run.HostTimeline, total time.Duration) []segment {
 	return all
 }
 
-// union is what times cover together, from and to, as shares of the whole. Gaps that nobody would see are closed.
+// union merges periods into intervals, given as fractions of total. It closes gaps that are too small to see.
 func union(times []run.Pause, total time.Duration) [][2]float64 {
 	slices.SortStableFunc(times, func(a, b run.Pause) int { return cmp.Compare(a.Begin, b.Begin) })
 	var all [][2]float64

@@ -10,37 +10,37 @@ import (
 	"github.com/kubewright/kubewright/internal/ui"
 )
 
-// style is how a character looks.
+// style is the appearance of a character.
 type style struct {
-	color       string // "" is the terminal's own
+	color       string // "" is the terminal's default color
 	bold, faint bool
 }
 
-// cell is a column of a row: a character, with what combines with it. Behind a wide one is an empty one.
+// cell is one column of a row: a character and its combining marks. A wide character is followed by an empty cell.
 type cell struct {
 	text  string
 	style style
 }
 
-// screen is a terminal: enough of one for programs that write lines, and draw over some of them.
+// screen is a minimal terminal emulator, sufficient for programs that print lines and redraw some of them.
 type screen struct {
 	width, height int
-	history       [][]cell // rows that left it at the top
+	history       [][]cell // rows that scrolled off the top
 	rows          [][]cell
 	x, y          int
 	savedX        int
 	savedY        int
 	nowrap        bool
 	style         style
-	frames        int // that were drawn
-	stopAt        int // so many of them; 0 never does
+	frames        int // number of frames drawn so far
+	stopAt        int // number of frames after which to stop; 0 means never
 }
 
-// endFrame is written when a frame is drawn.
+// endFrame is the control sequence that ends a frame.
 const endFrame = "\x1b[?2026l"
 
-// play is what a terminal shows in the end, with its history, or at a frame. Lines that are empty at the end are left
-// out.
+// play feeds output to an emulated terminal, and returns either the final screen with its scrollback or the screen at
+// the frame that s selects. It drops trailing empty lines.
 func play(written []byte, s Shown) [][]cell {
 	text := strings.ToValidUTF8(string(written), "\ufffd")
 	t := &screen{width: max(1, s.Width), height: max(1, s.Height)}
@@ -71,7 +71,7 @@ func trimmed(row []cell) []cell {
 	return row
 }
 
-// take does the first thing that is written, and says how long that is.
+// take processes the first character or control sequence in text, and returns its length in bytes.
 func (s *screen) take(text string) int {
 	switch text[0] {
 	case '\x1b':
@@ -131,7 +131,7 @@ func (s *screen) down() {
 	s.rows = append(s.rows[1:], nil)
 }
 
-// escape does a control sequence, and says how long it is. What it does not know it skips.
+// escape processes a control sequence and returns its length in bytes. It skips unknown sequences.
 func (s *screen) escape(text string) int {
 	switch {
 	case strings.HasPrefix(text, "\x1b["):
@@ -144,10 +144,10 @@ func (s *screen) escape(text string) int {
 		}
 		s.control(text[2:end], text[end])
 		return end + 1
-	case strings.HasPrefix(text, "\x1b]"): // a title, to a bell or a string's end
+	case strings.HasPrefix(text, "\x1b]"): // a window title, ended by BEL or ST
 		title, end, found := strings.Cut(text[2:], "\a")
 		if before, _, escapes := strings.Cut(title, "\x1b"); escapes {
-			return 2 + len(before) // what ends it is the next one
+			return 2 + len(before) // the terminator is processed as the next sequence
 		}
 		if !found {
 			return len(text)
@@ -206,7 +206,7 @@ func (s *screen) control(arguments string, command byte) {
 	}
 }
 
-// clear clears the row (K) or the screen (J): from the cursor on (0), to it (1), or all (2).
+// clear erases the row (K) or the screen (J): from the cursor (0), up to the cursor (1), or entirely (2).
 func (s *screen) clear(command byte, what int) {
 	row := s.rows[s.y]
 	switch what {
@@ -226,10 +226,10 @@ func (s *screen) clear(command byte, what int) {
 	}
 }
 
-// colors are those of ECMA-48 by their numbers, from 30 on, and brighter ones from 90 on.
+// colors lists the ECMA-48 colors in the order of their codes, which start at 30, or at 90 for the bright variants.
 var colors = [...]string{"black", "red", "green", "yellow", "blue", "magenta", "cyan", "white"}
 
-// look sets how what comes looks. Backgrounds and colours by number are skipped.
+// setStyle applies the parameters of an SGR sequence. It ignores backgrounds, and indexed and RGB colors.
 func (s *screen) look(n []int) {
 	if len(n) == 0 {
 		s.style = style{}

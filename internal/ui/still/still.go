@@ -1,21 +1,20 @@
-// Package still turns what a program wrote to a terminal into a picture of that terminal: SVG that is read on light and
-// on dark pages.
+// Package still renders terminal output as an SVG screenshot that is readable on light and dark pages.
 package still
 
-// Shown is what to draw of a terminal.
+// Shown selects what to draw of a terminal.
 type Shown struct {
-	// Title stands above it: the command.
+	// Title is the command line shown above the output.
 	Title string
-	// Width and Height of the terminal in columns and rows, at least 1.
+	// Width and Height are the terminal's size in columns and rows. Both must be at least 1.
 	Width, Height int
-	// Lines that are drawn at most; 0 is all. Of more the first ones are, and how many more there are.
+	// Lines is the maximum number of lines to draw; further lines are only counted. Zero means no limit.
 	Lines int
-	// Frame is the share (0 to 1) of the frames that had been drawn at the moment to show, of a program that draws over
-	// what it drew before: what then was on the screen is drawn. 0 is the end, with all that ever scrolled away.
+	// Frame selects a moment in the output of a program that redraws the screen, as a fraction of all frames between 0
+	// and 1. Zero selects the final screen with its whole scrollback.
 	Frame float64
 }
 
-// Draw is the picture of a terminal that a program wrote to.
+// Draw returns an SVG screenshot of a terminal that received the given output.
 func Draw(written []byte, s Shown) []byte {
 	lines := play(written, s)
 	more := 0

@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// Sizes in pixels. A character is as wide as in the fonts that browsers have for code; each run of text is made to fit,
+// Sizes in pixels. The character width matches common monospace browser fonts; each run of text is stretched to fit,
 // whatever the font.
 const (
 	charWidth  = 8.4
@@ -17,8 +17,8 @@ const (
 	titleBar   = 34
 )
 
-// styles are for light and dark pages. The terminal has a ground of its own, so it can also be read on a page of the
-// other kind.
+// styles is the CSS for light and dark pages. The terminal has its own background, so it stays readable if the page
+// uses the other scheme.
 const styles = `text { font: 14px ui-monospace, SFMono-Regular, Menlo, Consolas, "DejaVu Sans Mono", "Liberation Mono", monospace; fill: #1f2328; white-space: pre }
 .ground { fill: #f6f8fa; stroke: #d0d7de } .title { fill: #59636e } .bold { font-weight: 600 } .faint { fill: #59636e }
 .red { fill: #b3261e } .green { fill: #116329 } .yellow { fill: #7d4e00 } .blue { fill: #0550ae } .magenta { fill: #8250df } .cyan { fill: #0f6674 }
@@ -28,7 +28,7 @@ text { fill: #e6edf3 }
 .red { fill: #ff8a80 } .green { fill: #56d364 } .yellow { fill: #e3b341 } .blue { fill: #79c0ff } .magenta { fill: #d2a8ff } .cyan { fill: #76e3ea }
 }`
 
-// svg draws lines, and says how many more there are.
+// svg draws the lines, followed by a note if more lines were omitted.
 func svg(lines [][]cell, more int, s Shown) []byte {
 	rows := len(lines)
 	if more > 0 {
@@ -55,7 +55,7 @@ func svg(lines [][]cell, more int, s Shown) []byte {
 	return b.Bytes()
 }
 
-// drawLine draws what looks alike as one text each.
+// drawLine draws each run of equally styled cells as one text element.
 func drawLine(b *bytes.Buffer, line []cell, y int) {
 	for from := 0; from < len(line); {
 		to := from
@@ -69,7 +69,7 @@ func drawLine(b *bytes.Buffer, line []cell, y int) {
 	}
 }
 
-// drawRun draws a text from a column to before another.
+// drawRun draws text from column from up to, but not including, column to.
 func drawRun(b *bytes.Buffer, text string, s style, from, to, y int) {
 	if bare := strings.TrimLeft(text, " "); bare != text {
 		from += len(text) - len(bare)
@@ -103,6 +103,6 @@ func drawRun(b *bytes.Buffer, text string, s style, from, to, y int) {
 
 func escaped(s string) string {
 	var b strings.Builder
-	_ = xml.EscapeText(&b, []byte(s)) // a builder takes everything
+	_ = xml.EscapeText(&b, []byte(s)) // writing to a strings.Builder never fails
 	return b.String()
 }

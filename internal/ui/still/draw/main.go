@@ -1,5 +1,5 @@
-// Command draw turns what a program wrote to a terminal, from standard input, into a picture of it on standard output:
-// "make pictures" runs it.
+// Command draw reads terminal output from standard input and writes an SVG screenshot of it to standard output. It is
+// run by "make pictures".
 package main
 
 import (
@@ -13,12 +13,12 @@ import (
 
 func main() {
 	var s still.Shown
-	flag.StringVar(&s.Title, "title", "", "the command that stands above it")
-	flag.IntVar(&s.Width, "width", 100, "columns of the terminal")
-	flag.IntVar(&s.Height, "height", 40, "rows of the terminal")
-	flag.IntVar(&s.Lines, "lines", 0, "lines that are drawn at most; 0 is all")
+	flag.StringVar(&s.Title, "title", "", "command line to show above the output")
+	flag.IntVar(&s.Width, "width", 100, "terminal width in columns")
+	flag.IntVar(&s.Height, "height", 40, "terminal height in rows")
+	flag.IntVar(&s.Lines, "lines", 0, "maximum number of lines to draw (0 means all)")
 	flag.Float64Var(&s.Frame, "frame", 0,
-		"draw the screen as it was after this share of all frames, 0 to 1; 0 is the end, with all that scrolled away")
+		"draw the screen after this fraction of all frames, from 0 to 1 (0 means the final screen with its scrollback)")
 	flag.Parse()
 	if flag.NArg() > 0 || s.Width < 1 || s.Height < 1 || s.Lines < 0 || s.Frame < 0 || s.Frame > 1 {
 		flag.Usage()
@@ -26,7 +26,7 @@ func main() {
 	}
 	written, err := io.ReadAll(os.Stdin)
 	if err == nil && len(written) == 0 {
-		err = fmt.Errorf("nothing was written to the terminal")
+		err = fmt.Errorf("standard input is empty")
 	}
 	if err == nil {
 		_, err = os.Stdout.Write(still.Draw(written, s))
