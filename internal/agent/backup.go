@@ -15,46 +15,47 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/mount"
 )
 
-// backupRequest asks a control plane for something to do with backups, as its timers do it. Nothing that steps are
-// about changes, so its lock is not needed.
+// backupRequest asks a control plane node to run a backup operation, in the same way as its backup timers. It changes
+// nothing that steps manage, so it does not need the host's lock.
 type backupRequest struct {
-	// Take takes one, Test tests the newest of each place; neither opens one, for as long as the call lasts.
+	// Take creates a backup, and Test verifies backups. If no operation is selected, the backup is opened for as long
+	// as the call lasts.
 	Take bool `json:"take,omitempty"`
 	Test bool `json:"test,omitempty"`
-	// Name and Place, a store or empty for the host's own directory, are of the one to test or to open; Test without a
-	// name is of the newest ones.
+	// Name and Place select the backup to test or open. Place is a store, or empty for the host's own directory.
+	// Without a name, Test verifies the newest backup in each place.
 	Name  string `json:"name,omitempty"`
 	Place string `json:"place,omitempty"`
-	// Compare is a file of a backup that is to be held against the cluster, and Key what opens it (backup.FileKey).
+	// Compare is the path of a backup file to compare with the cluster, and Key decrypts it (see backup.FileKey).
 	Compare string `json:"compare,omitempty"`
 	Key     []byte `json:"key,omitempty"`
-	// Recover is an object that is to come back from the backup of that name.
+	// Recover selects an object to recover from the named backup.
 	Recover *backup.Wanted `json:"recover,omitempty"`
 	// By identifies the user who opens a backup or recovers from it.
 	By Holder `json:"by,omitzero"`
 }
 
-// BackupReply is what a control plane says meanwhile, and in the end.
+// BackupReply is a progress message or the result of a backup operation.
 type BackupReply struct {
-	// Said is how far it is.
+	// Said is a progress message.
 	Said string `json:"said,omitempty"`
-	// Info is the backup that was taken.
+	// Info describes the backup that was taken.
 	Info *backup.Info `json:"info,omitempty"`
-	// Uncopied is why a store has no copy of the one that was taken.
+	// Uncopied explains why the new backup could not be copied to a store.
 	Uncopied string `json:"uncopied,omitempty"`
-	// Past is the cluster of the one that is open.
+	// Past gives access to the opened backup.
 	Past *OpenBackup `json:"past,omitempty"`
-	// Bad is why a backup that was tested cannot be restored.
+	// Bad explains why a tested backup cannot be restored.
 	Bad string `json:"bad,omitempty"`
-	// Difference is what Compare found.
+	// Difference is the result of Compare.
 	Difference *backup.Difference `json:"difference,omitempty"`
-	// Made are the objects that came back.
+	// Made lists the recovered objects.
 	Made []string `json:"made,omitempty"`
 }
 
-// OpenBackup is the cluster of a backup, on loopback of a control plane.
+// OpenBackup describes a temporary API server that serves a backup on the loopback interface of a control plane node.
 type OpenBackup struct {
-	// Server is where its API answers: "127.0.0.1:40123".
+	// Server is the address of the API server, for example "127.0.0.1:40123".
 	Server string `json:"server"`
 	// Credentials are valid only for that API server. The workstation builds the kubeconfig itself, because a
 	// kubeconfig from a host could name a program for kubectl to run.
@@ -77,7 +78,7 @@ func (a *agent) backup(r *backupRequest, s grpc.ServerStream) error {
 		return err
 	}
 	defer done()
-	// What was opened is cleared away before this process ends.
+	// Cancel when the agent quits, so that an opened backup is cleaned up before the process exits.
 	ctx, stop := context.WithCancel(s.Context())
 	defer stop()
 	defer context.AfterFunc(a.quit, stop)()
@@ -133,13 +134,13 @@ func (a *agent) backup(r *backupRequest, s grpc.ServerStream) error {
 	return explainError(past.Wait(ctx))
 }
 
-// backupFileRequest asks for the file of a backup that a control plane has.
+// backupFileRequest asks a control plane node for a backup file.
 type backupFileRequest struct {
 	Name  string `json:"name"`
 	Place string `json:"place,omitempty"`
 }
 
-// backupFile sends it as it is: encrypted.
+// backupFile sends a backup file, which stays encrypted.
 func (a *agent) backupFile(r *backupFileRequest, s grpc.ServerStream) error {
 	h, err := etcdmember.BackupHost(nil)
 	if err != nil {
@@ -169,7 +170,7 @@ func (a *agent) backupFile(r *backupFileRequest, s grpc.ServerStream) error {
 	}
 }
 
-// TakeBackup has a control plane take a backup now. uncopied is why a store has no copy of it.
+// TakeBackup takes a backup on the host. If it could not be copied to a store, uncopied gives the reason.
 func (c *Client) TakeBackup(ctx context.Context, said func(string)) (info backup.Info, uncopied string, err error) {
 	err = c.backup(ctx, backupRequest{Take: true}, func(r BackupReply) {
 		if r.Info != nil {
@@ -181,8 +182,8 @@ func (c *Client) TakeBackup(ctx context.Context, said func(string)) (info backup
 	return info, uncopied, err
 }
 
-// TestBackup has a control plane test a backup of a place, or the newest ones of all places if it has no name. bad is
-// why one cannot be restored.
+// TestBackup verifies the named backup in a place or, if name is empty, the newest backup in each place. If a backup
+// cannot be restored, bad gives the reason.
 func (c *Client) TestBackup(ctx context.Context, place, name string, said func(string)) (bad string, err error) {
 	err = c.backup(ctx, backupRequest{Test: true, Place: place, Name: name}, func(r BackupReply) {
 		if bad = r.Bad; bad == "" {
@@ -192,7 +193,7 @@ func (c *Client) TestBackup(ctx context.Context, place, name string, said func(s
 	return bad, err
 }
 
-// RecoverObject has a control plane make an object again that a backup has.
+// RecoverObject re-creates an object from a backup, and returns the objects that it created.
 func (c *Client) RecoverObject(ctx context.Context, place, name string, w backup.Wanted, by Holder,
 	said func(string)) (made []string, err error) {
 	err = c.backup(ctx, backupRequest{Place: place, Name: name, Recover: &w, By: by}, func(r BackupReply) {
@@ -204,7 +205,7 @@ func (c *Client) RecoverObject(ctx context.Context, place, name string, w backup
 	return made, err
 }
 
-// CompareBackup has a control plane hold a backup that it fetched against the cluster.
+// CompareBackup compares a backup file on the host with the running cluster.
 func (c *Client) CompareBackup(ctx context.Context, path string, key []byte) (d backup.Difference, err error) {
 	err = c.backup(ctx, backupRequest{Compare: path, Key: key}, func(r BackupReply) {
 		if r.Difference != nil {
@@ -214,7 +215,8 @@ func (c *Client) CompareBackup(ctx context.Context, path string, key []byte) (d 
 	return d, err
 }
 
-// OpenBackup has a control plane run the cluster of a backup until the context ends. opened is told once it answers.
+// OpenBackup serves a backup through a temporary API server on the host until ctx is done. It calls opened once the
+// server is ready.
 func (c *Client) OpenBackup(ctx context.Context, place, name string, by Holder, said func(string),
 	opened func(OpenBackup)) error {
 	return c.backup(ctx, backupRequest{Place: place, Name: name, By: by}, func(r BackupReply) {
@@ -237,7 +239,7 @@ func (c *Client) backup(ctx context.Context, r backupRequest, hear func(BackupRe
 	})
 }
 
-// BackupFile writes the file of a backup that a control plane has.
+// BackupFile downloads a backup file from the host and writes it to to.
 func (c *Client) BackupFile(ctx context.Context, place, name string, to io.Writer) error {
 	return receive(ctx, c, "BackupFile", &backupFileRequest{Name: name, Place: place}, func(s grpc.ClientStream) error {
 		var piece chunk

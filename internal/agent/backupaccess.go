@@ -11,8 +11,9 @@ import (
 // journalSocket is journald's syslog socket.
 const journalSocket = "/run/systemd/journal/dev-log"
 
-// logBackupAccess records in the journal who opens a backup. The cluster's audit log does not see requests to an opened
-// backup, although these can read all of its Secrets. Values are quoted because the client supplies them.
+// logBackupAccess records in the system journal which user opens a backup. The cluster's audit log does not see
+// requests to an opened backup, although they can read all of its Secrets. Values are quoted because the client
+// supplies them.
 func logBackupAccess(socket string, r *backupRequest) error {
 	const authprivNotice = 10<<3 | 5 // syslog facility and severity
 	message := fmt.Sprintf("opening backup %q for user %q on workstation %q", r.Name, r.By.Who, r.By.From)

@@ -24,30 +24,33 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
 )
 
-// Blobs are contents by digest ("sha256:…").
+// Blobs provides content by digest ("sha256:…").
 type Blobs interface {
 	Open(digest string) (io.ReadCloser, error)
 }
 
-// Keys are what control planes share, and what is signed by it.
+// Keys signs certificates and provides the secrets that control plane nodes share.
 type Keys interface {
-	// Sign makes the certificate of a resource that a host is to have.
+	// Sign signs a certificate request for one of the host's resources.
 	Sign(ctx context.Context, host string, of resource.ID, request []byte) ([]byte, error)
-	// Secret is one that a resource uses that a host is to have.
+	// Secret returns a named secret that one of the host's resources uses.
 	Secret(ctx context.Context, host string, of resource.ID, name string) ([]byte, error)
 }
 
-// LostError is the end of the connection to an agent, or of the agent. What it was doing may or may not have been done.
+// LostError reports that the agent exited or the connection to it broke. The operation in progress may or may not have
+// completed.
 type LostError struct {
 	Host string
 	Err  error
 }
 
-func (e *LostError) Error() string { return fmt.Sprintf("%s: the agent was lost: %v", e.Host, e.Err) }
+func (e *LostError) Error() string {
+	return fmt.Sprintf("%s: lost the connection to the agent: %v", e.Host, e.Err)
+}
 
 func (e *LostError) Unwrap() error { return e.Err }
 
-// Client speaks to an agent. Its methods may be called from several goroutines at once.
+// Client is a connection to an agent. It is safe for concurrent use.
 type Client struct {
 	host  string
 	grpc  *grpc.ClientConn
@@ -55,30 +58,30 @@ type Client struct {
 	blobs Blobs
 	keys  Keys
 
-	ctx     context.Context // of the session
+	ctx     context.Context // canceled when the session ends
 	stop    context.CancelCauseFunc
 	owned   sync.WaitGroup
 	up      chan sessionUp
-	answers chan sessionDown // to what locks ask
-	asking  chan struct{}    // holds one thing while somebody asks
-	asked   int              // questions so far
+	answers chan sessionDown // replies to lock and unlock requests
+	asking  chan struct{}    // semaphore: one lock request at a time
+	asked   int              // number of lock requests so far
 }
 
-// writeBuffer is how much is written to a stream at once, in bytes: two of the largest packets that SSH's client makes
-// (golang.org/x/crypto/ssh).
+// writeBuffer is the size of a write to the stream, in bytes: two of the largest packets that golang.org/x/crypto/ssh
+// sends.
 const writeBuffer = 64 << 10
 
-// Connect begins a session with the agent at the other end of a stream, which it owns from now on. Close ends both.
-// Keys may be nil if nothing needs them.
+// Connect starts a session with the agent at the other end of stream, and takes ownership of the stream. Close ends
+// both. The argument keys may be nil if no resource needs certificates or secrets.
 func Connect(ctx context.Context, host string, stream io.ReadWriteCloser, blobs Blobs, keys Keys) (*Client, error) {
 	c := &Client{host: host, conn: newConn(stream), blobs: blobs, keys: keys, up: make(chan sessionUp),
 		answers: make(chan sessionDown, 1), asking: make(chan struct{}, 1)}
-	// The session outlives the context of who connects; Close ends it.
+	// The session outlives the caller's context; Close ends it.
 	c.ctx, c.stop = context.WithCancelCause(context.WithoutCancel(ctx))
 	var used atomic.Bool
 	var err error
 	c.grpc, err = grpc.NewClient("passthrough:///"+host,
-		grpc.WithTransportCredentials(insecure.NewCredentials()), // the stream is SSH's
+		grpc.WithTransportCredentials(insecure.NewCredentials()), // SSH already secures the stream
 		grpc.WithContextDialer(func(context.Context, string) (net.Conn, error) {
 			if used.Swap(true) {
 				return nil, errUsed
@@ -87,8 +90,8 @@ func Connect(ctx context.Context, host string, stream io.ReadWriteCloser, blobs 
 		}),
 		grpc.WithDefaultCallOptions(grpc.ForceCodecV2(codec{}), grpc.MaxCallRecvMsgSize(maxMessage),
 			grpc.MaxCallSendMsgSize(maxMessage)),
-		// Thousands of hosts at once: buffers are taken while they are needed. Each that is full becomes packets of
-		// SSH, whose number is what sending costs.
+		// With thousands of hosts, buffers must be allocated only while in use. Each full write buffer becomes SSH
+		// packets, and the number of packets determines the cost of sending.
 		grpc.WithReadBufferSize(0), grpc.WithWriteBufferSize(writeBuffer),
 		grpc.WithIdleTimeout(0), grpc.WithDisableServiceConfig(), grpc.WithDisableRetry(),
 	)
@@ -113,7 +116,7 @@ func Connect(ctx context.Context, host string, stream io.ReadWriteCloser, blobs 
 	return c, nil
 }
 
-// speak says what is to be said, and that the client is there.
+// sendLoop sends session messages and heartbeats to the agent.
 func (c *Client) speak(session grpc.ClientStream) {
 	tick := time.NewTicker(BeatEvery)
 	defer tick.Stop()
@@ -136,7 +139,7 @@ func (c *Client) speak(session grpc.ClientStream) {
 	}
 }
 
-// listen takes what the agent says and asks for.
+// receiveLoop receives the agent's replies and its requests for blobs, certificates and secrets.
 func (c *Client) listen(session grpc.ClientStream) {
 	for {
 		var m sessionDown
@@ -152,7 +155,7 @@ func (c *Client) listen(session grpc.ClientStream) {
 			c.owned.Go(func() { c.give(*m.Ask) })
 			continue
 		}
-		// An answer that nobody waited for makes room: what blobs the agent needs comes behind it.
+		// Discard a reply that no caller waited for. Blocking here would hold up the blob requests behind it.
 		select {
 		case <-c.answers:
 		default:
@@ -161,16 +164,16 @@ func (c *Client) listen(session grpc.ClientStream) {
 	}
 }
 
-// pieceSize is how much of a blob travels at once, in bytes: a size that gRPC's pool of buffers has.
+// pieceSize is the size of a blob chunk in bytes. It matches a size class of gRPC's buffer pool.
 const pieceSize = 32 << 10
 
-// supply sends a blob that the agent asked for. What goes wrong with the blob goes to the agent, and comes back as the
-// error of the step.
+// supply sends a blob that the agent requested. An error reading the blob is sent to the agent, and comes back as the
+// step's error.
 func (c *Client) supply(digest string, number int) {
 	ctx := metadata.AppendToOutgoingContext(c.ctx, numberKey, strconv.Itoa(number))
 	put, sendErr := c.grpc.NewStream(ctx, &grpc.StreamDesc{StreamName: "Put", ClientStreams: true}, "/"+service+"/Put")
 	if sendErr != nil {
-		c.stop(sendErr) // the agent would wait for it for ever
+		c.stop(sendErr) // otherwise the agent would wait for the blob forever
 		return
 	}
 	r, err := c.blobs.Open(digest)
@@ -178,7 +181,7 @@ func (c *Client) supply(digest string, number int) {
 		defer func() { _ = r.Close() }()
 	}
 	for err == nil {
-		// gRPC holds on to what it sends, and gives it back when it is sent.
+		// gRPC keeps the buffer until it is sent, and then returns it to the pool.
 		pool := mem.DefaultBufferPool()
 		piece := pool.Get(pieceSize)
 		var n int
@@ -186,25 +189,25 @@ func (c *Client) supply(digest string, number int) {
 		*piece = (*piece)[:n]
 		if n > 0 {
 			if put.SendMsg(&chunk{data: piece, pool: pool}) != nil {
-				break // the agent wants no more of it; the answer says why, to who asked
+				break // the agent stopped reading; the call that needed the blob reports why
 			}
 		}
 	}
 	if err != nil && !errors.Is(err, io.EOF) && !errors.Is(err, io.ErrUnexpectedEOF) {
-		_ = put.SendMsg(&chunk{failed: err.Error()}) // if nobody hears it, nobody waits for it
+		_ = put.SendMsg(&chunk{failed: err.Error()}) // if this fails, the agent is no longer waiting
 	}
-	// A blob that ends early is found out by its digest.
+	// The agent detects a truncated blob by its digest.
 	_ = put.CloseSend()
 	_ = put.RecvMsg(&putReply{})
 }
 
-// give answers what the agent asks for. What goes wrong comes back as the error of the step.
+// give answers the agent's request for a certificate or secret. An error comes back as the step's error.
 func (c *Client) give(a ask) {
 	g := given{Number: a.Number}
 	var err error
 	switch {
 	case c.keys == nil:
-		err = errors.New("internal error, please report it: there are no keys in this run")
+		err = errors.New("internal error, please report it: this run has no keys")
 	case a.Secret != "":
 		g.Content, err = c.keys.Secret(c.ctx, c.host, a.Of, a.Secret)
 	default:
@@ -219,13 +222,13 @@ func (c *Client) give(a ask) {
 	}
 }
 
-// Done is closed when the session has ended, whoever ended it.
+// Done returns a channel that is closed when either side ends the session.
 func (c *Client) Done() <-chan struct{} { return c.ctx.Done() }
 
-// Alive says whether the session goes on, as far as is known.
+// Alive reports whether the session is still open, as far as the client knows.
 func (c *Client) Alive() bool { return c.ctx.Err() == nil }
 
-// Close ends the session and the stream.
+// Close ends the session and closes the stream.
 func (c *Client) Close() {
 	c.stop(errUsed)
 	_ = c.grpc.Close()
@@ -233,7 +236,7 @@ func (c *Client) Close() {
 	c.owned.Wait()
 }
 
-// explain makes of what a call fails with what it means.
+// explain converts a gRPC error into the error types that callers check for.
 func (c *Client) explain(err error) error {
 	if err == nil {
 		return nil
@@ -257,7 +260,8 @@ func (c *Client) explain(err error) error {
 	case codes.DeadlineExceeded:
 		return context.DeadlineExceeded
 	case codes.Unavailable:
-		// There is but one connection. Who asks next may do so before those that listen to it find that it has ended.
+		// The only connection is gone. Stop now, because the next call could come before the session's goroutines
+		// notice.
 		lost := &LostError{c.host, errors.New(s.Message())}
 		c.stop(lost.Err)
 		return lost
@@ -265,8 +269,8 @@ func (c *Client) explain(err error) error {
 	return errors.New(s.Message())
 }
 
-// answerTime is how long looking at a machine may take. That it is there is known all the while; this is for what hangs
-// on it.
+// answerTime is the timeout for a call with a single reply. A lost connection is detected separately; this timeout
+// catches operations that hang on the host.
 const answerTime = 3 * time.Minute
 
 func (c *Client) call(ctx context.Context, method string, request, reply any) error {
@@ -275,13 +279,13 @@ func (c *Client) call(ctx context.Context, method string, request, reply any) er
 	err := c.explain(c.grpc.Invoke(within, "/"+service+"/"+method, request, reply))
 	if errors.Is(err, context.DeadlineExceeded) && ctx.Err() == nil {
 		return fmt.Errorf(
-			"%s: the agent gave no answer within %s; something on the machine hangs: a disk, a network file system, "+
-				"systemd. Look at it, or take it out of the file", c.host, answerTime)
+			"%s: the agent did not answer within %s. A disk, a network file system or systemd may be hanging: "+
+				"check the host, or remove it from the cluster file", c.host, answerTime)
 	}
 	return err
 }
 
-// Hello asks what the machine is.
+// Hello returns the facts of the host.
 func (c *Client) Hello(ctx context.Context) (facts.Host, error) {
 	var r helloReply
 	asked := time.Now()
@@ -294,32 +298,33 @@ func (c *Client) Hello(ctx context.Context) (facts.Host, error) {
 	return r.Facts, nil
 }
 
-// clockOffset is how far a machine's clock is ahead of the one here, give or take half of uncertain: it was looked at
-// at some moment of a question that was answered at a time here. The question took so long in truth, and so long by the
-// clock here: one that was set meanwhile, or of a workstation that slept, knows less.
+// clockOffset estimates how far the host's clock is ahead of the local one, to within half of uncertain. The host read
+// its clock at some point during a call that returned at answered. The call lasted took on the monotonic clock and
+// byClock on the wall clock. If these differ, because the clock was set or the workstation slept, the uncertainty
+// grows.
 func clockOffset(machine, answered time.Time, took, byClock time.Duration) (offset, uncertain time.Duration) {
 	return machine.Sub(answered.Add(-byClock / 2)), max(took, byClock) + 2*(took-byClock).Abs()
 }
 
-// Lock takes the machine's lock. If another run holds it, it says which.
+// Lock acquires the host's lock. If another run holds it, Lock returns that holder.
 func (c *Client) Lock(ctx context.Context, h Holder) (busy *Holder, err error) {
 	m, err := c.ask(ctx, sessionUp{Lock: &h})
 	switch {
 	case err != nil:
 		return nil, err
 	case m.Failed != "":
-		return nil, fmt.Errorf("%s: taking the lock: %s", c.host, m.Failed)
+		return nil, fmt.Errorf("%s: acquiring the lock: %s", c.host, m.Failed)
 	}
 	return m.Busy, nil
 }
 
-// Unlock gives the machine's lock back.
+// Unlock releases the host's lock.
 func (c *Client) Unlock(ctx context.Context) error {
 	_, err := c.ask(ctx, sessionUp{Unlock: true})
 	return err
 }
 
-// Finish has the agent finish the resource in progress and begin no other; calls that had more to do end with
+// Finish tells the agent to finish the current resource and start no other. Calls with work left return
 // context.Canceled.
 func (c *Client) Finish() {
 	select {
@@ -335,7 +340,7 @@ func (c *Client) ask(ctx context.Context, m sessionUp) (sessionDown, error) {
 		return sessionDown{}, ctx.Err()
 	}
 	defer func() { <-c.asking }()
-	c.asked++ // by who holds asking
+	c.asked++ // guarded by c.asking
 	m.Question = c.asked
 	select {
 	case c.up <- m:
@@ -349,7 +354,7 @@ func (c *Client) ask(ctx context.Context, m sessionUp) (sessionDown, error) {
 		case a := <-c.answers:
 			if a.Answer == m.Question {
 				return a, nil
-			} // else it is to one that nobody waits for any more
+			} // otherwise it is a late reply to an abandoned request
 		case <-ctx.Done():
 			return sessionDown{}, ctx.Err()
 		case <-c.ctx.Done():
@@ -358,8 +363,8 @@ func (c *Client) ask(ctx context.Context, m sessionUp) (sessionDown, error) {
 	}
 }
 
-// Observe asks how the machine differs from what some steps want; they have to be all that it shall have, since what
-// else Kubewright put there is no longer wanted.
+// Observe returns how the host differs from the desired state in steps. The steps must be complete, because every other
+// resource that Kubewright installed is reported as orphaned.
 func (c *Client) Observe(ctx context.Context, steps []plan.Step) (plan.Observation, error) {
 	var request observeRequest
 	for _, s := range steps {
@@ -400,8 +405,8 @@ func encodeProbes(probes []resource.Probe) ([]resource.Encoded, error) {
 	return encoded, nil
 }
 
-// Check asks which of some probes are unhealthy, and why, by resource.ID.String. What will not be by waiting is an
-// error, too.
+// Check runs probes, and returns the reason for each failing one by resource.ID.String. It also returns an error if a
+// probe failed in a way that waiting cannot fix.
 func (c *Client) Check(ctx context.Context, probes []resource.Probe) (map[string]string, error) {
 	encoded, err := encodeProbes(probes)
 	if err != nil {
@@ -417,7 +422,7 @@ func (c *Client) Check(ctx context.Context, probes []resource.Probe) (map[string
 	return r.Unhealthy, nil
 }
 
-// Look finds out what reports are about, without changing anything.
+// Look collects the given reports. It changes nothing.
 func (c *Client) Look(ctx context.Context, reports []resource.Report) (resource.Found, error) {
 	var request lookRequest
 	for _, r := range reports {
@@ -432,30 +437,29 @@ func (c *Client) Look(ctx context.Context, reports []resource.Report) (resource.
 	return r.Found, err
 }
 
-// Certify has the Kubernetes API sign the certificate of a user, with the credentials that lie on the machine. It
-// returns PEM.
+// Certify asks the Kubernetes API to sign a user certificate, using the credentials on the host. It returns PEM.
 func (c *Client) Certify(ctx context.Context, u kubeapi.UserCertificate) ([]byte, error) {
 	var r certifyReply
 	err := c.call(ctx, "Certify", &certifyRequest{u}, &r)
 	return r.Certificate, err
 }
 
-// Join has the Kubernetes API know a new token to join with, with the credentials that lie on the machine.
+// Join creates a bootstrap token in the Kubernetes API, using the credentials on the host.
 func (c *Client) Join(ctx context.Context, t kubeapi.JoinToken) (kubeapi.MadeToken, error) {
 	var r joinReply
 	err := c.call(ctx, "Join", &joinRequest{t}, &r)
 	return r.Made, err
 }
 
-// Shared are the contents of what the machine shares with other control planes, keys among it, by path. The machine's
-// lock has to be held.
+// Shared returns the files that control plane nodes share, including keys, by path. The caller must hold the host's
+// lock.
 func (c *Client) Shared(ctx context.Context) (map[string][]byte, error) {
 	var r sharedReply
 	err := c.call(ctx, "Shared", &sharedRequest{}, &r)
 	return r.Files, err
 }
 
-// Apply makes the resources of a step true, in order. It stops at the first that fails.
+// Apply applies the resources of a step in order. It stops at the first failure.
 func (c *Client) Apply(ctx context.Context, s plan.Step, progress func(Progress)) error {
 	spec, err := encodeStep(s)
 	if err != nil {
@@ -464,13 +468,13 @@ func (c *Client) Apply(ctx context.Context, s plan.Step, progress func(Progress)
 	return c.stream(ctx, "Apply", &applyRequest{spec}, progress)
 }
 
-// Remove takes away what Kubewright put there, last things first.
+// Remove undoes resources that Kubewright installed, in the given order.
 func (c *Client) Remove(ctx context.Context, ids []resource.ID, progress func(Progress)) error {
 	return c.stream(ctx, "Remove", &removeRequest{Resources: ids}, progress)
 }
 
 // ResetWithData is like Reset, but also deletes etcd data that was not released. It serves "kubewright reset", which
-// checks membership itself and must be able to end a cluster.
+// checks membership itself and must be able to destroy a cluster.
 func (c *Client) ResetWithData(ctx context.Context, progress func(Progress)) error {
 	return c.stream(ctx, "Remove", &removeRequest{All: true, EtcdData: true}, progress)
 }
@@ -492,7 +496,7 @@ func (c *Client) stream(ctx context.Context, method string, request any, progres
 	})
 }
 
-// receive asks a question that has a stream of answers. next receives one of them, until there are no more.
+// receive makes a server-streaming call. It calls next to receive each reply until the stream ends.
 func receive(ctx context.Context, c *Client, method string, request any, next func(grpc.ClientStream) error) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()

@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// conn makes of a stream what gRPC wants.
+// conn adapts a stream to the net.Conn that gRPC needs.
 type conn struct {
 	io.ReadWriteCloser
 	once   sync.Once
@@ -45,7 +45,7 @@ type streamAddr struct{}
 func (streamAddr) Network() string { return "stream" }
 func (streamAddr) String() string  { return "stream" }
 
-// listener hands out one connection, and nothing more until it is closed.
+// listener is a net.Listener that accepts a single connection and then blocks until it is closed.
 type listener struct {
 	conns  chan net.Conn
 	once   sync.Once
@@ -74,5 +74,5 @@ func (l *listener) Close() error {
 
 func (l *listener) Addr() net.Addr { return streamAddr{} }
 
-// errUsed is for a connection that is asked for again: there is only one.
-var errUsed = errors.New("the connection to the agent has ended")
+// errConnClosed reports that the connection has ended. A client has only one, so it cannot reconnect.
+var errUsed = errors.New("the connection to the agent is closed")

@@ -8,25 +8,25 @@ import (
 	"google.golang.org/grpc/mem"
 )
 
-// delivery is a blob on its way from the client to who reads it. Pieces are read where gRPC received them, and some may
-// wait: a pipe would hand over each of the reader's many small reads to another goroutine.
+// delivery passes a blob from the client to its reader. Chunks are read directly from gRPC's buffers, and a few can
+// queue up. An io.Pipe would switch goroutines for each of the reader's many small reads.
 type delivery struct {
 	pieces chan *mem.Reader
-	now    *mem.Reader // what is being read
+	now    *mem.Reader // the chunk being read
 
 	once  sync.Once
 	ended chan struct{}
 	why   error // set before ended is closed
 }
 
-// waitingPieces is how many pieces may wait to be read, besides what gRPC lets wait.
+// waitingPieces is the number of chunks that can queue up in addition to gRPC's own buffering.
 const waitingPieces = 4
 
 func newDelivery() *delivery {
 	return &delivery{pieces: make(chan *mem.Reader, waitingPieces), ended: make(chan struct{})}
 }
 
-// put hands over a piece, and says why nobody wants it if that is so.
+// put queues a chunk. If the delivery has ended, it returns the reason.
 func (d *delivery) put(piece *mem.Reader) error {
 	select {
 	case d.pieces <- piece:
@@ -37,7 +37,7 @@ func (d *delivery) put(piece *mem.Reader) error {
 	}
 }
 
-// end says that there is no more to come: io.EOF if that was all. Only the first reason counts.
+// end marks the end of the blob, with io.EOF if it is complete. Only the first call has an effect.
 func (d *delivery) end(why error) {
 	d.once.Do(func() {
 		d.why = why
@@ -45,7 +45,7 @@ func (d *delivery) end(why error) {
 	})
 }
 
-// Read gives what was put, and then why there is no more.
+// Read returns the queued data, and then the error passed to end.
 func (d *delivery) Read(b []byte) (int, error) {
 	for d.now == nil || d.now.Remaining() == 0 {
 		select {
@@ -56,7 +56,7 @@ func (d *delivery) Read(b []byte) (int, error) {
 		select {
 		case d.now = <-d.pieces:
 		case <-d.ended:
-			if len(d.pieces) == 0 { // nothing is put any more after it
+			if len(d.pieces) == 0 { // no chunk is queued after the end
 				return 0, d.why
 			}
 		}
@@ -64,9 +64,9 @@ func (d *delivery) Read(b []byte) (int, error) {
 	return d.now.Read(b)
 }
 
-var errUnwanted = errors.New("nobody reads this blob any more")
+var errUnwanted = errors.New("the blob's reader is closed")
 
-// Close is for who reads no more.
+// Close tells the sender that the reader needs no more data.
 func (d *delivery) Close() error {
 	d.end(errUnwanted)
 	return nil

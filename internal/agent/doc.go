@@ -1,5 +1,6 @@
-// Package agent is the short-lived process on a machine, and its client. The process lives for the length of one
-// session, speaks over its standard input and output, listens nowhere and leaves nothing running. It observes and
-// applies the resources that it is sent, and remembers on the machine what it put there. It knows nothing of other
-// machines or of the order of steps. The client takes any io.ReadWriteCloser; Launch makes one of an SSH connection.
+// Package agent implements the short-lived process that runs on a host, and its client. The process lasts for one
+// session, communicates over its standard input and output, opens no listening socket and leaves nothing running. It
+// observes and applies the resources that it receives, and records on the host what it installed. It does not know
+// about other hosts or the order of steps. The client works over any io.ReadWriteCloser; Launch provides one from an
+// SSH connection.
 package agent

@@ -12,8 +12,9 @@ import (
 	"github.com/kubewright/kubewright/internal/staticpod"
 )
 
-// protectedData returns the directories among some removals that hold etcd data whose member is not proven to be gone.
-// They must stay. If a manifest still runs such a member, it may vote, and the whole request is refused.
+// protectedData returns the directories among removals that must be kept, because they hold data of an etcd member
+// whose removal is not confirmed. If a manifest still runs such a member, it may be a voter, and protectedData refuses
+// the whole request.
 func protectedData(env *resource.Env, removals []resource.ID) (map[resource.ID]bool, error) {
 	keep := map[resource.ID]bool{}
 	for _, id := range removals {
@@ -42,8 +43,9 @@ func refuseIfInUse(env *resource.Env, dataDir string) error {
 			return err
 		}
 		if bytes.Contains(manifest, []byte("--data-dir="+dataDir+"\n")) {
-			return resource.BlockedError{Reason: fmt.Sprintf("nothing was removed: %s holds the data of a member of %s, "+
-				"and no quorum has confirmed that the member is gone. Apply again to remove the member first", dataDir, name)}
+			return resource.BlockedError{Reason: fmt.Sprintf("nothing was removed: %s holds the data of a member "+
+				"of %s, and a quorum has not confirmed the member's removal. Apply again to remove the member "+
+				"first", dataDir, name)}
 		}
 	}
 	return nil

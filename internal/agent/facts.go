@@ -23,17 +23,17 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/files"
 )
 
-// InventoryFile is where control planes remember the hosts of the cluster.
+// InventoryFile is the file in which control plane nodes record the cluster's hosts.
 const InventoryFile = Dir + "/inventory.json"
 
-// clocks are units that keep the clock, by the names that they have in distributions.
+// clocks lists the unit names of time synchronisation services across distributions.
 var clocks = []string{"chrony.service", "chronyd.service", "systemd-timesyncd.service", "ntp.service", "ntpd.service",
 	"ntpsec.service", "openntpd.service", "kubewright-chrony.service"}
 
-// resolver is the unit that answers for names on loopback.
+// resolver is the unit that provides a DNS stub resolver on loopback.
 const resolver = "systemd-resolved.service"
 
-// Gather finds out what the machine is that this process runs on.
+// Gather collects the facts of the host on which this process runs.
 func Gather(ctx context.Context, env *resource.Env) (facts.Host, error) {
 	g := gathering{ctx: ctx, env: env}
 	f := facts.Host{Arch: runtime.GOARCH, CPUs: runtime.NumCPU(), Free: map[string]uint64{}}
@@ -58,7 +58,7 @@ func Gather(ctx context.Context, env *resource.Env) (facts.Host, error) {
 	if held, err := env.Files.List(manifests); err == nil && len(held) > 0 {
 		f.Carries = append(f.Carries, manifests)
 	}
-	if f.Identity.Cluster == "" { // it takes a look at every open file, and nodes have many
+	if f.Identity.Cluster == "" { // this scans every open file, and cluster nodes have many
 		f.Listeners = g.listeners()
 	}
 	f.Kubernetes = g.kubernetes()
@@ -75,7 +75,8 @@ func Gather(ctx context.Context, env *resource.Env) (facts.Host, error) {
 	f.LoadModules = capabilities&(1<<unix.CAP_SYS_MODULE) != 0 && err == nil
 	f.SysctlConf = parseSysctlConf(g.settings("/etc/sysctl.conf"))
 	f.SELinux = g.selinux()
-	f.AppArmor = g.text("/sys/module/apparmor/parameters/enabled") == "Y" // as containerd asks (its pkg/apparmor)
+	// the same check as containerd's pkg/apparmor
+	f.AppArmor = g.text("/sys/module/apparmor/parameters/enabled") == "Y"
 	g.programs(&f)
 	f.Addresses, f.Interfaces, err = addresses()
 	g.note(err)
@@ -88,11 +89,11 @@ func Gather(ctx context.Context, env *resource.Env) (facts.Host, error) {
 			f.NoExec = append(f.NoExec, dir)
 		}
 	}
-	f.Clock = env.Kernel.Now() // last, so that its offset is known best
+	f.Clock = env.Kernel.Now() // read last, which makes the clock offset most accurate
 	return f, errors.Join(g.failed...)
 }
 
-// gathering collects what cannot be found out.
+// gatherer collects the facts of a host, and the errors that occur along the way.
 type gathering struct {
 	ctx    context.Context
 	env    *resource.Env
@@ -105,7 +106,7 @@ func (g *gathering) note(err error) {
 	}
 }
 
-// text of a file, without what is white at its ends; empty if there is none.
+// text returns a file's content with surrounding white space trimmed, or "" if the file does not exist.
 func (g *gathering) text(path string) string {
 	b, err := (&ownedList{files: g.env.Files}).content(path)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -125,7 +126,7 @@ func (g *gathering) json(path string, v any) bool {
 		return false
 	}
 	if err := json.Unmarshal([]byte(s), v); err != nil {
-		g.note(fmt.Errorf("%s cannot be understood: %w", path, err))
+		g.note(fmt.Errorf("cannot parse %s: %w", path, err))
 		return false
 	}
 	return true
@@ -138,8 +139,8 @@ func (g *gathering) identity() facts.Identity {
 	return i
 }
 
-// machineName is made of the machine ID with a key of this program's own, as sd_id128_get_machine_app_specific(3) does:
-// the ID itself is confidential.
+// machineName derives an application-specific ID from the machine ID, like sd_id128_get_machine_app_specific(3),
+// because the machine ID itself is confidential.
 func machineName(id string) string {
 	if id == "" {
 		return ""
@@ -157,7 +158,7 @@ func (g *gathering) inventory() *facts.Inventory {
 	return &i
 }
 
-// parseOS reads os-release(5).
+// parseOS parses os-release(5).
 func parseOS(text string) facts.OS {
 	values := map[string]string{}
 	for line := range strings.Lines(text) {
@@ -174,7 +175,7 @@ func parseOS(text string) facts.OS {
 		Name: values["PRETTY_NAME"]}
 }
 
-// memory in bytes, as /proc/meminfo says.
+// memory returns the total memory in bytes from the text of /proc/meminfo.
 func memory(text string) uint64 {
 	for line := range strings.Lines(text) {
 		if fields := strings.Fields(line); len(fields) >= 2 && fields[0] == "MemTotal:" {
@@ -185,7 +186,7 @@ func memory(text string) uint64 {
 	return 0
 }
 
-// boundingSet is the set of capabilities that the first process and all others can have, as /proc/1/status says.
+// boundingSet returns the capability bounding set from the text of /proc/1/status. It limits all processes on the host.
 func boundingSet(text string) uint64 {
 	for line := range strings.Lines(text) {
 		if v, ok := strings.CutPrefix(line, "CapBnd:"); ok {
@@ -196,7 +197,8 @@ func boundingSet(text string) uint64 {
 	return 0
 }
 
-// cgroup is 2 where /sys/fs/cgroup is the one hierarchy.
+// cgroup returns the cgroup version: 2 if /sys/fs/cgroup is the unified hierarchy, 1 for the legacy layout, and 0 if
+// there is neither.
 func (g *gathering) cgroup() int {
 	switch {
 	case g.there("/sys/fs/cgroup/cgroup.controllers"):
@@ -207,11 +209,11 @@ func (g *gathering) cgroup() int {
 	return 0
 }
 
-// containers are the names that systemd-detect-virt(1) has for them.
+// containers lists the values of systemd-detect-virt(1) that indicate a container.
 var containers = []string{"openvz", "lxc", "lxc-libvirt", "systemd-nspawn", "docker", "podman", "rkt", "wsl", "proot",
 	"pouch", "container-other"}
 
-// systemd asks for its version, and what it knows of the machine; nothing where it does not run.
+// systemd fills in the facts that come from systemd, including its version. It does nothing if systemd is not running.
 func (g *gathering) systemd(f *facts.Host) {
 	if !g.there("/run/systemd/system") {
 		return
@@ -220,7 +222,7 @@ func (g *gathering) systemd(f *facts.Host) {
 	g.note(err)
 	f.Virtualization = about.Virtualization
 	f.Container = slices.Contains(containers, about.Virtualization)
-	// "252.38-1~deb12u1", "v255"
+	// Versions look like "252.38-1~deb12u1" or "v255".
 	number := strings.TrimLeft(about.Version, "v")
 	if end := strings.IndexFunc(number, func(r rune) bool { return r < '0' || r > '9' }); end >= 0 {
 		number = number[:end]
@@ -237,8 +239,7 @@ func (g *gathering) systemd(f *facts.Host) {
 	f.Clocks = active(clocks, units)
 	f.Carries = active(carriers, units)
 	f.Docker = g.docker(units[facts.DockerUnit])
-	// A firewall that is stopped for a moment is still the machine's: traffic that passes now would be blocked at its
-	// next start.
+	// A firewall counts even while it is stopped: traffic that passes now would be blocked when it starts again.
 	switch {
 	case g.used(firewalld, units):
 		f.Firewall = "firewalld"
@@ -263,7 +264,7 @@ func ufwEnabled(conf string) bool {
 	return enabled
 }
 
-// active are those of some units that are active, in order. What another of them is an alias of is not named twice.
+// active returns the active units among names, in order. It skips aliases, so that no unit is listed twice.
 func active(names []string, units map[string]resource.UnitState) []string {
 	var found []string
 	for _, name := range names {
@@ -274,8 +275,8 @@ func active(names []string, units map[string]resource.UnitState) []string {
 	return found
 }
 
-// used says whether a unit is active, or will be after a restart. One that is not there is neither, as it is on most
-// machines, and need not be asked for.
+// used reports whether a unit is active or starts at boot. It saves the extra query if the unit does not exist, which
+// is the common case.
 func (g *gathering) used(name string, units map[string]resource.UnitState) bool {
 	switch u := units[name]; {
 	case u.Active == "active":
@@ -288,13 +289,13 @@ func (g *gathering) used(name string, units map[string]resource.UnitState) bool 
 	return u.File == "enabled"
 }
 
-// firewalld is the unit of the firewall that can be asked to open ports.
+// firewalld is the unit of firewalld, in which Kubewright can open ports.
 const firewalld = "firewalld.service"
 
-// otherFirewalls are units that load rules which nobody can be asked to add to.
+// otherFirewalls lists units that load firewall rules, but have no interface for adding more.
 var otherFirewalls = []string{"nftables.service", "netfilter-persistent.service", "iptables.service"}
 
-// carriers are units that run containers, or a cluster's Pods.
+// carriers lists units of container runtimes and Kubernetes distributions.
 var carriers = []string{"kubelet.service", "docker.service", "containerd.service", "crio.service", "k3s.service",
 	"k3s-agent.service", "rke2-server.service", "rke2-agent.service", "docker.socket", "k0scontroller.service",
 	"k0sworker.service", "snap.docker.dockerd.service", "snap.microk8s.daemon-kubelite.service",
@@ -313,7 +314,7 @@ func (g *gathering) listeners() map[string]string {
 	return found
 }
 
-// manifests is where kubelets find Pods of their own.
+// manifests is the directory of static Pod manifests.
 const manifests = "/etc/kubernetes/manifests"
 
 func (g *gathering) selinux() string {
@@ -326,11 +327,11 @@ func (g *gathering) selinux() string {
 	return ""
 }
 
-// notOwn are the names that interfaces begin with which networks of containers make.
+// containerInterfaces lists the name prefixes of interfaces that container networks create.
 var notOwn = []string{"cni", "flannel", "cali", "tunl", "vxlan", "veth", "docker", "br-", "virbr", "kube-", "nodelocal",
 	"lxc", "cilium"}
 
-// addresses of this machine that others may reach it by, the best first, and the interfaces that have them.
+// addresses returns the addresses at which other hosts may reach this one, best first, and their interfaces.
 func addresses() ([]netip.Addr, []facts.Interface, error) {
 	links, err := dump(netlink.LinkList)
 	if err != nil {
@@ -367,7 +368,7 @@ func addresses() ([]netip.Addr, []facts.Interface, error) {
 	return bestFirst(found), interfaces(found), nil
 }
 
-// interfaces are those that addresses are on which others may reach, in the order in which they are found.
+// interfaces returns the interfaces that have an address other than loopback or link-local, in the order found.
 func interfaces(found []address) []facts.Interface {
 	var list []facts.Interface
 	for _, a := range found {
@@ -386,10 +387,11 @@ func interfaces(found []address) []facts.Interface {
 	return list
 }
 
-// dumps are how often the kernel is asked for a list that changes meanwhile.
+// dumps is the maximum number of attempts at a netlink dump.
 const dumps = 5
 
-// dump asks the kernel for a list, and again when it changed meanwhile so that some of it may be missing.
+// dump requests a list from the kernel. It retries if the list changed during the dump, because entries may then be
+// missing.
 func dump[T any](ask func() ([]T, error)) (list []T, err error) {
 	for range dumps {
 		if list, err = ask(); !errors.Is(err, netlink.ErrDumpInterrupted) {
@@ -399,26 +401,26 @@ func dump[T any](ask func() ([]T, error)) (list []T, err error) {
 	return list, err
 }
 
-// address of an interface.
+// address is an IP address of an interface.
 type address struct {
 	ip     netip.Addr
-	bits   int // of its prefix
+	bits   int // prefix length
 	flags  int // IFA_F_…
-	link   int // index of the interface
+	link   int // interface index
 	name   string
-	mtu    int  // of the interface, in bytes
-	leaves bool // the default route leaves by the interface
+	mtu    int  // the interface's MTU in bytes
+	leaves bool // whether the interface has a default route
 }
 
-// passing says whether it will be gone soon: one of IPv6 that is re-created every day, or one that is to be used no
-// more.
+// temporary reports whether the address will soon disappear: it is deprecated, or an IPv6 privacy address, which
+// changes daily.
 func (a address) passing() bool {
-	// What is temporary of IPv6 is secondary of IPv4.
+	// The flag that means temporary for IPv6 means secondary for IPv4.
 	return a.flags&unix.IFA_F_DEPRECATED != 0 || a.ip.Is6() && a.flags&unix.IFA_F_TEMPORARY != 0
 }
 
-// beside says whether it is one without a network beside one with one, as virtual IPs are. Some clouds give nothing
-// else.
+// looksVirtual reports whether the address looks like a virtual IP: a /32 or /128 on an interface that also has an
+// address in a real subnet. The second condition matters because some clouds assign only /32 addresses.
 func (a address) beside(all []address) bool {
 	return a.bits == a.ip.BitLen() && slices.ContainsFunc(all, func(b address) bool {
 		return b.link == a.link && b.ip.Is4() == a.ip.Is4() && b.bits < b.ip.BitLen() && b.global() && !b.passing()
@@ -427,8 +429,8 @@ func (a address) beside(all []address) bool {
 
 func (a address) global() bool { return !a.ip.IsLoopback() && !a.ip.IsLinkLocalUnicast() }
 
-// bestFirst are the addresses that others may reach the machine by: first those of the interface that the default route
-// leaves by, last those that pass, or are virtual IPs.
+// bestFirst sorts the addresses at which other hosts may reach this one: first those on an interface with a default
+// route, and last the temporary ones and virtual IPs.
 func bestFirst(found []address) []netip.Addr {
 	var first, others, last []netip.Addr
 	for _, a := range found {

@@ -10,16 +10,16 @@ import (
 	"github.com/kubewright/kubewright/internal/facts"
 )
 
-// clouds is where cloud-init keeps what the cloud gave the machine: data of the vendor, and of the user, which count
-// more than its own settings, the last one most (_get_instance_configs in cloudinit/helpers.py).
+// cloudConfigs lists the files in which cloud-init stores the vendor data and user data from the cloud. They override
+// its own settings, and later files take precedence (_get_instance_configs in cloudinit/helpers.py).
 var clouds = []string{
 	"/var/lib/cloud/instance/vendor-cloud-config.txt",
 	"/var/lib/cloud/instance/vendor2-cloud-config.txt",
 	"/var/lib/cloud/instance/cloud-config.txt",
 }
 
-// writesHosts says where cloud-init is told to rewrite /etc/hosts at each boot, and of which template it does so;
-// neither if it is not told to. The template is empty if none is found.
+// writesHosts returns the setting that makes cloud-init rewrite /etc/hosts at each boot, and the template that it uses.
+// Both are empty if cloud-init does not do that; the template is also empty if it is not found.
 func (g *gathering) writesHosts(os facts.OS) (said, template string) {
 	const dir = "/etc/cloud/cloud.cfg.d"
 	if !g.there("/etc/cloud/cloud.cfg") || g.there("/etc/cloud/cloud-init.disabled") {
@@ -44,7 +44,7 @@ func (g *gathering) writesHosts(os facts.OS) (said, template string) {
 			value, _, _ = strings.Cut(value, "#")
 			value = strings.ToLower(strings.Trim(strings.TrimSpace(value), `"'`))
 			said = ""
-			// With "localhost" it changes but the line of the machine's own name.
+			// With "localhost", cloud-init changes only the line for the host's own name.
 			if slices.Contains([]string{"true", "yes", "on", "1", "template"}, value) {
 				said = file + ": manage_etc_hosts: " + value
 			}
@@ -60,14 +60,14 @@ func (g *gathering) writesHosts(os facts.OS) (said, template string) {
 	return said, template
 }
 
-// ownFamilies are distributions that are families of their own for cloud-init, though they are like others, by their ID
-// in os-release(5).
+// ownFamilies lists, by os-release(5) ID, the distributions that cloud-init treats as separate families although they
+// resemble others.
 var ownFamilies = map[string]string{
 	"azurelinux": "azurelinux", "mariner": "mariner", "openEuler": "openeuler", "opencloudos": "OpenCloudOS",
 	"photon": "photon",
 }
 
-// family of a distribution as cloud-init names it (osfamily in cloudinit/distros).
+// family returns cloud-init's name for a distribution's family (osfamily in cloudinit/distros).
 func family(os facts.OS) string {
 	if own := ownFamilies[os.ID]; own != "" {
 		return own

@@ -16,7 +16,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/container/crio"
 )
 
-// dnsCache are the addresses that the machine has for a DNS cache.
+// dnsCache returns the addresses that the host has configured for the node-local DNS cache.
 func (g *gathering) dnsCache(k facts.Kubernetes) (list []facts.DNSCacheAddress) {
 	units, err := g.env.Files.List(facts.UnitDir)
 	if !errors.Is(err, fs.ErrNotExist) {
@@ -31,7 +31,8 @@ func (g *gathering) dnsCache(k facts.Kubernetes) (list []facts.DNSCacheAddress) 
 	return list
 }
 
-// podsAsk says whether new or running Pods have a name server. If the runtime does not answer, they may.
+// podsUseServer reports whether new or running Pods use the given name server. If the container runtime does not
+// answer, it assumes that they do.
 func (g *gathering) podsAsk(server string, k facts.Kubernetes) bool {
 	if slices.Contains(strings.Fields(g.settings("/var/lib/kubelet/config.yaml")), server) {
 		return true
@@ -45,7 +46,7 @@ func (g *gathering) podsAsk(server string, k facts.Kubernetes) bool {
 	})
 }
 
-// resolvConfOf is where the runtime keeps that of a sandbox.
+// sandboxResolvConf returns the path at which the container runtime keeps a sandbox's resolv.conf.
 func resolvConfOf(k facts.Kubernetes, id string) string {
 	switch k.Runtime {
 	case "cri-o":

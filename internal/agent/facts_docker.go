@@ -11,20 +11,22 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/container/docker"
 )
 
-// docker finds out whose Docker the machine has, by the state of its unit.
+// docker determines whether the host has the bundled Docker, an external one or none, given the state of the Docker
+// unit.
 func (g *gathering) docker(unit resource.UnitState) facts.Docker {
 	switch {
 	case g.there(facts.DockerHome) || g.there(facts.UnitDir+"/"+facts.DockerContainerdUnit):
 		var config struct {
 			Root string `json:"data-root"`
 		}
-		_ = json.Unmarshal(g.content(facts.DockerConfig), &config) // a damaged one is written again
+		_ = json.Unmarshal(g.content(facts.DockerConfig), &config) // apply rewrites a damaged file
 		return facts.Docker{Bundled: true, Root: config.Root}
-	case unit.Load != "loaded" || !unit.Runs() && !g.hasProgram("dockerd"): // removed packages leave init scripts
+	// removed packages leave init scripts behind
+	case unit.Load != "loaded" || !unit.Runs() && !g.hasProgram("dockerd"):
 		return facts.Docker{}
 	}
 	d := facts.Docker{External: true, Unreachable: facts.DockerUnit + " is " + unit.Active}
-	if unit.Active == "active" { // or a question would start it, by docker.socket
+	if unit.Active == "active" { // otherwise the query would start Docker through docker.socket
 		d = docker.API(facts.DockerSocket).Describe(g.ctx)
 	}
 	config := g.content(container.ConfigPath)
@@ -32,12 +34,12 @@ func (g *gathering) docker(unit resource.UnitState) facts.Docker {
 	return d
 }
 
-// containerdRoot is the directory of containerd's data by a config.toml that anybody wrote.
+// containerdRoot returns containerd's data directory from a config.toml, which need not be Kubewright's.
 func containerdRoot(config string) string {
 	for line := range strings.Lines(config) {
 		key, value, _ := strings.Cut(line, "=")
 		key, value = strings.Trim(key, " \t\"'"), strings.TrimSpace(value)
-		if strings.HasPrefix(key, "[") { // plugins have roots of their own
+		if strings.HasPrefix(key, "[") { // plugin sections have their own root keys
 			break
 		}
 		if key != "root" || value == "" {

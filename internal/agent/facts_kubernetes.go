@@ -37,7 +37,7 @@ import (
 	"github.com/kubewright/kubewright/internal/staticpod"
 )
 
-// kubernetes says what the machine has of a cluster.
+// kubernetes returns the state of the Kubernetes components on the host.
 func (g *gathering) kubernetes() facts.Kubernetes {
 	k := facts.Kubernetes{CAs: map[string]facts.CA{}, Shared: map[string]string{}, Manifests: map[string]string{},
 		Settings: map[string]string{}}
@@ -82,11 +82,11 @@ func (g *gathering) kubernetes() facts.Kubernetes {
 		g.note(fmt.Errorf("listing %s: %w", manifests, err))
 	}
 	port, of := "", map[string]map[string]string{}
-	// where the manifest says no other: on loopback a load balancer may answer for other API servers
+	// Use loopback only if the manifest has no address, because a load balancer there may answer for other API servers.
 	address := "127.0.0.1"
 	for _, name := range names {
 		if path.Ext(name) != ".yaml" || strings.HasPrefix(name, ".") {
-			continue // the kubelet reads what does not begin with a dot; users keep copies beside
+			continue // the kubelet ignores hidden files, and users keep copies with other extensions
 		}
 		image, flags := parseManifest(g.content(manifests + "/" + name))
 		k.Manifests[name] = image
@@ -110,7 +110,7 @@ func (g *gathering) kubernetes() facts.Kubernetes {
 	}
 	k.Runtime = container.InUse(g.content)
 	if k.Runtime == "" {
-		names, _ := g.env.Files.List(facts.CNIDir) // mostly there is no such directory
+		names, _ := g.env.Files.List(facts.CNIDir) // the directory usually does not exist
 		for _, name := range names {
 			k.EarlierCNI = append(k.EarlierCNI, facts.CNIDir+"/"+name)
 		}
@@ -141,8 +141,8 @@ func (g *gathering) kubernetes() facts.Kubernetes {
 	return k
 }
 
-// kubeletVersion is that of the kubelet as the machine remembers it. Where it does not, because an earlier release of
-// Kubewright started it, the program is asked that lies there.
+// kubeletVersion returns the kubelet version recorded on the host. If there is no record, because an older release of
+// Kubewright started the kubelet, it runs the installed binary.
 func (g *gathering) kubeletVersion() string {
 	if content := g.content(facts.KubeletVersionFile); content != nil {
 		return strings.TrimSpace(string(content))
@@ -156,7 +156,7 @@ func (g *gathering) kubeletVersion() string {
 	return version
 }
 
-// encrypted notes what a file encrypts, and nothing of its keys.
+// encrypted stores the provider and resources of an encryption configuration in settings. It does not store the keys.
 func encrypted(settings map[string]string, content []byte) {
 	provider, resources, err := pki.Encryption(content)
 	if err != nil {
@@ -165,7 +165,8 @@ func encrypted(settings map[string]string, content []byte) {
 	settings[facts.EncryptionProvider], settings[facts.EncryptedResources] = provider, strings.Join(resources, ",")
 }
 
-// etcd is what the machine has of a cluster of etcd, with the flags of its manifest, which are nil if there is none.
+// etcd returns the state of the host's member of the named etcd cluster. The flags come from the member's manifest, and
+// are nil if it has none.
 func (g *gathering) etcd(name string, flags map[string]string) facts.Etcd {
 	e := facts.Etcd{
 		DataDir: flags["data-dir"], ClientURL: flags["advertise-client-urls"],
@@ -192,7 +193,7 @@ func (g *gathering) etcd(name string, flags map[string]string) facts.Etcd {
 	return e
 }
 
-// external is the cluster of etcd of the user's that the machine remembers.
+// external returns the ID of the external etcd cluster that is recorded on the host, or "".
 func (g *gathering) external() string {
 	content := g.content(facts.ExternalFile)
 	for line := range strings.Lines(string(content)) {
@@ -201,12 +202,12 @@ func (g *gathering) external() string {
 		}
 	}
 	if content != nil {
-		g.note(fmt.Errorf("%s does not say which cluster of etcd it is of", facts.ExternalFile))
+		g.note(fmt.Errorf("%s does not contain an etcd cluster ID", facts.ExternalFile))
 	}
 	return ""
 }
 
-// holds says whether there is something in a directory.
+// hasEntries reports whether a directory exists and is not empty.
 func (g *gathering) holds(dir string) bool {
 	held, err := g.env.Files.List(dir)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -215,7 +216,7 @@ func (g *gathering) holds(dir string) bool {
 	return len(held) > 0
 }
 
-// serverOf is the address of the API that a kubeconfig has; nothing if it has none.
+// kubeconfigServer returns the API server URL in a kubeconfig, or "".
 func serverOf(kubeconfig []byte) string {
 	var c struct {
 		Clusters []struct{ Cluster struct{ Server string } }
@@ -226,7 +227,8 @@ func serverOf(kubeconfig []byte) string {
 	return c.Clusters[0].Cluster.Server
 }
 
-// settings are the flags, by manifest, that hold what is fixed at cluster creation.
+// settings maps, for each manifest, the flags that are fixed at cluster creation to their keys in
+// facts.Kubernetes.Settings.
 var settings = map[string]map[string]string{
 	"kube-apiserver.yaml": {
 		"service-cluster-ip-range": facts.ServiceRanges, "service-account-issuer": facts.TokenIssuer,
@@ -239,7 +241,7 @@ var settings = map[string]map[string]string{
 	"kube-controller-manager.yaml": {"cluster-cidr": facts.PodRanges},
 }
 
-// content of a file; nil if there is none.
+// content returns a file's content, or nil if the file does not exist.
 func (g *gathering) content(file string) []byte {
 	b, err := (&ownedList{files: g.env.Files}).content(file)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -248,8 +250,9 @@ func (g *gathering) content(file string) []byte {
 	return b
 }
 
-// sharedContent is what a file holds that control planes share. The public key of service accounts is that of the
-// private one, if that is there alone: a first run was interrupted between the two, and no other would fit.
+// sharedContent returns the content of a file that control plane nodes share. If the service account public key is
+// missing, it is derived from the private key: the first run was interrupted between writing the two, and no other
+// public key would match.
 func sharedContent(files resource.Files, file string) ([]byte, error) {
 	content, err := (&ownedList{files: files}).content(file)
 	if file == credential.ServiceAccountPublic && errors.Is(err, fs.ErrNotExist) {
@@ -264,8 +267,8 @@ func sharedContent(files resource.Files, file string) ([]byte, error) {
 	return content, nil
 }
 
-// parseManifest finds the image of a static Pod's first container, and its flags, those that may be given several times
-// with commas between their values. Of what is no Pod there is nothing.
+// parseManifest returns the image and flags of a static Pod's first container. Values of repeatable flags are joined
+// with commas. Both results are empty if content is not a Pod.
 func parseManifest(content []byte) (image string, flags map[string]string) {
 	var pod corev1.Pod
 	flags = map[string]string{}
@@ -274,7 +277,8 @@ func parseManifest(content []byte) (image string, flags map[string]string) {
 	}
 	c := pod.Spec.Containers[0]
 	if keys := pod.Annotations[facts.KeysAnnotation]; keys != "" {
-		flags[facts.KeysAnnotation] = keys // it stands for the content of files that flags name
+		// the annotation stands in for the content of the key files that flags refer to
+		flags[facts.KeysAnnotation] = keys
 	}
 	for _, arg := range append(c.Command, c.Args...) {
 		if name, value, ok := strings.Cut(strings.TrimPrefix(arg, "--"), "="); ok {
@@ -287,7 +291,7 @@ func parseManifest(content []byte) (image string, flags map[string]string) {
 	return c.Image, flags
 }
 
-// validAt says whether a certificate, with its key in the same file, has not expired.
+// validAt reports whether the first certificate in a PEM file, which may also hold its key, has not expired.
 func validAt(file []byte, now time.Time) bool {
 	for {
 		var block *pem.Block
@@ -301,11 +305,11 @@ func validAt(file []byte, now time.Time) bool {
 	}
 }
 
-// member asks the member of etcd on the machine how it is. It listens for clients where its manifest says.
+// member queries the status of the local etcd member, at the loopback address among the client URLs from its manifest.
 func (g *gathering) member(e *facts.Etcd, clients, client string) {
 	at := onLoopback(clients)
 	if at == "" {
-		e.Unhealthy = "by its manifest, it listens for clients at no address of loopback"
+		e.Unhealthy = "its manifest has no loopback address in --listen-client-urls"
 		return
 	}
 	found, err := etcdmember.Report{URL: at, Client: client}.Look(g.ctx, g.env)
@@ -321,8 +325,7 @@ func (g *gathering) member(e *facts.Etcd, clients, client string) {
 	}
 }
 
-// onLoopback is the first of some URLs, with commas between, that leads to the machine itself whatever its network;
-// nothing if none does.
+// onLoopback returns the first loopback URL in a comma-separated list, or "".
 func onLoopback(urls string) string {
 	for u := range strings.SplitSeq(urls, ",") {
 		parsed, err := url.Parse(u)
@@ -337,17 +340,16 @@ func onLoopback(urls string) string {
 	return ""
 }
 
-// apiTime is how long an API server on the machine may take to say that it is ready. One that is healthy does in
-// milliseconds.
+// apiTime is the timeout for the local API server's readiness check. A healthy server answers in milliseconds.
 const apiTime = 2 * time.Second
 
-// apiReady asks the API server of the machine whether it is ready.
+// apiReady reports whether the API server at the given address is ready.
 func apiReady(ctx context.Context, at string, ca []byte) bool {
 	ctx, cancel := context.WithTimeout(ctx, apiTime)
 	defer cancel()
 	pool := x509.NewCertPool()
 	pool.AppendCertsFromPEM(ca)
-	// Every API server's certificate has the name kubernetes (kubeadm's pkiutil.GetAPIServerAltNames).
+	// Every API server certificate includes the name "kubernetes" (kubeadm's pkiutil.GetAPIServerAltNames).
 	transport := &http.Transport{TLSClientConfig: &tls.Config{RootCAs: pool, ServerName: "kubernetes",
 		MinVersion: tls.VersionTLS12}, DisableKeepAlives: true}
 	defer transport.CloseIdleConnections()

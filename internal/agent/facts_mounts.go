@@ -10,11 +10,11 @@ import (
 )
 
 // mounts returns the declared mounts, and resolves the directories that the host is known to use. The agent does not
-// have the cluster file; mount.Required checks a directory that is new in it.
+// have the cluster file, so a directory newly added there is checked by mount.Required instead.
 func (g *gathering) mounts(f facts.Host) facts.Mounts {
 	dirs := []string{facts.VolumesDir, f.Kubernetes.RuntimeRoot, f.Docker.Root, f.Docker.ContainerdRoot}
 	owned := &ownedList{files: g.env.Files}
-	_ = owned.load() // a plan reports a damaged list
+	_ = owned.load() // planning reports a damaged list
 	for _, e := range owned.entries {
 		if e.ID.Kind == (files.Directory{}).ID().Kind {
 			dirs = append(dirs, e.ID.Name)

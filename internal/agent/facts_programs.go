@@ -9,11 +9,11 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/ospackage"
 )
 
-// caFiles are where programs in Go look for the CAs that a host trusts (crypto/x509, root_linux.go).
+// caFiles lists the files in which Go programs look for the host's trusted CAs (crypto/x509, root_linux.go).
 var caFiles = []string{"/etc/ssl/certs/ca-certificates.crt", "/etc/pki/tls/certs/ca-bundle.crt",
 	"/etc/ssl/ca-bundle.pem", "/etc/pki/ca-trust/extracted/pem/tls-ca-bundle.pem", "/etc/ssl/cert.pem"}
 
-// programs says what the machine has of its distribution.
+// programs fills in the host's package manager, and which required binaries are missing.
 func (g *gathering) programs(f *facts.Host) {
 	switch {
 	case g.there("/usr/bin/apt-get"):

@@ -6,8 +6,8 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/files"
 )
 
-// settings is the text of other programs' files, and of those in directories. What cannot be read is left out: it is no
-// reason to give up a host.
+// settings returns the concatenated text of other programs' configuration files; a directory stands for the files in
+// it. It skips unreadable files, which are no reason to fail a host.
 func (g *gathering) settings(paths ...string) string {
 	var text strings.Builder
 	read := func(path string) {
@@ -34,7 +34,7 @@ func setting(line, separator string) (key, value string) {
 	return strings.TrimSpace(key), strings.Trim(value, " \t\r\n\"")
 }
 
-// parseSysctlConf reads sysctl.conf(5), without Kubewright's block.
+// parseSysctlConf parses sysctl.conf(5), and ignores the block that Kubewright manages.
 func parseSysctlConf(text string) map[string]string {
 	before, rest, _ := strings.Cut(text, files.BlockBegin)
 	_, after, _ := strings.Cut(rest, files.BlockEnd)

@@ -10,7 +10,8 @@ import (
 // RenewalFile holds a host's settings for certificate renewal.
 const RenewalFile = resource.Dir + "/renewal.json"
 
-// signer returns what the host signs for others. A damaged file counts as empty, so that apply can replace it.
+// signer returns the host's settings for signing other hosts' certificates. A damaged file counts as empty, so that
+// apply can replace it.
 func (g *gathering) signer() facts.Signer {
 	var s facts.Signer
 	if json.Unmarshal([]byte(g.text(RenewalFile)), &s) != nil {

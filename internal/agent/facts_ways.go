@@ -10,7 +10,7 @@ import (
 	"github.com/kubewright/kubewright/internal/facts"
 )
 
-// ways says what the machine has of ways to the API.
+// endpointServices returns which services for the API endpoint the host has: a load balancer and a virtual IP.
 func (g *gathering) ways() facts.Ways {
 	e := facts.Ways{Balancer: g.there(facts.UnitDir + "/" + facts.BalancerUnit),
 		Address: g.there(facts.UnitDir + "/" + facts.AddressUnit)}
@@ -24,7 +24,7 @@ func (g *gathering) ways() facts.Ways {
 	return e
 }
 
-// bound are the ports at which a HAProxy listens for others than its own machine, sorted.
+// boundPorts returns, sorted, the ports on which an HAProxy configuration listens at addresses other than loopback.
 func bound(config string) []int {
 	var ports []int
 	for line := range strings.Lines(config) {

@@ -13,38 +13,38 @@ import (
 	"github.com/kubewright/kubewright/internal/ssh"
 )
 
-// Magic begins the line after which an agent's standard output is the protocol. The token that the agent was started
-// with ends it, so nothing that a host says by itself can be taken for it.
+// Magic starts the line after which the agent's standard output carries the protocol. The line ends with the session's
+// random token, so other output from the host cannot be mistaken for it.
 const Magic = "kubewright-agent 1"
 
-// Home is where the agent's program stays on hosts, named by its digest, for the next run. It holds nothing else, and
-// may go with everything that Kubewright put on a host.
+// Home is the directory in which the agent binary is cached for the next run, named by its digest. It holds nothing
+// else, and a reset may remove it.
 const Home = Dir + "/agent"
 
-// scratch begins the names of directories that binaries are uploaded to, and of nothing else. The process that uploads
-// follows, then the token.
+// scratch is the name prefix reserved for upload directories. It is followed by the ID of the uploading process and the
+// token.
 const scratch = ".kubewright-agent-"
 
-// LaunchOptions are how an agent is started.
+// LaunchOptions configures how an agent is started.
 type LaunchOptions struct {
-	Host   string  // for messages
-	Binary *Binary // to run there
-	// SudoPassword is asked for the password that sudo wants of the user who logged in, once for each start; nil or no
-	// bytes: there is none. The bytes are wiped when they were used.
+	Host   string  // host name for messages
+	Binary *Binary // the binary to run on the host
+	// SudoPassword is called at most once per start, if sudo asks for the login user's password. A nil function or an
+	// empty result means that there is no password. The bytes are zeroed after use.
 	SudoPassword func(ctx context.Context, host string) ([]byte, error)
-	// Progress is told what takes longer than a moment; may be nil.
+	// Progress, if not nil, receives messages about slow operations.
 	Progress func(message string)
-	// Patience is how long a host may say nothing; 30 s if 0. The time that a person takes for a password is not
-	// counted.
+	// Patience is how long the host may produce no output. The default is 30 seconds. Time spent waiting for a password
+	// does not count.
 	Patience time.Duration
 
-	home string // where the program is in place; Home if empty
-	self string // what says whose process the shell is; /proc/self/status if empty
+	home string // directory of the cached binary; Home if empty
+	self string // file from which the shell reads its user ID; /proc/self/status if empty
 }
 
-// Launch starts an agent on a host, as root, and returns the stream to it. The agent ends when the stream does.
+// Launch starts an agent as root on a host, and returns the stream to it. The agent exits when the stream is closed.
 //
-// What fails is a *LaunchError, unless the context ended.
+// The error is a *LaunchError, unless ctx is done.
 func Launch(ctx context.Context, c *ssh.Client, o LaunchOptions) (*Stream, error) {
 	if o.Progress == nil {
 		o.Progress = func(string) {}
@@ -59,11 +59,11 @@ func Launch(ctx context.Context, c *ssh.Client, o LaunchOptions) (*Stream, error
 		o.self = "/proc/self/status"
 	}
 	host, stream, err := probe(ctx, c, o, false)
-	// What is in place may have been removed since, by the agent of another version, or be broken in a way that its
-	// size does not show.
+	// The cached binary may have been removed since by an agent of another version, or be corrupt despite having the
+	// right size.
 	if refused, ok := errors.AsType[*LaunchError](err); ok && host.runs && refused.Reason == NotStarted &&
 		errors.Is(err, errEnded) {
-		o.Progress("the agent in place does not start: uploading it again")
+		o.Progress("the cached agent does not start; uploading it again")
 		host, stream, err = probe(ctx, c, o, true)
 	}
 	if err != nil || stream != nil {
@@ -72,7 +72,7 @@ func Launch(ctx context.Context, c *ssh.Client, o LaunchOptions) (*Stream, error
 	return start(ctx, c, o, host)
 }
 
-// start uploads the program and runs it, in one session, so that what was uploaded lies there no longer than it is run.
+// start uploads the binary and runs it in a single session, so that the upload exists only while the agent runs.
 func start(ctx context.Context, c *ssh.Client, o LaunchOptions, host probed) (*Stream, error) {
 	token := newToken()
 	content, size, err := o.Binary.content(host.gzip)
@@ -111,7 +111,7 @@ func start(ctx context.Context, c *ssh.Client, o LaunchOptions, host probed) (*S
 	}
 }
 
-// begins returns the stream to the agent if that begins with a line.
+// streamIfMagic returns the stream to the agent if line is the magic line, and nil otherwise.
 func (v *conversation) begins(line string) (*Stream, error) {
 	switch line {
 	case magicLine(v.token):
@@ -119,19 +119,19 @@ func (v *conversation) begins(line string) (*Stream, error) {
 	case magicLine(v.token) + "\r":
 		_ = v.Close()
 		return nil, v.fails(Terminal,
-			errors.New("something puts a terminal between Kubewright and the agent, which changes what passes"),
-			"Remove what does so there: a ForceCommand or an odd login shell")
+			errors.New("the session runs through a terminal, which corrupts the agent's output"),
+			"Remove whatever allocates the terminal on the host, such as a ForceCommand or an unusual login shell")
 	}
 	return nil, nil
 }
 
-// progress is how far an upload is.
+// progress is the state of an upload.
 type progress int
 
 const (
-	none progress = iota // or there is none
+	none progress = iota // not started, or not needed
 	uploading
-	cut // it did not come over as a whole
+	cut // incomplete or corrupt
 	uploaded
 )
 
@@ -143,30 +143,30 @@ func newToken() string {
 
 func magicLine(token string) string { return Magic + " " + token }
 
-// promptFor is what sudo asks for a password with. The command that starts sudo does not contain it in one piece, so a
-// login shell that shows what it runs is not taken for sudo.
+// promptFor returns the password prompt for sudo. The command that starts sudo does not contain it literally, so a
+// login shell that echoes commands is not mistaken for sudo.
 func promptFor(token string) string { return "kubewright-" + token + "-password" }
 
-// startCommand is the command, for any login shell: what is within single quotes means the same to all of them as long
-// as it has no single quotes, backslashes, exclamation marks and line ends.
+// startCommand returns the command that receives and runs the binary. It works in any login shell, because all treat
+// single-quoted text alike as long as it has no single quotes, backslashes, exclamation marks or newlines.
 func startCommand(b *Binary, host probed, token string, size int64) string {
 	run := "$d/kubewright agent $t"
 	if host.uid != 0 {
 		run = "sudo -S -p kubewright-$t-password: -- " + run
 	}
-	// sudo's messages are looked at, so they are to be English.
+	// sudo's messages are parsed, so they must be in English.
 	head := "t=" + token + "; LC_ALL=C; export LC_ALL; "
 	const cut = "{ echo; echo $t cut; exit 1; }"
-	// What came over SSH is what was sent, so this finds broken disks only, and may be skipped where sha256sum is
-	// not there. gzip knows by itself.
+	// SSH protects the transfer, so this checksum only detects faulty disks and is skipped if sha256sum is missing.
+	// With gzip, its own checksum is enough.
 	unpack, broken := "",
 		fmt.Sprintf(`h=$(sha256sum <$d/kubewright 2>/dev/null); case "$h" in ""|%s*) ;; *) %s ;; esac`, b.Digest, cut)
 	if host.gzip {
 		unpack, broken = "| gzip -dc ", ":"
 	}
-	// Part by part, each sent when the one before was taken: what sshd cannot pass on at once it copies again with all
-	// that comes after (OpenSSH 9.2), which takes a small host longer than all the rest. So it does not matter either
-	// whether head reads ahead: nothing more is there to be read.
+	// Each part is sent only after the previous one was read. OpenSSH 9.2 repeatedly copies all the data that it cannot
+	// pass on immediately, which dominates the upload time on a small host. This also makes it harmless if head reads
+	// ahead, because no further data is available.
 	receive := fmt.Sprintf(
 		"{ { n=%d; while [ $n -gt 0 ]; do head -c %d; echo >&3; echo $t part >&3; n=$((n-1)); done; head -c %d; } "+
 			"%s>$d/kubewright; } 3>&1 || %s",
@@ -182,30 +182,30 @@ func startCommand(b *Binary, host probed, token string, size int64) string {
 		broken,
 		"chmod 700 $d/kubewright",
 		"echo; echo $t uploaded",
-		// Not by exec: this shell removes the directory when the agent has ended, however it did.
+		// Do not use exec: this shell must remove the directory when the agent exits, for whatever reason.
 		run,
 	}, "; ") + "'"
 }
 
-// Reason is why an agent cannot be started.
+// Reason classifies why an agent cannot be started.
 type Reason string
 
-// The reasons.
+// The reasons. Their values appear in error messages.
 const (
-	NoShell       Reason = "no shell"        // the user's login shell does not run commands
-	WrongPlatform Reason = "wrong platform"  // the program is for another
-	NoSudo        Reason = "no sudo"         // it is not there, or does not work at all
-	NotSudoer     Reason = "not a sudoer"    // the user may not become root by it
-	NoPassword    Reason = "password wanted" // by sudo, and there is none
-	WrongPassword Reason = "wrong password"  // for sudo
-	Terminal      Reason = "terminal wanted" // by sudo, or one is between
-	NoRoom        Reason = "no room"         // for the program
-	NoExec        Reason = "noexec"          // no directory that binaries may be started from
-	UploadCut     Reason = "upload cut"      // the program did not come over as a whole
-	NotStarted    Reason = "not started"     // the program ended or said nothing
+	NoShell       Reason = "no shell"          // the user's login shell does not run commands
+	WrongPlatform Reason = "wrong platform"    // the binary is for another OS or architecture
+	NoSudo        Reason = "no sudo"           // sudo is missing or broken
+	NotSudoer     Reason = "not a sudoer"      // the user may not become root with sudo
+	NoPassword    Reason = "password required" // sudo needs a password, and none was given
+	WrongPassword Reason = "wrong password"    // sudo rejected the password
+	Terminal      Reason = "terminal problem"  // sudo requires a terminal, or the session has one
+	NoRoom        Reason = "disk full"         // there is no space for the binary
+	NoExec        Reason = "noexec"            // no directory allows executing binaries
+	UploadCut     Reason = "incomplete upload" // the binary did not arrive intact
+	NotStarted    Reason = "not started"       // the agent exited or produced no output
 )
 
-// LaunchError is why an agent cannot be started, and what to do.
+// LaunchError reports why an agent cannot be started, and how to fix it.
 type LaunchError struct {
 	Host   string
 	Reason Reason
@@ -214,7 +214,7 @@ type LaunchError struct {
 }
 
 func (e *LaunchError) Error() string {
-	s := fmt.Sprintf("%s: starting the agent: %s: %v", e.Host, e.Reason, e.Err)
+	s := fmt.Sprintf("%s: cannot start the agent: %s: %v", e.Host, e.Reason, e.Err)
 	if e.Remedy != "" {
 		s = strings.TrimSuffix(s, ".") + ". " + e.Remedy
 	}
@@ -223,19 +223,19 @@ func (e *LaunchError) Error() string {
 
 func (e *LaunchError) Unwrap() error { return e.Err }
 
-// explain says why a start ended without an agent.
+// explain returns the error for a start that ended without a running agent.
 func (v *conversation) explain(host probed, up progress, err error) error {
 	if failed, ok := errors.AsType[*LaunchError](err); ok {
 		return failed
 	}
 	switch {
 	case errors.Is(err, errLost) && up == uploading:
-		return v.fails(UploadCut, fmt.Errorf("%w when %s of %s were sent", err, megabytes(v.sent.Load()),
+		return v.fails(UploadCut, fmt.Errorf("%w after %s of %s were sent", err, megabytes(v.sent.Load()),
 			megabytes(v.sending)), "Try again")
 	case errors.Is(err, errLost):
 		return v.fails(NotStarted, err, "Try again")
 	case !errors.Is(err, errEnded) && !errors.Is(err, errSilent) && !errors.Is(err, errTalkative):
-		return err // of the context
+		return err // the context's error
 	}
 	said := v.Stderr()
 	if host.uid != 0 {
@@ -250,39 +250,39 @@ func (v *conversation) explain(host probed, up progress, err error) error {
 		})
 	switch {
 	case full && up != none && up != uploaded:
-		return v.fails(NoRoom, fmt.Errorf("%s took less than the %s that are needed%s", host.dir,
-			megabytes(v.o.Binary.Size), all), "Free up disk space there")
+		return v.fails(NoRoom, fmt.Errorf("%s ran out of space for the agent, which needs %s%s", host.dir,
+			megabytes(v.o.Binary.Size), all), "Free up disk space on the host")
 	case up == cut:
-		return v.fails(UploadCut, fmt.Errorf("what arrived in %s is not what was sent%s", host.dir, all),
-			"Try again; if it happens again, look at the disk there")
+		return v.fails(UploadCut, fmt.Errorf("the file in %s differs from the one that was sent%s", host.dir, all),
+			"Try again; if it happens again, check the host's disk")
 	case v.prompted && errors.Is(err, errSilent):
-		return v.fails(NotStarted, fmt.Errorf("sudo got the password, and nothing came for %s%s", v.o.Patience, all),
-			"Does it ask for something else, too?")
+		return v.fails(NotStarted, fmt.Errorf("sudo received the password, but there was no output for %s%s", v.o.Patience, all),
+			"Check whether sudo asks for something else, such as a second factor")
 	}
 	return v.fails(NotStarted, fmt.Errorf("%w%s", v.how(err), all), "")
 }
 
-// sudoRefusal recognises what sudo says, in English.
+// sudoRefusal recognizes sudo's English error messages, and returns the reason, a description and a fix.
 func sudoRefusal(said string) (reason Reason, what, fix string) {
 	for _, r := range []struct {
 		words, what string
 		reason      Reason
 		fix         string
 	}{
-		{"must have a tty", "sudo wants a terminal", Terminal,
-			"Remove requiretty from the sudoers there, or add: Defaults:USER !requiretty"},
-		{"not in the sudoers file", "", NotSudoer, "Log in as root, or as a user who may run everything by sudo"},
-		{"is not allowed to", "", NotSudoer, "Log in as root, or as a user who may run everything by sudo"},
-		{"may not run sudo", "", NotSudoer, "Log in as root, or as a user who may run everything by sudo"},
-		{"I'm afraid I can't do that", "", NotSudoer, "Log in as root, or as a user who may run everything by sudo"},
-		{"setuid", "", NoSudo, "Fix sudo there (it must belong to root and have mode 4755), or log in as root"},
+		{"must have a tty", "sudo requires a terminal", Terminal,
+			"Remove requiretty from the host's sudoers file, or add: Defaults:USER !requiretty"},
+		{"not in the sudoers file", "", NotSudoer, "Log in as root, or as a user who may run any command with sudo"},
+		{"is not allowed to", "", NotSudoer, "Log in as root, or as a user who may run any command with sudo"},
+		{"may not run sudo", "", NotSudoer, "Log in as root, or as a user who may run any command with sudo"},
+		{"I'm afraid I can't do that", "", NotSudoer, "Log in as root, or as a user who may run any command with sudo"},
+		{"setuid", "", NoSudo, "Repair sudo on the host (it must be owned by root and have mode 4755), or log in as root"},
 		{"nosuid", "", NoSudo,
-			"Fix sudo there (it must be on a file system that is mounted without nosuid), or log in as root"},
-		{"no new privileges", "", NoSudo, "Log in as root, or outside of what forbids new privileges there"},
-		{"incorrect password attempt", "sudo did not take the password", WrongPassword,
-			"Give the password that the user has there"},
+			"Repair sudo on the host (its file system must be mounted without nosuid), or log in as root"},
+		{"no new privileges", "", NoSudo, "Log in as root, or through a session that does not have the no_new_privs flag set"},
+		{"incorrect password attempt", "sudo rejected the password", WrongPassword,
+			"Provide the user's password on that host"},
 	} {
-		// The line says it best.
+		// Without a fixed description, quote sudo's own line.
 		for line := range strings.Lines(said) {
 			if line = strings.TrimSpace(line); strings.Contains(line, r.words) {
 				if r.what == "" {

@@ -14,24 +14,23 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Install puts the program of this process, an agent that was uploaded, into a directory (Home) under its digest, so
-// that the next run finds it, and removes the binaries of other versions there. It runs beside the agent's work and
-// must not block it: where the directory's file system does not run binaries, or somebody else installs there,
-// nothing is done.
+// Install caches the running agent's binary in home (see Home) under its digest, so that the next run need not upload
+// it, and removes the binaries of other versions. It runs alongside the agent's work and must not block it. It does
+// nothing if the file system is mounted noexec or another process is installing.
 func Install(ctx context.Context, home string) error {
 	program, err := os.Executable()
 	if err != nil {
-		return fmt.Errorf("keeping the agent for the next run: %w", err)
+		return fmt.Errorf("caching the agent for the next run: %w", err)
 	}
 	if err := install(ctx, program, "/proc/self/exe", home); err != nil {
-		return fmt.Errorf("keeping the agent for the next run: %w", err)
+		return fmt.Errorf("caching the agent for the next run: %w", err)
 	}
 	return nil
 }
 
-// install installs the content of a file as the program that was started from a path.
+// install implements Install for a binary that was started from the path program and can be read at the path content.
 func install(ctx context.Context, program, content, home string) error {
-	// Others than root have to see that the program is there, whoever made these directories.
+	// Users other than root must be able to see the cached binary, whichever code creates these directories.
 	if err := os.MkdirAll(home, 0o755); err != nil {
 		return err
 	}
@@ -57,7 +56,7 @@ func install(ctx context.Context, program, content, home string) error {
 		if name, err = keep(ctx, content, dir); err != nil {
 			return err
 		}
-		// Only the directory that was made for the upload, and only if nothing else is in it.
+		// Remove only the upload directory, and only if it holds nothing else.
 		if up := filepath.Dir(program); strings.HasPrefix(filepath.Base(up), scratch) {
 			if err := errors.Join(os.Remove(program), os.Remove(up)); err != nil {
 				return err
@@ -78,11 +77,11 @@ func install(ctx context.Context, program, content, home string) error {
 	return nil
 }
 
-// unfinished begins the names of binaries that are being written. The next one to install removes them.
+// unfinished is the name prefix of partly written binaries. The next install removes them.
 const unfinished = ".new-"
 
-// keep copies a program into a directory, under its digest, and returns that. It is a copy, whoever has the file that
-// was uploaded still open can't change it.
+// keep copies a binary into dir under its digest, and returns the digest. It makes a copy so that a process that still
+// has the uploaded file open cannot modify it.
 func keep(ctx context.Context, content string, dir *os.File) (digest string, err error) {
 	from, err := os.Open(content)
 	if err != nil {
@@ -111,7 +110,7 @@ func keep(ctx context.Context, content string, dir *os.File) (digest string, err
 	return digest, nil
 }
 
-// reading is a reader that ends with a context.
+// contextReader is a reader that fails once its context is done.
 type reading struct {
 	ctx context.Context
 	r   io.Reader

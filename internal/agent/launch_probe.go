@@ -16,28 +16,28 @@ import (
 //go:embed launch_probe.sh
 var probeScript string
 
-// probed is what has to be known of a host to start an agent there.
+// probed holds the information about a host that is needed to start an agent on it.
 type probed struct {
 	uid     int
 	sudo    bool
-	runs    bool   // the program is in place, and was started
-	system  string // as uname -sm has it; empty where it was started
+	runs    bool   // the binary is cached and was started
+	system  string // output of uname -sm; empty if the cached binary was started
 	gzip    bool
-	dir     string // to upload the program to
+	dir     string // directory for the upload
 	refused []refusedDir
 }
 
-// refusedDir is a directory that the program cannot be uploaded to.
+// refusedDir is a directory that cannot take the upload.
 type refusedDir struct {
-	dir, why string // why: "readonly", "noexec", "full"
-	free     int64  // bytes, where it is full
+	dir, why string // why is "readonly", "noexec" or "full"
+	free     int64  // free bytes, if why is "full"
 }
 
-// probe removes from a host what earlier sessions had to leave, and starts the agent whose program is in place, all in
-// one session: that is what most runs wait for. Where it is not in place, there is no stream, and probe says where it
-// can be uploaded to. With reupload, an installed binary is ignored.
+// probe removes leftovers of earlier sessions from a host and starts the cached agent. It uses a single session,
+// because this is the path that most runs wait for. If no binary is cached, it returns no stream and reports where one
+// can be uploaded. If reupload is true, it ignores a cached binary.
 func probe(ctx context.Context, c *ssh.Client, o LaunchOptions, reupload bool) (probed, *Stream, error) {
-	// The script goes to the shell's input, since no quoting of several lines is the same for all login shells.
+	// The script is sent on standard input, because login shells differ in how they quote multiple lines.
 	token := newToken()
 	v, err := converse(ctx, c, "/bin/sh -s "+scratch, token, o)
 	if err != nil {
@@ -65,13 +65,14 @@ func probe(ctx context.Context, c *ssh.Client, o LaunchOptions, reupload bool) (
 	case err != nil:
 		return f, nil, err
 	case errSaid != nil:
-		return f, nil, v.fails(NoShell, fmt.Errorf("looking around: %w%s", errSaid, v.said()), "")
+		return f, nil, v.fails(NoShell, fmt.Errorf("probing the host: %w%s", errSaid, v.said()), "")
 	}
 	return f, nil, f.check(v)
 }
 
-// listen returns what the script says, when it has ended, since sshd may allow few sessions at a time; or the stream to
-// an agent that it started. With an error comes what it said before.
+// listen returns the lines that the probe script reported, or the stream to the agent if the script started one. It
+// waits for the script to exit, because sshd may allow only a few sessions at a time. On error, it also returns the
+// lines so far.
 func (v *conversation) listen(ctx context.Context) (said []string, agent *Stream, err error) {
 	complete, runs := false, false
 	for {
@@ -86,8 +87,8 @@ func (v *conversation) listen(ctx context.Context) (said []string, agent *Stream
 		case err != nil:
 			return said, nil, v.fails(NoShell, fmt.Errorf("the login shell did not run a command: %w%s", v.how(err),
 				v.said()),
-				"Log in as a user whose shell runs commands (usermod --shell /bin/bash USER there), and remove "+
-					"what its start-up files print without end or wait for")
+				"Log in as a user whose shell runs commands (on the host: usermod --shell /bin/bash USER), and "+
+					"check that the shell's startup files neither print endlessly nor wait for input")
 		}
 		if stream, err := v.begins(line); stream != nil || err != nil {
 			return said, stream, err
@@ -100,24 +101,24 @@ func (v *conversation) listen(ctx context.Context) (said []string, agent *Stream
 	}
 }
 
-// check says what blocks an agent.
+// check returns an error if an agent cannot run on the probed host.
 func (f probed) check(v *conversation) error {
 	b := v.o.Binary
 	if got := platformOf(f.system); got != b.Platform {
-		return v.fails(WrongPlatform, fmt.Errorf("it is %s, and this program is for %s", f.system, b.Platform),
-			"Run Kubewright for that platform, from a workstation that has it")
+		return v.fails(WrongPlatform, fmt.Errorf("the host is %s, but this binary is for %s", f.system, b.Platform),
+			"Run the Kubewright binary for the host's platform, from a workstation of that platform")
 	}
 	if f.uid != 0 && !f.sudo {
 		return v.fails(NoSudo, errors.New("the user is not root, and sudo is not installed"),
-			"Install sudo there, or log in as root")
+			"Install sudo on the host, or log in as root")
 	}
 	if f.dir != "" {
 		return nil
 	}
 	var why []string
 	for _, kind := range []struct{ why, words string }{
-		{"full", "not enough disk space"}, {"noexec", "binaries do not start (mounted noexec?)"},
-		{"readonly", "not to be written to"},
+		{"full", "not enough disk space"}, {"noexec", "cannot execute binaries (mounted noexec?)"},
+		{"readonly", "not writable"},
 	} {
 		var dirs []string
 		for _, r := range f.refused {
@@ -133,18 +134,18 @@ func (f probed) check(v *conversation) error {
 	}
 	all := strings.Join(why, "; ")
 	if slices.ContainsFunc(f.refused, func(r refusedDir) bool { return r.why == "full" }) {
-		return v.fails(NoRoom, fmt.Errorf("the program needs %s, in a directory that it can be started from: %s",
+		return v.fails(NoRoom, fmt.Errorf("the agent needs %s in a directory that allows executing it: %s",
 			megabytes(b.spaceNeeded()), all),
-			"Free up disk space in one of them")
+			"Free up disk space in one of these directories")
 	}
-	return v.fails(NoExec, fmt.Errorf("there is no directory to start the program from: %s", all),
-		"Remount one of them with exec")
+	return v.fails(NoExec, fmt.Errorf("no directory allows executing the agent: %s", all),
+		"Remount one of these directories with the exec option")
 }
 
-// plain is a path that needs no quoting in any shell.
+// plain matches paths that need no quoting in any shell.
 var plain = regexp.MustCompile(`^/[-A-Za-z0-9/._+@]*$`)
 
-// parseFacts reads what the script said.
+// parseFacts parses the lines that the probe script reported.
 func parseFacts(said []string) (probed, error) {
 	f := probed{uid: -1}
 	for _, s := range said {
@@ -154,7 +155,7 @@ func parseFacts(said []string) (probed, error) {
 		case what == "uid" && len(fields) == 1:
 			uid, err := strconv.Atoi(fields[0])
 			if err != nil {
-				return f, fmt.Errorf("who is logged in has the number %q", rest)
+				return f, fmt.Errorf("invalid user ID %q", rest)
 			}
 			f.uid = uid
 		case what == "system":
@@ -180,12 +181,12 @@ func parseFacts(said []string) (probed, error) {
 		}
 	}
 	if f.uid < 0 || f.system == "" && !f.runs {
-		return f, errors.New("it does not say who is logged in and what system it is")
+		return f, errors.New("the host did not report the user ID and platform")
 	}
 	return f, nil
 }
 
-// platformOf is the platform, as Go has it, of a host whose uname -sm says so.
+// parsePlatform converts the output of uname -sm to a Go platform such as "linux/amd64".
 func platformOf(uname string) string {
 	system, machine, _ := strings.Cut(uname, " ")
 	goarch, ok := map[string]string{

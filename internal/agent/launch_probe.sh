@@ -1,21 +1,23 @@
-# Starts an agent on a host if its program is in place, and says what has to be known to upload it if not; for any POSIX shell. One line a
-# fact, begun by a token, so that nothing else that is printed there is taken for one. Set before: t (token), home, digest, size and need (bytes
-# of the program, and free to unpack it), and self (the status of this process, as proc(5) has it). The argument begins the names of directories
-# for uploads.
+# This POSIX shell script starts the agent if its binary is cached on the host, and otherwise reports what is
+# needed to upload it. It prints one fact per line, prefixed with a token, so that other output is not mistaken
+# for a fact. The caller sets t (the token), home, digest, size (of the binary, in bytes), need (free bytes
+# required to unpack it) and self (this process's status file, see proc(5)). The argument is the name prefix of
+# upload directories.
 #
-# Where the program is in place, one other is started before it: stat. Starting programs is most of what this costs a host.
+# If the binary is cached, stat is the only other program that runs. Starting programs is the main cost here.
 scratch=$1
 LC_ALL=C
 export LC_ALL
 say() { echo; echo "$t $*"; }
 
-# What is in place is trusted by who owns it: below directories that only root may write to, only root can have put it there, and root's agents
-# write it as a whole, synced, under the digest of what they wrote. So a power cut leaves none or all of it; its size is compared for the file
-# systems that do not keep such promises. Its digest is not: that would cost every run of every host 0.05 s (26 MB, on a fast processor; starting
-# the agent takes 0.005 s) to find what shows anyway. A program that does not start is uploaded again.
+# The cached binary is trusted because of its ownership: only root can have put it into directories that only root
+# can write to. Agents write it atomically, synced and under its digest, so a power failure leaves all of it or
+# nothing. The size is compared in case a file system does not guarantee that. The digest is not checked: that
+# would cost every host 0.05 s per run (26 MB on a fast CPU; starting the agent takes 0.005 s) to detect damage
+# that shows anyway. A binary that does not start is uploaded again.
 trusted() {
-	# The directories may be links to another disk; the program may not. In each mode, neither 020 nor 002 may be set. The sizes of the directories
-	# do not matter; "*" cannot stand for a line besides, since stat prints three.
+	# The directories may be symbolic links to another disk, but the binary may not. No mode may have 020 or 002 set.
+	# The sizes of the directories do not matter. "*" cannot match an extra line, because stat prints three.
 	[ ! -h "$home/$digest" ] || return 1
 	case "$(stat -L -c "%u %f %s" "${home%/*}" "$home" "$home/$digest" 2>/dev/null)" in
 	"0 4"?[02468ace][014589cd]" "*"
@@ -25,7 +27,7 @@ trusted() {
 	return 1
 }
 
-# The user by whose rights this runs (Uid: real, effective, …), as id -u says, too.
+# Determine the effective user ID (Uid: real, effective, …), which is what id -u prints.
 user() {
 	uid=
 	{
@@ -36,20 +38,21 @@ user() {
 	[ "$uid" ] || uid=$(id -u)
 }
 
-# All is read before it begins, and nothing stands after it: an agent goes on reading where this shell ends.
+# The shell reads this whole block before running it. Nothing may follow it, because the agent continues reading
+# standard input where the shell stops.
 main() {
 	user
 	say uid "$uid"
 	sudo=
 	command -v sudo >/dev/null 2>&1 && sudo=yes && say sudo
 
-	# Where a program may be uploaded to, if it is not in place: on disks first, and on the host's own, since root may not see a home that comes
-	# over the network.
+	# Candidate directories for the upload, in case the binary is not cached. Prefer disks, and local ones, because
+	# root may be unable to read a home directory on a network file system.
 	dirs="/var/tmp /tmp $HOME /run/user/$uid /dev/shm"
 	[ "$uid" = 0 ] && dirs="$dirs /var/lib /run"
 
-	# What sessions left that could not end: the name of a directory holds the process that would remove it, whose command line has the
-	# beginning of that name, as this one's has.
+	# Remove directories left by sessions that could not clean up. Each name contains the ID of the process that would
+	# remove it, and that process has the name prefix in its command line, as this one does.
 	for dir in $dirs; do
 		for old in "$dir/$scratch"*; do
 			[ -d "$old" ] && [ -O "$old" ] && [ ! -h "$old" ] || continue

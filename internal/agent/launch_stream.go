@@ -15,36 +15,36 @@ import (
 	"github.com/kubewright/kubewright/internal/ssh"
 )
 
-// Bounds of what a host is listened to.
+// Limits on the output that is accepted from a host.
 const (
-	maxNoise  = 64 << 10 // bytes on standard output before an agent
-	keptNoise = 4 << 10  // of these, the last are kept for messages
-	keptErrs  = 8 << 10  // bytes of standard error that are kept, the last
+	maxNoise  = 64 << 10 // bytes of standard output allowed before the agent starts
+	keptNoise = 4 << 10  // trailing bytes of that output kept for error messages
+	keptErrs  = 8 << 10  // trailing bytes of standard error that are kept
 )
 
-// Why nothing more is heard of a command.
+// The reasons why a command yields no further output.
 var (
-	errEnded     = errors.New("it ended")
-	errLost      = errors.New("the connection ended")
-	errSilent    = errors.New("nothing came")
-	errTalkative = errors.New("it says more than anybody would read")
+	errEnded     = errors.New("the command ended")
+	errLost      = errors.New("the connection was lost")
+	errSilent    = errors.New("there was no output")
+	errTalkative = errors.New("the host printed too much output")
 )
 
-// process is a command on a host, both of whose outputs are read. Its goroutines end with the command, or with the
-// connection at the latest: sshd does not end a session before its command has ended.
+// process is a command running on a host, whose standard output and standard error are both read. Its goroutines exit
+// with the command or, at the latest, with the connection, because sshd keeps a session open until its command exits.
 type process struct {
 	p        *ssh.Process
-	out      chan []byte   // standard output; closed at its end, when standard error has ended, too
-	heardErr chan struct{} // something was said on standard error
-	closed   chan struct{} // nobody listens any more
+	out      chan []byte   // standard output; closed after both it and standard error have ended
+	heardErr chan struct{} // signals new output on standard error
+	closed   chan struct{} // closed by Close
 	close    sync.Once
-	ended    chan struct{} // the command has ended
+	ended    chan struct{} // closed when the command has exited
 
 	mu     sync.Mutex
-	stderr []byte // the last of standard error
+	stderr []byte // the tail of standard error
 
-	code int   // valid when ended
-	err  error // likewise
+	code int   // exit code; valid once ended is closed
+	err  error // valid once ended is closed
 }
 
 func startProcess(c *ssh.Client, command string) (*process, error) {
@@ -75,7 +75,7 @@ func startProcess(c *ssh.Client, command string) (*process, error) {
 	}()
 	go func() {
 		defer close(r.out)
-		defer func() { <-errsEnded }() // who is told of the end wants to know why
+		defer func() { <-errsEnded }() // readers need the complete standard error when they see the end
 		b := make([]byte, 32<<10)
 		for {
 			n, err := p.Read(b)
@@ -97,7 +97,7 @@ func startProcess(c *ssh.Client, command string) (*process, error) {
 	return r, nil
 }
 
-// Close ends the command's standard input and forgets about it.
+// Close closes the command's standard input and stops reading its output.
 func (r *process) Close() error {
 	r.close.Do(func() {
 		close(r.closed)
@@ -106,19 +106,19 @@ func (r *process) Close() error {
 	return nil
 }
 
-// Stderr is the last that the command said on its standard error, for error messages: some lines, printable.
+// Stderr returns the last lines of the command's standard error, sanitized for use in error messages.
 func (r *process) Stderr() string {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return printable(r.stderr)
 }
 
-// Stream is what passes to and from an agent. One goroutine may read while another one writes. Close ends both.
+// Stream is the byte stream to and from an agent. One goroutine may read while another writes. Close unblocks both.
 type Stream struct {
 	process *process
-	rest    []byte // was read, and not asked for yet
+	rest    []byte // received, but not yet returned by Read
 	writes  chan []byte
-	written chan error // what became of each
+	written chan error // the result of each write
 }
 
 func newStream(p *process, rest []byte) *Stream {
@@ -127,9 +127,9 @@ func newStream(p *process, rest []byte) *Stream {
 	return s
 }
 
-// write writes what Write takes. An agent that reads nothing stops it, and closing the session does not help as long as
-// that runs, so nobody but this goroutine waits. It ends with the stream and the agent, or with the connection at the
-// latest.
+// write performs the writes that Write hands over. A write blocks if the agent stops reading, and closing the session
+// does not unblock it while the agent runs, so only this goroutine may wait for it. It exits with the stream and the
+// agent or, at the latest, with the connection.
 func (s *Stream) write() {
 	for {
 		select {
@@ -144,7 +144,7 @@ func (s *Stream) write() {
 	}
 }
 
-// Read reads from the agent. At the end, Stderr has all that the agent said.
+// Read reads from the agent. Once it returns io.EOF, Stderr is complete.
 func (s *Stream) Read(b []byte) (int, error) {
 	if len(s.rest) == 0 {
 		select {
@@ -165,7 +165,7 @@ func (s *Stream) Read(b []byte) (int, error) {
 // Write writes to the agent.
 func (s *Stream) Write(b []byte) (int, error) {
 	select {
-	case s.writes <- bytes.Clone(b): // which may be kept when this returns
+	case s.writes <- bytes.Clone(b): // the write may outlive this call
 	case <-s.process.closed:
 		return 0, io.ErrClosedPipe
 	case <-s.process.ended:
@@ -182,34 +182,35 @@ func (s *Stream) Write(b []byte) (int, error) {
 	}
 }
 
-// Close ends the stream, and the agent by that: it finishes what it has in progress. Close does not wait for it.
+// Close closes the stream, which makes the agent finish its current work and exit. Close does not wait for that.
 func (s *Stream) Close() error { return s.process.Close() }
 
-// Stderr is the last that the agent said beside the protocol, for error messages: some lines, printable. It tells why
-// an agent crashed.
+// Stderr returns the last lines of the agent's standard error, sanitized for use in error messages. It shows why an
+// agent crashed.
 func (s *Stream) Stderr() string { return s.process.Stderr() }
 
-// Ended is closed when the agent and what started it there have ended, or the connection.
+// Ended returns a channel that is closed when the agent and the shell that started it have exited, or the connection
+// has ended.
 func (s *Stream) Ended() <-chan struct{} { return s.process.ended }
 
-// Code is the exit code that the agent ended with by itself, or an error if it is not known. Ended must be closed.
+// Code returns the agent's exit code, or an error if it is unknown. It must be called only after Ended is closed.
 func (s *Stream) Code() (int, error) { return s.process.code, s.process.err }
 
-// conversation is a process that is listened to line by line, until it becomes a stream.
+// conversation is a process whose output is read line by line until the agent starts and it becomes a Stream.
 type conversation struct {
 	*process
 	o        LaunchOptions
-	token    string // begins lines that are for Kubewright
-	prompt   string // of sudo; none if empty
-	prompted bool   // sudo has asked, and got an answer
+	token    string // prefix of the lines meant for Kubewright
+	prompt   string // sudo's password prompt; empty without sudo
+	prompted bool   // whether sudo has been given a password
 
-	buffer []byte // of standard output, after the last line
-	noise  []byte // the last of the lines
-	heard  int    // bytes of lines
+	buffer []byte // standard output after the last complete line
+	noise  []byte // the tail of the lines without the token
+	heard  int    // total bytes of all lines
 
-	part    chan struct{} // the last part of an upload was taken
-	sent    atomic.Int64  // bytes that were uploaded
-	sending int64         // of so many; 0 where nothing is uploaded
+	part    chan struct{} // signals that the host has read the latest part of an upload
+	sent    atomic.Int64  // bytes uploaded so far
+	sending int64         // total size of the upload; 0 if there is none
 }
 
 func converse(ctx context.Context, c *ssh.Client, command, token string, o LaunchOptions) (*conversation, error) {
@@ -218,7 +219,7 @@ func converse(ctx context.Context, c *ssh.Client, command, token string, o Launc
 		err error
 	}
 	done := make(chan started, 1)
-	go func() { // ends with the connection at the latest
+	go func() { // exits with the connection at the latest
 		p, err := startProcess(c, command)
 		if err == nil && ctx.Err() != nil {
 			_ = p.Close()
@@ -231,13 +232,13 @@ func converse(ctx context.Context, c *ssh.Client, command, token string, o Launc
 	case s := <-done:
 		if s.err != nil {
 			return nil, &LaunchError{Host: o.Host, Reason: NotStarted, Err: s.err,
-				Remedy: "Does sshd there allow sessions (MaxSessions), and commands?"}
+				Remedy: "Check that sshd on the host allows sessions (MaxSessions) and commands"}
 		}
 		return &conversation{process: s.p, o: o, token: token, part: make(chan struct{}, 1)}, nil
 	}
 }
 
-// next is the next line that the host says. Meanwhile it gives sudo the password.
+// next returns the next line of output. While it waits, it answers sudo's password prompt.
 func (v *conversation) next(ctx context.Context) (string, error) {
 	const interval = time.Second
 	tick := time.NewTicker(interval)
@@ -291,7 +292,7 @@ func (v *conversation) next(ctx context.Context) (string, error) {
 func (v *conversation) waitEnd(ctx context.Context) error {
 	select {
 	case <-v.ended:
-		if v.err != nil { // every command that ends has an exit code
+		if v.err != nil { // a command that exits always has an exit code
 			return errLost
 		}
 		return errEnded
@@ -302,12 +303,13 @@ func (v *conversation) waitEnd(ctx context.Context) error {
 	}
 }
 
-// answer gives sudo the password if it waits for it: what it said last is the prompt, in a line that has not ended.
+// answer sends the password if sudo is waiting for it, which is the case when the unterminated last line of standard
+// error contains the prompt.
 func (v *conversation) answer(ctx context.Context) (asked bool, err error) {
 	v.mu.Lock()
 	last := v.stderr[bytes.LastIndexByte(v.stderr, '\n')+1:]
 	waits := v.prompt != "" && bytes.Contains(last, []byte(v.prompt))
-	if waits { // so it is found once, and is not shown to users
+	if waits { // remove the prompt, so that it is handled once and not shown to users
 		v.stderr = append(v.stderr[:len(v.stderr)-len(last)], '\n')
 	}
 	v.mu.Unlock()
@@ -315,8 +317,8 @@ func (v *conversation) answer(ctx context.Context) (asked bool, err error) {
 	case !waits:
 		return false, nil
 	case v.prompted:
-		return true, v.fails(WrongPassword, errors.New("sudo did not take the password"),
-			"Give the password that the user has there")
+		return true, v.fails(WrongPassword, errors.New("sudo rejected the password"),
+			"Provide the user's password on that host")
 	case v.o.SudoPassword == nil:
 		return true, v.noPassword()
 	}
@@ -331,30 +333,32 @@ func (v *conversation) answer(ctx context.Context) (asked bool, err error) {
 		return true, v.noPassword()
 	}
 	v.prompted = true
-	if _, err := v.p.Write(append(line, '\n')); err != nil && !errors.Is(err, io.EOF) { // it ended: next finds out why
-		return true, fmt.Errorf("giving sudo the password: %w", err)
+	// on io.EOF the command has exited, and next reports why
+	if _, err := v.p.Write(append(line, '\n')); err != nil && !errors.Is(err, io.EOF) {
+		return true, fmt.Errorf("sending the password to sudo: %w", err)
 	}
 	return true, nil
 }
 
 func (v *conversation) noPassword() error {
-	return v.fails(NoPassword, errors.New("sudo wants the user's password"),
-		"Give it, let the user run sudo without (NOPASSWD), or log in as root")
+	return v.fails(NoPassword, errors.New("sudo requires the user's password"),
+		"Provide the password, allow the user to run sudo without one (NOPASSWD), or log in as root")
 }
 
-// uploadPart is how many bytes of an upload are on their way at a time.
+// uploadPart is the maximum number of uploaded bytes in flight.
 const uploadPart = 512 << 10
 
-// send writes a script to a shell's standard input, which stays open. What goes wrong is found by who reads it there.
+// send writes a script to the shell's standard input and leaves it open. It ignores write errors, which show up in the
+// shell's output or exit.
 func (v *conversation) send(script string) {
-	go func() { _, _ = io.WriteString(v.p, script) }() // ends with the session
+	go func() { _, _ = io.WriteString(v.p, script) }() // exits with the session
 }
 
-// upload writes content to the command's standard input, and waits for taken after each part of it. What goes wrong is
-// found by who reads it there.
+// upload writes content to the command's standard input, and waits for a call of taken after each part. It ignores
+// write errors, which the receiving script detects.
 func (v *conversation) upload(content io.Reader, size int64) {
 	v.sending = size
-	go func() { // ends with the session
+	go func() { // exits with the session
 		b := make([]byte, 64<<10)
 		for {
 			n, err := io.ReadFull(content, b)
@@ -377,22 +381,22 @@ func (v *conversation) upload(content io.Reader, size int64) {
 	}()
 }
 
-// taken lets the next part of an upload follow.
+// taken records that the host has read a part of the upload, so that the next can be sent.
 func (v *conversation) taken() {
 	select {
 	case v.part <- struct{}{}:
-	default: // a host says that it took more than it got; who compares sizes finds out
+	default: // the host acknowledged more than was sent; the size check catches that
 	}
 }
 
-// stream is the rest of the conversation.
+// stream returns the rest of the conversation as a Stream.
 func (v *conversation) stream() *Stream { return newStream(v.process, v.buffer) }
 
 func (v *conversation) fails(reason Reason, err error, fix string) error {
 	return &LaunchError{Host: v.o.Host, Reason: reason, Err: err, Remedy: fix}
 }
 
-// how describes how a command ended, or did not.
+// describeEnd adds the exit code or the timeout to an error from next.
 func (v *conversation) how(err error) error {
 	switch {
 	case errors.Is(err, errEnded):
@@ -403,23 +407,23 @@ func (v *conversation) how(err error) error {
 	return err
 }
 
-// said is what the host said, for error messages, to be put behind a message.
+// outputSuffix returns the host's output in a form that can be appended to an error message.
 func (v *conversation) said() string {
 	var s string
 	if errs := v.Stderr(); errs != "" {
-		s += "; it said: " + errs
+		s += "; stderr: " + errs
 	}
 	if out := printable(append(bytes.Clone(v.noise), v.buffer...)); out != "" {
-		s += "; it printed: " + out
+		s += "; stdout: " + out
 	}
 	return s
 }
 
-// maxLines is how many lines of what a host said are shown.
+// maxLines is the number of lines of a host's output that error messages include.
 const maxLines = 8
 
-// printable makes the last lines of something that a host said fit for a message: without what moves cursors, and not
-// long.
+// printable returns the last lines of a host's output for an error message. It removes control characters and truncates
+// long lines.
 func printable(b []byte) string {
 	var lines []string
 	for line := range strings.Lines(string(bytes.ToValidUTF8(b, []byte("?")))) {

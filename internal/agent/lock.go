@@ -12,17 +12,17 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// lockFile is on a file system that a restart empties. Who holds the lock stands in it; that it is held is flock(2)'s
-// to say, so nothing can be left locked.
+// lockFile is on a file system that is cleared at boot. It names the holder, but only flock(2) decides whether the lock
+// is held, so a crash cannot leave the host locked.
 const lockFile = "/run/kubewright/lock"
 
-// FileLock is the lock of the machine that this process runs on.
+// FileLock is the lock of the host on which this process runs.
 type FileLock struct {
-	// Path of its file; lockFile if empty.
+	// Path is the lock file. The default is lockFile.
 	Path string
 }
 
-// TryLock takes it, or says who has it.
+// TryLock acquires the lock, or returns its current holder.
 func (l FileLock) TryLock(h Holder) (release func(), busy *Holder, err error) {
 	path := l.Path
 	if path == "" {
@@ -37,14 +37,14 @@ func (l FileLock) TryLock(h Holder) (release func(), busy *Holder, err error) {
 	}
 	err = unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB)
 	if errors.Is(err, unix.EWOULDBLOCK) {
-		busy = &Holder{Who: "somebody", From: "an unknown workstation", Since: time.Now(), Doing: "has just begun"}
+		busy = &Holder{Who: "somebody", From: "an unknown workstation", Since: time.Now(), Doing: "starting"}
 		b, readErr := io.ReadAll(f)
-		// The holder may be about to write who it is.
+		// The holder may not have written its details yet.
 		_ = json.Unmarshal(b, busy)
 		return nil, busy, errors.Join(readErr, f.Close())
 	}
 	if err == nil && !same(f, path) {
-		// A reset took the file away while it was waited for: another one is the lock now.
+		// A reset removed the file after it was opened, so this lock is stale. Try again with the new file.
 		if err := f.Close(); err != nil {
 			return nil, nil, err
 		}
@@ -59,7 +59,7 @@ func (l FileLock) TryLock(h Holder) (release func(), busy *Holder, err error) {
 	return func() { _ = f.Close() }, nil, nil
 }
 
-// same says whether a path still leads to an open file.
+// sameFile reports whether path still refers to the open file f.
 func same(f *os.File, path string) bool {
 	is, err := f.Stat()
 	there, errThere := os.Stat(path)

@@ -11,14 +11,15 @@ import (
 
 const (
 	resolvConf = "/etc/resolv.conf"
-	// wildcardTime is what a dead name server costs each look at a host that has search domains.
+	// wildcardTime is the timeout for the wildcard check. A dead name server adds this delay to each inspection of a
+	// host that has search domains.
 	wildcardTime = 500 * time.Millisecond
 )
 
-// nameServers are those that programs ask.
+// nameServers returns the name servers in /etc/resolv.conf.
 func (g *gathering) nameServers() []string { return parseResolvConf(g.text(resolvConf)).Servers }
 
-// dns is what Pods would inherit.
+// dns returns the DNS configuration that Pods would inherit from the host.
 func (g *gathering) dns(resolved bool) facts.DNS {
 	file := resolvConf
 	if resolved {
@@ -33,8 +34,8 @@ func (g *gathering) dns(resolved bool) facts.DNS {
 	return d
 }
 
-// wildcards are the domains that have an address for a name that nobody gave. Without an answer a domain stays what it
-// was: a lost packet must not restart the kubelet.
+// wildcards returns the domains that have a wildcard record, that is, that resolve a made-up name. If a query fails,
+// the domain keeps its previous status, because a lost packet must not restart the kubelet.
 func (g *gathering) wildcards(domains []string) []string {
 	ctx, cancel := context.WithTimeout(g.ctx, wildcardTime)
 	defer cancel()
@@ -48,7 +49,7 @@ func (g *gathering) wildcards(domains []string) []string {
 	return list
 }
 
-// parseResolvConf reads resolv.conf(5).
+// parseResolvConf parses resolv.conf(5).
 func parseResolvConf(text string) facts.DNS {
 	var d facts.DNS
 	for line := range strings.Lines(text) {
@@ -70,8 +71,8 @@ func parseResolvConf(text string) facts.DNS {
 	return d
 }
 
-// forwarders are what NetworkManager, dnsmasq and unbound are told to ask. Those for one domain or at another port are
-// no plain addresses there.
+// forwarders returns the upstream servers of NetworkManager, dnsmasq and unbound. Entries for a single domain or a
+// nonstandard port are returned as written, and do not parse as plain addresses.
 func (g *gathering) forwarders() []string {
 	list := parseResolvConf(g.settings("/run/NetworkManager/no-stub-resolv.conf", "/run/dnsmasq/resolv.conf")).Servers
 	for line := range strings.Lines(g.settings("/etc/dnsmasq.conf", "/etc/dnsmasq.d")) {

@@ -17,33 +17,37 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/kinds"
 )
 
-// Where a machine remembers things, below Dir.
+// The files below Dir in which the agent keeps its records.
 const (
 	ownedFile = Dir + "/owned.json"
-	keptDir   = Dir + "/kept"         // contents of files that were replaced, by digest
-	marksFile = Dir + "/pending.json" // what changed without what reads it having been restarted
+	keptDir   = Dir + "/kept"         // contents of replaced files, by digest
+	marksFile = Dir + "/pending.json" // changes whose dependent services have not been restarted yet
 )
 
-// entry is something that Kubewright put on the machine.
+// entry records a resource that Kubewright manages on the host.
 type entry struct {
 	ID       resource.ID       `json:"id"`
 	Resource resource.Encoded  `json:"resource"`
 	Previous resource.Observed `json:"previous"`
-	// Found says that it was there as it shall be before Kubewright did anything: it is left so.
+	// Found is true if the resource was already in the desired state before Kubewright touched it. Removal leaves such
+	// a resource in place.
 	Found bool `json:"found,omitempty"`
-	// Directories that were not there before, the lowest first; they go with it if they are empty.
+	// Directories lists the directories created for the resource, deepest first. They are removed with it if they are
+	// empty.
 	Directories []string `json:"directories,omitempty"`
 }
 
-// mark says that some resources changed, in a boot, and that another takes effect of them when it is applied.
+// mark records a pending restart: the resources in By changed during the boot named by Boot, and the change takes
+// effect when the resource ID is applied.
 type mark struct {
 	ID   resource.ID   `json:"id"`
 	By   []resource.ID `json:"by"`
 	Boot string        `json:"boot"`
 }
 
-// ownedList is what the machine remembers: what Kubewright put there, in order, with what was there before. It is
-// written before the thing is. A list that is lost forgets, so nothing is taken away by mistake.
+// ownedList is the host's record of the resources that Kubewright installed, in order, with their previous state. Each
+// entry is written before its resource is applied. If the list is lost, the resources are merely forgotten, so nothing
+// is removed by mistake.
 type ownedList struct {
 	files resource.Files
 
@@ -53,7 +57,7 @@ type ownedList struct {
 	marks   []mark
 }
 
-// private are files for root's eyes: what was replaced may have been a secret.
+// private makes a file readable only by root, because replaced content may be secret.
 var private = resource.Attributes{Mode: 0o600}
 
 func (l *ownedList) load() error {
@@ -85,14 +89,14 @@ func (l *ownedList) read(file string, v any) error {
 	}
 	if err := json.Unmarshal(b, v); err != nil {
 		return fmt.Errorf(
-			"%s cannot be understood: %w. If it cannot be repaired, move it away: what is on the machine then stays, "+
-				"also after a reset", file, err)
+			"cannot parse %s: %w. If you cannot repair it, move it away; what Kubewright has installed so far then "+
+				"stays on the host, even after a reset", file, err)
 	}
 	return nil
 }
 
 func (l *ownedList) write(file string, v any) error {
-	b, err := json.Marshal(v) // compact, so that what is read back compares equal
+	b, err := json.Marshal(v) // compact, so that the data compares equal when it is read back
 	if err != nil {
 		return err
 	}
@@ -106,7 +110,8 @@ func (l *ownedList) find(id resource.ID) int {
 	return slices.IndexFunc(l.entries, func(e entry) bool { return e.ID == id })
 }
 
-// add remembers a resource before it is applied: what was there before the first time, and what it is now.
+// add records a resource before it is applied: its current specification, and its state before Kubewright first changed
+// it.
 func (l *ownedList) add(r resource.Resource, before resource.Observed) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -119,7 +124,7 @@ func (l *ownedList) add(r resource.Resource, before resource.Observed) error {
 	}
 	i := l.find(r.ID())
 	if i >= 0 && bytes.Equal(l.entries[i].Resource.Spec, encoded.Spec) {
-		return nil // what was changed since is not what was found
+		return nil // only drift is being repaired, so keep the original previous state
 	}
 	if i >= 0 && !l.entries[i].Found {
 		l.entries[i].Resource = encoded
@@ -137,20 +142,20 @@ func (l *ownedList) add(r resource.Resource, before resource.Observed) error {
 		}
 	}
 	if i >= 0 {
-		l.entries[i] = e // it was found as it should be then, and is to be something else now
+		l.entries[i] = e // the resource was adopted unchanged, and is now modified for the first time
 	} else {
 		l.entries = append(l.entries, e)
 	}
 	return l.write(ownedFile, l.entries)
 }
 
-// remembered is what is kept of an observation.
+// remembered returns the part of an observation that is stored.
 func remembered(o resource.Observed) resource.Observed {
 	o.Text, o.Note, o.Warning, o.Remedy, o.Pending = "", "", "", "", nil
 	return o
 }
 
-// missing are the directories above a path that are not there, the lowest first, after those that are known.
+// missing returns the parent directories of file that do not exist, deepest first, followed by known.
 func (l *ownedList) missing(file string, known []string) ([]string, error) {
 	var lower []string
 	for dir := path.Dir(file); dir != "/" && !strings.HasPrefix(dir+"/", Dir+"/"); dir = path.Dir(dir) {
@@ -166,13 +171,13 @@ func (l *ownedList) missing(file string, known []string) ([]string, error) {
 	return append(lower, known...), nil
 }
 
-// foundResource is one that was as it shall be, and what was observed of it then.
+// foundResource is a resource that was already in the desired state, with its observation.
 type foundResource struct {
 	resource.Resource
 	observed resource.Observed
 }
 
-// adopt remembers resources that were found as they shall be.
+// adopt records resources that were already in the desired state.
 func (l *ownedList) adopt(found []foundResource) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -189,7 +194,7 @@ func (l *ownedList) adopt(found []foundResource) error {
 		if err != nil {
 			return err
 		}
-		if i >= 0 { // Pods never differ, but how they are stopped changes with the runtime
+		if i >= 0 { // Pod resources never show a difference, but the way to stop them changes with the runtime
 			l.entries[i].Resource, added = encoded, true
 			continue
 		}
@@ -203,7 +208,7 @@ func (l *ownedList) adopt(found []foundResource) error {
 	return l.write(ownedFile, l.entries)
 }
 
-// keep copies a regular file to where Kept finds it.
+// keep saves a copy of a regular file, from which kept can read it.
 func (l *ownedList) keep(file string) error {
 	i, err := l.files.Stat(file)
 	if errors.Is(err, fs.ErrNotExist) || err == nil && i.Type != 0 {
@@ -233,10 +238,10 @@ func (l *ownedList) content(file string) ([]byte, error) {
 
 func keptPath(digest string) string { return path.Join(keptDir, strings.TrimPrefix(digest, "sha256:")) }
 
-// kept is the content of a file that was replaced.
+// kept opens the saved content of a replaced file.
 func (l *ownedList) kept(digest string) (io.ReadCloser, error) { return l.files.Open(keptPath(digest)) }
 
-// entry of a resource; nil if it is not there.
+// entry returns the record of a resource, or nil if there is none.
 func (l *ownedList) entry(id resource.ID) (*entry, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -249,8 +254,8 @@ func (l *ownedList) entry(id resource.ID) (*entry, error) {
 	return nil, nil
 }
 
-// drop forgets a resource that was taken away. Directories that it leaves go with another resource that has something
-// in them.
+// drop deletes the record of a removed resource. Each directory in left, which could not be removed, is handed over to
+// another resource that has files in it.
 func (l *ownedList) drop(id resource.ID, left []string) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -274,7 +279,7 @@ func (l *ownedList) drop(id resource.ID, left []string) error {
 			}
 			return below
 		})
-		// The lowest first.
+		// Deepest first.
 		slices.SortFunc(e.Directories,
 			func(a, b string) int { return cmp.Or(cmp.Compare(len(b), len(a)), cmp.Compare(a, b)) })
 	}
@@ -282,9 +287,9 @@ func (l *ownedList) drop(id resource.ID, left []string) error {
 	return l.write(ownedFile, l.entries)
 }
 
-// unwanted are the resources that are there and not wanted, in the order in which they go: what runs by means of
-// others, then last ones first, but what ran before and reads others goes after these; at the end what all may
-// have needed for that.
+// unwanted returns the recorded resources that are not wanted, in removal order. Resources that run on top of others
+// (resource.Runs) come first, and those that other removals may need (resource.UndoneLast) come last. The rest are in
+// reverse order of installation, except that a service which ran before Kubewright follows the resources that it reads.
 func (l *ownedList) unwanted(wanted map[resource.ID]bool) ([]resource.ID, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -292,7 +297,7 @@ func (l *ownedList) unwanted(wanted map[resource.ID]bool) ([]resource.ID, error)
 		return nil, err
 	}
 	var first, ids, end []resource.ID
-	after := map[resource.ID][]resource.ID{} // what goes once the resource has gone
+	after := map[resource.ID][]resource.ID{} // resources to remove right after the key
 	for _, e := range slices.Backward(l.entries) {
 		if wanted[e.ID] {
 			continue
@@ -317,7 +322,8 @@ func (l *ownedList) unwanted(wanted map[resource.ID]bool) ([]resource.ID, error)
 	return slices.Concat(first, ids, end), nil
 }
 
-// lastTrigger is the unwanted resource that goes last of those that a resource reads which ran before; none for others.
+// lastTrigger applies to a service that ran before Kubewright managed it. Among the unwanted resources that the service
+// reads, it returns the one that is removed last. Otherwise it returns the zero ID.
 func (l *ownedList) lastTrigger(e entry, wanted map[resource.ID]bool) resource.ID {
 	r, err := kinds.Decode(e.Resource)
 	t, ok := r.(resource.Triggered)
@@ -326,7 +332,7 @@ func (l *ownedList) lastTrigger(e entry, wanted map[resource.ID]bool) resource.I
 	}
 	for _, other := range l.entries {
 		if other.ID == e.ID {
-			break // what came later goes before it anyway
+			break // later entries are removed before e anyway
 		}
 		if !wanted[other.ID] && slices.Contains(t.TriggeredBy(), other.ID) {
 			return other.ID
@@ -335,8 +341,8 @@ func (l *ownedList) lastTrigger(e entry, wanted map[resource.ID]bool) resource.I
 	return resource.ID{}
 }
 
-// mark remembers, before a resource changes, which others take effect of it later. If that is interrupted in between,
-// it is not forgotten.
+// mark records a pending restart for each of readers that depends on the resource about to change. It is called before
+// the change, so that an interruption cannot lose the restart.
 func (l *ownedList) mark(changes resource.ID, readers []resource.Resource, boot string) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -370,7 +376,7 @@ func (l *ownedList) mark(changes resource.ID, readers []resource.Resource, boot 
 	return l.write(marksFile, l.marks)
 }
 
-// resources are all that are there.
+// resources returns all recorded resources.
 func (l *ownedList) resources() ([]resource.Resource, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -388,7 +394,7 @@ func (l *ownedList) resources() ([]resource.Resource, error) {
 	return all, nil
 }
 
-// unmark forgets what a resource was applied after.
+// unmark clears the pending restart of a resource.
 func (l *ownedList) unmark(id resource.ID) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -403,8 +409,8 @@ func (l *ownedList) unmark(id resource.ID) error {
 	return l.write(marksFile, l.marks)
 }
 
-// pending are resources that changed without this one having been applied after them. What was marked before the
-// machine started last is none: what runs was started after it.
+// pending returns the resources that changed since r was last applied. Marks from an earlier boot do not count, because
+// everything has been restarted since.
 func (l *ownedList) pending(r resource.Resource, boot string) ([]resource.ID, error) {
 	if _, ok := r.(resource.Triggered); !ok {
 		return nil, nil
@@ -422,19 +428,19 @@ func (l *ownedList) pending(r resource.Resource, boot string) ([]resource.ID, er
 	return nil, nil
 }
 
-// bootFile holds the kernel's random name of this boot. In containers it is the shared kernel's, so the start of the
-// first process goes with it.
+// bootFile holds the kernel's random boot ID. Containers share it with their host, so bootID adds the start time of
+// process 1.
 const bootFile = "/proc/sys/kernel/random/boot_id"
 
-// bootID names the time since the machine started last.
+// bootID returns an ID that changes whenever the host restarts.
 func bootID(env *resource.Env) (string, error) {
 	l := &ownedList{files: env.Files}
 	boot, err := l.content(bootFile)
 	if err != nil {
-		return "", fmt.Errorf("finding out when the machine started: %w", err)
+		return "", fmt.Errorf("reading the boot ID: %w", err)
 	}
 	id := strings.TrimSpace(string(boot))
-	// Field 22 of proc(5)'s stat; the name in field 2 may hold anything but is in parentheses.
+	// The start time is field 22 in proc(5). The name in field 2 may contain anything, but is in parentheses.
 	if stat, err := l.content("/proc/1/stat"); err == nil {
 		if _, rest, ok := strings.Cut(string(stat), ") "); ok {
 			if fields := strings.Fields(rest); len(fields) > 19 {

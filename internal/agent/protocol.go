@@ -17,31 +17,32 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
 )
 
-// The protocol is gRPC with JSON messages: both ends are the same binary, named by its digest, so the Go types here are
-// the schema and there is no second one to keep in step. Content of blobs travels as it is.
+// The protocol is gRPC with JSON messages. Both ends are the same binary, identified by its digest, so the Go types
+// here are the only schema. Blobs are sent as raw bytes.
 
 const service = "kubewright.Agent"
 
-// maxMessage is the largest message in bytes: an observation of a host carries texts that differ.
+// maxMessage is the maximum message size in bytes. Observations can be large, because they include the text of files
+// that differ.
 const maxMessage = 64 << 20
 
-// Timing of heartbeats: the client says every BeatEvery that it is there; an agent that hears nothing for BeatTimeout
-// finishes the resource in progress and ends.
+// The client sends a heartbeat every BeatEvery. An agent that receives nothing for BeatTimeout finishes its current
+// resource and exits.
 const (
 	BeatEvery   = 5 * time.Second
 	BeatTimeout = 20 * time.Second
 )
 
-// Holder is who holds a lock.
+// Holder identifies the run that holds a lock.
 type Holder struct {
-	// Run is its ID.
+	// Run is the run's ID.
 	Run string `json:"run"`
-	// Who and From are a user and a workstation.
+	// Who is the user, and From is the workstation.
 	Who  string `json:"who"`
 	From string `json:"from"`
-	// Since when.
+	// Since is when the holder started.
 	Since time.Time `json:"since"`
-	// Doing is what the run is for: "apply prod".
+	// Doing is the run's command, for example "apply prod".
 	Doing string `json:"doing"`
 }
 
@@ -75,23 +76,23 @@ type applyRequest struct {
 
 type removeRequest struct {
 	Resources []resource.ID `json:"resources"`
-	// All removes everything, and what the agent keeps for itself.
+	// All removes all resources and the agent's own records.
 	All bool `json:"all,omitempty"`
 	// EtcdData permits the deletion of etcd data without proof that its member is gone.
 	EtcdData bool `json:"etcdData,omitempty"`
 }
 
-// Progress is how far a step is.
+// Progress reports the agent's progress on one resource of a step.
 type Progress struct {
 	Resource resource.ID `json:"resource"`
-	// Phase is begin, at or end.
+	// Phase is Begin, At or End.
 	Phase Phase `json:"phase"`
-	// Changed says at the end whether there was something to do.
+	// Changed reports, in the End phase, whether the resource was modified.
 	Changed bool   `json:"changed,omitempty"`
 	Message string `json:"message,omitempty"`
 }
 
-// Phase of a resource.
+// Phase is the stage of the work on a resource.
 type Phase string
 
 // The phases.
@@ -107,36 +108,36 @@ type checkRequest struct {
 
 type checkReply struct {
 	Unhealthy map[string]string `json:"unwell,omitempty"`
-	// Hopeless are those that do not come true by waiting.
+	// Hopeless lists the probes whose failure cannot be fixed by waiting.
 	Hopeless []string `json:"hopeless,omitempty"`
 }
 
-// sessionUp is what the client says all along: that it is there, by saying anything.
+// sessionUp is a session message from the client to the agent. Every message, even an empty one, counts as a heartbeat.
 type sessionUp struct {
 	Lock *Holder `json:"lock,omitempty"`
-	// Unlock gives the lock back.
+	// Unlock releases the lock.
 	Unlock bool `json:"unlock,omitempty"`
-	// Finish has the agent begin no further resource.
+	// Finish tells the agent to start no further resource.
 	Finish bool `json:"finish,omitempty"`
-	// Question numbers Lock and Unlock, so that an answer which comes late is not taken for another's.
+	// Question numbers Lock and Unlock requests, so that a late reply is not mistaken for the reply to a newer request.
 	Question int `json:"question,omitempty"`
 	// Given answers an Ask.
 	Given *given `json:"given,omitempty"`
 }
 
-// ask is for something that the client alone has, or may give: a certificate or a secret.
+// keyRequest is the agent's request for a certificate or a secret, which only the client can provide.
 type ask struct {
-	// Number comes back with the answer.
+	// Number identifies the request, and is repeated in the reply.
 	Number int `json:"number"`
-	// Of is the resource that it is for. The client knows what that may have.
+	// Of is the resource that needs it. The client decides what that resource may receive.
 	Of resource.ID `json:"of"`
-	// Request is for a certificate, in PEM form.
+	// Request is a certificate signing request in PEM form.
 	Request []byte `json:"request,omitempty"`
-	// Secret is the name of one.
+	// Secret is the name of the requested secret.
 	Secret string `json:"secret,omitempty"`
 }
 
-// given is what was asked for, or why it is unavailable.
+// keyReply holds the requested certificate or secret, or the reason why it is unavailable.
 type given struct {
 	Number  int    `json:"number"`
 	Content []byte `json:"content,omitempty"`
@@ -156,7 +157,7 @@ type certifyRequest struct {
 }
 
 type certifyReply struct {
-	// Certificate in PEM form.
+	// Certificate is in PEM form.
 	Certificate []byte `json:"certificate"`
 }
 
@@ -171,52 +172,52 @@ type joinReply struct {
 type sharedRequest struct{}
 
 type sharedReply struct {
-	// Files are contents by path.
+	// Files holds the contents by path.
 	Files map[string][]byte `json:"files,omitempty"`
 }
 
-// sessionDown is what the agent says all along.
+// sessionDown is a session message from the agent to the client.
 type sessionDown struct {
-	// Answer is the number of the question that is answered.
+	// Answer is the Question number of the request that this message answers.
 	Answer int `json:"answer,omitempty"`
-	// Locked answers Lock: the lock is held by this run now.
+	// Locked answers Lock: this run now holds the lock.
 	Locked bool `json:"locked,omitempty"`
-	// Busy answers Lock: who holds it.
+	// Busy answers Lock with the run that holds the lock.
 	Busy *Holder `json:"busy,omitempty"`
-	// Failed answers Lock: it cannot be had at all.
+	// Failed answers Lock with the error that prevented locking.
 	Failed string `json:"failed,omitempty"`
 	// Unlocked answers Unlock.
 	Unlocked bool `json:"unlocked,omitempty"`
-	// Need asks for a blob, to be put under this number.
+	// Need requests the blob with this digest. The client sends it in a Put call tagged with Number.
 	Need   string `json:"need,omitempty"`
 	Number int    `json:"number,omitempty"`
-	// Ask asks for a certificate or a secret.
+	// Ask requests a certificate or a secret.
 	Ask *ask `json:"ask,omitempty"`
 }
 
 // chunk is a piece of a blob.
 type chunk struct {
-	// data is what is sent. If it has memory from a pool, that goes back there when it is sent.
+	// data is the payload to send. If it comes from pool, it is returned there after sending.
 	data *[]byte
 	pool mem.BufferPool
-	// received is what came, in gRPC's memory, which has it back when it is read.
+	// received is the received payload. Its memory belongs to gRPC, and is released when it has been read.
 	received *mem.Reader
-	// failed says why there is no more of it.
+	// failed is the error that ended the blob early.
 	failed string
 }
 
 type putReply struct{}
 
-// numberKey is that of the metadata of a put.
+// numberKey is the metadata key that carries the request number of a Put call.
 const numberKey = "number"
 
-// The first byte of a chunk says what it is.
+// The first byte of a chunk gives its type.
 const (
 	dataChunk   = 0
 	failedChunk = 1
 )
 
-// codec writes messages as JSON and chunks as they are.
+// codec encodes chunks as raw bytes and all other messages as JSON.
 type codec struct{}
 
 func (codec) Name() string { return "kubewright" }
@@ -243,7 +244,7 @@ func (codec) Unmarshal(data mem.BufferSlice, v any) error {
 	r := data.Reader()
 	kind, err := r.ReadByte()
 	if err != nil {
-		return errors.New("a piece of a blob is empty")
+		return errors.New("received an empty blob chunk")
 	}
 	if kind != failedChunk {
 		c.received = r
@@ -254,7 +255,7 @@ func (codec) Unmarshal(data mem.BufferSlice, v any) error {
 	return err
 }
 
-// server is what an agent answers.
+// server lists the calls that an agent serves.
 type server interface {
 	hello(ctx context.Context, r *helloRequest) (*helloReply, error)
 	observe(ctx context.Context, r *observeRequest) (*observeReply, error)
@@ -272,7 +273,7 @@ type server interface {
 	tunnel(s grpc.ServerStream) error
 }
 
-// unary describes a call with one question and one answer.
+// unary describes a call with one request and one reply.
 func unary[Request, Reply any](name string, call func(server, context.Context, *Request) (*Reply,
 	error)) grpc.MethodDesc {
 	return grpc.MethodDesc{MethodName: name, Handler: func(srv any, ctx context.Context, decode func(any) error,
@@ -285,7 +286,7 @@ func unary[Request, Reply any](name string, call func(server, context.Context, *
 	}}
 }
 
-// streamed describes a call with one question and a stream of answers.
+// streamed describes a call with one request and a stream of replies.
 func streamed[Request any](name string, call func(server, *Request, grpc.ServerStream) error) grpc.StreamDesc {
 	return grpc.StreamDesc{StreamName: name, ServerStreams: true, Handler: func(srv any, s grpc.ServerStream) error {
 		r := new(Request)
@@ -296,7 +297,7 @@ func streamed[Request any](name string, call func(server, *Request, grpc.ServerS
 	}}
 }
 
-// description of the service, for both ends.
+// description returns the gRPC service description.
 func description() *grpc.ServiceDesc {
 	return &grpc.ServiceDesc{
 		ServiceName: service,

@@ -12,7 +12,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/kinds"
 )
 
-// remove undoes resources, in the order that is given.
+// remove undoes resources in the given order.
 func (a *agent) remove(r *removeRequest, s grpc.ServerStream) error {
 	done, err := a.begin()
 	if err != nil {
@@ -45,12 +45,12 @@ func (a *agent) remove(r *removeRequest, s grpc.ServerStream) error {
 		}
 		ended()
 		if err != nil {
-			return explainError(fmt.Errorf("taking away %s: %w", id, err))
+			return explainError(fmt.Errorf("removing %s: %w", id, err))
 		}
 		_ = s.SendMsg(&Progress{Resource: id, Phase: End, Changed: true})
 	}
 	if len(ids) > 0 {
-		// Units went whose files systemd still knows.
+		// Make systemd forget the unit files that were removed.
 		if err := env.Systemd.DaemonReload(a.work); err != nil {
 			return explainError(err)
 		}
@@ -66,8 +66,9 @@ func (a *agent) remove(r *removeRequest, s grpc.ServerStream) error {
 	return nil
 }
 
-// undo takes away a resource that Kubewright put there, and forgets it. If all goes, what runs by means of others is
-// remembered to the end: should that be interrupted, and what is left be repaired, it would run again.
+// undo removes a resource that Kubewright installed, and deletes its record. During a reset (all is true), the records
+// of resource.Runs resources are kept until the end: if the reset is interrupted and the host is then repaired, they
+// would run again.
 func (a *agent) undo(env *resource.Env, id resource.ID, all bool) error {
 	e, err := a.owned.entry(id)
 	if err != nil || e == nil {
@@ -82,7 +83,7 @@ func (a *agent) undo(env *resource.Env, id resource.ID, all bool) error {
 			return err
 		}
 	}
-	// What stays and reads it has to be restarted.
+	// Remaining services that read the resource must be restarted.
 	readers, err := a.owned.resources()
 	if err != nil {
 		return err
@@ -94,7 +95,7 @@ func (a *agent) undo(env *resource.Env, id resource.ID, all bool) error {
 	if err := a.owned.mark(id, readers, boot); err != nil {
 		return err
 	}
-	var left []string // directories with something in them
+	var left []string // directories that are not empty
 	if !e.Found {
 		if u, ok := r.(resource.Undoer); ok {
 			if err := u.Undo(a.work, env, e.Previous); err != nil {
@@ -125,7 +126,7 @@ func (a *agent) undo(env *resource.Env, id resource.ID, all bool) error {
 	return a.owned.drop(id, left)
 }
 
-// removeEmpty removes a directory unless there is something in it.
+// removeEmpty removes a directory if it is empty.
 func removeEmpty(files resource.Files, dir string) (empty bool, err error) {
 	names, err := files.List(dir)
 	switch {

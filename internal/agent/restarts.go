@@ -2,8 +2,9 @@ package agent
 
 import "github.com/kubewright/kubewright/internal/resource"
 
-// Restarts is the machine's record of restarts that are owed, for a program that changes resources without an agent.
-// Agents use the same record, so either finishes what the other left. It is read once: open it after taking the lock.
+// Restarts is the host's record of pending restarts, for programs that change resources without an agent. Agents use
+// the same record, so each can complete the other's restarts. The record is read only once, so open it after acquiring
+// the lock.
 type Restarts struct {
 	owned *ownedList
 	boot  string
@@ -15,15 +16,15 @@ func OpenRestarts(env *resource.Env) (Restarts, error) {
 	return Restarts{&ownedList{files: env.Files}, boot}, err
 }
 
-// Owe records, before a resource changes, which of some others it triggers.
+// Owe records a pending restart for each resource in others that a change triggers. Call it before making the change.
 func (r Restarts) Owe(changes resource.ID, others []resource.Resource) error {
 	return r.owned.mark(changes, others, r.boot)
 }
 
-// Owed are the resources that changed without a reader having been restarted since.
+// Owed returns the resources that changed since reader was last restarted.
 func (r Restarts) Owed(reader resource.Resource) ([]resource.ID, error) {
 	return r.owned.pending(reader, r.boot)
 }
 
-// Done records that a reader was restarted.
+// Done records that reader was restarted.
 func (r Restarts) Done(reader resource.ID) error { return r.owned.unmark(reader) }

@@ -30,35 +30,35 @@ import (
 	"github.com/kubewright/kubewright/internal/rotation"
 )
 
-// Dir is where Kubewright keeps what a machine has to remember.
+// Dir is the directory of Kubewright's state on a host.
 const Dir = resource.Dir
 
-// ServeOptions are the machine that an agent works on.
+// ServeOptions gives an agent access to its host.
 type ServeOptions struct {
-	// Env is the machine; its Kube, Blob, Kept, Interrupted and Progress are the agent's business.
+	// Env is the interface to the host. The agent sets its Kube, Blob, Kept, Interrupted and Progress fields.
 	Env resource.Env
-	// Facts says what the machine is.
+	// Facts collects the host's facts.
 	Facts func(ctx context.Context, env *resource.Env) (facts.Host, error)
-	// Lock is the machine's lock.
+	// Lock is the host's lock.
 	Lock Locker
 }
 
-// Locker is the lock of a machine. Whoever holds it when its process ends holds it no more.
+// Locker is the lock of a host. It is released when the process that holds it exits.
 type Locker interface {
-	// TryLock takes it, or says who has it.
+	// TryLock acquires the lock, or returns its current holder.
 	TryLock(h Holder) (release func(), busy *Holder, err error)
 }
 
-// Grace is how long a resource in progress may go on after the client disconnected.
+// Grace is how long the current resource may keep running after the client has disconnected.
 const Grace = 5 * time.Minute
 
-// readBuffer is how much an agent reads from its stream at once, in bytes: as much as a pipe of sshd's holds.
+// readBuffer is the size of a read from the stream, in bytes. It equals the capacity of sshd's pipe.
 const readBuffer = 64 << 10
 
-// Serve is the agent: it answers over a stream until that ends, or until its client says nothing for BeatTimeout. What
-// is in progress then is finished, and nothing else begun.
+// Serve runs the agent on a stream until the stream ends or the client sends nothing for BeatTimeout. It then finishes
+// the work in progress and starts nothing new.
 func Serve(ctx context.Context, stream io.ReadWriteCloser, o ServeOptions) error {
-	// What is in progress outlives the connection, but not the context.
+	// Work in progress outlives the connection, but not ctx.
 	a := &agent{options: o, needs: map[int]*delivery{}, asked: map[int]chan given{}, beat: make(chan struct{}, 1),
 		owned: &ownedList{files: o.Env.Files}}
 	a.quit, a.quitting = context.WithCancelCause(ctx)
@@ -96,14 +96,14 @@ func Serve(ctx context.Context, stream io.ReadWriteCloser, o ServeOptions) error
 	all.Go(func() {
 		select {
 		case <-c.closed:
-			a.quitting(errors.New("the connection ended"))
+			a.quitting(errors.New("the connection was closed"))
 		case <-a.quit.Done():
 		}
 	})
 	all.Go(a.listenForBeats)
 	<-a.quit.Done()
 	a.refuse()
-	// Calls that wait for something end by themselves now; one that has something in progress may finish it.
+	// Calls that are only waiting now return by themselves. Calls that are changing a resource may finish it.
 	finished := make(chan struct{})
 	all.Go(func() {
 		defer close(finished)
@@ -124,8 +124,9 @@ func Serve(ctx context.Context, stream io.ReadWriteCloser, o ServeOptions) error
 	_ = c.Close()
 	all.Wait()
 	if a.reset {
-		// The lock is the last to go, and while it is held: whoever waits for it finds it gone (see FileLock).
-		_ = o.Env.Files.RemoveAll(filepath.Dir(lockFile)) // it goes with the next restart, too
+		// Remove the lock file last and while holding the lock, so that a waiting run notices its removal (see
+		// FileLock).
+		_ = o.Env.Files.RemoveAll(filepath.Dir(lockFile)) // if this fails, the next reboot removes it
 	}
 	a.unlock()
 	if ctx.Err() != nil {
@@ -137,27 +138,27 @@ func Serve(ctx context.Context, stream io.ReadWriteCloser, o ServeOptions) error
 type agent struct {
 	options ServeOptions
 	env     func() *resource.Env
-	quit    context.Context // ends when nothing new may begin
-	// quitting ends it, with why.
+	quit    context.Context // canceled when the agent starts to shut down
+	// quitting cancels quit with a cause.
 	quitting context.CancelCauseFunc
-	work     context.Context // of what is in progress
-	busy     sync.WaitGroup  // calls that have something in progress
+	work     context.Context // the context of work in progress
+	busy     sync.WaitGroup  // calls that the agent must wait for before it exits
 	beat     chan struct{}
 	owned    *ownedList
-	begins   context.Context // ends when no further resource is to begin
+	begins   context.Context // canceled when no further resource may start
 	finish   context.CancelFunc
 
 	mu      sync.Mutex
-	down    chan sessionDown // to the client; nil before its session
+	down    chan sessionDown // messages to the client; nil until the session starts
 	needs   map[int]*delivery
 	asked   map[int]chan given
 	number  int
-	release func() // of the lock; nil while it is not held
-	closing bool   // no further call is to begin something
-	reset   bool   // everything was taken away
+	release func() // releases the lock; nil while it is not held
+	closing bool   // no further call may start work
+	reset   bool   // the host was reset
 }
 
-// refuse has no call begin anything from now on: after it, busy only falls.
+// refuse stops calls from starting new work. After it returns, the busy count can only fall.
 func (a *agent) refuse() {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -174,7 +175,7 @@ func (a *agent) listenForBeats() {
 		case <-a.beat:
 			timer.Reset(BeatTimeout)
 		case <-timer.C:
-			a.quitting(fmt.Errorf("nothing was heard for %s", BeatTimeout))
+			a.quitting(fmt.Errorf("no heartbeat from the client for %s", BeatTimeout))
 			return
 		}
 	}
@@ -190,19 +191,19 @@ func (a *agent) unlock() {
 	}
 }
 
-// diskFullFix is what to do about a full disk.
-const diskFullFix = `. Free up disk space on the host ("df -h" and "df -i" show where), and run it again: it goes on from there`
+// diskFullFix is appended to errors that are caused by a full disk.
+const diskFullFix = `. Free up disk space on the host (see "df -h" and "df -i") and run the command again; it resumes where it stopped`
 
-// diskFull tells whether an error says so. The kernel has the same words for used up watches of files, and for values
-// that a cgroup does not take.
+// diskFull reports whether an error message indicates a full disk. The kernel uses the same error for exhausted inotify
+// watches and for values that a cgroup rejects, so these are excluded.
 func diskFull(text string) bool {
 	text = strings.ToLower(text)
 	return (strings.Contains(text, syscall.ENOSPC.Error()) || strings.Contains(text, syscall.EDQUOT.Error())) &&
 		!strings.Contains(text, "inotify") && !strings.Contains(text, "cgroup")
 }
 
-// explainError is an error as it travels; Client.explain is the reverse. All that writes may find a disk full, programs
-// that only say so among it, so what to do then is said here.
+// explainError converts an error to a gRPC status; Client.explain does the reverse. It adds the fix for a full disk
+// here, because any write can hit one, including writes by external programs that report it only as text.
 func explainError(err error) error {
 	if err == nil {
 		return nil
@@ -227,13 +228,14 @@ func (a *agent) hello(ctx context.Context, _ *helloRequest) (*helloReply, error)
 	return &helloReply{f}, explainError(err)
 }
 
-// session hears the client, answers about the lock and asks for blobs, until either ends.
+// session receives heartbeats, answers lock requests and sends the agent's own requests, until either side ends the
+// session.
 func (a *agent) session(s grpc.ServerStream) error {
 	down := make(chan sessionDown)
 	a.mu.Lock()
 	if a.down != nil {
 		a.mu.Unlock()
-		return status.Error(codes.AlreadyExists, "there is a session already")
+		return status.Error(codes.AlreadyExists, "a session is already open")
 	}
 	a.down = down
 	a.mu.Unlock()
@@ -278,7 +280,7 @@ func (a *agent) session(s grpc.ServerStream) error {
 			delete(a.asked, m.Given.Number)
 			a.mu.Unlock()
 			if answer != nil {
-				answer <- *m.Given // it is buffered
+				answer <- *m.Given // the channel is buffered
 			}
 		case m.Unlock:
 			a.unlock()
@@ -306,7 +308,7 @@ func (a *agent) lock(h Holder) sessionDown {
 	return sessionDown{Locked: true}
 }
 
-// say tells the client something, and says whether that was possible.
+// send sends a message to the client, and reports whether it could.
 func (a *agent) say(ctx context.Context, m sessionDown) bool {
 	a.mu.Lock()
 	down := a.down
@@ -324,7 +326,7 @@ func (a *agent) say(ctx context.Context, m sessionDown) bool {
 	}
 }
 
-// blob asks the client for a blob. Its reader fails at the end if the content is another one.
+// blob requests a blob from the client. The reader fails at the end if the content does not match the digest.
 func (a *agent) blob(ctx context.Context, digest string) (io.ReadCloser, error) {
 	d := newDelivery()
 	a.mu.Lock()
@@ -348,7 +350,7 @@ func (a *agent) blob(ctx context.Context, digest string) (io.ReadCloser, error) 
 	return resource.Verified(asked{d, done}, digest), nil
 }
 
-// ask asks the client for what it alone has, and waits for the answer.
+// requestKey requests a certificate or a secret from the client, and waits for the reply.
 func (a *agent) ask(ctx context.Context, q ask) ([]byte, error) {
 	answer := make(chan given, 1)
 	a.mu.Lock()
@@ -371,18 +373,18 @@ func (a *agent) ask(ctx context.Context, q ask) ([]byte, error) {
 	select {
 	case g := <-answer:
 		if g.Failed != "" {
-			return nil, fmt.Errorf("asking for %s: %s", what, g.Failed)
+			return nil, fmt.Errorf("requesting %s: %s", what, g.Failed)
 		}
 		return g.Content, nil
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	case <-a.quit.Done():
-		return nil, fmt.Errorf("asking for %s: %w", what, context.Cause(a.quit))
+		return nil, fmt.Errorf("requesting %s: %w", what, context.Cause(a.quit))
 	}
 }
 
-// shared gives what control planes share to who has the lock: it goes to other control planes through the client's
-// memory.
+// shared returns the files that control plane nodes share, if the client holds the lock. They reach other control plane
+// nodes through the client's memory.
 func (a *agent) shared(context.Context, *sharedRequest) (*sharedReply, error) {
 	done, err := a.begin()
 	if err != nil {
@@ -407,7 +409,7 @@ func (a *agent) shared(context.Context, *sharedRequest) (*sharedReply, error) {
 	return r, nil
 }
 
-// asked is a blob that was asked for.
+// requestedBlob is the reader of a blob that the agent requested.
 type asked struct {
 	*delivery
 	done func()
@@ -418,7 +420,7 @@ func (a asked) Close() error {
 	return a.delivery.Close()
 }
 
-// put takes a blob that was asked for.
+// put receives a blob that the agent requested.
 func (a *agent) put(s grpc.ServerStream) error {
 	m, _ := metadata.FromIncomingContext(s.Context())
 	var number int
@@ -429,7 +431,7 @@ func (a *agent) put(s grpc.ServerStream) error {
 	d := a.needs[number]
 	a.mu.Unlock()
 	if d == nil {
-		return status.Error(codes.NotFound, "nobody waits for this blob any more")
+		return status.Error(codes.NotFound, "the blob is no longer needed")
 	}
 	for {
 		var c chunk
@@ -439,7 +441,7 @@ func (a *agent) put(s grpc.ServerStream) error {
 			return s.SendMsg(&putReply{})
 		}
 		if err != nil {
-			d.end(fmt.Errorf("the connection ended while the content was on its way: %w", err))
+			d.end(fmt.Errorf("the connection was lost during the transfer: %w", err))
 			return err
 		}
 		if c.failed != "" {
@@ -452,11 +454,11 @@ func (a *agent) put(s grpc.ServerStream) error {
 	}
 }
 
-// observers is how many steps are looked at at once. Most of what they do is to wait for disks and for others' answers;
-// more would take a small machine from those who work on it.
+// observers is the number of steps that are observed concurrently. Observing mostly waits for disks and other services;
+// a higher number would starve the workloads on a small host.
 const observers = 4
 
-// observe looks at all steps, some at once.
+// observe observes all steps, several at a time.
 func (a *agent) observe(ctx context.Context, r *observeRequest) (*observeReply, error) {
 	env := a.env()
 	boot, err := bootID(env)
@@ -501,7 +503,7 @@ func (a *agent) observe(ctx context.Context, r *observeRequest) (*observeReply, 
 	return &observeReply{o}, explainError(err)
 }
 
-// observeStep looks at the resources of a step, one after the other, and then asks whether it is healthy.
+// observeStep observes the resources of a step in order, and then runs its probes.
 func (a *agent) observeStep(ctx context.Context, env *resource.Env, s step, boot string) (plan.Observation, error) {
 	o := plan.Observation{Resources: map[string]resource.Observed{}, Unhealthy: map[string]string{}}
 	for _, each := range s.resources {
@@ -519,7 +521,8 @@ func (a *agent) observeStep(ctx context.Context, env *resource.Env, s step, boot
 			return o, err
 		}
 		seen.Pending = pending
-		_, triggered := each.(resource.Triggered) // whether it is triggered now is for the plan to see
+		// always reported, because the plan decides whether it is triggered
+		_, triggered := each.(resource.Triggered)
 		if triggered || len(pending) > 0 || seen.Note+seen.Warning+seen.Blocked != "" || len(each.Diff(seen)) > 0 {
 			o.Resources[id.String()] = seen
 		}
@@ -566,7 +569,7 @@ type unhealthy struct {
 	hopeless bool
 }
 
-// check asks all probes at once: each waits for another's answer.
+// check runs all probes concurrently, because each mostly waits for a response.
 func check(ctx context.Context, env *resource.Env, probes []resource.Probe) map[string]unhealthy {
 	answers := make([]unhealthy, len(probes))
 	var asking sync.WaitGroup
@@ -605,8 +608,7 @@ func (a *agent) check(ctx context.Context, r *checkRequest) (*checkReply, error)
 	return reply, nil
 }
 
-// look finds out what reports are about, all at once: one that waits for who does not answer does not hold up the
-// others.
+// look collects all reports concurrently, so that one unresponsive service does not delay the others.
 func (a *agent) look(ctx context.Context, r *lookRequest) (*lookReply, error) {
 	var reply lookReply
 	var mu sync.Mutex
@@ -628,30 +630,29 @@ func (a *agent) look(ctx context.Context, r *lookRequest) (*lookReply, error) {
 	return &reply, ctx.Err()
 }
 
-// certify has the Kubernetes API sign the certificate of a user. Of the machine nothing changes, so its lock is not
-// needed.
+// certify asks the Kubernetes API to sign a user certificate. It does not change the host, so it needs no lock.
 func (a *agent) certify(ctx context.Context, r *certifyRequest) (*certifyReply, error) {
 	certificate, err := r.Certificate.Issue(ctx, a.env())
 	return &certifyReply{certificate}, explainError(err)
 }
 
-// join has the Kubernetes API know a token to join with. Of the machine nothing changes here either.
+// join creates a bootstrap token in the Kubernetes API. It does not change the host, so it needs no lock.
 func (a *agent) join(ctx context.Context, r *joinRequest) (*joinReply, error) {
 	made, err := r.Token.Make(ctx, a.env())
 	return &joinReply{made}, explainError(err)
 }
 
-// begin is called before anything is written. It fails where that is not allowed.
+// begin must be called before any write. It fails if the lock is not held or the agent is shutting down.
 func (a *agent) begin() (done func(), err error) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if a.release == nil {
-		return nil, status.Error(codes.PermissionDenied, "nothing is written without the machine's lock")
+		return nil, status.Error(codes.PermissionDenied, "cannot change the host without holding its lock")
 	}
 	return a.engageLocked()
 }
 
-// engage is called before something that the agent has to wait for before it ends.
+// engage registers work that the agent must wait for before it exits.
 func (a *agent) engage() (done func(), err error) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -666,7 +667,7 @@ func (a *agent) engageLocked() (done func(), err error) {
 	return a.busy.Done, nil
 }
 
-// over says why nothing further may begin.
+// stopReason returns an error if no further resource may start.
 func (a *agent) over(s grpc.ServerStream) error {
 	if a.quit.Err() != nil {
 		return status.Error(codes.Unavailable, context.Cause(a.quit).Error())
@@ -680,8 +681,7 @@ func (a *agent) over(s grpc.ServerStream) error {
 	return nil
 }
 
-// apply makes a step's resources true, one after the other. What is in progress is finished even if the client goes
-// away.
+// apply applies a step's resources in order. The current resource is finished even if the client disconnects.
 func (a *agent) apply(r *applyRequest, s grpc.ServerStream) (err error) {
 	done, err := a.begin()
 	if err != nil {
@@ -693,7 +693,7 @@ func (a *agent) apply(r *applyRequest, s grpc.ServerStream) (err error) {
 		return explainError(err)
 	}
 	env := a.env()
-	// What waits for others is not waited for any longer either when nobody wants this step any more.
+	// Also interrupt waiting resources when the client cancels this call.
 	begins, end := context.WithCancel(a.begins)
 	defer end()
 	defer context.AfterFunc(s.Context(), end)()
@@ -703,7 +703,7 @@ func (a *agent) apply(r *applyRequest, s grpc.ServerStream) (err error) {
 		return explainError(err)
 	}
 	var found []foundResource
-	// Also if a later one fails: what was found is known now only.
+	// Record adopted resources even if a later one fails, because their original state is known only now.
 	defer func() {
 		if failed := a.owned.adopt(found); err == nil {
 			err = explainError(failed)
@@ -718,7 +718,7 @@ func (a *agent) apply(r *applyRequest, s grpc.ServerStream) (err error) {
 		before, changed, err := a.applyResource(env, each, st.resources, boot)
 		ended()
 		if errors.Is(err, context.Canceled) && a.quit.Err() != nil {
-			return a.over(s) // not because somebody wanted it to end
+			return a.over(s) // the agent is shutting down; the client did not cancel
 		}
 		if err != nil {
 			return explainError(fmt.Errorf("%s: %w", id, err))
@@ -731,8 +731,8 @@ func (a *agent) apply(r *applyRequest, s grpc.ServerStream) (err error) {
 	return nil
 }
 
-// applyResource makes a resource true if it is not, and makes sure that it is. What has to be remembered is written
-// before.
+// applyResource applies a resource if it differs from the desired state, and verifies the result. It writes the host's
+// records before making the change.
 func (a *agent) applyResource(env *resource.Env, r resource.Resource, step []resource.Resource,
 	boot string) (before resource.Observed, changed bool, err error) {
 	before, err = r.Observe(a.work, env)
@@ -752,12 +752,12 @@ func (a *agent) applyResource(env *resource.Env, r resource.Resource, step []res
 	}
 	if resource.Remembered(r) {
 		if err := a.owned.add(r, before); err != nil {
-			return before, false, fmt.Errorf("remembering what was there before: %w", err)
+			return before, false, fmt.Errorf("recording the previous state: %w", err)
 		}
 	}
 	if resource.Triggers(changes) || len(pending) > 0 {
 		if err := a.owned.mark(r.ID(), step, boot); err != nil {
-			return before, false, fmt.Errorf("remembering what it triggers: %w", err)
+			return before, false, fmt.Errorf("recording pending restarts: %w", err)
 		}
 	}
 	if t, ok := r.(resource.Triggered); ok && len(pending) > 0 {
@@ -773,7 +773,7 @@ func (a *agent) applyResource(env *resource.Env, r resource.Resource, step []res
 	}
 	now, err := r.Observe(a.work, env)
 	if err != nil {
-		return before, true, fmt.Errorf("looking whether it is so now: %w", err)
+		return before, true, fmt.Errorf("verifying the result: %w", err)
 	}
 	if now.Blocked != "" {
 		return before, true, resource.BlockedError{Reason: now.Blocked}
@@ -781,20 +781,21 @@ func (a *agent) applyResource(env *resource.Env, r resource.Resource, step []res
 	if left := r.Diff(now); len(left) > 0 {
 		if e, ok := r.(resource.Explained); ok {
 			if why := e.WhyNot(a.work, env); why != "" {
-				return before, true, fmt.Errorf("it was applied, and does not stay so: %s: %s", left[0], why)
+				return before, true, fmt.Errorf("applied, but the change does not persist: %s: %s", left[0], why)
 			}
 		}
 		return before, true,
-			fmt.Errorf("it was applied, but still differs: %s. Does something else on the machine change it back?",
+			fmt.Errorf("applied, but it still differs: %s. Check whether something else on the host reverts it",
 				left[0])
 	}
 	return before, true, nil
 }
 
-// announce tells the client that work on a resource begins, and passes on what it says until that has ended.
+// announce reports to the client that work on a resource starts, and forwards its progress messages until ended is
+// called.
 func announce(env *resource.Env, s grpc.ServerStream, id resource.ID) (ended func()) {
 	said := make(chan struct{})
-	// What a resource says while it works must not make it wait for the client.
+	// Progress messages are dropped if necessary, so that a resource never waits for the client.
 	messages := make(chan string, 1)
 	go func() {
 		defer close(said)

@@ -14,26 +14,25 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// addressKey is that of the metadata of a tunnel: where it leads to.
+// addressKey is the metadata key that carries a tunnel's target address.
 const addressKey = "address"
 
-// messages are what both ends of a tunnel have in common.
+// messages is the part of a gRPC stream that the client and server ends of a tunnel share.
 type messages interface {
 	SendMsg(m any) error
 	RecvMsg(m any) error
 }
 
-// tunnel leads a connection of the client's workstation to a program on the machine's loopback, such as an API server
-// that is there for a while.
+// tunnel forwards a connection from the workstation to a loopback address on the host, such as a temporary API server.
 func (a *agent) tunnel(s grpc.ServerStream) error {
 	m, _ := metadata.FromIncomingContext(s.Context())
 	at := m.Get(addressKey)
 	if len(at) != 1 {
-		return status.Error(codes.InvalidArgument, "where the tunnel leads to is missing")
+		return status.Error(codes.InvalidArgument, "the tunnel has no target address")
 	}
 	host, _, err := net.SplitHostPort(at[0])
 	if ip := net.ParseIP(host); err != nil || ip == nil || !ip.IsLoopback() {
-		return status.Errorf(codes.InvalidArgument, "%s is not on loopback", at[0])
+		return status.Errorf(codes.InvalidArgument, "%s is not a loopback address", at[0])
 	}
 	var d net.Dialer
 	c, err := d.DialContext(s.Context(), "tcp", at[0])
@@ -45,7 +44,7 @@ func (a *agent) tunnel(s grpc.ServerStream) error {
 	return nil
 }
 
-// Tunnel leads a connection to an address on the machine's loopback, until either ends. It closes it.
+// Tunnel forwards the connection from to a loopback address on the host, until either side closes. It closes from.
 func (c *Client) Tunnel(ctx context.Context, address string, from net.Conn) error {
 	ctx, cancel := context.WithCancel(metadata.AppendToOutgoingContext(ctx, addressKey, address))
 	defer cancel()
@@ -59,7 +58,7 @@ func (c *Client) Tunnel(ctx context.Context, address string, from net.Conn) erro
 	return nil
 }
 
-// carry copies both ways until both are at their end, or one fails. It closes the connection.
+// carry copies data in both directions until both have ended or one fails. It closes c.
 func carry(s messages, c net.Conn, sent func() error) {
 	var up sync.WaitGroup
 	up.Go(func() {

@@ -1,5 +1,6 @@
-// Package cluster is the model of a cluster that components decide by: what the cluster file says, complete, with the
-// files that it names read. It knows nothing of what machines are like, and does not change once it is loaded.
+// Package cluster holds the desired state on which components base their decisions: the complete cluster file, with the
+// contents of the files that it refers to. It knows nothing about the actual state of hosts, and a Cluster does not
+// change once it is loaded.
 package cluster
 
 import (
@@ -22,71 +23,74 @@ import (
 	"github.com/kubewright/kubewright/internal/rotation"
 )
 
-// Cluster is what shall be.
+// Cluster is the desired state of a cluster.
 type Cluster struct {
 	*v1alpha1.Cluster
-	// Registries are those of the cluster file, with what their references lead to, and the cluster's own.
+	// Registries lists the registries in the cluster file, with their CAs and passwords, and the cluster's own
+	// registry.
 	Registries []Registry
-	// RegistryPasswords are those of the cluster's own registry, by user; secrets.
+	// RegistryPasswords holds the passwords of the cluster's own registry, by user. They are secret.
 	RegistryPasswords map[string]string
-	// Files are those of the cluster file, with their content.
+	// Files lists the files in the cluster file, with their contents.
 	Files []File
-	// AuditPolicy is the content of audit.policy; nil for Kubewright's own.
+	// AuditPolicy is the content of audit.policy, or nil for the default policy.
 	AuditPolicy []byte
-	// Corefile is the content of addons.coreDNS.corefile; nil for Kubewright's own.
+	// Corefile is the content of addons.coreDNS.corefile, or nil for the default Corefile.
 	Corefile []byte
 	// CalicoManifest is the content of network.calico.manifest.
 	CalicoManifest []byte
-	// PackageKeys are the public keys that hostPreparation.packageManagers names, by package manager.
+	// PackageKeys holds the public keys from hostPreparation.packageManagers, by package manager.
 	PackageKeys map[string]string
-	// EtcdAccess is how control planes come to an etcd of the user's; empty if there is none.
+	// EtcdAccess holds the credentials for an external etcd. It is empty if there is none.
 	EtcdAccess EtcdAccess
-	// Stores are those of backup.s3.
+	// Stores lists the S3 stores from backup.s3.
 	Stores []Store
-	// StatisticsPassword is what endpoint.keepalived.statistics wants to be shown; a secret.
+	// StatisticsPassword is the password from endpoint.keepalived.statistics. It is secret.
 	StatisticsPassword string
-	// defaultProxyMode is kube-proxy's mode where the cluster file names none.
+	// defaultProxyMode is kube-proxy's mode if the cluster file does not set one.
 	defaultProxyMode string
-	// ProxyPassword is that of runtime.proxy; a secret.
+	// ProxyPassword is the password from runtime.proxy. It is secret.
 	ProxyPassword string
-	// MonitoringPassword is that of monitoring.credentials; a secret.
+	// MonitoringPassword is the password from monitoring.credentials. It is secret.
 	MonitoringPassword string
-	// OwnCAs are those that the user brings; their keys are secrets.
+	// OwnCAs holds the CAs that the user supplies. Their keys are secret.
 	OwnCAs map[rotation.Name]pki.KeyPair
-	// encrypts is nil where the cluster file says it.
+	// encrypts overrides the cluster file's encryption setting if it is not nil.
 	encrypts *bool
 }
 
-// Registry is an image registry with what its references lead to.
+// Registry is an image registry, with its CA certificates and password loaded.
 type Registry struct {
 	v1alpha1.Registry
-	// CAs are the certificates in the file that it names; PEM.
+	// CAs holds the PEM certificates from the registry's CA file.
 	CAs []byte
-	// HostCAs is a file on hosts with more certificates that are trusted for it. It may come after the runtime.
+	// HostCAs is the path of a file on hosts with further trusted certificates. It may be created after the runtime has
+	// started.
 	HostCAs string
-	// Password to log in with; a secret.
+	// Password is the login password. It is secret.
 	Password string
 }
 
-// Store is one of backups, with what its references lead to.
+// Store is an S3 store for backups, with its CA certificates and secret key loaded.
 type Store struct {
 	v1alpha1.S3Store
-	// CAs are the certificates in the file that it names; PEM.
+	// CAs holds the PEM certificates from the store's CA file.
 	CAs []byte
-	// SecretKey to write to it; a secret.
+	// SecretKey grants write access to the store. It is secret.
 	SecretKey string
 }
 
-// File is a file of the user's with its content.
+// File is a user-supplied file with its content.
 type File struct {
 	v1alpha1.File
 	Content []byte
 }
 
-// MaxFile is how large a file of the user's may be, in bytes: it is held in memory and compared on every run.
+// MaxFile is the maximum size of a user-supplied file in bytes. Such files are held in memory and compared on every
+// run.
 const MaxFile = 4 << 20
 
-// Load reads what a cluster file names. Paths in it are relative to dir.
+// Load reads the files and passwords that a cluster file refers to. Relative paths are resolved against dir.
 func Load(ctx context.Context, spec *v1alpha1.Cluster, dir string) (*Cluster, error) {
 	c := &Cluster{Cluster: spec}
 	var wrong []error
@@ -168,7 +172,7 @@ func Load(ctx context.Context, spec *v1alpha1.Cluster, dir string) (*Cluster, er
 	return c, errors.Join(wrong...)
 }
 
-// readFile reads a file that the cluster file names.
+// readFile reads a file that the cluster file refers to.
 func readFile(dir, name string) ([]byte, error) {
 	path := Resolve(dir, name)
 	i, err := os.Stat(path)
@@ -184,17 +188,17 @@ func readFile(dir, name string) ([]byte, error) {
 	return os.ReadFile(path)
 }
 
-// readCertificates reads a file of certificates.
+// readCertificates reads a file that must contain a PEM certificate.
 func readCertificates(dir, name string) ([]byte, error) {
 	content, err := readFile(dir, name)
 	if err == nil && !bytes.Contains(content, []byte("-----BEGIN CERTIFICATE-----")) {
-		err = fmt.Errorf("%s holds no certificate in PEM form", name)
+		err = fmt.Errorf("%s contains no PEM certificate", name)
 	}
 	return content, err
 }
 
-// readAuditPolicy reads a policy of audit logs, if one is named. API servers don't start with one that is none, or that
-// has no rules (LoadPolicyFromBytes in pkg/audit/policy of k8s.io/apiserver v0.37).
+// readAuditPolicy reads and validates the audit policy, if name is not empty. API servers do not start with a policy
+// that is invalid or has no rules (LoadPolicyFromBytes in pkg/audit/policy of k8s.io/apiserver v0.37).
 func readAuditPolicy(dir, name string) ([]byte, error) {
 	if name == "" {
 		return nil, nil
@@ -203,17 +207,17 @@ func readAuditPolicy(dir, name string) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	const want = "expected a Policy of audit.k8s.io/v1 with rules"
+	const want = "expected an audit.k8s.io/v1 Policy with rules"
 	var policy struct {
 		APIVersion string `json:"apiVersion"`
 		Kind       string `json:"kind"`
 		Rules      []any  `json:"rules"`
 	}
 	if err := yaml.Unmarshal(content, &policy); err != nil {
-		return nil, fmt.Errorf("%s cannot be read: %w; %s", name, err, want)
+		return nil, fmt.Errorf("cannot parse %s: %w; %s", name, err, want)
 	}
 	if policy.APIVersion != "audit.k8s.io/v1" || policy.Kind != "Policy" {
-		return nil, fmt.Errorf("%s is a %q of %q; %s", name, policy.Kind, policy.APIVersion, want)
+		return nil, fmt.Errorf("%s has kind %q and apiVersion %q; %s", name, policy.Kind, policy.APIVersion, want)
 	}
 	if len(policy.Rules) == 0 {
 		return nil, fmt.Errorf("%s has no rules; %s", name, want)
@@ -221,7 +225,7 @@ func readAuditPolicy(dir, name string) ([]byte, error) {
 	return content, nil
 }
 
-// readIfNamed reads a file that must not be empty, if one is named.
+// readIfNamed reads a file, which must not be empty. It returns nil if name is empty.
 func readIfNamed(dir, name string) ([]byte, error) {
 	if name == "" {
 		return nil, nil
@@ -233,7 +237,7 @@ func readIfNamed(dir, name string) ([]byte, error) {
 	return content, err
 }
 
-// Resolve is where a path leads that a cluster file names which lies in dir.
+// Resolve expands a path from a cluster file that is stored in dir. It handles "~/" and relative paths.
 func Resolve(dir, name string) string {
 	if rest, ok := strings.CutPrefix(name, "~/"); ok {
 		if home, err := os.UserHomeDir(); err == nil {
@@ -246,10 +250,11 @@ func Resolve(dir, name string) string {
 	return filepath.Join(dir, name)
 }
 
-// commandTime is how long a program may take to print a password.
+// commandTime is the timeout for a command that prints a password.
 const commandTime = time.Minute
 
-// password finds a password where the cluster file says. It appears in no error.
+// password reads a password from the file, environment variable or command that c specifies. Errors never include the
+// password.
 func password(ctx context.Context, c v1alpha1.Credentials, dir string) (string, error) {
 	var secret []byte
 	switch {
@@ -270,7 +275,7 @@ func password(ctx context.Context, c v1alpha1.Credentials, dir string) (string, 
 		defer cancel()
 		cmd := exec.CommandContext(ctx, c.PasswordCommand[0], c.PasswordCommand[1:]...)
 		cmd.Dir = dir
-		cmd.Stderr = os.Stderr // it may ask for something
+		cmd.Stderr = os.Stderr // the command may prompt the user
 		out, err := cmd.Output()
 		if err != nil {
 			return "", fmt.Errorf("running %s: %w", c.PasswordCommand[0], err)
@@ -284,7 +289,7 @@ func password(ctx context.Context, c v1alpha1.Credentials, dir string) (string, 
 	return s, nil
 }
 
-// Host by its name; nil if there is none.
+// Host returns the host with the given name, or nil.
 func (c *Cluster) Host(name string) *v1alpha1.Host {
 	for i := range c.Hosts {
 		if c.Hosts[i].Name == name {
@@ -294,7 +299,7 @@ func (c *Cluster) Host(name string) *v1alpha1.Host {
 	return nil
 }
 
-// With are the hosts that have a role, in the order of the file.
+// With returns the hosts that have a role, in the order of the cluster file.
 func (c *Cluster) With(role v1alpha1.Role) []v1alpha1.Host {
 	var hosts []v1alpha1.Host
 	for _, h := range c.Hosts {
@@ -305,8 +310,8 @@ func (c *Cluster) With(role v1alpha1.Role) []v1alpha1.Host {
 	return hosts
 }
 
-// EtcdHosts carry members of the main etcd: those with the role, or all control planes if none has it; no host, if it
-// is the user's own.
+// EtcdHosts returns the hosts that run members of the main etcd cluster: those with the etcd role or, if there are
+// none, all control plane nodes. It returns nil for an external etcd.
 func (c *Cluster) EtcdHosts() []v1alpha1.Host {
 	if c.Etcd.External.Wanted() {
 		return nil
@@ -314,21 +319,20 @@ func (c *Cluster) EtcdHosts() []v1alpha1.Host {
 	return v1alpha1.EtcdHosts(c.Hosts, c.Etcd.Events.Hosts)
 }
 
-// HasMember says whether a host carries a member of the main etcd.
+// HasMember reports whether a host runs a member of the main etcd cluster.
 func (c *Cluster) HasMember(h v1alpha1.Host) bool {
 	if !slices.Contains(h.Roles, v1alpha1.Etcd) && !slices.Contains(h.Roles, v1alpha1.ControlPlane) {
-		return false // most hosts
+		return false // fast path for most hosts
 	}
 	return slices.ContainsFunc(c.EtcdHosts(), func(m v1alpha1.Host) bool { return m.Name == h.Name })
 }
 
-// HasAnyMember says whether a host carries a member of the main etcd or of the one for events.
+// HasAnyMember reports whether a host runs a member of the main etcd cluster or of the one for events.
 func (c *Cluster) HasAnyMember(h v1alpha1.Host) bool {
 	return c.HasMember(h) || slices.Contains(c.Etcd.Events.Hosts, h.Name)
 }
 
-// CoreHosts are the hosts that hold the cluster together: control planes and those of etcd. A run needs the locks of
-// most of them.
+// CoreHosts returns the control plane and etcd hosts. A run must lock a majority of them.
 func (c *Cluster) CoreHosts() []v1alpha1.Host {
 	var hosts []v1alpha1.Host
 	for _, h := range c.Hosts {
@@ -339,19 +343,19 @@ func (c *Cluster) CoreHosts() []v1alpha1.Host {
 	return hosts
 }
 
-// Groups of hosts that are disrupted together or not at all, by the first of these roles that a host has.
+// The names of the disruption groups. GroupOf selects a host's primary group.
 const (
 	ControlPlanes = "control planes"
 	EtcdHosts     = "etcd hosts"
-	// where some host has the role etcd; a host of it belongs to another group, too
+	// MainMembers is used if some host has the etcd role. Its members also belong to another group.
 	MainMembers   = "members of etcd"
-	EventsMembers = "members of etcd for events" // as well
+	EventsMembers = "members of etcd for events" // its members also belong to another group
 	Balancers     = "load balancers"
 	Workers       = "workers"
-	RegistryHosts = "registries" // all with that role, which may belong to another group, too
+	RegistryHosts = "registries" // all registry hosts, which may also belong to another group
 )
 
-// GroupOf is the group that a host belongs to.
+// GroupOf returns a host's primary disruption group, based on its most important role.
 func GroupOf(h v1alpha1.Host) string {
 	switch {
 	case slices.Contains(h.Roles, v1alpha1.ControlPlane):
@@ -366,7 +370,7 @@ func GroupOf(h v1alpha1.Host) string {
 	return Workers
 }
 
-// Permissions of a file of the user's. The cluster file was checked to hold an octal number.
+// Permissions returns the file's mode. Validation of the cluster file guarantees that it is an octal number.
 func (f File) Permissions() fs.FileMode {
 	var m fs.FileMode
 	_, _ = fmt.Sscanf(f.Mode, "%o", &m)

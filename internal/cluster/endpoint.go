@@ -10,26 +10,28 @@ import (
 	"github.com/kubewright/kubewright/api/v1alpha1"
 )
 
-// LocalBalancer says whether a host has a load balancer of its own in front of the API servers: a node that is no
-// control plane, with an endpoint of kind local, or of another one with local load balancers besides.
+// LocalBalancer reports whether a host runs its own load balancer for the API servers. Workers that are not control
+// plane nodes do so if the endpoint's kind is local, or if local load balancers are enabled in addition to another
+// kind.
 func (c *Cluster) LocalBalancer(h v1alpha1.Host) bool {
 	return (c.Endpoint.Kind == v1alpha1.LocalEndpoint || c.Endpoint.Local) && isWorker(h)
 }
 
-// isWorker says whether a host is a node that is no control plane.
+// isWorker reports whether a host is a worker and not a control plane node.
 func isWorker(h v1alpha1.Host) bool {
 	return slices.Contains(h.Roles, v1alpha1.Worker) && !slices.Contains(h.Roles, v1alpha1.ControlPlane)
 }
 
-// UsesEndpoint says whether a host's route to the API is the endpoint's own address: that of a node that is no control
-// plane and has no load balancer of its own.
+// UsesEndpoint reports whether a host reaches the API at the endpoint's address. That applies to workers without a
+// local load balancer.
 func (c *Cluster) UsesEndpoint(h v1alpha1.Host) bool { return isWorker(h) && !c.LocalBalancer(h) }
 
-// UsesLoadBalancer says whether a host's route to the API is another than its own API server: a load balancer, here or
-// elsewhere.
+// UsesLoadBalancer reports whether a host reaches the API through a load balancer, local or remote, rather than through
+// its own API server.
 func (c *Cluster) UsesLoadBalancer(h v1alpha1.Host) bool { return isWorker(h) }
 
-// PublicAddress is the address and port of the endpoint that users connect to; empty if it has none of its own.
+// PublicAddress returns the address and port at which users connect to the endpoint, or "" if the endpoint has no
+// address.
 func (c *Cluster) PublicAddress() string {
 	if c.Endpoint.Address == "" {
 		return ""
@@ -37,8 +39,8 @@ func (c *Cluster) PublicAddress() string {
 	return net.JoinHostPort(c.Endpoint.Address, strconv.Itoa(cmp.Or(c.Endpoint.Port, c.Cluster.APIServer.Port)))
 }
 
-// VRRPHosts are those one of which holds the virtual IP, each with a load balancer: of the role that the cluster file
-// says, with an endpoint of kind keepalived.
+// VRRPHosts returns the hosts that can hold the virtual IP, each of which runs a load balancer. These are the hosts
+// with the configured role if the endpoint's kind is keepalived, and none otherwise.
 func (c *Cluster) VRRPHosts() []v1alpha1.Host {
 	if c.Endpoint.Kind != v1alpha1.KeepalivedEndpoint {
 		return nil
@@ -46,16 +48,16 @@ func (c *Cluster) VRRPHosts() []v1alpha1.Host {
 	return c.With(c.Endpoint.Keepalived.Role)
 }
 
-// HoldsVIP says whether a host is one of them.
+// HoldsVIP reports whether a host is one of the VRRPHosts.
 func (c *Cluster) HoldsVIP(h v1alpha1.Host) bool {
 	return c.Endpoint.Kind == v1alpha1.KeepalivedEndpoint && slices.Contains(h.Roles, c.Endpoint.Keepalived.Role)
 }
 
-// Balancer says whether a host has a load balancer, for itself or for others.
+// Balancer reports whether a host runs a load balancer, for itself or for other hosts.
 func (c *Cluster) Balancer(h v1alpha1.Host) bool { return c.LocalBalancer(h) || c.HoldsVIP(h) }
 
-// BalancerPort is where the load balancer of a VRRP host listens, at the virtual IP: at the API's port, unless an API
-// server has that on the host.
+// BalancerPort returns the port on which a VRRP host's load balancer listens at the virtual IP. It is the API server
+// port, except on a control plane node, where the API server uses that port.
 func (c *Cluster) BalancerPort(h v1alpha1.Host) int {
 	if slices.Contains(h.Roles, v1alpha1.ControlPlane) {
 		return c.Endpoint.Keepalived.BalancerPort
@@ -63,7 +65,7 @@ func (c *Cluster) BalancerPort(h v1alpha1.Host) int {
 	return c.Cluster.APIServer.Port
 }
 
-// Loopback are the addresses that such a load balancer listens on: 127.0.0.1, and ::1 if the cluster has IPv6.
+// Loopback returns the addresses on which a local load balancer listens: 127.0.0.1, and ::1 if the cluster uses IPv6.
 func (c *Cluster) Loopback() []string {
 	list := []string{"127.0.0.1"}
 	for _, r := range slices.Concat(c.Network.PodRanges, c.Network.ServiceRanges) {
@@ -74,8 +76,8 @@ func (c *Cluster) Loopback() []string {
 	return list
 }
 
-// EndpointNames are those that the endpoint is known by, and that certificates are for: its name, and the address that
-// users connect to, if it has one.
+// EndpointNames returns the names that certificates for the endpoint must include: its name and, if it has one, its
+// address.
 func (c *Cluster) EndpointNames() []string {
 	if a := c.Endpoint.Address; a != "" && a != c.Endpoint.Name {
 		return []string{c.Endpoint.Name, a}
@@ -83,10 +85,12 @@ func (c *Cluster) EndpointNames() []string {
 	return []string{c.Endpoint.Name}
 }
 
-// EndpointAddresses are those that a host knows the endpoint's name by: its own API server on control planes (as
-// kubeadm has it: a kubelet must not talk to an API server older than itself, and in an upgrade its own is never
-// older), its load balancer on other nodes, or the address of the endpoint; none if that is a name itself, which name
-// servers know. Hosts without Node objects do not ask the API, and know none.
+// EndpointAddresses returns the addresses to which the endpoint's name resolves on a host:
+//   - On a control plane node, its own addresses, as with kubeadm. A kubelet must not use an API server older than
+//     itself, and during an upgrade its own never is.
+//   - On a node with a local load balancer, loopback.
+//   - On other nodes, the endpoint's address, or none if that is a DNS name.
+//   - On other hosts, none, because they do not use the API.
 func (c *Cluster) EndpointAddresses(h v1alpha1.Host) []string {
 	switch {
 	case slices.Contains(h.Roles, v1alpha1.ControlPlane):

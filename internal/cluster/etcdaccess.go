@@ -7,15 +7,15 @@ import (
 	"github.com/kubewright/kubewright/api/v1alpha1"
 )
 
-// EtcdAccess is how control planes come to an etcd of the user's, all of it in PEM form.
+// EtcdAccess holds the PEM credentials with which API servers connect to an external etcd.
 type EtcdAccess struct {
-	// CA are the certificates that those of its servers are of.
+	// CA holds the CA certificates that signed the etcd servers' certificates.
 	CA []byte
-	// Certificate is what API servers show to it, and Key is that one's; a secret.
+	// Certificate is the API servers' client certificate, and Key is its private key, which is secret.
 	Certificate, Key []byte
 }
 
-// readEtcdAccess reads the files of it, and sees that they fit together.
+// readEtcdAccess reads the credentials for an external etcd, and checks that the certificate matches the key.
 func readEtcdAccess(dir string, e v1alpha1.ExternalEtcd) (EtcdAccess, error) {
 	var a EtcdAccess
 	var err error
@@ -29,7 +29,7 @@ func readEtcdAccess(dir string, e v1alpha1.ExternalEtcd) (EtcdAccess, error) {
 		return EtcdAccess{}, fmt.Errorf("etcd.external.key: %w", err)
 	}
 	if _, err := tls.X509KeyPair(a.Certificate, a.Key); err != nil {
-		return EtcdAccess{}, fmt.Errorf("etcd.external: %s and %s are no pair: %w", e.Certificate, e.Key, err)
+		return EtcdAccess{}, fmt.Errorf("etcd.external: certificate %s and key %s are not a valid pair: %w", e.Certificate, e.Key, err)
 	}
 	return a, nil
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/kubewright/kubewright/internal/rotation"
 )
 
-// authorities are those of the cluster file, by name.
+// authorities returns the cluster file's CA settings by name.
 func (c *Cluster) authorities() map[rotation.Name]v1alpha1.Authority {
 	a := c.Certificates.Authorities
 	return map[rotation.Name]v1alpha1.Authority{
@@ -19,14 +19,14 @@ func (c *Cluster) authorities() map[rotation.Name]v1alpha1.Authority {
 	}
 }
 
-// WantedKeys is what the cluster file says of keys.
+// WantedKeys returns the desired state of all keys, according to the cluster file.
 func (c *Cluster) WantedKeys() rotation.Wanted {
 	accounts := c.Certificates.ServiceAccounts
 	w := rotation.Wanted{Algorithm: pki.Algorithm(c.Certificates.Algorithm), Keys: map[rotation.Name]rotation.WantedKey{
 		rotation.ServiceAccounts: {Generation: max(1, accounts.Generation), Distrust: accounts.Distrust},
 		rotation.Encryption:      {Generation: max(1, c.Encryption.Generation)},
 	}}
-	w.Validity, _ = time.ParseDuration(c.Certificates.AuthorityValidity) // the cluster file was checked
+	w.Validity, _ = time.ParseDuration(c.Certificates.AuthorityValidity) // already validated
 	if c.Encryption.Provider != "none" {
 		w.Provider, w.Resources = c.Encryption.Provider, c.Encryption.Resources
 	}
@@ -39,7 +39,7 @@ func (c *Cluster) WantedKeys() rotation.Wanted {
 	return w
 }
 
-// Encrypts says whether API servers have a configuration of encryption.
+// Encrypts reports whether API servers have an encryption configuration.
 func (c *Cluster) Encrypts() bool {
 	if c.encrypts != nil {
 		return *c.encrypts
@@ -47,14 +47,15 @@ func (c *Cluster) Encrypts() bool {
 	return c.Encryption.Provider != "none"
 }
 
-// WithEncryption is a copy of which that is so or not: it follows the cluster file only in stages.
+// WithEncryption returns a copy of the cluster in which Encrypts returns the given value. Encryption follows the
+// cluster file in stages, so it can differ for a while.
 func (c *Cluster) WithEncryption(encrypts bool) *Cluster {
 	with := *c
 	with.encrypts = &encrypts
 	return &with
 }
 
-// readOwnCAs reads the CAs that the user brings, and checks them.
+// readOwnCAs reads and validates the CAs that the user supplies.
 func (c *Cluster) readOwnCAs(dir string) (map[rotation.Name]pki.KeyPair, error) {
 	all, purpose := map[rotation.Name]pki.KeyPair{}, map[string]rotation.Name{}
 	for _, name := range rotation.Names() {
@@ -68,7 +69,7 @@ func (c *Cluster) readOwnCAs(dir string) (map[rotation.Name]pki.KeyPair, error) 
 		}
 		pin := pki.KeyID(pair.Certificate)
 		if other := purpose[pin]; other != "" {
-			return nil, fmt.Errorf("%s: %s is also %s: whoever has a certificate of one would be let in by both",
+			return nil, fmt.Errorf("%s: %s is also %s; use separate CAs, or a certificate issued for one purpose would be accepted for both",
 				name.Field(), a.Certificate, other.Title())
 		}
 		all[name], purpose[pin] = pair, name
@@ -82,10 +83,10 @@ func readOwnCA(dir string, a v1alpha1.Authority) (pair pki.KeyPair, err error) {
 	}
 	if a.Key != "" {
 		if pair.Key, err = readFile(dir, a.Key); err != nil {
-			return pair, fmt.Errorf("%w; leave key out if the cluster has this CA already", err)
+			return pair, fmt.Errorf("%w; omit key if the cluster already has this CA", err)
 		}
 	}
-	bom := []byte("\ufeff") // it would hide the first block
+	bom := []byte("\ufeff") // a byte order mark would hide the first PEM block
 	pair.Certificate, pair.Key = bytes.TrimPrefix(pair.Certificate, bom), bytes.TrimPrefix(pair.Key, bom)
 	if err := pki.CheckOwnCA(pair.Certificate, pair.Key); err != nil {
 		return pair, fmt.Errorf("%s: %w", a.Certificate, err)

@@ -10,7 +10,8 @@ import (
 	"github.com/kubewright/kubewright/api/v1alpha1"
 )
 
-// NodeAddress is the address that a host's node has: its first internal one. Before that is found out, there is none.
+// NodeAddress returns a host's node address, which is its first internal address. It returns "" if that is not known
+// yet.
 func NodeAddress(h v1alpha1.Host) string {
 	if len(h.InternalAddresses) == 0 {
 		return ""
@@ -18,33 +19,35 @@ func NodeAddress(h v1alpha1.Host) string {
 	return h.InternalAddresses[0]
 }
 
-// Nodes are the hosts that become nodes: workers, and control planes unless those are none, in the order of the file.
+// Nodes returns the hosts that register as nodes, in the order of the cluster file: workers, and control plane hosts
+// unless they are standalone.
 func (c *Cluster) Nodes() []v1alpha1.Host {
 	return slices.DeleteFunc(slices.Clone(c.Hosts), func(h v1alpha1.Host) bool { return !c.IsNode(h) })
 }
 
-// IsNode says whether a host becomes a node.
+// IsNode reports whether a host registers as a node.
 func (c *Cluster) IsNode(h v1alpha1.Host) bool {
 	return slices.Contains(h.Roles, v1alpha1.Worker) || slices.Contains(h.Roles, v1alpha1.ControlPlane) &&
 		!c.ControlPlane.Standalone
 }
 
-// HasKubelet says whether a host has a kubelet: a node has, and whatever else carries static Pods.
+// HasKubelet reports whether a host runs a kubelet, because it is a node or runs static Pods.
 func (c *Cluster) HasKubelet(h v1alpha1.Host) bool { return c.IsNode(h) || c.Carries(h) }
 
-// Carries says whether a host carries static Pods: those of a control plane, or a member of etcd.
+// RunsStaticPods reports whether a host runs control plane components or an etcd member.
 func (c *Cluster) Carries(h v1alpha1.Host) bool {
 	return slices.Contains(h.Roles, v1alpha1.ControlPlane) || c.HasAnyMember(h)
 }
 
-// Standalone says whether the kubelet of a host is standalone: it runs the static Pods there, and asks no API.
+// Standalone reports whether a host's kubelet is standalone: it runs static Pods and does not connect to the API.
 func (c *Cluster) Standalone(h v1alpha1.Host) bool { return c.Carries(h) && !c.IsNode(h) }
 
-// ControlPlaneRole is the label of nodes that are control planes, and the taint that keeps Pods off them that do not
-// tolerate it, as kubeadm has them (LabelNodeRoleControlPlane in its constants).
+// ControlPlaneRole is the key of the label and of the taint on control plane nodes. It is the same as kubeadm's
+// LabelNodeRoleControlPlane.
 const ControlPlaneRole = "node-role.kubernetes.io/control-plane"
 
-// TaintsOf are those of a host's node: what the cluster file gives it, and that of control planes which are no workers.
+// TaintsOf returns the taints of a host's node: those in the cluster file, plus the control plane taint if the host is
+// a control plane node without the worker role.
 func TaintsOf(h v1alpha1.Host) []v1alpha1.Taint {
 	list := slices.Clone(h.Taints)
 	own := v1alpha1.Taint{Key: ControlPlaneRole, Effect: v1alpha1.NoSchedule}
@@ -55,13 +58,14 @@ func TaintsOf(h v1alpha1.Host) []v1alpha1.Taint {
 	return list
 }
 
-// APIServer is the address and port of the API server of a control plane.
+// APIServer returns the address and port of the API server on a control plane host.
 func (c *Cluster) APIServer(h v1alpha1.Host) string {
 	return net.JoinHostPort(NodeAddress(h), strconv.Itoa(c.Cluster.APIServer.Port))
 }
 
-// APIServers are those of all control planes, in the order in which a host asks them: its own first, if it has one.
-// Other hosts begin at different ones, by their names, so that thousands do not all ask the first.
+// APIServers returns the addresses of all API servers, in the order in which a host tries them. A control plane host
+// starts with its own. Other hosts start at a position derived from their name, so that thousands of them do not all
+// use the first.
 func (c *Cluster) APIServers(host string) []string {
 	var list []string
 	own := false
@@ -76,21 +80,22 @@ func (c *Cluster) APIServers(host string) []string {
 		return list
 	}
 	hash := fnv.New32a()
-	_, _ = hash.Write([]byte(host)) // it never fails
+	_, _ = hash.Write([]byte(host)) // writing to a hash never fails
 	begin := int(hash.Sum32() % uint32(len(list)))
 	return slices.Concat(list[begin:], list[:begin])
 }
 
-// EndpointAddress is the name and port by which the cluster's own components reach the API: "api.prod.internal:6443".
+// EndpointAddress returns the name and port at which cluster components reach the API, such as
+// "api.prod.internal:6443".
 func (c *Cluster) EndpointAddress() string {
 	return net.JoinHostPort(c.Endpoint.Name, strconv.Itoa(c.Cluster.APIServer.Port))
 }
 
-// EndpointURL is the same as kubeconfigs have it.
+// EndpointURL returns EndpointAddress as the URL used in kubeconfigs.
 func (c *Cluster) EndpointURL() string { return "https://" + c.EndpointAddress() }
 
-// ServiceAddress is the nth address of each Service CIDR, counted from its first one: the 1st is the API's own,
-// the 10th that of names (as kubeadm has them). The cluster file was checked to have such addresses.
+// ServiceAddress returns the address at offset n in each Service CIDR. As with kubeadm, offset 1 is the kubernetes
+// Service and offset 10 is the cluster DNS. Validation of the cluster file guarantees that these addresses exist.
 func (c *Cluster) ServiceAddress(n int) []netip.Addr {
 	var list []netip.Addr
 	for _, r := range c.Network.ServiceRanges {
@@ -107,7 +112,8 @@ func (c *Cluster) ServiceAddress(n int) []netip.Addr {
 	return list
 }
 
-// ClusterDNS are the addresses that Pods ask for names, after the DNS cache of their node if there is one.
+// ClusterDNS returns the addresses of the cluster DNS. Pods query them directly, or through their node's DNS cache if
+// there is one.
 func (c *Cluster) ClusterDNS() []string {
 	if len(c.Kubelet.ClusterDNS) > 0 {
 		return c.Kubelet.ClusterDNS

@@ -13,26 +13,27 @@ import (
 	"github.com/kubewright/kubewright/api/v1alpha1"
 )
 
-// RegistryCA is where hosts have the CA of the cluster's own registry: it is that of the API.
+// RegistryCA is the path on hosts of the CA for the cluster's own registry, which is the Kubernetes CA.
 const RegistryCA = "/etc/kubernetes/pki/ca.crt"
 
-// IsRegistry says whether a host serves the cluster's own registry.
+// IsRegistry reports whether a host serves the cluster's own registry.
 func IsRegistry(h v1alpha1.Host) bool { return slices.Contains(h.Roles, v1alpha1.RegistryRole) }
 
-// RunsContainers says whether a host needs a container runtime: load balancers and registries are services of systemd.
+// RunsContainers reports whether a host needs a container runtime. Load balancers and registries do not, because they
+// are systemd services.
 func RunsContainers(h v1alpha1.Host) bool {
 	return slices.ContainsFunc(h.Roles, func(r v1alpha1.Role) bool {
 		return r != v1alpha1.LoadBalancer && r != v1alpha1.RegistryRole
 	})
 }
 
-// RegistryAt is the address and port of the registry of a host.
+// RegistryAt returns the address and port of the registry on a host.
 func (c *Cluster) RegistryAt(h v1alpha1.Host) string {
 	return net.JoinHostPort(cmp.Or(NodeAddress(h), h.Address), strconv.Itoa(c.Registry.Port))
 }
 
-// TLSServerName is the name that a client verifies at a URL of the API, if a registry's certificate is for its host,
-// too. Otherwise it is empty.
+// TLSServerName returns the name that a client must verify when it connects to an API URL whose host also appears in a
+// registry's certificate. For other URLs it returns "".
 func (c *Cluster) TLSServerName(server string) string {
 	u, err := url.Parse(server)
 	if err != nil {
@@ -46,7 +47,8 @@ func (c *Cluster) TLSServerName(server string) string {
 	return ""
 }
 
-// loadOwnRegistry reads its passwords, and enters it among the registries that runtimes are told of.
+// loadOwnRegistry reads the passwords of the cluster's own registry, and adds it to the registries that container
+// runtimes are configured with.
 func (c *Cluster) loadOwnRegistry(ctx context.Context, dir string) (wrong error) {
 	if !c.HasRegistry() {
 		return nil

@@ -9,8 +9,8 @@ import (
 	"github.com/kubewright/kubewright/api/v1alpha1"
 )
 
-// readPackageKeys reads the keys of package repositories, by package manager. They are sent to hosts as they are, so a
-// private key is refused.
+// readPackageKeys reads the signing keys of package repositories, by package manager. It rejects private keys, because
+// the files are sent to hosts unchanged.
 func readPackageKeys(dir string, managers v1alpha1.PackageManagers) (map[string]string, error) {
 	keys, all := map[string]string{}, managers.ByName()
 	for _, name := range slices.Sorted(maps.Keys(all)) {
@@ -22,7 +22,7 @@ func readPackageKeys(dir string, managers v1alpha1.PackageManagers) (map[string]
 		keys[name] = string(content)
 		if err == nil && (!strings.Contains(keys[name], "-----BEGIN PGP PUBLIC KEY BLOCK-----") ||
 			strings.Contains(keys[name], "PRIVATE KEY")) {
-			err = fmt.Errorf("%s is not an armored public key alone; \"gpg --export --armor\" writes one", file)
+			err = fmt.Errorf("%s must contain an armored public key and no private key; create it with \"gpg --export --armor\"", file)
 		}
 		if err != nil {
 			return nil, fmt.Errorf("hostPreparation.packageManagers.%s.key: %w", name, err)

@@ -4,21 +4,22 @@ import (
 	"strings"
 )
 
-// runtimeSlice has the kubelet and the container runtime. It is beside system.slice, or they would count for both.
+// runtimeSlice holds the kubelet and the container runtime. It is a sibling of system.slice, because as a child its
+// usage would count against both reservations.
 const runtimeSlice = "runtime.slice"
 
-// Reservation is one that kubelets enforce on a slice of systemd.
+// Reservation is a resource reservation that kubelets enforce on a systemd slice.
 type Reservation struct {
-	// For is "kube" or "system", as the kubelet's fields begin.
+	// For is "kube" or "system", the prefix of the kubelet's configuration fields.
 	For string
-	// Entry is how enforceNodeAllocatable names it: "kube-reserved-compressible".
+	// Entry is the entry in enforceNodeAllocatable, such as "kube-reserved-compressible".
 	Entry string
 	Slice string
-	// Amounts are by resource.
+	// Amounts holds the reserved quantity of each resource.
 	Amounts map[string]string
 }
 
-// EnforcedReservations are those that kubelet.enforceNodeAllocatable names.
+// EnforcedReservations returns the reservations listed in kubelet.enforceNodeAllocatable.
 func (c *Cluster) EnforcedReservations() []Reservation {
 	var list []Reservation
 	for _, entry := range c.Kubelet.EnforceNodeAllocatable {
@@ -32,8 +33,9 @@ func (c *Cluster) EnforcedReservations() []Reservation {
 	return list
 }
 
-// RuntimeSliceDirective is what puts the unit of the kubelet or of the container runtime into their slice;
-// empty if no reservation is enforced. They move for system-reserved alone, too: its limits are not meant for them.
+// RuntimeSliceDirective returns the unit directives that move the kubelet or the container runtime into runtimeSlice,
+// or "" if no reservation is enforced. They move even if only system-reserved is enforced, because its limits are not
+// meant for them.
 func (c *Cluster) RuntimeSliceDirective() string {
 	if len(c.EnforcedReservations()) == 0 {
 		return ""

@@ -2,7 +2,8 @@ package cluster
 
 import "time"
 
-// CertificateValidity is for how long certificates are valid. The cluster file was checked to say it.
+// CertificateValidity returns the lifetime of new certificates. Validation of the cluster file guarantees that it is
+// set.
 func (c *Cluster) CertificateValidity() time.Duration {
 	d, _ := time.ParseDuration(c.Certificates.Validity)
 	return d

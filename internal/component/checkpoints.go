@@ -6,30 +6,31 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/checkpoint"
 )
 
-// Managers are the settings of the CPU manager and the memory manager that kubelets are to have.
+// Managers returns the desired settings of the kubelet's CPU manager and memory manager.
 func (c Context) Managers() facts.Managers {
 	k := c.Cluster.Kubelet
 	return checkpoint.ManagersOf(map[string]any{"kubeReserved": k.KubeReserved, "systemReserved": k.SystemReserved},
 		k.Config)
 }
 
-// StaleCheckpoints says whether the kubelet of a host has checkpoints that it would not start with under them.
+// StaleCheckpoints reports whether a host's kubelet has checkpoints that would keep it from starting with the desired
+// settings.
 func (c Context) StaleCheckpoints(h v1alpha1.Host) bool {
 	is := c.Hosts[h.Name].Kubernetes.Checkpoints
 	return is != facts.Checkpoints{} && len(checkpoint.Stale(is, c.Managers())) > 0
 }
 
-// DropsCheckpointsLast says whether a node loses them when all else is settled, and it is drained. A kubelet that is
-// down loses them first instead: it could end no Pod, and they may be why it is down. So does a node that is still
-// drained for another runtime, which all other drains wait for.
+// DropsCheckpointsLast reports whether a node's stale checkpoints are deleted last, after all other changes and a
+// drain. They are deleted first instead if the kubelet is down, because it could not evict Pods and the checkpoints may
+// be the cause. The same applies to a node that is still drained for a runtime change, which all other drains wait for.
 func (c Context) DropsCheckpointsLast(h v1alpha1.Host) bool {
 	k := c.Hosts[h.Name].Kubernetes
 	return k.Joined && c.Cluster.IsNode(h) && c.steady(h) && !k.Checkpoints.Down && c.StaleCheckpoints(h) &&
 		!c.RuntimeUnproven(h)
 }
 
-// CheckpointsUnproven says whether the kubelet of a node lost a checkpoint and has not got far enough to write the next
-// one. Most likely it refuses its new settings, and so would the next kubelet.
+// CheckpointsUnproven reports whether a node's kubelet is down and has not written a new checkpoint since its old one
+// was deleted. It probably rejects its new settings, and the next kubelet would too.
 func (c Context) CheckpointsUnproven(h v1alpha1.Host) bool {
 	k := c.Hosts[h.Name].Kubernetes
 	return k.Joined && k.Checkpoints.Down && (k.Checkpoints.CPU.Policy == "" || k.Checkpoints.Memory.Policy == "") &&

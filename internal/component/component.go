@@ -1,5 +1,5 @@
-// Package component is what all components of a cluster have in common: what they make steps of, and the goals by which
-// these wait for each other. It knows no component.
+// Package component defines what all cluster components share: the input from which they build their steps, and the
+// goals through which steps wait for each other. It does not import any component.
 package component
 
 import (
@@ -17,67 +17,69 @@ import (
 	"github.com/kubewright/kubewright/internal/rotation"
 )
 
-// Context is what components make steps of: what shall be and what is.
+// Context is the input from which components build their steps: the desired and the observed state.
 type Context struct {
-	// Cluster is what shall be. Its hosts have their InternalAddresses, also where the cluster file leaves them to be
-	// found out.
+	// Cluster is the desired state. Its hosts have InternalAddresses, even where the cluster file leaves them to be
+	// detected.
 	Cluster *cluster.Cluster
-	// Hosts are those of the cluster file that answered, by name.
+	// Hosts holds the facts of the reachable hosts in the cluster file, by name.
 	Hosts map[string]facts.Host
-	// Leaving are the hosts that left the cluster file, in the order in which they leave the cluster.
+	// Leaving lists the hosts that were removed from the cluster file, in the order in which they leave the cluster.
 	Leaving []facts.Leaver
-	// All are the components of the cluster, for those that serve the others with packages, open ports and images.
+	// All lists all components. It is used by those that install packages, open ports and import images for the others.
 	All List
-	// Bundle is the node software.
+	// Bundle holds the software to install on nodes.
 	Bundle *bundle.Bundle
-	// Ahead is where the binaries of control planes come from while they go ahead in an upgrade to another minor
-	// version: they behave as those of Bundle meanwhile. It is nil otherwise.
+	// Ahead is the bundle of the control plane binaries during the stage of a minor upgrade in which they run ahead of
+	// the other components and emulate the version of Bundle. It is nil otherwise.
 	Ahead *bundle.Bundle
-	// Leaves is what the cluster leaves now for a newer minor version: nothing but a backup leads back. It is nil
-	// otherwise.
+	// Leaves is the bundle that the cluster is being upgraded from, during the stage of a minor upgrade that only a
+	// restore from backup can undo. It is nil otherwise.
 	Leaves *bundle.Bundle
-	// Begin is what the first step on a host waits for; may be nil.
+	// Begin returns the conditions for the first step on a host. It may be nil.
 	Begin func(host string) []plan.Condition
-	// Running says that some host remembers the cluster to have been bootstrapped.
+	// Running reports whether any host has a record that the cluster was bootstrapped.
 	Running bool
-	// Executor is the control plane from which the Kubernetes API is asked for the cluster, and API is how it reaches
-	// that.
+	// Executor is the control plane host that makes cluster-wide requests to the Kubernetes API, and API describes how
+	// it connects.
 	Executor string
 	API      kubeapi.API
-	// Certificates are those of CAs by name, in PEM form; with others if one is being replaced. One that is not known
-	// is left alone.
+	// Certificates holds the PEM certificates of each CA by name, with more than one during a rotation. A CA that is
+	// missing here is left unchanged.
 	Certificates map[string]string
-	// Shared are digests of files that control planes share, by path.
+	// Shared holds the digests of the files that control plane nodes share, by path.
 	Shared map[string]string
-	// Keys is the stage of each key, and Moves are what follows once all hosts are in it. Urgent says that a
-	// distrusted key is to go: neither a few broken workers nor the rewriting of objects hold that up.
+	// Keys holds the rotation stage of each key, and Moves lists the transitions to make once all hosts have reached
+	// it. Urgent is true while a distrusted key is being retired; neither a few broken workers nor the rewriting of
+	// objects may then delay the rotation.
 	Keys   rotation.State
 	Moves  []rotation.Move
 	Urgent bool
-	// Restore is a restore from a backup that is in progress; nil if there is none.
+	// Restore describes the restore from backup that is in progress, or is nil.
 	Restore *Restore
-	// Restored is one whose API servers are back, while the rest follows; nil otherwise.
+	// Restored is set once a restore has brought the API servers back, while the remaining components follow. It is nil
+	// otherwise.
 	Restored *Restored
 }
 
-// Restored is a restore whose API servers are back.
+// Restored describes a restore whose API servers are running again.
 type Restored struct {
 	ID string
-	// What happened between the time of the Backup and At is forgotten.
+	// Changes made between Backup, the time of the backup, and At, the time of the restore, are lost.
 	Backup, At time.Time
 }
 
-// Restore is a restore that is in progress.
+// Restore describes a restore that is in progress.
 type Restore struct {
-	// ID names it.
+	// ID identifies the restore.
 	ID string
-	// Bump is by how much etcd's revision is raised.
+	// Bump is the amount by which etcd's revision is raised.
 	Bump int64
-	// Backup is what it is made of.
+	// Backup is the backup being restored.
 	Backup etcdmember.BackupFetched
 }
 
-// First is what the first step on a host waits for.
+// First returns the conditions that the first step on a host must wait for.
 func (c Context) First(host string) []plan.Condition {
 	if c.Begin == nil {
 		return nil
@@ -85,10 +87,10 @@ func (c Context) First(host string) []plan.Condition {
 	return c.Begin(host)
 }
 
-// With are the hosts with a role that answered.
+// With returns the reachable hosts that have a role.
 func (c Context) With(role v1alpha1.Role) []v1alpha1.Host { return c.Answered(c.Cluster.With(role)) }
 
-// Answered are those of some hosts that did.
+// Reachable returns the reachable hosts among the given ones.
 func (c Context) Answered(hosts []v1alpha1.Host) []v1alpha1.Host {
 	return slices.DeleteFunc(slices.Clone(hosts), func(h v1alpha1.Host) bool {
 		_, answered := c.Hosts[h.Name]
@@ -96,7 +98,7 @@ func (c Context) Answered(hosts []v1alpha1.Host) []v1alpha1.Host {
 	})
 }
 
-// Every are the facts of all hosts that answered, those that left the cluster file included.
+// AllFacts returns the facts of all reachable hosts, including those removed from the cluster file.
 func (c Context) Every() map[string]facts.Host {
 	every := map[string]facts.Host{}
 	for name, f := range c.Hosts {
@@ -110,29 +112,33 @@ func (c Context) Every() map[string]facts.Host {
 	return every
 }
 
-// Serves says whether a host is to run an API server by now.
+// HasAPIServer reports whether a host currently has an API server manifest.
 func Serves(f facts.Host) bool {
 	_, there := f.Kubernetes.Manifests["kube-apiserver.yaml"]
 	return there
 }
 
-// ManagesPods says whether the kubelet of a control plane is healthy, and its API server, too: it stops and starts
-// static Pods as their manifests say. It is restarted last then, since after a restart it does that no more until an
-// API server lets it in, at the address and by the certificate that it is to have. A newer kubelet must not come before
-// its API server either. One that becomes of another minor version comes last whatever its static Pods do: they may be
-// restarting, after an interrupted upgrade. So does one whose runtime changes last, or that loses checkpoints last.
+// ManagesPods reports whether a host's kubelet is restarted last, so that it first applies the changes to its static
+// Pods. That is the case on a control plane node whose kubelet and API server are healthy: after a restart, a kubelet
+// does not manage static Pods until an API server accepts it at the new address and with the new certificate, and a
+// newer kubelet must not start before its API server.
+//
+// A healthy kubelet that moves to a newer minor version comes last whatever the state of its static Pods, which may be
+// restarting after an interrupted upgrade. The same applies if its runtime is changed last, or its checkpoints are
+// deleted last.
 func (c Context) ManagesPods(h v1alpha1.Host) bool {
 	k := c.Hosts[h.Name].Kubernetes
 	return k.Kubelet && (c.olderKubelet(h) && len(k.Manifests) > 0 || c.ChangesRuntimeLast(h) ||
 		k.API && slices.Contains(h.Roles, v1alpha1.ControlPlane) || len(k.Manifests) > 0 && c.DropsCheckpointsLast(h))
 }
 
-// ControlPlanePods are the static Pods of a control plane; etcd stays until it has left its cluster.
+// ControlPlanePods returns the names of the control plane's static Pods. It excludes etcd, which must keep running
+// until its member is removed.
 func ControlPlanePods() []string {
 	return []string{"kube-apiserver", "kube-controller-manager", "kube-scheduler"}
 }
 
-// StopsAPIServer says whether a host that answers has a control plane that is to stop.
+// StopsAPIServer reports whether a reachable host runs control plane components that are to be stopped.
 func (c Context) StopsAPIServer(host string) bool {
 	if i := slices.IndexFunc(c.Leaving, func(l facts.Leaver) bool { return l.Name == host }); i >= 0 {
 		return c.Leaving[i].Host != nil && IsControlPlane(*c.Leaving[i].Host)
@@ -142,13 +148,14 @@ func (c Context) StopsAPIServer(host string) bool {
 	return answered && h != nil && !slices.Contains(h.Roles, v1alpha1.ControlPlane) && IsControlPlane(f)
 }
 
-// IsControlPlane says whether a host has a control plane, or one that is stopping: whatever has the key of the CA is
-// one, as long as it has static Pods. Others may carry a member of etcd.
+// IsControlPlane reports whether a host runs control plane components, or is in the middle of stopping them. Any host
+// with static Pods and the Kubernetes CA's key counts. Static Pods alone are not enough, because other hosts may run
+// etcd.
 func IsControlPlane(f facts.Host) bool {
 	k := f.Kubernetes
 	return slices.ContainsFunc(ControlPlanePods(), func(name string) bool { return k.Manifests[name+".yaml"] != "" }) ||
 		len(k.Manifests) > 0 && k.CAs[pki.Kubernetes].Key
 }
 
-// SeparatesEvents says whether the API server of a host stores events in an etcd of their own.
+// SeparatesEvents reports whether a host's API server stores events in a separate etcd cluster.
 func SeparatesEvents(f facts.Host) bool { return f.Kubernetes.Settings[facts.EtcdOverrides] != "" }

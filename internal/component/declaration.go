@@ -11,42 +11,46 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
 )
 
-// Component is a part of a cluster, with all that others have to know of it. What it has no use for is nil.
+// Component declares one part of a cluster, with everything that other parts need to know about it. Fields that do not
+// apply are nil.
 type Component struct {
-	// Steps are its steps, and what blocks them. Every component has them.
+	// Steps returns the component's steps, and findings that may block them. It is required.
 	Steps func(Context) ([]plan.Step, []plan.Finding)
-	// PreparesHosts says that its steps need neither the keys of the cluster nor a reachable control plane.
+	// PreparesHosts marks a component whose steps need neither the cluster's keys nor a reachable control plane.
 	PreparesHosts bool
 	// Withholds returns the goals that a host would help to provide, and that must not hold without it while it is
 	// unreachable. Other goals hold once the reachable hosts provide them.
 	Withholds func(Context, v1alpha1.Host) []plan.Goal
-	// Ports are those that it has on a host, for firewall rules and "kubewright check". There may be no bundle.
+	// Ports returns the component's ports on a host, for firewall rules and "kubewright check". Context.Bundle may be
+	// nil.
 	Ports func(Context, v1alpha1.Host) []Port
-	// Packages are those that it needs of a host's distribution, by Debian's names, with a bundle that has no host
-	// images. With others they are never installed, and stay where they came before.
+	// Packages returns the distribution packages that the component needs on a host, by their Debian names, if the
+	// bundle has no host images. With host images they are never installed, but remain on hosts that already have them.
 	Packages func(Context, v1alpha1.Host) []string
-	// Replaces are packages that may have to be removed, by the one of its own that takes their place.
+	// Replaces maps each of the component's packages to conflicting packages that may have to be removed.
 	Replaces map[string][]string
-	// Images are those of the bundle that it needs on a host, by the last part of their names.
+	// Images returns the bundle's images that the component needs on a host, by the last element of their names.
 	Images func(Context, v1alpha1.Host) []string
-	// Links, Tables and Chains are the network interfaces, nftables tables and prefixes of iptables chains that it may
-	// leave on a host, with any settings: a reset removes them, and the cluster file may have changed before.
+	// Links, Tables and Chains list the network interfaces, nftables tables and iptables chain prefixes that the
+	// component can create under any configuration. A reset removes them all, because the cluster file may have changed
+	// since they were created.
 	Links, Tables, Chains []string
 
-	// The rest is what "kubewright status" asks, which has no bundle.
+	// The remaining fields serve "kubewright status", which has no bundle.
 
-	// Probes prove it healthy on a host, the most basic first: the first that fails is a finding.
+	// Probes returns the component's health checks for a host, most basic first. The first failure is reported as a
+	// finding.
 	Probes func(*cluster.Cluster, v1alpha1.Host) []resource.Probe
-	// Reports are what a host tells of it in detail.
+	// Reports returns the detailed reports to collect from a host.
 	Reports func(*cluster.Cluster, v1alpha1.Host) []resource.Report
-	// Rollouts are its workloads in the cluster.
+	// Rollouts returns the component's workloads in the cluster.
 	Rollouts func(*cluster.Cluster, kubeapi.API) []kubeapi.Rollout
 }
 
-// List is the components of a cluster.
+// List holds the components of a cluster.
 type List []Component
 
-// collect is what all components declare of a host in one of their fields.
+// collect concatenates the values that all components declare for a host in one field.
 func collect[T any](c Context, h v1alpha1.Host, field func(Component) func(Context, v1alpha1.Host) []T) (all []T) {
 	for _, one := range c.All {
 		if declared := field(one); declared != nil {
@@ -56,7 +60,7 @@ func collect[T any](c Context, h v1alpha1.Host, field func(Component) func(Conte
 	return all
 }
 
-// Ports are those of all components on a host, by number.
+// Ports returns the ports of all components on a host, sorted by number.
 func (c Context) Ports(h v1alpha1.Host) []Port {
 	ports := collect(c, h, func(one Component) func(Context, v1alpha1.Host) []Port { return one.Ports })
 	slices.SortStableFunc(ports, func(a, b Port) int { return a.Number - b.Number })
@@ -68,17 +72,17 @@ func (c Context) Withheld(h v1alpha1.Host) []plan.Goal {
 	return collect(c, h, func(one Component) func(Context, v1alpha1.Host) []plan.Goal { return one.Withholds })
 }
 
-// Packages are those of all components on a host.
+// Packages returns the packages that all components need on a host.
 func (c Context) Packages(h v1alpha1.Host) []string {
 	return collect(c, h, func(one Component) func(Context, v1alpha1.Host) []string { return one.Packages })
 }
 
-// Images are those of all components on a host.
+// Images returns the images that all components need on a host.
 func (c Context) Images(h v1alpha1.Host) []string {
 	return collect(c, h, func(one Component) func(Context, v1alpha1.Host) []string { return one.Images })
 }
 
-// On declares images or packages for some hosts.
+// On returns a value for Component.Images or Component.Packages that declares names on the hosts that match.
 func On(hosts func(*cluster.Cluster, v1alpha1.Host) bool, names ...string) func(Context, v1alpha1.Host) []string {
 	return func(c Context, h v1alpha1.Host) []string {
 		if !hosts(c.Cluster, h) {
@@ -88,13 +92,13 @@ func On(hosts func(*cluster.Cluster, v1alpha1.Host) bool, names ...string) func(
 	}
 }
 
-// OnNodes declares them for all nodes. A Pod that may run anywhere needs its image everywhere, or it would wait for a
-// registry when a host fails.
+// OnNodes is like On for all nodes. A Pod that can run on any node needs its image on every node, or it would depend on
+// a registry when a host fails.
 func OnNodes(names ...string) func(Context, v1alpha1.Host) []string {
 	return On((*cluster.Cluster).IsNode, names...)
 }
 
-// Health is what all components ask of a host.
+// Health returns the reports and probes of all components for a host.
 func (l List) Health(c *cluster.Cluster, h v1alpha1.Host) (reports []resource.Report, probes []resource.Probe) {
 	for _, one := range l {
 		if one.Reports != nil {
@@ -107,7 +111,7 @@ func (l List) Health(c *cluster.Cluster, h v1alpha1.Host) (reports []resource.Re
 	return reports, probes
 }
 
-// Rollouts are those of all components: first the add-ons that users know, then Kubewright's own workloads.
+// Rollouts returns the workloads of all components: first the add-ons that users know, then Kubewright's own.
 func (l List) Rollouts(c *cluster.Cluster, api kubeapi.API) []kubeapi.Rollout {
 	var addons, own []kubeapi.Rollout
 	for _, one := range l {
@@ -125,7 +129,7 @@ func (l List) Rollouts(c *cluster.Cluster, api kubeapi.API) []kubeapi.Rollout {
 	return append(addons, own...)
 }
 
-// AsProbes are rollouts as a step ensures them.
+// AsProbes converts rollouts to probes, for use in plan.Step.Ensures.
 func AsProbes(rollouts []kubeapi.Rollout) (probes []resource.Probe) {
 	for _, r := range rollouts {
 		probes = append(probes, r)

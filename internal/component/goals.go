@@ -5,14 +5,14 @@ import (
 	"github.com/kubewright/kubewright/internal/plan"
 )
 
-// These are all goals, each with the component that provides it.
+// This file defines all goals. The comment on each names the component that provides it.
 
-// onHost is a goal that each host has.
+// onHost returns a constructor for a per-host goal.
 func onHost(name string) func(host string) plan.Goal {
 	return func(host string) plan.Goal { return plan.Goal{Name: name, Host: host} }
 }
 
-// Goals of a host.
+// Per-host goals.
 var (
 	Prepared      = onHost("host preparation")        // hostprep
 	Binaries      = onHost("Kubernetes binaries")     // kubelet
@@ -20,83 +20,86 @@ var (
 	CAs           = onHost("CA certificates")         // authority
 	APIPath       = onHost("path to the API")         // loadbalancer, on nodes that have not joined
 	APIPort       = onHost("free port of the API")    // loadbalancer, on VRRP hosts
-	StaticPods    = onHost("kubelet for static Pods") // kubelet, unless it runs them already
-	Drained       = onHost("drained node")            // node, where Context.Drains
+	StaticPods    = onHost("kubelet for static Pods") // kubelet, unless it already runs the static Pods
+	Drained       = onHost("drained node")            // node, if Context.Drains is true
 	Kubelet       = onHost("kubelet")                 // kubelet
-	PodsRestarted = onHost("restarted static Pods")   // kubelet of another minor version; runtime that changes
+	PodsRestarted = onHost("restarted static Pods")   // kubelet, in a minor upgrade; runtime, in a runtime change
 	APIServer     = onHost("API server")              // controlplane
 	APIServerGone = onHost("API server stopped")      // leave
 
-	RuntimeChanged  = onHost("new container runtime")    // runtime, where it changes
-	DNSCacheAddress = onHost("address of the DNS cache") // nodelocaldns, until the kubelet hands it out
+	RuntimeChanged  = onHost("new container runtime")    // runtime, in a runtime change
+	DNSCacheAddress = onHost("address of the DNS cache") // nodelocaldns, until the kubelet gives it to Pods
 )
 
-// Goals of the cluster.
+// Cluster-wide goals.
 var (
 	KeysPlaced = plan.Goal{Name: "CA keys on all control planes"}          // authority
 	KeysKept   = plan.Goal{Name: "CA keys on a control plane", AtLeast: 1} // authority
-	// authority, unless the record is to go to its next stage
+	// authority, unless the key record is about to advance to its next stage
 	KeysRecorded = plan.Goal{Name: "key record on all control planes"}
-	// all that read keys (Context.KeysInUse)
+	// every component that reads keys (see Context.KeysInUse)
 	KeysInUse     = plan.Goal{Name: "keys of this stage in use"}
 	KeysOnWorkers = plan.Goal{Name: "keys of this stage on workers", Mostly: true}
-	// etcd, while the main one has the alarm NOSPACE
+	// etcd, while the main cluster has a NOSPACE alarm
 	Writable = plan.Goal{Name: "etcd takes writes"}
-	// backups, before an upgrade that only one undoes
+	// backups, before an upgrade that only a restore can undo
 	Saved    = plan.Goal{Name: "a tested backup"}
 	VIPHeld  = plan.Goal{Name: "a holder of the virtual IP", AtLeast: 1} // loadbalancer, on VRRP hosts
 	Balanced = plan.Goal{Name: "load balancers know the control planes"} // loadbalancer
 	APIReady = plan.Goal{Name: "an API server", AtLeast: 1}              // controlplane
-	// controlplane, where there was none
+	// controlplane, on hosts that had no API server
 	NewAPIServers = plan.Goal{Name: "new API servers"}
 	Upgraded      = plan.Goal{Name: "API servers of the new version"} // controlplane, in an upgrade
 	// withheld by unreachable control planes; a kubelet of a newer minor version needs it
 	APIVersionsKnown = plan.Goal{Name: "versions of all API servers are known"}
-	// runtime, of hosts that are nodes by now; rollouts leave out as many
+	// runtime, on hosts that are already nodes; rollouts tolerate the same share of failures
 	NodeImages = plan.Goal{Name: "images on the nodes", Mostly: true}
-	// controlplane, where they ask members on other hosts
+	// controlplane, if API servers use etcd members on other hosts
 	Repointed = plan.Goal{Name: "API servers use the new etcd members"}
-	// controlplane, where there was one
+	// controlplane, on hosts that already had an API server
 	RepointedEvents = plan.Goal{Name: "API servers use the new etcd members for events"}
 	Access          = plan.Goal{Name: "roles of the cluster"} // clusterobjects
 	CanJoin         = plan.Goal{Name: "kubelets can join"}    // clusterobjects
-	// node, of those that become nodes
+	// node, for control plane hosts that are about to register as nodes
 	PlanesAreNodes = plan.Goal{Name: "nodes of the control planes"}
-	// runtime, on nodes whose change of it an earlier apply did not finish
+	// runtime, on nodes where an earlier apply left a runtime change unfinished
 	RuntimesProven = plan.Goal{Name: "Pods under new container runtimes"}
-	// kubelet, on hosts that lose a checkpoint without a drain, or lost one and whose kubelet did not come up
+	// kubelet, on hosts whose checkpoint is deleted without a drain, or whose kubelet did not start after such a
+	// deletion
 	CheckpointsProven = plan.Goal{Name: "kubelets with new checkpoints"}
-	// kubeproxy, network, dns: what has to follow Pods that move
+	// kubeproxy, network and dns: the components that must keep up when Pods move
 	Networked = plan.Goal{Name: "kube-proxy, Pod network and DNS"}
 )
 
-// Quorum is provided by each member of an etcd cluster.
+// Quorum returns the goal that a majority of an etcd cluster is healthy. Every member provides it.
 func Quorum(e cluster.EtcdCluster) plan.Goal {
 	return plan.Goal{Name: "quorum of " + e.Name, AtLeast: len(e.Hosts)/2 + 1}
 }
 
-// AnyMember is, too: that one of them answers.
+// AnyMember returns the goal that at least one member of an etcd cluster answers. Every member provides it.
 func AnyMember(e cluster.EtcdCluster) plan.Goal {
 	return plan.Goal{Name: "a member of " + e.Name, AtLeast: 1}
 }
 
-// Member is that the member of a host is healthy; of an external etcd, that its host has what it is asked with.
+// Member returns the goal that a host's etcd member is healthy. For an external etcd, it means that the host has the
+// client credentials.
 func Member(e cluster.EtcdCluster, host string) plan.Goal {
 	return plan.Goal{Name: e.Name + " member", Host: host}
 }
 
-// MemberListed is that its cluster knows the member, at the address that it is to have. Only members that are added or
-// moved provide it.
+// MemberListed returns the goal that a host's member is in etcd's member list with the desired peer URL. Only members
+// that are added or get a new peer URL provide it.
 func MemberListed(e cluster.EtcdCluster, host string) plan.Goal {
 	return plan.Goal{Name: "etcd lists the " + e.Name + " member", Host: host}
 }
 
-// MemberVotes is that it votes. Only etcd members that are added, and do not yet, provide it.
+// MemberVotes returns the goal that a host's member is a voter. Only new members that have not been promoted yet
+// provide it.
 func MemberVotes(e cluster.EtcdCluster, host string) plan.Goal {
 	return plan.Goal{Name: e.Name + " member votes", Host: host}
 }
 
-// MemberRemoved is that it was removed from its cluster.
+// MemberRemoved returns the goal that a host's member has been removed from its etcd cluster.
 func MemberRemoved(e cluster.EtcdCluster, host string) plan.Goal {
 	return plan.Goal{Name: e.Name + " member removed", Host: host}
 }

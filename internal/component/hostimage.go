@@ -8,16 +8,17 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/files"
 )
 
-// Tools is the host image with programs that others call by name, and that a host may lack: nft, iptables.
+// Tools is the host image with binaries that other programs call by name and that a host may lack, such as nft and
+// iptables.
 const Tools = "tools"
 
-// HostImage is an image of the bundle that hosts run without a container runtime. Older bundles have none, and bring
-// the same programs as packages for Debian 12.
+// HostImage returns the named host image, which is an image in the bundle that hosts run without a container runtime.
+// Older bundles have none, and provide the same binaries as Debian 12 packages.
 func (c Context) HostImage(name string) (image files.HostImage, found bool) {
 	return c.Unpacked(bundle.HostImagePrefix+name, name)
 }
 
-// Unpacked is any image of the bundle as a host image of some name.
+// Unpacked returns the bundle's image inBundle as a host image with the given name.
 func (c Context) Unpacked(inBundle, name string) (image files.HostImage, found bool) {
 	if c.Bundle == nil {
 		return image, false
@@ -33,13 +34,14 @@ func (c Context) Unpacked(inBundle, name string) (image files.HostImage, found b
 	return image, true
 }
 
-// HasHostImages says whether the bundle has them.
+// HasHostImages reports whether the bundle has host images.
 func (c Context) HasHostImages() bool {
 	_, found := c.HostImage(Tools)
 	return found
 }
 
-// ToolsInPath is the line of a unit by which its program finds the tools, after the host's own.
+// ToolsInPath returns the unit directive that adds the Tools binaries to PATH, after the host's own. It returns "" if
+// the bundle has no host images.
 func (c Context) ToolsInPath() string {
 	if !c.HasHostImages() {
 		return ""
@@ -47,7 +49,8 @@ func (c Context) ToolsInPath() string {
 	return "Environment=PATH=" + facts.SystemPath + ":" + facts.ToolsDir + "\n"
 }
 
-// Nft is the path of nft on a host. Its own comes first: an older one may fail on rules that a newer one wrote.
+// Nft returns the path of nft on a host. It prefers the host's own binary, because an older nft may fail on rules that
+// a newer one wrote.
 func (c Context) Nft(host string) string {
 	if c.HasHostImages() && slices.Contains(c.Hosts[host].Lacks, facts.Nft) {
 		return facts.ToolsDir + "/nft"

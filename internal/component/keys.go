@@ -14,7 +14,8 @@ import (
 	"github.com/kubewright/kubewright/internal/plan"
 )
 
-// Request is one for a key and a time as the cluster file says them, by the CA that signs at this stage.
+// Request completes a certificate request with the key algorithm and validity from the cluster file, and with the CA
+// that signs at the current rotation stage.
 func (c Context) Request(r pki.Request) pki.Request {
 	k := c.Keys.OfCA(r.CA)
 	r.Algorithm, r.Validity = pki.Algorithm(c.Cluster.Certificates.Algorithm), c.Cluster.CertificateValidity()
@@ -22,7 +23,8 @@ func (c Context) Request(r pki.Request) pki.Request {
 	return r
 }
 
-// KeysInUse is what steps of a host provide that have its programs use the keys of this stage.
+// KeysInUse returns the goal that a host's steps provide when they switch its components to the keys of the current
+// rotation stage.
 func (c Context) KeysInUse(h v1alpha1.Host) plan.Goal {
 	if c.Urgent && cluster.GroupOf(h) == cluster.Workers && !c.Cluster.Carries(h) {
 		return KeysOnWorkers
@@ -30,7 +32,8 @@ func (c Context) KeysInUse(h v1alpha1.Host) plan.Goal {
 	return KeysInUse
 }
 
-// MarkKeys has a Pod be replaced when the marks change of keys that it reads only when it starts (rotation.State).
+// MarkKeys annotates a Pod with the marks of the keys that it reads only at startup (see rotation.State), so that it is
+// replaced when they change.
 func MarkKeys(pod *corev1.Pod, marks ...string) {
 	if marks = slices.DeleteFunc(marks, func(m string) bool { return m == "" }); len(marks) > 0 {
 		metav1.SetMetaDataAnnotation(&pod.ObjectMeta, facts.KeysAnnotation, strings.Join(marks, ", "))

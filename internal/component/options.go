@@ -16,15 +16,16 @@ import (
 	"github.com/kubewright/kubewright/internal/staticpod"
 )
 
-// Options are what the cluster file gives the program of a static Pod: flags, and by them files to read.
+// Options holds the cluster file's extra flags and mounts for the program in a static Pod. Flags may refer to files.
 type Options struct {
-	// Program is "kube-apiserver", and Field where the cluster file has it: "apiServer".
+	// Program is the binary, such as "kube-apiserver", and Field is its section in the cluster file, such as
+	// "apiServer".
 	Program, Field string
 	Args           map[string]string
 	directories    []v1alpha1.Mount
 }
 
-// AllOptions are those of each such program.
+// AllOptions returns the options of etcd and of each control plane component.
 func AllOptions(c *cluster.Cluster) []Options {
 	return []Options{
 		{"etcd", "etcd", c.Etcd.ExtraArgs, nil},
@@ -35,13 +36,13 @@ func AllOptions(c *cluster.Cluster) []Options {
 	}
 }
 
-// OptionsOf are those of one of them.
+// OptionsOf returns the options of the named program.
 func OptionsOf(c *cluster.Cluster, program string) Options {
 	all := AllOptions(c)
 	return all[slices.IndexFunc(all, func(o Options) bool { return o.Program == program })]
 }
 
-// Mounts are those that the program has anyway, and after them what its options need.
+// Mounts returns the program's standard mounts in has, followed by those that its options need.
 func (o Options) Mounts(c *cluster.Cluster, h v1alpha1.Host, has ...staticpod.Mount) []staticpod.Mount {
 	var more []staticpod.Mount
 	for _, d := range o.directories {
@@ -54,8 +55,9 @@ func (o Options) Mounts(c *cluster.Cluster, h v1alpha1.Host, has ...staticpod.Mo
 	return staticpod.With(has, more...)
 }
 
-// Digests are those of the user's files that it reads, for its manifest: it restarts when one changes. Even a program
-// that reloads a file does, since it ignores a bad one in silence and then fails at some later start.
+// Digests returns the digests of the user-supplied files that the program reads. They go into its manifest, so that it
+// restarts when a file changes. This includes programs that reload files, because they silently ignore an invalid file
+// and then fail at some later start.
 func (o Options) Digests(c *cluster.Cluster, h v1alpha1.Host) []string {
 	var list []string
 	_, users := o.reads(c, h)
@@ -65,8 +67,8 @@ func (o Options) Digests(c *cluster.Cluster, h v1alpha1.Host) []string {
 	return list
 }
 
-// reads are the paths that its flags name and those of the user's files that these name in turn, such as the kubeconfig
-// of a webhook and its CA; and the user's files among them.
+// reads returns the paths that the program's flags refer to, directly or through user-supplied files, such as a
+// webhook's kubeconfig and its CA. It also returns the user-supplied files among them.
 func (o Options) reads(c *cluster.Cluster, h v1alpha1.Host) (paths []string, users []files.File) {
 	for _, f := range staticpod.Files(o.Args) {
 		if !slices.Contains(paths, f.Path) {
@@ -92,10 +94,10 @@ func (o Options) reads(c *cluster.Cluster, h v1alpha1.Host) (paths []string, use
 	return paths, users
 }
 
-// endsPath says what stands around a value in YAML, JSON and INI.
+// endsPath reports whether r can delimit a value in YAML, JSON or INI.
 func endsPath(r rune) bool { return unicode.IsSpace(r) || strings.ContainsRune(`"',:=[]{}`, r) }
 
-// runsOn says whether a host has the program.
+// runsOn reports whether the program runs on a host.
 func (o Options) runsOn(c *cluster.Cluster, h v1alpha1.Host) bool {
 	if o.Program == "etcd" {
 		return c.HasAnyMember(h)
@@ -103,9 +105,10 @@ func (o Options) runsOn(c *cluster.Cluster, h v1alpha1.Host) bool {
 	return slices.Contains(h.Roles, v1alpha1.ControlPlane)
 }
 
-// ControlPlaneFiles are the user's files that are written in the step of a control plane, which reads them: one that
-// breaks it does not reach all hosts. Those that etcd or a unit reads have to be there earlier, and a new control
-// plane gets all with its preparation, since others may read them, too.
+// ControlPlaneFiles returns the user-supplied files that are written in the control plane step, so that a file that
+// breaks the control plane does not reach all hosts. It excludes files that etcd or a systemd unit reads, which are
+// needed earlier. A new control plane node gets all files during host preparation, because other programs may read them
+// too.
 func (c Context) ControlPlaneFiles(h v1alpha1.Host) []files.File {
 	var list []files.File
 	var taken []string
@@ -124,12 +127,13 @@ func (c Context) ControlPlaneFiles(h v1alpha1.Host) []files.File {
 	return list
 }
 
-// ownFiles are made by Kubewright, and a flag may name one before it is there.
+// ownFiles matches files that Kubewright creates. A flag may refer to one before it exists.
 var ownFiles = regexp.MustCompile(`^/etc/kubernetes/(authentication\.yaml|pki/(ca|sa|front-proxy-(ca|client)|` +
 	`apiserver(-kubelet-client|-etcd-client)?|etcd/(ca|server|peer|healthcheck-client))\.(crt|key|pub))$`)
 
-// Required are the files that its flags name and that the cluster file does not bring: a host has to have them. They
-// stand first in the step of the Pod, which then changes nothing without them.
+// Required returns a check for each file that the program's flags refer to but the cluster file does not supply, and
+// that must therefore exist on the host. The checks come first in the Pod's step, so that it changes nothing if a file
+// is missing.
 func (o Options) Required(c *cluster.Cluster, h v1alpha1.Host, pod string) []resource.Resource {
 	var list []resource.Resource
 	seen := map[string]bool{}

@@ -6,8 +6,8 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
 )
 
-// Prerequisites are what the cluster file leaves to the user. A rollout names them unless its Pods tolerate the taints
-// of new nodes.
+// Prerequisites returns what the user must install before nodes can run ordinary Pods: a network plugin or a cloud
+// controller. A rollout reports them unless its Pods tolerate the taints of new nodes.
 func Prerequisites(c *cluster.Cluster) kubeapi.Prerequisites {
 	return kubeapi.Prerequisites{Plugin: c.Network.Plugin == v1alpha1.NoPlugin, CloudController: c.CloudProvider != ""}
 }

@@ -6,7 +6,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/files"
 )
 
-// Members are the binaries that a program of a pulled bundle runs. They are installed before it.
+// Members returns the binaries that a program in a pulled bundle runs. They are installed before the program.
 func Members(b *bundle.Bundle, name string) []resource.Resource {
 	var list []resource.Resource
 	for _, member := range b.Members(name) {
@@ -16,7 +16,7 @@ func Members(b *bundle.Bundle, name string) []resource.Resource {
 	return list
 }
 
-// Program finds one in a bundle; without it only the name is known.
+// Program looks up a program in a bundle. If it is not found, only the Name of the result is set.
 func Program(b *bundle.Bundle, name string) (files.Program, bool) {
 	blob, found := b.Program(name)
 	if !found {

@@ -7,22 +7,23 @@ import (
 	"github.com/kubewright/kubewright/internal/facts"
 )
 
-// Runtime is the container runtime that a host is to have.
+// Runtime returns the desired container runtime of a host.
 func (c Context) Runtime(h v1alpha1.Host) facts.ContainerRuntime {
 	return facts.RuntimeNamed(c.Cluster.RuntimeOf(h).Name)
 }
 
-// ChangesRuntime says whether it has another.
+// ChangesRuntime reports whether a host currently uses a container runtime other than the desired one.
 func (c Context) ChangesRuntime(h v1alpha1.Host) bool {
 	is := c.Hosts[h.Name].Kubernetes.Runtime
 	return is != "" && is != c.Runtime(h).Name && c.Cluster.HasKubelet(h)
 }
 
-// ChangesRuntimeLast says whether it does so when all else is settled, and its node drained. A host that is unhealthy
-// changes first instead: its runtime may be why, and this the way back.
+// ChangesRuntimeLast reports whether a host changes its runtime last, after all other changes and a drain. An unhealthy
+// host changes it first instead, because the runtime may be the cause and the change may be a rollback.
 func (c Context) ChangesRuntimeLast(h v1alpha1.Host) bool { return c.ChangesRuntime(h) && c.steady(h) }
 
-// steady says whether a host is healthy as it is, so that a change of its kubelet or runtime can wait for all else.
+// steady reports whether a host is currently healthy, so that a change of its kubelet or runtime can wait for all other
+// changes.
 func (c Context) steady(h v1alpha1.Host) bool {
 	f := c.Hosts[h.Name]
 	k := f.Kubernetes
@@ -30,11 +31,12 @@ func (c Context) steady(h v1alpha1.Host) bool {
 		k.Etcd.Unhealthy == "" && k.Events.Unhealthy == ""
 }
 
-// RuntimeUnproven says whether a node has changed its runtime, and still has the old one: an apply ended in between.
+// RuntimeUnproven reports whether a node has switched to the new runtime but still has the old one, because an apply
+// stopped halfway.
 func (c Context) RuntimeUnproven(h v1alpha1.Host) bool {
 	f, name := c.Hosts[h.Name], c.Runtime(h).Name
 	former := func(r facts.ContainerRuntime) bool {
-		if r.Name == v1alpha1.Containerd && f.Docker.External { // that Docker runs on it
+		if r.Name == v1alpha1.Containerd && f.Docker.External { // the external Docker needs containerd
 			return false
 		}
 		return r.Name != name && (slices.Contains(f.Carries, r.Unit) || r.Name == v1alpha1.Docker && f.Docker.Bundled)

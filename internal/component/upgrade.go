@@ -16,17 +16,18 @@ import (
 	"github.com/kubewright/kubewright/internal/rotation"
 )
 
-// APIVersion is the version of Kubernetes of which the API server of a host is to be by now: "v1.37.1"; empty if it has
-// none.
+// APIVersion returns the Kubernetes version in a host's API server manifest, such as "v1.37.1", or "" if there is no
+// manifest.
 func APIVersion(f facts.Host) string {
 	_, tag, _ := strings.Cut(path.Base(f.Kubernetes.Manifests["kube-apiserver.yaml"]), ":")
 	return tag
 }
 
-// ControlPlanes is the bundle that the binaries of control planes come from.
+// ControlPlanes returns the bundle that provides the control plane binaries.
 func (c Context) ControlPlanes() *bundle.Bundle { return cmp.Or(c.Ahead, c.Bundle) }
 
-// Emulated is the minor version as which they are to behave ("1.36"), where that is not their own.
+// Emulated returns the minor version that the control plane binaries must emulate, such as "1.36", or "" if they run as
+// their own version.
 func (c Context) Emulated() string {
 	if c.Ahead == nil {
 		return ""
@@ -34,30 +35,30 @@ func (c Context) Emulated() string {
 	return strings.TrimPrefix(semver.MajorMinor(c.Bundle.Kubernetes), "v")
 }
 
-// ReplacesAPIServer says whether the API server of a host is of another version than it is to be, or behaves as one.
+// ReplacesAPIServer reports whether a host's API server runs or emulates a version other than the desired one.
 func (c Context) ReplacesAPIServer(f facts.Host) bool {
 	is := APIVersion(f)
-	own := c.Cluster.Cluster.APIServer.ExtraArgs["emulated-version"] != "" // the cluster file says it
+	own := c.Cluster.Cluster.APIServer.ExtraArgs["emulated-version"] != "" // the user sets the emulated version
 	return is != "" && (is != c.ControlPlanes().Kubernetes || !own &&
 		f.Kubernetes.Settings[facts.Emulated] != c.Emulated())
 }
 
-// Upgrades says whether that is so of any in a running cluster.
+// Upgrades reports whether ReplacesAPIServer is true for any control plane node of a running cluster.
 func (c Context) Upgrades() bool {
 	return c.Running && slices.ContainsFunc(c.With(v1alpha1.ControlPlane), func(h v1alpha1.Host) bool {
 		return c.ReplacesAPIServer(c.Hosts[h.Name])
 	})
 }
 
-// Outdated says whether the kubelet of a node is to be of a newer minor version.
+// Outdated reports whether a joined node's kubelet is to be upgraded to a newer minor version.
 func (c Context) Outdated(h v1alpha1.Host) bool {
 	return c.olderKubelet(h) && c.Hosts[h.Name].Kubernetes.Joined && c.Cluster.IsNode(h)
 }
 
-// Drains says whether the node of a host is drained for that, for another runtime, or for stale checkpoints. It is not
-// where Pods could go to no other node, or where static Pods have to wait for the kubelet.
+// Drains reports whether a host's node is drained for a minor upgrade, a runtime change or stale checkpoints. It is not
+// drained if its Pods could not move to another node, or if its static Pods have to wait for the kubelet.
 func (c Context) Drains(h v1alpha1.Host) bool {
-	takes := func(other v1alpha1.Host) bool { // what runs on h tolerates the taints of that
+	takes := func(other v1alpha1.Host) bool { // Pods on h tolerate the taints of other
 		return other.Name != h.Name && !slices.ContainsFunc(cluster.TaintsOf(other), func(t v1alpha1.Taint) bool {
 			return t.Effect != v1alpha1.PreferNoSchedule && !slices.Contains(cluster.TaintsOf(h), t)
 		})
@@ -68,7 +69,7 @@ func (c Context) Drains(h v1alpha1.Host) bool {
 		slices.ContainsFunc(c.Cluster.Nodes(), takes)
 }
 
-// ReplacesMember says whether the etcd member beside a healthy API server gets another version, or other CAs.
+// ReplacesMember reports whether the etcd member on a host with a healthy API server gets a new version or new CAs.
 func (c Context) ReplacesMember(f facts.Host) bool {
 	image, _ := c.Bundle.Image("etcd")
 	is := f.Kubernetes.Manifests[facts.MainEtcd+".yaml"]
@@ -76,22 +77,24 @@ func (c Context) ReplacesMember(f facts.Host) bool {
 		(is != image.Name || f.Kubernetes.Settings[facts.EtcdKeys] != c.Keys.Accepts(rotation.Etcd))
 }
 
-// olderKubelet says whether the kubelet of a host is to be of a newer minor version.
+// olderKubelet reports whether a host's kubelet has an older minor version than the bundle.
 func (c Context) olderKubelet(h v1alpha1.Host) bool {
 	is := c.Hosts[h.Name].Kubernetes.KubeletVersion
 	return c.Restore == nil && is != "" &&
 		semver.Compare(semver.MajorMinor(is), semver.MajorMinor(c.Bundle.Kubernetes)) < 0
 }
 
-// RestartsPods says whether the new kubelet of a host restarts its control plane and etcd members. A kubelet derives a
-// static Pod's UID from its own Go type for Pods, so one of another minor version takes running Pods for orphans.
+// RestartsPods reports whether a host's new kubelet will restart its control plane and etcd Pods. A kubelet derives a
+// static Pod's UID from its own Go type for Pods, so a kubelet of another minor version treats the running Pods as
+// orphans.
 func (c Context) RestartsPods(h v1alpha1.Host) bool {
 	k := c.Hosts[h.Name].Kubernetes
 	return c.olderKubelet(h) && k.Kubelet && len(k.Manifests) > 0 && c.Cluster.Carries(h)
 }
 
-// Settled is what a host waits for before it is drained or its static Pods restart: that no API server or etcd member
-// is still to be restarted in another group. Groups know nothing of each other's disruptions.
+// Settled returns the goals that a host waits for before it is drained or its static Pods restart. They ensure that no
+// API server or etcd member in another group is still to be restarted, because groups do not know about each other's
+// disruptions.
 func (c Context) Settled(h v1alpha1.Host) []plan.Goal {
 	list, carriers := []plan.Goal{Upgraded, RuntimesProven, Writable}, c.Cluster.With(v1alpha1.ControlPlane)
 	for _, e := range c.Cluster.EtcdClusters() {

@@ -12,7 +12,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/systemd"
 )
 
-// UsersFile is a file of the user's as a resource, and whether a host is to have it.
+// UsersFile returns a user-supplied file as a resource, and reports whether the host receives it.
 func UsersFile(f cluster.File, h v1alpha1.Host) (file files.File, wanted bool) {
 	if !f.IsFor(h) {
 		return files.File{}, false
@@ -21,12 +21,13 @@ func UsersFile(f cluster.File, h v1alpha1.Host) (file files.File, wanted bool) {
 	return files.File{
 		Path: f.Path, Mode: f.Permissions(), Owner: owner, Group: group,
 		Digest: resource.DigestOf(f.Content), Content: f.Content,
-		Secret: f.Permissions()&0o004 == 0, // what not everybody there may read is nothing for plans
+		Secret: f.Permissions()&0o004 == 0, // plans do not show files that are not world-readable
 	}, true
 }
 
-// DropIns are the user's files that the runtime or the kubelet reads when it starts. They are written in the step of
-// that unit: it is restarted by its group's rule, and a file that breaks it does not reach all hosts.
+// DropIns returns the user-supplied files that a container runtime or kubelet unit reads at startup. They are written
+// in that unit's step, so that the restart follows the group's limits and a file that breaks the unit does not reach
+// all hosts.
 func DropIns(c *cluster.Cluster, h v1alpha1.Host, unit string) []files.File {
 	var list []files.File
 	for _, f := range c.Files {
@@ -40,7 +41,7 @@ func DropIns(c *cluster.Cluster, h v1alpha1.Host, unit string) []files.File {
 	return list
 }
 
-// IsDropIn says whether a path is of one of those.
+// IsDropIn reports whether the host's container runtime or kubelet reads the file at path at startup (see DropIns).
 func IsDropIn(c *cluster.Cluster, h v1alpha1.Host, path string) bool {
 	units := append(facts.RuntimeNamed(c.RuntimeOf(h).Name).Units(), systemd.KubeletUnit)
 	return c.HasKubelet(h) && slices.ContainsFunc(units, func(u string) bool { return systemd.ReadsAtStart(u, path) })

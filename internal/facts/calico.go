@@ -1,12 +1,12 @@
 package facts
 
-// Calico is what a node remembers of the Calico that Kubewright runs on it (CalicoFile).
+// Calico is a node's record of the Calico installation that Kubewright manages (see CalicoFile).
 type Calico struct {
-	// BlockSizes are those of its IP pools, by CIDR; none if it only enforces NetworkPolicies.
+	// BlockSizes holds the block size of each IP pool, by CIDR. It is empty if Calico only enforces NetworkPolicies.
 	BlockSizes map[string]int `json:"blockSizes,omitempty"`
-	// Tunnel is "vxlan", "ipip" or "none" where it has pools.
+	// Tunnel is "vxlan", "ipip" or "none". It is set only if Calico has IP pools.
 	Tunnel string `json:"tunnel,omitempty"`
 }
 
-// CalicoFile holds it as JSON.
+// CalicoFile holds a node's Calico record as JSON.
 const CalicoFile = "/var/lib/kubewright/calico.json"

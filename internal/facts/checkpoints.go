@@ -2,39 +2,41 @@ package facts
 
 import "time"
 
-// Checkpoints are what the CPU manager and the memory manager of a kubelet keep across its restarts, and what decides
-// whether it starts with them.
+// Checkpoints describes the state files that the kubelet's CPU manager and memory manager keep across restarts, and the
+// information needed to tell whether the kubelet can start with them.
 type Checkpoints struct {
-	// CPU and Memory are zero where there is none.
+	// CPU and Memory are zero if the manager has no checkpoint.
 	CPU    Checkpoint `json:"cpu,omitzero"`
 	Memory Checkpoint `json:"memory,omitzero"`
-	// Configured is what the kubelet's configuration on the machine says.
+	// Configured holds the settings in the host's current kubelet configuration.
 	Configured Managers `json:"configured,omitzero"`
-	// Started is when the kubelet was started last. Down says that it is stopped, or crash-loops.
+	// Started is when the kubelet last started. Down reports whether it is stopped or crash-looping.
 	Started time.Time `json:"started,omitzero"`
 	Down    bool      `json:"down,omitempty"`
-	// Refused is what a kubelet that is down logged of a checkpoint that it does not start with.
+	// Refused is the log message with which a kubelet that is down rejected a checkpoint.
 	Refused string `json:"refused,omitempty"`
 }
 
-// Checkpoint is that of one manager.
+// Checkpoint describes the state file of one manager.
 type Checkpoint struct {
-	// Policy that wrote it: "static"; "unreadable" if the file is damaged.
+	// Policy is the policy that wrote the file, such as "static", or "unreadable" if the file is damaged.
 	Policy string `json:"policy"`
-	// Exclusive are the CPUs that containers have for themselves: "2-3,6".
+	// Exclusive lists the CPUs that are assigned exclusively to containers, for example "2-3,6".
 	Exclusive string `json:"exclusive,omitempty"`
 }
 
-// Managers are the settings of a kubelet that its checkpoints depend on. Those that mean the same are equal.
+// Managers holds the kubelet settings that checkpoints depend on. They are normalized, so equivalent settings compare
+// equal.
 type Managers struct {
 	CPUPolicy string `json:"cpuPolicy,omitempty"` // "none", "static"
 	// Strict is the option strict-cpu-reservation.
 	Strict bool `json:"strict,omitempty"`
-	// ReservedCPUs is reservedSystemCPUs: "0-1". Without it the kubelet chooses ReservedCount CPUs itself.
+	// ReservedCPUs is reservedSystemCPUs, for example "0-1". If it is empty, the kubelet picks ReservedCount CPUs
+	// itself.
 	ReservedCPUs  string `json:"reservedCPUs,omitempty"`
 	ReservedCount int64  `json:"reservedCount,omitempty"`
 
 	MemoryPolicy string `json:"memoryPolicy,omitempty"` // "None", "Static"
-	// ReservedMemory is reservedMemory as the kubelet's flag has it: "0:memory=1Gi".
+	// ReservedMemory is reservedMemory in the syntax of the kubelet's flag, for example "0:memory=1Gi".
 	ReservedMemory string `json:"reservedMemory,omitempty"`
 }

@@ -6,31 +6,32 @@ import (
 )
 
 const (
-	// ResolvedConf names the servers that systemd-resolved asks.
+	// ResolvedConf lists the upstream servers of systemd-resolved.
 	ResolvedConf = "/run/systemd/resolve/resolv.conf"
-	// PodsResolvConf is what the kubelet reads where the host's own file is unfit for Pods.
+	// PodsResolvConf is the file that the kubelet uses if the host's own resolv.conf is unsuitable for Pods.
 	PodsResolvConf = "/var/lib/kubewright/resolv.conf"
-	// WildcardMark begins the line of it that remembers DNS.Wildcards.
+	// WildcardMark starts the line in PodsResolvConf that records DNS.Wildcards.
 	WildcardMark = "#wildcards"
 )
 
-// DNS is what Pods would inherit from a host: ResolvedConf where systemd-resolved runs, or else /etc/resolv.conf.
+// DNS is the resolver configuration that Pods would inherit from a host: ResolvedConf if systemd-resolved runs, and
+// /etc/resolv.conf otherwise.
 type DNS struct {
 	Servers []string `json:"servers,omitempty"`
 	Search  []string `json:"search,omitempty"`
 	Options []string `json:"options,omitempty"`
-	// Forwarders are the servers that a resolver on loopback asks, as far as its configuration tells.
+	// Forwarders lists the upstream servers of a resolver on loopback, as far as its configuration shows them.
 	Forwarders []string `json:"forwarders,omitempty"`
-	// Wildcards are the search domains in which every name has an address.
+	// Wildcards lists the search domains in which every name resolves.
 	Wildcards []string `json:"wildcards,omitempty"`
-	// LeavesOut says that PodsResolvConf leaves such a domain out already.
+	// LeavesOut reports whether PodsResolvConf already omits a wildcard domain.
 	LeavesOut bool `json:"leavesOut,omitempty"`
 }
 
-// Loops says that a Pod would ask itself.
+// Loops reports whether a server is on loopback, in which case a Pod would query itself.
 func (d DNS) Loops() bool { return slices.ContainsFunc(d.Servers, onLoopback) }
 
-// Reachable are the servers that a Pod can ask.
+// Reachable returns the servers and forwarders that a Pod can query.
 func (d DNS) Reachable() []string {
 	var list []string
 	for _, s := range slices.Concat(d.Servers, d.Forwarders) {
@@ -41,7 +42,7 @@ func (d DNS) Reachable() []string {
 	return list
 }
 
-// Corrected says that Pods get PodsResolvConf instead.
+// Corrected reports whether Pods get PodsResolvConf instead of the host's configuration.
 func (d DNS) Corrected() bool { return len(d.Wildcards) > 0 || len(d.Forwarders) > 0 }
 
 func onLoopback(server string) bool {

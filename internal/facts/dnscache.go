@@ -2,12 +2,13 @@ package facts
 
 import "net/netip"
 
-// DNSCacheAddress is an address that a node has for its DNS cache.
+// DNSCacheAddress is an address that a node has configured for its node-local DNS cache.
 type DNSCacheAddress struct {
 	Address netip.Addr `json:"address"`
-	// InUse says that the kubelet hands it out, or that a running Pod has it or may have it.
+	// InUse reports whether the kubelet gives the address to new Pods, or a running Pod uses or may use it.
 	InUse bool `json:"inUse,omitempty"`
 }
 
-// DNSCacheAddressUnit begins the name of the unit that adds such an address. The address and ".service" follow.
+// DNSCacheAddressUnit is the name prefix of the unit that adds a DNS cache address. It is followed by the address and
+// ".service".
 const DNSCacheAddressUnit = "kubewright-dns-address-"

@@ -2,33 +2,35 @@ package facts
 
 import "net/netip"
 
-// Where Docker is on hosts.
+// Docker's units and paths on hosts.
 const (
 	DockerUnit   = "docker.service"
 	DockerSocket = "/run/docker.sock"
 	DockerConfig = "/etc/docker/daemon.json"
-	// DockerHome is the link to the bundle's Docker, whose programs name it (distro/debian-13-docker.yaml).
+	// DockerHome is the symbolic link to the bundled Docker. Its binaries refer to this path
+	// (distro/debian-13-docker.yaml).
 	DockerHome = "/opt/kubewright/docker"
-	// DockerContainerdUnit is the containerd that only the bundle's Docker uses.
+	// DockerContainerdUnit is the unit of the containerd instance that only the bundled Docker uses.
 	DockerContainerdUnit = "docker-containerd.service"
 )
 
-// Docker is that of a machine; zero if it has none.
+// Docker describes a host's Docker installation. It is zero if there is none.
 type Docker struct {
-	// Bundled says that Kubewright installed it, External that somebody else did.
+	// Bundled is true if Kubewright installed Docker, and External if it was installed by other means.
 	Bundled  bool `json:"bundled,omitempty"`
 	External bool `json:"external,omitempty"`
-	// Root is the directory of its images and containers.
+	// Root is Docker's data directory for images and containers.
 	Root string `json:"root,omitempty"`
 
-	// ContainerdRoot is that of the containerd which an external one runs on, or would.
+	// ContainerdRoot is the data directory of the containerd that an external Docker uses, or would use.
 	ContainerdRoot string `json:"containerdRoot,omitempty"`
-	// ContainerdBundled says that the bundle's containerd has taken the place of that one.
+	// ContainerdBundled reports whether the bundle's containerd has replaced that containerd.
 	ContainerdBundled bool `json:"containerdBundled,omitempty"`
 
-	// Unreachable is why an external one does not answer. The other fields are its answers.
+	// Unreachable explains why an external Docker does not answer. If it does answer, the following fields hold what it
+	// reports.
 	Unreachable  string         `json:"unreachable,omitempty"`
-	API          string         `json:"api,omitempty"` // the newest version that it speaks: "1.45"
+	API          string         `json:"api,omitempty"` // newest supported API version, for example "1.45"
 	OldestAPI    string         `json:"oldestAPI,omitempty"`
 	CgroupDriver string         `json:"cgroupDriver,omitempty"`
 	LogDriver    string         `json:"logDriver,omitempty"`

@@ -1,5 +1,6 @@
-// Package facts says what a machine and a cluster are, as found: immutable values that the agent gathers in one round
-// trip and that components decide by. It knows nothing of what is wanted, and reads nothing itself.
+// Package facts defines the observed state of hosts and of the cluster. Facts are immutable values that the agent
+// gathers in one round trip, and on which components base their decisions. The package knows nothing about the desired
+// state and does no I/O.
 package facts
 
 import (
@@ -7,119 +8,126 @@ import (
 	"time"
 )
 
-// Host is what a machine is.
+// Host holds the facts of one host.
 type Host struct {
 	Identity Identity `json:"identity"`
-	// BootID is the kernel's random name of this boot (/proc/sys/kernel/random/boot_id).
+	// BootID is the kernel's random ID of the current boot (/proc/sys/kernel/random/boot_id).
 	BootID string `json:"bootID"`
-	// Hostname is the kernel's.
+	// Hostname is the kernel's host name.
 	Hostname string `json:"hostname"`
 	OS       OS     `json:"os"`
-	// Kernel is its release: "6.1.0-18-amd64".
+	// Kernel is the kernel release, for example "6.1.0-18-amd64".
 	Kernel string `json:"kernel"`
-	// Arch is as in Go and OCI: "amd64".
+	// Arch is the architecture as Go and OCI name it, for example "amd64".
 	Arch string `json:"arch"`
-	// Virtualization is what systemd-detect-virt(1) names it: "kvm", "systemd-nspawn"; empty on bare metal.
+	// Virtualization is the output of systemd-detect-virt(1), such as "kvm" or "systemd-nspawn". It is empty on bare
+	// metal.
 	Virtualization string `json:"virtualization,omitempty"`
-	// Container says that it shares its kernel with others, so that some of it cannot be changed.
+	// Container reports whether the host is a container. It then shares its kernel, and cannot change some kernel
+	// settings.
 	Container bool `json:"container,omitempty"`
-	// CPUs that may be used.
+	// CPUs is the number of usable CPUs.
 	CPUs int `json:"cpus"`
-	// Memory in bytes.
+	// Memory is the total memory in bytes.
 	Memory uint64 `json:"memory"`
-	// Cgroup is the version of control groups: 1 or 2.
+	// Cgroup is the cgroup version, 1 or 2.
 	Cgroup int `json:"cgroup"`
-	// Systemd is its version: 252; 0 if it does not run.
+	// Systemd is the systemd version, such as 252, or 0 if systemd is not running.
 	Systemd int `json:"systemd"`
-	// RaisePriority says whether processes may be given negative OOM scores and more resources (CAP_SYS_RESOURCE is in
-	// the bounding set).
+	// RaisePriority reports whether processes can be given negative OOM scores and higher resource limits
+	// (CAP_SYS_RESOURCE is in the bounding set).
 	RaisePriority bool `json:"raisePriority"`
-	// SetClock says whether the clock may be set (CAP_SYS_TIME is in the bounding set).
+	// SetClock reports whether the clock can be set (CAP_SYS_TIME is in the bounding set).
 	SetClock bool `json:"setClock"`
-	// LoadModules says whether kernel modules may be loaded (CAP_SYS_MODULE, and the kernel's modules are there).
+	// LoadModules reports whether kernel modules can be loaded (CAP_SYS_MODULE is in the bounding set, and the modules
+	// are installed).
 	LoadModules bool `json:"loadModules"`
-	// Firewall that runs or will after a restart: "firewalld", "ufw", or empty.
+	// Firewall is the firewall that is running or starts at boot: "firewalld", "ufw" or empty.
 	Firewall string `json:"firewall,omitempty"`
-	// OtherFirewalls are units that do the same for firewalls that cannot be asked for ports: "nftables.service".
+	// OtherFirewalls lists running or enabled firewall units in which Kubewright cannot open ports, such as
+	// "nftables.service".
 	OtherFirewalls []string `json:"otherFirewalls,omitempty"`
-	// Carries is what else runs or shall run containers on it: active units such as "docker.service", and
-	// "/etc/kubernetes/manifests" if that holds something.
+	// Carries lists signs that the host runs containers: active units such as "docker.service", and
+	// "/etc/kubernetes/manifests" if that directory is not empty.
 	Carries []string `json:"carries,omitempty"`
-	// Docker is the one that it has, whatever its runtime is.
+	// Docker describes the host's Docker, even if it is not the container runtime.
 	Docker Docker `json:"docker,omitzero"`
-	// Listeners are the processes that have ports, while it belongs to no cluster: {"80/tcp": "nginx (process 7)"}.
+	// Listeners holds the processes that listen on ports, for example {"80/tcp": "nginx (process 7)"}. It is collected
+	// only while the host belongs to no cluster.
 	Listeners map[string]string `json:"listeners,omitempty"`
-	// NameServers are those that /etc/resolv.conf names.
+	// NameServers lists the servers in /etc/resolv.conf.
 	NameServers []string `json:"nameServers,omitempty"`
-	// DNS is what Pods would inherit.
+	// DNS is the resolver configuration that Pods would inherit.
 	DNS DNS `json:"dns,omitzero"`
-	// DNSCache are the addresses that it has for a DNS cache.
+	// DNSCache lists the host's addresses for the node-local DNS cache.
 	DNSCache []DNSCacheAddress `json:"dnsCache,omitempty"`
-	// WritesHosts is the file that has cloud-init write /etc/hosts at each boot, and how: "/etc/cloud/cloud.cfg:
-	// manage_etc_hosts: true". Empty if it does not.
+	// WritesHosts is the setting that makes cloud-init rewrite /etc/hosts at each boot, for example
+	// "/etc/cloud/cloud.cfg: manage_etc_hosts: true". It is empty if there is none.
 	WritesHosts string `json:"writesHosts,omitempty"`
-	// HostsTemplate is the file of which it does so: "/etc/cloud/templates/hosts.debian.tmpl". Empty if it does not,
-	// or has none.
+	// HostsTemplate is the template from which cloud-init writes /etc/hosts, for example
+	// "/etc/cloud/templates/hosts.debian.tmpl". It is empty if cloud-init does not write the file or has no template.
 	HostsTemplate string `json:"hostsTemplate,omitempty"`
-	// SysctlConf are the kernel parameters that others set in /etc/sysctl.conf.
+	// SysctlConf holds the kernel parameters in /etc/sysctl.conf that Kubewright did not set.
 	SysctlConf map[string]string `json:"sysctlConf,omitempty"`
-	// SELinux is "enforcing", "permissive", or empty where there is none.
+	// SELinux is "enforcing", "permissive", or empty if SELinux is off.
 	SELinux string `json:"selinux,omitempty"`
-	// AppArmor says that the kernel confines programs by it.
+	// AppArmor reports whether AppArmor is enabled in the kernel.
 	AppArmor bool `json:"appArmor,omitempty"`
 	// Packages is the package manager: "apt", "dnf", "zypper", or empty.
 	Packages string `json:"packages,omitempty"`
-	// Brought are the packages that Kubewright installed and that are still there, sorted.
+	// Brought lists, sorted, the packages that Kubewright installed and that are still present.
 	Brought []string `json:"brought,omitempty"`
-	// Lacks are programs and files that most hosts have: Mount, CACertificates.
+	// Lacks lists common binaries and files that are missing on the host, such as Mount or CACertificates.
 	Lacks []string `json:"lacks,omitempty"`
-	// Clocks are the units that keep the clock and are active: "chrony.service", "systemd-timesyncd.service".
+	// Clocks lists the active time synchronisation units, such as "chrony.service" or "systemd-timesyncd.service".
 	Clocks []string `json:"clocks,omitempty"`
-	// Chrony says that chronyd is installed.
+	// Chrony reports whether chronyd is installed.
 	Chrony bool `json:"chrony,omitempty"`
-	// Resolver says that systemd-resolved.service is active: programs on the machine ask it at an address on loopback,
-	// where Pods find nobody.
+	// Resolver reports whether systemd-resolved.service is active. Programs on the host query it at a loopback address,
+	// which Pods cannot reach.
 	Resolver bool `json:"resolver,omitempty"`
-	// Addresses of its interfaces, loopback and link-local ones aside. The first of each family is the one that it is
-	// best reached by: of the interface that the default route leaves by, and neither temporary nor shared with others.
+	// Addresses lists the host's IP addresses, except loopback and link-local ones. The first of each family is the
+	// best one for reaching the host: it is on the interface of the default route, and is neither temporary nor a
+	// virtual IP.
 	Addresses []netip.Addr `json:"addresses,omitempty"`
-	// Interfaces are those that have these addresses, in the kernel's order.
+	// Interfaces lists the interfaces of these addresses, in the kernel's order.
 	Interfaces []Interface `json:"interfaces,omitempty"`
-	// Free is the disk space in bytes on the file systems of some directories: "/var/lib", "/".
+	// Free holds the free disk space in bytes for "/" and "/var/lib".
 	Free map[string]uint64 `json:"free,omitempty"`
-	// NoExec are those of ProgramDirs and VolumesDir that are mounted noexec, or would be without their ExecUnit.
+	// NoExec lists the directories among ProgramDirs and VolumesDir that are mounted noexec, or would be without their
+	// ExecUnit.
 	NoExec []string `json:"noExec,omitempty"`
-	// Mounts are the file systems that it is configured to mount.
+	// Mounts describes the file systems that the host is configured to mount.
 	Mounts Mounts `json:"mounts,omitzero"`
-	// Clock is its time when it was asked.
+	// Clock is the host's time when the facts were gathered.
 	Clock time.Time `json:"clock"`
-	// ClockOffset is how far its clock is ahead of the operator's, give or take half of ClockError. Filled in by who
-	// asked.
+	// ClockOffset is how far the host's clock is ahead of the workstation's, to within half of ClockError. The client
+	// fills it in.
 	ClockOffset time.Duration `json:"clockOffset"`
-	// ClockError is how long the question took, and longer where the clock of who asked was set meanwhile.
+	// ClockError is the duration of the request, increased if the workstation's clock was set in the meantime.
 	ClockError time.Duration `json:"clockError"`
-	// Inventory is what it remembers of the cluster's hosts; control planes do.
+	// Inventory is the host's record of the cluster's hosts. Only control plane nodes have one.
 	Inventory *Inventory `json:"inventory,omitempty"`
-	// Signer describes the certificates that a control plane signs for other hosts.
+	// Signer describes the certificates that a control plane node signs for other hosts.
 	Signer Signer `json:"signer,omitzero"`
-	// Kubernetes is what it has of a cluster.
+	// Kubernetes is the state of the Kubernetes components on the host.
 	Kubernetes Kubernetes `json:"kubernetes"`
-	// Ways are what it has of ways to the API.
+	// Ways describes the host's services for the API endpoint.
 	Ways Ways `json:"ways,omitzero"`
 }
 
 // Interface is a network interface with its addresses.
 type Interface struct {
-	Name string `json:"name"` // "eth0"
-	// Addresses with the length of their network's prefix: "10.0.0.11/24".
+	Name string `json:"name"` // for example "eth0"
+	// Addresses lists the addresses with their prefix length, for example "10.0.0.11/24".
 	Addresses []netip.Prefix `json:"addresses"`
-	// Transient are the Addresses that come and go: temporary or deprecated ones, and virtual IPs.
+	// Transient lists the addresses that can disappear: temporary and deprecated ones, and virtual IPs.
 	Transient []netip.Addr `json:"transient,omitempty"`
-	// MTU is in bytes; 0 if it is not known.
+	// MTU is in bytes, or 0 if it is unknown.
 	MTU int `json:"mtu,omitempty"`
 }
 
-// InterfaceOf is the interface that has an address, and that address with its prefix.
+// InterfaceOf returns the name of the interface that has an address, and the address with its prefix length.
 func (h Host) InterfaceOf(a netip.Addr) (name string, prefix netip.Prefix, found bool) {
 	for _, i := range h.Interfaces {
 		for _, p := range i.Addresses {
@@ -131,61 +139,62 @@ func (h Host) InterfaceOf(a netip.Addr) (name string, prefix netip.Prefix, found
 	return "", netip.Prefix{}, false
 }
 
-// OS is the operating system, as os-release(5) names it.
+// OS identifies the operating system, as in os-release(5).
 type OS struct {
 	ID      string   `json:"id"`      // "debian"
-	Like    []string `json:"like"`    // of ubuntu: "debian"
+	Like    []string `json:"like"`    // on Ubuntu: "debian"
 	Version string   `json:"version"` // "12"
 	Name    string   `json:"name"`    // "Debian GNU/Linux 12 (bookworm)"
 }
 
-// Identity is who a machine is, and whose. What is of the cluster lies in /var/lib/kubewright/identity.json; before the
-// first run it is empty.
+// Identity identifies a machine and the cluster that it belongs to. The cluster fields are stored in
+// /var/lib/kubewright/identity.json, and are empty before the first run.
 type Identity struct {
-	// Machine names the machine, or rather its installation: it is made of /etc/machine-id as machine-id(5) wants it,
-	// which should not be shown to others itself. A new disk makes another machine; two clones of a disk are the same
-	// until somebody gives them IDs of their own.
+	// Machine identifies the OS installation. It is derived from /etc/machine-id as machine-id(5) recommends, because
+	// that ID is confidential. A reinstalled host is a different machine, and two clones of a disk are the same machine
+	// until they get their own IDs.
 	Machine string `json:"machine,omitempty"`
-	// Cluster is the random name of the cluster that it belongs to.
+	// Cluster is the random ID of the cluster that the machine belongs to.
 	Cluster string `json:"cluster,omitempty"`
-	// ClusterName is what users call the cluster.
+	// ClusterName is the user's name for the cluster.
 	ClusterName string `json:"clusterName,omitempty"`
 }
 
-// NewMachineID is the command that gives a clone an ID of its own. systemd would take the old one from D-Bus's copy.
+// NewMachineID is the command that gives a cloned machine its own ID. It also deletes D-Bus's copy, from which systemd
+// would restore the old ID.
 const NewMachineID = "rm -f /etc/machine-id /var/lib/dbus/machine-id && systemd-machine-id-setup"
 
-// Inventory is what is remembered of all hosts of a cluster, on every control plane, so that hosts that left the
+// Inventory is the record of all hosts of a cluster. Every control plane node stores it, so that hosts removed from the
 // cluster file can still be reached.
 type Inventory struct {
-	Hosts []InventoryHost `json:"hosts"` // in order of their names
+	Hosts []InventoryHost `json:"hosts"` // sorted by name
 }
 
-// InventoryHost is how a host was reached.
+// InventoryHost records how to reach a host.
 type InventoryHost struct {
 	Name    string `json:"name"`
 	Address string `json:"address"`
-	// InternalAddresses are those that other hosts reached it by.
+	// InternalAddresses lists the addresses at which other hosts reached this one.
 	InternalAddresses []string `json:"internalAddresses,omitempty"`
 	Port              int      `json:"port,omitempty"`
 	User              string   `json:"user,omitempty"`
 	Bastion           string   `json:"bastion,omitempty"`
 	Roles             []string `json:"roles"`
 	Key               string   `json:"key,omitempty"`
-	Machine           string   `json:"machine,omitempty"` // empty if it was never seen
-	// Left says that it left the cluster without having been reset, since it did not answer: it is no part of it any
-	// more, whatever is on it.
+	Machine           string   `json:"machine,omitempty"` // empty if the host was never reached
+	// Left marks a host that was removed from the cluster without a reset, because it was unreachable. It is no longer
+	// a member, whatever is still installed on it.
 	Left bool `json:"left,omitempty"`
 }
 
-// Leaver is a host that left the cluster file and is to leave the cluster.
+// Leaver is a host that was removed from the cluster file and is to be removed from the cluster.
 type Leaver struct {
 	InventoryHost
-	// Host is what it is; nil if it does not answer, or another machine does at its address.
+	// Host holds the host's facts. It is nil if the host is unreachable, or a different machine answers at its address.
 	Host *Host
-	// Unreachable is why Host is nil.
+	// Unreachable explains why Host is nil.
 	Unreachable string
-	// Renamed is what the cluster file calls it; empty if it has it no more. When it has left, it comes back under that
-	// name.
+	// Renamed is the host's new name in the cluster file, or empty if it was removed from the file. A renamed host
+	// leaves the cluster and then rejoins under the new name.
 	Renamed string
 }

@@ -6,91 +6,94 @@ import (
 	"github.com/kubewright/kubewright/internal/rotation"
 )
 
-// Kubernetes is what a machine has of a cluster: what shall be there once, what must never be made twice, and what
-// answers.
+// Kubernetes describes the state of the Kubernetes components on a host: what is installed, which keys and data must
+// never be created a second time, and what is healthy.
 type Kubernetes struct {
-	// CAs that lie below /etc/kubernetes/pki, by name: "ca", "etcd/ca", "front-proxy-ca".
+	// CAs holds the CAs in /etc/kubernetes/pki by name: "ca", "etcd/ca", "front-proxy-ca".
 	CAs map[string]CA `json:"authorities,omitempty"`
-	// Shared are digests ("sha256:…") of files that control planes share, by path: "/etc/kubernetes/pki/sa.key".
+	// Shared holds the digests ("sha256:…") of the files that control plane nodes share, by path, such as
+	// "/etc/kubernetes/pki/sa.key".
 	Shared map[string]string `json:"shared,omitempty"`
-	// Keys is the public part of its record of keys.
+	// Keys is the public part of the host's key record.
 	Keys rotation.State `json:"keys,omitzero"`
-	// Etcd is what it has of etcd, and Events what it has of the one for events.
+	// Etcd and Events describe the host's members of the main etcd cluster and of the one for events.
 	Etcd   Etcd `json:"etcd"`
 	Events Etcd `json:"events,omitzero"`
-	// EventsFormed is Formed of that one (EventsFormedFile).
+	// EventsFormed is like Formed, for the events etcd cluster (see EventsFormedFile).
 	EventsFormed bool `json:"eventsFormed,omitempty"`
-	// Formed says that it remembers the etcd cluster to have been bootstrapped (FormedFile): no member may bootstrap
-	// from an empty data directory any more. Or see External.
+	// Formed reports whether the host has a record that the etcd cluster was bootstrapped (see FormedFile). No member
+	// may then bootstrap from an empty data directory. It is also true if External is set.
 	Formed bool `json:"formed,omitempty"`
-	// External is the cluster of etcd of the user's, by its ID in hexadecimal form, that it remembers the cluster to
-	// use (ExternalFile); Formed is true then, too. Empty if there is none.
+	// External is the hexadecimal ID of the external etcd cluster that the host has on record (see ExternalFile), or
+	// empty.
 	External string `json:"external,omitempty"`
-	// Restoring is the restore that it takes part in, by its ID and the name of the backup; nil if there is none.
+	// Restoring describes the unfinished restore that the host takes part in, or is nil.
 	Restoring *Restoring `json:"restoring,omitempty"`
-	// Manifests are the static Pods that it shall run, by file name, with their images: {"etcd.yaml":
+	// Manifests maps the file name of each static Pod manifest to its image, for example {"etcd.yaml":
 	// "registry.k8s.io/etcd:3.7.3"}.
 	Manifests map[string]string `json:"manifests,omitempty"`
-	// Settings are the flags of its components that are fixed at cluster creation, by the names below; those that have
-	// none are left out.
+	// Settings holds the component flags that are fixed at cluster creation, by the keys defined below. Flags that are
+	// not set are omitted.
 	Settings map[string]string `json:"settings,omitempty"`
-	// Runtime is the name of the container runtime that its kubelet uses; empty if there is none.
+	// Runtime is the name of the container runtime that the kubelet uses, or empty.
 	Runtime string `json:"runtime,omitempty"`
-	// RuntimeDown says that it does not answer.
+	// RuntimeDown reports whether the container runtime does not answer.
 	RuntimeDown bool `json:"runtimeDown,omitempty"`
-	// EarlierCNI are the paths in CNIDir of a machine without a runtime of Kubewright's: another cluster left them.
+	// EarlierCNI lists the files in CNIDir on a host where Kubewright has not set up a runtime. They are left over from
+	// another cluster.
 	EarlierCNI []string `json:"earlierCNI,omitempty"`
-	// RuntimeRoot is where the runtime that Kubewright set up has its images; empty if there is none.
+	// RuntimeRoot is the image directory of the runtime that Kubewright set up, or empty.
 	RuntimeRoot string `json:"runtimeRoot,omitempty"`
-	// Joined says that its kubelet has credentials of its own that have not expired.
+	// Joined reports whether the kubelet has its own unexpired credentials.
 	Joined bool `json:"joined,omitempty"`
-	// KubeletVersion is that of the kubelet that was started last ("v1.37.1"); empty if it does not remember
-	// (KubeletVersionFile).
+	// KubeletVersion is the version of the kubelet that was last started, such as "v1.37.1", or empty if it is unknown
+	// (see KubeletVersionFile).
 	KubeletVersion string `json:"kubeletVersion,omitempty"`
-	// DefaultIPTables says that it remembers iptables as the default mode of kube-proxy (DefaultIPTablesFile).
+	// DefaultIPTables reports whether the host has iptables on record as kube-proxy's default mode (see
+	// DefaultIPTablesFile).
 	DefaultIPTables bool `json:"defaultIPTables,omitempty"`
-	// Calico is what it remembers of Calico; nil if it has none of ours.
+	// Calico is the host's Calico record, or nil if Kubewright has not installed Calico.
 	Calico *Calico `json:"calico,omitempty"`
-	// Kubelet says that its kubelet says that it is healthy.
+	// Kubelet reports whether the kubelet's health check passes.
 	Kubelet bool `json:"kubelet,omitempty"`
-	// Checkpoints are those of its kubelet.
+	// Checkpoints describes the kubelet's checkpoints.
 	Checkpoints Checkpoints `json:"checkpoints,omitzero"`
-	// Unchanged is for how long its API server is to be as it is; 0 if it has none.
+	// Unchanged is the time since the API server's manifest last changed, or 0 if there is no manifest.
 	Unchanged time.Duration `json:"unchanged,omitempty"`
-	// API says that an API server on it says that it is ready.
+	// API reports whether the host's API server is ready.
 	API bool `json:"api,omitempty"`
 }
 
-// Restoring is a restore of the cluster that began and did not come to its end.
+// Restoring describes a restore of the cluster that has started but not finished.
 type Restoring struct {
 	ID string `json:"id"`
-	// Backup is its name, and Digest that of its file.
+	// Backup is the backup's name, and Digest is the digest of its file.
 	Backup string `json:"backup"`
 	Digest string `json:"digest"`
-	// Bump is by how much it raises etcd's revision, on all members alike.
+	// Bump is the amount by which the restore raises etcd's revision. It is the same on all members.
 	Bump int64 `json:"bump"`
 }
 
-// KeysAnnotation says by which keys a Pod was started, once they were rotated.
+// KeysAnnotation records which keys a Pod was started with. It is set only after a key rotation.
 const KeysAnnotation = "kubewright.dev/keys"
 
-// KubeletVersionFile is where a machine remembers of which version its kubelet is.
+// KubeletVersionFile records the version of the host's kubelet.
 const KubeletVersionFile = "/var/lib/kubewright/kubelet-version"
 
 // DefaultIPTablesFile exists on the hosts of a cluster whose kube-proxy has iptables as its default mode.
 const DefaultIPTablesFile = "/var/lib/kubewright/kube-proxy-iptables"
 
-// RestoringFile is where a machine remembers that: Restoring as JSON.
+// RestoringFile records an unfinished restore, as the JSON form of Restoring.
 const RestoringFile = "/var/lib/kubewright/restoring.json"
 
-// Names of the clusters of etcd, which are those of their Pods without the nodes'.
+// The names of the etcd clusters. They are also the names of the static Pods, without the node name suffix.
 const (
 	MainEtcd   = "etcd"
 	EventsEtcd = "etcd-events"
 )
 
-// FormedFile and EventsFormedFile are where a machine remembers that an etcd cluster was bootstrapped, and ExternalFile
-// is where it does which one of the user's the API used when it answered: in a line that begins with ExternalCluster.
+// FormedFile and EventsFormedFile record that an etcd cluster was bootstrapped. ExternalFile records which external
+// etcd cluster the API server used when it became ready, in a line that starts with ExternalCluster.
 const (
 	ExternalFile     = "/var/lib/kubewright/etcd-external"
 	ExternalCluster  = "cluster: "
@@ -98,7 +101,7 @@ const (
 	EventsFormedFile = "/var/lib/kubewright/etcd-events-formed"
 )
 
-// EtcdOf is what a machine has of a cluster of etcd, by its name.
+// EtcdOf returns the state of the host's member of the named etcd cluster.
 func (k Kubernetes) EtcdOf(name string) Etcd {
 	if name == EventsEtcd {
 		return k.Events
@@ -106,7 +109,7 @@ func (k Kubernetes) EtcdOf(name string) Etcd {
 	return k.Etcd
 }
 
-// FormedOf says that it remembers one to have been bootstrapped.
+// FormedOf reports whether the host has a record that the named etcd cluster was bootstrapped.
 func (k Kubernetes) FormedOf(name string) bool {
 	if name == EventsEtcd {
 		return k.EventsFormed
@@ -114,19 +117,20 @@ func (k Kubernetes) FormedOf(name string) bool {
 	return k.Formed
 }
 
-// CA is one that lies on a machine.
+// CA is a CA stored on a host.
 type CA struct {
-	// Certificate in PEM form.
+	// Certificate is in PEM form.
 	Certificate string `json:"certificate"`
-	// Key says that its key lies there, too.
+	// Key reports whether the private key is on the host too.
 	Key bool `json:"key,omitempty"`
 }
 
-// Etcd is what a machine has of etcd.
+// Etcd describes a host's etcd member and its data.
 type Etcd struct {
-	// Data says that the directory that its manifest names, or /var/lib/etcd if there is none, holds a member's data.
+	// Data reports whether the data directory holds member data. That is the directory in the manifest, or
+	// /var/lib/etcd if there is no manifest.
 	Data bool `json:"data,omitempty"`
-	// Log says that what it holds is a member's: it has a write-ahead log. A member that could not begin leaves data
+	// Log reports whether the data includes a write-ahead log. A member that failed on its first start leaves data
 	// without one.
 	Log bool `json:"log,omitempty"`
 	// DataMember and DataCluster are the hexadecimal IDs in the log, which are known even if etcd does not start. They
@@ -136,63 +140,64 @@ type Etcd struct {
 	// RolledBack reports that etcd crashed because the log lacks entries that the member once acknowledged, and that
 	// the log has not changed since.
 	RolledBack bool `json:"rolledBack,omitempty"`
-	// Restored is the ID of the restore that made its data; empty if none did.
+	// Restored is the ID of the restore that created the data, or empty.
 	Restored string `json:"restored,omitempty"`
-	// DataDir, ClientURL and PeerURL are where its manifest says that a member has its data, and that others find it;
-	// empty if there is none.
+	// DataDir, ClientURL and PeerURL are the data directory and the advertised URLs in the manifest. They are empty if
+	// there is no manifest.
 	DataDir   string `json:"dataDir,omitempty"`
 	ClientURL string `json:"clientURL,omitempty"`
 	PeerURL   string `json:"peerURL,omitempty"`
-	// InitialCluster and InitialClusterState are those flags in its manifest; empty if there is none.
+	// InitialCluster and InitialClusterState are the flags of the same names in the manifest. They are empty if there
+	// is no manifest.
 	InitialCluster      string `json:"initialCluster,omitempty"`
 	InitialClusterState string `json:"initialClusterState,omitempty"`
-	// ID is that of its member, in hexadecimal form; what it says is below. Empty if it does not answer, or if there is
-	// no manifest.
+	// ID is the member's hexadecimal ID. It is empty if the member does not answer or has no manifest. The following
+	// fields hold what the member reports.
 	ID string `json:"id,omitempty"`
-	// Leader is the ID of the member that leads, as it knows; empty if none does.
+	// Leader is the ID of the leader as this member sees it, or empty if there is none.
 	Leader string `json:"leader,omitempty"`
-	// Learner says that it does not vote yet.
+	// Learner reports whether the member is a learner, which does not vote yet.
 	Learner bool `json:"learner,omitempty"`
-	// Members are all, as it knows them: without a quorum, that may be old. None of a learner, which refuses to say.
+	// Members is the member list as this member sees it, which may be stale without quorum. It is empty for a learner,
+	// which rejects the request.
 	Members []EtcdMember `json:"members,omitempty"`
-	// Quorum says that it answers what only a member can that has a quorum with it. It is not said of a learner,
-	// whatever the others have.
+	// Quorum reports whether the member answered a request that requires quorum. It is always false for a learner.
 	Quorum bool `json:"quorum,omitempty"`
-	// Alarms are those that it knows to be raised, of any member: "NOSPACE", "CORRUPT".
+	// Alarms lists the active alarms of all members, such as "NOSPACE" or "CORRUPT".
 	Alarms []string `json:"alarms,omitempty"`
-	// Unhealthy is why it does not answer that, or nothing at all; empty if it does, if it is a learner that answers,
-	// or if there is no manifest.
+	// Unhealthy explains why the member has no quorum or does not answer. It is empty for a healthy member, for a
+	// learner that answers, and if there is no manifest.
 	Unhealthy string `json:"unwell,omitempty"`
 }
 
-// EtcdMember is one as another knows it.
+// EtcdMember is an entry in etcd's member list.
 type EtcdMember struct {
 	ID string `json:"id"`
-	// Name is empty until it was started once.
+	// Name is empty until the member has started once.
 	Name    string `json:"name,omitempty"`
 	Learner bool   `json:"learner,omitempty"`
-	// PeerURLs are where others reach it.
+	// PeerURLs lists the URLs at which other members reach this one.
 	PeerURLs []string `json:"peerURLs,omitempty"`
 	// ClientURLs is empty until the member has started once.
 	ClientURLs []string `json:"clientURLs,omitempty"`
 }
 
-// Names of settings.
+// The keys of Kubernetes.Settings. Values that are lists are separated by commas.
 const (
-	ServiceRanges = "service ranges" // of the API server, with commas between
-	PodRanges     = "pod ranges"     // of the controller manager, likewise
-	TokenIssuer   = "token issuer"   // of the API server, with commas between; it signs as the first
-	Encryption    = "encryption"     // the file that says how the API server encrypts what it stores
-	EtcdServers   = "etcd servers"   // of the API server, with commas between
-	EtcdPrefix    = "etcd prefix"    // of the API server: what the names of all begin with that it stores
-	EtcdOverrides = "etcd overrides" // of the API server: what it stores in another etcd
-	EtcdKeys      = "etcd keys"      // KeysAnnotation of the member of the main etcd
-	// Emulated is the minor version as which the API server behaves, where that is not its own: "1.36".
+	ServiceRanges = "service ranges" // the API server's Service CIDRs
+	PodRanges     = "pod ranges"     // the controller manager's Pod CIDRs
+	TokenIssuer   = "token issuer"   // the API server's issuers; it signs as the first
+	Encryption    = "encryption"     // the path of the API server's encryption configuration
+	EtcdServers   = "etcd servers"   // the API server's etcd endpoints
+	EtcdPrefix    = "etcd prefix"    // the API server's prefix for all keys in etcd
+	EtcdOverrides = "etcd overrides" // the resources that the API server stores in another etcd
+	EtcdKeys      = "etcd keys"      // the KeysAnnotation of the main etcd member
+	// Emulated is the minor version that the API server emulates, such as "1.36", if it differs from its own.
 	Emulated = "emulated version"
-	Endpoint = "endpoint" // the address that kubeconfigs of administrators have: "https://api.prod.internal:6443"
+	Endpoint = "endpoint" // the server in admin.conf, such as "https://api.prod.internal:6443"
 
-	// EncryptionProvider is what writes by the file of Encryption ("secretbox"), empty if no API server could start by
-	// it, and EncryptedResources are those that it writes, with commas between.
+	// EncryptionProvider is the provider that encrypts new data, such as "secretbox". It is empty if the encryption
+	// configuration is invalid. EncryptedResources lists the resources that it encrypts.
 	EncryptionProvider = "encryption provider"
 	EncryptedResources = "encrypted resources"
 )

@@ -7,9 +7,10 @@ import (
 
 // Mounts describes the file systems that a host is configured to mount.
 type Mounts struct {
-	// Declared are the mounts in /etc/fstab and in mount units, sorted by mount point. The root is not among them.
+	// Declared lists the mounts in /etc/fstab and in mount units, sorted by mount point. It excludes the root file
+	// system.
 	Declared []DeclaredMount `json:"declared,omitempty"`
-	// Links maps a directory to the paths that symbolic links redirect it, or a part of it, to.
+	// Links maps a directory to the targets of symbolic links that redirect the directory or a part of it.
 	Links map[string][]string `json:"links,omitempty"`
 }
 
@@ -21,9 +22,10 @@ type DeclaredMount struct {
 	File string `json:"file"`
 	// Unit is the systemd unit that is active while the mount point is safe to use: a mount or an automount unit.
 	Unit string `json:"unit"`
-	// BindSource is the directory that a bind mount in Fstab shows; empty for other mounts.
+	// BindSource is the source directory of a bind mount in Fstab. It is empty for other mounts.
 	BindSource string `json:"bindSource,omitempty"`
-	// Mounted is also true of a waiting automount: an access mounts the file system or fails.
+	// Mounted is also true for an automount that has not been triggered, because an access then mounts the file system
+	// or fails.
 	Mounted bool `json:"mounted,omitempty"`
 }
 
@@ -68,7 +70,7 @@ func (all Mounts) Missing(dir string) []DeclaredMount {
 // Unmounted reports whether a mount of a directory is missing.
 func (all Mounts) Unmounted(dir string) bool { return len(all.Missing(dir)) > 0 }
 
-// Within reports whether a path is a directory or is inside it. Both are clean and absolute.
+// Within reports whether path is dir or is inside it. Both must be clean and absolute.
 func Within(path, dir string) bool {
 	return dir == "/" || path == dir || strings.HasPrefix(path, dir+"/")
 }

@@ -5,10 +5,11 @@ import "strings"
 // VolumesDir holds the emptyDir volumes of Pods.
 const VolumesDir = "/var/lib/kubelet"
 
-// ProgramDirs are where the binaries of a cluster run from.
+// ProgramDirs returns the directories from which the cluster's binaries run.
 func ProgramDirs() []string { return []string{"/usr/local/bin", "/opt/cni", "/opt/kubewright"} }
 
-// ExecUnit is the unit that lets binaries run from a directory on a file system that is mounted noexec.
+// ExecUnit returns the name of the unit that allows executing binaries in dir although its file system is mounted
+// noexec.
 func ExecUnit(dir string) string {
 	return "kubewright-exec" + strings.ReplaceAll(dir, "/", "-") + ".service"
 }

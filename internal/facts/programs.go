@@ -1,12 +1,12 @@
 package facts
 
-// Where programs are looked for: the host's own, then those of the bundle.
+// The search path for binaries: first the host's own, then the bundle's.
 const (
 	SystemPath = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 	ToolsDir   = "/opt/kubewright/bin"
 )
 
-// What a host may lack (Host.Lacks). Programs with a path are of use only there.
+// The possible values of Host.Lacks. A binary given with a path counts only at that path.
 const (
 	Nft            = "/usr/sbin/nft"
 	IP             = "ip"

@@ -1,24 +1,24 @@
 package facts
 
-// ContainerRuntime is how a container runtime is known on hosts.
+// ContainerRuntime holds the name, socket and units of a container runtime.
 type ContainerRuntime struct {
-	// Name is that of the cluster file: "cri-o".
+	// Name is the name in the cluster file, for example "cri-o".
 	Name string
-	// Socket is the path at which it serves the CRI.
+	// Socket is the path of the CRI socket.
 	Socket string
-	// Unit is what serves that.
+	// Unit is the systemd unit that serves the socket.
 	Unit string
-	// Below are the units that it runs containers by.
+	// Below lists the other units that the runtime needs to run containers.
 	Below []string
 }
 
-// Endpoint is the socket as kubelets name it.
+// Endpoint returns the socket as a URL, as the kubelet expects it.
 func (r ContainerRuntime) Endpoint() string { return "unix://" + r.Socket }
 
-// Units are all that it consists of.
+// Units returns all units of the runtime.
 func (r ContainerRuntime) Units() []string { return append([]string{r.Unit}, r.Below...) }
 
-// ContainerRuntimes are all that Kubewright sets up. The first is the default.
+// ContainerRuntimes returns the runtimes that Kubewright supports. The first is the default.
 func ContainerRuntimes() []ContainerRuntime {
 	return []ContainerRuntime{
 		{"containerd", "/run/containerd/containerd.sock", "containerd.service", nil},
@@ -27,7 +27,7 @@ func ContainerRuntimes() []ContainerRuntime {
 	}
 }
 
-// RuntimeNamed is the runtime of a name, or the default.
+// RuntimeNamed returns the runtime with the given name, or the default if there is none.
 func RuntimeNamed(name string) ContainerRuntime {
 	for _, r := range ContainerRuntimes() {
 		if r.Name == name {
@@ -37,9 +37,9 @@ func RuntimeNamed(name string) ContainerRuntime {
 	return ContainerRuntimes()[0]
 }
 
-// CNIDir has the CNI configurations. Runtimes take the one whose name sorts first, and an earlier cluster may have left
-// others (05-cilium.conflist, 10-calico.conflist), so FirstCNI is Kubewright's. Before it come those that lead to the
-// next one on purpose: 00-multus.conf, 02-istio-cni.conflist.
+// CNIDir holds the CNI configurations, and FirstCNI is Kubewright's. Runtimes use the file whose name sorts first, so
+// FirstCNI sorts before files that an earlier cluster may have left (05-cilium.conflist, 10-calico.conflist). It sorts
+// after those of plugins that deliberately delegate to the next one (00-multus.conf, 02-istio-cni.conflist).
 const (
 	CNIDir   = "/etc/cni/net.d"
 	FirstCNI = CNIDir + "/03-kubewright.conflist"

@@ -2,8 +2,8 @@ package facts
 
 import "net/netip"
 
-// Signer is the part of a control plane's renewal settings that depends on what other hosts reported. It stands in
-// for these reports while a host is unreachable.
+// Signer is the part of a control plane node's renewal settings that is based on facts reported by other hosts. It
+// substitutes for these facts while a host is unreachable.
 type Signer struct {
 	// Grants are the certificates that the control plane signs, by host and resource ID.
 	Grants map[string]map[string]Grant `json:"grants,omitempty"`

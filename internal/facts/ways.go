@@ -1,19 +1,21 @@
 package facts
 
-// Ways are what a machine has of ways to the API: for itself, or for others that are led to it until they are led
-// elsewhere.
+// Ways describes a host's services for the API endpoint: a load balancer and a virtual IP. They serve the host itself,
+// or other hosts until these are switched to another endpoint.
 type Ways struct {
-	// Balancer says that it has a load balancer of Kubewright's (BalancerUnit), whether that runs or not.
+	// Balancer reports whether Kubewright's load balancer is installed (see BalancerUnit), whether or not it is
+	// running.
 	Balancer bool `json:"balancer,omitempty"`
-	// Ports of TCP that the load balancer has for others, as its configuration says, in order.
+	// Ports lists, sorted, the TCP ports on which the load balancer is configured to serve other hosts.
 	Ports []int `json:"ports,omitempty"`
-	// Address says that it may hold the virtual IP (AddressUnit).
+	// Address reports whether the host can hold the virtual IP (see AddressUnit).
 	Address bool `json:"address,omitempty"`
-	// Packaged says that one of these units runs a program of the distribution, and not of a host image.
+	// Packaged reports whether one of these units runs a binary from a distribution package rather than from a host
+	// image.
 	Packaged bool `json:"packaged,omitempty"`
 }
 
-// Units of ways to the API, in UnitDir, and the configuration of the load balancer.
+// The units for the API endpoint, which are in UnitDir, and the load balancer's configuration file.
 const (
 	UnitDir        = "/etc/systemd/system"
 	BalancerUnit   = "kubewright-endpoint.service"

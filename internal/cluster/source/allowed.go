@@ -12,9 +12,9 @@ import (
 // maxReported limits how many addresses one host can add to the settings of others.
 const maxReported = 64
 
-// Allowed returns the source addresses of hosts: their internal addresses, then the stable addresses that they report.
-// observed holds the facts of all reachable hosts. An unreachable host keeps the addresses that control planes have
-// recorded.
+// Allowed returns the source addresses that each of hosts may use: its internal addresses, then the stable addresses
+// that it reports. The map observed holds the facts of all reachable hosts. An unreachable host keeps the addresses
+// that control plane nodes have recorded for it.
 func Allowed(c *cluster.Cluster, observed map[string]facts.Host, hosts []v1alpha1.Host) Addresses {
 	if len(hosts) == 0 {
 		return nil
@@ -25,7 +25,8 @@ func Allowed(c *cluster.Cluster, observed map[string]facts.Host, hosts []v1alpha
 		recorded := records.sources(h)
 		others := recorded
 		if f, reachable := observed[h.Name]; reachable {
-			// A host keeps a recorded address that another one reports too, so a false report takes nothing away.
+			// A host keeps a recorded address even if another host reports it too, so a false report cannot take it
+			// away.
 			others = slices.DeleteFunc(stable(f), func(a netip.Addr) bool {
 				return owners.claimedByOther(a, h.Name) && !slices.Contains(recorded, a)
 			})
@@ -43,7 +44,7 @@ func Allowed(c *cluster.Cluster, observed map[string]facts.Host, hosts []v1alpha
 	return all
 }
 
-// stable returns the addresses that a host reports, except those that come and go.
+// stable returns the addresses that a host reports, except temporary ones and virtual IPs.
 func stable(f facts.Host) (list []netip.Addr) {
 	for _, a := range f.Addresses {
 		transient := slices.ContainsFunc(f.Interfaces,
@@ -66,9 +67,10 @@ func parse(texts ...string) []netip.Addr {
 	return list
 }
 
-// owners knows what each address belongs to.
+// owners records which host or network each address belongs to.
 type owners struct {
-	// configured and claimed hold host names: from the cluster file, and from what hosts report or last reported.
+	// configured maps an address to the hosts that have it in the cluster file, and claimed to the hosts that report it
+	// or last reported it.
 	configured, claimed map[netip.Addr][]string
 	// shared are addresses that move between hosts, and ranges are the Pod and Service CIDRs.
 	shared []netip.Addr

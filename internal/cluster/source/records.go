@@ -13,7 +13,8 @@ import (
 // address, so a replacement at another address inherits nothing.
 type Records []facts.Signer
 
-// Recorded returns the records of the reachable control planes. Other hosts speak only for themselves.
+// Recorded returns the records of the reachable control plane nodes. Other hosts are not trusted for information about
+// anything but themselves.
 func Recorded(c *cluster.Cluster, observed map[string]facts.Host) (records Records) {
 	for _, plane := range c.With(v1alpha1.ControlPlane) {
 		records = append(records, observed[plane.Name].Signer)
@@ -33,7 +34,7 @@ func (r Records) sources(h v1alpha1.Host) (list []netip.Addr) {
 	return list
 }
 
-// unrestricted reports whether h has only grants from before source addresses were recorded.
+// unrestricted reports whether h has grants but no recorded source addresses, because the grants predate that record.
 func (r Records) unrestricted(h v1alpha1.Host) bool {
 	granted := false
 	for _, signer := range r {
@@ -47,8 +48,8 @@ func (r Records) unrestricted(h v1alpha1.Host) bool {
 	return granted
 }
 
-// Certified returns the addresses for a certificate of an unreachable host: the recorded ones if they extend those
-// that the cluster file asks for, and otherwise configured.
+// Certified returns the addresses for a certificate of an unreachable host: the recorded addresses if they extend the
+// configured ones, and the configured ones otherwise.
 func (r Records) Certified(host, id string, configured []netip.Addr) []netip.Addr {
 	for _, signer := range r {
 		recorded := signer.Grants[host][id].Addresses

@@ -9,8 +9,8 @@ import (
 	"slices"
 )
 
-// Addresses are the source addresses that each host may use, by host name. A host without an entry may use any
-// address: older settings have no entries.
+// Addresses holds the source addresses that each host may use, by host name. A host without an entry may use any
+// address, because settings from older releases have no entries.
 type Addresses map[string][]netip.Addr
 
 // Allows reports whether host may connect from remote, which is an IP address with a port.
