@@ -22,7 +22,7 @@ import (
 	"google.golang.org/grpc/credentials"
 )
 
-// answering is a member that says what a test wants, by gRPC alone.
+// stubMember is a gRPC server that returns the responses that a test sets.
 type answering struct {
 	pb.UnimplementedClusterServer
 	pb.UnimplementedKVServer
@@ -31,9 +31,9 @@ type answering struct {
 	members []*pb.Member
 	stored  int64
 	asked   []*pb.RangeRequest
-	refuses map[string]error // by key, or what it is asked for
-	// written are the values of a key by the revisions at which they were written, forgotten is the revision up to
-	// which that is not known any more, and hashed of which revisions hashes were wanted.
+	refuses map[string]error // errors by key or by kind of request
+	// written holds a key's values by revision, forgotten is the compacted revision, and hashed lists the revisions
+	// whose hashes were requested.
 	written   map[int64]string
 	forgotten int64
 	hashed    []int64
@@ -75,7 +75,7 @@ func (a *answering) HashKV(_ context.Context, r *pb.HashKVRequest) (*pb.HashKVRe
 	return &pb.HashKVResponse{Header: a.status.Header, Hash: 7, CompactRevision: 20}, a.refuses["hash"]
 }
 
-// serve has it answer until it is stopped, who has the credentials.
+// serve starts the member, and returns its URL, client credentials and a function that stops it.
 func (a *answering) serve(t *testing.T) (at string, config *tls.Config, stop func()) {
 	t.Helper()
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)

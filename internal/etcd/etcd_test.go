@@ -38,11 +38,11 @@ func TestAsk(t *testing.T) {
 		}, func(s *etcd.Status) { s.Learner, s.Members = true, nil }, ""},
 		{"refuses", func(a *answering) { a.refuses = map[string]error{"status": rpctypes.ErrGRPCStopped} }, nil,
 			"server stopped"},
-		{"knows no members", func(a *answering) { a.refuses = map[string]error{"members": rpctypes.ErrGRPCStopped} },
+		{"member list fails", func(a *answering) { a.refuses = map[string]error{"members": rpctypes.ErrGRPCStopped} },
 			nil, "server stopped"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			t.Parallel() // one waits for an election that never ends
+			t.Parallel() // one case waits for an election that never ends
 			member := &answering{
 				status: &pb.StatusResponse{Header: &pb.ResponseHeader{MemberId: cp1}, Version: "3.7.3", DbSize: 20480,
 					DbSizeQuota: 8 << 30, Leader: cp1},
@@ -54,14 +54,14 @@ func TestAsk(t *testing.T) {
 			got, err := etcd.Ask(t.Context(), config, at)
 			if c.fails != "" {
 				if err == nil || err.Error() != c.fails || !reflect.DeepEqual(got, etcd.Status{}) {
-					t.Errorf("it is %+v, %v", got, err)
+					t.Errorf("got %+v, %v", got, err)
 				}
 				return
 			}
 			want := healthy
 			c.change(&want)
 			if err != nil || !reflect.DeepEqual(got, want) {
-				t.Errorf("it is %+v, %v; want %+v", got, err, want)
+				t.Errorf("got %+v, %v; want %+v", got, err, want)
 			}
 		})
 	}
@@ -72,6 +72,6 @@ func TestAskNobody(t *testing.T) {
 	stop()
 	if _, err := etcd.Ask(t.Context(), config, at); err == nil ||
 		!strings.HasSuffix(err.Error(), "connection refused") || strings.Contains(err.Error(), "desc") {
-		t.Errorf("it says %v", err)
+		t.Errorf("got %v", err)
 	}
 }

@@ -21,7 +21,7 @@ func three(t *testing.T) (*fake.Cluster, *tls.Config) {
 	return c, c.Client()
 }
 
-// A member comes, votes, leads, moves and goes.
+// A member is added, promoted, given a new peer URL, made leader and removed.
 func TestLifeOfAMember(t *testing.T) {
 	c, config := three(t)
 	cp1 := c.URL("cp1")
@@ -34,24 +34,24 @@ func TestLifeOfAMember(t *testing.T) {
 	}
 	if list, err := etcd.Members(t.Context(), config, cp1); err != nil || !reflect.DeepEqual(list, c.Members()) ||
 		list[3].Name != "cp4" || len(list[3].ClientURLs) != 1 {
-		t.Fatalf("members are %+v, %v; want %+v", list, err, c.Members())
+		t.Fatalf("members = %+v, %v; want %+v", list, err, c.Members())
 	}
 	if s, err := etcd.Ask(t.Context(), config, c.URL("cp4")); err != nil || !s.Learner || s.ID != added.ID ||
 		s.Leader != c.ID("cp1") {
-		t.Fatalf("the learner says %+v, %v", s, err)
+		t.Fatalf("status of the learner = %+v, %v", s, err)
 	}
 	if err := etcd.Promote(t.Context(), config, cp1, added.ID); err != nil || c.Members()[3].Learner {
-		t.Fatalf("%v, members are %+v", err, c.Members())
+		t.Fatalf("%v, members = %+v", err, c.Members())
 	}
 	if err := etcd.UpdatePeers(t.Context(), config, cp1, added.ID, []string{"https://10.0.0.24:2380"}); err != nil ||
 		!slices.Equal(c.Members()[3].PeerURLs, []string{"https://10.0.0.24:2380"}) {
-		t.Fatalf("%v, members are %+v", err, c.Members())
+		t.Fatalf("%v, members = %+v", err, c.Members())
 	}
 	if err := etcd.MoveLeader(t.Context(), config, cp1, added.ID); err != nil || c.Leader() != "cp4" {
-		t.Fatalf("%v, and %s leads", err, c.Leader())
+		t.Fatalf("%v, the leader is %s", err, c.Leader())
 	}
 	if err := etcd.Remove(t.Context(), config, cp1, added.ID); err != nil || len(c.Members()) != 3 {
-		t.Fatalf("%v, members are %+v", err, c.Members())
+		t.Fatalf("%v, members = %+v", err, c.Members())
 	}
 }
 
@@ -72,25 +72,25 @@ func TestRefusals(t *testing.T) {
 		want error
 	}{
 		{"no such member", func() error { return etcd.Remove(ctx, config, cp1, "7") }, etcd.ErrNotFound},
-		{"it votes already", func() error { return etcd.Promote(ctx, config, cp1, c.ID("cp2")) }, etcd.ErrNotLearner},
-		{"another one leads", func() error { return etcd.MoveLeader(ctx, config, c.URL("cp2"), c.ID("cp3")) },
+		{"already a voter", func() error { return etcd.Promote(ctx, config, cp1, c.ID("cp2")) }, etcd.ErrNotLearner},
+		{"not the leader", func() error { return etcd.MoveLeader(ctx, config, c.URL("cp2"), c.ID("cp3")) },
 			etcd.ErrNotLeader},
-		{"another one is there", func() error {
+		{"update to an existing peer URL", func() error {
 			return etcd.UpdatePeers(ctx, config, cp1, c.ID("cp2"), []string{"https://10.0.0.11:2380"})
 		}, etcd.ErrExists},
-		{"it is there", func() error {
+		{"add an existing peer URL", func() error {
 			_, err := etcd.AddLearner(ctx, config, cp1, []string{"https://10.0.0.12:2380"})
 			return err
 		}, etcd.ErrExists},
-		{"it has the same ID", said("etcdserver: member ID already exist"), etcd.ErrExists},
-		{"it was not started", func() error {
+		{"duplicate member ID", said("etcdserver: member ID already exist"), etcd.ErrExists},
+		{"learner not started", func() error {
 			m, err := etcd.AddLearner(ctx, config, cp1, []string{fourth})
 			if learner = m.ID; err != nil {
 				return err
 			}
 			return etcd.Promote(ctx, config, cp1, learner)
 		}, etcd.ErrNotInSync},
-		{"one too many", func() error {
+		{"too many learners", func() error {
 			_, err := etcd.AddLearner(ctx, config, cp1, []string{"https://10.0.0.15:2380"})
 			return err
 		}, etcd.ErrTooManyLearners},
@@ -109,36 +109,36 @@ func TestRefusals(t *testing.T) {
 		}
 	}
 	if err := said("etcdserver: no leader")(); err == nil || err.Error() != "no leader" {
-		t.Errorf("what nobody has to tell apart is %v", err)
+		t.Errorf("unclassified error = %v", err)
 	}
 	if err := etcd.Remove(ctx, config, cp1, "cp2"); err == nil || !strings.Contains(err.Error(), "no ID") ||
 		len(c.Members()) != 3 {
-		t.Errorf("a name is taken for an ID: %v", err)
+		t.Errorf("a name was accepted as an ID: %v", err)
 	}
 }
 
-// What is not agreed upon is not said, lest a member be taken for absent.
+// Without quorum, Members must fail, so that no member is mistaken for absent.
 func TestMembersWithoutAQuorum(t *testing.T) {
-	t.Parallel() // it waits for an election that never ends
+	t.Parallel() // the test waits for an election that never ends
 	c, config := three(t)
 	c.Stop("cp2")
 	if list, err := etcd.Members(t.Context(), config, c.URL("cp1")); err != nil || len(list) != 3 {
-		t.Errorf("two of three say %+v, %v", list, err)
+		t.Errorf("with two of three members: %+v, %v", list, err)
 	}
 	if _, err := etcd.Members(t.Context(), config, c.URL("cp2")); err == nil {
-		t.Error("one that does not run says something")
+		t.Error("a stopped member returned a member list")
 	}
 	c.Stop("cp3")
 	if list, err := etcd.Members(t.Context(), config, c.URL("cp1")); err == nil {
-		t.Errorf("one of three says %+v", list)
+		t.Errorf("with one of three members: got %+v, want an error", list)
 	}
 	if s, err := etcd.Ask(t.Context(), config, c.URL("cp1")); err != nil || len(s.Members) != 3 || s.Leader != "" ||
 		s.Unhealthy != "no leader" {
-		t.Errorf("asked how it is, it says %+v, %v", s, err)
+		t.Errorf("status without quorum = %+v, %v", s, err)
 	}
 }
 
-// A member that is up while the others elect a leader is not said to be unhealthy, and who leads is known then.
+// A running member is not reported as unhealthy during an election, and its status names the new leader.
 func TestElection(t *testing.T) {
 	c, config := three(t)
 	c.Stop("cp1")
@@ -152,11 +152,11 @@ func TestElection(t *testing.T) {
 		})
 		if s, err := etcd.Ask(t.Context(), config, c.URL("cp3")); err != nil || s.Unhealthy != "" ||
 			s.Leader != c.ID("cp2") {
-			t.Errorf("%s: it says %+v, %v", message, s, err)
+			t.Errorf("%s: got %+v, %v", message, s, err)
 		}
 		times = 0
 		if list, err := etcd.Members(t.Context(), config, c.URL("cp3")); err != nil || len(list) != 3 {
-			t.Errorf("%s: members are %+v, %v", message, list, err)
+			t.Errorf("%s: members = %+v, %v", message, list, err)
 		}
 	}
 }

@@ -24,37 +24,37 @@ func TestAskServer(t *testing.T) {
 	want := etcd.Server{URL: at, Cluster: "c1", ID: "a1", Leader: "a2", Version: "3.6.1", Size: 100, Quota: 200,
 		Alarms: []string{"NOSPACE"}, Holds: 5}
 	if !reflect.DeepEqual(got, want) {
-		t.Errorf("it is %+v; want %+v", got, want)
+		t.Errorf("got %+v; want %+v", got, want)
 	}
 	if r := member.asked[0]; string(r.Key) != "/registry/" || string(r.RangeEnd) != "/registry0" || !r.CountOnly ||
 		r.Serializable {
-		t.Errorf("it was asked %v", r)
+		t.Errorf("request = %v", r)
 	}
 	for key, want := range map[string]string{"/registry/": "permission denied",
 		"compact_rev_key": "compact_rev_key: permission denied"} {
 		member.refuses = map[string]error{key: status.Error(codes.PermissionDenied, "etcdserver: permission denied")}
 		if got := etcd.AskServer(t.Context(), config.Clone(), at, "/registry"); got.Unhealthy != want ||
 			got.Cluster != "c1" {
-			t.Errorf("to who may not read %s it says %+v", key, got)
+			t.Errorf("without permission to read %s: got %+v", key, got)
 		}
 	}
-	// Who has the rights of an API server alone is told neither the size nor the alarms.
+	// A user with only an API server's permissions gets neither the size nor the alarms.
 	member.refuses = map[string]error{"status": status.Error(codes.PermissionDenied, "etcdserver: permission denied")}
 	got, want = etcd.AskServer(t.Context(), config.Clone(), at, "/registry"), etcd.Server{URL: at, Cluster: "c1",
 		ID: "a1", Holds: 5}
 	if !reflect.DeepEqual(got, want) {
-		t.Errorf("without the role root it is %+v; want %+v", got, want)
+		t.Errorf("without the root role: got %+v; want %+v", got, want)
 	}
 	nobody := config.Clone()
 	nobody.RootCAs = x509.NewCertPool()
 	if got := etcd.AskServer(t.Context(), nobody, at, "/registry"); !strings.HasPrefix(got.Unhealthy,
 		"tls: failed to verify certificate") {
-		t.Errorf("one of another CA is %+v", got)
+		t.Errorf("with an untrusted CA: got %+v", got)
 	}
 	stop()
 	if got := etcd.AskServer(t.Context(), config.Clone(), at, "/registry"); !strings.HasSuffix(got.Unhealthy,
 		"connection refused") || strings.Contains(got.Unhealthy, "desc") {
-		t.Errorf("one that does not run is %+v", got)
+		t.Errorf("stopped member: got %+v", got)
 	}
 }
 
@@ -68,7 +68,7 @@ func TestApart(t *testing.T) {
 			got = append(got, strings.Join(side, " "))
 		}
 		if strings.Join(got, " / ") != want {
-			t.Errorf("they are %q; want %q", got, want)
+			t.Errorf("got %q; want %q", got, want)
 		}
 	}
 }

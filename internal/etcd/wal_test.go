@@ -35,7 +35,7 @@ func TestRealSegment(t *testing.T) {
 			}
 		}
 		if got, err := etcd.ReadOwner(bytes.NewReader(segment[:i])); err == nil && got != want {
-			t.Errorf("cut after %d bytes, the owner is %v", i, got)
+			t.Errorf("truncated after %d bytes, the owner is %v", i, got)
 		}
 	}
 }

@@ -45,15 +45,15 @@ func TestEvict(t *testing.T) {
 	}{
 		{"no budget", []string{aPod}, pod("p", "u1"), true, "", ""},
 		{"a budget that allows a disruption", []string{aPod, budget("b", "1")}, pod("p", "u1"), true, "", ""},
-		{"a budget without", []string{aPod, budget("b", "0")}, pod("p", "u1"), false,
+		{"a budget that allows none", []string{aPod, budget("b", "0")}, pod("p", "u1"), false,
 			"The disruption budget b needs 2 healthy pods and has 2 currently", "would violate"},
 		{"two budgets", []string{aPod, budget("b", "1"), budget("c", "1")}, pod("p", "u1"), false, "",
 			"more than one PodDisruptionBudget"},
-		{"one that does not run", []string{strings.Replace(aPod, "Running", "Pending", 1), budget("b", "0")},
+		{"a pending Pod", []string{strings.Replace(aPod, "Running", "Pending", 1), budget("b", "0")},
 			pod("p", "u1"), true, "", ""},
 		{"none", nil, pod("p", "u1"), true, "", ""},
-		{"another of its name", []string{aPod}, pod("p", "u0"), false, "", ""},
-		{"one that may take its time",
+		{"another Pod with the same name", []string{aPod}, pod("p", "u0"), false, "", ""},
+		{"a Pod with a grace period",
 			[]string{strings.Replace(aPod, "nodeName: m1", "terminationGracePeriodSeconds: 30", 1)}, pod("p", "u1"),
 			false, "", ""},
 	} {
@@ -65,13 +65,13 @@ func TestEvict(t *testing.T) {
 			err := open(t, a).Evict(t.Context(), c.pod)
 			if (err != nil) != (c.err != "") || err != nil && !strings.Contains(err.Error(), c.err) ||
 				kube.BudgetCause(err) != c.cause {
-				t.Errorf("%v, because of %q", err, kube.BudgetCause(err))
+				t.Errorf("error %v, budget cause %q", err, kube.BudgetCause(err))
 			}
 			if gone := a.Object(kube.RefOf(c.pod)) == nil; gone != c.gone {
-				t.Errorf("it is gone: %t", gone)
+				t.Errorf("the Pod is gone: %t", gone)
 			}
 			if r := a.Requests(); !slices.Equal(r, []string{"POST /api/v1/namespaces/a/pods/p/eviction?timeout=15s"}) {
-				t.Errorf("the server was asked %q", r)
+				t.Errorf("requests = %q", r)
 			}
 		})
 	}
@@ -81,11 +81,11 @@ func TestEvict(t *testing.T) {
 		return &fake.Failure{Code: 403, Reason: metav1.StatusReasonForbidden, Message: "a webhook says no"}
 	})
 	if err := open(t, a).Evict(t.Context(), pod("p", "u1")); err == nil || kube.BudgetCause(err) != "" {
-		t.Errorf("what is forbidden: %v", err)
+		t.Errorf("forbidden eviction: %v", err)
 	}
 }
 
-// What cannot be now is said at once, whenever the API wants to be asked again.
+// A refused eviction returns immediately, regardless of Retry-After.
 func TestEvictDoesNotWait(t *testing.T) {
 	a := start(t)
 	a.Put(aPod)
@@ -94,10 +94,10 @@ func TestEvictDoesNotWait(t *testing.T) {
 			Details: &metav1.StatusDetails{RetryAfterSeconds: 1}}
 	})
 	if err := open(t, a).Evict(t.Context(), pod("p", "u1")); err == nil || !strings.Contains(err.Error(), "later") {
-		t.Errorf("it says %v", err)
+		t.Errorf("got %v", err)
 	}
 	if r := a.Requests(); len(r) != 1 {
-		t.Errorf("the server was asked %q", r)
+		t.Errorf("requests = %q", r)
 	}
 }
 
@@ -106,10 +106,10 @@ func TestDeleteNow(t *testing.T) {
 		object string
 		gone   bool
 	}{
-		"as it was read": {aPod, true}, "one that may take its time": {strings.Replace(aPod, "nodeName: m1",
+		"same UID": {aPod, true}, "a Pod with a grace period": {strings.Replace(aPod, "nodeName: m1",
 			"terminationGracePeriodSeconds: 30", 1), true},
-		"one that something holds": {strings.Replace(aPod, "uid: u1", "uid: u1, finalizers: [a.b/c]", 1), false},
-		"another of its name":      {strings.Replace(aPod, "u1", "u2", 1), false},
+		"a Pod with a finalizer":         {strings.Replace(aPod, "uid: u1", "uid: u1, finalizers: [a.b/c]", 1), false},
+		"another Pod with the same name": {strings.Replace(aPod, "u1", "u2", 1), false},
 	} {
 		a := start(t)
 		a.Put(c.object)
@@ -120,7 +120,7 @@ func TestDeleteNow(t *testing.T) {
 			}
 		}
 		if gone := a.Object(kube.RefOf(pod("p", ""))) == nil; gone != c.gone {
-			t.Errorf("%s: it is gone: %t", name, gone)
+			t.Errorf("%s: the Pod is gone: %t", name, gone)
 		}
 	}
 }

@@ -34,7 +34,7 @@ func open(t *testing.T, a *fake.API) *kube.Client {
 	return c
 }
 
-// closedPort is an address where nobody listens.
+// closedPort returns an address on which nothing listens.
 func closedPort(t *testing.T) string {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -45,7 +45,7 @@ func closedPort(t *testing.T) string {
 	return l.Addr().String()
 }
 
-// unresponsive is an address where somebody listens who never answers.
+// unresponsive returns an address that accepts connections but never responds.
 func unresponsive(t *testing.T) string {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -69,13 +69,13 @@ func TestThereAndBack(t *testing.T) {
 	c := open(t, a)
 	ref := kube.RefOf(configMap("b", ""))
 	if _, err := c.Get(t.Context(), ref); !kube.IsNotFound(err) {
-		t.Errorf("what is not there: %v", err)
+		t.Errorf("missing object: %v", err)
 	}
 	if got, err := c.Apply(t.Context(), configMap("b", "1"), true); err != nil || got.GetName() != "b" {
-		t.Errorf("a trial returns %v, %v", got, err)
+		t.Errorf("dry run = %v, %v", got, err)
 	}
 	if a.Object(ref) != nil {
-		t.Error("a trial was no trial")
+		t.Error("the dry run created the object")
 	}
 	if _, err := c.Apply(t.Context(), configMap("b", "1"), false); err != nil {
 		t.Fatal(err)
@@ -88,7 +88,7 @@ func TestThereAndBack(t *testing.T) {
 		t.Fatal(err)
 	}
 	if data, _, _ := unstructured.NestedStringMap(got.Object, "data"); data["key"] != "1" || data["other"] != "2" {
-		t.Errorf("it holds %v", data)
+		t.Errorf("data = %v", data)
 	}
 	if _, err := c.Apply(t.Context(), configMap("c", "1"), false); err != nil {
 		t.Fatal(err)
@@ -96,7 +96,7 @@ func TestThereAndBack(t *testing.T) {
 	for labels, want := range map[string]int{"": 2, "of=c": 1, "of=d": 0} {
 		if l, err := c.List(t.Context(), kube.Ref{APIVersion: "v1", Kind: "ConfigMap"}, labels); err != nil ||
 			len(l) != want {
-			t.Errorf("%d have %q, %v", len(l), labels, err)
+			t.Errorf("%d objects match %q, %v", len(l), labels, err)
 		}
 	}
 	for range 2 {
@@ -122,7 +122,7 @@ func TestKindsAndNamespaces(t *testing.T) {
 		}
 	}
 	if r := a.Requests(); len(r) > 0 {
-		t.Errorf("the server was asked %q", r)
+		t.Errorf("requests = %q", r)
 	}
 }
 
@@ -132,7 +132,7 @@ func TestFirstServerThatIsReady(t *testing.T) {
 	other.SetReady("[-]etcd failed: reason withheld")
 	for name, servers := range map[string][]string{
 		"only":                        {a.Address},
-		"after a closed":              {closedPort(t), a.Address},
+		"after a closed port":         {closedPort(t), a.Address},
 		"after a hung one":            {unresponsive(t), a.Address},
 		"after one that is not ready": {other.Address, a.Address},
 	} {
@@ -148,7 +148,7 @@ func TestFirstServerThatIsReady(t *testing.T) {
 	_, err := kube.Open(t.Context(), a.Kubeconfig, []string{closed, a.Address, quiet, other.Address})
 	u, ok := errors.AsType[*kube.UnreachableError](err)
 	if !ok || len(u.Reasons) != 4 || !kube.MayPass(err) {
-		t.Fatalf("it fails with %v", err)
+		t.Fatalf("error = %v", err)
 	}
 	for i, want := range []string{closed + ": connect: connection refused",
 		a.Address + ": it is not ready: etcd failed", quiet + ": it does not answer within 2s", other.Address +
@@ -160,10 +160,10 @@ func TestFirstServerThatIsReady(t *testing.T) {
 	ended, cancel := context.WithCancel(t.Context())
 	cancel()
 	if _, err := kube.Open(ended, a.Kubeconfig, []string{quiet}); !errors.Is(err, context.Canceled) {
-		t.Errorf("what was called off fails with %v", err)
+		t.Errorf("with a canceled context: %v", err)
 	}
 	if _, err := kube.Open(t.Context(), a.Kubeconfig, nil); err == nil {
-		t.Error("there is a client of nobody")
+		t.Error("Open succeeded without servers")
 	}
 }
 
@@ -180,7 +180,7 @@ func TestKubeconfigThatNamesFiles(t *testing.T) {
 			t.Fatalf("there is no %q in\n%s", change[0], c)
 		}
 		if _, err := kube.Open(t.Context(), []byte(c), []string{a.Address}); err == nil {
-			t.Errorf("%s is taken", change[1])
+			t.Errorf("%s was accepted", change[1])
 		}
 	}
 }
@@ -206,12 +206,12 @@ func TestWhatMayPass(t *testing.T) {
 		a.SetFailure(func(*http.Request) *fake.Failure { return &f.Failure })
 		_, err := c.Apply(t.Context(), configMap("b", ""), false)
 		if err == nil || kube.MayPass(err) != f.passes || kube.QuotesObject(err) != f.quotes {
-			t.Errorf("%d: %v passes %t, quotes %t", f.Code, err, kube.MayPass(err), kube.QuotesObject(err))
+			t.Errorf("%d: %v: transient %t, quotes the object %t", f.Code, err, kube.MayPass(err), kube.QuotesObject(err))
 		}
 	}
 	a.Close()
 	if _, err := c.Apply(t.Context(), configMap("b", ""), false); !kube.MayPass(err) {
-		t.Errorf("of a server that has gone: %v", err)
+		t.Errorf("stopped server: %v", err)
 	}
 }
 
@@ -230,28 +230,28 @@ func TestPool(t *testing.T) {
 	}
 	first := get()
 	if get() != first {
-		t.Error("each call makes a client")
+		t.Error("the pool created a new client for each call")
 	}
 	ref := kube.RefOf(configMap("b", ""))
 	if _, err := first.Get(t.Context(), ref); !kube.IsNotFound(err) || get() != first {
-		t.Errorf("what is not there makes it another client: %v", err)
+		t.Errorf("NotFound must not replace the client: %v", err)
 	}
-	// A server that does not serve is left, as soon as another is ready.
+	// The pool switches from a failing server to one that is ready.
 	a.SetFailure(func(*http.Request) *fake.Failure {
 		return &fake.Failure{Code: 503, Reason: metav1.StatusReasonServiceUnavailable, Message: "etcd has no leader"}
 	})
 	if _, err := first.Get(t.Context(), ref); err == nil {
-		t.Fatal("it does not fail")
+		t.Fatal("the request did not fail")
 	}
 	a.SetReady("[-]etcd failed: reason withheld")
-	// Both have the certificate of httptest, but tokens and objects of their own.
+	// Both servers use httptest's certificate, but have separate tokens and objects.
 	if c := get(); c.Server != other.Address {
-		t.Errorf("asked is %s, which is not ready", c.Server)
+		t.Errorf("the pool uses %s, which is not ready", c.Server)
 	}
 	other.Close()
 	c, _ := p.Open(t.Context(), a.Kubeconfig, servers)
 	if _, err := c.Get(t.Context(), ref); !kube.MayPass(err) {
-		t.Errorf("of a server that has gone: %v", err)
+		t.Errorf("stopped server: %v", err)
 	}
 	for range 2 {
 		_, err := p.Open(t.Context(), a.Kubeconfig, servers)

@@ -17,23 +17,23 @@ func TestDecompressors(t *testing.T) {
 	}
 	text := bytes.Repeat([]byte("some text, "), 100_000)
 	packed := e.EncodeAll(text, nil)
-	for name, d := range map[string]*Decompressors{"kept": {}, "not kept": nil} {
+	for name, d := range map[string]*Decompressors{"kept": {}, "without a pool": nil} {
 		t.Run(name, func(t *testing.T) {
 			for _, content := range [][]byte{packed, packed[:len(packed)/2], []byte("nothing of zstd's"), packed} {
 				r, err := d.Open(bytes.NewReader(content))
 				if err != nil {
 					t.Fatal(err)
 				}
-				other, err := d.Open(bytes.NewReader(packed)) // at once
+				other, err := d.Open(bytes.NewReader(packed)) // a second reader in use at the same time
 				if err != nil {
 					t.Fatal(err)
 				}
 				got, err := io.ReadAll(r)
 				if whole := len(content) == len(packed); whole != (err == nil) || whole && !bytes.Equal(got, text) {
-					t.Errorf("%d bytes become %d: %v", len(content), len(got), err)
+					t.Errorf("%d bytes decompressed to %d: %v", len(content), len(got), err)
 				}
 				if got, err := io.ReadAll(other); err != nil || !bytes.Equal(got, text) {
-					t.Errorf("the other becomes %d bytes: %v", len(got), err)
+					t.Errorf("the second reader returned %d bytes: %v", len(got), err)
 				}
 				for range 2 {
 					if err := errors.Join(r.Close(), other.Close()); err != nil {
@@ -41,7 +41,7 @@ func TestDecompressors(t *testing.T) {
 					}
 				}
 				if _, err := r.Read(make([]byte, 1)); !errors.Is(err, fs.ErrClosed) {
-					t.Errorf("reading what was closed: %v", err)
+					t.Errorf("Read after Close: %v", err)
 				}
 			}
 		})

@@ -7,7 +7,7 @@ import (
 
 func TestMask(t *testing.T) {
 	for _, c := range []struct{ text, want string }{
-		// What Kubewright writes is shown as it is.
+		// Text that Kubewright writes stays unchanged.
 		{
 			"    - --tls-private-key-file=/etc/kubernetes/pki/apiserver.key\n" +
 				"    - --kubelet-client-key=/etc/kubernetes/pki/apiserver-kubelet-client.key\n", ""},
@@ -23,7 +23,7 @@ func TestMask(t *testing.T) {
 		{"", ""},
 		{"a", ""},
 
-		// Flags and fields by name.
+		// Flags and fields with secret-like names.
 		{"- --oidc-client-secret=tiger\n- --v=2", "- --oidc-client-secret=(not shown)\n- --v=2"},
 		{"- --token=a b c\n", "- --token=(not shown)\n"},
 		{"- \"--token=tiger\"\n", "- \"--token=(not shown)\n"},
@@ -37,7 +37,7 @@ func TestMask(t *testing.T) {
 		{"- echo \"X-Api-Key: tiger\"", "- echo \"X-Api-Key: (not shown)"},
 		{"client-key-data: tiger", "client-key-data: (not shown)"},
 
-		// Values in lines of their own.
+		// Values on separate lines.
 		{"- --token\n- tiger\n- --v=2", "- --token\n(not shown)\n- --v=2"},
 		{"args: [--token,\n  tiger]\nimage: x", "args: [--token,\n  (not shown)\nimage: x"},
 		{"password:\n  tiger\nuser: me", "password:\n  (not shown)\nuser: me"},
@@ -46,14 +46,14 @@ func TestMask(t *testing.T) {
 		{"- --token=ti\n  ger\n- --v=2", "- --token=(not shown)\n  (not shown)\n- --v=2"},
 		{"password: \"ti\nger\nlion\"\nuser: me", "password: (not shown)\n(not shown)\n(not shown)\nuser: me"},
 
-		// Variables.
+		// Environment variables.
 		{"- name: PLAIN\n  value: tiger\n- name: B", "- name: PLAIN\n  value: (not shown)\n- name: B"},
 		{"- {name: PLAIN, value: tiger}", "- {name: PLAIN, value: (not shown)"},
 		{"- value: |\n    tiger\n  name: PLAIN\nimage: x", "- value: |\n    (not shown)\n  (not shown)\nimage: x"},
 		{"- name: DB_PASSWORD\n  value: tiger\n- name: B\n  valueFrom: {}",
 			"- name: DB_PASSWORD\n  value: (not shown)\n- name: B\n  valueFrom: {}"},
 
-		// What looks like a secret wherever it is.
+		// Secrets that are recognizable without a name.
 		{"a\n  -----BEGIN RSA PRIVATE KEY-----\n  tiger\n  -----END RSA PRIVATE KEY-----\nb",
 			"a\n  (not shown)\n  (not shown)\n  (not shown)\nb"},
 		{"-----BEGIN PRIVATE KEY-----\ntiger", "(not shown)\n(not shown)"},
@@ -65,7 +65,7 @@ func TestMask(t *testing.T) {
 		{"- --x=0123456789abcdef0123456789abcdef", "- --x=(not shown)"},
 		{"- --x=abc/Zm9vYmFyYmF6cXV4MTIzNDU2/d", "- --x=(not shown)"},
 
-		// Nobody tries what is hidden by a digest of it.
+		// The manifest digest must not allow guessing the hidden text.
 		{"    kubewright.dev/manifest: 424bdf1dac1599a4\n- --token=tiger\n",
 			"    kubewright.dev/manifest: …\n- --token=(not shown)\n"},
 		{"    kubewright.dev/manifest: 424bdf1dac1599a4\n", ""},
@@ -76,7 +76,7 @@ func TestMask(t *testing.T) {
 		}
 		got := Mask(c.text)
 		if got != want {
-			t.Errorf("of %q is shown\n%q, want\n%q", c.text, got, want)
+			t.Errorf("Mask(%q) =\n%q, want\n%q", c.text, got, want)
 		}
 		if strings.Contains(got, "tiger") || strings.Contains(got, "lion") {
 			t.Errorf("a secret is shown: %q", got)
@@ -84,7 +84,7 @@ func TestMask(t *testing.T) {
 	}
 }
 
-// Whatever a secret is, in each place that users put them, nothing of it is shown.
+// No secret is revealed in any of the places where users put secrets.
 func FuzzMask(f *testing.F) {
 	f.Add("hunter22")
 	f.Add("/9j4AAQSkZJRgABAQ==")
@@ -102,7 +102,7 @@ func FuzzMask(f *testing.F) {
 		} {
 			if got := Mask(strings.ReplaceAll(shape, "§", secret)); strings.Contains(got, secret) &&
 				!strings.Contains(strings.ReplaceAll(shape, "§", "")+Hidden, secret) {
-				t.Errorf("of %q is left %q", strings.ReplaceAll(shape, "§", secret), got)
+				t.Errorf("Mask(%q) revealed the secret: %q", strings.ReplaceAll(shape, "§", secret), got)
 			}
 		}
 	})

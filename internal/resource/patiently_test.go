@@ -18,7 +18,7 @@ func TestPatientlyEnds(t *testing.T) {
 	}
 }
 
-// patientlyEnds checks what is returned when the last try is interrupted, and says so in some way.
+// checkPollTimeout checks the result when the timeout cancels the last attempt, which reports that through end.
 func patientlyEnds(t *testing.T, end func(error) (string, error)) {
 	synctest.Test(t, func(t *testing.T) {
 		var said []string
@@ -30,12 +30,12 @@ func patientlyEnds(t *testing.T, end func(error) (string, error)) {
 			} else if tries < 20 {
 				return "two", nil
 			}
-			<-ctx.Done() // what the end cuts off is no reason
+			<-ctx.Done() // the canceled attempt must not become the reason
 			return end(ctx.Err())
 		})
 		if err != nil || why != "two" || time.Since(start) != time.Minute || tries != 20 ||
 			!slices.Equal(said, []string{"one", "two"}) {
-			t.Errorf("after %d tries in %v it returns %q, %v; it said %q", tries, time.Since(start), why, err, said)
+			t.Errorf("after %d tries in %v: got %q, %v; progress %q", tries, time.Since(start), why, err, said)
 		}
 	})
 }
@@ -48,7 +48,7 @@ func TestPatientlyIsInterrupted(t *testing.T) {
 		why, err := Patiently(t.Context(), &Env{Interrupted: interrupted}, time.Second, time.Minute,
 			func(context.Context) (string, error) { return "one", nil })
 		if !errors.Is(err, context.Canceled) || why != "" || time.Since(start) != 10*time.Second {
-			t.Errorf("after %v it returns %q, %v", time.Since(start), why, err)
+			t.Errorf("after %v: got %q, %v", time.Since(start), why, err)
 		}
 	})
 }

@@ -19,10 +19,10 @@ func TestRecord(t *testing.T) {
 		t.Fatal(err)
 	}
 	if got, err := resource.ReadFile(env, record.Path); err != nil || string(got) != `{"A":1,"B":2}` {
-		t.Errorf("it is stored as %q, %v", got, err)
+		t.Errorf("stored content = %q, %v", got, err)
 	}
 	if got, err := record.Read(env); err != nil || got != (pair{1, 2}) {
-		t.Errorf("it is read as %v, %v", got, err)
+		t.Errorf("Read = %v, %v", got, err)
 	}
 	cache := resource.Record[pair]{Path: record.Path}
 	for _, damaged := range []string{"", `{"A":1`, `{"A":1,"B":"two"}`} {

@@ -12,7 +12,7 @@ func TestFound(t *testing.T) {
 	id := resource.ID{Kind: "nodes", Name: "cluster"}
 	var got []string
 	if why := f.Get(id, &got); why == "" {
-		t.Error("what nobody looked at is known")
+		t.Error("Get succeeded for a report that never ran")
 	}
 	f.Add(id, []string{"a"}, nil)
 	b, err := json.Marshal(f)
@@ -24,6 +24,6 @@ func TestFound(t *testing.T) {
 		t.Fatal(err)
 	}
 	if why := there.Get(id, &got); why != "" || len(got) != 1 {
-		t.Errorf("it arrives as %v, %s", got, why)
+		t.Errorf("after a JSON round trip: %v, %s", got, why)
 	}
 }

@@ -6,8 +6,8 @@ import (
 	"testing"
 )
 
-// TestTelling has what programs of a cluster really said, the ends of it where they said much: Kubernetes v1.37.1, etcd
-// v3.7.3, CoreDNS v1.14.6, containerd of the same bundle.
+// TestTelling uses real output, shortened to its end where it was long, from Kubernetes v1.37.1, etcd v3.7.3, CoreDNS
+// v1.14.6 and the containerd of the same bundle.
 func TestTelling(t *testing.T) {
 	const help = `      --tls-cert-file string                           File containing the default x509 Certificate for HTTPS.
 Logging flags:
@@ -32,7 +32,7 @@ Global flags:
 		{"kube-controller-manager, value",
 			`E1220 10:51:37.798320   11689 run.go:72] "command failed" err="\"nosuch\" is not in the list of known controllers"`, `"nosuch" is not in the list of known controllers`},
 		{"kube-scheduler, flag", help + "Error: unknown flag: --no-such-flag\n", "unknown flag: --no-such-flag"},
-		{"kube-scheduler, cut off", help, "Global flags: | -h, --help                     help for kube-scheduler | " +
+		{"kube-scheduler, truncated output", help, "Global flags: | -h, --help                     help for kube-scheduler | " +
 			"--version version[=true]   --version, --version=raw prints version information and quits; " +
 			"--version=vX.Y.Z... sets the reported version"},
 		{"kube-scheduler, settings", `I1220 10:51:19.651581   11164 serving.go:411] Generated self-signed cert in-memory
@@ -40,7 +40,7 @@ W1220 10:51:19.651775   11164 client_config.go:683] Neither --kubeconfig nor --m
 W1220 10:51:19.651792   11164 client_config.go:689] error creating inClusterConfig, falling back to default config: unable to load in-cluster configuration, KUBERNETES_SERVICE_HOST and KUBERNETES_SERVICE_PORT must be defined
 E1220 10:51:19.667677   11164 run.go:72] "command failed" err="invalid configuration: no configuration has been provided, try setting KUBERNETES_MASTER environment variable"
 `, "invalid configuration: no configuration has been provided, try setting KUBERNETES_MASTER environment variable"},
-		{"kubelet, flag, again and again", `Started kubelet.service - kubelet: The Kubernetes Node Agent.
+		{"kubelet, flag, crash loop", `Started kubelet.service - kubelet: The Kubernetes Node Agent.
 E1220 10:51:05.814613   10222 run.go:72] "command failed" err="failed to parse kubelet flag: unknown flag: --no-such-flag"
 kubelet.service: Main process exited, code=exited, status=1/FAILURE
 kubelet.service: Failed with result 'exit-code'.
@@ -57,7 +57,7 @@ E1220 10:51:17.534250   11158 run.go:72] "command failed" err="failed to validat
 `,
 			"failed to validate kubelet configuration, error: invalid configuration: maxPods (--max-pods) -3 must " +
 				"not be a negative number"},
-		{"an error of several lines",
+		{"a multi-line error",
 			"E1220 10:51:17.534250   11158 run.go:72] \"command failed\" err=<\n\tfailed to do two things:\n\tone\n >\n", "failed to do two things: one"},
 		{"kube-proxy, settings",
 			`E1220 10:51:21.772347   11422 run.go:72] "command failed" err="failed validate: KubeProxyConfiguration.Mode.ProxyMode: Invalid value: \"wrong\": must be iptables, ipvs, nftables or blank"`,
@@ -81,7 +81,7 @@ containerd: failed to unmarshal TOML at row 2 column 9: toml: expected ']' to cl
 		{"a panic",
 			"panic: assignment to entry in nil map\n\ngoroutine 1 [running]:\nmain.main()\n\t/src/main.go:7 +0x1d\n",
 			"panic: assignment to entry in nil map"},
-		{"something else", "one\n\ntwo\nthree\nfour\n", "two | three | four"},
+		{"unknown format", "one\n\ntwo\nthree\nfour\n", "two | three | four"},
 		{"a token", "Error: https://me:tiger@example.com does not answer\n",
 			"https://me:(not shown)@example.com does not answer"},
 		{"much", "Error: " + strings.Repeat("x", 1000), strings.Repeat("x", 300) + "…"},
@@ -93,7 +93,7 @@ containerd: failed to unmarshal TOML at row 2 column 9: toml: expected ']' to cl
 			t.Errorf("%s:\n  %s\nwant:\n  %s", c.name, got, c.want)
 		}
 		if !slices.Equal(lines, was) {
-			t.Errorf("%s: what was said is changed", c.name)
+			t.Errorf("%s: the input was modified", c.name)
 		}
 	}
 }

@@ -18,7 +18,8 @@ func parse[T any](t testing.TB, format string, args ...any) *T {
 	return &object
 }
 
-// pod has a controller of a kind, named as it is up to a dash, and more fields in its spec.
+// pod returns a Pod with extra spec fields and a controller of the given kind, whose UID is the name up to the first
+// dash.
 func pod(t testing.TB, name, kind, requests, more string) Pod {
 	t.Helper()
 	owner, _, _ := strings.Cut(name, "-")
@@ -27,7 +28,7 @@ func pod(t testing.TB, name, kind, requests, more string) Pod {
 		name, kind, owner, kind != "", requests, more))
 }
 
-// worker has 8 GiB, and a DaemonSet that takes half a CPU.
+// worker returns a worker with 8 GiB of memory and a DaemonSet Pod that requests half a CPU.
 func worker(t testing.TB, name string, cpus int, labels, taints string, pods ...Pod) Worker {
 	t.Helper()
 	return Worker{Removable: true, Pods: append(pods, pod(t, "proxy-"+name, "DaemonSet", "cpu: 500m", "")),
@@ -61,7 +62,7 @@ func TestStarved(t *testing.T) {
 			t.Errorf("%s: starved is %t", why, !want)
 		}
 		if p.Status.NominatedNodeName = "w1"; Starved(p) {
-			t.Errorf("%s: it is starved although others make way for it", why)
+			t.Errorf("%s: the Pod counts as starved although it has a nominated node", why)
 		}
 	}
 }
@@ -77,7 +78,7 @@ func TestPlace(t *testing.T) {
 	for _, c := range []struct {
 		name string
 		pods []Pod
-		want string // like whom; on one worker, on more, on a larger one, on none
+		want string // Like, then the counts of OneWorker, MoreWorkers, LargerWorker and NoWorker
 	}{
 		{"none", nil, " 0 0 0 0"},
 		{"DaemonSets take their share", some(3, "cpu: 2", ""), "w1 1 2 0 0"},
@@ -88,13 +89,13 @@ func TestPlace(t *testing.T) {
 		{"an init container", some(1, "cpu: 1", "initContainers: [{resources: {requests: {cpu: 5}}}]"), " 0 0 1 0"},
 		{"a toleration", some(3, "cpu: 5", "tolerations: [{key: gpu, operator: Exists}]"), "big 3 0 0 0"},
 		{"a label without the toleration", some(1, "cpu: 1", "nodeSelector: {disk: ssd}"), " 0 0 0 1"},
-		{"one node", some(1, "cpu: 1", "nodeSelector: {kubernetes.io/hostname: w1}"), " 0 0 0 1"},
-		{"one a node", some(3, "cpu: 1", fmt.Sprintf(onePerKey, corev1.LabelHostname)), "w1 1 2 0 0"},
+		{"pinned to one node", some(1, "cpu: 1", "nodeSelector: {kubernetes.io/hostname: w1}"), " 0 0 0 1"},
+		{"one Pod per node", some(3, "cpu: 1", fmt.Sprintf(onePerKey, corev1.LabelHostname)), "w1 1 2 0 0"},
 	} {
 		p := Place(c.pods, workers)
 		if got := fmt.Sprintf("%s %d %d %d %d", p.Like, p.OneWorker.Count, p.MoreWorkers.Count, p.LargerWorker.Count,
 			p.NoWorker.Count); got != c.want || p.Count() != len(c.pods) {
-			t.Errorf("%s: it is %q; want %q", c.name, got, c.want)
+			t.Errorf("%s: got %q; want %q", c.name, got, c.want)
 		}
 	}
 }
@@ -128,15 +129,18 @@ func TestFindIdle(t *testing.T) {
 		{"a replica in each zone", with("dns", "ReplicaSet", "", fmt.Sprintf(onePerKey, "zone")), "[]"},
 		{"Pods without requests", []Worker{busy("w1", "1"), busy("w2", "1"),
 			worker(t, "w3", 1, "", "", bestEffort, bestEffort)}, "[]"},
-		{"two stay", []Worker{worker(t, "w1", 4, "", ""), worker(t, "w2", 4, "", ""), worker(t, "w3", 4, "", "")},
+		{"two workers always remain",
+			[]Worker{worker(t, "w1", 4, "", ""), worker(t, "w2", 4, "", ""), worker(t, "w3", 4, "", "")},
 			"[{w3 0 0}]"},
 		{"another role", []Worker{busy("w1", "1"), busy("w2", "1"), plane}, "[]"},
-		{"space counts once", []Worker{busy("w1", "3"), busy("w2", "3500m"), small("w3"), small("w4")}, "[{w4 1 10}]"},
-		{"who takes Pods stays", []Worker{busy("w1", "3500m"), busy("w2", "3500m"), small("w3"), small("w4"),
-			small("w5")}, "[{w5 1 10} {w4 1 10}]"},
+		{"free capacity is counted once",
+			[]Worker{busy("w1", "3"), busy("w2", "3500m"), small("w3"), small("w4")}, "[{w4 1 10}]"},
+		{"a worker that receives Pods stays",
+			[]Worker{busy("w1", "3500m"), busy("w2", "3500m"), small("w3"), small("w4"),
+				small("w5")}, "[{w5 1 10} {w4 1 10}]"},
 	} {
 		if got := fmt.Sprint(FindIdle(c.workers)); got != c.want {
-			t.Errorf("%s: idle are %s; want %s", c.name, got, c.want)
+			t.Errorf("%s: idle workers = %s; want %s", c.name, got, c.want)
 		}
 	}
 }
@@ -152,12 +156,12 @@ func TestSample(t *testing.T) {
 		"51 gpu w49": Sample(nodes, used, true), "3 gpu w1": Sample(nodes[:3], nil, false),
 	} {
 		if is := fmt.Sprint(len(got), " ", got[0].Name, " ", got[len(got)-1].Name); is != want {
-			t.Errorf("it takes %s; want %s", is, want)
+			t.Errorf("got %s; want %s", is, want)
 		}
 	}
 }
 
-// BenchmarkLargest has 5,000 workers, each of another kind, and 10,000 Pods pending.
+// BenchmarkLargest uses 5,000 workers, each of a different kind, and 10,000 pending Pods.
 func BenchmarkLargest(b *testing.B) {
 	w, p := worker(b, "w", 4, "", ""), pod(b, "web", "ReplicaSet", "cpu: 5", "")
 	var nodes []*corev1.Node

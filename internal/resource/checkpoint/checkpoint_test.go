@@ -32,7 +32,7 @@ const (
 		`error: current set of available CPUs \"0-15\" doesn't match with CPUs in state \"0-7\""`
 )
 
-// machine has a kubelet that runs by a configuration, with checkpoints.
+// machine returns a host with a running kubelet, its configuration and its checkpoints.
 func machine(t *testing.T, config, cpu, memory string) (*fake.Machine, *resource.Env) {
 	t.Helper()
 	m := fake.New("m", nil)
@@ -76,14 +76,14 @@ func TestStale(t *testing.T) {
 			wants: "reservedSystemCPUs: '0'\nreservedMemory: [{numaNode: 0, limits: {memory: 1Gi}}]"},
 		{name: "to static", cpu: cpuNone, memory: memNone, wants: static + oneCPU,
 			staleCPU: "cpuManagerPolicy changes from none to static"},
-		{name: "and back", has: static + oneCPU, cpu: cpuTaken, memory: memNone,
+		{name: "from static to none", has: static + oneCPU, cpu: cpuTaken, memory: memNone,
 			staleCPU: "cpuManagerPolicy changes from static to none"},
 		{name: "a flag overrides the file", cpu: cpuTaken, memory: memStatic},
 		{name: "an option that is not in the checkpoint", has: static + oneCPU, cpu: cpuTaken,
 			wants: static + oneCPU + "cpuManagerPolicyOptions: {full-pcpus-only: 'true'}"},
 		{name: "strict", has: static + oneCPU, cpu: cpuShared, wants: strict + oneCPU,
 			staleCPU: "strict-cpu-reservation changes to true"},
-		{name: "as many CPUs, rounded up", has: strict + oneCPU, cpu: cpuTaken,
+		{name: "same CPU count after rounding up", has: strict + oneCPU, cpu: cpuTaken,
 			wants: strict + oneCPU + "systemReserved: {cpu: 500m}"},
 		{name: "more CPUs, strict", has: strict + oneCPU, cpu: cpuShared,
 			wants:    strict + oneCPU + "systemReserved: {cpu: 501m}",
@@ -106,7 +106,7 @@ func TestStale(t *testing.T) {
 			staleMemory: "reservedMemory changes from 0:memory=1Gi to 0:memory=2Gi"},
 		{name: "crash loop after the change", has: static, cpu: cpuNone, memory: memNone, wants: static,
 			kubelet: crashing(), staleCPU: "cpuManagerPolicy changes from none to static"},
-		{name: "crash loop, up for a moment", has: static, cpu: cpuNone, wants: static,
+		{name: "crash loop, briefly running", has: static, cpu: cpuNone, wants: static,
 			kubelet:  func(m *fake.Machine) { m.SetCrashes(systemd.KubeletUnit, 3, 0) },
 			staleCPU: "cpuManagerPolicy changes from none to static"},
 		{name: "crash loop, and the change is undone", has: static, cpu: cpuNone, memory: memNone, kubelet: crashing()},
@@ -115,7 +115,7 @@ func TestStale(t *testing.T) {
 			staleCPU: "cpuManagerPolicy changes from unreadable to none"},
 		{name: "a resized machine", has: static + numa, cpu: cpuTaken, memory: memStatic, wants: static + numa,
 			kubelet: crashing(resized, "exited"), staleCPU: refuses, staleMemory: refuses},
-		{name: "it runs again", has: static, cpu: cpuTaken, wants: static,
+		{name: "running again after a refusal", has: static, cpu: cpuTaken, wants: static,
 			kubelet: func(m *fake.Machine) { m.SetUnit(systemd.KubeletUnit, "active", resized) }},
 	} {
 		m, env := machine(t, c.has, c.cpu, c.memory)
@@ -124,12 +124,12 @@ func TestStale(t *testing.T) {
 		}
 		o, err := valid(t, env, c.wants).Observe(t.Context(), env)
 		if err != nil || o.Value(CPU) != c.staleCPU || o.Value(Memory) != c.staleMemory {
-			t.Errorf("%s: stale are %q, %v", c.name, o.Values, err)
+			t.Errorf("%s: stale checkpoints = %q, %v", c.name, o.Values, err)
 		}
 	}
 }
 
-// Wherever it fails, the kubelet runs, and never by the new configuration with the old checkpoint.
+// After a failure at any point, the kubelet is running, and never with the new configuration and the old checkpoint.
 func TestValid(t *testing.T) {
 	for failAt := 1; ; failAt++ {
 		m, env := machine(t, "", cpuNone, memNone)
@@ -138,7 +138,7 @@ func TestValid(t *testing.T) {
 		m.Before = func(op string) error {
 			verb, _, _ := strings.Cut(op, " ")
 			if done = append(done, verb); len(done) == failAt && verb != "start" {
-				return errors.New("cut off")
+				return errors.New("interrupted")
 			}
 			return nil
 		}
@@ -146,24 +146,24 @@ func TestValid(t *testing.T) {
 		m.Before = nil
 		is, err := Read(t.Context(), env)
 		if err != nil || is.Down || is.Memory.Policy == "" || is.CPU.Policy != "" && is.Configured == v.Wanted {
-			t.Errorf("after %q there is %+v, %v", done, is, err)
+			t.Errorf("state after %q: %+v, %v", done, is, err)
 		}
 		if failed == nil {
 			if got := strings.Join(done, " "); got != "stop remove write start" || is.Configured != v.Wanted {
-				t.Errorf("it does %q, and leaves %+v", got, is)
+				t.Errorf("operations %q, resulting state %+v", got, is)
 			}
 			return
 		}
 	}
 }
 
-// The resources after it write the configuration and start the kubelet, and remember what was there before.
+// If the kubelet is stopped, later resources write the configuration, start the kubelet and record the previous state.
 func TestValidWithoutAKubelet(t *testing.T) {
 	m, env := machine(t, static, cpuTaken, "")
 	m.SetUnit(systemd.KubeletUnit, "inactive")
 	resourcetest.Settled(t, valid(t, env, ""), env)
 	if is, err := Read(t.Context(), env); err != nil || !is.Down || is.CPU.Policy != "" ||
 		is.Configured.CPUPolicy != StaticCPUs {
-		t.Errorf("there is %+v, %v", is, err)
+		t.Errorf("got %+v, %v", is, err)
 	}
 }

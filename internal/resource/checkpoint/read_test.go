@@ -6,9 +6,9 @@ func TestOldRefusalsDoNotCount(t *testing.T) {
 	const refused, started = `"Failed to start ContainerManager" err="start cpu manager error: why"`,
 		`"Starting Kubelet Plugin Manager"`
 	if got := refusal([]string{started, refused, "Kubelet version"}); got != "why" {
-		t.Errorf("of a kubelet that crash-loops it finds %q", got)
+		t.Errorf("crash-looping kubelet: got %q", got)
 	}
 	if got := refusal([]string{refused, started}); got != "" {
-		t.Errorf("of a kubelet that has run since it finds %q", got)
+		t.Errorf("kubelet that started successfully since: got %q", got)
 	}
 }

@@ -38,13 +38,13 @@ func TestCertificatesReport(t *testing.T) {
 		got = append(got, c.Path+" "+c.Name+" "+c.Problem)
 		if c.Problem == "" && c.CA != (c.Name == "kubernetes") || c.Name == "kubernetes-admin" &&
 			time.Until(c.Until) > time.Hour {
-			t.Errorf("it finds %+v", c)
+			t.Errorf("got %+v", c)
 		}
 	}
 	want := "/etc/kubernetes/pki/ca.crt kubernetes |/etc/kubernetes/pki/etcd/server.crt  it holds no " +
 		"certificate|/etc/kubernetes/admin.conf kubernetes-admin "
 	if strings.Join(got, "|") != want {
-		t.Errorf("it finds %q", got)
+		t.Errorf("got %q", got)
 	}
 }
 
@@ -62,6 +62,6 @@ func TestCertificatesReportDuringRotation(t *testing.T) {
 	c := found.([]credential.CertificateFound)
 	if len(c) != 3 || c[0].Issuer != "kubernetes" || c[0].IssuerKeyID != c[2].KeyID || c[1].KeyID == c[2].KeyID ||
 		c[1].IssuerKeyID != c[1].KeyID {
-		t.Errorf("it finds %+v", c)
+		t.Errorf("got %+v", c)
 	}
 }

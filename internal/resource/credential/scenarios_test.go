@@ -31,12 +31,12 @@ const (
 	oldPair       = resourcetest.KubeletPKI + "/kubelet-client-2026-01-02-03-04-05.pem"
 )
 
-// ours and others are two CAs of one name.
+// foreignCA is a different CA with the same name as resourcetest.Ours.
 var (
 	others = sync.OnceValue(resourcetest.NewCA)
 )
 
-// kubeconfig is what kubeadm v1.37.1 writes.
+// kubeconfig returns a kubeconfig as kubeadm v1.37.1 writes it.
 func kubeconfig(cluster, server, user string, ca []byte, credentials string) string {
 	return fmt.Sprintf(`apiVersion: v1
 clusters:
@@ -68,7 +68,7 @@ const rotated = "    client-certificate: " + resourcetest.CurrentPair + "\n    c
 
 type machineState = func(*testing.T, *fake.Machine, *resource.Env)
 
-// put writes a file of root's.
+// put writes a file owned by root.
 func put(path string, mode fs.FileMode, content string) machineState {
 	return func(t *testing.T, _ *fake.Machine, env *resource.Env) {
 		t.Helper()
@@ -78,7 +78,7 @@ func put(path string, mode fs.FileMode, content string) machineState {
 	}
 }
 
-// directories are those that things come to lie in.
+// directories creates the directories for the credentials.
 func directories(t *testing.T, _ *fake.Machine, env *resource.Env) {
 	t.Helper()
 	for _, dir := range []string{pkiDir, resourcetest.KubeletPKI} {
@@ -88,13 +88,13 @@ func directories(t *testing.T, _ *fake.Machine, env *resource.Env) {
 	}
 }
 
-// withCA has the cluster's CA lie there.
+// withCA installs the cluster's CA certificate.
 func withCA(t *testing.T, m *fake.Machine, env *resource.Env) {
 	t.Helper()
 	resourcetest.All(directories, put(pkiDir+"/ca.crt", 0o644, string(resourcetest.Ours().Certificate)))(t, m, env)
 }
 
-// kubeletPair is what a kubelet uses.
+// kubeletPair installs a kubelet's current client certificate and key.
 func kubeletPair(ca func() pki.KeyPair, node string, ago time.Duration) machineState {
 	return func(t *testing.T, m *fake.Machine, env *resource.Env) {
 		t.Helper()
@@ -106,7 +106,7 @@ func kubeletPair(ca func() pki.KeyPair, node string, ago time.Duration) machineS
 	}
 }
 
-// kubeletLeads is a kubelet.conf as the kubelet writes it.
+// withKubeletConf writes kubelet.conf as the kubelet does.
 func kubeletLeads(server string) machineState {
 	return func(t *testing.T, m *fake.Machine, env *resource.Env) {
 		t.Helper()
@@ -115,7 +115,7 @@ func kubeletLeads(server string) machineState {
 	}
 }
 
-// bootstrapToken is one that was written some time ago.
+// bootstrapToken writes a bootstrap kubeconfig with the given age.
 func bootstrapToken(ago time.Duration) machineState {
 	return func(t *testing.T, m *fake.Machine, env *resource.Env) {
 		t.Helper()
@@ -150,7 +150,7 @@ var (
 	joined    = credential.KubeletJoined{Node: "w1"}
 )
 
-// certificateOnMachine is one that was made some time ago.
+// certificateOnMachine installs a certificate with the given age.
 func certificateOnMachine(ca func() pki.KeyPair, r pki.Request, ago time.Duration) machineState {
 	return func(t *testing.T, m *fake.Machine, env *resource.Env) {
 		t.Helper()
@@ -160,7 +160,7 @@ func certificateOnMachine(ca func() pki.KeyPair, r pki.Request, ago time.Duratio
 	}
 }
 
-// adminOnMachine is an admin.conf.
+// adminOnMachine writes an admin.conf.
 func adminOnMachine(server string, ago time.Duration, edit string) machineState {
 	return func(t *testing.T, m *fake.Machine, env *resource.Env) {
 		t.Helper()
@@ -189,11 +189,11 @@ var scenarios = []resourcetest.Scenario{
 			resourcetest.Write(pkiDir+"/ca.crt", string(resourcetest.Ours().Certificate))),
 		Changes: []string{"mode of the certificate: 0664 → 0644", "owner of the certificate: u:g → root:root",
 			"key: absent → present"}},
-	{Name: "CA whose key all may read", Resource: credential.CA{Name: "ca",
+	{Name: "CA with a world-readable key", Resource: credential.CA{Name: "ca",
 		Certificate: string(resourcetest.Ours().Certificate), Key: true},
 		Machine: resourcetest.All(withCA, put(pkiDir+"/ca.key", 0o644, string(resourcetest.Ours().Key))),
 		Changes: []string{"mode of the key: 0644 → 0600"}},
-	{Name: "CA that is there",
+	{Name: "existing CA",
 		Resource: credential.CA{Name: "ca", Certificate: string(resourcetest.Ours().Certificate), Key: true},
 		Machine:  resourcetest.All(withCA, put(pkiDir+"/ca.key", 0o600, string(resourcetest.Ours().Key)))},
 	{Name: "another CA",
@@ -206,9 +206,9 @@ var scenarios = []resourcetest.Scenario{
 
 	{Name: "shared file", Resource: serviceAccount, Machine: directories,
 		Changes: []string{"present: absent → present"}},
-	{Name: "shared file that all may read", Resource: serviceAccount, Machine: put(serviceAccount.Path, 0o644,
+	{Name: "world-readable shared file", Resource: serviceAccount, Machine: put(serviceAccount.Path, 0o644,
 		resourcetest.Shared), Changes: []string{"mode of the file: 0644 → 0600"}},
-	{Name: "shared file that is there", Resource: serviceAccount,
+	{Name: "existing shared file", Resource: serviceAccount,
 		Machine: put(serviceAccount.Path, 0o600, resourcetest.Shared)},
 	{Name: "shared file of another cluster", Resource: serviceAccount, Machine: put(serviceAccount.Path, 0o600,
 		"another key"), Blocked: "sa.key is not that of the cluster"},
@@ -217,7 +217,7 @@ var scenarios = []resourcetest.Scenario{
 		Changes: []string{"present: absent → present"}},
 	{Name: "certificate that is fine", Resource: apiCertificate, Machine: resourcetest.All(withCA,
 		certificateOnMachine(resourcetest.Ours, apiRequest, resourcetest.Year/2))},
-	{Name: "certificate near its end", Resource: apiCertificate, Machine: resourcetest.All(withCA,
+	{Name: "certificate near expiry", Resource: apiCertificate, Machine: resourcetest.All(withCA,
 		certificateOnMachine(resourcetest.Ours, apiRequest, resourcetest.Year*3/4)),
 		Changes: []string{"renewed (it expires on " + expiry(resourcetest.Year*3/4) +
 			", and less than a third of its time is left)"}},
@@ -235,7 +235,7 @@ var scenarios = []resourcetest.Scenario{
 		Changes: []string{"renewed (there is no private key in PEM form)"},
 		Machine: resourcetest.All(withCA,
 			put(apiCertificate.Path+".crt", 0o644, string(resourcetest.Ours().Certificate)))},
-	{Name: "certificate whose key all may read", Resource: apiCertificate,
+	{Name: "certificate with a world-readable key", Resource: apiCertificate,
 		Changes: []string{"mode of the key: 0644 → 0600"},
 		Machine: resourcetest.All(withCA, certificateOnMachine(resourcetest.Ours, apiRequest, 0),
 			func(t *testing.T, _ *fake.Machine, env *resource.Env) {
@@ -248,17 +248,17 @@ var scenarios = []resourcetest.Scenario{
 	{Name: "kubeconfig", Resource: admin, Machine: withCA, Changes: []string{"present: absent → present"}},
 	{Name: "kubeconfig that is fine", Resource: admin,
 		Machine: resourcetest.All(withCA, adminOnMachine(server, resourcetest.Year/2, ""))},
-	{Name: "kubeconfig near its end", Resource: admin,
+	{Name: "kubeconfig near expiry", Resource: admin,
 		Machine: resourcetest.All(withCA, adminOnMachine(server, resourcetest.Year*3/4, "")),
 		Changes: []string{"renewed (it expires on " + expiry(resourcetest.Year*3/4) +
 			", and less than a third of its time is left)"}},
-	{Name: "kubeconfig that leads elsewhere", Resource: admin, Machine: resourcetest.All(withCA,
+	{Name: "kubeconfig for another server", Resource: admin, Machine: resourcetest.All(withCA,
 		adminOnMachine("https://x:1", 0, "")),
 		Changes: []string{"content (it leads to https://x:1, not to " + server + ")"}},
 	{Name: "kubeconfig that was edited", Resource: admin,
 		Machine: resourcetest.All(withCA, adminOnMachine(server, 0, "# mine\n")),
 		Changes: []string{"content (it was edited)"}},
-	{Name: "kubeconfig that is none", Resource: admin,
+	{Name: "invalid kubeconfig", Resource: admin,
 		Machine: resourcetest.All(withCA, put(admin.Path, 0o600, "kind: [")),
 		Changes: []string{"renewed (it cannot be read as a kubeconfig)"}},
 	{Name: "kubeconfig with a link", Resource: admin, Changes: []string{"type of the file: link → file"},
@@ -282,7 +282,7 @@ var scenarios = []resourcetest.Scenario{
 	{Name: "kubelet's identity of another node", Resource: kubeletID, Machine: resourcetest.All(withCA,
 		kubeletPair(resourcetest.Ours, "cp2", 0), kubeletLeads(server)),
 		Changes: []string{"renewed (it is for system:node:cp2, not for system:node:cp1)"}},
-	{Name: "kubelet's identity that nothing leads to", Resource: kubeletID, Machine: resourcetest.All(withCA,
+	{Name: "kubelet's identity without kubelet.conf", Resource: kubeletID, Machine: resourcetest.All(withCA,
 		kubeletPair(resourcetest.Ours, "cp1", 0)),
 		Changes: []string{"kubelet.conf: absent → present"}},
 	{Name: "kubelet's identity that it cannot renew", Resource: kubeletID,
@@ -298,7 +298,7 @@ var scenarios = []resourcetest.Scenario{
 
 	{Name: "token for a kubelet", Resource: bootstrap, Machine: withCA,
 		Changes: []string{"kubelet credentials: none → by bootstrap token"}},
-	{Name: "token that a kubelet waits with", Resource: bootstrap, Machine: resourcetest.All(withCA,
+	{Name: "recent token of a waiting kubelet", Resource: bootstrap, Machine: resourcetest.All(withCA,
 		bootstrapToken(time.Minute), kubeletLeads(server))},
 	{Name: "token of an earlier run", Resource: bootstrap, Machine: resourcetest.All(withCA, bootstrapToken(time.Hour),
 		kubeletLeads(server)),
@@ -330,7 +330,7 @@ var scenarios = []resourcetest.Scenario{
 		Changes: []string{"bootstrap token: present → absent"}, Stays: []string{"path " + bootstrapConf}},
 }
 
-// secretsOn are keys, certificates and tokens that lie on a machine, line by line.
+// secretsOn returns the lines of the keys, certificates and tokens on a machine.
 func secretsOn(t *testing.T, m *fake.Machine, env *resource.Env) []string {
 	t.Helper()
 	hidden := []string{resourcetest.Token, resourcetest.Shared}
@@ -348,7 +348,7 @@ func secretsOn(t *testing.T, m *fake.Machine, env *resource.Env) []string {
 	return hidden
 }
 
-// TestCredentialsAreNotShown looks for every key and token in what is observed and what is shown of it.
+// TestCredentialsAreNotShown checks that no key or token appears in observations or diffs.
 func TestCredentialsAreNotShown(t *testing.T) {
 	for _, s := range scenarios {
 		t.Run(s.Name, func(t *testing.T) {
@@ -375,7 +375,7 @@ func TestCredentialsAreNotShown(t *testing.T) {
 	}
 }
 
-// TestCredentialsOfANewCluster plans before the CA is there, and applies too early.
+// TestCredentialsOfANewCluster checks that planning works before the CA is installed, and that applying then fails.
 func TestCredentialsOfANewCluster(t *testing.T) {
 	for _, r := range []resource.Resource{apiCertificate, admin, kubeletID, bootstrap} {
 		m, env := resourcetest.Scenario{Resource: r}.Start(t)
@@ -394,7 +394,7 @@ func TestCredentialsOfANewCluster(t *testing.T) {
 	}
 }
 
-// TestWhatComesIsChecked has something else come than was asked for: nothing is written.
+// TestWhatComesIsChecked checks that nothing is written if the client returns the wrong certificate or secret.
 func TestWhatComesIsChecked(t *testing.T) {
 	for _, r := range []resource.Resource{apiCertificate, admin, kubeletID, bootstrap, serviceAccount,
 		credential.CA{Name: "ca", Certificate: string(resourcetest.Ours().Certificate), Key: true}} {
@@ -409,7 +409,7 @@ func TestWhatComesIsChecked(t *testing.T) {
 		before := m.State()
 		err := resource.Ensure(t.Context(), env, r)
 		if err == nil || strings.Contains(err.Error(), "something else") {
-			t.Errorf("%s takes what comes: %v", r.ID(), err)
+			t.Errorf("%s accepted or revealed invalid input: %v", r.ID(), err)
 		}
 		if d := (resourcetest.Scenario{}).Differences(before, m.State()); len(d) > 0 {
 			t.Errorf("%s wrote %q", r.ID(), d)
@@ -417,7 +417,7 @@ func TestWhatComesIsChecked(t *testing.T) {
 	}
 }
 
-// TestKubeconfigAsKubeadm compares byte by byte.
+// TestKubeconfigAsKubeadm checks that kubeconfigs are byte for byte what kubeadm writes.
 func TestKubeconfigAsKubeadm(t *testing.T) {
 	_, env := resourcetest.Scenario{Resource: admin, Machine: withCA}.Start(t)
 	resourcetest.Settled(t, admin, env)
@@ -425,13 +425,13 @@ func TestKubeconfigAsKubeadm(t *testing.T) {
 	_, credentials, _ := strings.Cut(got, "  user:\n")
 	if want := kubeconfig("kubernetes", server, "kubernetes-admin", resourcetest.Ours().Certificate,
 		credentials); got != want {
-		t.Errorf("it is\n%s\nnot\n%s", got, want)
+		t.Errorf("got\n%s\nwant\n%s", got, want)
 	}
 	_, env = resourcetest.Scenario{Resource: kubeletID, Machine: withCA}.Start(t)
 	resourcetest.Settled(t, kubeletID, env)
 	if got, want := resourcetest.Content(t, env, resourcetest.KubeletConf), kubeconfig("kubernetes", server,
 		"system:node:cp1", resourcetest.Ours().Certificate, rotated); got != want {
-		t.Errorf("it is\n%s\nnot\n%s", got, want)
+		t.Errorf("got\n%s\nwant\n%s", got, want)
 	}
 	i, err := env.Files.Stat(resourcetest.CurrentPair)
 	if err != nil {
@@ -450,11 +450,11 @@ func TestKubeconfigAsKubeadm(t *testing.T) {
 	if got, want := resourcetest.Content(t, env, bootstrapConf), kubeconfig("kubernetes", server,
 		"tls-bootstrap-token-user", resourcetest.Ours().Certificate, "    token: "+resourcetest.Token+
 			"\n"); got != want {
-		t.Errorf("it is\n%s\nnot\n%s", got, want)
+		t.Errorf("got\n%s\nwant\n%s", got, want)
 	}
 }
 
-// TestRewrittenKubeconfigKeepsItsKey has a drift repaired without a new certificate.
+// TestRewrittenKubeconfigKeepsItsKey checks that drift is repaired without issuing a new certificate.
 func TestRewrittenKubeconfigKeepsItsKey(t *testing.T) {
 	_, env := resourcetest.Scenario{Resource: admin,
 		Machine: resourcetest.All(withCA, adminOnMachine("https://x:1", 0, "# mine\n"))}.Start(t)
@@ -462,7 +462,7 @@ func TestRewrittenKubeconfigKeepsItsKey(t *testing.T) {
 	resourcetest.Settled(t, admin, env)
 	_, credentials, _ := strings.Cut(strings.TrimSuffix(before, "# mine\n"), "  user:\n")
 	if got := resourcetest.Content(t, env, admin.Path); !strings.HasSuffix(got, credentials) {
-		t.Error("it has another certificate")
+		t.Error("the certificate was replaced")
 	}
 }
 
@@ -476,11 +476,11 @@ func TestForeignCredentialsMakeRoomForTheToken(t *testing.T) {
 		}
 	}
 	if _, err := env.Files.Stat(oldPair); err != nil {
-		t.Errorf("the key has gone: %v", err)
+		t.Errorf("the key was removed: %v", err)
 	}
 }
 
-// TestJoinWaits has the kubelet get its certificate after a while.
+// TestJoinWaits checks that Apply waits for a kubelet that gets its certificate late.
 func TestJoinWaits(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := fake.New("m", nil)
@@ -499,7 +499,7 @@ func TestJoinWaits(t *testing.T) {
 			t.Fatal(err)
 		}
 		if d := joined.Diff(o); len(d) != 1 || d[0].String() != "joined: no → yes" {
-			t.Errorf("it differs by %v", d)
+			t.Errorf("changes = %v", d)
 		}
 		go func() {
 			<-time.After(10 * time.Second)
@@ -511,7 +511,7 @@ func TestJoinWaits(t *testing.T) {
 			t.Errorf("it took %v", took)
 		}
 		if !slices.Contains(said, "waiting for the kubelet to join: it has no certificate") {
-			t.Errorf("it said %q", said)
+			t.Errorf("progress = %q", said)
 		}
 		if _, err := env.Files.Stat(bootstrapConf); err == nil {
 			t.Error("the token is still there")
@@ -531,7 +531,7 @@ func TestJoinGivesUp(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
 		if err := resource.Ensure(ctx, env, joined); !errors.Is(err, ctx.Err()) {
-			t.Errorf("interrupted, it says %v", err)
+			t.Errorf("after an interruption: %v", err)
 		}
 	})
 }

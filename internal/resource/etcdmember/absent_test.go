@@ -18,7 +18,7 @@ func TestEtcdMemberAbsent(t *testing.T) {
 		happens func(c *etcdfake.Cluster)
 		leaves  string
 		differs string
-		asked   []string // of etcd
+		asked   []string // expected requests to etcd
 		blocked string
 	}{
 		{name: "a follower", members: []string{"cp1", "cp2", "cp3"}, leaves: "cp2", differs: "listed: yes → no",
@@ -26,22 +26,22 @@ func TestEtcdMemberAbsent(t *testing.T) {
 		{name: "the leader", members: []string{"cp1", "cp2", "cp3"}, leaves: "cp1",
 			differs: "listed: yes → no (it is the leader: leadership is transferred first)",
 			asked:   []string{"cp1 move leader cp2", "cp2 remove cp1"}},
-		{name: "the leader, and who comes next does not run", members: []string{"cp1", "cp2", "cp3", "cp4"},
+		{name: "the leader, with the next member stopped", members: []string{"cp1", "cp2", "cp3", "cp4"},
 			leaves: "cp1", differs: "listed: yes → no (it is the leader: leadership is transferred first)",
 			happens: func(c *etcdfake.Cluster) { c.Stop("cp2") }, asked: []string{"cp1 move leader cp3",
 				"cp3 remove cp1"}},
-		{name: "who led, and does not run", members: []string{"cp1", "cp2", "cp3"}, leaves: "cp1",
+		{name: "a stopped former leader", members: []string{"cp1", "cp2", "cp3"}, leaves: "cp1",
 			differs: "listed: yes → no",
 			happens: func(c *etcdfake.Cluster) { c.Stop("cp1") }, asked: []string{"cp2 remove cp1"}},
 		{name: "one of two", members: []string{"cp1", "cp2"}, leaves: "cp2", differs: "listed: yes → no",
 			asked: []string{"cp1 remove cp2"}},
-		{name: "one that runs, of three of which another does not", members: []string{"cp1", "cp2", "cp3"},
+		{name: "one of three, with another stopped", members: []string{"cp1", "cp2", "cp3"},
 			leaves: "cp2", differs: "listed: yes → no",
 			happens: func(c *etcdfake.Cluster) { c.Stop("cp3") },
 			blocked: "cp2 cannot be removed from etcd: without it, 1 of 2 members that vote answer, " +
 				"and 2 have to (cp3: " +
 				"connection refused). Have those start again that do not, or remove those first that never will"},
-		{name: "one of five of which one does not run", members: []string{"cp1", "cp2", "cp3", "cp4", "cp5"},
+		{name: "one of five, with another stopped", members: []string{"cp1", "cp2", "cp3", "cp4", "cp5"},
 			leaves: "cp2", differs: "listed: yes → no",
 			happens: func(c *etcdfake.Cluster) { c.Stop("cp5") }, asked: []string{"cp1 remove cp2"}},
 		{name: "the only one", members: []string{"cp1"}, leaves: "cp1",
@@ -61,42 +61,42 @@ func TestEtcdMemberAbsent(t *testing.T) {
 			leads := o.Value("leader") == "yes"
 			if d := r.Diff(o); resourcetest.InWords(d) != tt.differs || d[0].Disturbs != leads ||
 				leads != (c.Leader() == tt.leaves) || o.Value("name") != tt.leaves {
-				t.Errorf("it is %v, and says %+v; want %s", o, d, tt.differs)
+				t.Errorf("observed %v, changes %+v; want %s", o, d, tt.differs)
 			}
 			if tt.blocked != "" {
 				err := r.Apply(t.Context(), env, resource.Observed{})
 				if _, blocked := errors.AsType[resource.BlockedError](err); !blocked || err.Error() != tt.blocked {
-					t.Errorf("it says %v; want %s", err, tt.blocked)
+					t.Errorf("got %v; want %s", err, tt.blocked)
 				}
 				if got := c.Changes(); got != nil || len(c.Members()) != len(tt.members) {
-					t.Errorf("etcd was asked for %q", got)
+					t.Errorf("requests = %q", got)
 				}
 				return
 			}
 			resourcetest.Settled(t, r, env)
 			resourcetest.Settled(t, r, env)
 			if got := c.Changes(); !slices.Equal(got, tt.asked) {
-				t.Errorf("etcd was asked for %q; want %q", got, tt.asked)
+				t.Errorf("requests = %q; want %q", got, tt.asked)
 			}
 			if len(c.Members()) != len(tt.members)-1 || c.Leader() == tt.leaves || c.Leader() == "" {
-				t.Errorf("%q leads %+v", c.Leader(), c.Members())
+				t.Errorf("leader %q, members %+v", c.Leader(), c.Members())
 			}
 		})
 	}
 }
 
-// A learner goes whoever votes: no vote goes with it.
+// A learner can be removed regardless of the voters' health, because quorum does not change.
 func TestEtcdLearnerAbsent(t *testing.T) {
 	c, env, servers := withEtcd(t, "cp1", "cp2", "cp3")
 	resourcetest.Settled(t, etcdmember.Member{Servers: servers, Name: "cp4", PeerURL: peer4}, env)
 	c.Stop("cp3")
 	r := etcdmember.Absent{Servers: servers, MemberID: c.Members()[3].ID}
 	if r.ID().Name != r.MemberID {
-		t.Errorf("it is called %s", r.ID())
+		t.Errorf("ID = %s", r.ID())
 	}
 	resourcetest.Settled(t, r, env)
 	if len(c.Members()) != 3 {
-		t.Errorf("members are %+v", c.Members())
+		t.Errorf("members = %+v", c.Members())
 	}
 }
 
@@ -110,7 +110,7 @@ func TestEtcdMemberAbsentIsTriedAgain(t *testing.T) {
 	passes(t, r.Apply(t.Context(), env, resource.Observed{}), "removing cp1 from etcd: no leader")
 	refuse(c, "remove", "etcdserver: member not found")
 	if err := r.Apply(t.Context(), env, resource.Observed{}); err != nil {
-		t.Errorf("who was faster is no failure: %v", err)
+		t.Errorf("a member that was already removed caused an error: %v", err)
 	}
 	end := refuse(c, "remove", "etcdserver: unhealthy cluster")
 	var said []string
@@ -122,6 +122,6 @@ func TestEtcdMemberAbsentIsTriedAgain(t *testing.T) {
 	if want := []string{"etcd does not remove cp1 for now: too few members are healthy: unhealthy " +
 		"cluster"}; !slices.Equal(
 		said, want) {
-		t.Errorf("it says %q; want %q", said, want)
+		t.Errorf("got %q; want %q", said, want)
 	}
 }

@@ -18,11 +18,11 @@ func TestWhichBackupWillDo(t *testing.T) {
 		taken, tested time.Duration // minutes ago
 		want          resource.State
 	}{
-		{"of an interrupted run", "v1.36.8", 2, 1, resource.Present},
+		{"from an interrupted run", "v1.36.8", 2, 1, resource.Present},
 		{"a large one", "v1.36.8", 30, 0, resource.Present},
 		{"the hourly one", "v1.36.8", 30, 29, resource.Absent},
 		{"an old one, just tested", "v1.36.8", 600, 1, resource.Absent},
-		{"of the minor version before", "v1.35.12", 2, 1, resource.Absent},
+		{"from the previous minor version", "v1.35.12", 2, 1, resource.Absent},
 	} {
 		m := fake.New("m", nil)
 		env := m.Env(nil)
@@ -36,7 +36,7 @@ func TestWhichBackupWillDo(t *testing.T) {
 		resourcetest.Write("/backups/"+name+backup.InfoEnd, string(info))(t, m, env)
 		o, err := etcdmember.BackupBefore{Of: "v1.36.8", Directory: "/backups"}.Observe(t.Context(), env)
 		if err != nil || o.State != c.want {
-			t.Errorf("%s: it is %s, %v; want %s", c.name, o.State, err, c.want)
+			t.Errorf("%s: got %s, %v; want %s", c.name, o.State, err, c.want)
 		}
 	}
 }

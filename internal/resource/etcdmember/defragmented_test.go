@@ -13,7 +13,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/resourcetest"
 )
 
-// disk has so many bytes free.
+// disk reports a fixed amount of free space.
 type disk struct {
 	resource.Files
 	free uint64
@@ -23,22 +23,22 @@ func (d disk) Free(string) (uint64, error) { return d.free, nil }
 
 func TestFullEtcdIsFreed(t *testing.T) {
 	c, env, servers := withEtcd(t, "cp1", "cp2", "cp3")
-	env.Files = disk{env.Files, 2 << 30} // less than the database, more than what is in use of it
+	env.Files = disk{env.Files, 2 << 30} // less than the database, more than its used part
 	member := func(i int) etcdmember.Defragmented {
 		return etcdmember.Defragmented{Report: etcdmember.Report{URL: servers[i]}}
 	}
 	alarm := etcdmember.Disarmed{Report: member(0).Report}
 	if got := differs(t, member(0), env) + differs(t, alarm, env); got != "" {
-		t.Errorf("without an alarm it says %s", got)
+		t.Errorf("changes without an alarm: %s", got)
 	}
 	c.Fill(1 << 30)
 	if got := differs(t, member(0), env); !strings.HasPrefix(got,
 		"database: 8GiB of 8GiB → compacted and defragmented") {
-		t.Errorf("it says %s", got)
+		t.Errorf("got %s", got)
 	}
 	raised := member(0)
 	if raised.Quota = 16 << 30; differs(t, raised, env) != "" {
-		t.Error("it is defragmented although its quota is doubled")
+		t.Error("defragmentation is planned although the quota is doubled")
 	}
 	resourcetest.Settled(t, member(1), env)
 	resourcetest.Settled(t, member(2), env)
@@ -51,7 +51,7 @@ func TestFullEtcdIsFreed(t *testing.T) {
 	if got, want := c.Changes(), []string{"cp2 compact cp2", "cp2 defragment cp2", "cp3 compact cp3",
 		"cp3 defragment cp3", "cp1 compact cp1", "cp1 defragment cp1", "cp1 alarm cp1", "cp1 alarm cp2",
 		"cp1 alarm cp3"}; !slices.Equal(got, want) {
-		t.Errorf("etcd was asked for %q; want %q", got, want)
+		t.Errorf("requests = %q; want %q", got, want)
 	}
 }
 
@@ -71,7 +71,7 @@ func TestFullEtcdStaysFull(t *testing.T) {
 	} {
 		cluster, env, servers := withEtcd(t, "cp1", "cp2", "cp3")
 		interrupted := make(chan struct{})
-		close(interrupted) // so that nobody waits for a member
+		close(interrupted) // do not wait for an unhealthy member
 		env.Files, env.Interrupted = disk{env.Files, c.free}, interrupted
 		if cluster.Fill(c.live); c.breaks != nil {
 			c.breaks(cluster)
@@ -85,12 +85,12 @@ func TestFullEtcdStaysFull(t *testing.T) {
 			t.Errorf("%s: the alarm is disarmed", c.name)
 		}
 		if got := strings.Join(cluster.Changes(), ","); got != c.does {
-			t.Errorf("%s: etcd was asked for %q; want %q", c.name, got, c.does)
+			t.Errorf("%s: requests = %q; want %q", c.name, got, c.does)
 		}
 	}
 }
 
-// It may be raised after the last look.
+// CORRUPT may be raised after the last check.
 func TestCorruptIsNeverDisarmed(t *testing.T) {
 	c, _, servers := withEtcd(t, "cp1", "cp2")
 	c.Fill(1)

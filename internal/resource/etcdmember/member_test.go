@@ -16,7 +16,7 @@ import (
 
 const peer4, peer5 = "https://10.0.0.14:2380", "https://10.0.0.15:2380"
 
-// withEtcd is a machine with credentials for a cluster of etcd, and the client URLs of its members.
+// withEtcd returns a fake etcd cluster, a machine with credentials for it, and the members' client URLs.
 func withEtcd(t *testing.T, names ...string) (*etcdfake.Cluster, *resource.Env, []string) {
 	t.Helper()
 	c := etcdfake.New(names...)
@@ -32,7 +32,7 @@ func withEtcd(t *testing.T, names ...string) (*etcdfake.Cluster, *resource.Env, 
 	return c, env, servers
 }
 
-// differs is what is observed, in words.
+// pendingChanges observes a resource and returns its changes as text.
 func differs(t *testing.T, r resource.Resource, env *resource.Env) string {
 	t.Helper()
 	o, err := r.Observe(t.Context(), env)
@@ -42,21 +42,21 @@ func differs(t *testing.T, r resource.Resource, env *resource.Env) string {
 	return resourcetest.InWords(r.Diff(o))
 }
 
-// passes fails unless an error may pass and says something.
+// wantTransient checks that an error is transient and contains the given strings.
 func passes(t *testing.T, err error, says ...string) {
 	t.Helper()
 	if _, transient := errors.AsType[resource.TransientError](err); !transient {
-		t.Errorf("it may not pass: %v", err)
+		t.Errorf("the error is not transient: %v", err)
 		return
 	}
 	for _, s := range says {
 		if !strings.Contains(err.Error(), s) {
-			t.Errorf("it says %v; want %q", err, s)
+			t.Errorf("got %v; want %q", err, s)
 		}
 	}
 }
 
-// refuse has a kind of change be refused with a message, until it is called.
+// refuse makes etcd reject a kind of request with a message, until end is called.
 func refuse(c *etcdfake.Cluster, kind, message string) (end func()) {
 	c.SetFailure(func(_, at string) string {
 		if at == kind {
@@ -71,49 +71,49 @@ func TestEtcdMember(t *testing.T) {
 	c, env, servers := withEtcd(t, "cp1", "cp2", "cp3")
 	m := etcdmember.Member{Servers: servers, Name: "cp4", PeerURL: peer4}
 	if got := differs(t, m, env); got != "member: absent → learner" {
-		t.Errorf("it says %s", got)
+		t.Errorf("got %s", got)
 	}
 	resourcetest.Settled(t, m, env)
 	if got, want := c.Changes(), []string{"cp1 add " + peer4}; !slices.Equal(got, want) {
-		t.Errorf("etcd was asked for %q; want %q", got, want)
+		t.Errorf("requests = %q; want %q", got, want)
 	}
 	o := resourcetest.Settled(t, m, env)
 	if o.Value("peer URLs") != peer4 || o.Value("learner") != "yes" || o.Value("id") != c.Members()[3].ID ||
 		o.Value("name") != "" {
-		t.Errorf("it is %v", o)
+		t.Errorf("got %v", o)
 	}
 	if err := c.Start("cp4", peer4); err != nil {
 		t.Fatal(err)
 	}
 	if o = resourcetest.Settled(t, m, env); o.Value("name") != "cp4" {
-		t.Errorf("it is %v", o)
+		t.Errorf("got %v", o)
 	}
-	// Its address changes.
+	// The member's address changes.
 	m.PeerURL = peer5
 	if got := differs(t, m, env); got != "peer URL: "+peer4+" → "+peer5 {
-		t.Errorf("it says %s", got)
+		t.Errorf("got %s", got)
 	}
 	if d := m.Diff(o); len(d) != 1 || !d[0].Disturbs {
-		t.Errorf("nothing is disturbed by %v", d)
+		t.Errorf("the changes are not marked as disruptive: %v", d)
 	}
 	resourcetest.Settled(t, m, env)
 	if got, want := c.Changes(), []string{"cp1 update cp4"}; !slices.Equal(got, want) || len(c.Members()) != 4 {
-		t.Errorf("etcd was asked for %q; want %q", got, want)
+		t.Errorf("requests = %q; want %q", got, want)
 	}
 	passes(t, (etcdmember.Member{Servers: servers, Name: "cp5", PeerURL: peer4}).Apply(t.Context(), env,
 		resource.Observed{}), "cp4 has not been promoted: cp5 has to wait")
 }
 
-// Its name is that of the member that is started with it; who is where it shall be is it.
+// A member is identified by its peer URL. Its name is whatever it was started with.
 func TestEtcdMemberOfAnotherName(t *testing.T) {
 	_, env, servers := withEtcd(t, "cp1", "cp2", "cp3")
 	if got := differs(t, etcdmember.Member{Servers: servers, Name: "cp2", PeerURL: "https://10.0.0.13:2380"},
 		env); got != "" {
-		t.Errorf("it says %s", got)
+		t.Errorf("got %s", got)
 	}
 }
 
-// One that lost its data goes, and rejoins.
+// A member that lost its data is removed and rejoins.
 func TestEtcdMemberInPlaceOfAnother(t *testing.T) {
 	c, env, servers := withEtcd(t, "cp1", "cp2", "cp3")
 	old := c.ID("cp3")
@@ -122,7 +122,7 @@ func TestEtcdMemberInPlaceOfAnother(t *testing.T) {
 	vote := etcdmember.Vote{Member: m}
 	if member, voter := differs(t, m, env), differs(t, vote, env); member != "member: absent → learner" ||
 		voter != "member: absent → voter" {
-		t.Errorf("it says %s, %s", member, voter)
+		t.Errorf("got %s, %s", member, voter)
 	}
 	passes(t, vote.Apply(t.Context(), env, resource.Observed{}), "no member is listed at https://10.0.0.13:2380")
 	end := refuse(c, "add", "etcdserver: Peer URLs already exists")
@@ -135,11 +135,11 @@ func TestEtcdMemberInPlaceOfAnother(t *testing.T) {
 	}
 	resourcetest.Settled(t, vote, env)
 	if l := c.Members(); len(l) != 3 || l[2].ID == old || l[2].Learner || l[2].Name != "cp3" {
-		t.Errorf("members are %+v", l)
+		t.Errorf("members = %+v", l)
 	}
 }
 
-// Who does not answer is not absent.
+// Without quorum, a member must not be reported as absent.
 func TestEtcdWithoutAQuorum(t *testing.T) {
 	c, env, servers := withEtcd(t, "cp1", "cp2", "cp3")
 	m := etcdmember.Member{Servers: servers, Name: "cp4", PeerURL: peer4}
@@ -147,7 +147,7 @@ func TestEtcdWithoutAQuorum(t *testing.T) {
 		Name: "cp3"}}
 	c.Stop("cp1")
 	if got := differs(t, m, env); got != "member: absent → learner" {
-		t.Errorf("with the first of three gone, it says %s", got)
+		t.Errorf("with the first of three members stopped: %s", got)
 	}
 	c.Stop("cp2")
 	for _, r := range all {
@@ -168,7 +168,7 @@ func TestEtcdWithoutAQuorum(t *testing.T) {
 		}
 	}
 	if got := c.Changes(); got != nil {
-		t.Errorf("etcd was asked for %q", got)
+		t.Errorf("requests = %q", got)
 	}
 }
 
@@ -185,7 +185,7 @@ func TestEtcdMemberIsTriedAgain(t *testing.T) {
 	if want := []string{"etcd does not accept cp4 for now: too few members are healthy: unhealthy " +
 		"cluster"}; !slices.Equal(
 		said, want) {
-		t.Errorf("it says %q; want %q", said, want)
+		t.Errorf("got %q; want %q", said, want)
 	}
 	m.Name, m.PeerURL = "cp5", peer5
 	passes(t, m.Apply(t.Context(), env, resource.Observed{}), "the member that shall be at "+peer4+
@@ -193,11 +193,11 @@ func TestEtcdMemberIsTriedAgain(t *testing.T) {
 	refuse(c, "add", "etcdserver: request timed out")
 	passes(t, m.Apply(t.Context(), env, resource.Observed{}), "adding or updating the etcd member cp5 at "+peer5+
 		": request timed out")
-	// Who is interrupted does not wait.
+	// An interrupted Apply stops waiting.
 	refuse(c, "add", "etcdserver: unhealthy cluster")
 	ctx, cancel := context.WithCancel(t.Context())
 	env.Progress = func(string) { cancel() }
 	if err := m.Apply(ctx, env, resource.Observed{}); !errors.Is(err, context.Canceled) {
-		t.Errorf("interrupted, it says %v", err)
+		t.Errorf("after an interruption: %v", err)
 	}
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/resourcetest"
 )
 
-// A member that does not answer is a finding; credentials that are missing are none about the member.
+// An unreachable member is a result of the report. Missing credentials are an error.
 func TestEtcdReport(t *testing.T) {
 	env := fake.New("m", nil).Env(nil)
 	r := etcdmember.Report{URL: "https://127.0.0.1:1"}
@@ -23,6 +23,6 @@ func TestEtcdReport(t *testing.T) {
 	got, err := r.Look(t.Context(), env)
 	if s, ok := got.(etcd.Status); err != nil || !ok || s.ID != "" ||
 		!strings.Contains(s.Unhealthy, "connection refused") {
-		t.Errorf("it finds %+v, %v", got, err)
+		t.Errorf("got %+v, %v", got, err)
 	}
 }

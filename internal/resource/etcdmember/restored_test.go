@@ -18,7 +18,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/fake"
 )
 
-// savedEtcd is a backup of some state, and what opens it.
+// savedEtcd returns a backup, the snapshot in it, and its decryption key.
 func savedEtcd(t *testing.T) (content, state, key []byte) {
 	t.Helper()
 	k, err := age.GenerateX25519Identity()
@@ -39,7 +39,8 @@ func savedEtcd(t *testing.T) (content, state, key []byte) {
 	return b.Bytes(), state, key
 }
 
-// restoring is a machine to which a backup comes, and whose etcdutl makes data of what it is given.
+// restoring returns a machine that can fetch the backup, with a fake etcdutl that copies the snapshot into the data
+// directory.
 func restoring(t *testing.T, content, key []byte) (*fake.Machine, *resource.Env, *[]string) {
 	t.Helper()
 	m := fake.New("m1", nil)
@@ -48,7 +49,7 @@ func restoring(t *testing.T, content, key []byte) (*fake.Machine, *resource.Env,
 	})
 	env.Secret = func(_ context.Context, _ resource.ID, name string) ([]byte, error) {
 		if name != etcdmember.BackupKeySecret {
-			t.Errorf("it asks for %s", name)
+			t.Errorf("unexpected secret %s", name)
 		}
 		return key, nil
 	}
@@ -87,19 +88,19 @@ func TestEtcdRestored(t *testing.T) {
 	}
 	for _, one := range []resource.Resource{b, r} {
 		if done(one) {
-			t.Errorf("%s is there before", one.ID())
+			t.Errorf("%s is up to date before Apply", one.ID())
 		}
 		if err := one.Apply(t.Context(), env, resource.Observed{}); err != nil {
 			t.Fatal(err)
 		}
 		if !done(one) {
-			t.Errorf("%s is not there", one.ID())
+			t.Errorf("%s is not up to date after Apply", one.ID())
 		}
 	}
 	for _, want := range []string{"--bump-revision=1000000000", "--mark-compacted", "--initial-cluster-token=first",
 		"--initial-cluster=" + r.Cluster} {
 		if !slices.Contains(*asked, want) {
-			t.Errorf("etcdutl gets %q, without %s", *asked, want)
+			t.Errorf("etcdutl arguments %q lack %s", *asked, want)
 		}
 	}
 	f, err := env.Files.Open("/var/lib/etcd/member/snap/db")
@@ -110,19 +111,19 @@ func TestEtcdRestored(t *testing.T) {
 		t.Errorf("the data has %d bytes, %v; want %d", len(got), err, len(state))
 	}
 	if left, err := env.Files.List("/var/lib/etcd"); err != nil || !slices.Equal(left, []string{"member"}) {
-		t.Errorf("beside it lies %v, %v", left, err)
+		t.Errorf("the data directory contains %v, %v", left, err)
 	}
-	// Another restore, also from the same backup, does not take it for its own, and does not replace it.
+	// Another restore, even from the same backup, neither adopts nor replaces the data.
 	r.Restore = "second"
 	if o, err := r.Observe(t.Context(), env); err != nil || !strings.Contains(o.Blocked, "has to be set aside first") {
-		t.Errorf("by another restore it is %+v, %v", o, err)
+		t.Errorf("observed by another restore: %+v, %v", o, err)
 	}
 	if err := b.Undo(t.Context(), env, resource.Observed{State: resource.Absent}); err != nil || done(b) {
-		t.Errorf("the backup stays: %v", err)
+		t.Errorf("Undo did not remove the backup: %v", err)
 	}
 }
 
-// A backup that cannot be restored is found out when it is fetched: then nothing has stopped yet.
+// An unusable backup is detected when it is fetched, before anything is stopped.
 func TestBackupIsNotFetched(t *testing.T) {
 	content, state, key := savedEtcd(t)
 	whole := etcdmember.BackupFetched{Name: "prod-1", Digest: resource.DigestOf(content), State: int64(len(state)),
@@ -135,7 +136,7 @@ func TestBackupIsNotFetched(t *testing.T) {
 		want    string
 	}{
 		{"another key", content, make([]byte, 16), 1 << 30, "damaged"},
-		{"no room", content, key, uint64(len(state)), "restoring etcd's state needs 8.062KiB in /var/lib"},
+		{"not enough disk space", content, key, uint64(len(state)), "restoring etcd's state needs 8.062KiB in /var/lib"},
 		{"truncated", content[:len(content)-20], key, 1 << 30, "truncated"},
 	} {
 		m, env, _ := restoring(t, c.content, c.key)
@@ -146,9 +147,9 @@ func TestBackupIsNotFetched(t *testing.T) {
 			t.Errorf("%s: %v; want %q", c.name, err, c.want)
 		}
 	}
-	// One that the machine has itself does not travel.
+	// A backup that the machine already has is not transferred.
 	_, env, _ := restoring(t, content, key)
-	env.Blob = func(context.Context, string) (io.ReadCloser, error) { return nil, errors.New("it travels") }
+	env.Blob = func(context.Context, string) (io.ReadCloser, error) { return nil, errors.New("unexpected transfer") }
 	whole.Kept = "/var/lib/kubewright/backups/prod-1.backup"
 	if err := env.Files.Write(whole.Kept, resource.Attributes{Mode: 0o600}, bytes.NewReader(content)); err != nil {
 		t.Fatal(err)

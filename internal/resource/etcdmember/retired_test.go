@@ -16,7 +16,7 @@ func TestRetired(t *testing.T) {
 		name    string
 		retired etcdmember.Retired
 		stopped []string
-		// says is part of the error; "" if the data is released.
+		// says is a substring of the expected error, or "" if the data is released.
 		says string
 	}{
 		{name: "the member is gone", retired: etcdmember.Retired{Name: "cp9", PeerURL: "https://10.0.0.19:2380"}},
@@ -37,7 +37,7 @@ func TestRetired(t *testing.T) {
 			for _, name := range tt.stopped {
 				c.Stop(name)
 			}
-			if len(tt.stopped) > 1 { // it would keep asking for a minute
+			if len(tt.stopped) > 1 { // otherwise Apply would retry for a minute
 				var cancel context.CancelFunc
 				ctx, cancel = context.WithTimeout(ctx, time.Second)
 				defer cancel()

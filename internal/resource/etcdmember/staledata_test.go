@@ -75,7 +75,7 @@ func TestStaleDataResumes(t *testing.T) {
 			t.Errorf("interrupted at %d, the old manifest would start etcd on an empty directory", point)
 		}
 		if err == nil && len(manifests) == 0 {
-			t.Errorf("interrupted at %d, no manifest says where the stale data is", point)
+			t.Errorf("interrupted at %d, no manifest records where the stale data is", point)
 		}
 		if finished && len(manifests) > 0 {
 			t.Errorf("%v is left among the manifests", manifests)

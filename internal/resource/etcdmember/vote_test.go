@@ -13,13 +13,13 @@ func TestEtcdVote(t *testing.T) {
 	c, env, servers := withEtcd(t, "cp1", "cp2", "cp3")
 	v := etcdmember.Vote{Member: etcdmember.Member{Servers: servers, Name: "cp4", PeerURL: peer4}}
 	if got := differs(t, v, env); got != "member: absent → voter" {
-		t.Errorf("it says %s", got)
+		t.Errorf("got %s", got)
 	}
 	passes(t, v.Apply(t.Context(), env, resource.Observed{}),
 		"cp4 cannot be promoted in etcd: no member is listed at "+peer4)
 	resourcetest.Settled(t, v.Member, env)
 	if got := differs(t, v, env); got != "member: learner → voter" {
-		t.Errorf("it says %s", got)
+		t.Errorf("got %s", got)
 	}
 	var said []string
 	env.Progress = func(message string) {
@@ -41,15 +41,15 @@ func TestEtcdVote(t *testing.T) {
 		"etcd does not promote cp4 for now: too few members are healthy: re-configuration failed due to not enough " +
 			"started " +
 			"members"}; !slices.Equal(said, want) {
-		t.Errorf("it says %q; want %q", said, want)
+		t.Errorf("got %q; want %q", said, want)
 	}
 	if o.Value("learner") != "no" || c.Members()[3].Learner {
-		t.Errorf("it is %v", o)
+		t.Errorf("got %v", o)
 	}
 	c.Changes()
 	resourcetest.Settled(t, v, env)
 	if got := c.Changes(); got != nil {
-		t.Errorf("for a member that votes, etcd was asked for %q", got)
+		t.Errorf("requests to etcd for a member that already votes: %q", got)
 	}
 }
 
@@ -60,7 +60,7 @@ func TestEtcdVoteFails(t *testing.T) {
 	refuse(c, "promote", "etcdserver: no leader")
 	passes(t, (etcdmember.Vote{Member: m}).Apply(t.Context(), env, resource.Observed{}),
 		"promoting cp4 in etcd: no leader")
-	// Who was faster is no failure.
+	// A member that was promoted meanwhile is not an error.
 	refuse(c, "promote", "etcdserver: can only promote a learner member")
 	if err := (etcdmember.Vote{Member: m}).Apply(t.Context(), env, resource.Observed{}); err != nil {
 		t.Error(err)

@@ -22,7 +22,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/systemd"
 )
 
-// What hosts remember, and plans that were saved, name kinds of the first release.
+// Records on hosts and saved plans refer to the kinds of the first release.
 func TestKindsOfTheFirstRelease(t *testing.T) {
 	for _, kind := range []string{
 		"file", "directory", "link", "block", "fstab", "swap", "hostname", "sysctl", "sysctl-file", "module", "selinux",
@@ -51,7 +51,7 @@ func TestKindsOfTheFirstRelease(t *testing.T) {
 	}
 }
 
-// Reports travel, and so does what they find.
+// Reports survive encoding and decoding.
 func TestReportsTravel(t *testing.T) {
 	api := kubeapi.API{Servers: []string{"10.0.0.11:6443"}}
 	for _, r := range []resource.Report{
@@ -73,15 +73,15 @@ func TestReportsTravel(t *testing.T) {
 			t.Fatal(err)
 		}
 		if got, err := kinds.DecodeReport(e); err != nil || !reflect.DeepEqual(got, r) {
-			t.Errorf("%#v arrives as %#v, %v", r, got, err)
+			t.Errorf("%#v was decoded as %#v, %v", r, got, err)
 		}
 	}
 	if _, err := kinds.DecodeReport(resource.Encoded{Kind: "file"}); err == nil {
-		t.Error("a file is taken for a report")
+		t.Error("a file resource was decoded as a report")
 	}
 }
 
-// What asks the API travels to an agent like everything else.
+// Kubernetes API resources and probes survive encoding and decoding.
 func TestAPITravels(t *testing.T) {
 	api := kubeapi.API{Kubeconfig: "/x", Servers: []string{"10.0.0.1:6443"}, New: true}
 	configMap, err := kubeapi.NewObject(api, map[string]any{"apiVersion": "v1", "kind": "ConfigMap",
@@ -101,7 +101,7 @@ func TestAPITravels(t *testing.T) {
 			t.Fatal(err)
 		}
 		if got, err := kinds.Decode(e); err != nil || !reflect.DeepEqual(got, r) {
-			t.Errorf("%#v arrives as %#v, %v", r, got, err)
+			t.Errorf("%#v was decoded as %#v, %v", r, got, err)
 		}
 	}
 	for _, p := range []resource.Probe{
@@ -115,7 +115,7 @@ func TestAPITravels(t *testing.T) {
 			t.Fatal(err)
 		}
 		if got, err := kinds.DecodeProbe(e); err != nil || !reflect.DeepEqual(got, p) {
-			t.Errorf("%#v arrives as %#v, %v", p, got, err)
+			t.Errorf("%#v was decoded as %#v, %v", p, got, err)
 		}
 	}
 }
@@ -128,12 +128,12 @@ func TestProbesTravel(t *testing.T) {
 			t.Fatal(err)
 		}
 		if got, err := kinds.DecodeProbe(e); err != nil || fmt.Sprintf("%#v", got) != fmt.Sprintf("%#v", p) {
-			t.Errorf("%#v arrives as %#v, %v", p, got, err)
+			t.Errorf("%#v was decoded as %#v, %v", p, got, err)
 		}
 	}
 }
 
-// What speaks with etcd travels to an agent like everything else.
+// etcd resources survive encoding and decoding.
 func TestEtcdTravels(t *testing.T) {
 	servers := []string{"https://127.0.0.1:2379"}
 	member := etcdmember.Member{Servers: servers, Name: "cp4", PeerURL: "https://10.0.0.14:2380", Replaces: "a1"}
@@ -145,15 +145,15 @@ func TestEtcdTravels(t *testing.T) {
 			t.Fatal(err)
 		}
 		if got, err := kinds.Decode(e); err != nil || !reflect.DeepEqual(got, r) {
-			t.Errorf("%#v arrives as %#v, %v", r, got, err)
+			t.Errorf("%#v was decoded as %#v, %v", r, got, err)
 		}
 		if _, ofCluster := r.(resource.OfCluster); !ofCluster {
-			t.Errorf("%s is remembered as the machine's", r.ID())
+			t.Errorf("%s is not marked as belonging to the cluster", r.ID())
 		}
 	}
 }
 
-// What takes content from bundles travels to an agent without it.
+// Resources that take content from bundles are encoded without that content.
 func TestWhatBundlesBringTravels(t *testing.T) {
 	for _, r := range []resource.Resource{
 		files.Program{Name: "many", Path: "/usr/local/bin/many", Blob: "sha256:1", Size: 7, Commands: []string{"one"}},
@@ -167,12 +167,12 @@ func TestWhatBundlesBringTravels(t *testing.T) {
 			t.Fatal(err)
 		}
 		if got, err := kinds.Decode(e); err != nil || !reflect.DeepEqual(got, r) {
-			t.Errorf("%#v arrives as %#v: %v", r, got, err)
+			t.Errorf("%#v was decoded as %#v: %v", r, got, err)
 		}
 	}
 }
 
-// What is the cluster's, and what only ended or was started, leaves a machine nothing to restore.
+// Hosts do not record resources that belong to the cluster, or that only stop or start something.
 func TestRemembered(t *testing.T) {
 	for _, c := range []struct {
 		of   resource.Resource

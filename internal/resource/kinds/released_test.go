@@ -15,8 +15,8 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/kinds"
 )
 
-// The code of the first release (ff9a89e) wrote the entries of testdata/owned.json: credentials, and the other kinds
-// that the agent's own test of that release lacks. A resource whose ID changed would be pruned as orphaned, and with it
+// The first release (ff9a89e) wrote the entries in testdata/owned.json: credentials, and the other kinds that the
+// agent's test for that release does not cover. A resource whose ID changed would be pruned as orphaned, together with
 // the keys of a running cluster.
 func TestOwnedByTheFirstRelease(t *testing.T) {
 	text, err := os.ReadFile("testdata/owned.json")
@@ -42,7 +42,7 @@ func TestOwnedByTheFirstRelease(t *testing.T) {
 			}
 			u, ok := r.(resource.Undoer)
 			if !ok {
-				t.Fatal("it has no undo")
+				t.Fatal("the resource does not implement Undoer")
 			}
 			if k, ok := r.(resource.Keeper); ok {
 				checkUndo(t, u, k.Keeps(), e.Previous)
@@ -51,7 +51,8 @@ func TestOwnedByTheFirstRelease(t *testing.T) {
 	}
 }
 
-// checkUndo checks that the three files which the release found are restored, and that all others are removed.
+// checkUndo checks that the three files that existed before the first apply are restored, and that all others are
+// removed.
 func checkUndo(t *testing.T, u resource.Undoer, paths []string, previous resource.Observed) {
 	t.Helper()
 	env := fake.New("m1", nil).Env(nil)

@@ -16,7 +16,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
 )
 
-// withAPI is a machine with credentials for an API.
+// withAPI returns a fake API and a machine with credentials for it.
 func withAPI(t *testing.T) (*kubefake.API, *resource.Env, kubeapi.API) {
 	t.Helper()
 	a := kubefake.New()
@@ -49,7 +49,7 @@ const (
 	aConfigMap = "{apiVersion: v1, kind: ConfigMap, metadata: {namespace: a, name: b}, data: {k: v}}"
 )
 
-// Everything that asks the API says the same where there is none to ask.
+// All resources behave the same way when no API server is reachable.
 func TestWhereNoAPIAnswers(t *testing.T) {
 	resources := func(api kubeapi.API) []resource.Resource {
 		return []resource.Resource{
@@ -77,7 +77,7 @@ func TestWhereNoAPIAnswers(t *testing.T) {
 			}
 		}
 	})
-	t.Run("nobody answers", func(t *testing.T) {
+	t.Run("unreachable", func(t *testing.T) {
 		a, env, api := withAPI(t)
 		a.Close()
 		for _, r := range resources(api) {
@@ -93,14 +93,14 @@ func TestWhereNoAPIAnswers(t *testing.T) {
 				t.Errorf("%s of a new cluster: %v, %v", r.ID(), o, err)
 			}
 			if _, node := r.(kubeapi.Node); node {
-				continue // it waits
+				continue // Node waits for the API
 			}
 			if _, ok := errors.AsType[resource.TransientError](r.Apply(t.Context(), env, resource.Observed{})); !ok {
-				t.Errorf("%s: applying it does not wait for an API", r.ID())
+				t.Errorf("%s: Apply did not return a transient error", r.ID())
 			}
 		}
 	})
-	t.Run("nobody answers any more", func(t *testing.T) {
+	t.Run("unreachable after being ready", func(t *testing.T) {
 		a, env, api := withAPI(t)
 		api.New = true
 		for _, r := range resources(api) {
@@ -111,11 +111,11 @@ func TestWhereNoAPIAnswers(t *testing.T) {
 		a.Close()
 		for _, r := range resources(api) {
 			if _, all := r.(kubeapi.Objects); all {
-				continue // it asks nobody before the cluster is made
+				continue // Objects sends no requests while the cluster is being created
 			}
 			o, err := r.Observe(t.Context(), env)
 			if _, ok := errors.AsType[resource.TransientError](err); !ok {
-				t.Errorf("%s, of a cluster that is there by now: %v, %v", r.ID(), o, err)
+				t.Errorf("%s, after the cluster was created: %v, %v", r.ID(), o, err)
 			}
 		}
 	})
@@ -126,7 +126,8 @@ func TestWhatTheAPIRefuses(t *testing.T) {
 		reason    metav1.StatusReason
 		transient bool
 	}{
-		404: {metav1.StatusReasonNotFound, true}, // the namespace, which API servers make just after they are ready
+		// a missing namespace, which API servers create just after they become ready
+		404: {metav1.StatusReasonNotFound, true},
 		403: {metav1.StatusReasonForbidden, false}, 409: {metav1.StatusReasonConflict, true},
 		422: {metav1.StatusReasonInvalid, false}, 429: {metav1.StatusReasonTooManyRequests, true},
 		500: {metav1.StatusReasonInternalError, true}, 503: {metav1.StatusReasonServiceUnavailable, true},
@@ -148,7 +149,7 @@ func TestWhatTheAPIRefuses(t *testing.T) {
 		}
 		if err := object(t, api, strings.Replace(aConfigMap, "ConfigMap", "Secret", 1)).Apply(t.Context(), env,
 			resource.Observed{}); err == nil || strings.Contains(err.Error(), "quoted") {
-			t.Errorf("%d, of a secret: %v", code, err)
+			t.Errorf("%d, for a Secret: %v", code, err)
 		}
 	}
 }

@@ -20,11 +20,11 @@ func TestBootstrapToken(t *testing.T) {
 	a, env, api := withAPI(t)
 	b := kubeapi.BootstrapToken{API: api}
 	if o, err := b.Observe(t.Context(), env); err != nil || o.State != resource.Absent {
-		t.Fatalf("without anybody to ask for it: %v, %v", o, err)
+		t.Fatalf("without a client that provides the token: %v, %v", o, err)
 	}
 	env.Secret = func(_ context.Context, of resource.ID, name string) ([]byte, error) {
 		if of != b.ID() || name != credential.BootstrapTokenSecret {
-			t.Errorf("%s asks for %s", of, name)
+			t.Errorf("%s requested the secret %s", of, name)
 		}
 		return []byte("abcdef.0123456789abcdef"), nil
 	}
@@ -49,14 +49,14 @@ func TestBootstrapToken(t *testing.T) {
 		}
 	}
 	if s.Object["type"] != "bootstrap.kubernetes.io/token" {
-		t.Errorf("it is of type %v", s.Object["type"])
+		t.Errorf("type = %v", s.Object["type"])
 	}
 	got, _ := base64.StdEncoding.DecodeString(data["expiration"])
 	until, err := time.Parse(time.RFC3339, string(got))
 	if left := time.Until(until); err != nil || left < 59*time.Minute || left > time.Hour {
-		t.Errorf("it is good for %v, %v", left, err)
+		t.Errorf("the token is valid for %v, %v", left, err)
 	}
-	// One that is nearly over is as good as none.
+	// A token that is about to expire counts as absent.
 	for _, left := range []time.Duration{9 * time.Minute, 11 * time.Minute} {
 		data["expiration"] = base64.StdEncoding.EncodeToString([]byte(time.Now().Add(left).UTC().Format(time.RFC3339)))
 		if err := unstructured.SetNestedStringMap(s.Object, data, "data"); err != nil {
@@ -66,12 +66,12 @@ func TestBootstrapToken(t *testing.T) {
 		a.Put(string(b2))
 		if o, err := b.Observe(t.Context(), env); err != nil ||
 			(o.State == resource.Present) != (left > 10*time.Minute) {
-			t.Errorf("with %v left it is %v, %v", left, o, err)
+			t.Errorf("with %v left: got %v, %v", left, o, err)
 		}
 	}
 	env.Secret = func(context.Context, resource.ID, string) ([]byte, error) { return []byte("tiger"), nil }
 	if err := b.Apply(t.Context(), env, resource.Observed{}); err == nil || strings.Contains(err.Error(), "tiger") {
-		t.Errorf("a token that is none: %v", err)
+		t.Errorf("malformed token: %v", err)
 	}
 }
 

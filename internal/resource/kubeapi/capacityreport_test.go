@@ -32,21 +32,21 @@ func TestCapacityReport(t *testing.T) {
 		return found.(kubeapi.Capacity)
 	}
 	if c := look(); fmt.Sprint(c.Idle) != "[{w2 0 0} {w1 0 0}]" || c.Workers != 199 || c.Examined != capacity.Most {
-		t.Errorf("it finds %+v", c)
+		t.Errorf("got %+v", c)
 	}
 	requests := a.Requests()
 	for _, r := range requests {
 		if strings.Contains(r, "/pods") && (!strings.Contains(r, "spec.nodeName") || !strings.Contains(r, "limit=")) {
-			t.Errorf("it asks %s", r)
+			t.Errorf("unfiltered or unpaged request: %s", r)
 		}
 	}
 	if len(requests) > capacity.Most+5 {
-		t.Errorf("it asks %d times", len(requests))
+		t.Errorf("too many requests: %d", len(requests))
 	}
 	a.Put(`{apiVersion: v1, kind: Pod, metadata: {namespace: a, name: web}, spec: {
 		containers: [{resources: {requests: {cpu: "2"}}}]}, status: {phase: Pending,
 		conditions: [{type: PodScheduled, reason: Unschedulable, message: 200 Insufficient cpu}]}}`)
 	if c := look(); fmt.Sprint(c.Pending.OneWorker) != "{1 [a/web]}" || c.Idle != nil {
-		t.Errorf("with a pending Pod it finds %+v", c)
+		t.Errorf("with a pending Pod: got %+v", c)
 	}
 }

@@ -11,13 +11,13 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/resourcetest"
 )
 
-// How a node may be cordoned: by nobody, by users, or for it to leave.
+// The cordon states of a node: not cordoned, cordoned by a user, or cordoned by a drain.
 var (
 	free     = aNode
 	cordoned = strings.Replace(aNode, "}}", "}, spec: {unschedulable: true}}", 1)
 	toLeave  = strings.Replace(cordoned, "name: m1",
 		"name: m1, annotations: {theirs: x, kubewright.dev/leaving: cordoned}", 1)
-	// somebody uncordoned it
+	// drained, then uncordoned by a user
 	left = strings.Replace(aNode, "name: m1",
 		"name: m1, annotations: {theirs: x, kubewright.dev/leaving: cordoned}", 1)
 )
@@ -32,8 +32,8 @@ func TestCordon(t *testing.T) {
 		{"uncordon", cordoned, false, "cordoned: yes → no"},
 		{"cordoned already", cordoned, true, ""},
 		{"not cordoned", free, false, ""},
-		{"cordon what leaves", toLeave, true, "annotation kubewright.dev/leaving: present → absent"},
-		{"uncordon what leaves", toLeave, false,
+		{"cordon a drained node", toLeave, true, "annotation kubewright.dev/leaving: present → absent"},
+		{"uncordon a drained node", toLeave, false,
 			"cordoned: yes → no\nannotation kubewright.dev/leaving: present → absent"},
 		{"no node", "", true, ""},
 	} {
@@ -45,7 +45,7 @@ func TestCordon(t *testing.T) {
 			r := kubeapi.Cordon{API: api, Node: "m1", Cordoned: c.cordoned}
 			o, err := r.Observe(t.Context(), env)
 			if got := resourcetest.InWords(r.Diff(o)); err != nil || got != c.words {
-				t.Errorf("%v says\n%s\nwant\n%s", err, got, c.words)
+				t.Errorf("error %v, got\n%s\nwant\n%s", err, got, c.words)
 			}
 			if err := r.Apply(t.Context(), env, resource.Observed{}); err != nil {
 				t.Fatal(err)
@@ -55,16 +55,16 @@ func TestCordon(t *testing.T) {
 	}
 }
 
-// A node that stays is uncordoned if it was to leave, and never if users cordoned it.
+// A node that stays in the cluster is uncordoned if a drain cordoned it, but never if a user did.
 func TestNodeThatStays(t *testing.T) {
 	for _, c := range []struct {
 		name, node, words string
 		cordoned          bool
 	}{
 		{"free", free, "", false},
-		{"people's", cordoned, "", true},
-		{"was to leave", toLeave, "cordoned: yes → no (it was to leave, and stays)", false},
-		{"was to leave, and was uncordoned", left, "annotation kubewright.dev/leaving: present → absent", false},
+		{"cordoned by a user", cordoned, "", true},
+		{"drained", toLeave, "cordoned: yes → no (it was to leave, and stays)", false},
+		{"drained, then uncordoned", left, "annotation kubewright.dev/leaving: present → absent", false},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			a, env, api := withAPI(t)
@@ -72,9 +72,9 @@ func TestNodeThatStays(t *testing.T) {
 			n := kubeapi.Node{API: api, Name: "m1"}
 			o, err := n.Observe(t.Context(), env)
 			if got := resourcetest.InWords(n.Diff(o)); err != nil || got != c.words {
-				t.Errorf("%v says\n%s\nwant\n%s", err, got, c.words)
+				t.Errorf("error %v, got\n%s\nwant\n%s", err, got, c.words)
 			}
-			n.Labels = map[string]string{"a": "b"} // for there to be something to apply
+			n.Labels = map[string]string{"a": "b"} // gives Apply something to change
 			if err := n.Apply(t.Context(), env, resource.Observed{}); err != nil {
 				t.Fatal(err)
 			}
@@ -82,13 +82,13 @@ func TestNodeThatStays(t *testing.T) {
 			live := a.Object(m1)
 			if is, _, _ := unstructured.NestedBool(live.Object, "spec", "unschedulable"); is != c.cordoned ||
 				live.GetAnnotations()[kubeapi.LeavingAnnotation] != "" {
-				t.Errorf("it is cordoned: %t, %v", is, live.GetAnnotations())
+				t.Errorf("cordoned = %t, annotations %v", is, live.GetAnnotations())
 			}
 		})
 	}
 }
 
-// A node that is to have a newer kubelet carries Pods again when that has registered.
+// During an upgrade, a node is uncordoned only after the new kubelet has registered.
 func TestNodeWithAnotherKubelet(t *testing.T) {
 	of := func(node, version string) string {
 		return strings.TrimSuffix(node, "}") + ", status: {nodeInfo: {kubeletVersion: " + version + "}}}"
@@ -99,12 +99,12 @@ func TestNodeWithAnotherKubelet(t *testing.T) {
 	o, err := n.Observe(t.Context(), env)
 	if got, want := resourcetest.InWords(n.Diff(o)),
 		"kubelet: v1.36.8 → v1.37\ncordoned: yes → no (it was to leave, and stays)"; err != nil || got != want {
-		t.Errorf("%v says\n%s\nwant\n%s", err, got, want)
+		t.Errorf("error %v, got\n%s\nwant\n%s", err, got, want)
 	}
 	said := make(chan struct{}, 1000)
 	env.Progress = func(string) { said <- struct{}{} }
 	go func() {
-		<-said // it waits
+		<-said // Apply is waiting
 		a.Put(of(toLeave, "v1.37.3"))
 	}()
 	if err := n.Apply(t.Context(), env, o); err != nil {
@@ -112,25 +112,25 @@ func TestNodeWithAnotherKubelet(t *testing.T) {
 	}
 	resourcetest.Settled(t, n, env)
 	if is, _, _ := unstructured.NestedBool(a.Object(m1).Object, "spec", "unschedulable"); is {
-		t.Error("it is still cordoned")
+		t.Error("the node is still cordoned")
 	}
 }
 
-// The plan is made before the drain, and a step without a difference is not run: the node would stay cordoned.
+// The plan is made before the drain, and a step without changes is skipped, so the node would stay cordoned.
 func TestNodeComesBackAfterEachRestart(t *testing.T) {
 	a, env, api := withAPI(t)
 	a.Put(aNode)
 	for _, started := range []string{"10:00", "11:00"} {
 		n := kubeapi.Node{API: api, Name: "m1", Replaces: started}
 		if o, err := n.Observe(t.Context(), env); err != nil || len(n.Diff(o)) != 1 {
-			t.Errorf("before the drain it differs by %v, %v", n.Diff(o), err)
+			t.Errorf("changes before the drain: %v, %v", n.Diff(o), err)
 		}
 		resourcetest.Settled(t, kubeapi.Drain{API: api, Node: "m1"}, env)
 		resourcetest.Settled(t, n, env)
 		n.Replaces = ""
 		for _, r := range []resource.Resource{kubeapi.Cordon{API: api, Node: "m1"}, n} {
 			if o, err := r.Observe(t.Context(), env); err != nil || len(r.Diff(o)) > 0 {
-				t.Errorf("afterwards %s differs by %v, %v", r.ID(), r.Diff(o), err)
+				t.Errorf("%s has changes afterwards: %v, %v", r.ID(), r.Diff(o), err)
 			}
 		}
 	}

@@ -24,7 +24,7 @@ spec: {nodeName: m1, hostNetwork: true, priorityClassName: %s, volumes: [{name: 
 status: {containerStatuses: [{%s}]}}`, c.priority, c.mounts, c.status))
 		got, err := kubeapi.CriticalPodsRun{API: api, Node: "m1", Runtime: "containerd"}.Check(t.Context(), env)
 		if err != nil || got != c.want {
-			t.Errorf("%+v: it says %q, %v", c, got, err)
+			t.Errorf("%+v: got %q, %v", c, got, err)
 		}
 	}
 }

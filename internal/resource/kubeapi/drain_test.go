@@ -29,7 +29,8 @@ func podRef(name string) kube.Ref {
 	return kube.Ref{APIVersion: "v1", Kind: "Pod", Namespace: "default", Name: name}
 }
 
-// podOf is a Pod on m1 of a controller of some kind, or of none. More goes into its metadata and its spec.
+// testPod returns a Pod on m1 with a controller of the given kind, or none. The other arguments are appended to its
+// metadata and spec.
 func podOf(name, controller, metadata, spec string) string {
 	owner := ""
 	if controller != "" {
@@ -55,7 +56,7 @@ func TestDrainInWords(t *testing.T) {
 		{"no node", "", nil, ""},
 		{"an empty node", readyNode, nil, "cordoned: no → yes"},
 		{"an empty node that is cordoned", cordoned, nil, ""},
-		{"what stays", cordoned, []string{
+		{"Pods that stay", cordoned, []string{
 			podOf("a", "DaemonSet", "", ""), podOf("b", "Node", ", annotations: {kubernetes.io/config.mirror: x}", ""),
 			strings.Replace(podOf("c", "Job", "", ""), "Running", "Succeeded", 1),
 			strings.Replace(podOf("d", "", "", ""), "m1", "m2", 1),
@@ -73,43 +74,43 @@ func TestDrainInWords(t *testing.T) {
 			"cordoned: no → yes\nPods: 1 (default/a) → moved to other nodes\n" +
 				"PodDisruptionBudget default/web: lets no Pod go now: it needs 2 healthy Pods and has 2 → waited " +
 				"for, 10m0s at most"},
-		{"a budget that cannot tell", cordoned, []string{podOf("a", "ReplicaSet", ", labels: {app: web}", ""),
+		{"a budget that fails to sync", cordoned, []string{podOf("a", "ReplicaSet", ", labels: {app: web}", ""),
 			strings.Replace(webBudget, "status: {",
 				`status: {conditions: [{type: DisruptionAllowed, status: "False", reason: SyncFailed, message: found no controller}], `, 1)},
 			"Pods: 1 (default/a) → moved to other nodes\n" +
 				"PodDisruptionBudget default/web: lets no Pod go now: it cannot be kept account of: found no " +
 				"controller → waited for, 10m0s at most"},
-		{"budgets that do not", cordoned, []string{podOf("a", "ReplicaSet", ", labels: {app: web}", ""),
+		{"budgets that do not block", cordoned, []string{podOf("a", "ReplicaSet", ", labels: {app: web}", ""),
 			podOf("b", "ReplicaSet", ", labels: {app: x}", ""),
 			strings.Replace(webBudget, "Allowed: 0", "Allowed: 1", 1), strings.NewReplacer("default", "other",
 				"{matchLabels: {app: web}}", "{}").Replace(webBudget),
 			strings.NewReplacer("name: web", "name: none", "selector: {matchLabels: {app: web}}",
 				"").Replace(webBudget)},
 			"Pods: 2 (default/a, default/b) → moved to other nodes"},
-		{"a budget of all in a namespace", cordoned, []string{podOf("a", "ReplicaSet", "", ""),
+		{"a budget for all Pods in a namespace", cordoned, []string{podOf("a", "ReplicaSet", "", ""),
 			strings.Replace(webBudget, "{matchLabels: {app: web}}", "{}", 1)},
 			"Pods: 1 (default/a) → moved to other nodes\n" +
 				"PodDisruptionBudget default/web: lets no Pod go now: it needs 2 healthy Pods and has 2 → waited " +
 				"for, 10m0s at most"},
-		{"a Pod that is not ready, and not missed", cordoned,
+		{"an unready Pod that the budget does not need", cordoned,
 			[]string{strings.Replace(podOf("a", "ReplicaSet", ", labels: {app: web}", ""), `"True"`, `"False"`, 1),
 				webBudget}, "Pods: 1 (default/a) → moved to other nodes"},
-		{"a Pod that is not ready, and missed", cordoned, []string{
+		{"an unready Pod that the budget needs", cordoned, []string{
 			strings.Replace(podOf("a", "ReplicaSet", ", labels: {app: web}", ""), `"True"`, `"False"`, 1),
 			strings.Replace(webBudget, "currentHealthy: 2", "currentHealthy: 1", 1),
 		},
 			"Pods: 1 (default/a) → moved to other nodes\n" +
 				"PodDisruptionBudget default/web: lets no Pod go now: it needs 2 healthy Pods and has 1 → waited " +
 				"for, 10m0s at most"},
-		{"a Pod that is not ready, and may always go", cordoned, []string{
+		{"an unready Pod with AlwaysAllow", cordoned, []string{
 			strings.Replace(podOf("a", "ReplicaSet", ", labels: {app: web}", ""), `"True"`, `"False"`, 1),
 			strings.NewReplacer("currentHealthy: 2", "currentHealthy: 1", "spec: {",
 				"spec: {unhealthyPodEvictionPolicy: AlwaysAllow, ").Replace(webBudget),
 		}, "Pods: 1 (default/a) → moved to other nodes"},
-		{"a Pod that does not run yet", cordoned,
+		{"a pending Pod", cordoned,
 			[]string{strings.Replace(podOf("a", "ReplicaSet", ", labels: {app: web}", ""), "Running", "Pending", 1),
 				webBudget}, "Pods: 1 (default/a) → moved to other nodes"},
-		{"two budgets of a Pod", cordoned, []string{podOf("a", "ReplicaSet", ", labels: {app: web}", ""), webBudget,
+		{"a Pod with two budgets", cordoned, []string{podOf("a", "ReplicaSet", ", labels: {app: web}", ""), webBudget,
 			strings.Replace(webBudget, "name: web", "name: more", 1)},
 			"Pods: 1 (default/a) → moved to other nodes\n" +
 				"Pod default/a: has several PodDisruptionBudgets → cannot be evicted before it has one"},
@@ -127,11 +128,11 @@ func TestDrainInWords(t *testing.T) {
 			d := kubeapi.Drain{API: api, Node: "m1"}
 			o, err := d.Observe(t.Context(), env)
 			if got := resourcetest.InWords(d.Diff(o)); err != nil || got != c.words {
-				t.Errorf("%v says\n%s\nwant\n%s", err, got, c.words)
+				t.Errorf("error %v, got\n%s\nwant\n%s", err, got, c.words)
 			}
 			for _, change := range d.Diff(o) {
 				if change.Disturbs == (change.What == "cordoned") {
-					t.Errorf("%s disturbs: %t", change, change.Disturbs)
+					t.Errorf("%s: Disturbs = %t", change, change.Disturbs)
 				}
 			}
 		})
@@ -151,7 +152,7 @@ func TestDrain(t *testing.T) {
 	}
 	a.Put(podOf("alone", "", "", ""))
 	a.Put(strings.Replace(webBudget, "Allowed: 0", "Allowed: 1", 1))
-	// A controller is faster once; and the budget lets the next one go when one was made elsewhere.
+	// The first patch conflicts with a controller. The budget allows the next eviction once a replacement Pod exists.
 	faster := true
 	a.SetFailure(func(r *http.Request) *kubefake.Failure {
 		if r.Method == http.MethodPatch && faster {
@@ -173,7 +174,7 @@ func TestDrain(t *testing.T) {
 	if all := strings.Join(said, "\n"); !strings.HasPrefix(all, "2 Pods are left on m1: default/") ||
 		!strings.Contains(all, ": the PodDisruptionBudget default/web needs 2 healthy Pods and has 2") ||
 		!strings.Contains(all, "\n1 Pod is left on m1: ") {
-		t.Errorf("it said\n%s", all)
+		t.Errorf("progress:\n%s", all)
 	}
 	for _, name := range stays {
 		if a.Object(podRef(name)) == nil {
@@ -181,15 +182,15 @@ func TestDrain(t *testing.T) {
 		}
 	}
 	if n := a.Object(m1); n.GetAnnotations()[kubeapi.LeavingAnnotation] == "" {
-		t.Errorf("its cordon does not say what it is for: %v", n.GetAnnotations())
+		t.Errorf("the cordon lacks LeavingAnnotation: %v", n.GetAnnotations())
 	}
 	a.Remove(m1)
 	if err := d.Apply(t.Context(), env, resource.Observed{}); err != nil {
-		t.Errorf("a node that is not there: %v", err)
+		t.Errorf("missing node: %v", err)
 	}
 }
 
-// Whoever cordoned it before meant it.
+// An existing cordon belongs to the user and must be kept.
 func TestDrainOfACordonedNode(t *testing.T) {
 	a, env, api := withAPI(t)
 	a.Put(strings.Replace(readyNode, "status:", "spec: {unschedulable: true}, status:", 1))
@@ -200,7 +201,7 @@ func TestDrainOfACordonedNode(t *testing.T) {
 	}
 	resourcetest.Settled(t, d, env)
 	if n := a.Object(m1); len(n.GetAnnotations()) > 0 {
-		t.Errorf("it is taken for one that leaves: %v", n.GetAnnotations())
+		t.Errorf("the user's cordon was marked as a drain: %v", n.GetAnnotations())
 	}
 	n := kubeapi.Node{API: api, Name: "m1"}
 	resourcetest.Settled(t, n, env)
@@ -263,11 +264,11 @@ func TestPodsThatDoNotLeave(t *testing.T) {
 			err := (kubeapi.Drain{API: api, Node: "m1", Timeout: 3 * time.Second}).Apply(t.Context(), env,
 				resource.Observed{})
 			if want := strings.Join(append(c.lines, again), "\n    "); err == nil || err.Error() != want {
-				t.Errorf("it says\n%v\nwant\n%s", err, want)
+				t.Errorf("got\n%v\nwant\n%s", err, want)
 			}
 		})
 	}
-	t.Run("one that comes again", func(t *testing.T) {
+	t.Run("a Pod that returns to the node", func(t *testing.T) {
 		t.Parallel()
 		a, env, api := withAPI(t)
 		a.Put(readyNode)
@@ -284,10 +285,10 @@ func TestPodsThatDoNotLeave(t *testing.T) {
 		if err == nil || !strings.Contains(err.Error(),
 			"default/b: may take 30s to end (its terminationGracePeriodSeconds); it was put there although the node "+
 				"is cordoned") || !strings.Contains(err.Error(), "take that toleration from it") {
-			t.Errorf("it says %v", err)
+			t.Errorf("got %v", err)
 		}
 	})
-	t.Run("nobody knows", func(t *testing.T) {
+	t.Run("Pods cannot be listed", func(t *testing.T) {
 		t.Parallel()
 		a, env, api := withAPI(t)
 		a.Put(readyNode)
@@ -301,12 +302,12 @@ func TestPodsThatDoNotLeave(t *testing.T) {
 		if err == nil || !strings.Contains(err.Error(),
 			"within 1s it could not be found out which Pods are left on m1: listing the Pods on m1: no leader. The "+
 				"node stays cordoned") {
-			t.Errorf("it says %v", err)
+			t.Errorf("got %v", err)
 		}
 	})
 }
 
-// An API that is away for a moment is waited for.
+// A drain waits out a brief API outage.
 func TestDrainWhileTheAPIComesAndGoes(t *testing.T) {
 	a, env, api := withAPI(t)
 	a.Put(readyNode)
@@ -328,11 +329,11 @@ func TestDrainWhileTheAPIComesAndGoes(t *testing.T) {
 	}
 	resourcetest.Settled(t, d, env)
 	if len(said) == 0 || said[0] != "listing the Pods on m1: no leader" {
-		t.Errorf("it said %q", said)
+		t.Errorf("progress = %q", said)
 	}
 }
 
-// Whoever interrupts a run does not want to wait for budgets.
+// An interrupted drain stops waiting for budgets.
 func TestDrainThatIsInterrupted(t *testing.T) {
 	a, env, api := withAPI(t)
 	a.Put(readyNode)
@@ -344,11 +345,11 @@ func TestDrainThatIsInterrupted(t *testing.T) {
 	err := (kubeapi.Drain{API: api, Node: "m1"}).Apply(t.Context(), env, resource.Observed{})
 	if !errors.Is(err, context.Canceled) ||
 		!strings.Contains(err.Error(), "default/web-1: the PodDisruptionBudget default/web") {
-		t.Errorf("it says %v", err)
+		t.Errorf("got %v", err)
 	}
 }
 
-// Without a leading controller manager, evicted Pods are not replaced and stay in their Services.
+// Without a leading controller manager, evicted Pods are not replaced and remain endpoints of their Services.
 func TestDrainWaitsForAControllerManager(t *testing.T) {
 	a, env, api := withAPI(t)
 	a.Put(readyNode)
@@ -356,7 +357,7 @@ func TestDrainWaitsForAControllerManager(t *testing.T) {
 	d := kubeapi.Drain{API: api, Node: "m1", Returns: true, Timeout: 50 * time.Millisecond}
 	if err := d.Apply(t.Context(), env, resource.Observed{}); err == nil ||
 		!strings.Contains(err.Error(), "no controller manager") || a.Object(podRef("a")) == nil {
-		t.Fatalf("without one: %v; the Pod is %v", err, a.Object(podRef("a")))
+		t.Fatalf("without a controller manager: %v; the Pod is %v", err, a.Object(podRef("a")))
 	}
 	env.Progress = func(string) {
 		a.Put(strings.Replace(readyNode, "status:",
@@ -364,7 +365,7 @@ func TestDrainWaitsForAControllerManager(t *testing.T) {
 	}
 	d.Timeout = 0
 	if err := d.Apply(t.Context(), env, resource.Observed{}); err != nil || a.Object(podRef("a")) != nil {
-		t.Errorf("with one: %v; the Pod is %v", err, a.Object(podRef("a")))
+		t.Errorf("with a controller manager: %v; the Pod is %v", err, a.Object(podRef("a")))
 	}
 }
 
@@ -381,7 +382,7 @@ func TestCriticalPodsThatComeBackStay(t *testing.T) {
 		o, err := kubeapi.Drain{API: api, Node: "m1", Returns: returns}.Observe(t.Context(), env)
 		for pod, want := range map[string]bool{"approver": !returns, "dns": true, "web": true} {
 			if _, leaves := o.Values["pod a/"+pod]; leaves != want || err != nil {
-				t.Errorf("where the node returns (%t), that %s leaves is %t, %v", returns, pod, leaves, err)
+				t.Errorf("Returns = %t: %s is evicted = %t, %v", returns, pod, leaves, err)
 			}
 		}
 	}

@@ -9,7 +9,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
 )
 
-// TestEndingAPIs looks at what an API server 1.36 says, and at lines of its audit log.
+// TestEndingAPIs uses metrics and audit log lines from a 1.36 API server.
 func TestEndingAPIs(t *testing.T) {
 	a, env, api := withAPI(t)
 	a.SetMetrics(`# HELP apiserver_requested_deprecated_apis [STABLE] Gauge of deprecated APIs that have been requested
@@ -34,7 +34,7 @@ apiserver_request_total{code="200"} 7
 	want := []kubeapi.EndingAPI{{Name: "networking.k8s.io/v1beta1 ipaddresses", Removed: "1.37",
 		By: []string{"alice (operator/v2)", "bob (kubectl/v1.34.1)"}}}
 	if err != nil || !reflect.DeepEqual(got, want) {
-		t.Errorf("it finds %+v, %v; want %+v", got, err, want)
+		t.Errorf("got %+v, %v; want %+v", got, err, want)
 	}
 }
 
@@ -81,6 +81,6 @@ func TestWhatKeepsNodesFromBeingDrained(t *testing.T) {
 			"a/none is ready",
 	}
 	if err != nil || !reflect.DeepEqual(got, want) {
-		t.Errorf("it finds %q, %v; want %q", got, err, want)
+		t.Errorf("got %q, %v; want %q", got, err, want)
 	}
 }

@@ -33,11 +33,11 @@ func TestFlannelSubnet(t *testing.T) {
 	ofNew := strings.Replace(ofOld, "10.244.1.1", "10.244.5.1", 1)
 	for _, c := range []struct{ name, file, node, want string }{
 		{"flannel has not started yet", "", again, ""},
-		{"as it shall be", ofNew, told, ""},
+		{"up to date", ofNew, told, ""},
 		{"no node", ofOld, "", ""},
 		{"registered again", ofOld, again, "Pod CIDR that flannel announces: 10.244.1.0/24 → 10.244.5.0/24" + why},
-		{"registered again with the same", ofNew, again, "Pod CIDR that flannel announces" + why},
-		{"another while it ran", ofOld, told, "Pod CIDR that flannel announces: 10.244.1.0/24 → 10.244.5.0/24" + why},
+		{"registered again with the same CIDR", ofNew, again, "Pod CIDR that flannel announces" + why},
+		{"CIDR changed while flannel was running", ofOld, told, "Pod CIDR that flannel announces: 10.244.1.0/24 → 10.244.5.0/24" + why},
 		{"without a Pod CIDR yet", ofOld, withoutRange, "Pod CIDR that flannel announces" + why},
 	} {
 		a.Remove(m1)
@@ -52,11 +52,11 @@ func TestFlannelSubnet(t *testing.T) {
 		}
 		o, err := f.Observe(t.Context(), env)
 		if got := resourcetest.InWords(f.Diff(o)); err != nil || got != c.want {
-			t.Errorf("%s: %v says %q, want %q", c.name, err, got, c.want)
+			t.Errorf("%s: error %v, got %q, want %q", c.name, err, got, c.want)
 		}
 	}
 
-	// It is stopped, and says the right thing when the kubelet has started it again.
+	// Apply stops flannel, which announces the new CIDR after the kubelet restarts it.
 	a.Put(again)
 	write(ofOld)
 	m.SetRuntime(&fake.Runtime{Pods: []*cri.PodSandbox{
@@ -76,6 +76,6 @@ func TestFlannelSubnet(t *testing.T) {
 	}
 	resourcetest.Settled(t, f, env)
 	if !slices.Equal(stopped, []string{"c1"}) {
-		t.Errorf("stopped are %q; want flannel's alone", stopped)
+		t.Errorf("stopped containers = %q; want only flannel's", stopped)
 	}
 }

@@ -38,17 +38,17 @@ func TestJoinToken(t *testing.T) {
 		}
 	}
 	if left := time.Until(made.Until); left < 119*time.Minute || left > 2*time.Hour {
-		t.Errorf("it is good for %v", left)
+		t.Errorf("the token is valid for %v", left)
 	}
 	if other, err := (kubeapi.JoinToken{API: api, TTL: time.Hour}).Make(t.Context(), env); err != nil ||
 		other.Token == made.Token {
-		t.Errorf("another is %v, %v", other, err)
+		t.Errorf("second token = %v, %v", other, err)
 	}
 	a.SetFailure(func(*http.Request) *kubefake.Failure {
 		return &kubefake.Failure{Code: 422, Reason: metav1.StatusReasonInvalid, Message: "quoted"}
 	})
 	if made, err := (kubeapi.JoinToken{API: api, TTL: time.Hour}).Make(t.Context(), env); err == nil ||
 		strings.Contains(err.Error(), "quoted") || made.Token != "" {
-		t.Errorf("what the API does not take: %v, %v", made, err)
+		t.Errorf("rejected token: %v, %v", made, err)
 	}
 }

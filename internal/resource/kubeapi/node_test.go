@@ -26,15 +26,15 @@ func TestNode(t *testing.T) {
 	want := "registered: no → yes\nlabel node-role.kubernetes.io/control-plane: absent → present\n" +
 		"label zone: absent → a\ntaint node-role.kubernetes.io/control-plane:NoSchedule: absent → present"
 	if got := resourcetest.InWords(n.Diff(o)); err != nil || got != want {
-		t.Fatalf("%v says\n%s\nwant\n%s", err, got, want)
+		t.Fatalf("error %v, got\n%s\nwant\n%s", err, got, want)
 	}
 	a.Put(`{apiVersion: v1, kind: Node, metadata: {name: m1, labels: {theirs: x, zone: b}},
 		spec: {podCIDR: 10.0.0.0/24, taints: [{key: node.kubernetes.io/not-ready, effect: NoExecute, timeAdded: "2026-01-01T00:00:00Z"}, {key: theirs, value: x, effect: NoSchedule}]}}`)
 	if o, err = n.Observe(t.Context(), env); err != nil || !strings.Contains(resourcetest.InWords(n.Diff(o)),
 		"label zone: b → a") || strings.Contains(resourcetest.InWords(n.Diff(o)), "registered") {
-		t.Fatalf("%v says\n%s", err, resourcetest.InWords(n.Diff(o)))
+		t.Fatalf("error %v, got\n%s", err, resourcetest.InWords(n.Diff(o)))
 	}
-	// A controller is faster once.
+	// The first patch conflicts with a controller.
 	faster := true
 	a.SetFailure(func(r *http.Request) *kubefake.Failure {
 		if r.Method == http.MethodPatch && faster {
@@ -57,7 +57,7 @@ func TestNode(t *testing.T) {
 			}
 		}
 		if strings.Join(got, " ") != labels {
-			t.Errorf("it has the labels %q", got)
+			t.Errorf("labels = %q", got)
 		}
 		got = nil
 		list, _, _ := unstructured.NestedSlice(live.Object, "spec", "taints")
@@ -70,21 +70,21 @@ func TestNode(t *testing.T) {
 			got = append(got, s)
 		}
 		if strings.Join(got, ", ") != strings.Join(taints, ", ") {
-			t.Errorf("it has the taints %q", got)
+			t.Errorf("taints = %q", got)
 		}
 		if cidr, _, _ := unstructured.NestedString(live.Object, "spec", "podCIDR"); cidr == "" {
-			t.Error("its range went")
+			t.Error("the Pod CIDR was removed")
 		}
 	}
 	check("node-role.kubernetes.io/control-plane= theirs=x zone=a", "node.kubernetes.io/not-ready:NoExecute since",
 		"theirs:NoSchedule", "node-role.kubernetes.io/control-plane:NoSchedule")
-	// What is no longer wanted goes; what is others' stays.
+	// Labels and taints that are no longer wanted are removed. Those set by others stay.
 	n.Labels, n.Taints = map[string]string{"rack": "1"}, nil
 	o, err = n.Observe(t.Context(), env)
 	want = "label node-role.kubernetes.io/control-plane: present → absent\nlabel rack: absent → 1\n" +
 		"label zone: a → absent\ntaint node-role.kubernetes.io/control-plane:NoSchedule: present → absent"
 	if got := resourcetest.InWords(n.Diff(o)); err != nil || got != want {
-		t.Errorf("%v says\n%s\nwant\n%s", err, got, want)
+		t.Errorf("error %v, got\n%s\nwant\n%s", err, got, want)
 	}
 	if err := n.Apply(t.Context(), env, resource.Observed{}); err != nil {
 		t.Fatal(err)
@@ -97,11 +97,12 @@ func TestNode(t *testing.T) {
 	}
 	resourcetest.Settled(t, n, env)
 	if got := a.Object(m1).GetAnnotations(); len(got) > 0 {
-		t.Errorf("of nothing that was set, it is remembered %v", got)
+		t.Errorf("annotations remain although nothing is set: %v", got)
 	}
 }
 
-// What a kubelet set as the cluster file says has to go with the cluster file's.
+// Labels and taints that the kubelet already set are recorded, so that they are removed with their cluster file
+// entries.
 func TestNodeThatIsAsItShallBe(t *testing.T) {
 	a, env, api := withAPI(t)
 	a.Put(
@@ -112,7 +113,7 @@ func TestNodeThatIsAsItShallBe(t *testing.T) {
 	o, err := n.Observe(t.Context(), env)
 	if got := resourcetest.InWords(n.Diff(o)); err != nil ||
 		got != "annotation kubewright.dev/labels: none → a\nannotation kubewright.dev/taints: none → c:NoSchedule" {
-		t.Errorf("%v says\n%s", err, got)
+		t.Errorf("error %v, got\n%s", err, got)
 	}
 	if err := n.Apply(t.Context(), env, resource.Observed{}); err != nil {
 		t.Fatal(err)
@@ -133,13 +134,13 @@ func TestNodeIsWaitedFor(t *testing.T) {
 	}
 	if len(said) != 1 || said[0] != "the kubelet of m1 has not registered its node yet" ||
 		a.Object(m1).GetLabels()["a"] != "b" {
-		t.Errorf("it said %q; the node is %v", said, a.Object(m1))
+		t.Errorf("progress = %q; the node is %v", said, a.Object(m1))
 	}
 	a.SetFailure(func(*http.Request) *kubefake.Failure {
 		return &kubefake.Failure{Code: 403, Reason: metav1.StatusReasonForbidden, Message: "nodes is forbidden"}
 	})
 	if err := (kubeapi.Node{API: api, Name: "m1"}).Apply(t.Context(), env, resource.Observed{}); err == nil ||
 		!strings.Contains(err.Error(), "forbidden") {
-		t.Errorf("what is forbidden: %v", err)
+		t.Errorf("forbidden request: %v", err)
 	}
 }

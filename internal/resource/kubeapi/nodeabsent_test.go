@@ -19,7 +19,7 @@ const (
 	lease      = `{apiVersion: coordination.k8s.io/v1, kind: Lease, metadata: {namespace: kube-node-lease, name: m1}, spec: {leaseDurationSeconds: 2, renewTime: "NOW"}}`
 )
 
-// deletions are the paths of what was deleted, in their order, each once.
+// deletions returns the names of the deleted objects in order, without duplicates.
 func deletions(a *kubefake.API) []string {
 	var paths []string
 	for _, r := range a.Requests() {
@@ -46,15 +46,16 @@ func TestNodeAbsent(t *testing.T) {
 		{"a node, Pods and volumes", []string{unreachableNode, podOf("ds", "DaemonSet", "", ""),
 			podOf("web", "StatefulSet", "", ", terminationGracePeriodSeconds: 30"), attachment},
 			"registered: yes → no", "no", []string{"m1", "ds", "web", "a1"}},
-		{"what is left of one", []string{podOf("going", "StatefulSet",
+		{"leftovers of a deleted node", []string{podOf("going", "StatefulSet",
 			", deletionTimestamp: \"2026-01-01T00:00:00Z\", deletionGracePeriodSeconds: 30",
 			", terminationGracePeriodSeconds: 30"), attachment},
 			"pods of a node that is gone: 1 → none\nvolumes of a node that is gone: 1 → none", "",
 			[]string{"going", "a1"}},
-		{"what others hold", []string{unreachableNode, podOf("held", "StatefulSet", ", finalizers: [a.b/c]", ""),
+		{"objects held by finalizers", []string{unreachableNode,
+			podOf("held", "StatefulSet", ", finalizers: [a.b/c]", ""),
 			strings.Replace(attachment, "name: a1", "name: a1, finalizers: [a.b/driver]", 1)},
 			"registered: yes → no", "no", []string{"m1", "held", "a1"}},
-		{"others'", []string{strings.Replace(podOf("p", "StatefulSet", "", ""), "m1", "m2", 1),
+		{"objects of another node", []string{strings.Replace(podOf("p", "StatefulSet", "", ""), "m1", "m2", 1),
 			strings.Replace(attachment, "m1", "m2", 1)}, "", "", nil},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -66,21 +67,21 @@ func TestNodeAbsent(t *testing.T) {
 			o, err := n.Observe(t.Context(), env)
 			if got := resourcetest.InWords(n.Diff(o)); err != nil || got != c.words || o.Value("ready") != c.ready ||
 				(o.State == resource.Absent) != (c.words == "") {
-				t.Errorf("%v says\n%s\nwant\n%s\nof %v", err, got, c.words, o)
+				t.Errorf("error %v, changes:\n%s\nwant\n%s\nobserved %v", err, got, c.words, o)
 			}
 			a.Requests()
 			if err := n.Apply(t.Context(), env, resource.Observed{}); err != nil {
 				t.Fatal(err)
 			}
 			if got := deletions(a); !slices.Equal(got, c.deleted) {
-				t.Errorf("it deletes %q, not %q", got, c.deleted)
+				t.Errorf("deleted %q, want %q", got, c.deleted)
 			}
 			resourcetest.Settled(t, n, env)
 		})
 	}
 }
 
-// A Pod of the same name that runs elsewhere by then is another.
+// A Pod with the same name that now runs on another node must not be deleted.
 func TestNodeAbsentSparesOthers(t *testing.T) {
 	a, env, api := withAPI(t)
 	a.Put(podOf("web-0", "StatefulSet", "", ""))
@@ -101,20 +102,20 @@ func TestNodeAbsentSparesOthers(t *testing.T) {
 		t.Fatal(err)
 	}
 	if p := a.Object(podRef("web-0")); p == nil || p.GetUID() != "other" {
-		t.Errorf("of its name there is %v", p)
+		t.Errorf("the Pod with that name is %v", p)
 	}
 }
 
-// Nothing may run twice: as long as a kubelet runs, what it runs is not re-created elsewhere.
+// While a kubelet runs, its Pods must not be re-created elsewhere, or they would run twice.
 func TestNodeAbsentWhoseKubeletRuns(t *testing.T) {
 	for _, c := range []struct {
 		name, node, pod string
 		renews, fails   bool
 	}{
-		{"it runs", readyNode, podOf("web-0", "StatefulSet", "", ""), true, true},
-		{"it ran a moment ago", readyNode, podOf("web-0", "StatefulSet", "", ""), false, false},
-		{"it runs nothing that counts", readyNode, podOf("d", "DaemonSet", "", ""), true, false},
-		{"it is unreachable", unreachableNode, podOf("web-0", "StatefulSet", "", ""), true, false},
+		{"the kubelet runs", readyNode, podOf("web-0", "StatefulSet", "", ""), true, true},
+		{"the kubelet has just stopped", readyNode, podOf("web-0", "StatefulSet", "", ""), false, false},
+		{"the kubelet runs only DaemonSet Pods", readyNode, podOf("d", "DaemonSet", "", ""), true, false},
+		{"the node is unreachable", unreachableNode, podOf("web-0", "StatefulSet", "", ""), true, false},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			a, env, api := withAPI(t)
@@ -135,13 +136,13 @@ func TestNodeAbsentWhoseKubeletRuns(t *testing.T) {
 				t.Errorf("%v", err)
 			}
 			if there := a.Object(m1) != nil; there != c.fails {
-				t.Errorf("the node is there: %t", there)
+				t.Errorf("the node exists: %t", there)
 			}
 		})
 	}
 }
 
-// What holds the node is named.
+// The progress message names the finalizer that blocks the deletion.
 func TestNodeThatIsHeld(t *testing.T) {
 	a, env, api := withAPI(t)
 	a.Put(strings.Replace(unreachableNode, "name: m1", "name: m1, finalizers: [a.b/c]", 1))
@@ -156,7 +157,7 @@ func TestNodeThatIsHeld(t *testing.T) {
 		t.Fatal(err)
 	}
 	if last := said[len(said)-1]; !strings.HasPrefix(last, "the node m1 is deleted, but kept by the finalizer a.b/c") {
-		t.Errorf("it said %q", said)
+		t.Errorf("progress = %q", said)
 	}
 	resourcetest.Settled(t, n, env)
 }

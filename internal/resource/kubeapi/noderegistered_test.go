@@ -13,7 +13,8 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/resourcetest"
 )
 
-// joinedMachine is one whose kubelet runs and has joined the cluster of an API, and what restarts the kubelet there.
+// joinedMachine returns a fake API and a machine whose kubelet has joined it. The function restarted is called when the
+// kubelet restarts.
 func joinedMachine(t *testing.T, restarted func(*kubefake.API)) (
 	*kubefake.API, *fake.Machine, *resource.Env, kubeapi.API,
 ) {
@@ -35,15 +36,15 @@ func joinedMachine(t *testing.T, restarted func(*kubefake.API)) (
 	return a, m, env, kubeapi.API{Servers: []string{a.Address}}
 }
 
-// again is a node that was registered again, and withoutRange the same a moment before.
+// reregistered is a node that was registered again. withoutRange is the same node before it got its Pod CIDR.
 const (
 	again        = `{apiVersion: v1, kind: Node, metadata: {name: m1}, spec: {podCIDR: 10.244.5.0/24}}`
 	withoutRange = `{apiVersion: v1, kind: Node, metadata: {name: m1}}`
 )
 
-// After "kubectl delete node", a kubelet that runs on registers nothing until it is restarted.
+// After "kubectl delete node", a running kubelet does not register again until it is restarted.
 func TestNodeRegistered(t *testing.T) {
-	t.Parallel() // it waits some seconds
+	t.Parallel() // the test waits for several seconds
 	restarts := 0
 	a, _, env, api := joinedMachine(t, func(a *kubefake.API) {
 		restarts++
@@ -54,7 +55,7 @@ func TestNodeRegistered(t *testing.T) {
 		t.Helper()
 		o, err := n.Observe(t.Context(), env)
 		if got := resourcetest.InWords(n.Diff(o)); err != nil || got != want {
-			t.Errorf("%v says %q, want %q", err, got, want)
+			t.Errorf("error %v, got %q, want %q", err, got, want)
 		}
 	}
 	a.Put(again)
@@ -67,7 +68,7 @@ func TestNodeRegistered(t *testing.T) {
 		t.Errorf("the kubelet was restarted %d times", restarts)
 	}
 
-	// A kubelet that was started just now does it by itself.
+	// A kubelet that has just started registers by itself.
 	a.Remove(m1)
 	env.Progress = func(string) { a.Put(again) }
 	resourcetest.Settled(t, n, env)
@@ -75,7 +76,7 @@ func TestNodeRegistered(t *testing.T) {
 		t.Errorf("the kubelet was restarted %d times, though it registered its node by itself", restarts)
 	}
 
-	// Whether there is a node is not known, and so nothing is to be done.
+	// If it is unknown whether the Node exists, nothing changes.
 	a.Remove(m1)
 	a.SetReady("[-]etcd failed")
 	env.Kube.Close()
@@ -88,7 +89,7 @@ func TestNodeRegistered(t *testing.T) {
 	says("")
 }
 
-// Thousands of nodes are looked at in each plan: that must not cost etcd anything.
+// Each plan observes thousands of nodes, which must not put load on etcd.
 func TestOwnNodeIsReadFromMemory(t *testing.T) {
 	a, _, env, api := joinedMachine(t, nil)
 	a.Put(again)
@@ -105,7 +106,7 @@ func TestOwnNodeIsReadFromMemory(t *testing.T) {
 		_, err := r.Observe(t.Context(), env)
 		want := []string{"GET /api/v1/nodes/m1?resourceVersion=0&timeout=15s"}
 		if got := a.Requests(); err != nil || !slices.Equal(got, want) {
-			t.Errorf("%s: %v, it asks %q; want %q", r.ID(), err, got, want)
+			t.Errorf("%s: %v, requests %q; want %q", r.ID(), err, got, want)
 		}
 	}
 }

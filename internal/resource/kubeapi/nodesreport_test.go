@@ -25,7 +25,7 @@ func TestNodesReport(t *testing.T) {
 			Roles: []string{"worker"}},
 	}
 	if err != nil || !reflect.DeepEqual(got, want) {
-		t.Errorf("it finds %+v, %v", got, err)
+		t.Errorf("got %+v, %v", got, err)
 	}
 	a.SetReady("[-]etcd failed")
 	env.Kube = nil

@@ -21,7 +21,7 @@ func TestKubeObject(t *testing.T) {
 	a, env, api := withAPI(t)
 	k := object(t, api, aConfigMap)
 	if id := k.ID().String(); id != "object ConfigMap a/b" {
-		t.Errorf("it is called %s", id)
+		t.Errorf("ID = %s", id)
 	}
 	o, err := k.Observe(t.Context(), env)
 	if err != nil || o.State != resource.Absent || resourcetest.InWords(k.Diff(o)) != "present: absent → present" {
@@ -32,14 +32,14 @@ func TestKubeObject(t *testing.T) {
 	}
 	resourcetest.Settled(t, k, env)
 	if a.Object(kube.Ref{APIVersion: "v1", Kind: "ConfigMap", Namespace: "a", Name: "b"}) == nil {
-		t.Error("it is not there")
+		t.Error("the ConfigMap was not created")
 	}
 }
 
 func TestObjectChanges(t *testing.T) {
 	for _, c := range []struct{ name, live, want, words string }{
 		{"equal", aConfigMap, aConfigMap, ""},
-		{"what others say",
+		{"fields of other managers",
 			"{apiVersion: v1, kind: ConfigMap, metadata: {namespace: a, name: b, uid: x, labels: {x: y}}, data: {k: " +
 				"v, other: w}}", aConfigMap, ""},
 		{"value", "{apiVersion: v1, kind: ConfigMap, metadata: {namespace: a, name: b}, data: {k: w}}", aConfigMap,
@@ -64,13 +64,13 @@ func TestObjectChanges(t *testing.T) {
 				"i:2}, {name: z, image: k:1}]}}",
 			"spec.containers[w]: present → absent\n  @@ line 1 @@\n  -image: j:1\n  -name: w\n" +
 				"spec.containers[x].image: i:1 → i:2\nspec.containers[z]: absent → present\n  +image: k:1\n  +name: z"},
-		{"lists of texts",
+		{"lists of strings",
 			"{apiVersion: v1, kind: Pod, metadata: {namespace: a, name: b}, spec: {containers: [{name: x, args: " +
 				"[--a, --b=1]}]}}",
 			"{apiVersion: v1, kind: Pod, metadata: {namespace: a, name: b}, spec: {containers: [{name: x, args: " +
 				"[--a, --b=2]}]}}",
 			"spec.containers[x].args\n  @@ line 1 @@\n   --a\n  ---b=1\n  +--b=2"},
-		{"lists by place",
+		{"lists by index",
 			"{apiVersion: v1, kind: Service, metadata: {namespace: a, name: b}, spec: {ports: [{port: 1}, {port: 2}]}}",
 			"{apiVersion: v1, kind: Service, metadata: {namespace: a, name: b}, spec: {ports: [{port: 1}, {port: 3}]}}",
 			"spec.ports[1].port: 2 → 3"},
@@ -86,7 +86,7 @@ func TestObjectChanges(t *testing.T) {
 			"{apiVersion: v1, kind: Secret, metadata: {namespace: a, name: b}, data: {same: dGln, x: Y2F0, w: " +
 				"dGlnZXI=}}",
 			"data.w: none → (not shown)\ndata.x: (not shown) → (another, not shown)"},
-		{"what looks like a secret",
+		{"secret-like values",
 			"{apiVersion: v1, kind: Pod, metadata: {namespace: a, name: b}, spec: {containers: [{name: x, env: " +
 				"[{name: DB_PASSWORD, value: tiger}]}]}}",
 			"{apiVersion: v1, kind: Pod, metadata: {namespace: a, name: b}, spec: {containers: [{name: x, env: " +
@@ -107,7 +107,7 @@ func TestObjectChanges(t *testing.T) {
 				t.Fatal(err)
 			}
 			if got := resourcetest.InWords(k.Diff(o)); got != c.words {
-				t.Errorf("it says\n%s\nwant\n%s", got, c.words)
+				t.Errorf("got\n%s\nwant\n%s", got, c.words)
 			}
 			for name, v := range o.Values {
 				if strings.Contains(v, "tiger") || strings.Contains(v, "dGlnZXI=") {
@@ -122,7 +122,7 @@ func TestObjectChanges(t *testing.T) {
 	}
 }
 
-// Of an object of which much changes, the text is shown.
+// An object with many changed fields is shown as a text diff.
 func TestManyFieldsChange(t *testing.T) {
 	a, env, api := withAPI(t)
 	var live, want strings.Builder
@@ -142,16 +142,15 @@ func TestManyFieldsChange(t *testing.T) {
 	for _, part := range []string{"content\n", "  -  a: one\n", "  +  z: two\n",
 		"data.token: (not shown) → (another, not shown)"} {
 		if !strings.Contains(words, part) {
-			t.Errorf("it lacks %q:\n%s", part, words)
+			t.Errorf("the diff lacks %q:\n%s", part, words)
 		}
 	}
 	if strings.Contains(words, "tiger") || strings.Contains(words, "lion") {
-		t.Errorf("it shows a secret:\n%s", words)
+		t.Errorf("the diff reveals a secret:\n%s", words)
 	}
 }
 
-// Pods are replaced when their template changes, and by nothing else: not when what makes them comes, or is to make
-// more of them.
+// Only a change of the Pod template is disruptive. Creating or scaling the workload is not.
 func TestPodsAreReplaced(t *testing.T) {
 	workload := func(labels, spec, image string) string {
 		return "{apiVersion: apps/v1, kind: DaemonSet, metadata: {namespace: a, name: b, labels: {" + labels +
@@ -184,7 +183,7 @@ func TestPodsAreReplaced(t *testing.T) {
 		changes := k.Diff(o)
 		if got := slices.ContainsFunc(changes, func(c resource.Change) bool { return c.Disturbs }); len(changes) == 0 ||
 			got != c.disrupts {
-			t.Errorf("%s: it disturbs: %t, by\n%s", c.name, got, resourcetest.InWords(changes))
+			t.Errorf("%s: Disturbs = %t, changes:\n%s", c.name, got, resourcetest.InWords(changes))
 		}
 	}
 }
@@ -212,12 +211,12 @@ func TestObjectThatIsBeingDeleted(t *testing.T) {
 	k := object(t, api, aConfigMap)
 	o, err := k.Observe(t.Context(), env)
 	if got := resourcetest.InWords(k.Diff(o)); err != nil || got != "present: being deleted → present" {
-		t.Errorf("%v says %s", err, got)
+		t.Errorf("error %v, got %s", err, got)
 	}
 	err = k.Apply(t.Context(), env, resource.Observed{})
 	if _, ok := errors.AsType[resource.TransientError](err); !ok ||
 		!strings.Contains(err.Error(), "ConfigMap a/b is being deleted") {
-		t.Errorf("it cannot be applied: %v", err)
+		t.Errorf("Apply = %v, want a transient error", err)
 	}
 }
 
@@ -245,7 +244,7 @@ func TestKubeObjects(t *testing.T) {
 	want := "ClusterRole old: present → absent (nothing asks for it any more)\n" +
 		"ConfigMap a/old: present → absent (nothing asks for it any more)"
 	if got := resourcetest.InWords(k.Diff(o)); err != nil || got != want {
-		t.Fatalf("it says\n%s, %v\nwant\n%s", got, err, want)
+		t.Fatalf("got\n%s, %v\nwant\n%s", got, err, want)
 	}
 	if err := k.Apply(t.Context(), env, resource.Observed{}); err != nil {
 		t.Fatal(err)
@@ -253,6 +252,6 @@ func TestKubeObjects(t *testing.T) {
 	resourcetest.Settled(t, k, env)
 	if a.Object(kube.Ref{APIVersion: "v1", Kind: "ConfigMap", Namespace: "a", Name: "old"}) != nil ||
 		a.Object(kube.Ref{APIVersion: "v1", Kind: "ConfigMap", Namespace: "a", Name: "theirs"}) == nil {
-		t.Error("the wrong ones went")
+		t.Error("the wrong objects were deleted")
 	}
 }

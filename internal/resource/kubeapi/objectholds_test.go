@@ -10,8 +10,8 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/resourcetest"
 )
 
-// aDeployment is applied, and anAppliedDeployment what the API server makes of it: with what it gives by default, what
-// its controller says, and who owns what.
+// aDeployment is the applied object. anAppliedDeployment is the API server's result, with defaults, status and managed
+// fields.
 const (
 	aDeployment = `
 apiVersion: apps/v1
@@ -174,23 +174,23 @@ status:
 `
 )
 
-// What is there shows whether a trial can show anything. It is asked for wherever that is not certain.
+// The dry run is skipped only if the live object proves that nothing would change.
 func TestObjectIsTriedOnlyIfItMayChange(t *testing.T) {
-	type change []string // old, new, old, new…
+	type change []string // pairs of old and new text
 	for _, c := range []struct {
 		name       string
 		live, want change
 		tried      bool
 	}{
-		{name: "as it was applied"},
+		{name: "unchanged since the apply"},
 		{name: "changed by kubectl edit", live: change{"        image: i:1", "        image: i:2",
 			"                f:image: {}\n", ""}, tried: true},
-		{name: "changed, and none of the owners knows", live: change{"        image: i:1", "        image: i:2"},
+		{name: "changed without a change of ownership", live: change{"        image: i:1", "        image: i:2"},
 			tried: true},
 		{name: "changed by kubectl edit, and back", live: change{"                f:image: {}\n", ""}},
 		{name: "another value is wanted", want: change{"i:1", "i:2"}, tried: true},
 		{name: "a number changed", live: change{"  replicas: 2", "  replicas: 3"}, tried: true},
-		{name: "a text is wanted, not a number", want: change{"replicas: 2", `replicas: "2"`}, tried: true},
+		{name: "a string instead of a number", want: change{"replicas: 2", `replicas: "2"`}, tried: true},
 		{name: "gone", live: change{"        image: i:1\n", ""}, tried: true},
 		{name: "a label is not wanted any more", want: change{"  labels: {app: b}\n  finalizers", "  finalizers"},
 			tried: true},
@@ -198,7 +198,7 @@ func TestObjectIsTriedOnlyIfItMayChange(t *testing.T) {
 		{name: "an item is not wanted any more", want: change{"        - name: B\n          value: two\n", ""},
 			tried: true},
 		{name: "a field of an item is not wanted any more", want: change{"          protocol: UDP\n", ""}, tried: true},
-		{name: "a field of an item is not wanted any more, the default", live: change{
+		{name: "a defaulted field of an item is not wanted any more", live: change{
 			`k:{"containerPort":53,"protocol":"TCP"}:
                     .: {}
 `, `k:{"containerPort":53,"protocol":"TCP"}:
@@ -209,12 +209,12 @@ func TestObjectIsTriedOnlyIfItMayChange(t *testing.T) {
 		{name: "a list that is owned itself", live: change{"        f:finalizers:\n",
 			"        f:finalizers:\n          .: {}\n"}},
 		{name: "another finalizer is wanted", want: change{"[x.org/w, x.org/z]", "[x.org/w, x.org/v]"}, tried: true},
-		{name: "an item is wanted that another added", live: change{`                  k:{"name":"B"}:
+		{name: "a wanted item was added by another manager", live: change{`                  k:{"name":"B"}:
                     .: {}
                     f:name: {}
                     f:value: {}
 `, ""}},
-		{name: "an item is wanted that another added, with more", live: change{`                  k:{"name":"B"}:
+		{name: "a wanted item was added by another manager, with extra fields", live: change{`                  k:{"name":"B"}:
                     .: {}
                     f:name: {}
                     f:value: {}
@@ -233,22 +233,23 @@ func TestObjectIsTriedOnlyIfItMayChange(t *testing.T) {
 		{name: "a part of a default is wanted, too", want: change{"  replicas: 2",
 			"  replicas: 2\n  strategy: {type: RollingUpdate}"}, tried: true},
 		{name: "more is wanted", want: change{"  replicas: 2", "  replicas: 2\n  paused: true"}, tried: true},
-		{name: "nothing is wanted, by name", want: change{"  replicas: 2", "  replicas: 2\n  paused: null"},
+		{name: "an explicit null", want: change{"  replicas: 2", "  replicas: 2\n  paused: null"},
 			tried: true},
-		{name: "what is owned as a whole has more", live: change{"nodeSelector: {kubernetes.io/os: linux}",
+		{name: "an atomic field has extra keys", live: change{"nodeSelector: {kubernetes.io/os: linux}",
 			"nodeSelector: {kubernetes.io/os: linux, disk: ssd}"}, tried: true},
-		{name: "what another owns as a whole has more", live: change{"nodeSelector: {kubernetes.io/os: linux}",
+		{name: "another manager's atomic field has extra keys", live: change{"nodeSelector: {kubernetes.io/os: linux}",
 			"nodeSelector: {kubernetes.io/os: linux, disk: ssd}",
 			"            f:nodeSelector: {}\n", ""}, tried: true},
-		{name: "an empty field has more", live: change{"emptyDir: {}\n        name",
+		{name: "an empty field has extra keys", live: change{"emptyDir: {}\n        name",
 			"emptyDir: {medium: Memory}\n        name"}, tried: true},
-		{name: "an item of what is owned as a whole has more", live: change{"- operator: Exists",
+		{name: "an item of an atomic list has extra keys", live: change{"- operator: Exists",
 			"- operator: Exists\n        effect: NoSchedule"}, tried: true},
-		{name: "nobody knows who owns what", live: change{"  managedFields:\n", "  forgotten:\n"}, tried: true},
-		{name: "another applied it", live: change{"    manager: kubewright", "    manager: kubectl"}, tried: true},
-		{name: "it was written, not applied", live: change{"    manager: kubewright\n    operation: Apply",
+		{name: "no managedFields", live: change{"  managedFields:\n", "  forgotten:\n"}, tried: true},
+		{name: "applied by another manager", live: change{"    manager: kubewright", "    manager: kubectl"},
+			tried: true},
+		{name: "owned through an update, not an apply", live: change{"    manager: kubewright\n    operation: Apply",
 			"    manager: kubewright\n    operation: Update"}, tried: true},
-		{name: "it was written, too", live: change{"    manager: kube-controller-manager\n",
+		{name: "also updated by the same manager", live: change{"    manager: kube-controller-manager\n",
 			"    manager: kubewright\n"}},
 		{name: "its status was applied, too",
 			live: change{"    manager: kube-controller-manager\n    operation: Update",
@@ -262,23 +263,23 @@ func TestObjectIsTriedOnlyIfItMayChange(t *testing.T) {
 					"        f:finalizers",
 				"  - apiVersion: apps/v1beta2\n    fieldsType: FieldsV1\n    fieldsV1:\n      f:metadata:\n" +
 					"        f:finalizers"}, tried: true},
-		{name: "in another notation",
+		{name: "unknown fieldsType",
 			live: change{"    fieldsType: FieldsV1\n    fieldsV1:\n      f:metadata:\n        f:finalizers",
 				"    fieldsType: FieldsV2\n    fieldsV1:\n      f:metadata:\n        f:finalizers"}, tried: true},
 		{name: "nothing is owned", live: change{"    fieldsV1:\n      f:metadata:\n        f:finalizers",
 			"    fields:\n      f:metadata:\n        f:finalizers"}, tried: true},
-		{name: "a name that is not understood", live: change{`v:"x.org/z": {}`, `i:1: {}`}, tried: true},
-		{name: "a field of a map that is not understood", live: change{"          f:app: {}\n      f:spec",
+		{name: "unknown list item notation", live: change{`v:"x.org/z": {}`, `i:1: {}`}, tried: true},
+		{name: "unknown map field notation", live: change{"          f:app: {}\n      f:spec",
 			"          x:app: {}\n      f:spec"}, tried: true},
-		{name: "keys that are not understood", live: change{`k:{"name":"B"}`, `k:{"name":}`}, tried: true},
-		{name: "keys of nothing", live: change{`k:{"name":"B"}`, `k:{}`}, tried: true},
-		{name: "keys of what is not there", live: change{`k:{"name":"B"}`, `k:{"name":"C"}`}, tried: true},
-		{name: "fields that are none", live: change{"        f:replicas: {}\n", "        f:replicas: 1\n"},
+		{name: "malformed item keys", live: change{`k:{"name":"B"}`, `k:{"name":}`}, tried: true},
+		{name: "empty item keys", live: change{`k:{"name":"B"}`, `k:{}`}, tried: true},
+		{name: "keys of a missing item", live: change{`k:{"name":"B"}`, `k:{"name":"C"}`}, tried: true},
+		{name: "malformed field entry", live: change{"        f:replicas: {}\n", "        f:replicas: 1\n"},
 			tried: true},
-		{name: "items that are none", live: change{`v:"x.org/z": {}`, `v:"x.org/z": 1`}, tried: true},
-		{name: "a map for a text", live: change{"                f:image: {}\n",
+		{name: "malformed item entry", live: change{`v:"x.org/z": {}`, `v:"x.org/z": 1`}, tried: true},
+		{name: "children owned in a string field", live: change{"                f:image: {}\n",
 			"                f:image: {f:tag: {}}\n"}, tried: true},
-		{name: "two items of the same keys", live: change{"        - name: B\n          value: two\n",
+		{name: "two items with the same keys", live: change{"        - name: B\n          value: two\n",
 			"        - name: A\n          value: one\n", `k:{"name":"B"}`, `k:{"name":"A", "value":"one"}`},
 			want:  change{"        - name: B\n          value: two\n", "        - name: A\n          value: one\n"},
 			tried: true},
@@ -288,7 +289,7 @@ func TestObjectIsTriedOnlyIfItMayChange(t *testing.T) {
 			with := func(text string, changes change) string {
 				for i := 0; i < len(changes); i += 2 {
 					if strings.Count(text, changes[i]) != 1 {
-						t.Fatalf("%q is there %d times", changes[i], strings.Count(text, changes[i]))
+						t.Fatalf("%q occurs %d times, want once", changes[i], strings.Count(text, changes[i]))
 					}
 					text = strings.Replace(text, changes[i], changes[i+1], 1)
 				}
@@ -301,16 +302,16 @@ func TestObjectIsTriedOnlyIfItMayChange(t *testing.T) {
 				t.Fatal(err)
 			}
 			if got := tried(a.Requests()); got != c.tried {
-				t.Errorf("it was tried: %v", got)
+				t.Errorf("dry run sent: %v", got)
 			}
 			if d := k.Diff(o); len(d) > 0 && !c.tried {
-				t.Errorf("it was not tried, and is to change: %v", d)
+				t.Errorf("changes without a dry run: %v", d)
 			}
 		})
 	}
 }
 
-// tried says whether something was tried.
+// hasDryRun reports whether any of the requests is a dry run.
 func tried(requests []string) bool {
 	return slices.ContainsFunc(requests, func(r string) bool { return strings.Contains(r, "dryRun") })
 }
@@ -330,12 +331,12 @@ func TestSecretIsTriedIfItMayChange(t *testing.T) {
 		a, env, api := withAPI(t)
 		a.Put(live)
 		if _, err := object(t, api, text).Observe(t.Context(), env); err != nil || tried(a.Requests()) != is {
-			t.Errorf("%s: it was tried: %v; %v", text, !is, err)
+			t.Errorf("%s: dry run sent: %v; %v", text, !is, err)
 		}
 	}
 }
 
-// What is applied is read from then on, and tried when something else is wanted.
+// After an apply, observing an object needs no dry run until the desired object changes.
 func TestObjectThatIsApplied(t *testing.T) {
 	a, env, api := withAPI(t)
 	ref := kube.Ref{APIVersion: "v1", Kind: "ConfigMap", Namespace: "a", Name: "b"}
@@ -350,7 +351,7 @@ func TestObjectThatIsApplied(t *testing.T) {
 		k := object(t, api, c.want)
 		o, err := k.Observe(t.Context(), env)
 		if got := resourcetest.InWords(k.Diff(o)); err != nil || got != c.words {
-			t.Errorf("it says\n%s, %v\nwant\n%s", got, err, c.words)
+			t.Errorf("got\n%s, %v\nwant\n%s", got, err, c.words)
 		}
 		if err := k.Apply(t.Context(), env, resource.Observed{}); err != nil {
 			t.Fatal(err)
@@ -361,6 +362,6 @@ func TestObjectThatIsApplied(t *testing.T) {
 		}
 	}
 	if o := a.Object(ref); o == nil || len(o.GetLabels()) > 0 {
-		t.Errorf("it is %v", o)
+		t.Errorf("got %v", o)
 	}
 }

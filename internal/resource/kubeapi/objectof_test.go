@@ -40,10 +40,10 @@ func TestObjectsOf(t *testing.T) {
 	}
 	for i, o := range objects {
 		if string(o.Object) != want[i] {
-			t.Errorf("it is\n%s\nwant\n%s", o.Object, want[i])
+			t.Errorf("got\n%s\nwant\n%s", o.Object, want[i])
 		}
 		if len(o.API.Servers) != 1 {
-			t.Errorf("%s has not the API that was given", o.ID())
+			t.Errorf("%s does not use the given API", o.ID())
 		}
 	}
 	list := OnlyObjects(api, "part", objects)
@@ -60,9 +60,9 @@ func TestObjectsOfSaysWhatIsWrong(t *testing.T) {
 		values         map[string]any
 		says           string
 	}{
-		{"no such value", "a: ${b}", nil, `nothing is called "b"`},
-		{"no JSON", "a: ${b}", map[string]any{"b": math.NaN()}, "b cannot be written as JSON"},
-		{"no YAML", "a: [", nil, "reading the manifest of part"},
+		{"unknown placeholder", "a: ${b}", nil, `nothing is called "b"`},
+		{"not encodable as JSON", "a: ${b}", map[string]any{"b": math.NaN()}, "b cannot be written as JSON"},
+		{"invalid YAML", "a: [", nil, "reading the manifest of part"},
 	} {
 		if _, err := ObjectsOf(API{}, "part", c.manifest, c.values); err == nil ||
 			!strings.Contains(err.Error(), c.says) {

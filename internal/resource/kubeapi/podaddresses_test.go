@@ -18,10 +18,10 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/resourcetest"
 )
 
-// Pods have addresses of the Pod CIDR that the node had before, and so has the bridge. Those that a controller makes
-// again are evicted through the API; others are left as they are, and named.
+// The Pods and the bridge have addresses in the node's previous Pod CIDR. Pods with a controller are evicted. The
+// others are left alone and named in a warning.
 func TestPodAddresses(t *testing.T) {
-	t.Parallel() // it waits some seconds
+	t.Parallel() // the test waits for several seconds
 	a, m, env, api := joinedMachine(t, nil)
 	p := kubeapi.PodAddresses{Node: "m1", API: api, Network: "cbr0", Bridge: "cni0"}
 	m.SetAddresses("cni0", netip.MustParsePrefix("10.244.1.1/24"), netip.MustParsePrefix("10.244.5.1/24"))
@@ -59,9 +59,9 @@ func TestPodAddresses(t *testing.T) {
 	run("new", "10.244.5.2", made+ready)
 	run("bare", "10.244.1.4", "}, spec: {nodeName: m1, restartPolicy: Never}"+ready)
 	run("static", "10.244.1.5", "").Annotations = map[string]string{"kubernetes.io/config.source": "file"}
-	run("deleted", "10.244.1.6", "") // the kubelet is ending it
+	run("deleted", "10.244.1.6", "") // the kubelet is stopping this Pod
 	run("ended", "10.244.1.7", made+ready).State = cri.PodSandboxState_SANDBOX_NOTREADY
-	// It waits for db to be ready, which it never is.
+	// The budget waits for db to become ready, which never happens.
 	a.Put(`{apiVersion: policy/v1, kind: PodDisruptionBudget, metadata: {namespace: default, name: db},
   spec: {selector: {matchLabels: {app: db}}}, status: {disruptionsAllowed: 0, desiredHealthy: 1, currentHealthy: 0}}`)
 	m.SetRuntime(&fake.Runtime{Pods: pods, Containers: containers})
@@ -69,13 +69,13 @@ func TestPodAddresses(t *testing.T) {
 		t.Helper()
 		o, err := p.Observe(t.Context(), env)
 		if got := resourcetest.InWords(p.Diff(o)); err != nil || got != want || o.Warning != note {
-			t.Errorf("%v says\n%s\nand notes %q; want\n%s\nand %q", err, got, o.Warning, want, note)
+			t.Errorf("error %v, changes:\n%s\nwarning %q; want\n%s\nand %q", err, got, o.Warning, want, note)
 		}
 		return o
 	}
-	says("", "") // without a node, nothing is known
+	says("", "") // without a Node, the Pod CIDR is unknown
 	a.Put(withoutRange)
-	says("", "") // it gets its Pod CIDR a moment later
+	says("", "") // the node has no Pod CIDR yet
 	a.Put(again)
 	const (
 		recreated = "Pods: default/db, default/web → re-created (their addresses are not of the node's Pod CIDR, " +
@@ -84,7 +84,7 @@ func TestPodAddresses(t *testing.T) {
 			"CIDR; it has 10.244.5.0/24 now"
 	)
 	if o := says(recreated, left); !p.Diff(o)[0].Disturbs {
-		t.Error("that Pods are re-created does not disturb")
+		t.Error("re-creating Pods is not marked as disruptive")
 	}
 	var done []string
 	m.Before = func(op string) error {
@@ -93,7 +93,7 @@ func TestPodAddresses(t *testing.T) {
 		}
 		return nil
 	}
-	env.Progress = func(string) { // the kubelet has ended what the API has no more
+	env.Progress = func(string) { // simulate the kubelet stopping the deleted Pods
 		for _, name := range []string{"10.244.1.2", "10.244.1.3"} {
 			if err := env.Files.Remove(dir + name); err != nil {
 				t.Error(err)
@@ -103,16 +103,16 @@ func TestPodAddresses(t *testing.T) {
 	resourcetest.Settled(t, p, env)
 	says("", left)
 	if len(done) > 0 {
-		t.Errorf("it did %q to what stays", done)
+		t.Errorf("unexpected operations on the remaining Pods: %q", done)
 	}
 	for name, stays := range map[string]bool{"web": false, "db": false, "new": true, "bare": true, "ended": true} {
 		ref := kube.Ref{APIVersion: "v1", Kind: "Pod", Namespace: "default", Name: name}
 		if there := a.Object(ref) != nil; there != stays {
-			t.Errorf("that the API has the Pod %s is %v", name, there)
+			t.Errorf("Pod %s exists: %v", name, there)
 		}
 	}
 
-	// When those are gone, too, the bridge loses its old address.
+	// Once the remaining stray Pods are gone, the bridge loses its old address.
 	for _, name := range []string{"10.244.1.4", "10.244.1.5"} {
 		if err := env.Files.Remove(dir + name); err != nil {
 			t.Fatal(err)
@@ -122,11 +122,11 @@ func TestPodAddresses(t *testing.T) {
 	done = nil
 	resourcetest.Settled(t, p, env)
 	if want := []string{"remove address 10.244.1.1/24 from cni0"}; !slices.Equal(done, want) {
-		t.Errorf("it did %q; want %q", done, want)
+		t.Errorf("operations = %q; want %q", done, want)
 	}
 }
 
-// Pods that are connected the other way than network.policy says are evicted, and their addresses freed.
+// Pods whose connection method does not match network.policy are evicted, and their addresses are freed.
 func TestPodsFollowPolicy(t *testing.T) {
 	t.Parallel()
 	for policy, goes := range map[bool]string{true: "bridged", false: "routed"} {

@@ -16,7 +16,7 @@ const (
 	withRange  = `{apiVersion: v1, kind: Node, metadata: {name: m1}, spec: {podCIDR: 10.0.1.0/24, podCIDRs: [10.0.1.0/24, "fd00:1::/64"]}}`
 )
 
-// asKubelet has the machine of an API have a kubelet with credentials.
+// asKubelet installs a kubeconfig as the kubelet's credentials.
 func asKubelet(t *testing.T, env *resource.Env, kubeconfig []byte) {
 	t.Helper()
 	if err := env.Files.Write(resourcetest.KubeletConf, resource.Attributes{Mode: 0o600},
@@ -36,14 +36,14 @@ func TestPodRangeFile(t *testing.T) {
 		t.Helper()
 		o, err := f.Observe(t.Context(), env)
 		if got := resourcetest.InWords(f.Diff(o)); err != nil || got != want {
-			t.Fatalf("%v says\n%s\nwant\n%s", err, got, want)
+			t.Fatalf("error %v, got\n%s\nwant\n%s", err, got, want)
 		}
 		return o
 	}
 	before := says("present: absent → present (with the Pod CIDRs that the node is given when it is registered)")
 	asKubelet(t, env, a.Kubeconfig)
 	says("present: absent → present (with the Pod CIDRs that the node is given when it is registered)")
-	// The node is registered while it is waited for, and given its Pod CIDRs afterwards.
+	// The node registers and gets its Pod CIDRs while Apply waits.
 	var said []string
 	env.Progress = func(m string) {
 		said = append(said, m)
@@ -53,31 +53,31 @@ func TestPodRangeFile(t *testing.T) {
 	const want = `{"ranges": [[{"subnet":"10.0.1.0/24"}],[{"subnet":"fd00:1::/64"}]]}` + "\n"
 	if got := resourcetest.Content(t, env, rangesPath); got != want || len(said) != 1 ||
 		said[0] != "the node m1 has no Pod CIDR yet" {
-		t.Errorf("the file has %q; it said %q", got, said)
+		t.Errorf("the file contains %q; progress = %q", got, said)
 	}
-	// A node that is another by now has another Pod CIDR.
+	// A node that was registered again has a different Pod CIDR.
 	a.Put(`{apiVersion: v1, kind: Node, metadata: {name: m1}, spec: {podCIDR: 10.0.2.0/24}}`)
 	o, err := f.Observe(t.Context(), env)
 	if got := resourcetest.InWords(f.Diff(o)); err != nil ||
 		!strings.Contains(got, `+{"ranges": [[{"subnet":"10.0.2.0/24"}]]}`) {
-		t.Errorf("%v says\n%s", err, got)
+		t.Errorf("error %v, got\n%s", err, got)
 	}
 	resourcetest.Settled(t, f, env)
-	// So has another text.
+	// A changed template also changes the file.
 	f.Text = "{\"mtu\": 9000, \"ranges\": ${ranges}}\n"
 	if o, err = f.Observe(t.Context(), env); err != nil || len(f.Diff(o)) != 1 {
-		t.Errorf("%v says %v", err, f.Diff(o))
+		t.Errorf("error %v, got %v", err, f.Diff(o))
 	}
 	resourcetest.Settled(t, f, env)
 	if err := f.Undo(t.Context(), env, before); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := env.Files.Stat(rangesPath); err == nil {
-		t.Error("it is still there")
+		t.Error("the file still exists after Undo")
 	}
 }
 
-// While no API server answers, a file that is as it shall be stays so, and of any other nothing is known.
+// While the API is unreachable, a file that matches the template is up to date. The state of any other file is unknown.
 func TestPodRangeFileWithoutAPI(t *testing.T) {
 	a, env, api := withAPI(t)
 	asKubelet(t, env, a.Kubeconfig)
@@ -91,17 +91,17 @@ func TestPodRangeFileWithoutAPI(t *testing.T) {
 	}
 	f.Text = "{\"mtu\": 9000, \"ranges\": ${ranges}}\n"
 	if o, err := f.Observe(t.Context(), env); err == nil {
-		t.Errorf("of another text it says %v", f.Diff(o))
+		t.Errorf("with a changed template: changes %v, want an error", f.Diff(o))
 	}
 	if err := env.Files.Remove(rangesPath); err != nil {
 		t.Fatal(err)
 	}
 	if o, err := f.Observe(t.Context(), env); err == nil {
-		t.Errorf("of none it says %v", f.Diff(o))
+		t.Errorf("with a missing file: changes %v, want an error", f.Diff(o))
 	}
 }
 
-// A kubelet's kubeconfig names the file with its certificate and key.
+// A kubelet's kubeconfig refers to the file with its certificate and key.
 func TestPodRangeFileByTheCertificateOfAKubelet(t *testing.T) {
 	a, env, api := withAPI(t)
 	a.Put(withRange)
@@ -110,7 +110,7 @@ func TestPodRangeFileByTheCertificateOfAKubelet(t *testing.T) {
 	conf := strings.ReplaceAll(string(a.Kubeconfig), "token:", "client-certificate: "+resourcetest.CurrentPair+
 		"\n    client-key: "+resourcetest.CurrentPair+"\n    token:")
 	if conf == string(a.Kubeconfig) {
-		t.Fatalf("what has the token is not known:\n%s", conf)
+		t.Fatalf("no token field found in the kubeconfig:\n%s", conf)
 	}
 	asKubelet(t, env, []byte(conf))
 	f := rangesFile(api)

@@ -38,13 +38,13 @@ func TestPodTargetsReport(t *testing.T) {
 	want.Policies = []string{"bank/p", "shop/p"}
 	if got, err := (kubeapi.PodTargetsReport{API: api}).Look(t.Context(), env); err != nil ||
 		!reflect.DeepEqual(got, want) {
-		t.Errorf("it finds %+v, %v; want %+v", got, err, want)
+		t.Errorf("got %+v, %v; want %+v", got, err, want)
 	}
-	// A policy among the cluster's own Pods leaves DNS open, or no Pod finds a name.
+	// A policy in kube-system can be assumed to allow only DNS, without which no Pod could resolve names.
 	policy("kube-system", "Ingress")
 	want.Pods, want.Policies = want.Pods[:1], []string{"bank/p", "kube-system/p", "shop/p"}
 	if got, err := (kubeapi.PodTargetsReport{API: api}).Look(t.Context(), env); err != nil ||
 		!reflect.DeepEqual(got, want) {
-		t.Errorf("with a policy in kube-system it finds %+v, %v; want %+v", got, err, want)
+		t.Errorf("with a policy in kube-system: got %+v, %v; want %+v", got, err, want)
 	}
 }

@@ -44,7 +44,8 @@ const storedObjects = `
  spec: {group: example.com, scope: Cluster, names: {plural: secrets, kind: Thing},
  versions: [{name: v1, served: true, storage: true, schema: {openAPIV3Schema: {type: object}}}]}}`
 
-// Two real etcds and an API server go from plain to one key, to another, to fewer resources and back to plain.
+// With two real etcds and an API server, the data goes from unencrypted to one key, to another key, to fewer encrypted
+// resources, and back to unencrypted.
 func TestRewritten(t *testing.T) {
 	if *programs == "" {
 		t.Fatal("needs -programs DIR/usr/local/bin, after: kubewright bundle unpack VERSION programs DIR")
@@ -108,7 +109,7 @@ users: [{name: a, user: {client-certificate-data: %s, client-key-data: %s}}]`,
 		Etcd: []string{"https://" + freeAddress(t), etcd("main")}, EventsEtcd: []string{etcd("events")},
 		EtcdCA: "/ca.crt", EtcdClient: "/a"}
 	stop := func() {}
-	// serve restarts the API server. An entry is a resource and the names of its keys, "-" for plain.
+	// serve restarts the API server. Each entry is a resource followed by its key names, with "-" for no encryption.
 	serve := func(entries ...string) {
 		stop()
 		text := "apiVersion: apiserver.config.k8s.io/v1\nkind: EncryptionConfiguration\nresources:\n"
@@ -138,7 +139,7 @@ users: [{name: a, user: {client-certificate-data: %s, client-key-data: %s}}]`,
 		t.Log(err)
 		for _, w := range words {
 			if err == nil || !strings.Contains(err.Error(), w) {
-				t.Errorf("the error does not say %q", w)
+				t.Errorf("the error does not contain %q", w)
 			}
 		}
 	}
@@ -147,7 +148,7 @@ users: [{name: a, user: {client-certificate-data: %s, client-key-data: %s}}]`,
 	serve("*.* -")
 	kubectl(apply, storedObjects)
 	kubectl(apply, "{apiVersion: example.com/v1, kind: Thing, metadata: {name: t}}")
-	for i := range 6 { // more than gRPC takes in one message by default
+	for i := range 6 { // exceeds gRPC's default message size
 		kubectl(apply, fmt.Sprintf("{apiVersion: v1, kind: ConfigMap, metadata: {name: c%d}, data: {a: %s}}", i,
 			strings.Repeat("x", 900_000)))
 	}

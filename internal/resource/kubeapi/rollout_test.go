@@ -38,21 +38,22 @@ func TestNodeReady(t *testing.T) {
 		return &kubefake.Failure{Code: 503, Reason: metav1.StatusReasonServiceUnavailable, Message: "no leader"}
 	})
 	if why, err := p.Check(t.Context(), env); err != nil || !strings.Contains(why, "no leader") {
-		t.Errorf("it says %q, %v", why, err)
+		t.Errorf("got %q, %v", why, err)
 	}
 	a.Close()
 	if why, err := p.Check(t.Context(), env); err != nil || !strings.Contains(why, "no API server is ready") {
-		t.Errorf("it says %q, %v", why, err)
+		t.Errorf("got %q, %v", why, err)
 	}
 	if err := env.Files.Remove("/etc/kubernetes/admin.conf"); err != nil {
 		t.Fatal(err)
 	}
 	if why, err := p.Check(t.Context(), env); err != nil || !strings.Contains(why, "admin.conf") {
-		t.Errorf("without credentials it says %q, %v", why, err)
+		t.Errorf("without credentials: got %q, %v", why, err)
 	}
 }
 
-// TestCrashedPod has a Pod of a DaemonSet crash: it is ready whenever it happens to run, and its log says why it ended.
+// TestCrashedPod covers a crash-looping DaemonSet Pod, which is ready whenever it runs, and whose log explains the
+// crash.
 func TestCrashedPod(t *testing.T) {
 	const all = "observedGeneration: 1, desiredNumberScheduled: 3, updatedNumberScheduled: 3, numberReady: 3"
 	crashed := func(ago time.Duration, reason string) string {
@@ -65,8 +66,8 @@ func TestCrashedPod(t *testing.T) {
 		{"restarted just now", all + ", numberAvailable: 2", crashed(time.Second, "Error"),
 			"DaemonSet a/b: Pod p1 on m1: x was restarted just now; it ended with code 1: unknown flag: --no-such-flag"},
 		{"restarted a while ago", all + ", numberAvailable: 2", crashed(20*time.Second, "Error"), ""},
-		{"ended by a reboot", all + ", numberAvailable: 2", crashed(time.Second, "Unknown"), ""},
-		{"nobody is new", all + ", numberAvailable: 3", crashed(time.Second, "Error"), ""},
+		{"stopped by a reboot", all + ", numberAvailable: 2", crashed(time.Second, "Unknown"), ""},
+		{"all Pods are available", all + ", numberAvailable: 3", crashed(time.Second, "Error"), ""},
 	} {
 		a, env, api := withAPI(t)
 		a.Put(
@@ -76,7 +77,7 @@ func TestCrashedPod(t *testing.T) {
 		a.SetLog("a", "p1", "Global flags:\n\n  -h, --help   help\n\nError: unknown flag: --no-such-flag\n")
 		why, err := kubeapi.Rollout{API: api, Kind: "DaemonSet", Namespace: "a", Name: "b"}.Check(t.Context(), env)
 		if err != nil || why != c.why {
-			t.Errorf("%s: it says %q, %v; want %q", c.name, why, err, c.why)
+			t.Errorf("%s: got %q, %v; want %q", c.name, why, err, c.why)
 		}
 	}
 }
@@ -112,7 +113,7 @@ func TestRollout(t *testing.T) {
 		why        string
 	}{
 		{"nothing", "Deployment", nil, "there is no Deployment a/b"},
-		{"not seen", "Deployment",
+		{"change not observed", "Deployment",
 			[]string{deployment + "{observedGeneration: 1, updatedReplicas: 2, availableReplicas: 2, replicas: 2}}"},
 			"Deployment a/b: its controller has not seen the last change yet"},
 		{"done", "Deployment", []string{deployment +
@@ -120,7 +121,7 @@ func TestRollout(t *testing.T) {
 		{"not updated", "Deployment",
 			[]string{deployment + "{observedGeneration: 2, updatedReplicas: 1, availableReplicas: 2, replicas: 3}}",
 				other}, "Deployment a/b: 1 of 2 Pods are as they were applied last"},
-		{"old ones", "Deployment",
+		{"outdated Pods remain", "Deployment",
 			[]string{deployment + "{observedGeneration: 2, updatedReplicas: 2, availableReplicas: 2, replicas: 3}}"},
 			"Deployment a/b: 1 Pods as they were before are still there"},
 		{"no image", "Deployment",
@@ -134,15 +135,15 @@ func TestRollout(t *testing.T) {
 				`{containerStatuses: [{name: x, state: {waiting: {reason: CrashLoopBackOff}}, lastState: {terminated: {exitCode: 2, message: "a\nno such flag\n"}}}]}}`},
 			"Deployment a/b: 1 of 2 Pods are available; Pod p1 on m1: x: CrashLoopBackOff; it ended with code 2: a | " +
 				"no such flag"},
-		{"ended just now", "Deployment",
+		{"exited just now", "Deployment",
 			[]string{deployment + "{observedGeneration: 2, updatedReplicas: 2, replicas: 2, availableReplicas: 1}}",
 				pod +
 					`{containerStatuses: [{name: x, state: {terminated: {reason: Error, exitCode: 1, message: "no such address"}}}]}}`},
 			"Deployment a/b: 1 of 2 Pods are available; Pod p1 on m1: x: Error: it ended with code 1: no such address"},
-		{"no room", "Deployment", []string{deployment + "{observedGeneration: 2, updatedReplicas: 2, replicas: 2}}",
+		{"unschedulable", "Deployment", []string{deployment + "{observedGeneration: 2, updatedReplicas: 2, replicas: 2}}",
 			`{apiVersion: v1, kind: Pod, metadata: {namespace: a, name: p1, labels: {app: b}}, status: {conditions: [{type: PodScheduled, status: "False", reason: Unschedulable, message: 0/3 nodes}]}}`},
 			"Deployment a/b: 0 of 2 Pods are available; Pod p1: Unschedulable: 0/3 nodes"},
-		{"on its way", "Deployment", []string{deployment + "{observedGeneration: 2, updatedReplicas: 2, replicas: 2}}",
+		{"starting", "Deployment", []string{deployment + "{observedGeneration: 2, updatedReplicas: 2, replicas: 2}}",
 			pod + "{containerStatuses: [{name: x, state: {waiting: {reason: ContainerCreating}}}]}}"},
 			"Deployment a/b: 0 of 2 Pods are available; Pod p1 on m1: x: ContainerCreating"},
 		{"not ready", "Deployment", []string{deployment + "{observedGeneration: 2, updatedReplicas: 2, replicas: 2}}",
@@ -153,32 +154,32 @@ func TestRollout(t *testing.T) {
 			[]string{daemonSet +
 				"{observedGeneration: 2, desiredNumberScheduled: 3, updatedNumberScheduled: 3, numberAvailable: 3}}"},
 			""},
-		{"not there", "DaemonSet",
+		{"a Pod is missing", "DaemonSet",
 			[]string{daemonSet +
 				"{observedGeneration: 2, desiredNumberScheduled: 3, updatedNumberScheduled: 3, numberAvailable: 2}}"},
 			"DaemonSet a/b: 2 of 3 Pods are available"},
-		{"not where nodes are not ready", "DaemonSet",
+		{"missing on an unready node", "DaemonSet",
 			[]string{daemonSet +
 				"{observedGeneration: 2, desiredNumberScheduled: 3, updatedNumberScheduled: 3, numberAvailable: 2}}",
 				unreachable}, ""},
-		{"nor elsewhere", "DaemonSet",
+		{"also missing on a ready node", "DaemonSet",
 			[]string{daemonSet +
 				"{observedGeneration: 2, desiredNumberScheduled: 3, updatedNumberScheduled: 3, numberAvailable: 1}}",
 				unreachable}, "DaemonSet a/b: 1 of 3 Pods are available"},
-		{"not on a node that nobody hears of", "Deployment",
+		{"missing on an unreachable node", "Deployment",
 			[]string{deployment + "{observedGeneration: 2, updatedReplicas: 2, replicas: 2, availableReplicas: 1}}",
 				lost, there, gone}, ""},
-		{"one has to be available", "Deployment",
+		{"no Pod is available", "Deployment",
 			[]string{deployment + "{observedGeneration: 2, updatedReplicas: 2, replicas: 2}}", lost, there, gone},
 			"Deployment a/b: 0 of 2 Pods are available; Pod p1 on m1: its kubelet has said nothing yet"},
-		{"all on one that nobody hears of", "Deployment",
+		{"all Pods on an unreachable node", "Deployment",
 			[]string{deployment + "{observedGeneration: 2, updatedReplicas: 2, replicas: 2}}", lost, gone},
 			"Deployment a/b: 0 of 2 Pods are available; Pod p2 on m2: its kubelet has said nothing yet"},
 		{"missing elsewhere", "Deployment",
 			[]string{deployment + "{observedGeneration: 2, updatedReplicas: 2, replicas: 2, availableReplicas: 1}}",
 				lost, there},
 			"Deployment a/b: 1 of 2 Pods are available; Pod p1 on m1: its kubelet has said nothing yet"},
-		{"one by default", "StatefulSet",
+		{"one replica by default", "StatefulSet",
 			[]string{
 				"{apiVersion: apps/v1, kind: StatefulSet, metadata: {namespace: a, name: b}, status: " +
 					"{updatedReplicas: 1}}"}, "StatefulSet a/b: 0 of 1 Pods are available"},
@@ -190,7 +191,7 @@ func TestRollout(t *testing.T) {
 			}
 			why, err := kubeapi.Rollout{API: api, Kind: c.kind, Namespace: "a", Name: "b"}.Check(t.Context(), env)
 			if err != nil || why != c.why {
-				t.Errorf("it says %q, %v; want %q", why, err, c.why)
+				t.Errorf("got %q, %v; want %q", why, err, c.why)
 			}
 		})
 	}
@@ -200,12 +201,12 @@ func TestRollout(t *testing.T) {
 		env); err != nil {
 		t.Error(err)
 	}
-	// A server's memory may be of before what was applied last.
+	// The API server's cache may predate the last apply.
 	if last := a.Requests(); len(last) == 0 || strings.Contains(last[len(last)-1], "resourceVersion=0") {
-		t.Errorf("it is healthy by an answer from memory alone: %q", last)
+		t.Errorf("the probe succeeded on a cached read alone: %q", last)
 	}
 	if why, err := (kubeapi.Rollout{API: api, Kind: "Job", Namespace: "a", Name: "b"}).Check(t.Context(),
 		env); err == nil {
-		t.Errorf("of what is not rolled out it says %q", why)
+		t.Errorf("unsupported kind: got %q, want an error", why)
 	}
 }

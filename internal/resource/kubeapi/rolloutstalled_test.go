@@ -15,7 +15,7 @@ func TestRolloutNotStalled(t *testing.T) {
 		replaces               bool
 	}{
 		{"a node is dead", "Unknown", "True", true},
-		{"the controller goes on by itself", "True", "True", false},
+		{"the controller is not stalled", "True", "True", false},
 		{"the new Pod does not work", "Unknown", "False", false},
 	} {
 		a, env, api := withAPI(t)
@@ -28,7 +28,7 @@ func TestRolloutNotStalled(t *testing.T) {
 				"labels: {app: x, pod-template-generation: %q}}, "+ready, i, i, on[2], on[1]))
 		}
 		cure := kubeapi.Rollout{API: api, Kind: "DaemonSet", Namespace: "x", Name: "x"}.Remediation()
-		interrupted := make(chan struct{}) // as soon as it waits
+		interrupted := make(chan struct{}) // interrupt as soon as Apply waits
 		env.Interrupted, env.Progress = interrupted, func(string) { close(interrupted) }
 		if err := resource.Ensure(t.Context(), env, cure); (err != nil) != (c.newPod == "False") {
 			t.Fatal(c.name, err)

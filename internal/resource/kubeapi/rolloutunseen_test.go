@@ -11,7 +11,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/resourcetest"
 )
 
-// TestRolloutUnseen has a Deployment that was restored say that nothing is known of its Pods.
+// TestRolloutUnseen checks that the status of a restored Deployment is reset.
 func TestRolloutUnseen(t *testing.T) {
 	a, env, api := withAPI(t)
 	a.Put(
@@ -22,19 +22,19 @@ func TestRolloutUnseen(t *testing.T) {
 		`{apiVersion: apps/v1, kind: ReplicaSet, metadata: {namespace: shop, name: other}, status: {replicas: 1, availableReplicas: 1}}`)
 	r := kubeapi.RolloutUnseen{Of: kubeapi.Rollout{API: api, Kind: "Deployment", Namespace: "shop", Name: "web"}}
 	if why, err := r.Of.Check(t.Context(), env); err != nil || why != "" {
-		t.Fatalf("as it was restored, it is unhealthy: %s, %v", why, err)
+		t.Fatalf("the restored status is unhealthy: %s, %v", why, err)
 	}
 	for _, want := range []string{"status: that of the backup → unknown", ""} {
 		o, err := r.Observe(t.Context(), env)
 		if got := resourcetest.InWords(r.Diff(o)); err != nil || got != want {
-			t.Fatalf("it differs by %q, %v; want %q", got, err, want)
+			t.Fatalf("changes = %q, %v; want %q", got, err, want)
 		}
 		if err := r.Apply(t.Context(), env, resource.Observed{}); err != nil {
 			t.Fatal(err)
 		}
 	}
 	if why, err := r.Of.Check(t.Context(), env); err != nil || why == "" {
-		t.Errorf("it is taken for well: %v", err)
+		t.Errorf("the rollout still counts as healthy: %v", err)
 	}
 	for name, want := range map[string]int64{"web-1": 0, "other": 1} {
 		o := a.Object(kube.Ref{APIVersion: "apps/v1", Kind: "ReplicaSet", Namespace: "shop", Name: name})

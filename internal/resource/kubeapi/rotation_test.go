@@ -22,7 +22,7 @@ import (
 
 func inBase64(s string) string { return base64.StdEncoding.EncodeToString([]byte(s)) }
 
-// aCA has the digest of its name.
+// aCA returns a fake PEM certificate whose content is the name, and its digest.
 func aCA(name string) (text, digest string) {
 	return string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: []byte(name)})),
 		resource.DigestOf([]byte(name))
@@ -34,7 +34,7 @@ func aJWT(kid, pod string) string {
 		part(fmt.Appendf(nil, `{"kubernetes.io":{"namespace":"a","pod":{"name":%q,"uid":%[1]q}}}`, pod)) + ".x"
 }
 
-// converges checks that a resource differs, and no longer does once it is applied.
+// converges checks that a resource has changes before Apply and none afterwards.
 func converges(t *testing.T, env *resource.Env, r resource.Resource) {
 	t.Helper()
 	o, err := r.Observe(t.Context(), env)
@@ -185,7 +185,7 @@ func TestCredentialsReport(t *testing.T) {
 	}
 	r := kubeapi.CredentialsReport{AuditLog: "/log/audit.log", Since: day(3)}
 	if _, err := r.Look(t.Context(), env); err == nil {
-		t.Error("a missing log is no error")
+		t.Error("a missing log did not cause an error")
 	}
 	const id, account = "X509SHA256=1", "system:serviceaccount:kube-system:x"
 	resourcetest.Lay(t, env, "/log/audit-2026-01-01T00-00-00.000.log.gz", "too old to be read")

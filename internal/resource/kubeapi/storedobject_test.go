@@ -37,7 +37,8 @@ func TestStoredObjects(t *testing.T) {
 		if o.String() != c.name {
 			t.Errorf("%s is %s", c.key, o)
 		}
-		// whether it is stale if its resource is encrypted, if another is, and if encryption is off
+		// The values are whether the object is stale if its resource is encrypted, if another resource is, and if
+		// encryption is off.
 		for value, want := range map[string][3]bool{
 			"plain": {true, false, false}, marker + "x": {false, true, true},
 			"k8s:enc:secretbox:v1:key-10:x": {true, true, true},

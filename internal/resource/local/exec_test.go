@@ -23,7 +23,7 @@ func TestLocalExec(t *testing.T) {
 		Env: []string{"X=y"}, Stdin: strings.NewReader("in")}
 	o, err := Exec{}.Run(t.Context(), script)
 	if err != nil || o != (resource.Output{Stdout: "in", Stderr: "C y\n", Code: 3}) {
-		t.Errorf("it is %+v, %v", o, err)
+		t.Errorf("got %+v, %v", o, err)
 	}
 	if o, err := (Exec{}).Run(t.Context(), resource.Command{Name: "sh",
 		Args: []string{"-c", "kill -9 $$"}}); err != nil || o.Code != 137 {
@@ -36,7 +36,7 @@ func TestLocalExec(t *testing.T) {
 	}
 }
 
-// TestLocalExecKillsChildren has a program wait for its child when the context ends.
+// TestLocalExecKillsChildren cancels the context while a program waits for its child.
 func TestLocalExecKillsChildren(t *testing.T) {
 	pidFile := filepath.Join(t.TempDir(), "pid")
 	ctx, cancel := context.WithTimeout(t.Context(), 300*time.Millisecond)
@@ -44,7 +44,7 @@ func TestLocalExecKillsChildren(t *testing.T) {
 	_, err := Exec{}.Run(ctx, resource.Command{Name: "sh", Args: []string{"-c", `sleep 600 & echo $! > "$0"; wait`,
 		pidFile}})
 	if !errors.Is(err, context.DeadlineExceeded) {
-		t.Fatalf("it ends with %v", err)
+		t.Fatalf("error = %v", err)
 	}
 	b, err := os.ReadFile(pidFile)
 	if err != nil {
@@ -56,13 +56,13 @@ func TestLocalExecKillsChildren(t *testing.T) {
 	}
 	child, err := unix.PidfdOpen(pid, 0)
 	if errors.Is(err, unix.ESRCH) {
-		return // it is dead and buried
+		return // the child has already exited and was reaped
 	}
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer unix.Close(child)
-	// It was sent a signal, of which it dies soon.
+	// The child was signaled and must exit soon.
 	if n, err := unix.Poll([]unix.PollFd{{Fd: int32(child), Events: unix.POLLIN}}, 5000); err != nil || n == 0 {
 		t.Errorf("the child still runs: %v", err)
 	}

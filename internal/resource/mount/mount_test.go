@@ -43,7 +43,7 @@ func TestRequired(t *testing.T) {
 	for _, c := range []struct {
 		name, fstab, table string
 		files              map[string]string
-		command            string // that the remedy names; empty if nothing is missing
+		command            string // command in the remedy; empty if no mount is missing
 	}{
 		{name: "root disk"},
 		{name: "mounted", fstab: "/dev/sdb1 /var/lib/etcd ext4 defaults 0 2\n", table: etcdMounted},
@@ -68,7 +68,7 @@ func TestRequired(t *testing.T) {
 		{name: "bind", fstab: dataEntry + bindEntry, table: dataMounted + etcdMounted},
 		{name: "bind onto itself", fstab: "/var/lib/etcd /var/lib/etcd none bind,noexec\n", table: etcdMounted},
 		{name: "bind without its disk", fstab: dataEntry + bindEntry, command: "mount /data"},
-		{name: "bind made before its disk came", fstab: dataEntry + bindEntry,
+		{name: "bind mount made before its disk was mounted", fstab: dataEntry + bindEntry,
 			table:   "30 20 8:1 /data/etcd /var/lib/etcd rw - ext4 /dev/sda1 rw\n" + dataMounted,
 			command: "mount /var/lib/etcd"},
 		{name: "idle automount", fstab: "/dev/sdb1 /var/lib/etcd ext4 x-systemd.automount\n",
