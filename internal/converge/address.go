@@ -145,8 +145,9 @@ func sharedAddresses(c *cluster.Cluster, hosts map[string]facts.Host) []plan.Fin
 		for _, a := range f.Addresses {
 			if other := owners[a.String()]; other != "" && other != h.Name && f.Identity.Cluster == "" {
 				list = append(list, plan.Finding{Host: h.Name, Blocks: true,
-					Message: "duplicate IP address: this host also has " + a.String() + ", which is the node address of " + other,
-					Remedy:  "Set internalAddresses of " + other + " to an address that no other host has"})
+					Message: "duplicate IP address: this host also has " + a.String() +
+						", which is the node address of " + other,
+					Remedy: "Set internalAddresses of " + other + " to an address that no other host has"})
 			}
 		}
 	}

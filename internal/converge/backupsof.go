@@ -86,7 +86,8 @@ func (v *seen) ofBackups(f *found, s *BackupsStatus) {
 			f.warn(host, "the last backup failed: "+b.Taken.Failed, "Run \"kubewright backup now\" to try again")
 		}
 		if b.Taken.Warning != "" {
-			f.fail(host, b.Taken.Warning, "Run \"kubewright node replace\" to make a host rejoin with an empty data directory")
+			f.fail(host, b.Taken.Warning,
+				"Run \"kubewright node replace\" to make a host rejoin with an empty data directory")
 		}
 		if b.Tested.Failed != "" {
 			f.fail(host, b.Tested.Failed,
@@ -94,7 +95,8 @@ func (v *seen) ofBackups(f *found, s *BackupsStatus) {
 		}
 		for _, store := range slices.Sorted(maps.Keys(b.Stores)) {
 			if why := b.Stores[store].Failed; why != "" {
-				f.warn(host, "copying the last backup to a store failed: "+why, "Run \"kubewright backup now\" to try again")
+				f.warn(host, "copying the last backup to a store failed: "+why,
+					"Run \"kubewright backup now\" to try again")
 			}
 		}
 	}

@@ -173,7 +173,8 @@ func rules() []rule {
 		}, {
 			name: "there is no route between the Pods of some nodes", title: "no route between the Pods of some nodes",
 			evidence: finding(plan.KindPodRoute, nil),
-			remedy:   "Make sure that the network plugin, or the routers between the hosts, have a route to the Pod CIDR of each node",
+			remedy: "Make sure that the network plugin, or the routers between the hosts, have a route to the Pod " +
+				"CIDR of each node",
 		}, {
 			name: "a firewall keeps Pods from other nodes", title: "a firewall blocks Pod traffic between nodes",
 			evidence: finding(plan.KindPodFirewall, nil),

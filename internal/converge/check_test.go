@@ -216,7 +216,8 @@ func TestShortPaths(t *testing.T) {
 		{"short", "", measure.Path{Answers: true, Sends: 1500, Carries: 1400}, Fail, "network.mtu: 1350"},
 		{"short, with ICMP notification", "", measure.Path{Answers: true, Sends: 9000, Carries: 1500, Told: true},
 			Pass, ""},
-		{"short, with a smaller Pod MTU", "network: {mtu: 1350}", measure.Path{Answers: true, Sends: 1500, Carries: 1400},
+		{"short, with a smaller Pod MTU", "network: {mtu: 1350}",
+			measure.Path{Answers: true, Sends: 1500, Carries: 1400},
 			Pass, ""},
 		{"short, Pod MTU too large with encapsulation", "network: {mtu: 1400}",
 			measure.Path{Answers: true, Sends: 1500, Carries: 1400}, Fail, "network.mtu: 1350"},
@@ -544,8 +545,9 @@ func TestMissingImage(t *testing.T) {
 	}{
 		{"one is missing", resource.Observed{State: resource.Present}, plan.Update, missing, true},
 		{"all are missing", resource.Observed{State: resource.Absent}, plan.Create, missing, true},
-		{"the image is incomplete", resource.Observed{State: resource.Present, Values: map[string]string{name: "sha256:1",
-			name + " state": "incomplete"}}, plan.Update, missing, true},
+		{"the image is incomplete",
+			resource.Observed{State: resource.Present, Values: map[string]string{name: "sha256:1",
+				name + " state": "incomplete"}}, plan.Update, missing, true},
 		{"the image differs", resource.Observed{State: resource.Present, Values: map[string]string{name: "sha256:2"}},
 			plan.Update, byHand, false},
 	} {

@@ -132,7 +132,7 @@ const sizingRemedy = "This is enough for a test cluster. \"kubewright size\" exp
 func (v *surveyed) processors(h v1alpha1.Host, f facts.Host) []Check {
 	value := fmt.Sprintf("%d", f.CPUs)
 	if want, known := v.wanted(h); known && f.CPUs < want.CPUs {
-		message := "the host has %s CPUs, but %d are recommended for its roles in a cluster of %d nodes"
+		message := "too few CPUs: the host has %s, but %d are recommended for its roles in a cluster of %d nodes"
 		return warn(value, 0, fmt.Sprintf(message, value, want.CPUs, v.nodes), sizingRemedy)
 	}
 	return pass(value, -float64(f.CPUs))
@@ -206,7 +206,8 @@ func (v *surveyed) room(h v1alpha1.Host, _ facts.Host) []Check {
 				"Check \"dmesg\" for disk errors, then remount the file system")...)
 		case r.Files > 0 && float64(r.FreeFiles) < filesFree*float64(r.Files):
 			list = append(list, fail(value, 0,
-				fmt.Sprintf("the file system of %s is running out of inodes: %d of %d are free", r.Dir, r.FreeFiles, r.Files),
+				fmt.Sprintf("the file system of %s is running out of inodes: %d of %d are free", r.Dir, r.FreeFiles,
+					r.Files),
 				"Find the directory with the most files (\"du --inodes\") and clean it up")...)
 		case kubelet && free < evictFree:
 			list = append(list, fail(value, 0,
@@ -260,7 +261,8 @@ func (v *surveyed) diskOf(h v1alpha1.Host, r kernel.SyncReport) []Check {
 		return fail(value, float64(syncTime), fmt.Sprintf(message, s.Dir, s.Count, r.Limit), remedy)
 	case s.P99 > brokenSync:
 		return fail(value, float64(s.P99),
-			fmt.Sprintf("%s; etcd needs %s, and loses its leader at this latency", value, milliseconds(maxSync)), remedy)
+			fmt.Sprintf("%s; etcd needs %s, and loses its leader at this latency", value, milliseconds(maxSync)),
+			remedy)
 	case s.P99 > maxSync:
 		return warn(value, float64(s.P99), fmt.Sprintf("%s; etcd needs %s", value, milliseconds(maxSync)), remedy)
 	}
@@ -318,13 +320,16 @@ func (v *surveyed) conflicts(h v1alpha1.Host, _ facts.Host) []Check {
 		if c.Hardware != "" {
 			if a, err := netip.ParseAddr(v.cluster.Endpoint.Address); err == nil && a.Unmap() == c.Address {
 				return fail("", 0,
-					fmt.Sprintf("the virtual IP (VIP) %s is in use by another machine, MAC address %s", c.Address, c.Hardware),
+					fmt.Sprintf("the virtual IP (VIP) %s is in use by another machine, MAC address %s", c.Address,
+						c.Hardware),
 					"Set a different endpoint.address in the cluster file, or remove the address from that machine "+
 						"(the switch shows which port has its MAC address)")
 			}
 			return fail("", 0,
-				fmt.Sprintf("duplicate IP address: %s is also in use by another machine, MAC address %s", c.Address, c.Hardware),
-				"Find that machine (the switch shows which port has its MAC address), and change the address of one of the two")
+				fmt.Sprintf("duplicate IP address: %s is also in use by another machine, MAC address %s", c.Address,
+					c.Hardware),
+				"Find that machine (the switch shows which port has its MAC address), and change the address of one "+
+					"of the two")
 		}
 		if c.Why != "" {
 			return unfound(fmt.Sprintf("%s: %s", c.Address, c.Why))
@@ -389,10 +394,12 @@ func (v *surveyed) paths(h v1alpha1.Host, _ facts.Host) []Check {
 	case len(unknown) > 0:
 		return unfound(strings.Join(unknown, "; "))
 	case len(unanswered) > 0:
-		return warn("", 0, "path MTU unknown: no reply to ping, or to large pings, from "+strings.Join(unanswered, ", "),
+		return warn("", 0,
+			"path MTU unknown: no reply to ping, or to large pings, from "+strings.Join(unanswered, ", "),
 			"If a firewall drops ICMP, allow it: path MTU discovery needs it")
 	}
-	return pass(fmt.Sprintf("%d bytes to %d other hosts, slowest round trip %s", shortest, len(list), milliseconds(slowest)),
+	return pass(fmt.Sprintf("%d bytes to %d other hosts, slowest round trip %s", shortest, len(list),
+		milliseconds(slowest)),
 		float64(slowest))
 }
 
@@ -450,7 +457,8 @@ func (v *surveyed) planned() []Check {
 	remarks(func(s *plan.StepChange) []plan.Remark { return s.Blocked }, Fail, "cannot be applied")
 	remarks(func(s *plan.StepChange) []plan.Remark { return s.Unknown }, NotChecked, "is in an unknown state")
 	if !slices.ContainsFunc(list, func(c Check) bool { return c.Outcome != Warn }) {
-		list = append(list, Check{Name: checkPossible, Outcome: Pass, Value: "everything in the cluster file can be applied"})
+		list = append(list,
+			Check{Name: checkPossible, Outcome: Pass, Value: "everything in the cluster file can be applied"})
 	}
 	return list
 }

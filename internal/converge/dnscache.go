@@ -13,7 +13,8 @@ import (
 const DNSCacheTarget TargetKind = "dns-cache"
 
 const dnsCacheRemedy = "Pods fall back to the cluster DNS, immediately if the query is refused and otherwise after " +
-	"a timeout. Run \"systemctl restart " + nodelocaldns.Unit + "\" on the host to restart the cache, and make sure that its firewall lets Pods reach port 53"
+	"a timeout. Run \"systemctl restart " + nodelocaldns.Unit + "\" on the host to restart the cache, and make sure " +
+	"that its firewall lets Pods reach port 53"
 
 // dnsCacheTargets returns a target that sends the cluster DNS query to the node's DNS cache, if the node's Pods are
 // configured to use one.

@@ -15,7 +15,8 @@ import (
 	"github.com/kubewright/kubewright/internal/plan"
 )
 
-var exhaustive = flag.Bool("exhaustive", false, "make TestFailures try every fault at every moment, and more pairs of faults")
+var exhaustive = flag.Bool("exhaustive", false,
+	"make TestFailures try every fault at every moment, and more pairs of faults")
 
 // TestFailures explores failures in every recorded scenario. The components, the plan and the engine are the real ones;
 // hosts, etcd and nodes are a model (explore_model_test.go) that checks the safety rules whenever a step acts on it.

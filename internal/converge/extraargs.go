@@ -22,9 +22,11 @@ func extraArgs(c *cluster.Cluster) []plan.Finding {
 		for _, f := range staticpod.Files(o.Args) {
 			if !path.IsAbs(f.Path) {
 				problems = append(problems, plan.Finding{Blocks: true,
-					Message: fmt.Sprintf("%s.extraArgs.%s is %q; expected an absolute path on the hosts", o.Field, f.Flag,
+					Message: fmt.Sprintf("%s.extraArgs.%s is %q; expected an absolute path on the hosts", o.Field,
+						f.Flag,
 						f.Path),
-					Remedy: "Copy the file to the hosts with \"files\" in the cluster file, and use its path on the hosts"})
+					Remedy: "Copy the file to the hosts with \"files\" in the cluster file, and use its path " +
+						"on the hosts"})
 			}
 		}
 	}

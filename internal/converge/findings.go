@@ -121,7 +121,8 @@ func seeLog(host, program string) string {
 func (v *seen) unreached(f *found) {
 	for _, h := range v.cluster.Hosts {
 		if why := v.unreachable(h.Name); why != "" {
-			f.fail(h.Name, why, "Check that the host is running and reachable over SSH. Its services may still be healthy")
+			f.fail(h.Name, why,
+				"Check that the host is running and reachable over SSH. Its services may still be healthy")
 		}
 	}
 }
@@ -172,7 +173,8 @@ func (v *seen) ofEtcd(f *found, e EtcdStatus) {
 	case Unknown:
 		remedy := "Bring the unreachable hosts back"
 		if slices.ContainsFunc(e.Members, func(m MemberStatus) bool { return m.State == Unhealthy && m.ID != "" }) {
-			remedy += ". If they are permanently lost and no API server responds, run \"kubewright etcd recover --from HOST\""
+			remedy += ". If they are permanently lost and no API server responds, run \"kubewright etcd recover " +
+				"--from HOST\""
 		}
 		f.fail("", "etcd: "+e.Text(), remedy)
 	}
@@ -188,7 +190,8 @@ func (v *seen) ofEtcd(f *found, e EtcdStatus) {
 			f.fail(m.Host, "the etcd member is unhealthy: "+m.Why, seeLog(m.Host, main.Name))
 		case m.Quota > 0 && m.Size > m.Quota/10*8:
 			f.warn(m.Host, fmt.Sprintf("the etcd database has reached %d%% of %s", m.Size*100/m.Quota, quota),
-				"Find out what fills the database (events, CRDs, Helm release Secrets), or raise etcd.quota in the cluster file."+commands)
+				"Find out what fills the database (events, CRDs, Helm release Secrets), or raise etcd.quota in the "+
+					"cluster file."+commands)
 			commands = ""
 		}
 	}
@@ -297,7 +300,8 @@ func (v *seen) ofAPI(f *found, s Status) {
 		unreachable := count(planes, func(h v1alpha1.Host) bool { return v.unreachable(h.Name) != "" })
 		switch {
 		case through != "":
-			f.fail("", "an API server responds to "+through+", but nodes cannot be listed because no control plane is reachable",
+			f.fail("", "an API server responds to "+through+", but nodes cannot be listed because no control plane "+
+				"is reachable",
 				"Bring the unreachable control planes back")
 		case unreachable == len(planes):
 			f.fail("", "the state of the API servers is unknown: no control plane is reachable",
@@ -352,7 +356,8 @@ func (v *seen) ofManifests(f *found) {
 					f.warn(h.Name, message, "Move it out of that directory")
 				}
 			case p.None:
-				f.warn(h.Name, file+" is not a valid Pod manifest: the kubelet reads every file in that directory and cannot parse this one",
+				f.warn(h.Name, file+" is not a valid Pod manifest: the kubelet reads every file in that directory "+
+					"and cannot parse this one",
 					"Move it out of that directory unless it is needed there")
 			}
 		}
@@ -382,7 +387,8 @@ func (v *seen) ofProbes(f *found) {
 				}
 				why := failed[p.ID().String()]
 				if _, later := p.(systemd.Activates); later && why != "" {
-					f.warn(h.Name, why, "Run \"kubewright apply\" to enable it and do any overdue work; a failed run is retried")
+					f.warn(h.Name, why,
+						"Run \"kubewright apply\" to enable it and do any overdue work; a failed run is retried")
 				} else if why != "" {
 					f.fail(h.Name, why, remedy)
 					break
@@ -436,7 +442,8 @@ func (v *seen) ofEndpoint(f *found, s Status) {
 		if v.cluster.HoldsVIP(*v.cluster.Host(b.Host)) {
 			message = "this host cannot hold the virtual IP (VIP) of the API, " + s.Endpoint.Public + ": "
 		}
-		remedy := applyRepairs + "; \"journalctl -u kubewright-endpoint\" on the host shows which API servers the load balancer reaches"
+		remedy := applyRepairs + "; \"journalctl -u kubewright-endpoint\" on the host shows which API servers the " +
+			"load balancer reaches"
 		if noQuorum {
 			remedy = quorumFirst
 		}
@@ -471,7 +478,8 @@ func (v *seen) ofVIP(f *found, e EndpointStatus) {
 	case len(e.Holders) > 1:
 		f.fail("", strings.Join(e.Holders, ", ")+" hold the virtual IP (VIP) of the API, "+
 			e.Public+", at the same time",
-			"If this persists, the hosts are not receiving each other's VRRP advertisements: allow IP protocol 112 between them")
+			"If this persists, the hosts are not receiving each other's VRRP advertisements: allow IP protocol 112 "+
+				"between them")
 	case len(e.Holders) == 0 && !slices.ContainsFunc(v.cluster.VRRPHosts(), unreachable):
 		f.fail("", "no host holds the virtual IP (VIP) of the API, "+e.Public,
 			"A host takes the VIP once an API server responds through its load balancer; \"journalctl -u "+
@@ -527,7 +535,8 @@ func ofVersions(f *found, s Status) {
 		}
 	}
 	const newer = "unsupported version skew: the kubelet is at %s and an API server at %s; a kubelet must not be newer"
-	const older = "unsupported version skew: the kubelet is at %s and an API server at %s; a kubelet may be at most %d minor versions older"
+	const older = "unsupported version skew: the kubelet is at %s and an API server at %s; a kubelet may be at most " +
+		"%d minor versions older"
 	for _, n := range s.Nodes {
 		switch {
 		case oldest == "" || !semver.IsValid(n.Version):

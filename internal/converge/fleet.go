@@ -389,7 +389,8 @@ func (f *fleet) keep(ctx context.Context, h agent.Holder) error {
 		return nil
 	}
 	return &agent.LostError{Host: "the run",
-		Err: fmt.Errorf("lost the locks on a majority of the control-plane and etcd hosts: %w", errors.Join(unreachable...))}
+		Err: fmt.Errorf("lost the locks on a majority of the control-plane and etcd hosts: %w",
+			errors.Join(unreachable...))}
 }
 
 // agentExitTime is how long an agent can keep working after its run has ended.

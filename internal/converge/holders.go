@@ -134,7 +134,8 @@ func (r rotations) waits(m rotation.Move) []plan.Finding {
 	w.on("unreachable hosts", r.unreachable(r.cluster.Hosts), back)
 	r.holders(w, c)
 	if n := len(w.all); n > 0 && !m.Forgets() {
-		w.all[n-1].Remedy += ". To continue without waiting, run \"kubewright certificates distrust " + m.Name.Flag() + "\""
+		w.all[n-1].Remedy += ". To continue without waiting, run \"kubewright certificates distrust " + m.Name.Flag() +
+			"\""
 	}
 	return w.all
 }
@@ -186,7 +187,8 @@ func (r rotations) holders(w *waiting, c concern) {
 	}
 	if c.copies {
 		w.on("Pods that started before the new CA was trusted", has.Pods, "Restart these Pods, then apply again")
-		w.on("objects with a copy of the old CA", has.Bundles, "Put "+rotation.Kubernetes.Path()+" into their caBundle, issue new certificates for their servers, then apply again")
+		w.on("objects with a copy of the old CA", has.Bundles, "Put "+rotation.Kubernetes.Path()+
+			" into their caBundle, issue new certificates for their servers, then apply again")
 	} else {
 		var uses []kubeapi.CredentialUse
 		for _, h := range r.cluster.With(v1alpha1.ControlPlane) {
@@ -197,7 +199,8 @@ func (r rotations) holders(w *waiting, c concern) {
 			uses = append(uses, here...)
 		}
 		if r.cluster.Audit.Disabled {
-			w.on("you", []string{"the audit log is disabled, so users of the old key cannot be identified"}, "Notify your users")
+			w.on("you", []string{"the audit log is disabled, so users of the old key cannot be identified"},
+				"Notify your users")
 		}
 		whom, remedy := "users with old kubeconfigs", "Unless their kubeconfigs have expired, ask these users to "+
 			"run the same programs with new ones (\"kubewright kubeconfig\")"
@@ -213,7 +216,8 @@ func (r rotations) holders(w *waiting, c concern) {
 			get(h.Name, kubeapi.PodTokensReport{}, &here)
 			pods = append(pods, here...)
 		}
-		w.on("Secrets with old tokens", has.Secrets, "Remove data.token from each Secret, distribute the new token that replaces it, then apply again")
+		w.on("Secrets with old tokens", has.Secrets,
+			"Remove data.token from each Secret, distribute the new token that replaces it, then apply again")
 		w.on("Pods with old tokens", pods, "Kubelets usually renew the tokens within an hour; apply again after that")
 	}
 	w.on("hosts that could not report users of the old key", unknown, "Apply again")

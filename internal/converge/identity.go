@@ -46,7 +46,8 @@ func identify(c *cluster.Cluster, hosts map[string]facts.Host, fresh string) (id
 		}
 		return "", []plan.Finding{{Message: "the control-plane and etcd hosts belong to different clusters: " +
 			strings.Join(all, "; "),
-			Remedy: "Keep only the hosts of one cluster in the cluster file; \"kubewright reset\" frees a host for use in another cluster", Blocks: true}}
+			Remedy: "Keep only the hosts of one cluster in the cluster file; \"kubewright reset\" frees a host for " +
+				"use in another cluster", Blocks: true}}
 	case len(byID) == 0 && answered < len(coreHosts):
 		// An unreachable host may have the ID: an earlier run may have stopped right after writing it there.
 		return "", []plan.Finding{
@@ -54,7 +55,8 @@ func identify(c *cluster.Cluster, hosts map[string]facts.Host, fresh string) (id
 				Message: fmt.Sprintf(
 					"cannot tell whether a cluster already exists: only %d of %d control-plane and etcd hosts are "+
 						"reachable, and none of them belongs to a cluster", answered, len(coreHosts)),
-				Remedy: "Bring the unreachable hosts back or remove them from the cluster file, then run the command again",
+				Remedy: "Bring the unreachable hosts back or remove them from the cluster file, then run the " +
+					"command again",
 				Blocks: true}}
 	case len(byID) == 0:
 		id = fresh
@@ -72,14 +74,16 @@ func identify(c *cluster.Cluster, hosts map[string]facts.Host, fresh string) (id
 			problems = append(problems,
 				plan.Finding{Host: h.Name, Message: fmt.Sprintf("the host belongs to another cluster, %s (%s)",
 					f.Identity.ClusterName, i),
-					Remedy: "If its data is no longer needed, run \"kubewright reset\" with that cluster's file to free the host",
+					Remedy: "If its data is no longer needed, run \"kubewright reset\" with that cluster's file to " +
+						"free the host",
 					Blocks: true})
 		}
 		if m := f.Identity.Machine; m != "" && machines[m] != "" {
 			problems = append(problems,
 				plan.Finding{Host: h.Name,
 					Message: fmt.Sprintf(
-						"this host and %s have the same /etc/machine-id: they are either one machine under two names, or clones",
+						"this host and %s have the same /etc/machine-id: they are either one machine under two "+
+							"names, or clones",
 						machines[m]),
 					Remedy: "Give the clone a new machine ID: " + facts.NewMachineID + ", then reboot it",
 					Blocks: true})
@@ -152,7 +156,8 @@ func inventory(c *cluster.Cluster, hosts map[string]facts.Host, forget []string,
 			problems = append(problems,
 				plan.Finding{Message: fmt.Sprintf("%s is no longer in the cluster file and is left unchanged", name),
 					Remedy: fmt.Sprintf(
-						"Run \"kubewright reset %s\" to reset it or, if it is permanently gone, \"kubewright reset --forget %s\"",
+						"Run \"kubewright reset %s\" to reset it or, if it is permanently gone, \"kubewright reset "+
+							"--forget %s\"",
 						name, name)})
 		}
 		all.Hosts = append(all.Hosts, h)

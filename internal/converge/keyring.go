@@ -233,16 +233,19 @@ func (k *keyring) takeSaved(lacking []string, keys Keys) (left []string) {
 
 func missingMessage(lacking []string, lived bool, unreachable int) string {
 	if lived {
-		return fmt.Sprintf("the cluster already exists, but key material is missing on all reachable control planes: %s",
+		return fmt.Sprintf("the cluster already exists, but key material is missing on all reachable control "+
+			"planes: %s",
 			strings.Join(lacking, ", "))
 	}
 	return fmt.Sprintf(
-		"cannot tell whether the cluster already has keys: no reachable control plane has %s (unreachable control planes: %d)", strings.Join(lacking, ", "), unreachable)
+		"cannot tell whether the cluster already has keys: no reachable control plane has %s (unreachable control "+
+			"planes: %d)", strings.Join(lacking, ", "), unreachable)
 }
 
 func missingRemedy(unreachable int) string {
 	if unreachable > 0 {
-		return "Bring the unreachable control planes back or remove them from the cluster file, then run the command again"
+		return "Bring the unreachable control planes back or remove them from the cluster file, then run the " +
+			"command again"
 	}
 	return "Restore the files from your own copy. Kubewright does not generate new ones, because they would not " +
 		"work with the existing cluster"

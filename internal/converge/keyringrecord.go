@@ -56,7 +56,8 @@ func (k *keyring) takeRecorded(hosts map[string]facts.Host, keys Keys) (problems
 		default:
 			problems = append(problems, plan.Finding{Blocks: true,
 				Message: path + " was edited manually on " + host + " during a rotation of the encryption key",
-				Remedy:  "Undo the edit. If it added a key, first rewrite all objects so that none of them uses that key"})
+				Remedy: "Undo the edit. If it added a key, first rewrite all objects so that none of them " +
+					"uses that key"})
 		}
 	}
 	return problems

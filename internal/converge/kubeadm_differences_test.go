@@ -24,7 +24,8 @@ func deliberate() []difference {
 		upgrade = "`kubeadm upgrade` regenerates the manifest and needs these settings to preserve them"
 		users   = "kubeadm uses the hash to recognize configuration that it generated and may overwrite; without " +
 			"it, kubeadm treats the configuration as user-supplied"
-		ready    = "kubeadm probes readiness every ten seconds, and a new Pod receives no DNS queries until the probe passes"
+		ready = "kubeadm probes readiness every ten seconds, and a new Pod receives no DNS queries until the " +
+			"probe passes"
 		approver = "approves the serving certificates of kubelets"
 		flannel  = "the Pod network; kubeadm does not install one"
 		metrics  = "resource metrics for \"kubectl top\" and autoscalers; kubeadm does not install them"
@@ -52,13 +53,15 @@ func deliberate() []difference {
 			"cp1=https://10.0.0.11:2380,cp2=https://10.0.0.12:2380,cp3=https://10.0.0.13:2380",
 			"kubeadm starts one member and joins the others later; Kubewright starts all members together"},
 		{etcd, "--listen-client-http-urls", "", "unixs:///http.sock",
-			"on a port that serves both HTTP and gRPC, heavy reads delay watches (etcd issue 15402), so the client port serves only gRPC"},
+			"on a port that serves both HTTP and gRPC, heavy reads delay watches (etcd issue 15402), so the client " +
+				"port serves only gRPC"},
 		{etcd, "spec.containers[etcd].startupProbe.httpGet.path", "/readyz", "/livez",
 			"a new member is not ready until it has copied all data, and would be restarted after four minutes"},
 		{etcd, "--quota-backend-bytes", "", "8589934592",
 			"etcd's default of 2 GiB fills up quickly, and a full member rejects all writes"},
 		{etcd, "--auto-compaction-mode", "", "periodic", "goes together with `--auto-compaction-retention`"},
-		{etcd, "--auto-compaction-retention", "", "8h", "old revisions are compacted even when no API server is running"},
+		{etcd, "--auto-compaction-retention", "", "8h",
+			"old revisions are compacted even when no API server is running"},
 
 		{apiServer, "--admission-control-config-file", "", "/etc/kubernetes/kubewright-admission.yaml", admission},
 		{apiServer, "--enable-admission-plugins", "NodeRestriction", "NodeRestriction,EventRateLimit", admission},
@@ -111,15 +114,18 @@ func deliberate() []difference {
 		{manager, "spec.containers[kube-controller-manager].volumeMounts[flexvolume-dir]", something, "", flexVolume},
 		{manager, "spec.volumes[flexvolume-dir]", something, "", flexVolume},
 
-		{"/etc/kubernetes/pki/sa.pub", "permissions", "-rw-------", "-rw-r--r--", "the key is public, like the certificates"},
+		{"/etc/kubernetes/pki/sa.pub", "permissions", "-rw-------", "-rw-r--r--",
+			"the key is public, like the certificates"},
 
-		{kubelet, "permissions", "-rw-r--r--", "-rw-------", "only root needs to read it (CIS Kubernetes Benchmark 4.1.9)"},
+		{kubelet, "permissions", "-rw-r--r--", "-rw-------",
+			"only root needs to read it (CIS Kubernetes Benchmark 4.1.9)"},
 		{kubelet, "failSwapOn", "", "false", "the kubelet still starts if swap cannot be turned off"},
 		{kubelet, "tlsCipherSuites", "", something, ciphers},
 		{kubelet, "maxPods", "", "110", pods},
 		{kubelet, "serverTLSBootstrap", "", "true", serving},
 		{"/var/lib/kubelet/kubeadm-flags.env", "--hostname-override", "", "cp1",
-			"the node keeps its name if the hostname changes; kubeadm sets the flag only if the two differ from the start"},
+			"the node keeps its name if the hostname changes; kubeadm sets the flag only if the two differ " +
+				"from the start"},
 		{"/var/lib/kubelet/kubeadm-flags.env", "--register-with-taints", "",
 			"node-role.kubernetes.io/control-plane:NoSchedule",
 			"no Pod can be scheduled before the taint is set; kubeadm taints the first control plane later through " +
@@ -136,7 +142,8 @@ func deliberate() []difference {
 		{kubeadmConfig, "data.ClusterConfiguration.scheduler.extraArgs", "", something, upgrade},
 		{kubeadmConfig, "data.ClusterConfiguration.etcd.local.extraArgs", "", something, upgrade},
 
-		{kubeletObject, "data.kubelet.failSwapOn", "", "false", "the kubelet still starts if swap cannot be turned off"},
+		{kubeletObject, "data.kubelet.failSwapOn", "", "false",
+			"the kubelet still starts if swap cannot be turned off"},
 		{kubeletObject, "data.kubelet.tlsCipherSuites", "", something, ciphers},
 		{kubeletObject, "data.kubelet.maxPods", "", "110", pods},
 		{kubeletObject, "data.kubelet.serverTLSBootstrap", "", "true", serving},
@@ -148,18 +155,21 @@ func deliberate() []difference {
 
 		{"Node cp1", "metadata.annotations[kubewright.dev/labels]", "",
 			"node-role.kubernetes.io/control-plane,node.kubernetes.io/exclude-from-external-load-balancers",
-			"records the labels that Kubewright set, so that it can remove them when they leave the cluster file and keep all others"},
+			"records the labels that Kubewright set, so that it can remove them when they leave the cluster file " +
+				"and keep all others"},
 		{"Node cp1", "metadata.annotations[kubewright.dev/taints]", "",
 			"node-role.kubernetes.io/control-plane:NoSchedule", "the same for taints"},
 
 		{proxy, "data[config.conf].mode", "iptables", "nftables",
-			"Kubernetes recommends nftables on newer kernels and plans to use it in kubeadm later; set kubeProxy.mode for a different mode"},
+			"Kubernetes recommends nftables on newer kernels and plans to use it in kubeadm later; set " +
+				"kubeProxy.mode for a different mode"},
 		{proxy, hash, something, "", users},
 		{"DaemonSet kube-system/kube-proxy", "spec.template.metadata.annotations[kubewright.dev/configuration]", "",
 			something,
 			"restarts the Pods when their configuration changes, which they do not detect themselves"},
 		{"DaemonSet kube-system/kube-proxy", "spec.minReadySeconds", "", "12",
-			"a crashing Pod is restarted after 10 seconds and would count as ready each time, so a bad setting would roll out to every node"},
+			"a crashing Pod is restarted after 10 seconds and would count as ready each time, so a bad setting " +
+				"would roll out to every node"},
 		{"DaemonSet kube-system/kube-proxy", "spec.updateStrategy.rollingUpdate", "", `{"maxUnavailable":"10%"}`,
 			"updating one node at a time takes hours with thousands of nodes"},
 

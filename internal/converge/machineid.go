@@ -72,7 +72,8 @@ func (m machineIDs) conflicts(forget []string) []plan.Finding {
 			continue
 		}
 		list = append(list, plan.Finding{Blocks: true,
-			Message: fmt.Sprintf("%s at %s reports the machine ID of %s, which was at %s and is no longer in the cluster file",
+			Message: fmt.Sprintf("%s at %s reports the machine ID of %s, which was at %s and is no longer in the "+
+				"cluster file",
 				h.Name, h.Address, owner.Name, owner.Address),
 			Remedy: fmt.Sprintf("If %s is a clone, give it its own ID: %s. If it is the same machine, first apply a "+
 				"cluster file that has %s at the new address, then rename it", h.Name, facts.NewMachineID, owner.Name)})

@@ -65,7 +65,8 @@ func TestManyLeave(t *testing.T) {
 		{name: "one of three control planes is replaced", remembered: "c1 c2 c3 w1", file: "c2 c3 c4 w1"},
 		{name: "the only control plane is replaced", remembered: "c1 w1", file: "c2 w1"},
 
-		{name: "unreachable hosts are removed", remembered: "c1 c2 c3 " + worldwide, file: "c1", dead: "c2 c3 " + worldwide},
+		{name: "unreachable hosts are removed", remembered: "c1 c2 c3 " + worldwide, file: "c1",
+			dead: "c2 c3 " + worldwide},
 		{name: "two dead control planes leave, as after etcd recover, and one worker", remembered: "c1 c2 c3 w1 w2",
 			file: "c1 w2", dead: "c2 c3"},
 		{name: "unreachable hosts and half of the rest are removed", remembered: "c1 c2 c3 " + worldwide,

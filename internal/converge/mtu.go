@@ -27,8 +27,10 @@ func smallMTU(c *cluster.Cluster, hosts map[string]facts.Host) []plan.Finding {
 			fits := i.MTU - network.Overhead(c, a)
 			if most = max(most, fits); least == 0 || fits < least {
 				least, smallest = fits, plan.Finding{Host: h.Name,
-					Message: fmt.Sprintf("%s has an MTU of %d, which is too small for the largest Pod packets", name, i.MTU),
-					Remedy:  fmt.Sprintf("Increase the interface's MTU, or set network.mtu: %d in the cluster file", fits)}
+					Message: fmt.Sprintf("%s has an MTU of %d, which is too small for the largest Pod packets", name,
+						i.MTU),
+					Remedy: fmt.Sprintf("Increase the interface's MTU, or set network.mtu: %d in the cluster file",
+						fits)}
 			}
 		}
 	}

@@ -30,7 +30,8 @@ func TestOneWorkerMore(t *testing.T) {
 	for _, what := range few {
 		t.Log(what)
 	}
-	t.Logf("adding a worker changes %d resources on other hosts in a cluster of 5, and %d in a cluster of 1,000", len(few), len(many))
+	t.Logf("adding a worker changes %d resources on other hosts in a cluster of 5, and %d in a cluster of 1,000",
+		len(few), len(many))
 	if !slices.Equal(few, many) {
 		t.Errorf("with 1,000 hosts the changes are %.2000q, with 5 they are %q", many, few)
 	}

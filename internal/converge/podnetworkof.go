@@ -263,7 +263,8 @@ func (v *seen) podNetworkCause(node string, m MissedTarget, missed map[TargetKin
 		return plan.KindPodRoute, "Check that \"ip route\" on the host lists the Pod CIDR of each node; " +
 			network.Hint(v.cluster)
 	case m.Kind == PodTarget:
-		return plan.KindPodFirewall, "Look for a firewall that drops Pod traffic, on either host (\"nft list ruleset\") or between them; " + network.Hint(v.cluster)
+		return plan.KindPodFirewall, "Look for a firewall that drops Pod traffic, on either host (\"nft list " +
+			"ruleset\") or between them; " + network.Hint(v.cluster)
 	case missed[PodTarget]:
 		return "", "Fix the traffic to Pods on other nodes first; it probably has the same cause"
 	case missed[APITarget] && missed[DNSTarget] && v.cluster.KubeProxy.Disabled:
@@ -273,7 +274,8 @@ func (v *seen) podNetworkCause(node string, m MissedTarget, missed map[TargetKin
 			"have written its rules. \"kubewright logs %s kube-proxy\" shows its log; \"kubectl -n kube-system "+
 			"delete pod -l k8s-app=kube-proxy --field-selector spec.nodeName=%s\" restarts it", node, node)
 	case m.Kind == APITarget:
-		return plan.KindPodFirewall, fmt.Sprintf("Other Services work, so look for a firewall that blocks Pods from port %d of the control planes", v.cluster.Cluster.APIServer.Port)
+		return plan.KindPodFirewall, fmt.Sprintf("Other Services work, so look for a firewall that blocks Pods from "+
+			"port %d of the control planes", v.cluster.Cluster.APIServer.Port)
 	}
 	return plan.KindClusterDNS, "Check that CoreDNS is running (\"kubectl -n kube-system get pods -l " +
 		"k8s-app=kube-dns\"), and read its log (\"kubectl -n kube-system logs -l k8s-app=kube-dns\")"

@@ -38,20 +38,23 @@ func toInstall(c *cluster.Cluster, hosts map[string]facts.Host, missing kubeapi.
 	pods, api := "Pod CIDR "+strings.Join(c.Network.PodRanges, ","), ""
 	if c.KubeProxy.Disabled { // the API's Service does not work yet
 		host, port, _ := net.SplitHostPort(c.EndpointAddress())
-		api = fmt.Sprintf("; kube-proxy is disabled, so use API host %s and port %s (from the host network)", host, port)
+		api = fmt.Sprintf("; kube-proxy is disabled, so use API host %s and port %s (from the host network)", host,
+			port)
 	}
 	var list []plan.Finding
 	if missing.Plugin {
 		list = append(list, plan.Finding{
-			Message: "no node has a network plugin yet (network.plugin: none), so nodes are NotReady and Pods stay Pending",
+			Message: "no node has a network plugin yet (network.plugin: none), so nodes are NotReady and Pods " +
+				"stay Pending",
 			Remedy: install + pods + "; Service CIDR " + strings.Join(c.Network.ServiceRanges, ",") +
 				mtuForPlugin(c, hosts) + api,
 		})
 	}
 	if missing.CloudController {
 		list = append(list, plan.Finding{
-			Message: "no cloud controller manager has initialized a node yet (cloudProvider: external), so Pods stay Pending",
-			Remedy:  install + "cluster name " + c.Name + "; " + pods + api,
+			Message: "no cloud controller manager has initialized a node yet (cloudProvider: external), so Pods " +
+				"stay Pending",
+			Remedy: install + "cluster name " + c.Name + "; " + pods + api,
 		})
 	}
 	return list
@@ -89,7 +92,8 @@ func (v *seen) ofPrerequisites(f *found, s Status) Status {
 		return s
 	}
 	for _, one := range toInstall(v.cluster, v.hosts, missing) {
-		f.fail("", one.Message, one.Remedy+"\nIf it is already installed, check that it is running with \"kubectl get pods -A\"")
+		f.fail("", one.Message,
+			one.Remedy+"\nIf it is already installed, check that it is running with \"kubectl get pods -A\"")
 	}
 	s.Nodes, s.Addons = slices.Clone(s.Nodes), slices.Clone(s.Addons)
 	for i, n := range s.Nodes {

@@ -62,7 +62,8 @@ func (v preview) diskSpace(host string, rooms []measure.Room) []plan.Finding {
 		if float64(r.Free)-needs < imageFree*float64(r.Size) {
 			list = append(list, plan.Finding{Host: host, Careful: true,
 				Message: fmt.Sprintf("the images of %s need about %s in %s, which leaves less than %.0f %% of that "+
-					"disk free; by default the kubelet then evicts Pods", v.to, units.BytesSize(needs), r.Dir, imageFree*100),
+					"disk free; by default the kubelet then evicts Pods", v.to, units.BytesSize(needs), r.Dir,
+					imageFree*100),
 				Remedy: "Free disk space first: delete old logs and unused images (\"crictl rmi --prune\")"})
 		}
 	}
@@ -103,7 +104,8 @@ func (v preview) skew(nodes []kubeapi.NodeFound) []plan.Finding {
 			why, remedy = "is unreachable", "Bring the host back first, or remove it from the cluster file"
 		}
 		list = append(list, plan.Finding{Careful: true, Remedy: remedy,
-			Message: fmt.Sprintf("unsupported version skew: node %s %s, so its kubelet stays at %s, more than %d minor versions behind %s", n.Name, why, n.Kubelet, maxOlder, v.to)})
+			Message: fmt.Sprintf("unsupported version skew: node %s %s, so its kubelet stays at %s, more than %d "+
+				"minor versions behind %s", n.Name, why, n.Kubelet, maxOlder, v.to)})
 	}
 	return list
 }

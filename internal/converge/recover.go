@@ -135,7 +135,8 @@ func (s *Session) settle(ctx context.Context, p *plan.Plan, in etcd.RecoveryInpu
 	of, host := in.Etcd, in.Host.Name
 	if err := s.runOnce(ctx, p, nil); err != nil {
 		return fmt.Errorf(
-			"%w\nThe member may still drop all other members each time it starts: run the same command again before anything else", err)
+			"%w\nThe member may still drop all other members each time it starts: run the same command again before "+
+				"anything else", err)
 	}
 	if err := s.fleet.look(ctx); err != nil {
 		return err
@@ -146,7 +147,8 @@ func (s *Session) settle(ctx context.Context, p *plan.Plan, in etcd.RecoveryInpu
 	case !answered:
 		return fmt.Errorf("cannot tell whether etcd has a quorum now: %s", missing[host])
 	case !e.Quorum:
-		return fmt.Errorf("%s: the etcd member is running but has no quorum: %s. \"kubewright logs %s %s\" shows its log",
+		return fmt.Errorf("%s: the etcd member is running but has no quorum: %s. \"kubewright logs %s %s\" "+
+			"shows its log",
 			host, e.Unhealthy, host, of.Name)
 	}
 	return nil

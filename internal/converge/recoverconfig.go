@@ -88,7 +88,8 @@ func remembersFile(host string, f facts.Host, content []byte, healthy bool) erro
 		return fmt.Errorf("%s does not belong to a Kubewright cluster; name one of the cluster's control planes", host)
 	case f.Inventory == nil:
 		return fmt.Errorf(
-			"%s belongs to cluster %s but is not a control plane; name a control plane, since only they store the cluster file", host, f.Identity.ClusterName)
+			"%s belongs to cluster %s but is not a control plane; name a control plane, since only they store the "+
+				"cluster file", host, f.Identity.ClusterName)
 	case healthy:
 		return fmt.Errorf("%s has no record of a run that left the cluster healthy", host)
 	}
@@ -134,7 +135,8 @@ func Differences(spec *v1alpha1.Cluster, i facts.Inventory) []string {
 				h.Address))
 		} else {
 			list = append(list,
-				fmt.Sprintf("%s is not in the file but has not been removed from the cluster yet; it was last reached at %s",
+				fmt.Sprintf("%s is not in the file but has not been removed from the cluster yet; it was last "+
+					"reached at %s",
 					name, at(h.Address, h.Port)))
 		}
 	}
@@ -227,10 +229,12 @@ func NamedFiles(spec *v1alpha1.Cluster) []NamedFile {
 			controlplane.AuditPolicyFile})
 	}
 	if corefile := spec.Addons.CoreDNS.Corefile; corefile != "" {
-		list = append(list, NamedFile{"addons.coreDNS.corefile", corefile, "the ConfigMap kube-system/coredns has a copy"})
+		list = append(list,
+			NamedFile{"addons.coreDNS.corefile", corefile, "the ConfigMap kube-system/coredns has a copy"})
 	}
 	if manifest := spec.Network.Calico.Manifest; manifest != "" {
-		list = append(list, NamedFile{"network.calico.manifest", manifest, "the manifest of the Calico release that the cluster runs"})
+		list = append(list,
+			NamedFile{"network.calico.manifest", manifest, "the manifest of the Calico release that the cluster runs"})
 	}
 	return list
 }

@@ -61,20 +61,24 @@ func withoutRenamed(c *cluster.Cluster, renamed map[string]facts.InventoryHost) 
 		was := renamed[name].Name
 		if c.Host(was) != nil {
 			refuse(name, "another host in the cluster file uses the old name",
-				"Give one of the two hosts a name that was never used and apply; then give it its final name and apply again")
+				"Give one of the two hosts a name that was never used and apply; then give it its final name and "+
+					"apply again")
 			continue
 		}
 		for _, role := range c.Host(name).Roles {
 			if role != v1alpha1.Worker && len(rest.With(role)) == 0 {
-				refuse(name, fmt.Sprintf("a renamed host leaves the cluster and rejoins, and no other host would have the role %s in the meantime", role),
-					fmt.Sprintf("Change the name back to %s; or add another host with that role, apply, and then rename this one",
+				refuse(name, fmt.Sprintf("a renamed host leaves the cluster and rejoins, and no other host would "+
+					"have the role %s in the meantime", role),
+					fmt.Sprintf("Change the name back to %s; or add another host with that role, apply, and then "+
+						"rename this one",
 						was))
 				break
 			}
 		}
 		if len(c.EventsEtcd().Hosts) > 0 && len(rest.EventsEtcd().Hosts) == 0 {
-			refuse(name, "it runs the only member of the etcd for events", fmt.Sprintf("Change the name back to %s; or add a member on "+
-				"another host (etcd.events.hosts), apply, and then rename this one", was))
+			refuse(name, "it runs the only member of the etcd for events",
+				fmt.Sprintf("Change the name back to %s; or add a member on "+
+					"another host (etcd.events.hosts), apply, and then rename this one", was))
 		}
 	}
 	return &rest, problems

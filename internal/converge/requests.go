@@ -73,6 +73,7 @@ func (v *seen) whyPending(r kubeapi.RequestFound, sans clusterobjects.SANs) (why
 	}
 	list := strings.Join(lacking, ", ")
 	return "it requests " + list + ", which the cluster file does not list for this host",
-		"If your cloud provider confirms that these belong to this host, add kubeletSANs: [" + list + "] to the host and apply. \"kubectl logs\", " +
+		"If your cloud provider confirms that these belong to this host, add kubeletSANs: [" + list +
+			"] to the host and apply. \"kubectl logs\", " +
 			"\"kubectl exec\" and metrics fail on a node without a valid certificate"
 }

@@ -57,7 +57,8 @@ func (s *Session) Forget(ctx context.Context, names []string) error {
 		for _, name := range names {
 			if _, ok := left[name]; !ok {
 				return fmt.Errorf(
-					"cannot forget %s: it is not a host that was removed from the cluster file; remove it from the file first", name)
+					"cannot forget %s: it is not a host that was removed from the cluster file; remove it from the "+
+						"file first", name)
 			}
 		}
 		return s.forget(ctx, names, nil)
@@ -70,7 +71,8 @@ func (s *Session) lockAndLook(ctx context.Context) error {
 	err := s.Lock(ctx)
 	if few, ok := errors.AsType[*run.FewLocksError](err); ok {
 		return fmt.Errorf(
-			"%w\nBring these hosts back, or remove the permanently lost ones from the cluster file, then run the command again", few)
+			"%w\nBring these hosts back, or remove the permanently lost ones from the cluster file, then run the "+
+				"command again", few)
 	}
 	if err != nil {
 		return err
@@ -101,7 +103,8 @@ func (s *Session) resetAll(ctx context.Context, names []string) error {
 		}
 		h, ok := left[name]
 		if !ok {
-			return fmt.Errorf("unknown host %s: it is neither in the cluster file nor among the hosts that were removed from it", name)
+			return fmt.Errorf("unknown host %s: it is neither in the cluster file nor among the hosts that were "+
+				"removed from it", name)
 		}
 		gone = append(gone, name)
 		if s.fleet.members[name] == nil {
@@ -261,11 +264,13 @@ func neededOf(etcd string, c *cluster.Cluster, hosts map[string]facts.Host, name
 			unproven = append(unproven, name)
 		}
 	}
-	const why = "nothing was reset: the host runs a member of %s, which would still count toward the quorum without its data. "
+	const why = "nothing was reset: the host runs a member of %s, which would still count toward the quorum without " +
+		"its data. "
 	switch {
 	case len(stay) > 0:
 		return fmt.Errorf("%s: "+why+
-			"To remove it gracefully, remove the host from the cluster file and apply; \"kubewright reset --all\" deletes the whole cluster", strings.Join(stay, ", "), etcd)
+			"To remove it gracefully, remove the host from the cluster file and apply; \"kubewright reset --all\" "+
+			"deletes the whole cluster", strings.Join(stay, ", "), etcd)
 	case len(leave) > 0:
 		return fmt.Errorf("%s: "+why+
 			"The host is no longer in the cluster file: \"kubewright apply\" removes it gracefully and resets it",
@@ -453,7 +458,8 @@ func (r *resetting) mayReset(name string, i facts.Identity) error {
 		if f, ok := r.hosts[of.Name]; ok && i.Machine != "" && f.Identity.Machine == i.Machine &&
 			!slices.Contains(r.named, of.Name) {
 			return fmt.Errorf(
-				"the machine at %s was not reset: it is now %s; to stop tracking %s, run: kubewright reset --forget %s", h.Address, of.Name, name, name)
+				"the machine at %s was not reset: it is now %s; to stop tracking %s, run: kubewright reset --forget %s",
+				h.Address, of.Name, name, name)
 		}
 	}
 	return nil

@@ -65,7 +65,8 @@ func (s *Session) restore(ctx context.Context, b *bundle.Bundle, file string, ke
 	ask func(Restoration) error) error {
 	if s.o.Cluster.Etcd.External.Wanted() {
 		return errors.New(
-			"cannot restore an external etcd (etcd.external): restore it where it runs, while the API servers are stopped")
+			"cannot restore an external etcd (etcd.external): restore it where it runs, while the API servers " +
+				"are stopped")
 	}
 	_, missing := s.here()
 	for _, h := range s.o.Cluster.CoreHosts() {

@@ -22,7 +22,8 @@ func TestBump(t *testing.T) {
 		}
 		restored := revision + bump(revision, now)
 		if restored <= latest {
-			t.Errorf("a backup at revision %d is restored as %d, but the cluster had already reached %d", revision, restored, latest)
+			t.Errorf("a backup at revision %d is restored as %d, but the cluster had already reached %d", revision,
+				restored, latest)
 		}
 		latest = restored + 50_000 // written within a minute
 	}

@@ -19,7 +19,8 @@ func (s *Session) openBackup(ctx context.Context, file string, keys backup.KeyFi
 	}
 	if len(keys.Identities) == 0 {
 		return nil,
-			errors.New("cannot decrypt the backup: no reachable control plane has the cluster's backup key; pass your key with --identity")
+			errors.New("cannot decrypt the backup: no reachable control plane has the cluster's backup key; pass " +
+				"your key with --identity")
 	}
 	f, err := os.Open(file)
 	if err != nil {

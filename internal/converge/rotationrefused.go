@@ -32,7 +32,8 @@ func (r rotations) refusals(m rotation.Move) []plan.Finding {
 		return nil
 	case own.Source() == r.keys.State.Key(m.Name).Source,
 		pki.Same(own.Own.Certificate, []byte(r.keys.Certificates[m.Name.CA()])):
-		return refuse(m.Name.Field()+".certificate is the CA that the cluster already uses", "Specify a new CA, or omit it to have Kubewright generate one")
+		return refuse(m.Name.Field()+".certificate is the CA that the cluster already uses",
+			"Specify a new CA, or omit it to have Kubewright generate one")
 	}
 	for _, other := range rotation.Names() {
 		if pki.KeyID(own.Own.Certificate) == pki.KeyID([]byte(r.keys.Certificates[other.CA()])) &&
@@ -74,12 +75,14 @@ func unusableCA(c *cluster.Cluster, name rotation.Name, now time.Time) []plan.Fi
 	switch from, until := pki.Validity(own.Certificate); {
 	case !brought:
 	case own.Key == nil:
-		return []plan.Finding{{Blocks: true, Message: name.Field() + " has no private key, but the control planes need it for signing",
-			Remedy: "Specify the key. To keep the key of a root CA offline, give the cluster an intermediate CA"}}
+		return []plan.Finding{{Blocks: true,
+			Message: name.Field() + " has no private key, but the control planes need it for signing",
+			Remedy:  "Specify the key. To keep the key of a root CA offline, give the cluster an intermediate CA"}}
 	case now.Before(from) || until.Before(now.Add(c.CertificateValidity())):
 		return []plan.Finding{{Blocks: true, Message: fmt.Sprintf("%s.certificate is valid only from %s to %s",
 			name.Field(), from.Format(time.DateOnly), until.Format(time.DateOnly)),
-			Remedy: "Specify a CA that is valid now and for at least certificates.validity (" + c.Certificates.Validity + ") from now"}}
+			Remedy: "Specify a CA that is valid now and for at least certificates.validity (" +
+				c.Certificates.Validity + ") from now"}}
 	}
 	return nil
 }

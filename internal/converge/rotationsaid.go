@@ -18,8 +18,10 @@ func (r rotations) atRest(name rotation.Name) []plan.Finding {
 	rotate := "\"kubewright certificates rotate " + name.Flag() + "\""
 	switch from, until := r.validity(name); {
 	case w.Generation < k.Generation:
-		return []plan.Finding{{Message: fmt.Sprintf("%s is at generation %d, but the cluster file has an older one; keys are never rolled back", name.Title(), k.Generation),
-			Remedy: fmt.Sprintf("If this is the latest cluster file, set %s.generation: %d", name.Field(), k.Generation)}}
+		return []plan.Finding{{Message: fmt.Sprintf("%s is at generation %d, but the cluster file has an older one; "+
+			"keys are never rolled back", name.Title(), k.Generation),
+			Remedy: fmt.Sprintf("If this is the latest cluster file, set %s.generation: %d", name.Field(),
+				k.Generation)}}
 	case w.Source() != "" && w.Source() != k.Source &&
 		!pki.Same(w.Own.Certificate, []byte(r.keys.Certificates[name.CA()])):
 		return []plan.Finding{{Message: name.Field() + ".certificate is not the CA that the cluster uses",
@@ -38,7 +40,8 @@ func (r rotations) announce(m rotation.Move) []plan.Finding {
 	say := func(text string) []plan.Finding { return []plan.Finding{{Careful: true, Message: text}} }
 	switch {
 	case m.Forgets():
-		return say("clients that trust only an earlier generation of " + m.Name.Title() + " will no longer be able to verify the API servers")
+		return say("clients that trust only an earlier generation of " + m.Name.Title() +
+			" will no longer be able to verify the API servers")
 	case m.Expired:
 		return say(m.Name.Title() + " has expired and will be replaced in one step: all certificates that it " +
 			"signed, and all copies of it, are invalid. Afterwards, restart your Pods that use the API")
@@ -53,7 +56,8 @@ func (r rotations) announce(m rotation.Move) []plan.Finding {
 			"etcd client certificates are rejected",
 		rotation.FrontProxy: "Nothing restarts",
 		rotation.Kubelet: "Control planes restart once, one by one. Afterwards, kubelets accept client " +
-			"certificates only from this CA, and nodes that joined with kubeadm need " + rotation.Kubelet.Path() + " as their clientCAFile",
+			"certificates only from this CA, and nodes that joined with kubeadm need " + rotation.Kubelet.Path() +
+			" as their clientCAFile",
 		rotation.ServiceAccounts: "Control planes restart three times, one by one. Afterwards, old tokens are rejected",
 		rotation.Encryption: "Control planes restart three times, one by one, and objects are rewritten: " +
 			r.encrypted(m),

@@ -377,7 +377,8 @@ func TestForce(t *testing.T) {
 				t.Errorf("without force, %d hosts were removed: %v", left(), err)
 			case force && (len(overridden) != 1 || !strings.Contains(overridden[0].Message, message) ||
 				left() != len(workers)):
-				t.Errorf("with force, %d hosts were removed and the plan showed the overrides %+v: %v", left(), overridden, err)
+				t.Errorf("with force, %d hosts were removed and the plan showed the overrides %+v: %v", left(),
+					overridden, err)
 			case force && (strings.Contains(err.Error(), message) || !strings.Contains(err.Error(), "a key goes") ||
 				!incomplete.Plan.Blocked()):
 				t.Errorf("the unconfirmed loss of the key does not block: %v", err)

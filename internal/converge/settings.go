@@ -87,7 +87,8 @@ func (s *settingsCheck) flags(of, program, field string, args map[string]string)
 		switch {
 		case s.emulated && of == "kubernetes": // the newer binary reads the flags
 		case !found && known.Partial:
-			s.warn(at, "the help of %s does not list --%s: unless it is a hidden flag, the program will not start", who, name)
+			s.warn(at, "the help of %s does not list --%s: unless it is a hidden flag, the program will not start", who,
+				name)
 		case !found:
 			s.refuse(at, fmt.Sprintf("Remove or correct the flag; \"%s --help\" lists the valid ones", program),
 				"%s has no flag --%s and would not start", who, name)
@@ -118,7 +119,8 @@ func (s *settingsCheck) gate(known *bundle.Settings, who, at, name string, on bo
 	gate, found := known.Gates[name]
 	switch {
 	case !found && known.Partial:
-		s.warn(at, "the help of %s does not list the feature gate %s: unless the gate is stable or deprecated, the program will not start",
+		s.warn(at, "the help of %s does not list the feature gate %s: unless the gate is stable or deprecated, the "+
+			"program will not start",
 			who, name)
 	case !found:
 		s.refuse(at, "Remove it: feature gates are deleted once their feature is stable or abandoned",

@@ -107,7 +107,8 @@ func (w Input) stage(wanted *bundle.Bundle) (stage, []plan.Finding) {
 			way += " → " + b.Kubernetes
 		}
 		problems = slices.Insert(problems, 0, plan.Finding{Careful: true,
-			Message: "minor versions cannot be skipped, so apply upgrades " + way + ", with both stages and a drain of every node for each"})
+			Message: "minor versions cannot be skipped, so apply upgrades " + way +
+				", with both stages and a drain of every node for each"})
 	}
 	return now, problems
 }
@@ -147,7 +148,8 @@ func (w Input) minorStage(wanted *bundle.Bundle, servers []server, reached int, 
 		!slices.ContainsFunc(servers, func(s server) bool { return minor(s.version) > reached }) {
 		return stage{bundle: before}, []plan.Finding{{Careful: true, Message: fmt.Sprintf(
 			"the upgrade to %s will be finished first, because the kubelet on %s is older. The cluster is then "+
-				"upgraded to %s in two stages, after which a rollback requires restoring a backup", before.Kubernetes, on, next.Kubernetes)}}
+				"upgraded to %s in two stages, after which a rollback requires restoring a backup", before.Kubernetes,
+			on, next.Kubernetes)}}
 	}
 	waits := w.waits(servers)
 	if began || ahead && waits == nil {
@@ -188,13 +190,15 @@ func (w Input) canGoBack(wanted *bundle.Bundle, servers []server) ([]server, []p
 		case back: // all binaries are upgraded before any stops emulating, so this host missed a rollback
 			newer = append(newer, plan.Finding{Host: s.host, Blocks: true,
 				Message: fmt.Sprintf(
-					"this API server is at %s, but the others are at %s: the host was down when the cluster was rolled back", s.version,
+					"this API server is at %s, but the others are at %s: the host was down when the cluster was "+
+						"rolled back", s.version,
 					wanted.Kubernetes),
 				Remedy: "Remove the host from the cluster file and apply, which resets it; then add it again"})
 		default:
 			return nil, []plan.Finding{{Blocks: true, Remedy: "Set kubernetesVersion: " + s.version +
 				" in the cluster file. To roll back, run \"kubewright restore\" with a backup from before the upgrade",
-				Message: fmt.Sprintf("cannot downgrade: the API server on %s is at %s, and %s may be unable to read the data that it stored",
+				Message: fmt.Sprintf("cannot downgrade: the API server on %s is at %s, and %s may be unable to read "+
+					"the data that it stored",
 					s.host, s.version, wanted.Kubernetes)}}
 		}
 	}
@@ -203,7 +207,8 @@ func (w Input) canGoBack(wanted *bundle.Bundle, servers []server) ([]server, []p
 			Remedy: "Set the newer version in the cluster file and apply to continue the upgrade. To roll back, " +
 				"run \"kubewright restore\" with a backup from before the upgrade",
 			Message: fmt.Sprintf(
-				"cannot downgrade: etcd on %s has a newer minor version than the etcd of Kubernetes %s, which cannot read its data", on,
+				"cannot downgrade: etcd on %s has a newer minor version than the etcd of Kubernetes %s, which "+
+					"cannot read its data", on,
 				wanted.Kubernetes)}}
 	}
 	return others, newer
@@ -248,7 +253,8 @@ func etcdVersion(image string) string { return semver.MajorMinor("v" + tag(image
 func (w Input) waits(servers []server) []plan.Finding {
 	for _, h := range w.Cluster.With(v1alpha1.ControlPlane) {
 		if _, answered := w.Hosts[h.Name]; !answered {
-			return []plan.Finding{{Message: "the upgrade is waiting: the version of the API server on unreachable host " + h.Name +
+			return []plan.Finding{{Message: "the upgrade is waiting: the version of the API server on " +
+				"unreachable host " + h.Name +
 				" is unknown",
 				Remedy: "Bring the host back, or remove it from the cluster file"}}
 		}
@@ -267,7 +273,8 @@ func (w Input) waits(servers []server) []plan.Finding {
 	return []plan.Finding{{Message: fmt.Sprintf(
 		"the upgrade is waiting for another %s (upgrade.soak); until then the %s API servers emulate 1.%d",
 		left.Round(time.Minute), servers[0].version, servers[0].behaves),
-		Remedy: "Apply again after that time. Until then, you can roll back by restoring the old kubernetesVersion and applying"}}
+		Remedy: "Apply again after that time. Until then, you can roll back by restoring the old kubernetesVersion " +
+			"and applying"}}
 }
 
 // bundleForMinor returns the bundle for a minor version on the upgrade path: the wanted bundle, the one for the patch
@@ -307,5 +314,6 @@ func (w Input) bundleOf(version int, wanted *bundle.Bundle, servers []server) (*
 			"missing bundle for Kubernetes %s, needed for the upgrade to %s and for rollback", like,
 			wanted.Kubernetes),
 		Remedy: "Build it with \"kubewright bundle build --kubernetes v" + like +
-			"\", download it with \"kubewright bundle pull\" and the same flag, or import it with \"kubewright bundle import FILE\""}}
+			"\", download it with \"kubewright bundle pull\" and the same flag, or import it with \"kubewright " +
+			"bundle import FILE\""}}
 }

@@ -25,7 +25,8 @@ func TestStages(t *testing.T) {
 		{"a newer patch", "v1.37.1 v1.37.3 v1.37.1", "v1.37.3", "v1.37.3", "v1.37.1 becomes v1.37.3"},
 		{"a newer patch, resumed", "v1.37.3 v1.37.1 v1.37.1", "v1.37.3", "v1.37.3", "With v1.37.1 in the cluster file"},
 		{"an older patch", "v1.37.3 v1.37.3 v1.37.3", "v1.37.1", "v1.37.1", "v1.37.3 becomes v1.37.1"},
-		{"a newer bundle, but no upgrade requested", "v1.37.1 v1.37.1 v1.37.1", "", "v1.38.0", "!nobody asked for an upgrade"},
+		{"a newer bundle, but no upgrade requested", "v1.37.1 v1.37.1 v1.37.1", "", "v1.38.0",
+			"!nobody asked for an upgrade"},
 		{"minor, begins", "v1.36.8 v1.36.8 v1.36.8", "v1.37.3", "v1.36.8, ahead v1.37.3",
 			"v1.36.8 becomes v1.37.3 in two stages"},
 		{"minor, in the middle", "v1.37.3/1.36 v1.36.8 v1.36.8", "v1.37.3", "v1.36.8, ahead v1.37.3", "in two stages"},
@@ -41,7 +42,8 @@ func TestStages(t *testing.T) {
 		{"minor, rollback", "v1.37.3/1.36 v1.37.3/1.36 v1.36.8", "v1.36.8", "v1.36.8", "becomes v1.36.8"},
 		{"minor, too late to roll back", "v1.37.3/1.36 v1.37.3 v1.37.3/1.36", "v1.36.8", "v1.36.8",
 			"!may not be able to read"},
-		{"minor, etcd already upgraded", "v1.37.3/1.36+ v1.37.3/1.36 v1.37.3/1.36", "v1.37.3\nupgrade: {soak: 2h}", "v1.37.3",
+		{"minor, etcd already upgraded", "v1.37.3/1.36+ v1.37.3/1.36 v1.37.3/1.36", "v1.37.3\nupgrade: {soak: 2h}",
+			"v1.37.3",
 			"from now on"},
 		{"minor, too late for etcd", "v1.37.3/1.36+ v1.37.3/1.36 v1.37.3/1.36", "v1.36.8", "v1.36.8",
 			"!cannot read its data"},
@@ -58,7 +60,8 @@ func TestStages(t *testing.T) {
 		{"a patch whose bundle is older", "v1.36.9 v1.36.9 v1.36.9", "v1.37.3", "v1.37.3",
 			"!no bundle of Kubernetes 1.36.9"},
 		{"a minor without a bundle", "v1.34.9 v1.34.9 v1.34.9", "v1.37.3", "v1.37.3", "!no bundle of Kubernetes 1.35,"},
-		{"no bundle for a rollback", "v1.35.2 v1.35.2 v1.35.2", "v1.36.8", "v1.36.8", "!no bundle of Kubernetes 1.35.2"},
+		{"no bundle for a rollback", "v1.35.2 v1.35.2 v1.35.2", "v1.36.8", "v1.36.8",
+			"!no bundle of Kubernetes 1.35.2"},
 	} {
 		servers, file := strings.Fields(c.servers), planesFile
 		if c.wanted != "" {

@@ -347,7 +347,7 @@ func TestWhatCouldNotBeFoundOut(t *testing.T) {
 			found = found || f.Severity == plan.SeverityError && f.Message == want
 		}
 		if !found {
-			t.Errorf("nobody says that %s: %+v", want, s.Findings)
+			t.Errorf("missing finding (%s) in %+v", want, s.Findings)
 		}
 	}
 }

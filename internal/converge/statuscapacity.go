@@ -109,7 +109,8 @@ func idleHints(idle []capacity.Idle) []plan.Finding {
 	for _, w := range idle {
 		message := "the worker is idle: it runs only DaemonSet Pods"
 		if w.Pods > 0 {
-			message = fmt.Sprintf("the worker is idle: %d%% of its capacity is requested, and the other workers have space for its %s",
+			message = fmt.Sprintf("the worker is idle: %d%% of its capacity is requested, and the other workers "+
+				"have space for its %s",
 				w.Percent, numberOf(w.Pods, "Pod"))
 		}
 		hints = append(hints, plan.Finding{Host: w.Name, Message: message,

@@ -28,7 +28,8 @@ func unenforced(n v1alpha1.Network, found kubeapi.PodTargets) []plan.Finding {
 		return nil
 	}
 	return []plan.Finding{{
-		Message: fmt.Sprintf("the cluster's NetworkPolicies, such as %s, are not enforced: network.plugin %s allows all traffic", found.Policies[0], n.Plugin),
-		Remedy:  "Set network.policy: true in the cluster file and apply, unless you run your own policy controller",
+		Message: fmt.Sprintf("the cluster's NetworkPolicies, such as %s, are not enforced: network.plugin %s allows "+
+			"all traffic", found.Policies[0], n.Plugin),
+		Remedy: "Set network.policy: true in the cluster file and apply, unless you run your own policy controller",
 	}}
 }
