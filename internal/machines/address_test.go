@@ -22,7 +22,7 @@ func TestSubnetAddresses(t *testing.T) {
 		}
 		if n.machines().Contains(n.outside()) {
 			t.Errorf(
-				"subnet %d: the container host is in the machines' network; they would look for it on the switch", n)
+				"subnet %d: the container host is in the machines' network, so they would bypass the gateway", n)
 		}
 		if !netip.MustParsePrefix("198.18.0.0/15").Contains(n.outside()) {
 			t.Errorf("subnet %d is outside the range for tests", n)
@@ -46,7 +46,7 @@ func TestChooseSubnet(t *testing.T) {
 		{"other sets", prefixes("198.18.0.0/24", "198.18.2.0/24"), 1},
 		{"a route of this computer", prefixes("198.18.0.0/16"), 256},
 		{"a single address", prefixes("198.18.0.77/32"), 1},
-		{"the default route takes nothing", prefixes("0.0.0.0/0"), 0},
+		{"the default route is ignored", prefixes("0.0.0.0/0"), 0},
 	} {
 		got, err := chooseSubnet(c.taken)
 		if err != nil || got != c.want {
@@ -54,7 +54,7 @@ func TestChooseSubnet(t *testing.T) {
 		}
 	}
 	if _, err := chooseSubnet(prefixes("198.18.0.0/15")); err == nil {
-		t.Error("a full range: no error")
+		t.Error("no error although all subnets are taken")
 	}
 }
 

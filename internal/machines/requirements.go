@@ -175,8 +175,8 @@ func (s *Set) probeDiskSpace() error {
 			return err
 		}
 		if free < need {
-			return fmt.Errorf("only %d MiB are free for %s, but %d MiB are needed; free up disk space, or mount a larger disk there", free>>20, dir,
-				need>>20)
+			return fmt.Errorf("only %d MiB are free for %s, but %d MiB are needed; "+
+				"free up disk space, or mount a larger disk there", free>>20, dir, need>>20)
 		}
 	}
 	return nil

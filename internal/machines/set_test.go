@@ -57,7 +57,7 @@ func TestOrderGivesEachItsOwnAddressAndKeepsWhatThereIs(t *testing.T) {
 		t.Errorf("an existing machine: %+v", m3)
 	}
 	if m4.Index != 1 || m4.RootFS != "new" || m4.Disk != 9<<30 {
-		t.Errorf("a new machine takes the free address: %+v", m4)
+		t.Errorf("a new machine should take the free address: %+v", m4)
 	}
 	if again, err := os.ReadFile(s.machineFile("m3", hostKeyFile)); err != nil || string(again) != string(key) {
 		t.Errorf("the host key changed: %v", err)
@@ -106,7 +106,7 @@ func TestLeftOversOfAMachineHaveNoPartInTheNext(t *testing.T) {
 	if err := os.MkdirAll(s.machineDir("m1"), 0o700); err != nil {
 		t.Fatal(err)
 	}
-	// "down" was killed after machine.json
+	// Simulate a "down" that was killed after it removed machine.json.
 	if err := os.WriteFile(s.diskFile("m1"), []byte("a disk"), 0o600); err != nil {
 		t.Fatal(err)
 	}
@@ -114,7 +114,7 @@ func TestLeftOversOfAMachineHaveNoPartInTheNext(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, err := os.Stat(s.diskFile("m1")); !errors.Is(err, fs.ErrNotExist) {
-		t.Error("a new machine has the disk of the one before")
+		t.Error("a new machine inherited the old disk")
 	}
 }
 
@@ -128,7 +128,7 @@ func TestDownTouchesNothingThatIsNoSet(t *testing.T) {
 		t.Error(err)
 	}
 	if _, err := s.lock(t.Context()); err == nil {
-		t.Error("a directory of somebody else's was taken for a set")
+		t.Error("an unrelated directory was accepted as a set")
 	}
 	left, err := os.ReadDir(s.dir())
 	if err != nil || len(left) != 1 {
@@ -182,12 +182,12 @@ func TestLockWaitsAndSurvivesTheRemovalOfTheSet(t *testing.T) {
 	if m := <-told; !strings.Contains(m, "waiting for process") {
 		t.Error(m)
 	}
-	if err := os.RemoveAll(s.dir()); err != nil { // what Down does with the last machine
+	if err := os.RemoveAll(s.dir()); err != nil { // as Down does when it removes the last machine
 		t.Fatal(err)
 	}
 	release()
 	if err := <-got; err != nil {
-		t.Error("the one that waited got the lock of a removed file:", err)
+		t.Error("the waiter locked a removed file:", err)
 	}
 }
 
@@ -254,7 +254,7 @@ func TestPackagesOfASetMakeItsRootFileSystemAnother(t *testing.T) {
 	with := s.rootfsName("bookworm")
 	s.config.Packages = []string{"ethtool", "python3", "systemd"}
 	if again := s.rootfsName("bookworm"); with == plain || with != again {
-		t.Errorf("without, with and in another order it is called %s, %s, %s", plain, with, again)
+		t.Errorf("names without packages, with packages and with reordered packages: %s, %s, %s", plain, with, again)
 	}
 }
 

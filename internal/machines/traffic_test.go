@@ -33,10 +33,10 @@ table bridge cuts {
 		t.Errorf("got:\n%s\nwant:\n%s", got, want)
 	}
 	if strings.Contains(trafficRules([][2]string{pair("a", "gone"), pair("gone", everybody)}, ports), "drop") {
-		t.Error("a cut of a machine that is gone is not skipped")
+		t.Error("a cut of a removed machine is not skipped")
 	}
 	if strings.Contains(trafficRules(nil, ports), "drop") {
-		t.Error("without cuts something is dropped")
+		t.Error("packets are dropped although there are no cuts")
 	}
 }
 

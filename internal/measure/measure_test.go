@@ -25,14 +25,14 @@ func TestSync(t *testing.T) {
 		t.Errorf("left behind: %v, %v", left, err)
 	}
 	if _, err := Sync(t.Context(), "/proc", time.Millisecond); err == nil {
-		t.Error("it syncs where nothing can be written")
+		t.Error("Sync succeeded in an unwritable directory")
 	}
 	took := make([]time.Duration, 200)
 	for i := range took {
 		took[i] = time.Duration(len(took) - i)
 	}
 	if got := distribute(Syncs{}, took); got != (Syncs{Count: 200, P50: 100, P99: 198, Most: 200}) {
-		t.Errorf("of 1 to 200: %+v", got)
+		t.Errorf("percentiles of 1 to 200: %+v", got)
 	}
 }
 
@@ -153,7 +153,7 @@ func TestConflict(t *testing.T) {
 	a := netip.MustParseAddr("192.0.2.7")
 	if got := hex.EncodeToString(asking(own, a)); got != "0001"+"0800"+"06"+"04"+"0001"+"020000000001"+"00000000"+
 		"000000000000"+"c0000207" {
-		t.Errorf("it asks %s", got)
+		t.Errorf("got ARP probe %s", got)
 	}
 	said := func(change func(b []byte)) []byte {
 		b := asking(other, a)
@@ -168,14 +168,14 @@ func TestConflict(t *testing.T) {
 		b    []byte
 		want net.HardwareAddr
 	}{
-		"reply":            {said(nil), other},
-		"request":          {said(func(b []byte) { b[7] = arpRequest }), other},
-		"somebody's probe": {said(func(b []byte) { clear(b[14:18]) }), nil},
-		"another address":  {said(func(b []byte) { b[17]++ }), nil},
-		"ourselves":        {said(func(b []byte) { copy(b[8:], own) }), nil},
-		"another protocol": {said(func(b []byte) { b[2] = 0x86 }), nil},
-		"short":            {said(nil)[:27], nil},
-		"nothing":          {nil, nil},
+		"reply":                   {said(nil), other},
+		"request":                 {said(func(b []byte) { b[7] = arpRequest }), other},
+		"probe from another host": {said(func(b []byte) { clear(b[14:18]) }), nil},
+		"another address":         {said(func(b []byte) { b[17]++ }), nil},
+		"ourselves":               {said(func(b []byte) { copy(b[8:], own) }), nil},
+		"another protocol":        {said(func(b []byte) { b[2] = 0x86 }), nil},
+		"short":                   {said(nil)[:27], nil},
+		"nothing":                 {nil, nil},
 	} {
 		if got := has(each.b, []net.HardwareAddr{{2, 0, 0, 0, 0, 9}, own}, a); got.String() != each.want.String() {
 			t.Errorf("%s: %s; want %s", name, got, each.want)
@@ -183,6 +183,6 @@ func TestConflict(t *testing.T) {
 	}
 	if got := Conflicts(t.Context(), []netip.Addr{netip.MustParseAddr("203.0.113.7"), netip.MustParseAddr("127.0.0.1"),
 		netip.MustParseAddr("::1")}, time.Millisecond); len(got) > 0 {
-		t.Errorf("asked for addresses that are not on a network of this machine: %+v", got)
+		t.Errorf("probed addresses outside this machine's networks: %+v", got)
 	}
 }

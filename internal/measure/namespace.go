@@ -8,7 +8,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// inNamespace calls do in the network namespace that the open file refers to. Sockets that do creates stay in that
+// runInNamespace calls do in the network namespace that the open file refers to. Sockets that do creates stay in that
 // namespace, whichever goroutine uses them later.
 func within(namespace *os.File, do func() error) error {
 	done := make(chan error, 1)

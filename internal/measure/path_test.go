@@ -10,11 +10,10 @@ import (
 	"testing"
 )
 
-// inNamespace is set in the process that this test starts in a network namespace of its own.
+// pathTargetEnv is set in the subprocess that this test starts in a private network namespace.
 const inNamespace = "MEASURE_PATH_TO"
 
-// A router between two networks, of which the second carries less: it says so, or something on the way drops what it
-// says.
+// A router connects two networks, the second with a smaller MTU. Its ICMP errors first arrive and are then dropped.
 func TestPathsThroughARouter(t *testing.T) {
 	if to := os.Getenv(inNamespace); to != "" {
 		if err := json.NewEncoder(os.Stdout).Encode(Paths(t.Context(), []netip.Addr{netip.MustParseAddr(to),
@@ -73,13 +72,13 @@ func TestPathsThroughARouter(t *testing.T) {
 		t.Errorf("through a router that reports the MTU: %+v", p)
 	}
 	if p := found[1]; !p.NoRoute || p.Answers {
-		t.Errorf("to where no route leads: %+v", p)
+		t.Errorf("to an address without a route: %+v", p)
 	}
 	inside("a", "nft",
 		"add table inet t; add chain inet t in { type filter hook input priority 0; }; add rule inet t in icmp type "+
 			"destination-unreachable drop")
 	ip("-n " + name("a") + " route flush cache")
 	if p := paths()[0]; !p.Answers || p.Sends != 1500 || p.Carries != 1400 || p.Told {
-		t.Errorf("where nobody hears the router: %+v", p)
+		t.Errorf("with the router's ICMP errors dropped: %+v", p)
 	}
 }

@@ -16,11 +16,11 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// ownNamespace is a network namespace of the test's own, in which there is loopback alone.
+// privateNamespace returns a new network namespace that has only a loopback interface.
 func ownNamespace(t *testing.T) *os.File {
 	t.Helper()
 	if os.Geteuid() != 0 {
-		t.Skip("only root makes network namespaces")
+		t.Skip("creating a network namespace requires root")
 	}
 	here, err := os.Open("/proc/self/ns/net")
 	if err != nil {
@@ -28,7 +28,7 @@ func ownNamespace(t *testing.T) *os.File {
 	}
 	defer func() { _ = here.Close() }()
 	var own *os.File
-	// The thread ends with what is done on it; the open file keeps the namespace.
+	// The thread exits afterwards, and the open file keeps the namespace alive.
 	if err := within(here, func() (err error) {
 		if err := unix.Unshare(unix.CLONE_NEWNET); err != nil {
 			return err
@@ -36,7 +36,7 @@ func ownNamespace(t *testing.T) *os.File {
 		own, err = os.Open(fmt.Sprintf("/proc/self/task/%d/ns/net", unix.Gettid()))
 		return err
 	}); err != nil {
-		t.Skipf("this computer does not let a network namespace be made: %v", err)
+		t.Skipf("cannot create a network namespace: %v", err)
 	}
 	t.Cleanup(func() { _ = own.Close() })
 	h, err := netlink.NewHandleAt(netns.NsHandle(own.Fd()))
@@ -51,7 +51,7 @@ func ownNamespace(t *testing.T) *os.File {
 	if err != nil {
 		t.Fatal(err)
 	}
-	// What a router without a way, and one that forbids it, would say.
+	// Simulate routers that have no route, prohibit the traffic, or drop it.
 	for to, kind := range map[string]int{"192.0.2.1/32": unix.RTN_UNREACHABLE, "192.0.2.2/32": unix.RTN_PROHIBIT,
 		"192.0.2.3/32": unix.RTN_BLACKHOLE} {
 		dst, err := netlink.ParseIPNet(to)
@@ -65,8 +65,8 @@ func ownNamespace(t *testing.T) *os.File {
 	return own
 }
 
-// dnsServer answers by UDP: with an address for one name, if it is asked for that family, that there is none for other
-// names, and to the first question not at all.
+// dnsServer serves DNS over UDP. It returns the address for one name and family, returns NXDOMAIN for other names, and
+// ignores the first query.
 func dnsServer(c net.PacketConn, knows string, address dnsmessage.ResourceBody) {
 	kind := dnsmessage.TypeA
 	if _, ipv6 := address.(*dnsmessage.AAAAResource); ipv6 {
@@ -136,23 +136,23 @@ func TestReach(t *testing.T) {
 		obstacle Obstacle
 		why      string
 	}{
-		{"who listens", Target{At: at(tcp.Addr())}, "", ""},
-		{"who listens by IPv6", Target{At: at(tcp6.Addr())}, "", ""},
-		{"who refuses was reached", Target{At: netip.MustParseAddrPort("127.0.0.1:1")}, "", ""},
+		{"open port", Target{At: at(tcp.Addr())}, "", ""},
+		{"open port over IPv6", Target{At: at(tcp6.Addr())}, "", ""},
+		{"a refused connection counts as reached", Target{At: netip.MustParseAddrPort("127.0.0.1:1")}, "", ""},
 		{"no route at all", Target{At: netip.MustParseAddrPort("198.51.100.1:53")}, NoRoute, "network is unreachable"},
-		{"no way there", Target{At: netip.MustParseAddrPort("192.0.2.1:53")}, NoRoute, "no route to host"},
+		{"unreachable route", Target{At: netip.MustParseAddrPort("192.0.2.1:53")}, NoRoute, "no route to host"},
 		{"forbidden", Target{At: netip.MustParseAddrPort("192.0.2.2:53")}, Rejected, "permission denied"},
-		{"a server that knows the name, at the second question", Target{At: at(known.LocalAddr()), Name: name}, "", ""},
-		{"an IPv6 address, asked for by IPv4", Target{At: at(known6.LocalAddr()), Name: name, IPv6: true}, "", ""},
-		{"an IPv4 address, asked for by IPv6", Target{At: at(by6.LocalAddr()), Name: name}, "", ""},
+		{"known name, answered on the second query", Target{At: at(known.LocalAddr()), Name: name}, "", ""},
+		{"AAAA query over IPv4", Target{At: at(known6.LocalAddr()), Name: name, IPv6: true}, "", ""},
+		{"A query over IPv6", Target{At: at(by6.LocalAddr()), Name: name}, "", ""},
 		{"an address of the other family", Target{At: at(known.LocalAddr()), Name: name, IPv6: true}, NoName,
 			"Success"},
-		{"a server that does not", Target{At: at(unknown.LocalAddr()), Name: name}, NoName, "NameError"},
-		{"a server that says nothing", Target{At: at(silent.LocalAddr()), Name: name}, NoAnswer,
+		{"unknown name", Target{At: at(unknown.LocalAddr()), Name: name}, NoName, "NameError"},
+		{"unresponsive server", Target{At: at(silent.LocalAddr()), Name: name}, NoAnswer,
 			"no answer; by TCP it is reached, so UDP does not pass"},
 		{"no server", Target{At: netip.MustParseAddrPort("127.0.0.1:2"), Name: name}, Rejected,
 			"127.0.0.1 rejects it (connection refused)"},
-		{"no server by IPv6", Target{At: netip.MustParseAddrPort("[::1]:2"), Name: name}, Rejected,
+		{"no server over IPv6", Target{At: netip.MustParseAddrPort("[::1]:2"), Name: name}, Rejected,
 			"::1 rejects it (connection refused)"},
 	}
 	var targets []Target
@@ -173,11 +173,11 @@ func TestReach(t *testing.T) {
 			t.Errorf("%s: %+v; want %q, %q", c.what, got[i], c.obstacle, c.why)
 		}
 	}
-	// No thread stays there: of the main one, all see the network in /proc.
+	// No thread may stay in the namespace. /proc/self shows the main thread's namespace to the whole process.
 	if after, err := os.Readlink("/proc/self/ns/net"); err != nil || after != before {
 		t.Errorf("the process is in %s, %v; it was in %s", after, err, before)
 	}
-	// Threads end a moment after what ran on them.
+	// A thread exits shortly after its goroutine.
 	for start := time.Now(); ; time.Sleep(time.Millisecond) {
 		left := threadsIn(t, own)
 		if len(left) == 0 {
@@ -189,7 +189,7 @@ func TestReach(t *testing.T) {
 	}
 }
 
-// threadsIn are the threads of this process that are in a network namespace.
+// threadsIn lists the threads of this process that are in a network namespace.
 func threadsIn(t *testing.T, namespace *os.File) (list []string) {
 	t.Helper()
 	there, err := os.Readlink(fmt.Sprintf("/proc/self/fd/%d", namespace.Fd()))
@@ -214,13 +214,13 @@ func TestReachEnds(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	if _, err := Reach(ctx, path, []Target{{At: netip.MustParseAddrPort("127.0.0.1:2"), Name: "a."}}); err == nil {
-		t.Error("it goes on without a context")
+		t.Error("Reach succeeded with a canceled context")
 	}
 	if _, err := Reach(t.Context(), "/no/such/namespace", nil); err == nil {
-		t.Error("there is no such namespace, and it is no error")
+		t.Error("Reach succeeded with a missing namespace")
 	}
 	_, err := Reach(t.Context(), "/dev/null", []Target{{At: netip.MustParseAddrPort("127.0.0.1:2")}})
 	if err == nil || !strings.Contains(err.Error(), "/dev/null") {
-		t.Errorf("what is no namespace is entered: %v", err)
+		t.Errorf("with a file that is not a namespace: %v", err)
 	}
 }

@@ -19,7 +19,7 @@ import (
 	"golang.org/x/crypto/ssh"
 )
 
-// server is an sshd on loopback: the protocol is real, commands are not run but answered.
+// server is an SSH server on loopback. It speaks the real protocol but only simulates commands.
 type server struct {
 	t        testing.TB
 	address  string
@@ -31,7 +31,7 @@ type server struct {
 	key       ssh.Signer
 	users     map[string][]ssh.PublicKey
 	banner    string
-	deaf      bool // takes connections and requests, and says nothing
+	deaf      bool // accepts connections and requests but never responds
 	conns     []net.Conn
 	logins    int
 	forwarded []string
@@ -59,14 +59,14 @@ func (s *server) stop() {
 	s.served.Wait()
 }
 
-// locked does something with what the server goes by.
+// locked calls do while holding the server's lock.
 func (s *server) locked(do func()) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	do()
 }
 
-// drop cuts all connections.
+// drop closes all connections.
 func (s *server) drop() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -75,7 +75,7 @@ func (s *server) drop() {
 	}
 }
 
-// newKey makes a key, and writes it to a file unless that is empty.
+// newKey generates a key and, if file is not empty, writes it there.
 func newKey(t testing.TB, file string) (ssh.Signer, ssh.PublicKey) {
 	return newKeyWith(t, file, "")
 }

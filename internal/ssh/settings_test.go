@@ -15,10 +15,10 @@ import (
 	"golang.org/x/crypto/ssh/knownhosts"
 )
 
-// TestSettingsLikeSSH compares what files say of hosts with what ssh -G makes of them.
+// TestSettingsLikeSSH compares our evaluation of configuration files with the output of ssh -G.
 func TestSettingsLikeSSH(t *testing.T) {
 	if _, err := exec.LookPath("ssh"); err != nil {
-		t.Skip("there is no ssh to compare with")
+		t.Skip("ssh is not installed")
 	}
 	p := newPerson(t)
 	t.Setenv("SITE", "lab")
@@ -41,10 +41,10 @@ func TestSettingsLikeSSH(t *testing.T) {
 		"HostKeyAlias key\nIdentityAgent /${SITE}/%k\nGlobalKnownHostsFile /g /h",
 		"IgnoreUnknown Fo*\nFoo 1\nCertificateFile /c\nCertificateFile /d\nCertificateFile /c\nRevokedHostKeys /r",
 	} {
-		// The end replaces defaults: ssh takes the user and the home directory from passwd.
+		// The last block overrides the defaults, because ssh takes the user and the home directory from passwd.
 		p.write("config", strings.ReplaceAll(config, "DIR", p.file(""))+"\nHost *\nIdentityFile /z\n"+
 			"UserKnownHostsFile /k\nGlobalKnownHostsFile /g\n")
-		p.config.Notice = func(m string) { t.Errorf("%s, of\n%s", m, config) }
+		p.config.Notice = func(m string) { t.Errorf("%s, with configuration\n%s", m, config) }
 		w := p.dialer().local
 		for _, target := range []Target{{Address: "web"}, {Address: "DB_1"},
 			{Address: "192.0.2.7", User: "ops", Port: 99}} {
@@ -54,7 +54,7 @@ func TestSettingsLikeSSH(t *testing.T) {
 			}
 			out, err := exec.Command("ssh", args...).Output()
 			if err != nil {
-				t.Fatalf("ssh: %v, of\n%s", err, config)
+				t.Fatalf("ssh: %v, with configuration\n%s", err, config)
 			}
 			want := map[string]string{}
 			for line := range strings.Lines(string(out)) {
@@ -76,14 +76,15 @@ func TestSettingsLikeSSH(t *testing.T) {
 			}
 			for keyword, value := range got {
 				if value != want[keyword] {
-					t.Errorf("%s has %s %q; ssh says %q, of\n%s", target.Address, keyword, value, want[keyword], config)
+					t.Errorf("%s has %s %q; ssh -G prints %q, with configuration\n%s",
+						target.Address, keyword, value, want[keyword], config)
 				}
 			}
 		}
 	}
 }
 
-// routeOf resolves an address twice with one dialer, and returns what the user is told.
+// resolveTwice resolves an address twice with one dialer, and returns the route and the notices.
 func (p *person) routeOf(address string) (r *route, told []string) {
 	p.t.Helper()
 	p.config.Notice = func(m string) { told = append(told, m) }
@@ -104,7 +105,7 @@ func (p *person) routeOf(address string) (r *route, told []string) {
 }
 
 func TestBadLineCostsThatLine(t *testing.T) {
-	t.Setenv("PATH", "") // nor is ssh needed
+	t.Setenv("PATH", "") // ssh must not be needed
 	for _, line := range []string{"Prot 1", "Port 70000", "Port", "Port 1 2", "HostName \"a", "IdentitiesOnly maybe",
 		"IdentityFile %z", "IdentityAgent ${NOT_SET}", "Include config", "KnownHostsCommand x", "=",
 		"Match moon full\nPort 1\nHost *", "Match !exec %z\nPort 1\nHost *", "Host\nPort 1\nHost *"} {
@@ -112,12 +113,12 @@ func TestBadLineCostsThatLine(t *testing.T) {
 		p.write("config", "User u\n"+line+"\nPort 2\n")
 		r, told := p.routeOf("web")
 		if r.user != "u" || r.address != "web:2" || len(told) != 1 || !strings.Contains(told[0], "config:2: ") {
-			t.Errorf("%q: %s; told %q", line, r.id(), told)
+			t.Errorf("%q: %s; notices %q", line, r.id(), told)
 		}
 	}
 }
 
-// What ssh -G cannot be asked without changing the system, or only in newer versions.
+// These cases cannot be compared with ssh -G, because they need changes to the system or a newer ssh.
 func TestSystemFilesAndNewerKeywords(t *testing.T) {
 	p := newPerson(t)
 	t.Setenv("OTHER", "/socket")
@@ -128,7 +129,7 @@ func TestSystemFilesAndNewerKeywords(t *testing.T) {
 	r, told := p.routeOf("web")
 	if r.user != "mine" || r.address != "web.b.test:7" || !r.hash || r.agent != "/socket" || len(told) != 1 ||
 		!slices.Equal(r.known, []string{p.file("known_hosts"), "/g"}) {
-		t.Errorf("%+v; told %q", r, told)
+		t.Errorf("%+v; notices %q", r, told)
 	}
 }
 
@@ -139,13 +140,13 @@ func TestCommandsOfSettings(t *testing.T) {
 		t.Errorf("the user is %s", r.user)
 	}
 	if _, told := p.routeOf("a;b"); len(told) != 1 || !strings.Contains(told[0], "not safe") {
-		t.Errorf("of an address that a shell would split: %q", told)
+		t.Errorf("for an address with shell metacharacters: %q", told)
 	}
 	if err := os.Chmod(p.file("config"), 0o666); err != nil {
 		t.Fatal(err)
 	}
 	if r, told := p.routeOf("web"); r.address != "web:2" || len(told) != 1 {
-		t.Errorf("of a file that all can write to: %s, %q", r.address, told)
+		t.Errorf("with a world-writable file: %s, %q", r.address, told)
 	}
 	if ran, err := os.ReadFile(p.file("ran")); string(ran) != "web\n" {
 		t.Errorf("the command ran for %q, %v", ran, err)
@@ -161,7 +162,7 @@ func TestCommandsOfSettings(t *testing.T) {
 	}
 }
 
-// BenchmarkFleet looks up 5,000 hosts, each with a block and a known key of its own.
+// BenchmarkFleet resolves 5,000 hosts, each with its own Host block and known_hosts entry.
 func BenchmarkFleet(b *testing.B) {
 	for name, written := range map[string]func(string) string{"plain": strings.ToLower,
 		"hashed": knownhosts.HashHostname} {
@@ -191,7 +192,7 @@ func BenchmarkFleet(b *testing.B) {
 	}
 }
 
-// Without such a line a private address would be dialled directly, or a revoked key trusted.
+// Skipping one of these lines would dial a private address directly or trust a revoked key.
 func TestGuardsAreNotSkipped(t *testing.T) {
 	for _, config := range []string{"ProxyCommand true", "Match exec true\nProxyJump gate", "RevokedHostKeys ${NONE}"} {
 		p := newPerson(t)
@@ -200,7 +201,7 @@ func TestGuardsAreNotSkipped(t *testing.T) {
 			t.Fatal(err)
 		}
 		if r, err := p.dialer().route(t.Context(), Target{Address: "web"}); err == nil {
-			t.Errorf("with %q it goes to %s", config, r.address)
+			t.Errorf("with %q, the route leads to %s", config, r.address)
 		}
 	}
 }

@@ -20,7 +20,7 @@ import (
 	"golang.org/x/crypto/ssh/agent"
 )
 
-// person is somebody with a home directory, who accepts hosts or does not.
+// person is a test user with a home directory and a host key prompt.
 type person struct {
 	t      testing.TB
 	home   string
@@ -63,7 +63,7 @@ func (p *person) dialer() *Dialer {
 
 func (s *server) target() Target { return Target{Name: "m1", Address: s.host, Port: s.port} }
 
-// meeting is a server, and a person who may log in as root.
+// newServerAndUser returns a server and a user who may log in to it as root.
 func meeting(t testing.TB) (*server, *person) {
 	t.Helper()
 	s, p := newServer(t), newPerson(t)
@@ -72,7 +72,7 @@ func meeting(t testing.TB) (*server, *person) {
 	return s, p
 }
 
-// connected dials a server.
+// mustDial connects to a server.
 func connected(t testing.TB, s *server, p *person) *Client {
 	t.Helper()
 	c, err := p.dialer().Dial(t.Context(), s.target())
@@ -83,7 +83,7 @@ func connected(t testing.TB, s *server, p *person) *Client {
 	return c
 }
 
-// connects dials and makes the host say who runs what.
+// checkConnects dials a target, runs a command, and checks the reply, which names the user and the command.
 func connects(t testing.TB, d *Dialer, target Target, want string) {
 	t.Helper()
 	c, err := d.Dial(t.Context(), target)
@@ -93,7 +93,7 @@ func connects(t testing.TB, d *Dialer, target Target, want string) {
 	defer c.Close()
 	out, err := c.Run(t.Context(), "true", nil)
 	if err != nil || string(out.Stdout) != want {
-		t.Errorf("the host says %q, %v, not %q", out.Stdout, err, want)
+		t.Errorf("got output %q, %v, want %q", out.Stdout, err, want)
 	}
 }
 
@@ -105,11 +105,11 @@ func fails(t testing.TB, d *Dialer, target Target, reason Reason, says ...string
 		if c != nil {
 			c.Close()
 		}
-		t.Fatalf("connecting: %v, not because of: %s", err, reason)
+		t.Fatalf("Dial returned %v, want reason %s", err, reason)
 	}
 	for _, s := range says {
 		if !strings.Contains(err.Error(), s) {
-			t.Errorf("%q does not say %q", err, s)
+			t.Errorf("%q does not contain %q", err, s)
 		}
 	}
 }
@@ -130,7 +130,7 @@ func TestLogin(t *testing.T) {
 	p.config.Dir, target.Key = p.home, ".ssh/cluster"
 	connects(t, p.dialer(), target, "admin ran true")
 
-	target.Key = "" // the key of root is no key of admin
+	target.Key = "" // root's key is not authorized for admin
 	fails(t, p.dialer(), target, LoginRefused, "admin may not log in", p.file("id_ed25519"), "authorized_keys")
 	target.Key = "~/.ssh/nowhere"
 	fails(t, p.dialer(), target, Misconfigured, "~/.ssh/nowhere does not exist")
@@ -154,7 +154,7 @@ func TestPassphrase(t *testing.T) {
 		t.Errorf("asked %d times for one passphrase", asked)
 	}
 
-	// A slow typist who errs has time, and one who does not know it is not asked for ever.
+	// A slow prompt with a wrong first answer does not time out, and the prompting stops after three wrong answers.
 	p.config.Timeout = 200 * time.Millisecond
 	tries := []string{"open", "open sesame"}
 	p.config.Passphrase = func(_ context.Context, file string) ([]byte, error) {
@@ -167,7 +167,7 @@ func TestPassphrase(t *testing.T) {
 	p.config.Passphrase = func(context.Context, string) ([]byte, error) { return []byte("?"), nil }
 	fails(t, p.dialer(), s.target(), LoginRefused, "wrong three times")
 
-	// One that no host takes is not asked for at all.
+	// There is no prompt for a key that no host accepts.
 	newKeyWith(t, p.file("id_rsa"), "nobody asks")
 	_, other := newKey(t, p.file("id_ed25519"))
 	s.allow("root", other)
@@ -178,7 +178,7 @@ func TestPassphrase(t *testing.T) {
 	connects(t, p.dialer(), s.target(), "root ran true")
 }
 
-// More keys than a server takes.
+// The user has more keys than the server allows attempts.
 func TestTooManyKeys(t *testing.T) {
 	s := newServer(t)
 	p := newPerson(t)
@@ -232,17 +232,17 @@ func TestAgent(t *testing.T) {
 	d := p.dialer()
 	connects(t, d, s.target(), "root ran true")
 	target := s.target()
-	target.Key = "~/.ssh/cluster" // locked, but the agent holds it
+	target.Key = "~/.ssh/cluster" // encrypted, but the agent holds it
 	connects(t, d, target, "root ran true")
 	p.write("token.pub", string(ssh.MarshalAuthorizedKey(key)))
-	target.Key = "~/.ssh/token.pub" // its private half never was a file
+	target.Key = "~/.ssh/token.pub" // the private key exists only in the agent
 	connects(t, d, target, "root ran true")
 	d.Close()
 	_ = l.Close()
 	served.Wait()
 }
 
-// An agent that takes connections and says nothing.
+// The agent accepts connections but never responds.
 func TestDeafAgent(t *testing.T) {
 	s, p := meeting(t)
 	dir, err := os.MkdirTemp("", "agent")
@@ -266,7 +266,7 @@ func TestDeafAgent(t *testing.T) {
 
 func TestFirstContact(t *testing.T) {
 	s, p := meeting(t)
-	// without an end of line
+	// The file has no final newline.
 	p.write("known_hosts",
 		"other.example ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIGo5wSxDsxaqj1JIgSnMGAu1YNSuQG8MIqeh4Yc6u9cJ")
 	ask := p.config.FirstContact
@@ -283,10 +283,10 @@ func TestFirstContact(t *testing.T) {
 	}
 	fails(t, p.dialer(), s.target(), HostKeyUnknown)
 	if b, err := os.ReadFile(p.file("known_hosts")); err != nil || strings.Contains(string(b), "127.0.0.1") {
-		t.Errorf("a host that was refused is known: %s, %v", b, err)
+		t.Errorf("a rejected host was saved: %s, %v", b, err)
 	}
 
-	// Many connections at once ask once, and it is known for good.
+	// Concurrent connections prompt only once, and the key is saved permanently.
 	p.config.FirstContact = ask
 	d := p.dialer()
 	var wg sync.WaitGroup
@@ -300,11 +300,11 @@ func TestFirstContact(t *testing.T) {
 	p.config.FirstContact = nil
 	connects(t, p.dialer(), s.target(), "root ran true")
 	if b, err := os.ReadFile(p.file("known_hosts")); err != nil || strings.Count(string(b), "\n") != 2 {
-		t.Errorf("known are\n%s%v", b, err)
+		t.Errorf("known_hosts contains\n%s%v", b, err)
 	}
 }
 
-// A host that answers with another key is never connected to, whatever was said about new ones.
+// A changed host key is always rejected, regardless of the policy for new hosts.
 func TestChangedHostKey(t *testing.T) {
 	s, p := meeting(t)
 	d := p.dialer()
@@ -321,13 +321,12 @@ func TestChangedHostKey(t *testing.T) {
 	}
 	s.locked(func() {
 		if p.asked.Load() != before || s.logins != logins {
-			t.Error("a changed key was asked about, or logged in with")
+			t.Error("a changed key led to a prompt or a login")
 		}
 	})
 }
 
-// Two answers for one address, and one of them is accepted: the other is a change, though both were unknown when they
-// came.
+// Two unknown keys are presented for one address at the same time. Once one is accepted, the other counts as changed.
 func TestTwoKeysAtFirstContact(t *testing.T) {
 	s, p := meeting(t)
 	asked, go2 := make(chan struct{}), make(chan struct{})
@@ -356,11 +355,11 @@ func TestTwoKeysAtFirstContact(t *testing.T) {
 	}
 	connects(t, d, s.target(), "root ran true")
 	if b, err := os.ReadFile(p.file("known_hosts")); err != nil || strings.Count(string(b), "\n") != 1 {
-		t.Errorf("known are\n%s%v", b, err)
+		t.Errorf("known_hosts contains\n%s%v", b, err)
 	}
 }
 
-// Somebody else's ssh meets the host while a person compares fingerprints.
+// Another ssh process saves a key for the host while the user is comparing fingerprints.
 func TestKnownMeanwhile(t *testing.T) {
 	s, p := meeting(t)
 	_, other := newKey(t, "")
@@ -371,7 +370,7 @@ func TestKnownMeanwhile(t *testing.T) {
 	fails(t, p.dialer(), s.target(), HostKeyChanged, "known_hosts:1")
 }
 
-// Whatever a known host is called, and whatever kind of key answers.
+// A changed key is detected regardless of how the host's name is spelled and of the key's type.
 func TestKnownHostInOtherWords(t *testing.T) {
 	s, p := meeting(t)
 	_, other := newKey(t, "")
@@ -388,7 +387,7 @@ func TestKnownHostInOtherWords(t *testing.T) {
 	fails(t, p.dialer(), s.target(), Unreachable, "ProxyCommand", "no way to 127.0.0.1")
 	p.write("config", "")
 
-	// Known by one kind of key, it offers another only.
+	// The host is known by one key type but offers only another.
 	private, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
 		t.Fatal(err)
@@ -405,7 +404,7 @@ func TestKnownHostInOtherWords(t *testing.T) {
 	fails(t, p.dialer(), s.target(), HostKeyUnknown, "ssh_host_ecdsa_key.pub")
 }
 
-// A person takes longer over a bastion than a connection may take, and who asked first does not wait.
+// The prompt for a bastion takes longer than the connection timeout, and the first caller cancels in the meantime.
 func TestBastionOutlivesWhoAskedFirst(t *testing.T) {
 	bastion, s := newServer(t), newServer(t)
 	p := newPerson(t)
@@ -429,7 +428,7 @@ func TestBastionOutlivesWhoAskedFirst(t *testing.T) {
 	cancel()
 	connects(t, d, target, "root ran true")
 	if err := <-first; !errors.Is(err, context.Canceled) {
-		t.Errorf("who asked first: %v", err)
+		t.Errorf("the first caller got %v", err)
 	}
 	target.Bastion = "jump@" + bastion.address + ",jump@" + bastion.address
 	fails(t, d, target, Misconfigured, "through itself")
@@ -455,10 +454,10 @@ func TestBastion(t *testing.T) {
 	wg.Wait()
 	bastion.locked(func() {
 		if bastion.logins != 1 || len(bastion.forwarded) < 5 || bastion.forwarded[0] != s.address {
-			t.Errorf("%d logins at the bastion, which went on to %q", bastion.logins, bastion.forwarded)
+			t.Errorf("got %d logins at the bastion, which forwarded to %q", bastion.logins, bastion.forwarded)
 		}
 	})
-	bastion.drop() // the next one goes through a new connection
+	bastion.drop() // the next dial opens a new connection
 	connects(t, d, target, "root ran true")
 
 	target.Bastion = "nobody@" + bastion.address
@@ -492,22 +491,22 @@ func TestUnreachable(t *testing.T) {
 	}
 }
 
-// A host that says nothing any more is given up; what runs there ends with an error.
+// The connection to an unresponsive host is closed, and its running commands fail.
 func TestHostStopsAnswering(t *testing.T) {
 	s, p := meeting(t)
 	p.config.KeepAlive = 20 * time.Millisecond
 	c := connected(t, s, p)
 	s.locked(func() { s.deaf = true })
 	if out, err := c.Run(t.Context(), "hang", nil); err == nil {
-		t.Errorf("a command on an unreachable host ended: %+v", out)
+		t.Errorf("a command on an unreachable host succeeded: %+v", out)
 	}
 	<-c.Ended()
 	if c.Alive() {
-		t.Error("the connection is said to be alive")
+		t.Error("Alive returned true")
 	}
 }
 
-// A host that answers no questions, but talks, is there.
+// A host that ignores keepalive requests but sends data counts as alive.
 func TestHostIsBusy(t *testing.T) {
 	s, p := meeting(t)
 	p.config.KeepAlive = 50 * time.Millisecond
@@ -539,13 +538,13 @@ func TestCommands(t *testing.T) {
 	fmt.Fprint(proc, "ping")
 	b := make([]byte, 4)
 	if _, err := proc.Read(b); err != nil || string(b) != "ping" {
-		t.Errorf("it says %q, %v", b, err)
+		t.Errorf("got %q, %v", b, err)
 	}
 	if err := proc.CloseWrite(); err != nil {
 		t.Error(err)
 	}
 	if code, err := proc.Wait(); err != nil || code != 0 {
-		t.Errorf("it ended with %d, %v", code, err)
+		t.Errorf("got exit code %d, %v", code, err)
 	}
 }
 
@@ -600,13 +599,13 @@ Host *.example
 	} {
 		r, err := d.route(t.Context(), c.target)
 		if err != nil || show(r) != c.want {
-			t.Errorf("%+v is reached as\n%s, %v, not as\n%s", c.target, show(r), err, c.want)
+			t.Errorf("route to %+v: got\n%s, %v, want\n%s", c.target, show(r), err, c.want)
 		}
 	}
 	for _, bad := range []Target{{Address: "loop"}, {Address: "x", Bastion: "a@"}, {Address: "x", Bastion: "a:b"},
 		{Address: "x", Key: "/keys/none"}} {
 		if r, err := d.route(t.Context(), bad); err == nil {
-			t.Errorf("%+v is reached as %s", bad, show(r))
+			t.Errorf("%+v should be invalid, but resolved to %s", bad, show(r))
 		}
 	}
 }

@@ -33,14 +33,14 @@ COMMIT
 		return o, err
 	})
 	if err := (container.Calico{}).Undo(t.Context(), env, resource.Observed{}); err != nil || restored != nil {
-		t.Fatalf("of somebody else's Calico: %v, %s", err, restored)
+		t.Fatalf("Undo touched a Calico that Kubewright does not manage: %v, %s", err, restored)
 	}
 	resourcetest.Settled(t, container.Calico{}, env)
 	resourcetest.Settled(t, container.Calico{Gone: true}, env)
 	links, _ := env.Kernel.Links()
 	if got := string(restored); !strings.Contains(got, "-D FORWARD") || strings.Contains(got, "mine") ||
 		len(links) != 1 {
-		t.Errorf("%q are left, and iptables is told:\n%s", links, got)
+		t.Errorf("remaining links: %q; iptables-restore input:\n%s", links, got)
 	}
 }
 

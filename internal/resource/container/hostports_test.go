@@ -28,10 +28,10 @@ func TestHostPorts(t *testing.T) {
 		want                       string
 	}{
 		{"flushed", "portmap", port, "", ready, told},
-		{"its rules are there", "portmap", port, `id: \"5a4db0c5\"`, ready, ""},
+		{"rules present", "portmap", port, `id: \"5a4db0c5\"`, ready, ""},
 		{"no host port", "portmap", "", "", ready, ""},
-		{"another plugin provides them", "cilium-cni", port, "", ready, ""},
-		{"a Pod that ended", "portmap", port, "", cri.PodSandboxState_SANDBOX_NOTREADY, ""},
+		{"another plugin provides host ports", "cilium-cni", port, "", ready, ""},
+		{"stopped Pod", "portmap", port, "", cri.PodSandboxState_SANDBOX_NOTREADY, ""},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			m := fake.New("w1", nil)
@@ -55,7 +55,7 @@ func TestHostPorts(t *testing.T) {
 			})
 			resourcetest.Settled(t, container.HostPorts{}, env)
 			if got != c.want {
-				t.Errorf("portmap is told %q, want %q", got, c.want)
+				t.Errorf("portmap was called with %q, want %q", got, c.want)
 			}
 		})
 	}

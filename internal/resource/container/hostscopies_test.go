@@ -16,8 +16,8 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/resourcetest"
 )
 
-// TestHostsCopies has Pods of several kinds run with copies of /etc/hosts: only those are restarted that ask the
-// API by its name, share the machine's network, and know the name by another address than is wanted.
+// TestHostsCopies checks that a Pod is restarted only if it reaches the API server by name, uses the host network, and
+// has a stale address in its copy of /etc/hosts.
 func TestHostsCopies(t *testing.T) {
 	const shared, own = "# Kubernetes-managed hosts file (host network).\n", "# Kubernetes-managed hosts file.\n"
 	block := func(name, lines string) string {
@@ -40,25 +40,25 @@ func TestHostsCopies(t *testing.T) {
 		ended             bool
 		change            string
 	}{
-		{name: "as it is", copied: shared + local, app: "kube-proxy", wanted: want("api.test.internal", "127.0.0.1")},
-		{name: "another endpoint", copied: shared + local, app: "kube-proxy", wanted: want("api.test.internal",
+		{name: "up to date", copied: shared + local, app: "kube-proxy", wanted: want("api.test.internal", "127.0.0.1")},
+		{name: "endpoint changed", copied: shared + local, app: "kube-proxy", wanted: want("api.test.internal",
 			"10.0.0.10"),
 			change: "restart of kube-proxy (it knows api.test.internal by 127.0.0.1 ::1, as /etc/hosts had it when " +
 				"it started)"},
-		{name: "one that name servers know", copied: shared + local, app: "flannel", wanted: want("api.test.internal",
+		{name: "name moves to DNS", copied: shared + local, app: "flannel", wanted: want("api.test.internal",
 			""),
 			change: "restart of flannel (it knows api.test.internal by 127.0.0.1 ::1, as /etc/hosts had it when it " +
 				"started)"},
-		{name: "one that name servers knew already", copied: shared + without, app: "flannel",
+		{name: "name already in DNS", copied: shared + without, app: "flannel",
 			wanted: want("api.test.internal", "")},
-		{name: "one that was not there", copied: shared + without, app: "flannel", wanted: want("api.test.internal",
+		{name: "name missing from the copy", copied: shared + without, app: "flannel", wanted: want("api.test.internal",
 			"127.0.0.1"),
 			change: "restart of flannel (it does not know api.test.internal, as /etc/hosts had it when it started)"},
-		{name: "another address of the node", copied: shared + local, app: "flannel", wanted: want("w1", "10.0.0.22"),
+		{name: "node address changed", copied: shared + local, app: "flannel", wanted: want("w1", "10.0.0.22"),
 			change: "restart of flannel (it knows w1 by 10.0.0.21, as /etc/hosts had it when it started)"},
-		{name: "a Pod of the user's", copied: shared + local, app: "shop", wanted: want("w1", "10.0.0.22")},
-		{name: "a network of its own", copied: own + local, app: "metrics-server", wanted: want("w1", "10.0.0.22")},
-		{name: "one that ended", copied: shared + local, app: "kube-proxy", wanted: want("w1", "10.0.0.22"),
+		{name: "user workload", copied: shared + local, app: "shop", wanted: want("w1", "10.0.0.22")},
+		{name: "not on the host network", copied: own + local, app: "metrics-server", wanted: want("w1", "10.0.0.22")},
+		{name: "exited container", copied: shared + local, app: "kube-proxy", wanted: want("w1", "10.0.0.22"),
 			ended: true},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -108,16 +108,16 @@ func TestHostsCopies(t *testing.T) {
 				stops = []string{"c1"}
 			}
 			if strings.Join(changes, "; ") != c.change {
-				t.Errorf("it changes %q; want %q", changes, c.change)
+				t.Errorf("got changes %q; want %q", changes, c.change)
 			}
 			if err := h.Apply(t.Context(), env, resource.Observed{}); err != nil || !slices.Equal(stopped, stops) {
-				t.Errorf("%v, stopped are %q; want %q", err, stopped, stops)
+				t.Errorf("%v, stopped containers %q; want %q", err, stopped, stops)
 			}
 		})
 	}
 }
 
-// startsMeanwhile is a runtime in which the kubelet starts a container just before it is asked for containers.
+// startsMeanwhile is a runtime in which the kubelet starts a container just before containers are listed.
 type startsMeanwhile struct {
 	resource.CRI
 	start func()
@@ -128,12 +128,12 @@ func (s startsMeanwhile) Containers(ctx context.Context, pod string) ([]*cri.Con
 	return s.CRI.Containers(ctx, pod)
 }
 
-// losesFile has a file go after it was looked at.
+// losesFile simulates a file that is removed between Stat and Open.
 type losesFile struct{ resource.Files }
 
 func (losesFile) Open(string) (io.ReadCloser, error) { return nil, fs.ErrNotExist }
 
-// A container that starts while copies are compared has a new one, which was not there when the old one was read.
+// A container that starts during Observe gets a fresh copy, so the stale copy read earlier must not count.
 func TestHostsCopiesOfNewContainers(t *testing.T) {
 	m := fake.New("w1", nil)
 	env := m.Env(nil)
@@ -156,7 +156,7 @@ func TestHostsCopiesOfNewContainers(t *testing.T) {
 	says := func(changes int) {
 		t.Helper()
 		if o, err := h.Observe(t.Context(), env); err != nil || len(h.Diff(o)) != changes {
-			t.Errorf("it says %v, %v; want %d changes", h.Diff(o), err, changes)
+			t.Errorf("got %v, %v; want %d changes", h.Diff(o), err, changes)
 		}
 	}
 	says(1)
@@ -166,5 +166,5 @@ func TestHostsCopiesOfNewContainers(t *testing.T) {
 	env.CRI = runtime
 	write("10.0.0.21")
 	env.Files = losesFile{env.Files}
-	says(0) // the Pod went meanwhile
+	says(0) // the Pod was removed in the meantime
 }

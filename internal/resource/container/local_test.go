@@ -15,7 +15,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/container"
 )
 
-// criServer is a runtime that has a Pod of a container, whatever it is asked for.
+// criServer is a fake runtime that answers every request with one Pod and one container.
 type criServer struct {
 	cri.UnimplementedRuntimeServiceServer
 }
@@ -39,7 +39,7 @@ func (criServer) PodSandboxStatus(_ context.Context, q *cri.PodSandboxStatusRequ
 		Status: &cri.PodSandboxStatus{Linux: &cri.LinuxPodSandboxStatus{
 			Namespaces: &cri.Namespace{Options: &cri.NamespaceOption{Network: mode}},
 		}},
-		// A part of what containerd 2.4 says.
+		// An excerpt of a response from containerd 2.4.
 		Info: map[string]string{"info": `{"pid":7,"netNamespaceClosed":false,"runtimeSpec":
 			{"linux":{"namespaces":[{"type":"pid"},{"type":"network","path":"/var/run/netns/cni-1"}]}}}`},
 	}, nil
@@ -59,7 +59,7 @@ func (criServer) StopContainer(_ context.Context, q *cri.StopContainerRequest) (
 	return nil, fmt.Errorf("%s has %d seconds", q.GetContainerId(), q.GetTimeout())
 }
 
-// serveCRI has a runtime answer until the end of the test.
+// serveCRI serves the fake runtime until the test ends.
 func serveCRI(t *testing.T, listener net.Listener) {
 	t.Helper()
 	s := grpc.NewServer()
@@ -80,11 +80,11 @@ func TestLocalCRI(t *testing.T) {
 	l := &container.Local{InUse: func() string { return endpoint }}
 	defer l.Close()
 	if _, err := l.Version(t.Context(), "tcp://10.0.0.1:1"); err == nil {
-		t.Error("it asks another machine")
+		t.Error("a TCP endpoint was accepted")
 	}
 	want := "the container runtime at " + endpoint + ": dial unix " + socket + ": connect: no such file or directory"
 	if _, err := l.Version(t.Context(), endpoint); err == nil || err.Error() != want {
-		t.Errorf("without a runtime it says %v; want %s", err, want)
+		t.Errorf("without a runtime: got %v; want %s", err, want)
 	}
 	listener, err := net.Listen("unix", socket)
 	if err != nil {
@@ -92,35 +92,35 @@ func TestLocalCRI(t *testing.T) {
 	}
 	serveCRI(t, listener)
 	version, err := l.Version(t.Context(), endpoint)
-	for err != nil && t.Context().Err() == nil { // it tries again by itself
+	for err != nil && t.Context().Err() == nil { // the client reconnects on its own
 		version, err = l.Version(t.Context(), endpoint)
 	}
 	if version != "containerd v2.4.2" {
-		t.Errorf("its version is %q", version)
+		t.Errorf("got version %q", version)
 	}
 	if pods, err := l.Pods(t.Context(), map[string]string{"a": "b"}); err != nil || len(pods) != 1 ||
 		pods[0].GetLabels()["a"] != "b" {
-		t.Errorf("its Pods are %v, %v", pods, err)
+		t.Errorf("got Pods %v, %v", pods, err)
 	}
 	for pod, want := range map[string]string{"p": "/var/run/netns/cni-1", "on the host's": ""} {
 		if got, err := l.Network(t.Context(), pod); err != nil || got != want {
-			t.Errorf("the network of the Pod %s is %q, %v", pod, got, err)
+			t.Errorf("network namespace of Pod %s: got %q, %v", pod, got, err)
 		}
 	}
 	if list, err := l.Containers(t.Context(), "p"); err != nil || len(list) != 1 ||
 		list[0].GetPodSandboxId() != "p" {
-		t.Errorf("its containers are %v, %v", list, err)
+		t.Errorf("got containers %v, %v", list, err)
 	}
 	if c, err := l.Container(t.Context(), "c"); err != nil || c.GetId() != "c" || c.GetExitCode() != 3 {
-		t.Errorf("its container is %v, %v", c, err)
+		t.Errorf("got container %v, %v", c, err)
 	}
 	if err := l.StopContainer(t.Context(), "c", 30*time.Second); err == nil ||
 		err.Error() != "the container runtime at "+endpoint+": c has 30 seconds" {
-		t.Errorf("of stopping it says %v", err)
+		t.Errorf("StopContainer returned %v", err)
 	}
 }
 
-// slowListener is of a runtime that takes its time to speak first.
+// slowListener simulates a runtime that is slow to complete the handshake.
 type slowListener struct {
 	net.Listener
 	wait time.Duration
@@ -132,7 +132,7 @@ func (l slowListener) Accept() (net.Conn, error) {
 	return c, err
 }
 
-// A machine that has much to do lets a runtime take longer to greet than the time between two attempts.
+// On a busy machine, a runtime's handshake can take longer than the reconnect delay.
 func TestLocalCRIWaitsForASlowRuntime(t *testing.T) {
 	socket := filepath.Join(t.TempDir(), "cri.sock")
 	listener, err := net.Listen("unix", socket)

@@ -120,7 +120,8 @@ func (r LogReport) container(ctx context.Context, env *resource.Env) (LogFound, 
 		})
 		if len(list) == 0 {
 			return LogFound{},
-				fmt.Errorf("no previous container of %s found: none has exited, or it was garbage-collected; the current container is %s", r.Name,
+				fmt.Errorf("no previous container of %s found: none has exited, or it was garbage-collected; "+
+					"the current container is %s", r.Name,
 					state(newest.Container))
 		}
 	}

@@ -42,7 +42,7 @@ func TestLogReports(t *testing.T) {
 	if l, err = look(container.LogReport{Name: "kubelet.service", Lines: 5, After: l.Cursor}); err != nil ||
 		len(l.Lines) != 0 || l.Cursor != "s=1;i=2" ||
 		!strings.Contains(strings.Join(asked, " "), "--after-cursor=s=1;i=2") {
-		t.Errorf("%+v, %v after asking %q", l, err, asked)
+		t.Errorf("got %+v, %v with journalctl arguments %q", l, err, asked)
 	}
 	if _, err = look(container.LogReport{Name: "nothing.service", Lines: 5}); err == nil ||
 		!strings.Contains(err.Error(), "systemd knows no unit nothing.service") {
@@ -84,18 +84,18 @@ func TestLogReports(t *testing.T) {
 		"T stderr F one\nT stderr P tw\nT stderr F o\nT stdout F three\nT stderr F four\nT stdout F five\n")
 	if l, err = look(container.LogReport{Name: "etcd", Lines: 1, After: l.Cursor}); err != nil ||
 		!reflect.DeepEqual(l.Lines, []string{"four", "five"}) {
-		t.Errorf("since then it said %+v, %v", l, err)
+		t.Errorf("after the cursor: got %+v, %v", l, err)
 	}
 	if l, err = look(container.LogReport{Name: "etcd", Lines: 9, After: "c1 7"}); err != nil || len(l.Lines) != 5 {
-		t.Errorf("of a container that is new it said %+v, %v", l, err)
+		t.Errorf("with the cursor of an older container: got %+v, %v", l, err)
 	}
 	if l, err = look(container.LogReport{Name: "etcd", Lines: 9, Previous: true}); err != nil ||
 		!reflect.DeepEqual(l.Lines, []string{"dies"}) {
-		t.Errorf("before, it said %+v, %v", l, err)
+		t.Errorf("previous container: got %+v, %v", l, err)
 	}
 	if l, err = look(container.LogReport{Name: "job", Lines: 9, Previous: true}); err != nil ||
 		!reflect.DeepEqual(l.Lines, []string{"crashes"}) {
-		t.Errorf("between two crashes, what ended last said %+v, %v", l, err)
+		t.Errorf("previous container in a crash loop: got %+v, %v", l, err)
 	}
 	for name, r := range map[string]struct {
 		container.LogReport
@@ -104,8 +104,8 @@ func TestLogReports(t *testing.T) {
 		"none": {container.LogReport{Name: "none", Lines: 1}, "there are etcd, job, web"},
 		"no previous": {container.LogReport{Name: "web", Lines: 1, Previous: true},
 			"has ended, or it is cleared away; there is one that is running"},
-		"gone":       {container.LogReport{Name: "web", Lines: 1}, "/var/log/3 is not there"},
-		"odd cursor": {container.LogReport{Name: "etcd", Lines: 1, After: "c2 x"}, "no cursor"},
+		"gone":           {container.LogReport{Name: "web", Lines: 1}, "/var/log/3 is not there"},
+		"invalid cursor": {container.LogReport{Name: "etcd", Lines: 1, After: "c2 x"}, "no cursor"},
 	} {
 		if _, err := look(r.LogReport); err == nil || !strings.Contains(err.Error(), r.says) {
 			t.Errorf("%s: %v", name, err)
@@ -123,6 +123,6 @@ func TestLogReports(t *testing.T) {
 	}
 	if want := "kernel: x, kubelet.service: x, job_job: crashes, web_web: its log /var/log/3 is not there: logs go " +
 		"with their containers, etcd: five, etcd.1: dies"; err != nil || strings.Join(got, ", ") != want {
-		t.Errorf("it finds %q, %v", got, err)
+		t.Errorf("got %q, %v", got, err)
 	}
 }

@@ -16,8 +16,7 @@ func manifestOf(name, namespace string) string {
 		"}\nspec: {containers: [{name: c, image: i}]}\n"
 }
 
-// TestManifestCopies sets aside what the kubelet would run in the place of ours, whatever it is called, and nothing
-// else.
+// TestManifestCopies checks that exactly the files that define the same Pod are moved away, whatever their names.
 func TestManifestCopies(t *testing.T) {
 	const dir = "/etc/kubernetes/manifests"
 	own := manifestOf("kube-scheduler", "kube-system")
@@ -51,36 +50,36 @@ func TestManifestCopies(t *testing.T) {
 	}
 	copies := []string{"a.json", "kube-scheduler.yaml.bak", "kube-scheduler.yaml~"}
 	if !slices.Equal(says, copies) {
-		t.Errorf("it says %q", says)
+		t.Errorf("got %q", says)
 	}
 	if err := resource.Ensure(t.Context(), env, r); err != nil {
 		t.Fatal(err)
 	}
 	if o, err := r.Observe(t.Context(), env); err != nil || len(r.Diff(o)) > 0 {
-		t.Errorf("afterwards it differs by %v, %v", r.Diff(o), err)
+		t.Errorf("afterwards the diff is %v, %v", r.Diff(o), err)
 	}
 	left, err := env.Files.List(dir)
 	want := []string{".kube-scheduler.yaml.swp", "etcd.yaml", "kept", "kube-scheduler.yaml", "kube-scheduler.yaml.swp",
 		"mine.yaml", "other.yaml"}
 	if err != nil || !slices.Equal(left, want) {
-		t.Errorf("there are %q, %v", left, err)
+		t.Errorf("got entries %q, %v", left, err)
 	}
 	beside, err := env.Files.List("/etc/kubernetes")
 	if err != nil || len(beside) != 2 || !strings.HasPrefix(beside[1], "manifests.aside-") {
-		t.Fatalf("there are %q, %v", beside, err)
+		t.Fatalf("got entries %q, %v", beside, err)
 	}
 	if kept, err := env.Files.List("/etc/kubernetes/" + beside[1]); err != nil || !slices.Equal(kept, copies) {
-		t.Errorf("kept are %q, %v", kept, err)
+		t.Errorf("moved files: %q, %v", kept, err)
 	}
 }
 
-// Without copies nothing is written: a manifest that is written again is a Pod that the kubelet looks at again.
+// Without copies nothing is written, because rewriting a manifest makes the kubelet resync the Pod.
 func TestNoManifestCopies(t *testing.T) {
 	m := fake.New("m", nil)
 	env := m.Env(nil)
 	resourcetest.Write("/etc/kubernetes/manifests/etcd.yaml", manifestOf("etcd", "kube-system"))(t, m, env)
 	m.Before = func(op string) error {
-		t.Errorf("it does %q", op)
+		t.Errorf("unexpected operation %q", op)
 		return nil
 	}
 	r := container.ManifestCopies{Manifest: "/etc/kubernetes/manifests/etcd.yaml"}

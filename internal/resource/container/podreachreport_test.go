@@ -13,7 +13,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/fake"
 )
 
-// sandbox is a Pod as a container runtime knows it; its name is that of its namespace too, and of its network.
+// agedSandbox returns a sandbox of the given age. Its name is also its ID.
 func aged(namespace, name string, age int64, state cri.PodSandboxState) *cri.PodSandbox {
 	return &cri.PodSandbox{Id: name, Metadata: &cri.PodSandboxMetadata{Namespace: namespace, Name: name},
 		CreatedAt: 100 - age, State: state}
@@ -35,25 +35,25 @@ func TestPodReachReport(t *testing.T) {
 		pods       []*cri.PodSandbox
 		unreached  map[string][]measure.Reached
 		restricted []string
-		want       string // the Pod that counts
+		want       string // the Pod whose result is returned
 		missed     int
 	}{
 		{name: "no Pods"},
-		{name: "Pods on the host's network alone", pods: []*cri.PodSandbox{onHost}},
-		{name: "the cluster's own before older ones",
+		{name: "only host-network Pods", pods: []*cri.PodSandbox{onHost}},
+		{name: "kube-system before older Pods",
 			pods: []*cri.PodSandbox{onHost, aged("shop", "web", 50, ready),
 				aged("kube-system", "coredns", 10, ready)}, want: "kube-system/coredns"},
-		{name: "the oldest of others", pods: []*cri.PodSandbox{aged("shop", "new", 1, ready),
+		{name: "oldest running Pod otherwise", pods: []*cri.PodSandbox{aged("shop", "new", 1, ready),
 			aged("shop", "old", 50, ready), aged("shop", "dead", 60, ended)}, want: "shop/old"},
-		{name: "not those that may be kept from it",
+		{name: "restricted namespaces are skipped",
 			pods: []*cri.PodSandbox{aged("closed", "old", 50, ready),
 				aged("shop", "new", 1, ready)}, restricted: []string{"closed"}, want: "shop/new"},
-		{name: "only such", pods: []*cri.PodSandbox{aged("closed", "old", 50, ready)},
+		{name: "only restricted namespaces", pods: []*cri.PodSandbox{aged("closed", "old", 50, ready)},
 			restricted: []string{"closed"}},
-		{name: "one with a network of its own kind",
+		{name: "second Pod if the first has special networking",
 			pods:      []*cri.PodSandbox{aged("shop", "vpn", 50, ready), aged("shop", "web", 1, ready)},
 			unreached: map[string][]measure.Reached{"/netns/vpn": not(0, 1)}, want: "shop/web"},
-		{name: "the one that reaches more", pods: []*cri.PodSandbox{aged("shop", "a", 50, ready),
+		{name: "the Pod that reaches more targets", pods: []*cri.PodSandbox{aged("shop", "a", 50, ready),
 			aged("shop", "b", 40, ready), aged("shop", "c", 30, ready)},
 			unreached: map[string][]measure.Reached{"/netns/a": not(0),
 				"/netns/b": not(0, 1)}, want: "shop/a", missed: 1},
@@ -79,19 +79,19 @@ func TestPodReachReport(t *testing.T) {
 			}
 			if name := strings.Trim(got.Namespace+"/"+got.Pod, "/"); err != nil || !ok || name != c.want ||
 				missed != c.missed || c.want != "" && len(got.Reached) != len(targets) {
-				t.Errorf("it finds %+v, %v; want %q, which misses %d", found, err, c.want, c.missed)
+				t.Errorf("got %+v, %v; want %q with %d unreached targets", found, err, c.want, c.missed)
 			}
 		})
 	}
 	m := fake.New("w1", nil)
 	r := container.PodReachReport{Targets: targets}
 	if _, err := r.Look(t.Context(), m.Env(nil)); err == nil {
-		t.Error("without a container runtime it finds something")
+		t.Error("Look succeeded without a container runtime")
 	}
 	m.SetRuntime(&fake.Runtime{Pods: []*cri.PodSandbox{aged("shop", "web", 1, ready)},
 		Networks: map[string]string{"web": "/gone"}})
 	m.SetMeasured(fake.Measured{Err: errors.New("no such file")})
 	if _, err := r.Look(t.Context(), m.Env(nil)); err == nil || !strings.Contains(err.Error(), "no such file") {
-		t.Errorf("where no network can be entered: %v", err)
+		t.Errorf("with no accessible network namespace: %v", err)
 	}
 }

@@ -57,12 +57,12 @@ func TestPodRestart(t *testing.T) {
 		return o
 	}
 
-	// Without a manifest there is no Pod: the first one reads what is there anyway.
+	// Without a manifest there is no Pod to restart. A new Pod reads the current files anyway.
 	if o := observe(); o.State != resource.Absent || p.Trigger(o, []resource.ID{conf}).What != "" {
-		t.Errorf("%+v, which means %q", o, p.Trigger(o, []resource.ID{conf}))
+		t.Errorf("observed %+v, triggered %q", o, p.Trigger(o, []resource.ID{conf}))
 	}
 	if err := p.Fire(t.Context(), env, []resource.ID{conf}); err != nil || len(stopped) > 0 {
-		t.Errorf("%v, stopped are %q", err, stopped)
+		t.Errorf("%v, stopped containers %q", err, stopped)
 	}
 
 	if err := env.Files.Write(p.Manifest, resource.Attributes{Mode: 0o600}, strings.NewReader("x")); err != nil {
@@ -70,19 +70,19 @@ func TestPodRestart(t *testing.T) {
 	}
 	if c := p.Trigger(observe(), []resource.ID{conf}); !c.Disturbs ||
 		c.String() != "restart (it reads /etc/kubernetes/scheduler.conf only when it starts)" {
-		t.Errorf("it means %q, which disturbs: %t", c, c.Disturbs)
+		t.Errorf("got change %q, disruptive: %t", c, c.Disturbs)
 	}
 	if err := p.Apply(t.Context(), env, resource.Observed{}); err != nil || len(stopped) > 0 {
-		t.Errorf("untriggered: %v, stopped are %q", err, stopped)
+		t.Errorf("untriggered: %v, stopped containers %q", err, stopped)
 	}
 	if err := p.Fire(t.Context(), env, []resource.ID{conf}); err != nil || !slices.Equal(stopped, []string{"c2"}) {
-		t.Errorf("%v, stopped are %q; want what runs of the static Pod alone", err, stopped)
+		t.Errorf("%v, stopped %q; want only the static Pod's running container", err, stopped)
 	}
 
 	refuses = errors.New("no such socket")
 	err := p.Fire(t.Context(), env, []resource.ID{conf})
 	if _, passes := errors.AsType[resource.TransientError](err); !passes ||
 		!strings.HasSuffix(err.Error(), "no such socket") {
-		t.Errorf("a runtime that fails: %v", err)
+		t.Errorf("with a failing runtime: %v", err)
 	}
 }

@@ -137,7 +137,8 @@ func (p Pods) stop(ctx context.Context, env *resource.Env) error {
 		return nil
 	case runtime.Active != "active":
 		if err := env.Systemd.Start(ctx, p.Runtime); err != nil {
-			return fmt.Errorf("cannot stop %d running containers, because the container runtime does not start: %w; %s", len(tasks), err, remedy)
+			return fmt.Errorf("cannot stop %d running containers, because the container runtime does not start: %w; %s",
+				len(tasks), err, remedy)
 		}
 	}
 	if len(tasks) > 0 {

@@ -21,7 +21,7 @@ var pods = container.Pods{
 	Mounts: []string{"/var/lib/kubelet", "/run/runtime"}, Namespaces: "/run/netns/cni-", Slice: "kubepods.slice",
 }
 
-// podHost is a machine on which Pods run: two containers, and a volume in one. Crictl does what it is for, if it is to.
+// podHost returns a machine with two running containers and a mounted volume. crictl is the fake crictl command.
 func podHost(t *testing.T, crictl fake.Program) (*fake.Machine, *resource.Env) {
 	t.Helper()
 	m := fake.New("m", nil)
@@ -58,7 +58,7 @@ func removes(env *resource.Env, tasks ...string) fake.Program {
 
 func TestPodScenarios(t *testing.T) {
 	resourcetest.TryScenarios(t, kinds.Decode, []resourcetest.Scenario{{Name: "no pods", Resource: pods},
-		{Name: "no network of pods", Resource: podNetwork}})
+		{Name: "no Pod network", Resource: podNetwork}})
 }
 
 func TestPodsGo(t *testing.T) {
@@ -78,11 +78,11 @@ func TestPodsGo(t *testing.T) {
 		"stop kubepods.slice", "remove control group kubepods.slice",
 	}
 	if !slices.Equal(ops, want) {
-		t.Errorf("it does\n%s\nwant\n%s", strings.Join(ops, "\n"), strings.Join(want, "\n"))
+		t.Errorf("got operations\n%s\nwant\n%s", strings.Join(ops, "\n"), strings.Join(want, "\n"))
 	}
 	if mounts, _ := env.Kernel.Mounts(); !slices.Equal(mounts, []string{"/", "/var/lib/kubelet", "/run/netns/mine",
 		"/var/lib/kubelet/pods/1/volume", "/var/lib/kubelet2/x"}) {
-		t.Errorf("there is left mounted %q", mounts)
+		t.Errorf("remaining mounts: %q", mounts)
 	}
 	ops = nil
 	if err := pods.Empty(t.Context(), env, resource.Observed{State: resource.Absent}); err != nil ||
@@ -103,7 +103,7 @@ func TestPodsOfOthersStay(t *testing.T) {
 		t.Error(err)
 	}
 	if d := (resourcetest.Scenario{}).Differences(before, m.State()); len(d) > 0 {
-		t.Errorf("what ran before has changed: %q", d)
+		t.Errorf("pre-existing state was changed: %q", d)
 	}
 }
 
@@ -112,15 +112,15 @@ func TestPodsThatDoNotGo(t *testing.T) {
 		name   string
 		change func(m *fake.Machine, env *resource.Env)
 		crictl func(env *resource.Env) fake.Program
-		wrong  string // nothing if it works
+		wrong  string // expected error; empty for success
 	}{
-		{name: "the network cannot be tidied up", crictl: func(env *resource.Env) fake.Program {
+		{name: "network teardown fails", crictl: func(env *resource.Env) fake.Program {
 			return func(ctx context.Context, c resource.Command) (resource.Output, error) {
 				_, err := removes(env, "a", "b")(ctx, c)
 				return resource.Output{Code: 1, Stderr: "failed to destroy network"}, err
 			}
 		}},
-		{name: "one stays", crictl: func(env *resource.Env) fake.Program {
+		{name: "a container does not stop", crictl: func(env *resource.Env) fake.Program {
 			return func(ctx context.Context, c resource.Command) (resource.Output, error) {
 				_, err := removes(env, "a")(ctx, c)
 				return resource.Output{Code: 1, Stderr: "context deadline exceeded"}, err
@@ -128,9 +128,10 @@ func TestPodsThatDoNotGo(t *testing.T) {
 		},
 			wrong: "1 containers run on: crictl rmp failed with code 1: context deadline exceeded; a restart of the " +
 				"machine ends them, too"},
-		{name: "one of no Pod", crictl: func(env *resource.Env) fake.Program { return removes(env, "a") },
-			wrong: "1 containers run that are of no Pod: b"},
-		{name: "one is frozen", crictl: func(env *resource.Env) fake.Program { return removes(env, "a") },
+		{name: "a container belongs to no Pod",
+			crictl: func(env *resource.Env) fake.Program { return removes(env, "a") },
+			wrong:  "1 containers run that are of no Pod: b"},
+		{name: "a container is frozen", crictl: func(env *resource.Env) fake.Program { return removes(env, "a") },
 			change: func(m *fake.Machine, env *resource.Env) {
 				m.SetCgroups("system.slice", "kubepods.slice", "kubepods.slice/frozen")
 				m.Before = func(op string) error {
@@ -153,7 +154,7 @@ func TestPodsThatDoNotGo(t *testing.T) {
 				return nil
 			}
 		}, wrong: "2 containers run, and what could stop them does not: bad configuration; a restart"},
-		{name: "the runtime has gone, and nothing runs", change: func(m *fake.Machine, env *resource.Env) {
+		{name: "the runtime failed and no container runs", change: func(m *fake.Machine, env *resource.Env) {
 			m.SetUnit("runtime.service", "failed")
 			_ = env.Files.RemoveAll("/run/runtime/tasks")
 		}},
@@ -174,10 +175,10 @@ func TestPodsThatDoNotGo(t *testing.T) {
 				return
 			}
 			if err == nil || !strings.Contains(err.Error(), c.wrong) {
-				t.Errorf("it fails with %v, want %q", err, c.wrong)
+				t.Errorf("got error %v, want %q", err, c.wrong)
 			}
 			if mounts, _ := env.Kernel.Mounts(); len(mounts) != 8 {
-				t.Errorf("containers run, and mounts have gone: %q", mounts)
+				t.Errorf("mounts were removed while containers run: %q", mounts)
 			}
 			if s := m.State()["unit kubelet.service"]; s != "loaded inactive disabled" {
 				t.Errorf("the kubelet is %s", s)

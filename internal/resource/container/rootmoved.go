@@ -173,7 +173,8 @@ func (r RootMoved) tryOverlay(ctx context.Context, env *resource.Env, from strin
 	}
 	if out.Code != 0 {
 		why, _, _ := strings.Cut(out.Stderr, "\n")
-		return resource.BlockedError{Reason: fmt.Sprintf("containers need overlay mounts, which fail in %s (%s); set runtime.root to a directory on ext4 or XFS", r.To, why)}
+		return resource.BlockedError{Reason: fmt.Sprintf("containers need overlay mounts, which fail in %s (%s); "+
+			"set runtime.root to a directory on ext4 or XFS", r.To, why)}
 	}
 	return nil
 }

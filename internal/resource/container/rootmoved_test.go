@@ -20,12 +20,12 @@ type diskOf struct {
 
 func (d diskOf) Rooms(...string) ([]measure.Room, error) { return []measure.Room{{Size: d.size}}, nil }
 
-// However a move ends, the configuration names a whole root, and the runtime and the kubelet run.
+// Whether or not a move succeeds, the configured root is complete, and the runtime and the kubelet are running.
 func TestRootMoves(t *testing.T) {
 	for _, c := range []struct {
 		name, to, size string
 		there          map[string]string
-		fails          string // an operation
+		fails          string // prefix of the operation that fails
 		err, root      string
 		podsStay       bool
 		disk           uint64
@@ -33,14 +33,14 @@ func TestRootMoves(t *testing.T) {
 		{name: "to a new disk", to: "/new", size: "1", root: "/new"},
 		{name: "after an interruption", to: "/new", size: "1", root: "/new",
 			there: map[string]string{"/new/half": "", "/new/kubewright-spare-copy": ""}},
-		{name: "onto files of others", to: "/new", size: "1", there: map[string]string{"/new/theirs": ""},
+		{name: "to a non-empty directory", to: "/new", size: "1", there: map[string]string{"/new/theirs": ""},
 			err: "not an empty directory", root: "/old", podsStay: true},
 		{name: "into itself", to: "/old/in", size: "1", err: "outside of /old", root: "/old", podsStay: true},
 		{name: "to a small disk", to: "/new", size: "999999999", err: "are free", root: "/old", podsStay: true},
 		{name: "to a disk that would be full", to: "/new", size: "1", disk: 1 << 50, err: "15 %", root: "/old",
 			podsStay: true},
-		{name: "under containers of others", to: "/new", size: "1", err: "namespace moby", root: "/old", podsStay: true,
-			there: map[string]string{path.Dir(pods.Tasks) + "/moby/c/pid": ""}},
+		{name: "with containers in another namespace", to: "/new", size: "1", err: "namespace moby", root: "/old",
+			podsStay: true, there: map[string]string{path.Dir(pods.Tasks) + "/moby/c/pid": ""}},
 		{name: "the copy fails", to: "/new", size: "1", fails: "run cp", err: "stays in /old", root: "/old"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -66,7 +66,7 @@ func TestRootMoves(t *testing.T) {
 				t.Errorf("the error is %v; want %q", err, c.err)
 			}
 			if config, _ := resource.ReadFile(env, container.ConfigPath); container.RootIn(config) != c.root {
-				t.Errorf("the configuration is %s; want the root %s", config, c.root)
+				t.Errorf("the configuration is %s; want root %s", config, c.root)
 			}
 			if tasks, _ := env.Files.List(pods.Tasks); len(tasks) > 0 != c.podsStay {
 				t.Errorf("the containers are %q", tasks)
@@ -76,7 +76,7 @@ func TestRootMoves(t *testing.T) {
 			}
 			back, err := container.RootMoved{To: "/old"}.Observe(t.Context(), env)
 			if err != nil || back.Blocked != "" {
-				t.Errorf("there is no way back: %s, %v", back.Blocked, err)
+				t.Errorf("moving back is blocked: %s, %v", back.Blocked, err)
 			}
 			for _, unit := range []string{pods.Kubelet, pods.Runtime} {
 				if s, err := env.Systemd.Unit(t.Context(), unit); err != nil || !s.Runs() {

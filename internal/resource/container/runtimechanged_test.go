@@ -19,16 +19,17 @@ const (
 	byContainerd = "unix:///run/containerd/containerd.sock"
 )
 
-// However a change ends, the kubelet runs, and uses the new runtime only if the old one runs nothing.
+// Whether or not a switch succeeds, the kubelet is running. It uses the new runtime only if the old one has no
+// containers left.
 func TestRuntimeChanges(t *testing.T) {
 	for _, c := range []struct {
 		name, err, uses string
 		answers         bool
 		end             []string
 	}{
-		{name: "all goes well", uses: byContainerd, answers: true, end: []string{"a", "b"}},
-		{name: "the new one is down", err: "the Pods stay with docker", uses: byDocker},
-		{name: "a container stays", err: "1 containers run", uses: byDocker, answers: true, end: []string{"a"}},
+		{name: "success", uses: byContainerd, answers: true, end: []string{"a", "b"}},
+		{name: "the new runtime is down", err: "the Pods stay with docker", uses: byDocker},
+		{name: "a container does not stop", err: "1 containers run", uses: byDocker, answers: true, end: []string{"a"}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			m, env := podHost(t, nil)
@@ -45,7 +46,7 @@ func TestRuntimeChanges(t *testing.T) {
 				t.Errorf("the error is %v; want %q", err, c.err)
 			}
 			if got, _ := resource.ReadFile(env, config); string(got) != "containerRuntimeEndpoint: "+c.uses+"\n" {
-				t.Errorf("the kubelet is told %q; want %s", got, c.uses)
+				t.Errorf("the kubelet configuration is %q; want %s", got, c.uses)
 			}
 			if s, err := env.Systemd.Unit(t.Context(), pods.Kubelet); err != nil || !s.Runs() {
 				t.Errorf("the kubelet is %+v: %v", s, err)
@@ -79,6 +80,6 @@ func TestImagesThatContainerdLacks(t *testing.T) {
 	o, err := container.ImagesCopied{Ctr: "ctr", Own: []string{"registry.k8s.io/pause:3"}}.Observe(t.Context(), env)
 	want := []string{"docker.io/library/nginx:1", "localhost/a@sha256:1", "r.example:5000/app:2"}
 	if got := slices.Sorted(maps.Keys(o.Values)); err != nil || !slices.Equal(got, want) {
-		t.Errorf("it lacks %q, %v; want %q", got, err, want)
+		t.Errorf("missing images: %q, %v; want %q", got, err, want)
 	}
 }

@@ -47,16 +47,18 @@ func TestStaticPodRuns(t *testing.T) {
 		why        string
 	}{
 		{"no Pod", nil, nil, notStarted},
-		{"of the API", []*cri.PodSandbox{changed(pod("p1", ready, "now", 1),
+		{"Pod from the API", []*cri.PodSandbox{changed(pod("p1", ready, "now", 1),
 			func(p *cri.PodSandbox) { p.Annotations["kubernetes.io/config.source"] = "api" })}, healthy, notStarted},
-		{"of another name", []*cri.PodSandbox{changed(pod("p1", ready, "now", 1),
+		{"Pod with another name", []*cri.PodSandbox{changed(pod("p1", ready, "now", 1),
 			func(p *cri.PodSandbox) { p.Metadata.Name = "etcdctl-m1" })}, healthy, notStarted},
-		{"of another namespace", []*cri.PodSandbox{changed(pod("p1", ready, "now", 1),
+		{"Pod in another namespace", []*cri.PodSandbox{changed(pod("p1", ready, "now", 1),
 			func(p *cri.PodSandbox) { p.Labels = nil })}, healthy, notStarted},
 		{"well", []*cri.PodSandbox{pod("p1", ready, "now", 1)}, healthy, ""},
-		{"old one", []*cri.PodSandbox{pod("p1", ready, "before", 1)}, healthy, "etcd still runs by an older manifest"},
-		{"old one ended", []*cri.PodSandbox{pod("p1", notReady, "before", 1)}, healthy, notStarted},
-		{"new one beside", []*cri.PodSandbox{pod("p0", ready, "before", 1), pod("p1", ready, "now", 2)}, healthy, ""},
+		{"old Pod running", []*cri.PodSandbox{pod("p1", ready, "before", 1)}, healthy,
+			"etcd still runs by an older manifest"},
+		{"old Pod stopped", []*cri.PodSandbox{pod("p1", notReady, "before", 1)}, healthy, notStarted},
+		{"old and new Pod running",
+			[]*cri.PodSandbox{pod("p0", ready, "before", 1), pod("p1", ready, "now", 2)}, healthy, ""},
 		{"after a reboot", []*cri.PodSandbox{pod("p1", ready, "now", 10), pod("p0", notReady, "now", 9)}, healthy, ""},
 		{"stopped", []*cri.PodSandbox{pod("p1", notReady, "now", 1)}, healthy,
 			"the Pod of etcd stopped, and the kubelet has not started it again"},
@@ -77,9 +79,9 @@ func TestStaticPodRuns(t *testing.T) {
 				"line | no such flag"},
 		{"restarted a while ago", []*cri.PodSandbox{pod("p1", ready, "now", 1)},
 			[]*cri.Container{aContainer("c2", exited, 1), just(aContainer("c3", running, 2), 11*time.Second)}, ""},
-		{"the first one after a reboot", []*cri.PodSandbox{pod("p1", ready, "now", 1)},
+		{"first container after a reboot", []*cri.PodSandbox{pod("p1", ready, "now", 1)},
 			[]*cri.Container{just(aContainer("c3", running, 2), time.Second)}, ""},
-		{"a clock that was put back", []*cri.PodSandbox{pod("p1", ready, "now", 1)},
+		{"clock set back", []*cri.PodSandbox{pod("p1", ready, "now", 1)},
 			[]*cri.Container{aContainer("c2", exited, 1), just(aContainer("c3", running, 2), -time.Hour)}, ""},
 		{"out of memory", []*cri.PodSandbox{pod("p1", ready, "now", 1)}, []*cri.Container{aContainer("c4", exited, 0)},
 			"the container etcd of etcd ended with code 137 (OOMKilled)"},
@@ -103,7 +105,7 @@ func TestStaticPodRuns(t *testing.T) {
 				}})
 			if why, err := (container.StaticPodRuns{Name: "etcd", Digest: "now"}).Check(
 				t.Context(), env); err != nil || why != c.why {
-				t.Errorf("it says %q, %v; want %q", why, err, c.why)
+				t.Errorf("got %q, %v; want %q", why, err, c.why)
 			}
 		})
 	}
@@ -117,17 +119,17 @@ func TestRuntimeThatDoesNotAnswer(t *testing.T) {
 		m := fake.New("m", nil)
 		if why, err := p.Check(t.Context(), m.Env(nil)); err != nil ||
 			why != "the container runtime: no such file or directory" {
-			t.Errorf("%s: where there is none it says %q, %v", p.ID(), why, err)
+			t.Errorf("%s: without a runtime: got %q, %v", p.ID(), why, err)
 		}
 		m.SetRuntime(&fake.Runtime{Refuses: errors.New("it starts")})
 		if why, err := p.Check(t.Context(), m.Env(nil)); err != nil || why != "it starts" {
-			t.Errorf("%s: where it starts it says %q, %v", p.ID(), why, err)
+			t.Errorf("%s: with a starting runtime: got %q, %v", p.ID(), why, err)
 		}
 	}
 	m := fake.New("m", nil)
 	m.SetRuntime(&fake.Runtime{})
 	if why, err := (container.RuntimeAnswers{Name: "containerd", Socket: "unix:///cri"}).Check(t.Context(),
 		m.Env(nil)); why != "" || err != nil {
-		t.Errorf("where it answers it says %q, %v", why, err)
+		t.Errorf("with a healthy runtime: got %q, %v", why, err)
 	}
 }

@@ -53,7 +53,7 @@ func TestStaticPodsGone(t *testing.T) {
 			t.Errorf("%q", got)
 		}
 
-		// A kubelet that does nothing: the runtime is told to, and who waits is told so.
+		// If the kubelet does nothing, Apply stops the containers through the runtime and returns a transient error.
 		var stopped []string
 		m.Before = func(op string) error {
 			if id, ok := strings.CutPrefix(op, "stop container "); ok {
@@ -63,19 +63,19 @@ func TestStaticPodsGone(t *testing.T) {
 		}
 		err := p.Apply(t.Context(), env, resource.Observed{})
 		if _, passes := errors.AsType[resource.TransientError](err); !passes || !slices.Equal(stopped, []string{"c1"}) {
-			t.Errorf("%v, stopped are %q", err, stopped)
+			t.Errorf("%v, stopped containers %q", err, stopped)
 		}
 		if names, err := env.Files.List(p.Dir); err != nil || !slices.Equal(names, []string{"etcd.yaml"}) {
-			t.Errorf("manifests that are left: %q, %v", names, err)
+			t.Errorf("remaining manifests: %q, %v", names, err)
 		}
 		m.SetRuntime(&fake.Runtime{Pods: []*cri.PodSandbox{etcd}})
 		if err := p.Apply(t.Context(), env, resource.Observed{}); err != nil || len(said()) > 0 {
-			t.Errorf("%v, it differs by %q", err, said())
+			t.Errorf("%v, the diff is %q", err, said())
 		}
-		// Who does not answer says nothing.
+		// Without a runtime, the Pods' state is unknown.
 		m.SetRuntime(nil)
 		if _, err := p.Observe(t.Context(), env); err == nil {
-			t.Error("without a runtime the Pods are known to be gone")
+			t.Error("Observe succeeded without a runtime")
 		}
 	})
 }

@@ -22,13 +22,13 @@ func TestStaticPodsReport(t *testing.T) {
 	resourcetest.Lay(t, env, "/etc/kubernetes/manifests/kube-scheduler-old.json",
 		`{apiVersion: v1, kind: Pod, metadata: {name: kube-scheduler, namespace: kube-system},
 		spec: {containers: [{image: old}]}}`)
-	for _, name := range []string{"proxy.yaml", "proxy.yaml.bak"} { // somebody's own
+	for _, name := range []string{"proxy.yaml", "proxy.yaml.bak"} { // the user's own static Pod
 		resourcetest.Lay(t, env, "/etc/kubernetes/manifests/"+name,
 			`{apiVersion: v1, kind: Pod, metadata: {name: proxy, namespace: web}, spec: {containers: [{image: p}]}}`)
 	}
 	report := container.StaticPodsReport{}
 	if _, err := report.Look(t.Context(), env); err == nil {
-		t.Error("without a container runtime, it knows how Pods are")
+		t.Error("Look succeeded without a container runtime")
 	}
 	m.SetRuntime(&fake.Runtime{
 		Pods: []*cri.PodSandbox{{Id: "p", State: cri.PodSandboxState_SANDBOX_READY,
@@ -48,6 +48,6 @@ func TestStaticPodsReport(t *testing.T) {
 		{Name: "proxy", Image: "p", File: "proxy.yaml.bak", Copy: true},
 	}
 	if err != nil || !reflect.DeepEqual(got, want) {
-		t.Errorf("it finds %+v, %v", got, err)
+		t.Errorf("got %+v, %v", got, err)
 	}
 }

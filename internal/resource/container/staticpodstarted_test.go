@@ -28,22 +28,22 @@ func TestStaticPodStarted(t *testing.T) {
 	for _, c := range []struct {
 		name    string
 		is      *fake.Runtime
-		after   *fake.Runtime // 5 s after the kubelet was restarted
+		after   *fake.Runtime // the runtime's state 5 s after the kubelet restart
 		differs bool
 		did     []string
 		failed  string
 	}{
-		{"it runs", started, nil, false, nil, ""},
-		{"it was not started", &fake.Runtime{Pods: []*cri.PodSandbox{pod("before", notReady)}}, started, true,
+		{"running", started, nil, false, nil, ""},
+		{"never started", &fake.Runtime{Pods: []*cri.PodSandbox{pod("before", notReady)}}, started, true,
 			[]string{"restart kubelet.service"}, ""},
-		{"it stopped", &fake.Runtime{Pods: []*cri.PodSandbox{pod("now", notReady)}}, started, true,
+		{"sandbox stopped", &fake.Runtime{Pods: []*cri.PodSandbox{pod("now", notReady)}}, started, true,
 			[]string{"restart kubelet.service"}, ""},
-		{"an older one runs", &fake.Runtime{Pods: []*cri.PodSandbox{pod("before", ready)},
+		{"older Pod running", &fake.Runtime{Pods: []*cri.PodSandbox{pod("before", ready)},
 			Containers: []*cri.Container{aContainer}}, started, true, []string{"stop container c1",
 			"restart kubelet.service"}, ""},
-		{"nothing helps", &fake.Runtime{}, &fake.Runtime{}, true, []string{"restart kubelet.service"},
+		{"restart does not help", &fake.Runtime{}, &fake.Runtime{}, true, []string{"restart kubelet.service"},
 			"did not start etcd within 1m15s"},
-		{"the runtime ends", &fake.Runtime{}, nil, true, []string{"restart kubelet.service"},
+		{"runtime stops", &fake.Runtime{}, nil, true, []string{"restart kubelet.service"},
 			"did not start etcd within 1m15s"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -62,7 +62,7 @@ func TestStaticPodStarted(t *testing.T) {
 					return len(p.Diff(o)) > 0
 				}
 				if differs() != c.differs {
-					t.Errorf("it differs: %v", !c.differs)
+					t.Errorf("has a diff: %v", !c.differs)
 				}
 				if !c.differs {
 					return
@@ -79,11 +79,11 @@ func TestStaticPodStarted(t *testing.T) {
 				}
 				err := p.Apply(t.Context(), env, resource.Observed{})
 				if !slices.Equal(did, c.did) {
-					t.Errorf("did %q", did)
+					t.Errorf("got operations %q", did)
 				}
 				switch {
 				case c.failed == "" && (err != nil || differs()):
-					t.Errorf("%v, or it differs still", err)
+					t.Errorf("got error %v, or a diff remains", err)
 				case c.failed != "" && (err == nil || !strings.Contains(err.Error(), c.failed)):
 					t.Errorf("%v", err)
 				}
@@ -96,6 +96,6 @@ func TestStaticPodStartedOfWhoDoesNotAnswer(t *testing.T) {
 	env := fake.New("m", nil).Env(nil)
 	if o, err := (container.StaticPodStarted{Name: "etcd", Digest: "now"}).Observe(
 		t.Context(), env); err == nil {
-		t.Errorf("without a runtime it is %+v", o)
+		t.Errorf("without a runtime: got %+v", o)
 	}
 }

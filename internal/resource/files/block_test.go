@@ -20,11 +20,12 @@ import (
 func TestBlockInto(t *testing.T) {
 	const begin, end = "# BEGIN kubewright h\n", "# END kubewright h\n"
 	for _, c := range []struct{ name, before, want string }{
-		{"in its place", "a\r\n" + begin + "old\n" + end + "\n z ", "a\r\n" + begin + "new\n" + end + "\n z "},
-		{"one that ends the file", "a\n" + begin + "old\n" + "# END kubewright h", "a\n" + begin + "new\n" + end},
+		{"replaced in place", "a\r\n" + begin + "old\n" + end + "\n z ", "a\r\n" + begin + "new\n" + end + "\n z "},
+		{"at the end without a final newline", "a\n" + begin + "old\n" + "# END kubewright h",
+			"a\n" + begin + "new\n" + end},
 		{"several", "a\n" + begin + end + "b\n" + begin + "old\n" + end + "c\n", "a\n" + begin + "new\n" + end +
 			"b\nc\n"},
-		{"one of another name", "# BEGIN kubewright hh\n# END kubewright hh\n",
+		{"block with another name", "# BEGIN kubewright hh\n# END kubewright hh\n",
 			"# BEGIN kubewright hh\n# END kubewright hh\n" + begin + "new\n" + end},
 		{"an empty file", "", begin + "new\n" + end},
 	} {
@@ -35,7 +36,7 @@ func TestBlockInto(t *testing.T) {
 			b := files.Block{Path: "/f", Name: "h", Text: "new"}
 			resourcetest.Settled(t, b, env)
 			if got, want := look(t, env.Files, "/f"), quoted(c.want); got != want {
-				t.Errorf("it is %s, want %s", got, want)
+				t.Errorf("got %s, want %s", got, want)
 			}
 		})
 	}
@@ -48,7 +49,7 @@ func TestBlockStaysLast(t *testing.T) {
 	resourcetest.Write("/f", "a\n"+block+"appended")(t, m, env)
 	resourcetest.Settled(t, files.Block{Path: "/f", Name: "h", Text: "ours", Last: true}, env)
 	if got, want := look(t, env.Files, "/f"), quoted("a\nappended\n"+block); got != want {
-		t.Errorf("it is %s, want %s", got, want)
+		t.Errorf("got %s, want %s", got, want)
 	}
 }
 
@@ -66,7 +67,7 @@ func TestBlockDiffShowsTheFile(t *testing.T) {
 	d := b.Diff(o)
 	if want := []string{"@@ line 3 @@", " 3", " 4", "+# BEGIN kubewright h", "+new",
 		"+# END kubewright h"}; len(d) != 1 || !slices.Equal(d[0].Lines, want) {
-		t.Errorf("it shows %+v", d)
+		t.Errorf("got diff %+v", d)
 	}
 }
 
@@ -85,19 +86,19 @@ func TestBlockFollowsALink(t *testing.T) {
 	}
 	resourcetest.Settled(t, b, env)
 	if got := look(t, env.Files, "/etc/f"); got != "link to ../run/f" {
-		t.Errorf("it became %s", got)
+		t.Errorf("the symlink became %s", got)
 	}
 	if err := b.Undo(t.Context(), env, o); err != nil {
 		t.Fatal(err)
 	}
 	if d := (resourcetest.Scenario{}).Differences(before, m.State()); len(d) > 0 {
-		t.Errorf("it is not as it was: %q", d)
+		t.Errorf("Undo did not restore the original state: %q", d)
 	}
 	if err := env.Files.Link("f", "/etc/f"); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := b.Observe(t.Context(), env); err == nil {
-		t.Error("a circle of links is taken for a file")
+		t.Error("Observe succeeded on a symlink loop")
 	}
 }
 
@@ -115,7 +116,7 @@ func TestBlockLeavesWhatOthersWrote(t *testing.T) {
 		t.Fatal(err)
 	}
 	if got, want := look(t, env.Files, "/f"), quoted("mine\n"); got != want {
-		t.Errorf("it is %s, want %s", got, want)
+		t.Errorf("got %s, want %s", got, want)
 	}
 }
 
@@ -133,7 +134,7 @@ func TestBlockComesOnceSomethingAnswers(t *testing.T) {
 		t.Fatal(err)
 	}
 	if got := look(t, env.Files, "/f"); !strings.Contains(got, "kubewright h\\nx\\n") || asked != 3 {
-		t.Errorf("asked %d times, it is %s", asked, got)
+		t.Errorf("after %d probes, the file is %s", asked, got)
 	}
 	resourcetest.Settled(t, b, env)
 
@@ -141,15 +142,15 @@ func TestBlockComesOnceSomethingAnswers(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	env.Progress = func(said string) {
 		if !strings.Contains(said, "the API: ") {
-			t.Errorf("it says %q", said)
+			t.Errorf("got %q", said)
 		}
 		cancel()
 	}
 	b.Text = "y"
 	if err := b.Apply(ctx, env, resource.Observed{}); !errors.Is(err, context.Canceled) {
-		t.Errorf("it says %v", err)
+		t.Errorf("got %v", err)
 	}
 	if got := look(t, env.Files, "/f"); strings.Contains(got, "y") {
-		t.Errorf("hosts are led where nothing answers: %s", got)
+		t.Errorf("the block was written although the endpoint is down: %s", got)
 	}
 }

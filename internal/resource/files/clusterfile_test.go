@@ -12,7 +12,7 @@ func TestClusterFileReport(t *testing.T) {
 	env := fake.New("c1", new(fake.Contents)).Env(nil)
 	if got, err := (files.ClusterFileReport{}).Look(t.Context(), env); err != nil ||
 		len(got.(files.ClusterFileFound).Content) > 0 {
-		t.Errorf("of a machine that remembers none: %v, %v", got, err)
+		t.Errorf("without a stored file: %v, %v", got, err)
 	}
 	resourcetest.Lay(t, env, files.ClusterFilePath, "# ours\n")
 	if got, err := (files.ClusterFileReport{}).Look(t.Context(), env); err != nil ||
@@ -21,7 +21,7 @@ func TestClusterFileReport(t *testing.T) {
 	}
 	healthy := files.ClusterFileReport{Healthy: true}
 	if got, err := healthy.Look(t.Context(), env); err != nil || len(got.(files.ClusterFileFound).Content) > 0 {
-		t.Errorf("of a machine that was never all healthy: %v, %v", got, err)
+		t.Errorf("without a stored healthy file: %v, %v", got, err)
 	}
 	resourcetest.Lay(t, env, files.HealthyFilePath, "# before\n")
 	if got, err := healthy.Look(t.Context(), env); err != nil ||

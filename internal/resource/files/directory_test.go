@@ -19,14 +19,14 @@ func TestDirectoriesThatWereThereAreEmptiedIfTheyWereEmpty(t *testing.T) {
 	for _, c := range []struct {
 		name  string
 		purge bool
-		had   []string // files in it
+		had   []string // original files
 		link  bool
-		left  string // in the end
+		left  string // expected entries after Undo
 	}{
 		{"empty", true, nil, false, ""},
-		{"a disk's root", true, []string{"lost+found/x"}, false, "lost+found"},
+		{"root of a file system", true, []string{"lost+found/x"}, false, "lost+found"},
 		{"not empty", true, []string{"theirs"}, false, "ours theirs"},
-		{"not to be purged", false, nil, false, "ours"},
+		{"without Purge", false, nil, false, "ours"},
 		{"behind a link", true, nil, true, ""},
 		{"not empty, behind a link", true, []string{"theirs"}, true, "ours theirs"},
 	} {
@@ -64,17 +64,17 @@ func TestDirectoriesThatWereThereAreEmptiedIfTheyWereEmpty(t *testing.T) {
 					t.Fatal(err)
 				}
 				if left, err := env.Files.List("/data"); err != nil || strings.Join(left, " ") != c.left {
-					t.Errorf("it holds %q, %v", left, err)
+					t.Errorf("the directory contains %q, %v", left, err)
 				}
 			}
 			if i, err := env.Files.Stat("/data"); err != nil || i.Mode != 0o700 {
-				t.Errorf("it is %+v, %v", i, err)
+				t.Errorf("got %+v, %v", i, err)
 			}
 		})
 	}
 }
 
-// TestClearLeavesMounts has a file system mounted below a directory, and on the directory itself.
+// TestClearLeavesMounts mounts a file system first below a directory and then on the directory itself.
 func TestClearLeavesMounts(t *testing.T) {
 	machine, err := local.New("/")
 	if err != nil {
@@ -122,20 +122,20 @@ func TestClearLeavesMounts(t *testing.T) {
 	if err := tree.Clear(link); err != nil {
 		t.Error(err)
 	}
-	mount(dir) // as an empty disk that is to hold it
+	mount(dir) // like a dedicated, empty disk
 	if err := tree.Clear(dir); err != nil {
 		t.Error(err)
 	}
 	if left, err := tree.List(dir); err != nil || len(left) > 0 {
-		t.Errorf("it holds %q, %v", left, err)
+		t.Errorf("the directory contains %q, %v", left, err)
 	}
 	if err := unix.Unmount(dir, 0); err != nil {
-		t.Errorf("it is no mount point any more: %v", err)
+		t.Errorf("the directory is no longer a mount point: %v", err)
 	}
 	if left, err := tree.List(dir); err != nil || len(left) > 0 {
-		t.Errorf("below the disk it holds %q, %v", left, err)
+		t.Errorf("the directory under the mount contains %q, %v", left, err)
 	}
 	if err := tree.Clear(filepath.Join(dir, "none")); err != nil {
-		t.Errorf("clearing what is not there: %v", err)
+		t.Errorf("clearing a missing directory: %v", err)
 	}
 }

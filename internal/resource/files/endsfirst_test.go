@@ -14,7 +14,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/files"
 )
 
-// An API server ends before its etcd member is replaced, and not when nothing is.
+// An API server is stopped before its etcd member's manifest changes, and only then.
 func TestAnotherPodEndsFirst(t *testing.T) {
 	m := fake.New("m", nil)
 	var did []string
@@ -51,10 +51,10 @@ func TestAnotherPodEndsFirst(t *testing.T) {
 	for _, c := range []struct {
 		what, content string
 		stops         bool
-	}{{"a first member", "old", false}, {"another one", "new", true}, {"the same", "new", false}} {
+	}{{"new manifest", "old", false}, {"changed manifest", "new", true}, {"unchanged manifest", "new", false}} {
 		got := apply(c.content)
 		if stops := len(got) > 0 && got[0] == "stop container c1"; stops != c.stops {
-			t.Errorf("%s: it does %q", c.what, got)
+			t.Errorf("%s: got operations %q", c.what, got)
 		}
 	}
 }

@@ -29,10 +29,10 @@ func TestHostImageComesIsRepairedAndGoes(t *testing.T) {
 			t.Fatal(err)
 		}
 		if got := m.Differs(t, h); len(got) != 1 || !strings.Contains(got[0], "bin/x in it is not") {
-			t.Errorf("%s, it differs by %q", name, got)
+			t.Errorf("%s, the diff is %q", name, got)
 		}
 		if m.Apply(t, h); m.Files.Tree(t)[program] != "-rwxr-xr-x upper" {
-			t.Errorf("%s and repaired, it is %q", name, m.Files.Tree(t))
+			t.Errorf("%s: after the repair, the files are %q", name, m.Files.Tree(t))
 		}
 	}
 	if err := h.Undo(t.Context(), m.Env, before); err != nil || len(m.Files.Tree(t)) > 0 {
@@ -42,10 +42,10 @@ func TestHostImageComesIsRepairedAndGoes(t *testing.T) {
 
 func TestHostImageStaysInItsDirectory(t *testing.T) {
 	for name, entries := range map[string][]tar.Header{
-		"upwards":   {{Name: "../out"}},
-		"absolute":  {{Name: "/out"}},
-		"by a link": {{Name: "l", Typeflag: tar.TypeSymlink, Linkname: ".."}, {Name: "l/out"}},
-		"by a link above": {{Name: "l/", Mode: 0o755}, {Name: "l/images/", Mode: 0o755},
+		"upwards":           {{Name: "../out"}},
+		"absolute":          {{Name: "/out"}},
+		"through a symlink": {{Name: "l", Typeflag: tar.TypeSymlink, Linkname: ".."}, {Name: "l/out"}},
+		"through a replaced parent": {{Name: "l/", Mode: 0o755}, {Name: "l/images/", Mode: 0o755},
 			{Name: "l", Typeflag: tar.TypeSymlink, Linkname: "../.."}, {Name: "l/images/out"}},
 		"a device": {{Name: "out", Typeflag: tar.TypeChar}},
 	} {
@@ -63,11 +63,11 @@ func TestHostImageStaysInItsDirectory(t *testing.T) {
 		m := resourcetest.NewRootMachine(t)
 		h := HostImage{Name: "x", Layers: []string{m.Blobs.Add(z.EncodeAll(archive.Bytes(), nil))}}
 		if err := resource.Ensure(t.Context(), m.Env, h); err == nil || m.Observe(t, h).State != resource.Absent {
-			t.Errorf("%s: it counts as unpacked", name)
+			t.Errorf("%s: the image counts as unpacked", name)
 		}
 		for file := range m.Files.Tree(t) {
 			if strings.HasSuffix(file, "/out") {
-				t.Errorf("%s: it wrote %s", name, file)
+				t.Errorf("%s: Apply wrote %s", name, file)
 			}
 		}
 	}

@@ -30,7 +30,7 @@ func TestIdentityIsTheClusters(t *testing.T) {
 	resourcetest.Settled(t, files.Identity{Cluster: "abc", ClusterName: "prod"}, env)
 	first := readIdentity(t, env)
 	if first.Cluster != "abc" || first.ClusterName != "prod" {
-		t.Errorf("it is %+v", first)
+		t.Errorf("got %+v", first)
 	}
 	renamed := files.Identity{Cluster: "abc", ClusterName: "production"}
 	o, err := renamed.Observe(t.Context(), env)
@@ -39,11 +39,11 @@ func TestIdentityIsTheClusters(t *testing.T) {
 	}
 	d := renamed.Diff(o)
 	if len(d) != 1 || d[0].String() != "cluster: prod → production" {
-		t.Errorf("a new name of the cluster: %v", d)
+		t.Errorf("after renaming the cluster: got diff %v", d)
 	}
 	resourcetest.Settled(t, renamed, env)
 	if second := readIdentity(t, env); second.Cluster != "abc" || second.ClusterName != "production" {
-		t.Errorf("it is %+v", second)
+		t.Errorf("got %+v", second)
 	}
 }
 
@@ -56,11 +56,11 @@ func TestIdentityOfOthersStays(t *testing.T) {
 		t.Fatal(err)
 	}
 	if id := readIdentity(t, env); id.Cluster != "xyz" {
-		t.Errorf("it is %+v", id)
+		t.Errorf("got %+v", id)
 	}
 	resourcetest.Write(files.IdentityPath, `{"machine`)(t, m, env)
 	if _, err := (files.Identity{Cluster: "abc"}).Observe(t.Context(), env); err == nil ||
 		!strings.Contains(err.Error(), "is damaged") {
-		t.Errorf("a damaged one: %v", err)
+		t.Errorf("with a corrupt file: %v", err)
 	}
 }

@@ -18,7 +18,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/local"
 )
 
-// localFiles are those below a temporary root, where who runs the tests is called root, and their group, too.
+// localFiles returns files below a temporary root, in which the current user and group are named root.
 func localFiles(t *testing.T) (resource.Files, string) {
 	t.Helper()
 	root := t.TempDir()
@@ -43,7 +43,7 @@ func localFiles(t *testing.T) (resource.Files, string) {
 	return l.Files, root
 }
 
-// eachFiles runs a test with real files and with those of the fake machine, which have to agree.
+// eachFiles runs a test against real files and against the fake machine, which must behave the same.
 func eachFiles(t *testing.T, test func(t *testing.T, f resource.Files)) {
 	t.Run("local", func(t *testing.T) {
 		f, _ := localFiles(t)
@@ -52,7 +52,7 @@ func eachFiles(t *testing.T, test func(t *testing.T, f resource.Files)) {
 	t.Run("fake", func(t *testing.T) { test(t, fake.New("m", nil).Env(nil).Files) })
 }
 
-// look is what a path is, in words.
+// describePath returns a description of the file at path.
 func look(t *testing.T, f resource.Files, path string) string {
 	t.Helper()
 	i, err := f.Stat(path)
@@ -81,7 +81,7 @@ func look(t *testing.T, f resource.Files, path string) string {
 		t.Fatal(err)
 	}
 	if int64(len(b)) != i.Size {
-		t.Errorf("%s has %d bytes, but says %d", path, len(b), i.Size)
+		t.Errorf("%s has %d bytes, but Stat reports %d", path, len(b), i.Size)
 	}
 	return fmt.Sprintf("%04o %s:%s %q", i.Mode, i.Owner, i.Group, b)
 }
@@ -94,10 +94,10 @@ func TestFiles(t *testing.T) {
 		name string
 		do   func(f resource.Files) error
 		want want
-		fail error // what the error is
-		bad  bool  // whether there is any other error
+		fail error // the expected error
+		bad  bool  // true if any error is expected
 	}{
-		{"write, with what is missing above", func(f resource.Files) error {
+		{"write with missing parents", func(f resource.Files) error {
 			return f.Write("/a/b/c", a(0o600), text("x"))
 		},
 			want{"/a": "0755 root:root [b]", "/a/b": "0755 root:root [c]", "/a/b/c": `0600 root:root "x"`}, nil, false},
@@ -114,7 +114,7 @@ func TestFiles(t *testing.T) {
 		{"write below a file", func(f resource.Files) error {
 			return errors.Join(f.Write("/c", a(0o644), text("x")), f.Write("/c/d", a(0o644), text("new")))
 		}, want{"/c": `0644 root:root "x"`}, nil, true},
-		{"write what breaks off", func(f resource.Files) error {
+		{"interrupted write", func(f resource.Files) error {
 			return errors.Join(f.Write("/d/c", a(0o644), text("old")),
 				f.Write("/d/c", a(0o644), io.MultiReader(text("new"), broken{})))
 		}, want{"/d": "0755 root:root [c]", "/d/c": `0644 root:root "old"`}, errBroken, false},
@@ -124,12 +124,12 @@ func TestFiles(t *testing.T) {
 		{"attributes", func(f resource.Files) error {
 			return errors.Join(f.Write("/c", a(0o644), text("x")), f.SetAttributes("/c", a(0o640)))
 		}, want{"/c": `0640 root:root "x"`}, nil, false},
-		{"attributes of nothing", func(f resource.Files) error { return f.SetAttributes("/c", a(0o640)) },
+		{"attributes of a missing file", func(f resource.Files) error { return f.SetAttributes("/c", a(0o640)) },
 			want{"/c": "nothing"}, fs.ErrNotExist, false},
-		{"make a directory, twice", func(f resource.Files) error {
+		{"create a directory twice", func(f resource.Files) error {
 			return errors.Join(f.Mkdir("/d/e", a(0o700)), f.Mkdir("/d/e", a(0o750)))
 		}, want{"/d": "0755 root:root [e]", "/d/e": "0750 root:root []"}, nil, false},
-		{"make a directory where a file is", func(f resource.Files) error {
+		{"create a directory over a file", func(f resource.Files) error {
 			return errors.Join(f.Write("/c", a(0o644), text("x")), f.Mkdir("/c", a(0o755)))
 		}, want{"/c": `0644 root:root "x"`}, nil, true},
 		{"link over a link and a file", func(f resource.Files) error {
@@ -150,26 +150,26 @@ func TestFiles(t *testing.T) {
 			return errors.Join(f.Write("/d/e/c", a(0o644), text("x")), f.Write("/dd", a(0o644), text("x")),
 				f.RemoveAll("/d"), f.RemoveAll("/d"), f.RemoveAll("/x/y"))
 		}, want{"/d": "nothing", "/dd": `0644 root:root "x"`}, nil, false},
-		{"open nothing", func(f resource.Files) error { _, err := f.Open("/c"); return err }, nil, fs.ErrNotExist,
-			false},
-		{"look below a file", func(f resource.Files) error {
+		{"open a missing file", func(f resource.Files) error { _, err := f.Open("/c"); return err },
+			nil, fs.ErrNotExist, false},
+		{"stat below a file", func(f resource.Files) error {
 			err := f.Write("/c", a(0o644), text("x"))
 			_, statErr := f.Stat("/c/d")
 			return errors.Join(err, statErr)
 		}, nil, fs.ErrNotExist, false},
-		{"list nothing", func(f resource.Files) error { _, err := f.List("/c"); return err }, nil, fs.ErrNotExist,
-			false},
+		{"list a missing directory", func(f resource.Files) error { _, err := f.List("/c"); return err },
+			nil, fs.ErrNotExist, false},
 		{"list a file", func(f resource.Files) error {
 			err := f.Write("/c", a(0o644), text("x"))
 			_, listErr := f.List("/c")
 			return errors.Join(err, listErr)
 		}, nil, syscall.ENOTDIR, false},
-		{"list by a link", func(f resource.Files) error {
+		{"list through a link", func(f resource.Files) error {
 			err := errors.Join(f.Write("/d/b", a(0o644), text("")), f.Write("/d/a", a(0o644), text("")),
 				f.Link("d", "/l"))
 			names, listErr := f.List("/l")
 			if !slices.Equal(names, []string{"a", "b"}) {
-				err = errors.Join(err, fmt.Errorf("it lists %q", names))
+				err = errors.Join(err, fmt.Errorf("List returned %q", names))
 			}
 			return errors.Join(err, listErr)
 		}, nil, nil, false},
@@ -179,9 +179,9 @@ func TestFiles(t *testing.T) {
 				err := c.do(f)
 				switch {
 				case c.fail != nil && !errors.Is(err, c.fail):
-					t.Errorf("it fails with %v, want %v", err, c.fail)
+					t.Errorf("got error %v, want %v", err, c.fail)
 				case c.fail == nil && (err != nil) != c.bad:
-					t.Errorf("it fails with %v", err)
+					t.Errorf("got error %v", err)
 				}
 				for path, want := range c.want {
 					if got := look(t, f, path); got != want {
@@ -208,7 +208,7 @@ func TestLocalFilesTakeWhatAKilledProcessLeft(t *testing.T) {
 		t.Fatal(err)
 	}
 	if names, err := f.List("/"); err != nil || !slices.Equal(names, []string{"c", "etc"}) {
-		t.Errorf("there is %q, %v", names, err)
+		t.Errorf("got entries %q, %v", names, err)
 	}
 }
 
@@ -219,10 +219,10 @@ func TestLocalFilesStayBelowTheirRoot(t *testing.T) {
 		t.Fatal(err)
 	}
 	if err := f.Write("/out/x", resource.Attributes{Mode: 0o644}, strings.NewReader("x")); err == nil {
-		t.Error("a link led outside")
+		t.Error("a write followed a symlink out of the root")
 	}
 	if left, err := os.ReadDir(outside); err != nil || len(left) > 0 {
-		t.Errorf("outside there is %v, %v", left, err)
+		t.Errorf("files outside the root: %v, %v", left, err)
 	}
 }
 
@@ -233,7 +233,7 @@ func TestLocalOwners(t *testing.T) {
 		t.Errorf("an unknown owner: %v", err)
 	}
 	if names, err := f.List("/"); err != nil || !slices.Equal(names, []string{"etc"}) {
-		t.Errorf("it left %q, %v", names, err)
+		t.Errorf("remaining entries: %q, %v", names, err)
 	}
 	me, err := user.Current()
 	if err != nil {
@@ -247,7 +247,7 @@ func TestLocalOwners(t *testing.T) {
 		t.Fatal(err)
 	}
 	if i, err := f.Stat("/c"); err != nil || i.Owner != me.Uid || i.Group != "root" {
-		t.Errorf("who has no name is %s:%s, %v", i.Owner, i.Group, err)
+		t.Errorf("an owner without a name is reported as %s:%s, %v", i.Owner, i.Group, err)
 	}
 }
 
@@ -256,6 +256,6 @@ func TestFakeDiskIsFull(t *testing.T) {
 	m.SetFree(2)
 	if err := m.Env(nil).Files.Write("/c", resource.Attributes{}, strings.NewReader("xyz")); !errors.Is(err,
 		syscall.ENOSPC) {
-		t.Errorf("it fails with %v", err)
+		t.Errorf("got error %v", err)
 	}
 }

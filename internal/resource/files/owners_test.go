@@ -26,7 +26,7 @@ func (c *countedTree) OpenFile(name string, flag int, mode fs.FileMode) (*os.Fil
 	return c.tree.OpenFile(name, flag, mode)
 }
 
-// Owners are read once, by whoever asks first, and again when the file has changed in any way that files change.
+// The passwd file is read once, even by concurrent callers, and again after any kind of change.
 func TestLocalOwnersAreReadOnce(t *testing.T) {
 	root := t.TempDir()
 	passwd := filepath.Join(root, "etc/passwd")
@@ -34,7 +34,7 @@ func TestLocalOwnersAreReadOnce(t *testing.T) {
 	then := time.Now().Add(-time.Hour)
 	write := func(file, text string, at time.Time) {
 		t.Helper()
-		// The kernel's clock of files may stand still for 10 ms, in which users write no two versions of it.
+		// File timestamps have a granularity of up to 10 ms, so set them explicitly. Real changes are not that fast.
 		if err := errors.Join(os.WriteFile(file, []byte(text), 0o644), os.Chtimes(file, at, at)); err != nil {
 			t.Fatal(err)
 		}
@@ -59,26 +59,26 @@ func TestLocalOwnersAreReadOnce(t *testing.T) {
 					t.Errorf("%s: the owner is %s, %v; want %s", what, i.Owner, err, owner)
 				}
 				if id, err := l.numberOf("/etc/passwd", owner); err != nil || strconv.Itoa(id) != me {
-					t.Errorf("%s: the number of %s is %d, %v", what, owner, id, err)
+					t.Errorf("%s: the ID of %s is %d, %v", what, owner, id, err)
 				}
 			})
 		}
 		all.Wait()
 		if got := counted.opened["etc/passwd"]; got != opened {
-			t.Errorf("%s: it was opened %d times, want %d", what, got, opened)
+			t.Errorf("%s: the file was opened %d times, want %d", what, got, opened)
 		}
 	}
-	is("at first", "anna", 1)
+	is("first read", "anna", 1)
 	write(passwd, "anne:x:"+me+":\n", then.Add(time.Second))
-	is("of another time", "anne", 2)
+	is("changed mtime", "anne", 2)
 	write(passwd+"-", "otto:x:"+me+":\n", then.Add(time.Second))
 	if err := os.Rename(passwd+"-", passwd); err != nil {
 		t.Fatal(err)
 	}
-	is("another file", "otto", 3)
+	is("replaced file", "otto", 3)
 	write(passwd, "ottilie:x:"+me+":\n", then.Add(time.Second))
-	is("of another size", "ottilie", 4)
-	// What a link leads to may change without the link.
+	is("changed size", "ottilie", 4)
+	// A symlink's target can change while the link does not.
 	if err := os.Rename(passwd, passwd+".real"); err != nil {
 		t.Fatal(err)
 	}
@@ -90,10 +90,10 @@ func TestLocalOwnersAreReadOnce(t *testing.T) {
 		t.Fatal(err)
 	}
 	if id, err := l.numberOf("/etc/passwd", "ottilie"); err == nil {
-		t.Errorf("after it has gone, ottilie is %d", id)
+		t.Errorf("without a passwd file, ottilie has ID %d", id)
 	}
 	if id, err := l.numberOf("/etc/passwd", "root"); err != nil || id != 0 {
-		t.Errorf("after it has gone, root is %d, %v", id, err)
+		t.Errorf("without a passwd file, root has ID %d, %v", id, err)
 	}
 }
 
@@ -102,6 +102,6 @@ func TestParseOwners(t *testing.T) {
 		"root:x:0:0:root:/root:/bin/sh\n\nbroken\n+::::\nshort:x:7\nmuch:x:4294967296:\nroot:x:5:\nlast:x:8:a,b")
 	want := []localOwner{{"root", 0}, {"short", 7}, {"root", 5}, {"last", 8}}
 	if !slices.Equal(got, want) {
-		t.Errorf("it is %v, want %v", got, want)
+		t.Errorf("got %v, want %v", got, want)
 	}
 }

@@ -14,7 +14,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/resourcetest"
 )
 
-// testProgram is a program of two commands, whose blob a machine can get.
+// testProgram returns a program with two commands and makes its blob available to the machine.
 func testProgram(t *testing.T, m *resourcetest.RootMachine, content string) Program {
 	t.Helper()
 	blob := resourcetest.ArchiveOf(t, [2]string{"usr/", ""}, [2]string{"usr/local/bin/", ""},
@@ -28,7 +28,7 @@ func TestProgramComesAndGoes(t *testing.T) {
 	p := testProgram(t, m, "first")
 	if got := m.Differs(t, p); len(got) != 3 || got[0] != "present: absent → present" ||
 		got[1] != "command one: absent → link to many" {
-		t.Fatalf("on a fresh machine it differs by %q", got)
+		t.Fatalf("on a fresh machine the diff is %q", got)
 	}
 	before := m.Apply(t, p)
 	tree := m.Files.Tree(t)
@@ -43,17 +43,17 @@ func TestProgramComesAndGoes(t *testing.T) {
 	asked := len(m.Blobs.Asked)
 	m.Apply(t, p)
 	if len(m.Blobs.Asked) != asked {
-		t.Error("a second Apply asked for the blob again")
+		t.Error("a second Apply fetched the blob again")
 	}
 	m.Files.Opened = nil
 	if m.Observe(t, p); slices.Contains(m.Files.Opened, p.Path) {
-		t.Error("an unchanged program is read to see that")
+		t.Error("Observe read an unchanged binary")
 	}
 
 	next := testProgram(t, m, "second")
 	if got := m.Differs(t, next); len(got) != 1 || got[0] != "content: of blob "+resource.ShortDigest(p.Blob)+
 		" → of blob "+resource.ShortDigest(next.Blob) {
-		t.Errorf("another version differs by %q", got)
+		t.Errorf("for another version, the diff is %q", got)
 	}
 	m.Apply(t, next)
 	for range 2 {
@@ -66,7 +66,7 @@ func TestProgramComesAndGoes(t *testing.T) {
 	}
 }
 
-// The same program may come in a blob that was compressed in another way. Nothing restarts for that.
+// The same binary in a differently compressed blob is not a change, so nothing restarts.
 func TestProgramCompressedAnotherWay(t *testing.T) {
 	m := resourcetest.NewRootMachine(t)
 	p := testProgram(t, m, "first")
@@ -75,11 +75,11 @@ func TestProgramCompressedAnotherWay(t *testing.T) {
 	other := p
 	other.Blob = "sha256:" + strings.Repeat("0", 64)
 	if got := m.Differs(t, other); len(got) != 0 {
-		t.Errorf("another blob of the same content differs by %q", got)
+		t.Errorf("for another blob with the same content, the diff is %q", got)
 	}
 	other.Content = "sha256:another"
 	if got := m.Differs(t, other); len(got) != 1 {
-		t.Errorf("another content differs by %q", got)
+		t.Errorf("for different content, the diff is %q", got)
 	}
 }
 
@@ -94,14 +94,14 @@ func TestProgramPutsBackWhatWasThere(t *testing.T) {
 	was := m.Files.Tree(t)
 	if got := m.Differs(t, p); len(got) != 3 || !strings.Contains(got[0], "it is not what Kubewright installed") ||
 		got[2] != "command two: link to elsewhere → link to many" {
-		t.Errorf("it differs by %q", got)
+		t.Errorf("the diff is %q", got)
 	}
 	before := m.Apply(t, p)
 	if err := p.Undo(t.Context(), m.Env, before); err != nil {
 		t.Fatal(err)
 	}
 	if now := m.Files.Tree(t); !maps.Equal(now, was) {
-		t.Errorf("Undo made %q of %q", now, was)
+		t.Errorf("after Undo: got %q, want %q", now, was)
 	}
 }
 
@@ -109,11 +109,11 @@ func TestProgramNoticesWhatHappensToIt(t *testing.T) {
 	for _, c := range []struct {
 		name   string
 		happen func(m *resourcetest.RootMachine, path string) error
-		want   string // beginning of the only change
+		want   string // prefix of the only change
 	}{
 		{"deleted", func(m *resourcetest.RootMachine, path string) error { return os.Remove(m.Files.At(path)) },
 			"present: absent"},
-		{"replaced by one of the same size and time", func(m *resourcetest.RootMachine, path string) error {
+		{"replaced with the same size and mtime", func(m *resourcetest.RootMachine, path string) error {
 			i, err := m.Files.Stat(path)
 			if err != nil {
 				return err
@@ -121,12 +121,12 @@ func TestProgramNoticesWhatHappensToIt(t *testing.T) {
 			return errors.Join(m.Files.Write(path, resource.Attributes{Mode: 0o755}, strings.NewReader("FIRST")),
 				os.Chtimes(m.Files.At(path), time.Time{}, i.ModTime))
 		}, "content: "},
-		{"edited in place, with its time put back", func(m *resourcetest.RootMachine, path string) error {
+		{"edited in place with the mtime restored", func(m *resourcetest.RootMachine, path string) error {
 			i, err := m.Files.Stat(path)
 			if err != nil {
 				return err
 			}
-			// Files are stamped by the tick of a clock: until the next, nobody can tell.
+			// File timestamps change only with the clock tick, so repeat until the ctime differs.
 			for now := i; err == nil && now.Changed.Equal(i.Changed); now, err = m.Files.Stat(path) {
 				err = errors.Join(os.WriteFile(m.Files.At(path), []byte("fIrst"), 0o755), os.Chtimes(m.Files.At(path),
 					time.Time{}, i.ModTime))
@@ -139,7 +139,8 @@ func TestProgramNoticesWhatHappensToIt(t *testing.T) {
 		{"not executable", func(m *resourcetest.RootMachine, path string) error {
 			return os.Chmod(m.Files.At(path), 0o644)
 		}, "mode: 0644 → 0755"},
-		{"a link", func(m *resourcetest.RootMachine, path string) error { return m.Files.Link("/bin/true", path) },
+		{"replaced by a symlink",
+			func(m *resourcetest.RootMachine, path string) error { return m.Files.Link("/bin/true", path) },
 			"type: link → file"},
 		{"stamp lost", func(m *resourcetest.RootMachine, _ string) error {
 			return m.Files.Remove(stampsDir + "/many.json")
@@ -147,10 +148,10 @@ func TestProgramNoticesWhatHappensToIt(t *testing.T) {
 		{"stamp damaged", func(m *resourcetest.RootMachine, _ string) error {
 			return os.WriteFile(m.Files.At(stampsDir+"/many.json"), []byte("{"), 0o644)
 		}, "content: "},
-		{"a link lost", func(m *resourcetest.RootMachine, _ string) error {
+		{"symlink removed", func(m *resourcetest.RootMachine, _ string) error {
 			return m.Files.Remove("/usr/local/bin/two")
 		}, "command two: absent"},
-		{"a link bent", func(m *resourcetest.RootMachine, _ string) error {
+		{"symlink retargeted", func(m *resourcetest.RootMachine, _ string) error {
 			return m.Files.Link("/bin/true", "/usr/local/bin/two")
 		}, "command two: link to /bin/true"},
 		{"copied back unchanged", func(m *resourcetest.RootMachine, path string) error {
@@ -168,20 +169,20 @@ func TestProgramNoticesWhatHappensToIt(t *testing.T) {
 			got := m.Differs(t, p)
 			if c.want == "" {
 				if len(got) != 0 {
-					t.Fatalf("it differs by %q", got)
+					t.Fatalf("the diff is %q", got)
 				}
 				return
 			}
 			if len(got) != 1 || !strings.HasPrefix(got[0], c.want) {
-				t.Fatalf("it differs by %q, not by %q", got, c.want)
+				t.Fatalf("the diff is %q, want %q", got, c.want)
 			}
 			m.Apply(t, p)
 			if got := m.Files.Tree(t)[p.Path]; got != "-rwxr-xr-x first" {
-				t.Errorf("repaired, it is %q", got)
+				t.Errorf("after the repair, the file is %q", got)
 			}
 			m.Files.Opened = nil
 			if m.Observe(t, p); slices.Contains(m.Files.Opened, p.Path) {
-				t.Error("repaired, it is read at each look")
+				t.Error("after the repair, Observe still reads the binary")
 			}
 		})
 	}
@@ -195,7 +196,7 @@ func TestProgramThatCannotBeInstalled(t *testing.T) {
 		free uint64
 		want string
 	}{
-		{"no room", func(t *testing.T, m *resourcetest.RootMachine) string {
+		{"disk full", func(t *testing.T, m *resourcetest.RootMachine) string {
 			return m.Blobs.Add(resourcetest.ArchiveOf(t, [2]string{good[0], strings.Repeat("x", 5000)}))
 		}, 4096,
 			"program many needs 4.883KiB in /usr/local/bin, where only 4KiB are free"},
@@ -208,7 +209,7 @@ func TestProgramThatCannotBeInstalled(t *testing.T) {
 			b := resourcetest.ArchiveOf(t, [2]string{good[0], strings.Repeat("some content", 100000)})
 			return m.Blobs.Add(b[:len(b)-20])
 		}, 1 << 30, "unexpected EOF"},
-		{"not there", func(*testing.T, *resourcetest.RootMachine) string { return "sha256:0" }, 1 << 30,
+		{"blob missing", func(*testing.T, *resourcetest.RootMachine) string { return "sha256:0" }, 1 << 30,
 			"getting program many"},
 		{"another program", func(t *testing.T, m *resourcetest.RootMachine) string {
 			return m.Blobs.Add(resourcetest.ArchiveOf(t, [2]string{"usr/bin/sh", ""}))
@@ -219,7 +220,7 @@ func TestProgramThatCannotBeInstalled(t *testing.T) {
 		{"none", func(t *testing.T, m *resourcetest.RootMachine) string {
 			return m.Blobs.Add(resourcetest.ArchiveOf(t, [2]string{"usr/", ""}))
 		}, 1 << 30, "holds no file"},
-		{"no archive", func(_ *testing.T, m *resourcetest.RootMachine) string {
+		{"not an archive", func(_ *testing.T, m *resourcetest.RootMachine) string {
 			return m.Blobs.Add([]byte("no archive at all"))
 		}, 1 << 30, "unpacking program many"},
 	} {
@@ -231,10 +232,10 @@ func TestProgramThatCannotBeInstalled(t *testing.T) {
 			p.Blob = c.blob(t, m)
 			m.Files.Room = c.free
 			if err := resource.Ensure(t.Context(), m.Env, p); err == nil || !strings.Contains(err.Error(), c.want) {
-				t.Errorf("Apply says %v, not %q", err, c.want)
+				t.Errorf("Apply returned %v, want %q", err, c.want)
 			}
 			if now := m.Files.Tree(t); !maps.Equal(now, was) {
-				t.Errorf("it made %q of %q", now, was)
+				t.Errorf("the files changed to %q from %q", now, was)
 			}
 		})
 	}
@@ -249,10 +250,10 @@ func TestProgramLeavesDirectoriesAlone(t *testing.T) {
 	var blocked resource.BlockedError
 	if err := resource.Ensure(t.Context(), m.Env, p); !errors.As(err, &blocked) ||
 		!strings.Contains(err.Error(), "/usr/local/bin/two is a directory") {
-		t.Errorf("Apply says %v", err)
+		t.Errorf("Apply returned %v", err)
 	}
 	if tree := m.Files.Tree(t); len(tree) != 0 {
-		t.Errorf("it installed %q", tree)
+		t.Errorf("Apply installed %q", tree)
 	}
 }
 
@@ -267,12 +268,12 @@ func TestReplaceableCommands(t *testing.T) {
 		t.Fatal(err)
 	}
 	if said, err := exec.Command(m.Files.At(p.link("two")), "x").Output(); string(said) != "two x\n" {
-		t.Errorf("the other command says %q, %v", said, err)
+		t.Errorf("the other command printed %q, %v", said, err)
 	}
 	if got := m.Differs(t, p); len(got) != 0 {
-		t.Errorf("it differs by %q", got)
+		t.Errorf("the diff is %q", got)
 	}
 	if got := m.Differs(t, linked); len(got) != 2 {
-		t.Errorf("from links it differs by %q", got)
+		t.Errorf("compared with symlinks, the diff is %q", got)
 	}
 }

@@ -28,8 +28,8 @@ var scenarios = []resourcetest.Scenario{
 				t.Fatal(err)
 			}
 		}},
-	{Name: "directory where a file is", Resource: files.Directory{Path: "/data"}, Machine: resourcetest.Write("/data",
-		"x"), Blocked: "/data is a file; move it away"},
+	{Name: "directory in place of a file", Resource: files.Directory{Path: "/data"},
+		Machine: resourcetest.Write("/data", "x"), Blocked: "/data is a file; move it away"},
 	{Name: "own program", Resource: files.OwnProgram{Path: "/usr/local/bin/own"},
 		Changes: []string{"present: absent → present"}},
 	{Name: "own program of another version", Resource: files.OwnProgram{Path: "/usr/local/bin/own"},
@@ -45,25 +45,25 @@ var scenarios = []resourcetest.Scenario{
 				t.Fatal(err)
 			}
 		}},
-	{Name: "link written in another way", Resource: files.Link{Path: "/etc/l", Target: "/usr"},
+	{Name: "link with an equivalent target", Resource: files.Link{Path: "/etc/l", Target: "/usr"},
 		Machine: func(t *testing.T, _ *fake.Machine, env *resource.Env) {
 			if err := env.Files.Link("../usr", "/etc/l"); err != nil {
 				t.Fatal(err)
 			}
 		}},
-	{Name: "link to nothing", Resource: files.Link{Path: "/etc/localtime", Target: "/usr/share/zoneinfo/Mars",
+	{Name: "link to a missing target", Resource: files.Link{Path: "/etc/localtime", Target: "/usr/share/zoneinfo/Mars",
 		MustExist: true},
 		Blocked: "/usr/share/zoneinfo/Mars does not exist"},
 	{Name: "block at the end", Resource: files.Block{Path: "/etc/hosts", Name: "hosts", Text: "10.0.0.1 a"},
 		Machine: resourcetest.Write("/etc/hosts", "127.0.0.1 localhost\n"),
 		Changes: []string{"content"}},
-	{Name: "block after a line without end",
+	{Name: "block after a line without a newline",
 		Resource: files.Block{Path: "/etc/hosts", Name: "hosts", Text: "10.0.0.1 a\n"},
 		Machine:  resourcetest.Write("/etc/hosts", "127.0.0.1 localhost"),
 		Changes:  []string{"content"}},
-	{Name: "block in no file", Resource: files.Block{Path: "/etc/hosts", Name: "hosts", Text: "10.0.0.1 a\n"},
+	{Name: "block in a missing file", Resource: files.Block{Path: "/etc/hosts", Name: "hosts", Text: "10.0.0.1 a\n"},
 		Changes: []string{"content"}},
-	{Name: "block that is damaged", Resource: files.Block{Path: "/etc/hosts", Name: "hosts"},
+	{Name: "block without an end marker", Resource: files.Block{Path: "/etc/hosts", Name: "hosts"},
 		Machine: resourcetest.Write("/etc/hosts", "# BEGIN kubewright hosts\n1.1.1.1 x\n"),
 		Blocked: `without "# END kubewright hosts"`},
 	{Name: "identity", Resource: files.Identity{Cluster: "abc", ClusterName: "prod"},

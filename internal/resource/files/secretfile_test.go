@@ -14,7 +14,8 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/kernel"
 )
 
-// What not everybody on the machine may read is in no observation and in no change, whatever shall be there.
+// The content of a file that is not world-readable appears in no observation or change, whatever the desired content
+// is.
 func TestWhatFewMayReadIsNotShown(t *testing.T) {
 	const was = "//nas/share /srv cifs password=tiger 0 0\n/swap none swap sw 0 0\n"
 	secret := files.NewFile("/etc/fstab", "new\n")
@@ -33,16 +34,16 @@ func TestWhatFewMayReadIsNotShown(t *testing.T) {
 	}{
 		{"everybody", files.NewFile("/etc/fstab", "new\n"), 0o644, true},
 		{"root", files.NewFile("/etc/fstab", "new\n"), 0o600, false},
-		{"a group", files.NewFile("/etc/fstab", "new\n"), 0o640, false},
+		{"group-readable", files.NewFile("/etc/fstab", "new\n"), 0o640, false},
 		{"secret", secret, 0o644, false},
 		{"masked", masked, 0o600, false},
-		{"masked, and everybody", masked, 0o644, false},
-		{"masked, and secret", maskedSecret, 0o600, false},
-		{"to be of root", private, 0o600, false},
+		{"masked and world-readable", masked, 0o644, false},
+		{"masked and secret", maskedSecret, 0o600, false},
+		{"desired mode is private", private, 0o600, false},
 		{"fstab", kernel.FstabSwap{}, 0o644, true},
-		{"fstab of root", kernel.FstabSwap{}, 0o600, false},
+		{"private fstab", kernel.FstabSwap{}, 0o600, false},
 		{"block", files.Block{Path: "/etc/fstab", Name: "x", Text: "new"}, 0o644, true},
-		{"block in a file of root", files.Block{Path: "/etc/fstab", Name: "x", Text: "new"}, 0o640, false},
+		{"block in a private file", files.Block{Path: "/etc/fstab", Name: "x", Text: "new"}, 0o640, false},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			env := fake.New("m", nil).Env(nil)
@@ -69,7 +70,7 @@ func TestWhatFewMayReadIsNotShown(t *testing.T) {
 	}
 }
 
-// What shall be in a file that not everybody may read is shown no more than what is.
+// The desired content of a file that is not world-readable is hidden just like its current content.
 func TestWhatFewShallReadIsNotShown(t *testing.T) {
 	f := files.NewFile("/etc/x", "one\npassword: tiger\n")
 	f.Mode = 0o600
@@ -79,10 +80,10 @@ func TestWhatFewShallReadIsNotShown(t *testing.T) {
 		"owner": "root:root", "digest": resource.DigestOf(nil)}}
 	for _, o := range []resource.Observed{{State: resource.Absent}, empty} {
 		if c := f.Diff(o); len(c) != 1 || len(c[0].Lines) > 0 {
-			t.Errorf("of %v is shown %+v", o, c)
+			t.Errorf("for %v, the diff is %+v", o, c)
 		}
 		if c := masked.Diff(o); len(c) != 1 || !slices.Equal(c[0].Lines, []string{"+one", "+password: (not shown)"}) {
-			t.Errorf("masked, of %v is shown %+v", o, c)
+			t.Errorf("masked: for %v, the diff is %+v", o, c)
 		}
 	}
 }
@@ -104,8 +105,7 @@ spec:
 	oidcSecret = "    - --oidc-client-secret=leopard\n"
 )
 
-// Manifests are shown line by line, without the secrets of those who wrote into them: the user by flags, or anybody by
-// hand.
+// Manifests are shown as line diffs, with secrets masked, whether they come from the user's flags or from manual edits.
 func TestManifestIsShownMasked(t *testing.T) {
 	replace := strings.NewReplacer
 	plain := strings.Replace(manifestWas, oidcSecret, "", 1)
@@ -122,10 +122,10 @@ func TestManifestIsShownMasked(t *testing.T) {
 				Lines: []string{"@@ line 1 @@", " metadata:", "   annotations:",
 					"-    kubewright.dev/manifest: 1111111111111111", "+    kubewright.dev/manifest: 2222222222222222",
 					"   name: kube-apiserver", " spec:"}}},
-		{"a secret of the user's", manifestWas, replace("leopard", "tiger", "1111111111111111",
+		{"secret in a flag", manifestWas, replace("leopard", "tiger", "1111111111111111",
 			"2222222222222222").Replace(manifestWas),
 			resource.Change{Why: "only what looks like a secret is another, and is not shown"}},
-		{"by hand", plain + "    env:\n    - name: HIDDEN\n      value: tiger\n    # her password is leopard\n", plain,
+		{"manual edit", plain + "    env:\n    - name: HIDDEN\n      value: tiger\n    # her password is leopard\n", plain,
 			resource.Change{Why: "what looks like a secret is not shown, and may be another",
 				Lines: []string{"@@ line 10 @@", "     - --v=2", "     image: api:1", "-    env:",
 					"-    - name: HIDDEN", "-      value: (not shown)", "-    # her password (not shown)"}}},
@@ -147,7 +147,7 @@ func TestManifestIsShownMasked(t *testing.T) {
 			}
 			c.want.What, c.want.Disturbs = "content", true
 			if !reflect.DeepEqual(got, []resource.Change{c.want}) {
-				t.Errorf("it is shown as %+v\nwant %+v", got, c.want)
+				t.Errorf("got diff %+v\nwant %+v", got, c.want)
 			}
 		})
 	}

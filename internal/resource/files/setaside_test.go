@@ -18,7 +18,7 @@ func TestSetAside(t *testing.T) {
 		moves bool
 	}{
 		{"nothing", nil, false},
-		{"what one left that could not begin", []string{"/var/lib/etcd/member/snap/db"}, true},
+		{"leftovers of a member that never started", []string{"/var/lib/etcd/member/snap/db"}, true},
 		{"a member's data", []string{"/var/lib/etcd/member/snap/db", "/var/lib/etcd/member/wal/0.wal"}, false},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -29,13 +29,13 @@ func TestSetAside(t *testing.T) {
 			}
 			o, err := d.Observe(t.Context(), env)
 			if err != nil || len(d.Diff(o)) > 0 != c.moves {
-				t.Fatalf("%+v differs by %v, %v", o, d.Diff(o), err)
+				t.Fatalf("observed %+v, diff %v, %v", o, d.Diff(o), err)
 			}
 			if err := resource.Ensure(t.Context(), env, d); err != nil {
 				t.Fatal(err)
 			}
 			if o, err := d.Observe(t.Context(), env); err != nil || len(d.Diff(o)) > 0 {
-				t.Errorf("afterwards it differs by %v, %v", d.Diff(o), err)
+				t.Errorf("afterwards the diff is %v, %v", d.Diff(o), err)
 			}
 			names, err := env.Files.List("/var/lib/etcd")
 			if err != nil && len(c.files) > 0 {
@@ -48,18 +48,18 @@ func TestSetAside(t *testing.T) {
 				}
 			}
 			if aside != "" != c.moves {
-				t.Fatalf("there are %q", names)
+				t.Fatalf("got entries %q", names)
 			}
 			if !c.moves {
 				return
 			}
 			if _, err := env.Files.Stat(aside + "/snap/db"); err != nil {
-				t.Errorf("what was there is not kept: %v", err)
+				t.Errorf("the original data was not kept: %v", err)
 			}
-			// Another one in the same second does not take its place.
+			// A second move within the same second must not overwrite the first.
 			resourcetest.Write(c.files[0], "y")(t, m, env)
 			if err := resource.Ensure(t.Context(), env, d); err == nil {
-				t.Error("it was set aside over what was set aside before")
+				t.Error("the second move overwrote the first")
 			}
 		})
 	}
@@ -73,6 +73,6 @@ func TestSetAsideAFile(t *testing.T) {
 		t.Fatal(err)
 	}
 	if names, _ := env.Files.List("/etc/cni/net.d"); len(names) != 1 || !strings.Contains(names[0], ".conf.aside-") {
-		t.Errorf("there are %q", names)
+		t.Errorf("got entries %q", names)
 	}
 }

@@ -13,10 +13,10 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/resourcetest"
 )
 
-// stoppableFirewalld answers as firewall-cmd and firewall-offline-cmd of firewalld 1.3 do.
+// stoppableFirewalld fakes firewall-cmd and firewall-offline-cmd of firewalld 1.3.
 type stoppableFirewalld struct {
 	running bool
-	// zone is the one that a network service assigns to every interface while the daemon runs.
+	// zone is the zone that a network service assigns to every interface while the daemon runs.
 	zone string
 	// runtime and permanent hold rules such as "public port 6443/tcp".
 	runtime, permanent map[string]bool

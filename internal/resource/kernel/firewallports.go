@@ -258,7 +258,9 @@ func (r rule) observeVRRP(ctx context.Context, env *resource.Env, o *resource.Ob
 	if regexp.MustCompile(`(?m)^-[AI] ufw-before-input .*-p (112|vrrp) .*-j ACCEPT`).MatchString(before.Text) {
 		o.Values[r.key()] = firewallOpen
 	} else {
-		o.Blocked = "this version of ufw cannot allow VRRP: add \"-A ufw-before-input -p 112 -j ACCEPT\" before COMMIT in " + path + " (for IPv6, add the same rule with ufw6-before-input to before6.rules), then run \"ufw reload\""
+		o.Blocked = "this version of ufw cannot allow VRRP: add \"-A ufw-before-input -p 112 -j ACCEPT\" " +
+			"before COMMIT in " + path + " (for IPv6, add the same rule with ufw6-before-input to before6.rules), " +
+			"then run \"ufw reload\""
 	}
 	return err
 }

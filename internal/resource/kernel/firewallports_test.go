@@ -18,11 +18,11 @@ func ports(tool string) kernel.FirewallPorts {
 		Protocols: []string{"vrrp"}, Sources: []string{"10.0.0.0/8", "10.1.0.5/32"}}
 }
 
-// firewalld is a firewall-cmd that keeps ports and sources as the real one lists them, and beside them the machine's
-// state tells.
+// firewalld installs a fake firewall-cmd that lists ports and sources like the real one. It also saves them to a file,
+// so that they are part of the machine's state.
 func firewalld(m *fake.Machine) {
 	env := m.Env(nil)
-	kept := map[bool]map[string][]string{ // by permanent, then by what
+	kept := map[bool]map[string][]string{ // keyed by permanent, then by rule kind
 		false: {"port": {"22/tcp", "2379-2381/tcp"}},
 		true:  {"port": {"22/tcp"}},
 	}
@@ -64,7 +64,7 @@ func firewalld(m *fake.Machine) {
 	})
 }
 
-// ufw keeps its rules as "ufw show added" lists them.
+// ufw installs a fake ufw that stores its rules in the format of "ufw show added".
 func ufw(m *fake.Machine) {
 	env := m.Env(nil)
 	rules := []string{"ufw allow 22/tcp", "ufw deny 6443/tcp", "ufw allow 6443/tcp0"}
@@ -115,20 +115,20 @@ func TestFirewalldMergesPorts(t *testing.T) {
 			t.Fatal(err)
 		}
 		if got := len(r.Diff(o)) == 0; got != c.want {
-			t.Errorf("with %q open, it is taken for open: %v", c.open, got)
+			t.Errorf("with %q open, the range counts as open: %v", c.open, got)
 		}
 	}
 }
 
-// TestFirewallPortsThatAreNotWantedAnyMore shrinks and changes a list: what Kubewright let in goes, what was there
-// stays.
+// TestFirewallPortsThatAreNotWantedAnyMore shrinks and changes a port list. Rules that Kubewright added are removed,
+// and pre-existing rules stay.
 func TestFirewallPortsThatAreNotWantedAnyMore(t *testing.T) {
 	for _, c := range []struct {
 		tool        string
 		start       func(*fake.Machine)
 		first, then []string
 		changes     []string
-		asked       string // a program's answer that lists what is open then
+		asked       string // the firewall's expected listing afterwards
 	}{
 		{"firewalld", firewalld, []string{"22/tcp", "2379-2380/tcp", "6443/tcp"}, []string{"6443/tcp"},
 			[]string{"port 2379-2380/tcp: open → closed (Kubewright let it in, and nothing needs it any more)"},
@@ -165,7 +165,7 @@ func TestFirewallPortsThatAreNotWantedAnyMore(t *testing.T) {
 			changes = append(changes, d.String())
 		}
 		if !slices.Equal(changes, c.changes) {
-			t.Errorf("from %q to %q differs by %q", c.first, c.then, changes)
+			t.Errorf("from %q to %q: the diff is %q", c.first, c.then, changes)
 		}
 		resourcetest.Settled(t, then, env)
 		program, args := "ufw", []string{"show", "added"}
@@ -182,14 +182,14 @@ func TestFirewallPortsThatAreNotWantedAnyMore(t *testing.T) {
 				t.Fatal(err)
 			}
 			if after := m.State(); !maps.Equal(before, after) {
-				t.Errorf("from %q to %q and back is not as it was", c.first, c.then)
+				t.Errorf("from %q to %q: Undo did not restore the original state", c.first, c.then)
 			}
 		}
 	}
 }
 
-// TestFirewallPortsWithADamagedRecord has the record fail to be read: nothing is changed, and users are told what to
-// do.
+// TestFirewallPortsWithADamagedRecord checks that an unreadable record changes nothing and yields an error with a
+// remedy.
 func TestFirewallPortsWithADamagedRecord(t *testing.T) {
 	m := fake.New("m", nil)
 	env := m.Env(nil)
@@ -202,10 +202,10 @@ func TestFirewallPortsWithADamagedRecord(t *testing.T) {
 	before := m.State()
 	if err := resource.Ensure(t.Context(), env, f); err == nil || !strings.Contains(err.Error(), "reading "+record) ||
 		!strings.Contains(err.Error(), "remove it, and what was let in stays so") {
-		t.Errorf("it says %v", err)
+		t.Errorf("got %v", err)
 	}
 	if after := m.State(); !maps.Equal(before, after) {
-		t.Errorf("it changed to %v", after)
+		t.Errorf("the state changed to %v", after)
 	}
 }
 
@@ -220,7 +220,7 @@ func TestUFWWithoutVRRP(t *testing.T) {
 	})
 	env, f := m.Env(nil), kernel.FirewallPorts{Tool: "ufw", Protocols: []string{"vrrp"}}
 	if o, err := f.Observe(t.Context(), env); err != nil || !strings.Contains(o.Blocked, rule) {
-		t.Errorf("it finds %+v, %v", o, err)
+		t.Errorf("got %+v, %v", o, err)
 	}
 	if err := env.Files.Write("/etc/ufw/before.rules", resource.Attributes{}, strings.NewReader(rule)); err != nil {
 		t.Fatal(err)

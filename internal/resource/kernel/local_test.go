@@ -15,7 +15,7 @@ func TestParseSwaps(t *testing.T) {
 		"/dev/sda2                               partition\t1048576\t\t0\t\t-2\n/my\\040swap\tfile\t8\t0\t7\n")
 	if want := []resource.SwapArea{{Path: "/dev/sda2", Size: 1 << 30, Priority: -2}, {Path: "/my swap", Size: 8 << 10,
 		Priority: 7}}; err != nil || !slices.Equal(got, want) {
-		t.Errorf("it is %v, %v", got, err)
+		t.Errorf("got %v, %v", got, err)
 	}
 	if got, err := parseSwaps(head); err != nil || len(got) > 0 {
 		t.Errorf("none: %v, %v", got, err)
@@ -65,7 +65,7 @@ func TestModuleLists(t *testing.T) {
 		}
 	}
 	if got, err := listsModule(list+".none", "x"); err != nil || got {
-		t.Errorf("a list that is not there: %v, %v", got, err)
+		t.Errorf("with a missing list: %v, %v", got, err)
 	}
 }
 

@@ -13,14 +13,14 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// A bridge of a network of its own has addresses of both families, and loses one.
+// A bridge in a private network namespace has an IPv4 and an IPv6 address, and one of them is removed.
 func TestLocalAddresses(t *testing.T) {
 	if os.Geteuid() != 0 {
-		t.Skip("a network of one's own takes root")
+		t.Skip("creating a network namespace requires root")
 	}
 	done := make(chan error)
 	go func() {
-		runtime.LockOSThread() // the thread ends with the goroutine, and its network with it
+		runtime.LockOSThread() // the thread and its namespace end with the goroutine
 		done <- localAddresses4And6()
 	}()
 	if err := <-done; err != nil {
@@ -52,19 +52,19 @@ func localAddresses4And6() error {
 	has := func(want ...netip.Prefix) error {
 		got, err := k.Addresses("cni0")
 		if err != nil || !slices.Equal(got, want) {
-			return fmt.Errorf("it has %v, %v; want %v", got, err, want)
+			return fmt.Errorf("got addresses %v, %v; want %v", got, err, want)
 		}
 		return nil
 	}
 	if err := has(old, stays); err != nil {
 		return err
 	}
-	// What is gone may be taken away again.
+	// Removing an address twice is not an error.
 	if err := errors.Join(k.RemoveAddress("cni0", old), k.RemoveAddress("cni0", old), has(stays)); err != nil {
 		return err
 	}
 	if got, err := k.Addresses("cni1"); err != nil || len(got) > 0 {
-		return fmt.Errorf("an interface that is not there has %v, %v", got, err)
+		return fmt.Errorf("a missing interface has addresses %v, %v", got, err)
 	}
 	return nil
 }

@@ -16,7 +16,7 @@ func TestKernelLogReport(t *testing.T) {
 	m := fake.New("m", nil)
 	m.SetProgram("journalctl", func(_ context.Context, c resource.Command) (resource.Output, error) {
 		if slices.ContainsFunc(c.Args, func(a string) bool { return strings.HasPrefix(a, "--priority") }) {
-			return resource.Output{}, nil // much of it is mere information to the kernel
+			return resource.Output{}, nil // the kernel logs many of these messages at info level
 		}
 		return resource.Output{
 			Stdout: `2026-11-27T10:00:00+0000 m kernel: oom-kill:constraint=CONSTRAINT_MEMCG,nodemask=(null),task=stress
@@ -42,7 +42,7 @@ func TestKernelLogReport(t *testing.T) {
 			Last: at + "6+0000 m kernel: INFO: task etcd:9 blocked for more than 120 seconds."},
 	}
 	if err != nil || !reflect.DeepEqual(got, want) {
-		t.Errorf("it finds %+v, %v", got, err)
+		t.Errorf("got %+v, %v", got, err)
 	}
 	m.SetProgram("journalctl", func(context.Context, resource.Command) (resource.Output, error) {
 		return resource.Output{Code: 1, Stderr: "No journal files were found.\n"}, nil

@@ -10,7 +10,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/kernel"
 )
 
-// TestNftablesTables has somebody flush the rules of a unit that stays active: that is seen, and they are loaded again.
+// TestNftablesTables checks that rules flushed behind an active unit are detected and reloaded.
 func TestNftablesTables(t *testing.T) {
 	const unit, both = "rules.service", "table ip filter\ntable ip ours\ntable ip6 ours\n"
 	m := fake.New("m", nil)
@@ -32,7 +32,7 @@ func TestNftablesTables(t *testing.T) {
 		{"before the unit runs", false, "", "", 0},
 		{"loaded", true, both, "", 0},
 		{"flushed", true, "", "table ip ours, table ip6 ours", 1},
-		{"one of another name and family", true, "table ip ours2\ntable ip6 ours\n", "table ip ours", 2},
+		{"similar name or other family", true, "table ip ours2\ntable ip6 ours\n", "table ip ours", 2},
 	} {
 		m.DeclareUnit(unit, c.active, true)
 		tables = c.tables
@@ -47,10 +47,10 @@ func TestNftablesTables(t *testing.T) {
 		why, err := r.Check(t.Context(), env)
 		if err != nil || strings.Join(gone, ", ") != c.gone || !strings.Contains(why, c.gone) ||
 			(why == "") != (c.gone == "") {
-			t.Errorf("%s: %q are gone, want %q; it says %q, %v", c.name, gone, c.gone, why, err)
+			t.Errorf("%s: missing tables %q, want %q; Check returned %q, %v", c.name, gone, c.gone, why, err)
 		}
 		if err := resource.Ensure(t.Context(), env, r); err != nil || m.Reloads(unit) != c.reloads {
-			t.Errorf("%s: %v, it was told %d times to load them; want %d", c.name, err, m.Reloads(unit), c.reloads)
+			t.Errorf("%s: %v, got %d reloads; want %d", c.name, err, m.Reloads(unit), c.reloads)
 		}
 	}
 }

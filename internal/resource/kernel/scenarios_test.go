@@ -36,7 +36,7 @@ var scenarios = []resourcetest.Scenario{
 				m.SetSwaps(resource.SwapArea{Path: "/swap", Size: 1 << 30})
 				m.DeclareUnit("swap.swap", true, true)
 			})), Changes: []string{"/swap: 1GiB of swap → off", "swap.swap: active enabled → off"}},
-	{Name: "swap of others", Resource: kernel.Swap{}, Note: "for its owner to say",
+	{Name: "swap of the container host", Resource: kernel.Swap{}, Note: "for its owner to say",
 		Machine: resourcetest.OnMachine(func(m *fake.Machine) {
 			m.SetShared(true)
 			m.SetSwaps(resource.SwapArea{Path: "/dev/sda2", Size: 1 << 30})
@@ -44,16 +44,16 @@ var scenarios = []resourcetest.Scenario{
 	{Name: "host name", Resource: kernel.Hostname{Name: "n1"},
 		Machine: resourcetest.Write("/etc/hostname", "# mine\nother"), Changes: []string{"name: m → n1",
 			"/etc/hostname: other → n1"}},
-	{Name: "host name of the kernel", Resource: kernel.Hostname{Name: "n1"},
+	{Name: "kernel host name only", Resource: kernel.Hostname{Name: "n1"},
 		Machine: resourcetest.Write("/etc/hostname", "n1"), Changes: []string{"name: m → n1"}},
 	{Name: "sysctl", Resource: kernel.Sysctl{Name: "a.b", Value: "1  2"},
 		Machine: resourcetest.OnMachine(func(m *fake.Machine) { m.DeclareSysctl("a.b", "1\t3", "") }),
 		Changes: []string{"value: 1 3 → 1 2"}},
 	{Name: "sysctl with tabs", Resource: kernel.Sysctl{Name: "a.b", Value: "1 2"},
 		Machine: resourcetest.OnMachine(func(m *fake.Machine) { m.DeclareSysctl("a.b", "1\t2", "") })},
-	{Name: "sysctl that has more", Resource: kernel.Sysctl{Name: "a.b", Value: "128", AtLeast: true},
+	{Name: "sysctl above the minimum", Resource: kernel.Sysctl{Name: "a.b", Value: "128", AtLeast: true},
 		Machine: resourcetest.OnMachine(func(m *fake.Machine) { m.DeclareSysctl("a.b", "1024", "") })},
-	{Name: "sysctl that has less", Resource: kernel.Sysctl{Name: "a.b", Value: "1024", AtLeast: true},
+	{Name: "sysctl below the minimum", Resource: kernel.Sysctl{Name: "a.b", Value: "1024", AtLeast: true},
 		Machine: resourcetest.OnMachine(func(m *fake.Machine) { m.DeclareSysctl("a.b", "128", "") }),
 		Changes: []string{"value: 128 → 1024"}},
 	{Name: "sysctl of several numbers", Resource: kernel.Sysctl{Name: "a.b", Value: "1 2 3", AtLeast: true},
@@ -65,14 +65,14 @@ var scenarios = []resourcetest.Scenario{
 		Machine: resourcetest.All(resourcetest.Write("/etc/sysctl.d/x.conf", "a.b = 1\n"),
 			resourcetest.OnMachine(func(m *fake.Machine) { m.DeclareSysctl("a.b", "2", "") })),
 		Changes: []string{"content", "mode: 0664 → 0644", "owner: u:g → root:root"}},
-	{Name: "sysctl of a module to come", Resource: kernel.Sysctl{Name: "a.b", Value: "1", Module: "mod"},
+	{Name: "sysctl provided by a module", Resource: kernel.Sysctl{Name: "a.b", Value: "1", Module: "mod"},
 		Machine: func(t *testing.T, m *fake.Machine, _ *resource.Env) {
 			m.DeclareModule("mod", resource.ModuleLoaded)
 			m.DeclareSysctl("a.b", "0", "mod")
 		}, Changes: []string{"value: 0 → 1"}},
 	{Name: "sysctl that is missing", Resource: kernel.Sysctl{Name: "a.b", Value: "1"},
 		Blocked: "this kernel has no a.b"},
-	{Name: "sysctl that is missing, harmlessly", Resource: kernel.Sysctl{Name: "a.b", Value: "1",
+	{Name: "optional sysctl that is missing", Resource: kernel.Sysctl{Name: "a.b", Value: "1",
 		Optional: "it is only faster"},
 		Note: "it is only faster"},
 	{Name: "sysctl that is read-only", Resource: kernel.Sysctl{Name: "a.b", Value: "1"},
@@ -80,13 +80,13 @@ var scenarios = []resourcetest.Scenario{
 			m.DeclareSysctl("a.b", "0", "")
 			m.LockSysctl("a.b", "mounted read-only", nil)
 		}), Blocked: "it is 0 and cannot be set to 1: mounted read-only"},
-	{Name: "sysctl that is read-only, harmlessly", Resource: kernel.Sysctl{Name: "a.b", Value: "1",
+	{Name: "optional sysctl that is read-only", Resource: kernel.Sysctl{Name: "a.b", Value: "1",
 		Optional: "it is only faster"},
 		Machine: resourcetest.OnMachine(func(m *fake.Machine) {
 			m.DeclareSysctl("a.b", "0", "")
 			m.LockSysctl("a.b", "mounted read-only", nil)
 		}), Note: "mounted read-only; it is only faster"},
-	{Name: "sysctl that refuses, harmlessly", Resource: kernel.Sysctl{Name: "net/x.1/a", Value: "1",
+	{Name: "optional sysctl that is rejected", Resource: kernel.Sysctl{Name: "net/x.1/a", Value: "1",
 		Optional: "it is only faster"},
 		Machine: resourcetest.OnMachine(func(m *fake.Machine) {
 			m.DeclareSysctl("net/x.1/a", "0", "")
@@ -98,7 +98,7 @@ var scenarios = []resourcetest.Scenario{
 	{Name: "module that was loaded", Resource: kernel.Module{Name: "mod"},
 		Machine: resourcetest.OnMachine(func(m *fake.Machine) { m.DeclareModule("mod", resource.ModuleLoaded) })},
 	{Name: "module that is missing", Resource: kernel.Module{Name: "mod"}, Blocked: "no module mod"},
-	{Name: "module that is missing, harmlessly", Resource: kernel.Module{Name: "mod", Optional: "no IPVS then"},
+	{Name: "optional module that is missing", Resource: kernel.Module{Name: "mod", Optional: "no IPVS then"},
 		Note: "no IPVS then"},
 	{Name: "SELinux", Resource: kernel.SELinux{Mode: "permissive"},
 		Machine: resourcetest.All(resourcetest.Write("/sys/fs/selinux/enforce", "1"),
@@ -106,7 +106,7 @@ var scenarios = []resourcetest.Scenario{
 				"# SELINUX= is the mode\nSELINUX=enforcing \nSELINUXTYPE=targeted\n"),
 			setenforce),
 		Changes: []string{"mode: enforcing → permissive", "mode after a boot: enforcing → permissive"}},
-	{Name: "SELinux that is off after a boot", Resource: kernel.SELinux{Mode: "permissive"},
+	{Name: "SELinux disabled at boot", Resource: kernel.SELinux{Mode: "permissive"},
 		Machine: resourcetest.All(resourcetest.Write("/sys/fs/selinux/enforce", "1"),
 			resourcetest.Write("/etc/selinux/config", "SELINUX=disabled"), setenforce),
 		Changes: []string{"mode: enforcing → permissive"}},

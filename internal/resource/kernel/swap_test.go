@@ -10,7 +10,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/resourcetest"
 )
 
-// TestSwapKeepsItsPriorities is about areas that users gave priorities, and about the order of the others.
+// TestSwapKeepsItsPriorities checks that Undo restores explicit priorities, and the order of the areas without one.
 func TestSwapKeepsItsPriorities(t *testing.T) {
 	m := fake.New("m", nil)
 	env := m.Env(nil)

@@ -24,17 +24,17 @@ func TestSysctlOfAModuleThatIsPlanned(t *testing.T) {
 		t.Fatal(err)
 	}
 	if d := s.Diff(o); o.Blocked != "" || len(d) != 1 || d[0].String() != "value: unset → 1" {
-		t.Errorf("%+v differs by %v", o, d)
+		t.Errorf("observed %+v, diff %v", o, d)
 	}
 	resourcetest.Settled(t, kernel.Module{Name: "br_netfilter"}, env)
 	resourcetest.Settled(t, s, env)
-	// What it was is gone with the module; taking that back needs no more.
+	// The parameter disappears with its module, so Undo has no value to restore.
 	if err := s.Undo(t.Context(), env, o); err != nil {
 		t.Error(err)
 	}
 }
 
-// TestSysctlThatRefuses is about values that look as if they could be set: the same difference must not come back with
+// TestSysctlThatRefuses covers parameters that look settable but reject the write. The same diff must not reappear in
 // every plan.
 func TestSysctlThatRefuses(t *testing.T) {
 	for _, refusal := range []error{syscall.EPERM, syscall.EACCES, syscall.EROFS, syscall.EINVAL, fs.ErrPermission} {
@@ -45,22 +45,23 @@ func TestSysctlThatRefuses(t *testing.T) {
 		s := kernel.Sysctl{Name: "a.b", Value: "1", Optional: "it is only faster"}
 		o := resourcetest.Settled(t, s, env)
 		if !strings.Contains(o.Note, "cannot be set to 1") || !strings.Contains(o.Note, "it is only faster") {
-			t.Errorf("%v: it says %q", refusal, o.Note)
+			t.Errorf("%v: got note %q", refusal, o.Note)
 		}
-		// Another value is another question.
+		// A different value is tried again.
 		other := kernel.Sysctl{Name: "a.b", Value: "2", Optional: "it is only faster"}
 		if o, err := other.Observe(t.Context(), env); err != nil || len(other.Diff(o)) == 0 {
-			t.Errorf("%v: another value differs by nothing, %v", refusal, err)
+			t.Errorf("%v: a different value has no diff, %v", refusal, err)
 		}
 		strict := kernel.Sysctl{Name: "a.b", Value: "1"}
 		err := resource.Ensure(t.Context(), env, strict)
 		if err == nil || !strings.Contains(err.Error(), "cannot be set to 1 here") {
-			t.Errorf("%v: where it is not optional, %v", refusal, err)
+			t.Errorf("%v: for a required parameter, got %v", refusal, err)
 		}
 	}
 }
 
-// TestSysctlFileLowersNothing follows a limit through boots and hands: the file never lowers what a host has by itself.
+// TestSysctlFileLowersNothing follows a limit through reboots and manual changes. The file must never lower a value
+// that the host already has.
 func TestSysctlFileLowersNothing(t *testing.T) {
 	m := fake.New("m", nil)
 	env := m.Env(nil)
@@ -76,7 +77,7 @@ func TestSysctlFileLowersNothing(t *testing.T) {
 	}
 	for _, c := range []struct{ when, value, want, line string }{
 		{"the host has more", "100", "100", "# The host has more than a.b = 10 by itself."},
-		{"a boot takes it away", "5", "10", "a.b = 10"},
+		{"a reboot lowers it", "5", "10", "a.b = 10"},
 		{"after a boot with the line", "10", "10", "a.b = 10"},
 		{"the administrator raises it", "50", "50", "# The host has more than a.b = 10 by itself."},
 	} {
@@ -103,7 +104,7 @@ func TestSysctlFileLowersNothing(t *testing.T) {
 	}
 }
 
-// TestSysctlThatWasRaisedFurther is about a limit that somebody raises after Kubewright did.
+// TestSysctlThatWasRaisedFurther covers a limit that an administrator raises after Kubewright did.
 func TestSysctlThatWasRaisedFurther(t *testing.T) {
 	for after, want := range map[string]string{"10": "5", "50": "50", "7": "5"} {
 		m := fake.New("m", nil)
@@ -120,13 +121,13 @@ func TestSysctlThatWasRaisedFurther(t *testing.T) {
 			t.Fatal(err)
 		}
 		if value, err := env.Kernel.Sysctl("a.b"); err != nil || value != want {
-			t.Errorf("from %s it was put back to %s, not %s (%v)", after, value, want, err)
+			t.Errorf("from %s, Undo set %s, want %s (%v)", after, value, want, err)
 		}
 	}
 }
 
-// TestSysctlThatMovesOthers is about a switch with which the kernel sets others: whoever forwarded between some
-// interfaces and refused redirects does so again.
+// TestSysctlThatMovesOthers covers a parameter whose change makes the kernel change others. Undo must restore
+// per-interface forwarding and accept_redirects.
 func TestSysctlThatMovesOthers(t *testing.T) {
 	const redirects, one, other = "net.ipv4.conf.all.accept_redirects", "net.ipv4.conf.eth0/100.forwarding",
 		"net.ipv4.conf.eth1.forwarding"
@@ -147,7 +148,7 @@ func TestSysctlThatMovesOthers(t *testing.T) {
 		t.Fatal(err)
 	}
 	resourcetest.Settled(t, s, env)
-	// As the kernel does when it is set to 0 again.
+	// Simulate what the kernel does when ip_forward returns to 0.
 	for name, value := range map[string]string{redirects: "1", one: "0", other: "0"} {
 		m.SetSysctl(name, value)
 	}
@@ -157,12 +158,12 @@ func TestSysctlThatMovesOthers(t *testing.T) {
 		}
 		for name, want := range before {
 			if value, err := env.Kernel.Sysctl(name); err != nil || value != want {
-				t.Errorf("%s was put back to %s, not %s (%v)", name, value, want, err)
+				t.Errorf("Undo set %s to %s, want %s (%v)", name, value, want, err)
 			}
 		}
 	}
 	found.Values["moved net.ipv4.conf.gone.forwarding"] = "1"
 	if err := s.Undo(t.Context(), env, found); err != nil {
-		t.Errorf("an interface that has gone: %v", err)
+		t.Errorf("with a removed interface: %v", err)
 	}
 }

@@ -13,8 +13,8 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/resourcetest"
 )
 
-// realDpkg is a machine whose dpkg is this computer's, with a database of its own. Packages are names with further
-// fields. It counts the programs that were run.
+// realDpkg returns a machine that uses this computer's dpkg with a private database, and a counter of the commands run.
+// Each package is a name, optionally followed by more fields.
 func realDpkg(t *testing.T, packages ...string) (*resourcetest.RootMachine, *int) {
 	t.Helper()
 	if _, err := exec.LookPath("dpkg"); err != nil {
@@ -46,11 +46,11 @@ func TestWhatGoes(t *testing.T) {
 		there       []string
 		asked, goes string
 	}{
-		{"all is asked for", []string{app, lib, base}, "app", ""},
-		{"nothing is", []string{app, lib, base, "theirs"}, "", "app base lib"},
-		{"a dependency is", []string{app, lib, base}, "lib", "app"},
-		{"others need it", []string{app, lib, base, "theirs\nDepends: lib"}, "", "app"},
-		{"by a virtual name", []string{app, lib, base, "theirs\nPre-Depends: api"}, "", "app"},
+		{"all wanted", []string{app, lib, base}, "app", ""},
+		{"none wanted", []string{app, lib, base, "theirs"}, "", "app base lib"},
+		{"a dependency is wanted", []string{app, lib, base}, "lib", "app"},
+		{"another package depends on one", []string{app, lib, base, "theirs\nDepends: lib"}, "", "app"},
+		{"dependency on a virtual name", []string{app, lib, base, "theirs\nPre-Depends: api"}, "", "app"},
 		{"on hold", []string{app, lib + "\nStatus: hold ok installed", base}, "", "app"},
 		{"essential", []string{app, lib, base + "\nEssential: yes"}, "", "app lib"},
 		{"a cycle", []string{app, lib, base + "\nDepends: app"}, "", "app base lib"},
@@ -69,10 +69,10 @@ func TestWhatGoes(t *testing.T) {
 				goes = append(goes, change.What)
 			}
 			if strings.Join(goes, " ") != c.goes {
-				t.Errorf("%q go, not %q", goes, c.goes)
+				t.Errorf("removes %q, want %q", goes, c.goes)
 			}
 			if after := m.Files.Tree(t); !maps.Equal(before, after) {
-				t.Errorf("a plan left %q", slices.Sorted(maps.Keys(after)))
+				t.Errorf("planning changed the files to %q", slices.Sorted(maps.Keys(after)))
 			}
 		})
 	}
@@ -85,13 +85,13 @@ func TestNothingToDoRunsNoProgram(t *testing.T) {
 	brought, err := Brought(t.Context(), m.Env)
 	if o := m.Observe(t, p); err != nil || len(p.Diff(o)) > 0 || o.Value("app") != "1" || *runs > 0 ||
 		!slices.Equal(brought, []string{"app", "lib"}) {
-		t.Errorf("%d programs found %v and %q, %v", *runs, o, brought, err)
+		t.Errorf("ran %d commands and got %v and %q, %v", *runs, o, brought, err)
 	}
-	// A dpkg that was killed has not written its file yet.
+	// A killed dpkg has not merged its updates into the status file yet.
 	m.Write(t, "/var/lib/dpkg/updates/0000",
 		"Package: app\nStatus: install ok unpacked\nArchitecture: all\nVersion: 2\n", 0o644)
 	if got := m.Differs(t, p); !slices.Equal(got, []string{"app: absent → installed"}) {
-		t.Errorf("it differs by %q", got)
+		t.Errorf("the diff is %q", got)
 	}
 }
 
@@ -99,6 +99,6 @@ func TestSecondArchitecture(t *testing.T) {
 	got := parseDpkgStatus("Package: libc6\nStatus: install ok installed\nVersion: 2\n\n" +
 		"Package: libc6\nStatus: install ok unpacked\nVersion: 3\n")
 	if got["libc6"] != (packageState{version: "2", status: "installed", pinned: true}) {
-		t.Errorf("it is %+v", got)
+		t.Errorf("got %+v", got)
 	}
 }

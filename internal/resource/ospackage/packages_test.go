@@ -12,7 +12,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/resourcetest"
 )
 
-// Packages are really installed and removed in test/e2e/packages_test.go.
+// Real installation and removal are tested in test/e2e/packages_test.go.
 
 const testDir = "/var/lib/kubewright/packages"
 
@@ -44,13 +44,13 @@ Transaction Summary
 `),
 	} {
 		if !reflect.DeepEqual(got, want) {
-			t.Errorf("%s would do %+v", manager, got)
+			t.Errorf("%s: got transaction %+v", manager, got)
 		}
 	}
 	got := neededCapabilities("error: Failed dependencies:\n\tlibx.so.1()(64bit) is needed by (installed) z-1-1\n" +
 		"\t((a or b) if perl(C)) is needed by (installed) z-1-1\n")
 	if !slices.Equal(got, []string{"libx.so.1()(64bit)", "a", "or", "b", "if", "perl(C)"}) {
-		t.Errorf("rpm misses %q", got)
+		t.Errorf("got needed capabilities %q", got)
 	}
 }
 
@@ -77,13 +77,14 @@ func TestRepositoryOfABundle(t *testing.T) {
 			err := cmp.Or(j.unpackRepository(t.Context()), j.fetch(t.Context(), []string{"a"}))
 			_, absent := m.Files.Stat(testDir + "/pool/a.deb")
 			if !strings.Contains(fmt.Sprint(err), c.want) || (absent == nil) != (err == nil) {
-				t.Errorf("it says %v, not %q; of the package: %v", err, c.want, absent)
+				t.Errorf("got %v, want %q; Stat of the package: %v", err, c.want, absent)
 			}
 		})
 	}
 }
 
-// TestFileOfAPackageThatHasGone leaves nothing where the package brought the file and its directory.
+// TestFileOfAPackageThatHasGone checks that Undo does not re-create a file whose package, and with it the directory,
+// was removed.
 func TestFileOfAPackageThatHasGone(t *testing.T) {
 	m := resourcetest.NewRootMachine(t)
 	m.Write(t, "/etc/chrony/chrony.conf", "theirs\n", 0o644)
@@ -97,6 +98,6 @@ func TestFileOfAPackageThatHasGone(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, err := m.Files.Stat("/etc/chrony"); err == nil {
-		t.Error("its directory is back")
+		t.Error("Undo re-created the directory")
 	}
 }

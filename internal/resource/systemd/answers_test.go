@@ -27,7 +27,7 @@ func TestAnswers(t *testing.T) {
 		m := fake.New("m", nil)
 		m.SetProgram("ask", func(_ context.Context, cmd resource.Command) (resource.Output, error) {
 			if strings.Join(cmd.Args, " ") != "a b" {
-				t.Errorf("%s: it was asked with %q", c.name, cmd.Args)
+				t.Errorf("%s: got arguments %q", c.name, cmd.Args)
 			}
 			return c.out, nil
 		})
@@ -38,7 +38,7 @@ func TestAnswers(t *testing.T) {
 	}
 	if why, err := (systemd.Answers{Name: "it", Command: []string{"ask"}}).Check(t.Context(),
 		fake.New("m", nil).Env(nil)); err == nil {
-		t.Errorf("of a program that is not there it says %q", why)
+		t.Errorf("for a missing program: got %q and no error", why)
 	}
 }
 
@@ -51,12 +51,12 @@ func TestAnswersInTime(t *testing.T) {
 		})
 		p := systemd.Answers{Name: "it", Command: []string{"ask"}}
 		if why, err := p.Check(t.Context(), m.Env(nil)); err != nil || why != "it does not answer within 5s" {
-			t.Errorf("it says %q, %v", why, err)
+			t.Errorf("got %q, %v", why, err)
 		}
 		ended, cancel := context.WithCancel(t.Context())
 		cancel()
 		if _, err := p.Check(ended, m.Env(nil)); err == nil {
-			t.Error("a check that was called off says that all is healthy")
+			t.Error("a canceled check returned no error")
 		}
 	})
 }
@@ -69,7 +69,7 @@ func TestAnswersIfInstalled(t *testing.T) {
 		p := systemd.Answers{Name: "clock", Command: []string{"chronyc"}, IfInstalled: true}
 		got, err := p.Check(t.Context(), &resource.Env{Exec: resourcetest.ExecFunc(run)})
 		if got != want || err != nil {
-			t.Errorf("it says %q, %v; want %q", got, err, want)
+			t.Errorf("got %q, %v; want %q", got, err, want)
 		}
 	}
 }

@@ -32,7 +32,7 @@ func TestHTTPAnswers(t *testing.T) {
 		t.Helper()
 		if why, err := p.Check(t.Context(), env); err != nil || (want == "") != (why == "") ||
 			!strings.Contains(why, want) {
-			t.Errorf("it says %q, %v; want %q", why, err, want)
+			t.Errorf("got %q, %v; want %q", why, err, want)
 		}
 	}
 	check("etcd cannot be asked yet: ")
@@ -43,7 +43,7 @@ func TestHTTPAnswers(t *testing.T) {
 	said = ""
 	check("etcd: 503 Service Unavailable")
 	status = 200
-	p.ServerName = "example.com" // of httptest's certificate
+	p.ServerName = "example.com" // a name in httptest's certificate
 	check("")
 	p.ServerName = "etcd.example.org"
 	check("certificate is valid for")
@@ -52,7 +52,7 @@ func TestHTTPAnswers(t *testing.T) {
 	put("/pki/client.crt", "x")
 	put("/pki/client.key", "tiger")
 	if why, err := p.Check(t.Context(), env); err == nil || strings.Contains(err.Error(), "tiger") {
-		t.Errorf("with keys that are none it says %q, %v", why, err)
+		t.Errorf("with an invalid key pair: got %q, %v", why, err)
 	}
 	p.Certificate = ""
 	s.Close()

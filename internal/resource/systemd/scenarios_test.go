@@ -22,15 +22,15 @@ var scenarios = []resourcetest.Scenario{
 			m.DeclareUnit("a.service", false, false)
 			m.SetUnit("a.service", "failed")
 		}), Changes: []string{"active: failed → active"}, Stays: []string{"unit a.service"}},
-	{Name: "unit that tries", Resource: systemd.Unit{Name: "a.service", Active: true, Enabled: true},
+	{Name: "unit that is activating", Resource: systemd.Unit{Name: "a.service", Active: true, Enabled: true},
 		Machine: resourcetest.OnMachine(func(m *fake.Machine) {
 			m.DeclareUnit("a.service", false, true)
 			m.SetUnit("a.service", "activating")
 		}), Changes: []string{"active: activating → active"}, Stays: []string{"unit a.service"}},
-	{Name: "unit that shall be off", Resource: systemd.Unit{Name: "a.service"},
+	{Name: "unit that should be off", Resource: systemd.Unit{Name: "a.service"},
 		Machine: resourcetest.OnMachine(func(m *fake.Machine) { m.DeclareUnit("a.service", true, true) }),
 		Changes: []string{"active: active → inactive", "enabled: enabled → disabled"}},
-	{Name: "unit that shall be masked", Resource: systemd.Unit{Name: "a.service", Masked: true},
+	{Name: "unit that should be masked", Resource: systemd.Unit{Name: "a.service", Masked: true},
 		Machine: resourcetest.OnMachine(func(m *fake.Machine) { m.DeclareUnit("a.service", true, true) }),
 		Changes: []string{"masked: no → yes", "active: active → inactive"}},
 	{Name: "unit that is masked", Resource: systemd.Unit{Name: "a.service", Active: true, Enabled: true},
@@ -41,7 +41,7 @@ var scenarios = []resourcetest.Scenario{
 				t.Fatal(err)
 			}
 		}},
-	{Name: "unit that is absent and shall be off", Resource: systemd.Unit{Name: "a.service"}},
+	{Name: "unit that is absent and should be off", Resource: systemd.Unit{Name: "a.service"}},
 	{Name: "unit whose file changed", Resource: systemd.Unit{Name: "a.service", Active: true, Enabled: true},
 		Changes: []string{"daemon-reload (its file changed since systemd read it)"},
 		Machine: resourcetest.All(resourcetest.Write("/etc/systemd/system/a.service", resourcetest.UnitText),

@@ -22,7 +22,7 @@ func TestUnitStopped(t *testing.T) {
 		return u.Diff(o)
 	}
 	if c := changes(); len(c) > 0 {
-		t.Errorf("a unit that is not there differs by %v", c)
+		t.Errorf("for a missing unit, the diff is %v", c)
 	}
 	resourcetest.Write("/etc/systemd/system/a.service", resourcetest.UnitText)(t, m, env)
 	if err := (systemd.Unit{Name: u.Name, Active: true, Enabled: true}).Apply(t.Context(), env,
@@ -30,15 +30,15 @@ func TestUnitStopped(t *testing.T) {
 		t.Fatal(err)
 	}
 	if c := changes(); len(c) != 2 || !c[0].Disturbs || c[0].New != "inactive" || c[1].New != "disabled" {
-		t.Errorf("one that runs differs by %v", c)
+		t.Errorf("for a running unit, the diff is %v", c)
 	}
 	if err := u.Apply(t.Context(), env, resource.Observed{}); err != nil {
 		t.Fatal(err)
 	}
 	if c := changes(); len(c) > 0 {
-		t.Errorf("afterwards it differs by %v", c)
+		t.Errorf("afterwards the diff is %v", c)
 	}
 	if s, err := env.Systemd.Unit(t.Context(), u.Name); err != nil || s.Active == "active" || s.File == "enabled" {
-		t.Errorf("it is %+v, %v", s, err)
+		t.Errorf("got %+v, %v", s, err)
 	}
 }

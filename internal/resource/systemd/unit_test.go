@@ -42,7 +42,7 @@ func TestUnitRestarts(t *testing.T) {
 			t.Errorf("after %d: started %d times, restarted %d times; want %d, %d", i, s, r, c.starts, c.restarts)
 		}
 		if o, err := u.Observe(t.Context(), env); err != nil || len(u.Diff(o)) > 0 {
-			t.Errorf("after %d: %v differs by %v, %v", i, o, u.Diff(o), err)
+			t.Errorf("after %d: observed %v, diff %v, %v", i, o, u.Diff(o), err)
 		}
 	}
 }
@@ -55,7 +55,7 @@ func TestUnitReloads(t *testing.T) {
 	u := systemd.Unit{Name: "a.service", Active: true, Enabled: true, RestartOn: []resource.ID{file},
 		ReloadOn: []resource.ID{config}}
 	if by := u.TriggeredBy(); !slices.Equal(by, []resource.ID{file, config}) {
-		t.Errorf("it is triggered by %v", by)
+		t.Errorf("TriggeredBy returned %v", by)
 	}
 	resourcetest.Write("/etc/systemd/system/a.service", resourcetest.UnitText)(t, m, env)
 	for i, c := range []struct {
@@ -67,7 +67,7 @@ func TestUnitReloads(t *testing.T) {
 		{nil, []resource.ID{config}, 1, 0, 1},
 		{nil, []resource.ID{config, file}, 1, 1, 1},
 		{func() { m.SetUnit(u.Name, "failed") }, []resource.ID{config}, 2, 1, 1},
-		// the fake counts what did not run yet as started
+		// The fake counts a restart of a unit that was not active yet as a start.
 		{func() { m.SetUnit(u.Name, "activating") }, []resource.ID{config}, 3, 1, 1},
 	} {
 		if c.before != nil {
@@ -113,7 +113,8 @@ func TestUnitTrigger(t *testing.T) {
 		{resource.Observed{State: resource.Present, Values: map[string]string{"active": "failed"}}, []resource.ID{a},
 			"because /a changes", false},
 		{resource.Observed{State: resource.Absent}, []resource.ID{a}, "because /a changes", false},
-		{resource.Observed{}, []resource.ID{a}, "because /a changes", true}, // nothing was to be said of it: it runs
+		// not observed, so assumed to be running
+		{resource.Observed{}, []resource.ID{a}, "because /a changes", true},
 	} {
 		got := u.Trigger(c.o, c.by)
 		if got.What != "restart" || got.Why != c.why || got.Disturbs != c.disrupts {
@@ -122,7 +123,7 @@ func TestUnitTrigger(t *testing.T) {
 	}
 	u.Active = false
 	if by := u.TriggeredBy(); len(by) > 0 {
-		t.Errorf("a unit that shall not run is triggered by %v", by)
+		t.Errorf("a unit that should not run is triggered by %v", by)
 	}
 }
 
@@ -132,7 +133,7 @@ func TestUnitDisturbs(t *testing.T) {
 		d := u.Diff(resource.Observed{State: resource.Present, Values: map[string]string{"active": active,
 			"enabled": "disabled"}})
 		if len(d) != 1 || d[0].Disturbs != want {
-			t.Errorf("stopping one that is %s: %+v", active, d)
+			t.Errorf("stopping a unit that is %s: %+v", active, d)
 		}
 	}
 }
@@ -151,7 +152,7 @@ func TestUnitThatIsNotThere(t *testing.T) {
 	u := systemd.Unit{Name: "a.service", Active: true}
 	err := u.Apply(t.Context(), fake.New("m", nil).Env(nil), resource.Observed{})
 	if err == nil || !strings.Contains(err.Error(), "systemd knows no unit a.service") {
-		t.Errorf("it fails with %v", err)
+		t.Errorf("got error %v", err)
 	}
 }
 
@@ -160,7 +161,7 @@ func TestUnitActive(t *testing.T) {
 	env := m.Env(nil)
 	p := systemd.UnitActive{Name: "a.service"}
 	if why, err := p.Check(t.Context(), env); err == nil {
-		t.Errorf("of a unit that is not there it says %q", why)
+		t.Errorf("for a missing unit: got %q and no error", why)
 	}
 	m.DeclareUnit("a.service", true, true)
 	for _, c := range []struct {
@@ -180,7 +181,7 @@ func TestUnitActive(t *testing.T) {
 	}
 }
 
-// A unit that ends again and again runs for a moment each time.
+// A crash-looping unit is briefly active after each restart.
 func TestUnitThatCrashes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := fake.New("m", nil)
@@ -214,11 +215,11 @@ func TestUnitWhyNot(t *testing.T) {
 	u := systemd.Unit{Name: "kubelet.service", Active: true}
 	if why := u.WhyNot(t.Context(), env); !strings.Contains(why, "no CPUs are reserved") ||
 		strings.Contains(why, "Started") {
-		t.Errorf("of a program that ended, it says %q", why)
+		t.Errorf("for a unit that exited: got %q", why)
 	}
 	m.SetUnit("kubelet.service", "active", "Error: an older one")
 	if why := u.WhyNot(t.Context(), env); why != "" {
-		t.Errorf("of a unit that runs, it says %q", why)
+		t.Errorf("for a running unit: got %q", why)
 	}
 }
 
@@ -242,11 +243,11 @@ func TestReboot(t *testing.T) {
 	}
 	if names, err := env.Systemd.Loaded(t.Context(), "o?.service", "off.*"); err != nil ||
 		!slices.Equal(names, []string{"off.service", "on.service"}) {
-		t.Errorf("loaded are %q, %v", names, err)
+		t.Errorf("Loaded returned %q, %v", names, err)
 	}
 }
 
-// A timer leaves nothing: neither the service that it started, nor when that was.
+// Undoing a timer also resets its service and removes its timestamp file.
 func TestTimerGoes(t *testing.T) {
 	m := fake.New("m", nil)
 	env := m.Env(nil)
@@ -264,10 +265,10 @@ func TestTimerGoes(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, err := env.Files.Stat(stamp); err == nil {
-		t.Error("its stamp is left")
+		t.Error("the timestamp file still exists")
 	}
 	if s, err := env.Systemd.Unit(t.Context(), "a.service"); err != nil || s.Active != "inactive" {
-		t.Errorf("what it started is %s, %v", s.Active, err)
+		t.Errorf("the timer's service is %s, %v", s.Active, err)
 	}
 }
 
@@ -306,7 +307,7 @@ func TestPodsEndWhileTheUnitIsStopped(t *testing.T) {
 		}
 		err := u.Fire(t.Context(), env, u.RestartOn)
 		if got := strings.Join(did, ", "); got != want || (err == nil) != (fails == "") {
-			t.Errorf("where %q fails, it does %q and says %v", fails, got, err)
+			t.Errorf("when %q fails: got operations %q and error %v", fails, got, err)
 		}
 	}
 }
@@ -334,11 +335,11 @@ func TestUnitPausesAnother(t *testing.T) {
 	err := u.Fire(t.Context(), env, []resource.ID{{Kind: "file", Name: "/a"}})
 	const want = "stop b.service, stop a.service, start b.service, start a.service"
 	if got := strings.Join(did, ", "); got != want || err == nil {
-		t.Errorf("it does %q and says %v", got, err)
+		t.Errorf("got operations %q and error %v", got, err)
 	}
 }
 
-// A unit that ran before can have lost its package since.
+// The package of a unit that was originally running may have been removed since.
 func TestUndoWithoutAFile(t *testing.T) {
 	const file = "/etc/systemd/system/a.service"
 	m := fake.New("m", nil)
@@ -352,6 +353,6 @@ func TestUndoWithoutAFile(t *testing.T) {
 		t.Fatal(err)
 	}
 	if s, err := env.Systemd.Unit(t.Context(), u.Name); err != nil || s.Runs() {
-		t.Errorf("it is %+v, %v", s, err)
+		t.Errorf("got %+v, %v", s, err)
 	}
 }

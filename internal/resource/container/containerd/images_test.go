@@ -22,18 +22,18 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/resourcetest"
 )
 
-// testContainerd does what containerd does.
+// testContainerd is a fake containerd.
 type testContainerd struct {
 	images  map[string]*testImage
 	content map[string]bool
-	runs    bool // or nobody listens at its socket
+	runs    bool // if false, the socket refuses connections
 	hangs   bool
 	broken  bool
-	layers  map[string]string // what it has unpacked, by chain
+	layers  map[string]string // unpacked layers, keyed by chain ID
 	m       *resourcetest.RootMachine
-	// snapshotter is one that has to be asked for.
+	// snapshotter is the snapshotter that callers must request.
 	snapshotter string
-	sent        []string // digests of layers that it asked for
+	sent        []string // digests of the layers that were transferred
 }
 
 type testImage struct {
@@ -41,7 +41,7 @@ type testImage struct {
 	labels []string
 }
 
-// Label sets one, or takes it away.
+// Label sets a label, or removes it if value is empty.
 func (c *testContainerd) Label(_ context.Context, _, image, label, value string) error {
 	c.images[image].labels = nil
 	if value != "" {
@@ -50,7 +50,7 @@ func (c *testContainerd) Label(_ context.Context, _, image, label, value string)
 	return nil
 }
 
-// Remove takes what nothing needs along.
+// Remove deletes images and garbage-collects unreferenced content.
 func (c *testContainerd) Remove(_ context.Context, _ string, images []string) error {
 	for _, name := range images {
 		delete(c.images, name)
@@ -67,7 +67,7 @@ func (c *testContainerd) Remove(_ context.Context, _ string, images []string) er
 	return nil
 }
 
-// hold has it keep what describes an image.
+// storeMetadata stores an image's manifest and configuration.
 func (c *testContainerd) hold(manifest string) resource.ImageManifest {
 	m, err := readManifest(context.Background(), c.m.Env, Image{Manifest: manifest})
 	if err != nil {
@@ -77,7 +77,7 @@ func (c *testContainerd) hold(manifest string) resource.ImageManifest {
 	return m
 }
 
-// has gives it an image that nobody sent.
+// preload adds an image that Kubewright did not load.
 func (c *testContainerd) has(i Image) {
 	c.images[i.Name] = &testImage{digest: i.Manifest}
 	for _, l := range c.hold(i.Manifest).Layers {
@@ -85,11 +85,11 @@ func (c *testContainerd) has(i Image) {
 	}
 }
 
-// Images are what it has.
+// Images lists the stored images.
 func (c *testContainerd) Images(ctx context.Context, socket string) ([]resource.ContainerdImage, error) {
 	switch {
 	case socket != "/run/containerd/containerd.sock":
-		return nil, fmt.Errorf("what is at %s", socket)
+		return nil, fmt.Errorf("unexpected socket %s", socket)
 	case c.hangs:
 		<-ctx.Done()
 		return nil, ctx.Err()
@@ -129,7 +129,7 @@ func (c *testContainerd) Unpacked(_ context.Context, _, snapshotter string, chai
 	return there, nil
 }
 
-// Load takes what it lacks, and nothing if something is wrong with that.
+// Load stores the missing layers. It stores nothing if any of them is invalid.
 func (c *testContainerd) Load(ctx context.Context, _, snapshotter string, all []resource.ImageManifest,
 	layer resource.LayerSource) error {
 	if snapshotter != c.snapshotter {
@@ -138,7 +138,7 @@ func (c *testContainerd) Load(ctx context.Context, _, snapshotter string, all []
 	got := maps.Clone(c.layers)
 	for _, i := range all {
 		if resource.DigestOf(i.Content) != i.Digest || resource.DigestOf(i.Configuration) != i.Config.Digest.String() {
-			return fmt.Errorf("what describes %s is not of it", i.Name)
+			return fmt.Errorf("the manifest or configuration of %s does not match its digest", i.Name)
 		}
 		for _, l := range i.Layers {
 			if _, there := got[l.Chain]; there {
@@ -168,7 +168,7 @@ func (c *testContainerd) Load(ctx context.Context, _, snapshotter string, all []
 	return nil
 }
 
-// newContainerd is one that runs on a machine.
+// newContainerd installs a running fake containerd on a machine.
 func newContainerd(t *testing.T, m *resourcetest.RootMachine) *testContainerd {
 	c := &testContainerd{images: map[string]*testImage{}, content: map[string]bool{}, layers: map[string]string{},
 		runs: true, m: m}
@@ -177,7 +177,7 @@ func newContainerd(t *testing.T, m *resourcetest.RootMachine) *testContainerd {
 	return c
 }
 
-// imageWith makes an image of layers with these contents, which are what they are unpacked.
+// imageWith builds an image from uncompressed layers with the given contents.
 func imageWith(t *testing.T, m *resourcetest.RootMachine, name string, layers ...string) Image {
 	t.Helper()
 	var contents [][]byte
@@ -187,7 +187,7 @@ func imageWith(t *testing.T, m *resourcetest.RootMachine, name string, layers ..
 	return imageOf(t, m, name, imagespec.MediaTypeImageLayer, contents...)
 }
 
-// imageOf makes an image of layers of a kind.
+// buildImage builds an image from layers of the given media type.
 func imageOf(t *testing.T, m *resourcetest.RootMachine, name, mediaType string, layers ...[]byte) Image {
 	t.Helper()
 	add := func(mediaType string, content []byte) imagespec.Descriptor {
@@ -218,16 +218,16 @@ func TestImagesComeAndGo(t *testing.T) {
 	theirs := imageWith(t, m, "r/theirs:1", "theirs")
 	c.has(theirs)
 	if got := m.Differs(t, i); !slices.Equal(got, []string{"r/a:1: absent → present", "r/b:1: absent → present"}) {
-		t.Fatalf("it differs by %q", got)
+		t.Fatalf("the diff is %q", got)
 	}
 	before := m.Apply(t, i)
 	if len(c.sent) != 3 {
-		t.Errorf("%d layers travelled: %q", len(c.sent), c.sent)
+		t.Errorf("%d layers were transferred: %q", len(c.sent), c.sent)
 	}
 	sent := len(c.sent)
 	m.Apply(t, i)
 	if len(c.sent) != sent {
-		t.Error("a second Apply sent something")
+		t.Error("a second Apply transferred layers")
 	}
 	for range 2 {
 		if err := i.Undo(t.Context(), m.Env, before); err != nil {
@@ -251,17 +251,17 @@ func TestImagesNoticeWhatHappensToThem(t *testing.T) {
 		name   string
 		happen func(c *testContainerd)
 		want   string
-		sent   []string // layers that travel to repair it
+		sent   []string // layers that the repair transfers
 	}{
 		{"removed", func(c *testContainerd) { delete(c.images, "r/a:1") }, "r/a:1: absent → present", nil},
 		{"unpinned", func(c *testContainerd) { c.images["r/b:1"].labels = nil }, "r/b:1: not pinned → pinned", nil},
-		{"pointed elsewhere", func(c *testContainerd) { c.images["r/a:1"].digest = b.Manifest },
+		{"name points to another image", func(c *testContainerd) { c.images["r/a:1"].digest = b.Manifest },
 			"r/a:1: " + resource.ShortDigest(b.Manifest) + " → " + resource.ShortDigest(a.Manifest), nil},
 		{"incomplete", func(c *testContainerd) { delete(c.content, c.hold(a.Manifest).Config.Digest.String()) },
 			"r/a:1: incomplete → complete", nil},
 		{"not unpacked", func(c *testContainerd) { delete(c.layers, c.hold(b.Manifest).Layers[1].Chain) },
 			"r/b:1: not unpacked → complete", []string{"of b"}},
-		{"without its manifest", func(c *testContainerd) { delete(c.content, b.Manifest) },
+		{"manifest missing", func(c *testContainerd) { delete(c.content, b.Manifest) },
 			"r/b:1: unavailable → complete", nil},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -271,7 +271,7 @@ func TestImagesNoticeWhatHappensToThem(t *testing.T) {
 			d.sent = nil
 			c.happen(d)
 			if got := m.Differs(t, i); !slices.Equal(got, []string{c.want}) {
-				t.Errorf("it differs by %q, not by %q", got, c.want)
+				t.Errorf("the diff is %q, want %q", got, c.want)
 			}
 			m.Apply(t, i)
 			var want []string
@@ -279,13 +279,13 @@ func TestImagesNoticeWhatHappensToThem(t *testing.T) {
 				want = append(want, resource.DigestOf([]byte(content)))
 			}
 			if !slices.Equal(d.sent, want) {
-				t.Errorf("to repair it, %q travelled, not %q", d.sent, want)
+				t.Errorf("the repair transferred %q, want %q", d.sent, want)
 			}
 		})
 	}
 }
 
-// What was installed as a program of the same blob does not travel again.
+// A layer is not transferred again if a binary was installed from the same blob.
 func TestImagesOfAnInstalledProgram(t *testing.T) {
 	program := func(m *resourcetest.RootMachine, content string) files.Program {
 		blob := resourcetest.ArchiveOf(t, [2]string{"usr/local/bin/many", content})
@@ -301,7 +301,7 @@ func TestImagesOfAnInstalledProgram(t *testing.T) {
 		"changed": {happen: func(m *resourcetest.RootMachine, p files.Program) error {
 			return m.Files.Write(p.Path, resource.Attributes{Mode: 0o755}, strings.NewReader("elf of somebody"))
 		}, travels: true},
-		"of another version": {happen: func(m *resourcetest.RootMachine, _ files.Program) error {
+		"other version": {happen: func(m *resourcetest.RootMachine, _ files.Program) error {
 			return resource.Ensure(t.Context(), m.Env, program(m, "newer"))
 		}, travels: true},
 	} {
@@ -318,7 +318,7 @@ func TestImagesOfAnInstalledProgram(t *testing.T) {
 			m.Blobs.Asked = nil
 			m.Apply(t, i)
 			if got := slices.Contains(m.Blobs.Asked, p.Blob); got != c.travels {
-				t.Errorf("it travelled: %t; want %t", got, c.travels)
+				t.Errorf("layer transferred: %t; want %t", got, c.travels)
 			}
 			for _, content := range d.layers {
 				a := tar.NewReader(strings.NewReader(content))
@@ -329,7 +329,7 @@ func TestImagesOfAnInstalledProgram(t *testing.T) {
 				b, err := io.ReadAll(a)
 				if _, more := a.Next(); err != nil || h.Name != "usr/local/bin/many" || h.Mode != 0o755 ||
 					string(b) != "elf" || !errors.Is(more, io.EOF) {
-					t.Errorf("the layer holds %q as %s (%o): %v, then %v", b, h.Name, h.Mode, err, more)
+					t.Errorf("the layer contains %q as %s (%o): %v, then %v", b, h.Name, h.Mode, err, more)
 				}
 			}
 		})
@@ -344,7 +344,7 @@ func TestImagesForAnotherSnapshotter(t *testing.T) {
 	m.Apply(t, i)
 	i.Snapshotter = ""
 	if _, err := i.Observe(t.Context(), m.Env); err == nil {
-		t.Error("it did not ask for the snapshotter")
+		t.Error("Observe succeeded with the wrong snapshotter")
 	}
 }
 
@@ -356,11 +356,11 @@ func TestImagesThatAreNotNeededAnyMoreAreUnpinned(t *testing.T) {
 	next := Images{Images: []Image{a2}}
 	if got := m.Differs(t, next); len(got) != 2 ||
 		got[1] != "r/a:1: pinned → not pinned (nothing asks for it any more)" {
-		t.Errorf("it differs by %q", got)
+		t.Errorf("the diff is %q", got)
 	}
 	m.Apply(t, next)
 	if c.images["r/a:1"] == nil || c.images["r/a:1"].labels != nil {
-		t.Error("the image that is not needed is not left to garbage collection")
+		t.Error("the unneeded image should be kept but unpinned")
 	}
 	if err := next.Undo(t.Context(), m.Env, before); err != nil || len(c.images) != 0 {
 		t.Errorf("Undo left %d images: %v", len(c.images), err)
@@ -375,13 +375,13 @@ func TestImagesThatWereThereStay(t *testing.T) {
 	i := Images{Images: []Image{a}}
 	before := m.Apply(t, i)
 	if len(c.sent) != 0 {
-		t.Errorf("what was there travelled: %q", c.sent)
+		t.Errorf("existing layers were transferred: %q", c.sent)
 	}
 	if err := i.Undo(t.Context(), m.Env, before); err != nil {
 		t.Fatal(err)
 	}
 	if is := c.images["r/a:1"]; is == nil || is.labels != nil {
-		t.Errorf("Undo made it %v", is)
+		t.Errorf("after Undo, the image is %v", is)
 	}
 }
 
@@ -390,7 +390,7 @@ func TestImagesWithoutContainerd(t *testing.T) {
 		name string
 		set  func(m *resourcetest.RootMachine, c *testContainerd)
 		note bool
-		err  string // of Observe
+		err  string // expected from Observe
 	}{
 		{"not started yet", func(m *resourcetest.RootMachine, _ *testContainerd) {
 			_ = m.Files.RemoveAll("/run/containerd")
@@ -410,19 +410,19 @@ func TestImagesWithoutContainerd(t *testing.T) {
 			applied := i.Apply(t.Context(), m.Env, resource.Observed{})
 			if c.err != "" {
 				if err == nil || !strings.Contains(err.Error(), c.err) || applied == nil {
-					t.Errorf("Observe says %v, Apply %v", err, applied)
+					t.Errorf("Observe returned %v, Apply %v", err, applied)
 				}
 				return
 			}
 			if err != nil || o.State != resource.Absent || (o.Note != "") != c.note || len(i.Diff(o)) != 1 {
-				t.Errorf("Observe says %+v, %v", o, err)
+				t.Errorf("Observe returned %+v, %v", o, err)
 			}
 			var transient resource.TransientError
 			if !errors.As(applied, &transient) {
-				t.Errorf("Apply says %v", applied)
+				t.Errorf("Apply returned %v", applied)
 			}
 			if err := i.Undo(t.Context(), m.Env, o); err != nil {
-				t.Errorf("Undo says %v", err)
+				t.Errorf("Undo returned %v", err)
 			}
 		})
 	}
@@ -435,12 +435,12 @@ func TestImagesOfAContainerdThatHangs(t *testing.T) {
 		const want = "containerd at /run/containerd/containerd.sock does not say within 30s which images it has"
 		if _, err := (Images{Images: []Image{imageWith(t, m, "r/a:1", "one")}}).Observe(t.Context(),
 			m.Env); err == nil || !strings.Contains(err.Error(), want) {
-			t.Errorf("Observe says %v", err)
+			t.Errorf("Observe returned %v", err)
 		}
 	})
 }
 
-// A stopped containerd has what it had: that it is stopped is the difference, not its images.
+// A stopped containerd is assumed to keep its images, so they do not show up in the diff.
 func TestImagesOfAStoppedContainerd(t *testing.T) {
 	m := resourcetest.NewRootMachine(t)
 	c := newContainerd(t, m)
@@ -452,17 +452,17 @@ func TestImagesOfAStoppedContainerd(t *testing.T) {
 	c.runs = false
 	o, err := i.Observe(t.Context(), m.Env)
 	if err != nil || o.Note == "" || len(i.Diff(o)) != 0 {
-		t.Errorf("stopped, it has %+v, %v", o, err)
+		t.Errorf("with containerd stopped: %+v, %v", o, err)
 	}
 	more := Images{Images: append(i.Images, imageWith(t, m, "r/b:1", "two"))}
 	if o, err := more.Observe(t.Context(), m.Env); err != nil || len(more.Diff(o)) != 1 {
-		t.Errorf("of another image it says %+v, %v", o, err)
+		t.Errorf("with an additional image: %+v, %v", o, err)
 	}
 	if err := m.Files.RemoveAll("/var/lib/containerd"); err != nil {
 		t.Fatal(err)
 	}
 	if o, err := i.Observe(t.Context(), m.Env); err != nil || len(i.Diff(o)) != 1 {
-		t.Errorf("without its data it has %+v, %v", o, err)
+		t.Errorf("without the data directory: %+v, %v", o, err)
 	}
 }
 
@@ -479,7 +479,7 @@ func TestImagesThatCannotBeSent(t *testing.T) {
 		{"a layer is damaged", func(m *resourcetest.RootMachine) {
 			m.Blobs.Damaged = []string{resource.DigestOf([]byte("one"))}
 		}, resourcetest.ErrDamaged.Error()},
-		{"no room", func(m *resourcetest.RootMachine) { m.Files.Room = 10 }, "loading images needs "},
+		{"disk full", func(m *resourcetest.RootMachine) { m.Files.Room = 10 }, "loading images needs "},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			m := resourcetest.NewRootMachine(t)
@@ -488,7 +488,7 @@ func TestImagesThatCannotBeSent(t *testing.T) {
 			c.set(m)
 			if err := i.Apply(t.Context(), m.Env, resource.Observed{}); err == nil ||
 				!strings.Contains(err.Error(), c.want) {
-				t.Errorf("Apply says %v, not %q", err, c.want)
+				t.Errorf("Apply returned %v, want %q", err, c.want)
 			}
 			if len(d.images) != 0 {
 				t.Errorf("containerd has %v", d.images)
