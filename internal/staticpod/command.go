@@ -5,8 +5,8 @@ import (
 	"slices"
 )
 
-// Command is a program with its flags in order of their names, and those of the user's after them (ArgumentsToCommand
-// in kubeadm). What becomes of flags that both have says Values.
+// Command returns a command line with Kubewright's flags sorted by name, followed by the user's (ArgumentsToCommand in
+// kubeadm). Values decides how a flag that appears in both is merged.
 func Command(program string, flags, extra map[string]string) []string {
 	command := []string{program}
 	for _, name := range slices.Sorted(maps.Keys(flags)) {

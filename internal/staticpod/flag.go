@@ -7,32 +7,31 @@ import (
 	"strings"
 )
 
-// treatment is what becomes of a flag of the user's.
+// treatment describes how a user-supplied flag is handled.
 type treatment struct {
-	// list says that it is added to Kubewright's own of the same name, and does not take its place.
+	// list is true if the user's entries are merged with Kubewright's instead of replacing them.
 	list bool
-	// repeated says that a program takes one value at a time of the list, in as many flags; of others it takes all at
-	// once, with commas between.
+	// repeated is true if the component takes each list entry as a separate flag, instead of one comma-separated value.
 	repeated bool
-	// off are values that switch something off that is on by default, with what comes of it.
+	// off maps each value that disables a default protection or feature to its consequence.
 	off map[string]string
-	// files finds the paths in its value, of files that the program has to see.
+	// files returns the paths in a value that the component must be able to read.
 	files func(value string) []string
 }
 
-// treatments are those of flags that do not just take the place of Kubewright's own: of API server, controller manager,
-// scheduler and etcd, among which one name has one meaning.
+// treatments holds the flags that need more than simply overriding Kubewright's value. It covers the API server, the
+// controller manager, the scheduler and etcd, among which a flag name has only one meaning.
 var treatments = map[string]treatment{
 	"api-audiences": {list: true},
-	"authorization-mode": {list: true, off: map[string]string{"AlwaysAllow": "whoever has a name may do everything, " +
-		"Pods too"}},
+	"authorization-mode": {list: true,
+		off: map[string]string{"AlwaysAllow": "every authenticated client, including every Pod, can do anything"}},
 	"controllers": {list: true, off: controllersOff},
 	"disable-admission-plugins": {off: map[string]string{
-		"NodeRestriction": "a kubelet may change other nodes than its own, and delete their Pods",
+		"NodeRestriction": "a kubelet can modify other nodes and delete their Pods",
 	}},
 	"enable-admission-plugins": {list: true},
 	"feature-gates": {list: true, off: map[string]string{
-		"InitialCorruptCheck=false": "a member of etcd whose data are damaged starts, and answers with them",
+		"InitialCorruptCheck=false": "an etcd member with corrupt data starts and serves that data",
 	}},
 	"service-account-issuer": {list: true, repeated: true},
 
@@ -62,7 +61,7 @@ var treatments = map[string]treatment{
 
 func oneFile(value string) []string { return []string{value} }
 
-// keyPair finds those of "CERTIFICATE,KEY:NAME,NAME".
+// keyPair returns the two paths in a value of the form "CERTIFICATE,KEY:NAME,NAME".
 func keyPair(value string) []string {
 	pair, _, _ := strings.Cut(value, ":")
 	return entries(pair)
@@ -71,7 +70,7 @@ func keyPair(value string) []string {
 // File is a path that a flag names.
 type File struct{ Flag, Path string }
 
-// Files are those that flags of the user's name, in the order of the flags.
+// Files returns the files that the user's flags refer to, sorted by flag name.
 func Files(users map[string]string) []File {
 	var list []File
 	for _, name := range slices.Sorted(maps.Keys(users)) {
@@ -84,19 +83,20 @@ func Files(users map[string]string) []File {
 	return list
 }
 
-// controllersOff has their names and the older ones (cmd/kube-controller-manager/names).
+// controllersOff holds both the current and the legacy controller names (cmd/kube-controller-manager/names).
 var controllersOff = map[string]string{
 	"-bootstrapsigner": noSigner, "-bootstrap-signer-controller": noSigner,
 	"-tokencleaner": noCleaner, "-token-cleaner-controller": noCleaner,
 }
 
 const (
-	noSigner  = "\"kubeadm join\" trusts no cluster whose kube-public/cluster-info is not signed"
-	noCleaner = "tokens that have expired stay in the API"
+	noSigner  = "\"kubeadm join\" fails, because kube-public/cluster-info is not signed"
+	noCleaner = "expired bootstrap tokens are not deleted"
 )
 
-// Values are what a program gets of a flag, one for each time that it is given: of lists what the user says, and then
-// what only Kubewright does (own); otherwise what the user says.
+// Values returns the values of a flag, one for each time that it is passed. For a list flag these are the user's
+// entries, followed by Kubewright's entries (own) that the user does not override. For any other flag it is the user's
+// value.
 func Values(name, own, users string) []string {
 	t := treatments[name]
 	if !t.list {
@@ -114,7 +114,7 @@ func Values(name, own, users string) []string {
 	return []string{strings.Join(all, ",")}
 }
 
-// entries of a list, each once.
+// entries splits a comma-separated list and removes duplicates.
 func entries(list string) []string {
 	var all []string
 	for entry := range strings.SplitSeq(list, ",") {
@@ -125,26 +125,27 @@ func entries(list string) []string {
 	return all
 }
 
-// subject is what an entry switches on or off: tokencleaner of -tokencleaner, and InitialCorruptCheck of
-// InitialCorruptCheck=false.
+// subject returns the name that an entry enables or disables, such as tokencleaner for -tokencleaner, or
+// InitialCorruptCheck for InitialCorruptCheck=false.
 func subject(entry string) string {
 	name, _, _ := strings.Cut(strings.TrimPrefix(entry, "-"), "=")
 	return name
 }
 
-// Has says whether a list has an entry.
+// Has reports whether a comma-separated list contains an entry.
 func Has(list, entry string) bool { return slices.Contains(entries(list), entry) }
 
-// Repeated says whether a program may be given a flag several times, for a value each.
+// Repeated reports whether a flag may be passed several times, with one value each.
 func Repeated(name string) bool { return treatments[name].repeated }
 
-// SwitchedOff says what flags of the user's switch off that is on by default: "controllers has -tokencleaner: …".
+// SwitchedOff returns a message for each default that the user's flags disable, such as "controllers contains
+// -tokencleaner: …".
 func SwitchedOff(users map[string]string) []string {
 	var said []string
 	for _, name := range slices.Sorted(maps.Keys(users)) {
 		for _, entry := range entries(users[name]) {
 			if why := treatments[name].off[entry]; why != "" {
-				said = append(said, name+" has "+entry+": "+why)
+				said = append(said, name+" contains "+entry+": "+why)
 			}
 		}
 	}

@@ -16,11 +16,12 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/files"
 )
 
-// Manifest is the file from which the kubelet runs a Pod, and the question whether it does. The file says in an
-// annotation which Pod it is of: a digest of what the Pod is, and of what it reads only when it starts.
+// Manifest returns the manifest file for a static Pod, and a probe that checks that the kubelet runs this version of
+// it. An annotation identifies the version. It is a digest of the Pod and of reads, which identify the content that the
+// Pod reads only at startup.
 func Manifest(pod corev1.Pod, reads ...string) (files.File, resource.Probe, error) {
 	failed := func(err error) (files.File, resource.Probe, error) {
-		return files.File{}, nil, fmt.Errorf("writing the manifest of %s: %w", pod.Name, err)
+		return files.File{}, nil, fmt.Errorf("cannot encode the manifest of %s: %w", pod.Name, err)
 	}
 	b, err := json.Marshal(pod)
 	if err != nil {

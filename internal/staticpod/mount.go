@@ -10,19 +10,20 @@ import (
 	corev1 "k8s.io/api/core/v1"
 )
 
-// Mount is a file or directory of the host that a container sees at the same place.
+// Mount is a host file or directory that is mounted at the same path in a container.
 type Mount struct {
-	// Name of the volume.
+	// Name is the name of the volume.
 	Name string
-	// Path on the host and in the container.
+	// Path is the path on the host and in the container.
 	Path string
-	// Type is what has to be there: corev1.HostPathDirectoryOrCreate.
+	// Type is the hostPath type, such as corev1.HostPathDirectoryOrCreate.
 	Type corev1.HostPathType
-	// Writable says that the container may write to it.
+	// Writable is true if the container may write to the mount.
 	Writable bool
 }
 
-// With adds what a container does not see yet by the mounts that it has. The names of volumes come of the paths.
+// With returns has plus the mounts in more that it does not already cover. The added volumes are named after a hash of
+// their paths.
 func With(has []Mount, more ...Mount) []Mount {
 	all := slices.Clone(has)
 	for _, m := range more {
@@ -39,7 +40,7 @@ func (m Mount) within(other Mount) bool {
 	return m.Path == other.Path || strings.HasPrefix(m.Path, other.Path+"/") && (other.Writable || !m.Writable)
 }
 
-// split makes volumes and their mounts, in the order of their names.
+// split converts mounts into volume mounts and volumes, sorted by name.
 func split(mounts []Mount) ([]corev1.VolumeMount, []corev1.Volume) {
 	var inside []corev1.VolumeMount
 	var outside []corev1.Volume

@@ -1,5 +1,6 @@
-// Package staticpod writes the manifests of what a control plane is made of, as kubeadm 1.37 writes them
-// (cmd/kubeadm/app/util/staticpod and util/arguments.go). It is pure, and knows nothing of what the components are.
+// Package staticpod builds the static Pod manifests of control plane components in the same form as kubeadm 1.37
+// (cmd/kubeadm/app/util/staticpod and util/arguments.go). It performs no I/O and is independent of the individual
+// components.
 package staticpod
 
 import (
@@ -8,13 +9,14 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// Dir is where the kubelet looks for manifests.
+// Dir is the kubelet's static Pod directory.
 const Dir = "/etc/kubernetes/manifests"
 
-// systemNodeCritical is the priority of the class of that name. A static Pod has to say it, since nobody admits it.
+// systemNodeCritical is the value of the system-node-critical PriorityClass. A static Pod must set it explicitly,
+// because no admission controller resolves the class name.
 const systemNodeCritical = 2000001000
 
-// Pod is one with a container, on the host's own network (ComponentPod in kubeadm).
+// Pod returns a host-network Pod with a single container (ComponentPod in kubeadm).
 func Pod(c corev1.Container, mounts []Mount, annotations map[string]string) corev1.Pod {
 	c.ImagePullPolicy = corev1.PullIfNotPresent
 	var volumes []corev1.Volume
@@ -36,7 +38,7 @@ func Pod(c corev1.Container, mounts []Mount, annotations map[string]string) core
 	}
 }
 
-// Requests are what a container is given at least: {"cpu": "100m"}.
+// Requests converts a map such as {"cpu": "100m"} into resource requests.
 func Requests(of map[corev1.ResourceName]string) corev1.ResourceRequirements {
 	list := corev1.ResourceList{}
 	for name, quantity := range of {

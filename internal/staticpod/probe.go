@@ -5,31 +5,31 @@ import (
 	"k8s.io/apimachinery/pkg/util/intstr"
 )
 
-// port is the name of the port that probes ask.
+// port is the name of the container port that probes use.
 const port = "probe-port"
 
-// Port is the one that probes ask.
+// Port returns the container port that probes use.
 func Port(number int32) []corev1.ContainerPort {
 	return []corev1.ContainerPort{{Name: port, ContainerPort: number, Protocol: corev1.ProtocolTCP}}
 }
 
-// Endpoint is where a container says how it is.
+// Endpoint is the address of a container's health checks.
 type Endpoint struct {
 	Scheme corev1.URIScheme
-	// Host is an address; the node's if empty.
+	// Host is an IP address. If it is empty, the node's address is used.
 	Host string
 }
 
-// Liveness restarts the container when it is unhealthy for 80 s.
+// Liveness returns a probe that restarts the container after it has been unhealthy for 80 s.
 func (e Endpoint) Liveness(path string) *corev1.Probe { return e.probe(path, 10, 8, 10) }
 
-// Readiness says soon when it is healthy, and when it is not.
+// Readiness returns a probe that runs every second, so that readiness changes are detected quickly.
 func (e Endpoint) Readiness(path string) *corev1.Probe { return e.probe(path, 0, 3, 1) }
 
-// Startup gives it four minutes (ControlPlaneComponentHealthCheckTimeout in kubeadm).
+// Startup returns a probe that allows four minutes for startup (ControlPlaneComponentHealthCheckTimeout in kubeadm).
 func (e Endpoint) Startup(path string) *corev1.Probe { return e.probe(path, 10, 24, 10) }
 
-// probe is one with a delay and a period in seconds. Each question may take 15 s.
+// probe returns an HTTP probe with an initial delay and a period in seconds. Each request times out after 15 s.
 func (e Endpoint) probe(path string, delay, failures, period int32) *corev1.Probe {
 	return &corev1.Probe{
 		ProbeHandler: corev1.ProbeHandler{HTTPGet: &corev1.HTTPGetAction{Host: e.Host, Path: path,
@@ -38,8 +38,8 @@ func (e Endpoint) probe(path string, delay, failures, period int32) *corev1.Prob
 	}
 }
 
-// Local is the address at which to ask what is bound to another: one that stands for all of the host's is asked as the
-// node.
+// Local returns the probe host for a component that is bound to the given address. For a wildcard address it returns
+// "", which means the node's address.
 func Local(bound string) string {
 	if bound == "0.0.0.0" || bound == "::" {
 		return ""

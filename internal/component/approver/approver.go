@@ -1,6 +1,6 @@
-// Package approver has the cluster approve the certificates that kubelets serve with, when they are renewed and nobody
-// runs Kubewright: by Pods that know which nodes there are and which addresses they have. It decides by the model and
-// the bundle, and does nothing itself.
+// Package approver plans the Deployment that approves kubelet serving certificate requests, so that certificates are
+// renewed while Kubewright is not running. The approver checks each request against the known nodes and their
+// addresses. The package derives steps from the cluster model and the bundle and performs no I/O.
 package approver
 
 import (
@@ -16,30 +16,32 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
 )
 
-// Step is the name of the step, owner labels its objects.
+// Step is the name of the step, and owner is the value of the owner label on its objects.
 const (
 	Step  = "approver"
 	owner = "approver"
 )
 
-// healthPort is where the approver says whether it works, on loopback of control planes. 10248 to 10260 are Kubernetes'
-// own (pkg/cluster/ports, cloud-provider/options and kube-scheduler of v1.37.1); this is the next one.
+// healthPort is the port of the approver's health endpoint, on the loopback interface of control plane nodes. It is the
+// first port after 10248 to 10260, which Kubernetes uses (pkg/cluster/ports, cloud-provider/options and kube-scheduler
+// in v1.37.1).
 const healthPort = 10261
 
 //go:embed approver.yaml
 var manifest string
 
-// Steps are one step, and what blocks it.
+// Steps returns the step that deploys the approver, or the findings that block it.
 func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 	image, found := in.Bundle.Image("kubewright-approver")
 	if !found {
 		return nil, []plan.Finding{{Blocks: true,
-			Message: fmt.Sprintf("the bundle of Kubernetes %s has no image kubewright-approver", in.Bundle.Kubernetes),
-			Remedy:  "Build it again with \"kubewright bundle build\""}}
+			Message: fmt.Sprintf("the bundle for Kubernetes %s does not contain the kubewright-approver image",
+				in.Bundle.Kubernetes),
+			Remedy: "Rebuild the bundle with \"kubewright bundle build\""}}
 	}
 	hosts, on := in.Cluster.With(v1alpha1.ControlPlane), controlPlanesOnly()
 	if in.Cluster.ControlPlane.Standalone {
-		hosts, on = in.Cluster.Nodes(), nil // no other hosts have Pods
+		hosts, on = in.Cluster.Nodes(), nil // standalone control plane hosts cannot run these Pods
 	}
 	objects, err := kubeapi.ObjectsOf(in.API, owner, manifest, map[string]any{
 		"image":      image.Name,
@@ -57,12 +59,14 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 		StepID:    plan.StepID{Host: in.Executor, Name: Step},
 		Resources: kubeapi.OnlyObjects(in.API, owner, objects),
 		Ensures:   component.AsProbes(rollouts(in.Cluster, in.API)),
-		Needs:     []plan.Goal{component.Access, component.NodeImages, component.PlanesAreNodes}, // it runs on them
+		// it runs on control plane nodes
+		Needs: []plan.Goal{component.Access, component.NodeImages, component.PlanesAreNodes},
 	}}, nil
 }
 
-// controlPlanesOnly has it on no worker: its token may approve certificates. Pods wait for control planes to have their
-// label, and apply approves until then.
+// controlPlanesOnly returns a node affinity that keeps the approver off workers, because its token can approve
+// certificates. The Pods stay pending until the control plane nodes are labeled; until then, apply approves the
+// requests.
 func controlPlanesOnly() any {
 	term := map[string]any{"matchExpressions": []any{map[string]any{"key": cluster.ControlPlaneRole,
 		"operator": "Exists"}}}

@@ -6,7 +6,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
 )
 
-// Component is the approver of kubelets' serving certificates.
+// Component returns the component that approves kubelet serving certificates.
 func Component() component.Component {
 	return component.Component{
 		Steps:    Steps,

@@ -1,7 +1,7 @@
-// Package authority puts CAs and what else control planes share where it belongs: keys on control planes alone, the
-// certificate that the API is known by on every host with a kubelet, a load balancer or a registry, and that
-// of etcd on its members. It decides who has what; which keys there are is told to it, and what they are it never
-// knows.
+// Package authority distributes the CAs and the other files that control plane nodes share. Private keys go only to
+// control plane nodes. The Kubernetes CA certificate goes to every host with a kubelet, a load balancer or a registry,
+// and the etcd CA certificate goes to etcd hosts. The package decides which host gets which file. It is told which keys
+// exist, but never sees their content.
 package authority
 
 import (
@@ -22,7 +22,7 @@ import (
 // Step is the name of the step on each host.
 const Step = "authorities"
 
-// Steps are a step for each host that answered.
+// Steps returns the steps for each reachable host that needs a CA.
 func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 	var steps []plan.Step
 	for _, h := range in.Cluster.Hosts {
@@ -31,8 +31,8 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 			continue
 		}
 		s := plan.Step{StepID: plan.StepID{Host: h.Name, Name: Step}}
-		// It is the first that puts something there; kubelets put credentials there, too, and all of it goes with the
-		// cluster.
+		// This is the first step that writes to the directory. Kubelets also store credentials there, and a reset
+		// removes all of it.
 		s.Resources = []resource.Resource{files.Directory{Path: "/etc/kubernetes", Purge: true}}
 		s.Requires, s.Provides = in.First(h.Name), []plan.Goal{component.CAs(h.Name), in.KeysInUse(h)}
 		if slices.Contains(h.Roles, v1alpha1.ControlPlane) {
@@ -40,14 +40,15 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 			s.Provides = append(s.Provides, component.KeysPlaced, component.KeysKept)
 			if in.Keys.Serial > 0 || len(in.Moves) > 0 {
 				record := recordStep(in, h.Name)
-				if len(in.Moves) == 0 { // it comes first, and so does the directory
+				if len(in.Moves) == 0 { // the record is written first, so its step creates the directory
 					record.Resources, s.Resources = slices.Concat(s.Resources[:1], record.Resources), s.Resources[1:]
 				}
 				steps, s.Needs = append(steps, record), []plan.Goal{component.KeysRecorded}
 			}
 		} else {
 			s.Resources = append(s.Resources, known(in, h)...)
-			// A CA that others know, and whose key was lost with a run that ended too early, could never be had again.
+			// Wait until the CA key is stored. If other hosts trusted a CA whose key was lost in an interrupted run,
+			// that CA could never be recovered.
 			s.Needs = []plan.Goal{component.KeysKept, component.KeysRecorded}
 			if in.Hosts[h.Name].Kubernetes.CAs[pki.Kubernetes].Key {
 				steps = append(steps, demoted(h.Name))
@@ -58,8 +59,8 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 	return steps, nil
 }
 
-// demoted takes the keys from a former control plane, once all present ones have them. That of Kubernetes is last:
-// by it the next run sees that something is left.
+// demotionStep returns the step that removes the CA keys from a former control plane node after all current ones have
+// them. The Kubernetes CA key is removed last, because its presence tells the next run that the cleanup is incomplete.
 func demoted(host string) plan.Step {
 	s := plan.Step{StepID: plan.StepID{Host: host, Name: "no CA keys"},
 		Needs: []plan.Goal{component.CAs(host), component.KeysPlaced, component.APIServerGone(host)}}
@@ -69,8 +70,8 @@ func demoted(host string) plan.Step {
 	return s
 }
 
-// known are the certificates of the CAs that a host which is no control plane knows others by: that of the API, and on
-// members of etcd that of etcd.
+// trustedCertificates returns the CA certificates for a host that is not a control plane node: the Kubernetes CA, the
+// etcd CA if the host runs an etcd member, and the kubelet CA if it runs a kubelet.
 func known(in component.Context, h v1alpha1.Host) []resource.Resource {
 	names := []rotation.Name{rotation.Kubernetes}
 	if in.Cluster.HasAnyMember(h) {
@@ -82,7 +83,7 @@ func known(in component.Context, h v1alpha1.Host) []resource.Resource {
 	return authorities(in, names, false)
 }
 
-// authorities are those of some keys that are CAs of the cluster.
+// authorities returns a resource for each of the names that is an existing CA of the cluster.
 func authorities(in component.Context, names []rotation.Name, withKeys bool) []resource.Resource {
 	var list []resource.Resource
 	for _, name := range names {

@@ -8,7 +8,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/credential"
 )
 
-// Component is the CAs.
+// Component returns the component that distributes the CAs.
 func Component() component.Component {
 	return component.Component{
 		Steps: Steps,

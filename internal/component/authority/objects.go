@@ -19,13 +19,13 @@ import (
 	"github.com/kubewright/kubewright/internal/rotation"
 )
 
-// Names of the steps that replace what the API and Pods have of old keys.
+// Names of the steps that replace data derived from old keys, in the API and in Pods.
 const (
 	ObjectsStep = "keys in the API"
 	TokensStep  = "tokens of Pods"
 )
 
-// ObjectSteps have what is stored in the API, and the tokens of Pods, follow the stages of keys.
+// ObjectSteps returns the steps that update API objects and Pod tokens to match the current stage of each key rotation.
 func ObjectSteps(in component.Context) ([]plan.Step, []plan.Finding) {
 	if !in.Running {
 		return nil, nil
@@ -60,7 +60,8 @@ func ObjectSteps(in component.Context) ([]plan.Step, []plan.Finding) {
 	return steps, nil
 }
 
-// rewritten reads etcd as API servers do.
+// rewritten returns the resource that re-encrypts stored objects with key k. It connects to etcd with the same settings
+// as the API servers.
 func rewritten(in component.Context, k rotation.Key) kubeapi.Rewritten {
 	urls := func(e cluster.EtcdCluster) (list []string) {
 		for _, m := range e.Hosts {
@@ -80,7 +81,8 @@ func rewritten(in component.Context, k rotation.Key) kubeapi.Rewritten {
 	return r
 }
 
-// tokenSteps have kubelets fetch new tokens now, where the old key cannot wait the hour in which they do by themselves.
+// tokenSteps returns steps that make kubelets refresh Pod tokens immediately. They are needed if the old signing key
+// must be revoked before kubelets refresh the tokens themselves, which takes up to an hour.
 func tokenSteps(in component.Context) []plan.Step {
 	k := in.Keys.Key(rotation.ServiceAccounts)
 	if k.Stage != rotation.Issued || !in.Cluster.WantedKeys().Keys[rotation.ServiceAccounts].Distrusts(k) {
@@ -97,7 +99,8 @@ func tokenSteps(in component.Context) []plan.Step {
 	return steps
 }
 
-// MarkWorkloads has Kubewright's own Pods be replaced once a new Kubernetes CA is published: some read it only once.
+// MarkWorkloads annotates the Pod templates of Kubewright's Deployments and DaemonSets, so that their Pods are replaced
+// after a new Kubernetes CA is published. Some of them read the CA only at startup.
 func MarkWorkloads(in component.Context, steps []plan.Step) {
 	mark := in.Keys.At(rotation.Kubernetes, rotation.Trusted)
 	if mark == "" {
@@ -111,11 +114,11 @@ func MarkWorkloads(in component.Context, steps []plan.Step) {
 			if !is || u.UnmarshalJSON(o.Object) != nil || u.GetKind() != "Deployment" && u.GetKind() != "DaemonSet" {
 				continue
 			}
-			// Neither fails for a workload that was JSON.
+			// Neither call can fail for a workload that was decoded from JSON.
 			_ = unstructured.SetNestedField(u.Object, mark, "spec", "template", "metadata", "annotations",
 				facts.KeysAnnotation)
 			s.Resources[j], _ = kubeapi.NewObject(o.API, u.Object)
-			// After an expired CA, which goes without stages, it is published only in this round.
+			// An expired CA is replaced without intermediate stages, so the new CA is not published until this round.
 			if in.Running && in.Keys.Key(rotation.Kubernetes).Stage == rotation.Retiring {
 				published := plan.After(plan.StepID{Host: in.Executor, Name: ObjectsStep})
 				s.Requires = append(slices.Clip(s.Requires), published)

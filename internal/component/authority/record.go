@@ -10,11 +10,12 @@ import (
 	"github.com/kubewright/kubewright/internal/rotation"
 )
 
-// RecordStep is the name of the step by which a control plane has the record of keys.
+// RecordStep is the name of the step that writes the key rotation record on a control plane node.
 const RecordStep = "key record"
 
-// recordStep either brings the record that this round goes by, before any key is placed, or takes it to the next stage,
-// after all hosts have reached this one. So no two hosts that answer are ever more than a stage apart.
+// recordStep returns the step that writes the key rotation record. The step either writes the record for the current
+// round, before any key is distributed, or advances the record to the next stage after all hosts have reached the
+// current one. Reachable hosts are therefore never more than one stage apart.
 func recordStep(in component.Context, host string) plan.Step {
 	s := plan.Step{StepID: plan.StepID{Host: host, Name: RecordStep}, Requires: in.First(host)}
 	record := credential.KeyRecord{Serial: in.Keys.Serial}

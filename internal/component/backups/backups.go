@@ -1,6 +1,6 @@
-// Package backups has control planes save the cluster's state and keys by themselves: a program, what it is told, and
-// timers that start it. It decides by the model and the bundle, and does nothing itself; what a backup is, it leaves to
-// package backup.
+// Package backups plans scheduled backups of the cluster's state and keys on control plane nodes: the backup binary,
+// its settings and the systemd timers that start it. It derives steps from the cluster model and the bundle and
+// performs no I/O. Package backup defines the backups themselves.
 package backups
 
 import (
@@ -29,45 +29,47 @@ import (
 	"github.com/kubewright/kubewright/internal/rotation"
 )
 
-// Step is the name of the step on each control plane.
+// Step is the name of the step on each control plane node.
 const Step = "backups"
 
-// Taken says whether a cluster has backups taken at all: of an external etcd they are somebody else's.
+// Enabled reports whether Kubewright backs up the cluster. Backups of an external etcd are the user's responsibility.
 func Taken(c *cluster.Cluster) bool { return !c.Backup.Disabled && !c.Etcd.External.Wanted() }
 
-// Report looks at the backups of a control plane.
+// Report returns the report on the backups stored on a control plane node.
 func Report(c *cluster.Cluster) etcdmember.BackupsReport {
 	return etcdmember.BackupsReport{Directory: c.Backup.Directory}
 }
 
-// Steps are a step for each control plane that answered, and what to know of backups.
+// Steps returns a step for each reachable control plane node, and findings about the backup configuration.
 func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 	if in.Cluster.Etcd.External.Wanted() || in.Shared[credential.BackupKey] == "" {
-		return nil, unsaved(in, "yours to take: etcd is external")
+		return nil, unsaved(in, "your responsibility, because etcd is external")
 	}
 	if in.Cluster.Backup.Disabled {
-		return oldBackups(in), unsaved(in, "not taken (backup.disabled)")
+		return oldBackups(in), unsaved(in, "disabled (backup.disabled)")
 	}
 	calendar, every, err := calendar(in.Cluster.Backup.Schedule)
 	if err != nil {
 		return nil, []plan.Finding{{Blocks: true, Message: "backup.schedule: " + err.Error(),
-			Remedy: "Correct it in the cluster file"}}
+			Remedy: "Correct the schedule in the cluster file"}}
 	}
 	var problems []plan.Finding
 	if len(in.Cluster.Backup.Recipients) == 0 {
 		problems = append(problems,
 			plan.Finding{
-				Message: "only control planes can open backups: once all of them are lost, there is no restore",
-				Remedy: "\"kubewright backup key FILE\" makes a key for you to keep, whose public part belongs into " +
-					"backup.recipients"})
+				Message: "only the control plane nodes can decrypt backups: if all of them are lost, the cluster " +
+					"cannot be restored",
+				Remedy: "Create a key with \"kubewright backup key FILE\", store it outside the cluster, and add " +
+					"its public key to backup.recipients"})
 	}
-	programs, lacks := programs(cmp.Or(in.Leaves, in.Bundle)) // a backup is tested by what it is of
+	programs, lacks := programs(cmp.Or(in.Leaves, in.Bundle)) // test backups with the version that took them
 	if lacks != "" {
 		problems = append(problems,
 			plan.Finding{Message: fmt.Sprintf(
-				"the bundle of Kubernetes %s has no program %s, so backups are not tested", in.Bundle.Kubernetes,
+				"backups are not tested: the bundle for Kubernetes %s does not contain the %s binary",
+				in.Bundle.Kubernetes,
 				lacks),
-				Remedy: "Build it again with \"kubewright bundle build\""})
+				Remedy: "Rebuild the bundle with \"kubewright bundle build\""})
 	}
 	var steps []plan.Step
 	for _, h := range in.Cluster.With(v1alpha1.ControlPlane) {
@@ -77,7 +79,7 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 		told, err := json.MarshalIndent(settings(in, h, every), "", "  ")
 		if err != nil {
 			return nil, []plan.Finding{{Blocks: true,
-				Message: "what control planes are told of backups cannot be written: " + err.Error()}}
+				Message: "cannot encode the backup settings: " + err.Error()}}
 		}
 		file := files.NewFile(backup.SettingsPath, string(told)+"\n")
 		file.Mode, file.Secret = 0o600, true
@@ -91,7 +93,7 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 					Request: in.Request(pki.Request{CA: pki.Etcd, CommonName: "kubewright-backup", Client: true})},
 				file,
 			}}
-		if !in.Urgent { // a broken directory for backups must not keep a stolen key valid
+		if !in.Urgent { // a broken backup directory must not delay the revocation of a stolen key
 			s.Provides = []plan.Goal{component.KeysInUse}
 		}
 		if dir := in.Cluster.Backup.Directory; dir != v1alpha1.DefaultBackups {
@@ -104,30 +106,31 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 			s.Resources = append(s.Resources, units("kubewright-backup-test",
 				"Restore the newest backups, to see that they can be", "test", weekly(in.Cluster, h))...)
 		}
-		if in.Leaves != nil { // API servers wait for a backup, for which hosts have to know how to take one
+		if in.Leaves != nil { // API servers wait for the pre-upgrade backup, so this step cannot wait for them
 			s.Needs = []plan.Goal{component.KeysPlaced}
 		}
 		steps = append(steps, s)
 	}
 	if lacks != "" {
-		problems = append(problems, unsaved(in, "not tested, so none is taken now")...)
+		problems = append(problems, unsaved(in, "untested, so none is taken automatically")...)
 	} else if in.Leaves != nil {
 		steps = append(steps, before(in))
 	}
 	return steps, problems
 }
 
-// unsaved says of an upgrade that only a backup undoes that there will be none.
+// noUpgradeBackup returns a warning that no backup will be taken before an upgrade that only a restore can undo. It
+// returns nil if no such upgrade is in progress.
 func unsaved(in component.Context, why string) []plan.Finding {
 	if in.Leaves == nil {
 		return nil
 	}
-	return []plan.Finding{{Careful: true, Message: "backups of the cluster are " + why +
-		": take one before the upgrade, or nothing leads back to " + in.Leaves.Kubernetes}}
+	return []plan.Finding{{Careful: true, Message: "cluster backups are " + why +
+		": take a backup before the upgrade, or you cannot roll back to " + in.Leaves.Kubernetes}}
 }
 
-// before is that there is a backup before API servers go over to another minor version, as they have been told to take
-// them by now.
+// preUpgradeStep returns the step that takes a backup before API servers move to another minor version. It runs after
+// the host's backup settings are written, and uses them.
 func before(in component.Context) plan.Step {
 	return plan.Step{
 		StepID:   plan.StepID{Host: in.Executor, Name: "backup before the upgrade"},
@@ -140,13 +143,13 @@ func before(in component.Context) plan.Step {
 	}
 }
 
-// defaultDirectory is wanted of each control plane, whatever the cluster file says of backups: who has new ones
-// elsewhere, or none any more, still has the old ones. They go with a reset.
+// defaultDirectory returns the default backup directory. Every control plane node declares it regardless of the cluster
+// file, so existing backups survive when backups are moved or disabled. A reset removes it.
 func defaultDirectory() resource.Resource {
 	return files.Directory{Path: v1alpha1.DefaultBackups, Mode: 0o700, Purge: true}
 }
 
-// oldBackups are steps that keep those which were taken before they were disabled.
+// oldBackups returns steps that preserve the backups taken before backups were disabled.
 func oldBackups(in component.Context) []plan.Step {
 	var steps []plan.Step
 	for _, h := range in.Cluster.With(v1alpha1.ControlPlane) {
@@ -159,14 +162,14 @@ func oldBackups(in component.Context) []plan.Step {
 }
 
 const (
-	// program is what timers start.
+	// program is the binary that the timers start.
 	program = "/usr/local/bin/kubewright-backup"
-	// client is the certificate that etcd is asked with.
+	// client is the path, without extension, of the etcd client certificate for backups.
 	client = credential.PKIDir + "/backup-etcd-client"
 )
 
-// programs are those by which backups are tested, and the first that a bundle lacks: one that is older than backups
-// are.
+// programs returns the binaries needed to test backups, or the name of the first one that the bundle lacks. Bundles
+// that predate the backup feature lack them.
 func programs(b *bundle.Bundle) (list []resource.Resource, lacks string) {
 	for _, name := range []string{"etcd", "etcdutl"} {
 		program, found := component.Program(b, name)
@@ -178,7 +181,7 @@ func programs(b *bundle.Bundle) (list []resource.Resource, lacks string) {
 	return list, ""
 }
 
-// settings are what a control plane is told.
+// settings returns the backup settings for a control plane node.
 func settings(in component.Context, h v1alpha1.Host, every time.Duration) backup.Settings {
 	c := in.Cluster
 	s := backup.Settings{
@@ -201,7 +204,7 @@ func settings(in component.Context, h v1alpha1.Host, every time.Duration) backup
 	return s
 }
 
-// StoreOf is how a store of the cluster file is reached.
+// StoreOf converts a backup store from the cluster file into S3 connection settings.
 func StoreOf(s cluster.Store) backup.S3 {
 	return backup.S3{
 		Called: s.Name, Endpoint: s.Endpoint, Region: s.Region, Bucket: s.Bucket, Prefix: s.Prefix,
@@ -210,7 +213,7 @@ func StoreOf(s cluster.Store) backup.S3 {
 	}
 }
 
-// servers are where members of etcd answer, the one beside a host first.
+// servers returns the client URLs of the etcd members, with the member on h first.
 func servers(c *cluster.Cluster, h v1alpha1.Host) []string {
 	e := c.MainEtcd()
 	var list []string
@@ -224,7 +227,8 @@ func servers(c *cluster.Cluster, h v1alpha1.Host) []string {
 	return list
 }
 
-// Files are those of control planes that a backup has: what all of them share, and what they remember.
+// Files returns the paths that a backup includes from a control plane node: the shared keys and Kubewright's state
+// files.
 func Files() []string {
 	var list []string
 	for _, name := range pki.CAs() {

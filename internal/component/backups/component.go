@@ -9,7 +9,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
-// Component is scheduled backups.
+// Component returns the component for scheduled backups.
 func Component() component.Component {
 	return component.Component{
 		Steps:   Steps,

@@ -14,7 +14,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/systemd"
 )
 
-// units are a service and the timer that starts it.
+// units returns a systemd service and the timer that starts it.
 func units(name, what, command, calendar string) []resource.Resource {
 	service := files.NewFile("/etc/systemd/system/"+name+".service", fmt.Sprintf(`[Unit]
 Description=%s
@@ -46,7 +46,7 @@ WantedBy=timers.target
 		RestartOn: []resource.ID{timer.ID()}}}
 }
 
-// weekly is when a control plane tests its backups: each on a night of its own.
+// weekly returns the OnCalendar line for a control plane node's backup test. Each node uses a different night.
 func weekly(c *cluster.Cluster, h v1alpha1.Host) string {
 	days := []string{"Sun", "Tue", "Thu", "Sat", "Mon", "Wed", "Fri"}
 	at := 0
@@ -58,7 +58,8 @@ func weekly(c *cluster.Cluster, h v1alpha1.Host) string {
 	return fmt.Sprintf("OnCalendar=%s *-*-* 03:20:00", days[at%len(days)])
 }
 
-// calendar is a schedule as systemd's timers have it (systemd.time(7)), and the longest time between two moments of it.
+// calendar converts a cron schedule to OnCalendar lines (systemd.time(7)). It also returns the longest interval between
+// two runs.
 func calendar(schedule string) (lines string, longest time.Duration, err error) {
 	parsed, err := cron.ParseStandard(schedule)
 	if err != nil {
@@ -66,12 +67,13 @@ func calendar(schedule string) (lines string, longest time.Duration, err error) 
 	}
 	s, is := parsed.(*cron.SpecSchedule)
 	if !is {
-		return "", 0, fmt.Errorf("%q names no times of a day", schedule)
+		return "", 0, fmt.Errorf("%q does not specify times of day", schedule)
 	}
 	days, weekdays := numbers(s.Dom, 1, 31), numbers(s.Dow, 0, 6)
 	time := numbers(s.Hour, 0, 23) + ":" + numbers(s.Minute, 0, 59) + ":00"
 	month := numbers(s.Month, 1, 12)
-	// Where days of the month and of the week are both said, cron means either; where one is *, the other alone.
+	// If both the day of the month and the day of the week are restricted, cron runs when either matches. If one is *,
+	// only the other applies.
 	if weekdays != "*" {
 		lines = fmt.Sprintf("OnCalendar=%s *-%s-* %s", names(weekdays), month, time)
 	}
@@ -84,7 +86,7 @@ func calendar(schedule string) (lines string, longest time.Duration, err error) 
 	return lines, gap(s), nil
 }
 
-// numbers are those of a set of bits, with commas between; * if it has all from low to high.
+// numbers formats the set bits as a comma-separated list, or as * if all bits from low to high are set.
 func numbers(bits uint64, low, high int) string {
 	var list []string
 	for n := low; n <= high; n++ {
@@ -98,13 +100,13 @@ func numbers(bits uint64, low, high int) string {
 	return strings.Join(list, ",")
 }
 
-// names are days of the week by their numbers.
+// weekdayNames replaces weekday numbers with their names.
 func names(numbers string) string {
 	return strings.NewReplacer("00", "Sun", "01", "Mon", "02", "Tue", "03", "Wed", "04", "Thu", "05", "Fri", "06",
 		"Sat").Replace(numbers)
 }
 
-// gap is the longest time between two moments of a schedule, of some weeks.
+// longestInterval returns the longest interval between two runs of a schedule, sampled over about two weeks.
 func gap(s *cron.SpecSchedule) time.Duration {
 	begin := time.Date(2026, time.January, 1, 0, 0, 0, 0, time.UTC)
 	longest := time.Duration(0)

@@ -17,16 +17,16 @@ import (
 	"github.com/kubewright/kubewright/internal/staticpod"
 )
 
-// Program is what a program of the control plane has besides what kubeadm gives it. An upgrade by kubeadm rewrites its
-// manifest, and takes this from kubeadm-config.
+// Program holds the settings of a control plane component that go beyond kubeadm's defaults. "kubeadm upgrade" rewrites
+// the component's manifest and reads these settings from kubeadm-config.
 type Program struct {
-	// Args are flags without dashes. Those of the cluster file are added here.
+	// Args are flags without leading dashes. The flags from the cluster file are added by this package.
 	Args map[string]string
-	// Volumes are the host's files that it reads or writes. Of etcd kubeadm knows none.
+	// Volumes are the host paths that the component reads or writes. kubeadm does not support extra volumes for etcd.
 	Volumes []Volume
 }
 
-// Volume is HostPathMount of kubeadm.k8s.io/v1beta4.
+// Volume mirrors HostPathMount in kubeadm.k8s.io/v1beta4.
 type Volume struct {
 	Name      string `json:"name"`
 	HostPath  string `json:"hostPath"`
@@ -35,14 +35,14 @@ type Volume struct {
 	PathType  string `json:"pathType,omitempty"` // "File", "DirectoryOrCreate"
 }
 
-// Where kubeadm looks for images itself: of its own (imageRepository), and of CoreDNS.
+// kubeadm's default image repositories, for its own images (imageRepository) and for CoreDNS.
 const (
 	repository    = "registry.k8s.io"
 	dnsRepository = "registry.k8s.io/coredns"
 )
 
-// clusterConfiguration is ClusterConfiguration (kubeadm.k8s.io/v1beta4) in YAML, complete, as "kubeadm init" leaves it.
-// Nothing in it is about a single worker.
+// clusterConfiguration returns the complete ClusterConfiguration (kubeadm.k8s.io/v1beta4) as YAML, as "kubeadm init"
+// would store it. It contains nothing specific to any worker.
 func clusterConfiguration(in Input) (string, error) {
 	c := in.Cluster
 	apiServer := program(in.Programs["kube-apiserver"], c.Cluster.APIServer.ExtraArgs)
@@ -77,13 +77,13 @@ func clusterConfiguration(in Input) (string, error) {
 		"caCertificateValidityPeriod": c.Certificates.AuthorityValidity,
 	})
 	if err != nil {
-		return "", fmt.Errorf("kubeadm's configuration of the cluster cannot be written: %w", err)
+		return "", fmt.Errorf("cannot encode the kubeadm ClusterConfiguration: %w", err)
 	}
 	return string(b), nil
 }
 
-// etcd is what kubeadm knows of it: how the member beside an API server runs or, where no control plane carries one,
-// how those on other hosts are asked.
+// etcd returns the etcd section of the ClusterConfiguration. It describes the local member, or the external endpoints
+// if no control plane node runs a member.
 func etcd(in Input) map[string]any {
 	c := in.Cluster
 	if e := c.Etcd.External; e.Wanted() {
@@ -117,8 +117,8 @@ func networking(c *cluster.Cluster) map[string]any {
 	}
 }
 
-// program is ControlPlaneComponent: our flags and the user's, which kubeadm gives programs in place of its own of the
-// same name.
+// program returns a kubeadm ControlPlaneComponent with Kubewright's flags and the user's. kubeadm lets these override
+// its own flags of the same name.
 func program(p Program, users map[string]string) map[string]any {
 	args := map[string][]string{}
 	for name, value := range p.Args {
@@ -143,12 +143,12 @@ func program(p Program, users map[string]string) map[string]any {
 	return component
 }
 
-// imageMeta is ImageMeta, where the bundle has another image than kubeadm names itself.
+// imageMeta returns a kubeadm ImageMeta with the fields in which the bundle's image differs from kubeadm's default.
 func imageMeta(b *bundle.Bundle, short, where string) map[string]any {
 	meta := map[string]any{}
 	p, found := b.Image(short)
 	if !found {
-		return meta // of which others speak: who runs it
+		return meta // the component that runs the image reports that it is missing
 	}
 	if p.KubeadmTag != "" {
 		_, meta["imageTag"], _ = strings.Cut(path.Base(p.Name), ":")

@@ -6,8 +6,8 @@ import (
 	"github.com/kubewright/kubewright/internal/pki"
 )
 
-// clusterInfo is a kubeconfig without users: where the API is, and by which CA it is known. kubeadm's has one cluster
-// without a name, too.
+// clusterInfo returns the kubeconfig for the cluster-info ConfigMap: the API endpoint and CA certificate, without
+// users. As in kubeadm, it has a single unnamed cluster.
 func clusterInfo(in Input) string {
 	return `apiVersion: v1
 clusters:

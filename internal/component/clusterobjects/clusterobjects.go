@@ -1,6 +1,6 @@
-// Package clusterobjects are the objects of the API that a cluster has besides what runs in it, as kubeadm leaves them:
-// who may do what, how kubelets join, what kubeadm itself and its users read of the cluster; and which nodes there
-// shall be. It decides by the model and the bundle, and does nothing itself.
+// Package clusterobjects plans the API objects, other than workloads, that kubeadm would create: RBAC rules, the
+// objects that kubelets need to join, and the ConfigMaps that kubeadm and its users read. It also plans the node
+// inventory. It derives steps from the cluster model and the bundle and performs no I/O.
 package clusterobjects
 
 import (
@@ -15,7 +15,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
 )
 
-// The names of steps, in their order; owner labels the objects.
+// The names of the steps, in order, and the value of the owner label on their objects.
 const (
 	Roles   = "cluster roles"
 	Join    = "joining"
@@ -23,18 +23,17 @@ const (
 	owner   = "cluster"
 )
 
-// superAdmin is the kubeconfig that may do everything without anything in the API saying so.
+// superAdmin is the kubeconfig that has full access without any RBAC objects.
 const superAdmin = "/etc/kubernetes/super-admin.conf"
 
-// Input is what steps are made of.
+// Input holds the data from which the steps are built.
 type Input struct {
 	component.Context
-	// KubeletConfig is the part of KubeletConfiguration that all kubelets have, in YAML.
+	// KubeletConfig is the part of the KubeletConfiguration that all kubelets share, as YAML.
 	KubeletConfig []byte
-	// Programs are what programs of the control plane have besides kubeadm's own, by name: "kube-apiserver".
+	// Programs holds the settings that go beyond kubeadm's defaults, by component name, such as "kube-apiserver".
 	Programs map[string]Program
-	// Left are the names of hosts that left the cluster without having been reset: they shall not come back by
-	// themselves.
+	// Left lists the hosts that were removed from the cluster without a reset. Their kubelets must not register again.
 	Left []string
 }
 
@@ -50,13 +49,14 @@ var records string
 //go:embed left.yaml
 var left string
 
-// Steps are three steps, and what blocks them. Kubelets can join when the second is done.
+// Steps returns the Roles, Join and Records steps, or the findings that block them. Kubelets can join after the Join
+// step.
 func Steps(in Input) ([]plan.Step, []plan.Finding) {
 	values, err := values(in)
 	if err != nil {
 		return nil, []plan.Finding{{Blocks: true, Message: err.Error()}}
 	}
-	// Until the first step is done, the API lets others see nothing, so that what is there could not be found out.
+	// Until the first step is done, only super-admin.conf is authorized to read the existing objects.
 	privileged := in.API
 	privileged.Kubeconfig = superAdmin
 	last := records
@@ -84,7 +84,7 @@ func Steps(in Input) ([]plan.Step, []plan.Finding) {
 		second.Resources = []resource.Resource{kubeapi.BootstrapToken{API: in.API}}
 	}
 	third := step(Records)
-	// kubeadm reads there which version the cluster is of
+	// kubeadm reads the cluster's version from these records, so they wait for an upgrade to finish.
 	third.Needs = []plan.Goal{component.Access, component.Upgraded}
 	for _, o := range objects[2] {
 		third.Resources = append(third.Resources, o)
@@ -93,14 +93,14 @@ func Steps(in Input) ([]plan.Step, []plan.Finding) {
 	return []plan.Step{first, second, third}, nil
 }
 
-// joining says whether the kubelet of some host has to be given its first certificate by the API.
+// joining reports whether any kubelet needs to obtain its first certificate through TLS bootstrapping.
 func joining(in component.Context) bool {
 	return slices.ContainsFunc(in.Answered(in.Cluster.Nodes()), func(h v1alpha1.Host) bool {
 		return !in.Hosts[h.Name].Kubernetes.Joined && !in.Cluster.Carries(h)
 	})
 }
 
-// values are what records hold.
+// values returns the template values for the manifests.
 func values(in Input) (map[string]any, error) {
 	configuration, err := clusterConfiguration(in)
 	if err != nil {
@@ -112,7 +112,7 @@ func values(in Input) (map[string]any, error) {
 	}
 	var names []string
 	for _, name := range in.Left {
-		names = append(names, "'"+name+"'") // names of hosts need no quoting in CEL
+		names = append(names, "'"+name+"'") // host names need no escaping in CEL
 	}
 	return map[string]any{
 		"expression":           "!(object.metadata.name in [" + strings.Join(names, ", ") + "])",

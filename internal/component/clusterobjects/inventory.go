@@ -11,14 +11,16 @@ import (
 	"github.com/kubewright/kubewright/internal/cluster"
 )
 
-// node is what the certificate of a node's kubelet may hold. The approver reads it (bundle/own/approver).
+// node lists the SANs that a node's kubelet serving certificate may contain. The approver reads it
+// (bundle/own/approver).
 type node struct {
 	Name      string   `json:"name"`
 	Addresses []string `json:"addresses"`
 	DNSNames  []string `json:"dnsNames"`
 }
 
-// inventory are the nodes that there shall be, by name, in JSON with one node a line, so that a new node is one line:
+// inventory returns the expected nodes as JSON, sorted by name. Each node has its own line, so adding a node is a
+// one-line diff:
 //
 //	{"nodes":[
 //	{"name":"cp1","addresses":["10.0.0.11"],"dnsNames":["cp1"]},
@@ -30,7 +32,7 @@ func inventory(c *cluster.Cluster) (string, error) {
 	for _, h := range c.Nodes() {
 		b, err := json.Marshal(nodeOf(h, sans))
 		if err != nil {
-			return "", fmt.Errorf("what is known of %s cannot be written as JSON: %w", h.Name, err)
+			return "", fmt.Errorf("cannot encode the inventory entry for %s: %w", h.Name, err)
 		}
 		lines = append(lines, string(b))
 	}
@@ -38,8 +40,9 @@ func inventory(c *cluster.Cluster) (string, error) {
 	return "{\"nodes\":[\n" + strings.Join(lines, ",\n") + "\n]}\n", nil
 }
 
-// nodeOf is what the cluster file says that a host is reached by. A cloud controller manager may tell the kubelet its
-// public address, too. The addresses of its Node count for nothing: a kubelet can write them itself.
+// nodeOf returns the names and addresses that the cluster file gives a host. They include the public address, which a
+// cloud controller manager may pass to the kubelet. The addresses in the Node object are not trusted, because the
+// kubelet can set them itself.
 func nodeOf(h v1alpha1.Host, sans SANs) node {
 	names, addresses := []string{}, []string(nil)
 	for _, san := range slices.Concat([]string{h.Name}, h.InternalAddresses, further(h)) {

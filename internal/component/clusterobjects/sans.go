@@ -9,17 +9,17 @@ import (
 	"github.com/kubewright/kubewright/internal/cluster"
 )
 
-// SANs knows whose names and addresses are. One CA signs for kubelets and API servers, so a kubelet could pass for
-// whatever its certificate names.
+// SANs records the owner of each name and address in the cluster. One CA signs both kubelet and API server
+// certificates, so a kubelet could impersonate anything that its certificate names.
 type SANs struct {
-	// reserved are those by which the cluster finds a host or the API; listed are the others that hosts have, which
-	// those behind one NAT may share.
+	// reserved holds the owners of the SANs that the cluster uses to reach a host or the API. listed holds the owners
+	// of the hosts' other SANs, which hosts behind the same NAT may share.
 	reserved, listed map[string]string
 }
 
 const theAPI = "the API"
 
-// SANsOf are those of a cluster.
+// SANsOf returns the SANs of a cluster and their owners.
 func SANsOf(c *cluster.Cluster) SANs {
 	s := SANs{map[string]string{}, map[string]string{}}
 	give := func(in map[string]string, to string, sans ...string) {
@@ -50,13 +50,13 @@ func SANsOf(c *cluster.Cluster) SANs {
 	return s
 }
 
-// Reserved reports whether the cluster finds the API or a host by a name or an address.
+// Reserved reports whether the cluster uses a name or address to reach the API or a host.
 func (s SANs) Reserved(san string) bool { return s.reserved[canonical(san)] != "" }
 
-// further are the names and addresses of a host besides its name and its internal addresses.
+// extraSANs returns the names and addresses of a host other than its name and internal addresses.
 func further(h v1alpha1.Host) []string { return append([]string{h.Address}, h.KubeletSANs...) }
 
-// canonical is one spelling for all that TLS clients take to be the same.
+// canonical normalizes a SAN, so that spellings which TLS clients treat as equal compare equal.
 func canonical(san string) string {
 	if a, err := netip.ParseAddr(san); err == nil {
 		return a.Unmap().String()
@@ -64,8 +64,8 @@ func canonical(san string) string {
 	return strings.TrimSuffix(strings.ToLower(san), ".")
 }
 
-// Other is who has a name or an address that a host must not have: another host, or "the API". It is empty of those
-// that the host has, or may be given.
+// ConflictingOwner returns the owner of a name or address that h must not use: another host's name, or "the API". It
+// returns "" if h has the SAN already or may be given it.
 func (s SANs) Other(h v1alpha1.Host, san string) string {
 	san = canonical(san)
 	switch owner := s.reserved[san]; {
@@ -79,7 +79,7 @@ func (s SANs) Other(h v1alpha1.Host, san string) string {
 	return s.listed[san]
 }
 
-// Approved are those that the approver allows the kubelet of a host.
+// Approved returns the SANs that the approver allows for the kubelet on h.
 func (s SANs) Approved(h v1alpha1.Host) []string {
 	n := nodeOf(h, s)
 	return slices.Concat(n.DNSNames, n.Addresses)

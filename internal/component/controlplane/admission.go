@@ -11,13 +11,13 @@ import (
 )
 
 const (
-	// admissionFile is not admission.yaml, which guides tell users to call theirs.
+	// admissionFile avoids the name admission.yaml, which guides commonly suggest for a user's own file.
 	admissionFile = kubernetesDir + "/kubewright-admission.yaml"
 	pluginsFlag   = "enable-admission-plugins"
 )
 
-// admissionPlugins are those that are not on by themselves. No API server starts that is told to switch one both on and
-// off, or that has EventRateLimit without a configuration.
+// admissionPlugins returns the admission plugins to enable in addition to the defaults. An API server fails to start if
+// a plugin is both enabled and disabled, or if EventRateLimit has no configuration.
 func admissionPlugins(c *cluster.Cluster) string {
 	a := c.Cluster.APIServer
 	plugins := []string{"NodeRestriction"}
@@ -48,13 +48,13 @@ plugins:
     - {type: Namespace, qps: %d, burst: %d}
 `
 
-// admissionFiles is the configuration of admission plugins, unless there is one of the user's.
+// admissionFiles returns the admission configuration file, or nil if the user supplies one.
 func admissionFiles(c *cluster.Cluster) []files.File {
 	a := c.Cluster.APIServer
 	if a.OwnAdmission() {
 		return nil
 	}
-	// API servers refuse a name that stands twice.
+	// API servers reject duplicate namespaces.
 	exempt := slices.Compact(slices.Sorted(slices.Values(
 		append([]string{"kube-flannel", "kube-system"}, a.PodSecurity.ExemptNamespaces...))))
 	return []files.File{files.NewFile(admissionFile, fmt.Sprintf(admissionConfig, a.PodSecurity.Enforce,

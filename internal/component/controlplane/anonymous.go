@@ -10,8 +10,8 @@ import (
 
 const authenticationFile = kubernetesDir + "/authentication.yaml"
 
-// authenticationConfig lets anonymous clients ask whether a server is healthy, as probes and load balancers do, and
-// read what "kubeadm join" finds a cluster by: the one object that kubeadm publishes (cmd/kubeadm/app/discovery/token).
+// authenticationConfig limits anonymous requests to the health endpoints, which probes and load balancers use, and to
+// the cluster-info ConfigMap, which "kubeadm join" reads for discovery (cmd/kubeadm/app/discovery/token).
 const authenticationConfig = `# Kubewright wrote this, and writes it again when it is changed here: name a file of yours by authentication-config in apiServer.extraArgs.
 apiVersion: apiserver.config.k8s.io/v1
 kind: AuthenticationConfiguration
@@ -24,23 +24,24 @@ anonymous:
   - path: /api/v1/namespaces/kube-public/configmaps/cluster-info
 `
 
-// authenticationPath is that file, or the one that the user names in its place.
+// authenticationPath returns the path of the authentication configuration: the user's file if set, otherwise
+// authenticationFile.
 func authenticationPath(c *cluster.Cluster) string {
 	return cmp.Or(c.Cluster.APIServer.ExtraArgs["authentication-config"], authenticationFile)
 }
 
-// guardAnonymous warns of a file of the user's that opens more to anonymous clients than Kubewright's own.
+// guardAnonymous warns if the user's authentication configuration allows anonymous requests on all endpoints.
 func guardAnonymous(c *cluster.Cluster) []plan.Finding {
 	if !c.AnonymousEverywhere() {
 		return nil
 	}
 	return []plan.Finding{{
-		Message: authenticationPath(c) + " does not limit anonymous requests: they get whatever a role grants to " +
-			"system:unauthenticated",
-		Remedy: "Add to it: " + cluster.AnonymousSection}}
+		Message: authenticationPath(c) + " does not restrict anonymous requests: they have every permission that " +
+			"RBAC grants to system:unauthenticated",
+		Remedy: "Add this to the file: " + cluster.AnonymousSection}}
 }
 
-// authenticationFiles is the file, unless there is one of the user's.
+// authenticationFiles returns the authentication configuration file, or nil if the user supplies one.
 func authenticationFiles(c *cluster.Cluster) []files.File {
 	if authenticationPath(c) != authenticationFile {
 		return nil

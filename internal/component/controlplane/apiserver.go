@@ -17,10 +17,11 @@ import (
 	"github.com/kubewright/kubewright/internal/staticpod"
 )
 
-// encryptionFile says what etcd holds encrypted, and by which keys; all control planes share it.
+// encryptionFile is the EncryptionConfiguration, which lists the resources encrypted at rest and their keys. It is
+// identical on all control plane nodes.
 const encryptionFile = kubernetesDir + "/encryption.yaml"
 
-// apiServerPod is an API server as kubeadm 1.37 runs it (GetStaticPodSpecs in
+// apiServerPod returns the API server's static Pod, modeled on kubeadm 1.37 (GetStaticPodSpecs in
 // cmd/kubeadm/app/phases/controlplane/manifests.go).
 func apiServerPod(c *cluster.Cluster, h v1alpha1.Host, hosts map[string]facts.Host, image string) corev1.Pod {
 	asked := staticpod.Endpoint{Scheme: corev1.URISchemeHTTPS, Host: cluster.NodeAddress(h)}
@@ -36,8 +37,8 @@ func apiServerPod(c *cluster.Cluster, h v1alpha1.Host, hosts map[string]facts.Ho
 		map[string]string{"kubeadm.kubernetes.io/kube-apiserver.advertise-address.endpoint": c.APIServer(h)})
 }
 
-// apiServerFlags are kubeadm's (getAPIServerCommand), and those for audit, encryption and anonymous requests, which it
-// leaves to users.
+// apiServerFlags returns kubeadm's flags (getAPIServerCommand) plus the flags for auditing, encryption and anonymous
+// requests, which kubeadm leaves to users.
 func apiServerFlags(c *cluster.Cluster, h v1alpha1.Host) map[string]string {
 	const pki = credential.PKIDir
 	flags := map[string]string{
@@ -68,7 +69,8 @@ func apiServerFlags(c *cluster.Cluster, h v1alpha1.Host) map[string]string {
 	return flags
 }
 
-// apiServerLists are those of kubeadm's flags that the user's are added to.
+// apiServerLists returns kubeadm's list-valued flags. The user's values are merged into these instead of replacing
+// them.
 func apiServerLists(c *cluster.Cluster) map[string]string {
 	extra := c.Cluster.APIServer.ExtraArgs
 	flags := map[string]string{issuerFlag: issuer(c)}
@@ -78,28 +80,29 @@ func apiServerLists(c *cluster.Cluster) map[string]string {
 	if _, structured := extra["authorization-config"]; !structured {
 		flags["authorization-mode"] = "Node,RBAC"
 	}
-	if _, given := extra[audiencesFlag]; given { // otherwise they are the issuers
+	if _, given := extra[audiencesFlag]; given { // by default the audiences are the issuers
 		flags[audiencesFlag] = strings.Join(issuers(c), ",")
 	}
 	return flags
 }
 
-// ownAPIServerFlags are those that kubeadm does not give them itself.
+// ownAPIServerFlags returns the API server flags that Kubewright sets and kubeadm does not.
 func ownAPIServerFlags(c *cluster.Cluster) map[string]string {
 	flags := map[string]string{
-		// The kubelets' serving certificates are of the cluster's CA here, so they are verified; kubeadm's are of their
-		// own making.
+		// The cluster CA signs the kubelet serving certificates, so they can be verified. With kubeadm they are
+		// self-signed.
 		"kubelet-certificate-authority": credential.PKIDir + "/ca.crt",
 		"authentication-config":         authenticationPath(c),
-		// One that ends takes itself out of the Service "kubernetes" at once, but kube-proxies need a moment to follow.
+		// A terminating API server removes itself from the "kubernetes" Service immediately, but kube-proxy needs a
+		// moment to catch up.
 		"shutdown-delay-duration": "3s",
-		// Without it an API server that ends waits for its watches, which last for half an hour: it is killed after 30
-		// s, with what it was asked meanwhile.
+		// Without this flag a terminating API server waits for its watches, which last half an hour. It is then killed
+		// after 30 s, and requests in flight are lost.
 		"shutdown-watch-termination-grace-period": "10s",
-		// What comes while it ends is told to come again, which clients do by themselves, instead of being
-		// disconnected.
+		// During shutdown, respond with Retry-After instead of dropping the connection. Clients retry automatically.
 		"shutdown-send-retry-after": "true",
-		// Clients keep their connections for ever otherwise: after a rolling restart, the last API server has none.
+		// Without this flag clients keep their connections forever, and the last API server of a rolling restart gets
+		// no traffic.
 		"goaway-chance": "0.001",
 	}
 	maps.Copy(flags, hardened())
@@ -107,13 +110,13 @@ func ownAPIServerFlags(c *cluster.Cluster) map[string]string {
 		flags[v1alpha1.AdmissionFlag] = admissionFile
 	}
 	if c.ControlPlane.Standalone {
-		// There is no kube-proxy on its host: it asks aggregated API servers at the addresses of their Pods, which are
-		// those of their hosts.
+		// A standalone host has no kube-proxy, so the API server connects to the Pod addresses of aggregated API
+		// servers. Those Pods use the host network.
 		flags["enable-aggregator-routing"] = "true"
 	}
 	if e := c.EventsEtcd(); len(e.Hosts) > 0 {
-		// All of its members, in the order of the file: an API server that is started is to come up when the one beside
-		// it is gone, and kubeadm gives all hosts the same.
+		// List all members, in the order of the cluster file. An API server must be able to start while its local
+		// member is down, and kubeadm uses the same flags on all hosts.
 		flags["etcd-servers-overrides"] = "/events#" + strings.Join(serversOf(e, v1alpha1.Host{}), ";")
 	}
 	if !c.Audit.Disabled {
@@ -125,7 +128,7 @@ func ownAPIServerFlags(c *cluster.Cluster) map[string]string {
 	return flags
 }
 
-// etcdFlags say where its data is, and how it comes to it.
+// etcdFlags returns the flags for the etcd endpoints and client credentials.
 func etcdFlags(c *cluster.Cluster, h v1alpha1.Host) map[string]string {
 	if e := c.Etcd.External; e.Wanted() {
 		const dir = etcdmember.ExternalDir
@@ -141,7 +144,7 @@ func etcdFlags(c *cluster.Cluster, h v1alpha1.Host) map[string]string {
 	}
 }
 
-// etcdServers is the member on the host itself, as kubeadm has it, or all of them where there is none.
+// etcdServers returns the URL of the local etcd member, as kubeadm does, or the URLs of all members if h has none.
 func etcdServers(c *cluster.Cluster, h v1alpha1.Host) []string {
 	e := c.MainEtcd()
 	if e.Carries(h.Name) {
@@ -150,7 +153,7 @@ func etcdServers(c *cluster.Cluster, h v1alpha1.Host) []string {
 	return serversOf(e, h)
 }
 
-// serversOf are all members of an etcd, that of the host itself first.
+// serversOf returns the client URLs of all members of e, with the member on h first.
 func serversOf(e cluster.EtcdCluster, h v1alpha1.Host) []string {
 	var list []string
 	for _, m := range e.Hosts {
@@ -168,7 +171,7 @@ func apiServerMounts(c *cluster.Cluster, h v1alpha1.Host, f facts.Host) []static
 	return component.OptionsOf(c, apiServer).Mounts(c, h, has...)
 }
 
-// ownAPIServerMounts are those that kubeadm does not give them itself.
+// ownAPIServerMounts returns the API server mounts that Kubewright adds to kubeadm's.
 func ownAPIServerMounts(c *cluster.Cluster) []staticpod.Mount {
 	mounts := []staticpod.Mount{file("authentication", authenticationPath(c))}
 	if !c.Cluster.APIServer.OwnAdmission() {

@@ -9,13 +9,13 @@ import (
 
 const auditDir = "/var/log/kubernetes/audit"
 
-// AuditLog is where they have it.
+// AuditLog is the path of the audit log on control plane nodes.
 const AuditLog = auditDir + "/audit.log"
 
-// AuditPolicyFile is where control planes have what says which requests are recorded.
+// AuditPolicyFile is the path of the audit policy on control plane nodes.
 const AuditPolicyFile = kubernetesDir + "/audit-policy.yaml"
 
-// auditFlags has API servers keep a record, in files that are rotated.
+// auditFlags returns the flags that enable the audit log and its rotation.
 func auditFlags(c *cluster.Cluster) map[string]string {
 	return map[string]string{
 		"audit-policy-file":   AuditPolicyFile,
@@ -37,9 +37,9 @@ func auditFiles(c *cluster.Cluster) []files.File {
 	return []files.File{files.NewFile(AuditPolicyFile, policy)}
 }
 
-// defaultAuditPolicy records who did what, without contents, which may be secret. Left out is what the cluster's own
-// programs read and renew all the time; whoever reads a secret or enters a Pod is recorded all the same: by
-// WebSocket, exec has the verb "get".
+// defaultAuditPolicy logs request metadata but no bodies, which may contain secrets. It omits the routine reads and
+// lease renewals of system components. Access to Secrets and Pod exec is logged even for those components, and
+// regardless of the verb, because exec over WebSocket uses "get".
 const defaultAuditPolicy = `# Kubewright wrote this, and writes it again when it is changed here: name a file of yours in audit.policy of the cluster file.
 apiVersion: audit.k8s.io/v1
 kind: Policy

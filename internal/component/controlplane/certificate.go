@@ -13,7 +13,7 @@ import (
 	"github.com/kubewright/kubewright/internal/rotation"
 )
 
-// certificates are those of an API server, as kubeadm has them (cmd/kubeadm/app/phases/certs/certlist.go).
+// certificates returns the API server's certificates, which match kubeadm's (cmd/kubeadm/app/phases/certs/certlist.go).
 func certificates(in component.Context, h v1alpha1.Host) []resource.Resource {
 	c, kubelets := in.Cluster, pki.Kubernetes
 	if in.Keys.HasKubeletCA(rotation.Issuing) {
@@ -28,7 +28,7 @@ func certificates(in component.Context, h v1alpha1.Host) []resource.Resource {
 		{"apiserver-etcd-client", pki.Etcd, "kube-apiserver-etcd-client"},
 	} {
 		if client.authority == pki.Etcd && c.Etcd.External.Wanted() {
-			continue // it shows the user's
+			continue // the user supplies the client certificate for an external etcd
 		}
 		list = append(list, certificate(in, client.file, pki.Request{CA: client.authority, CommonName: client.name,
 			Client: true}))
@@ -40,9 +40,9 @@ func certificate(in component.Context, file string, r pki.Request) resource.Reso
 	return credential.Certificate{Path: credential.PKIDir + "/" + file, Request: in.Request(r)}
 }
 
-// names are those that an API server is reached by: kubeadm's (GetAPIServerAltNames in cmd/kubeadm/app/util/pkiutil),
-// of which it has the first Service address and the first address of the node only; and the address by which users
-// reach the host, so that their kubeconfigs work from the first day.
+// apiServerSANs returns the SANs of the API server's serving certificate. They extend kubeadm's (GetAPIServerAltNames
+// in cmd/kubeadm/app/util/pkiutil), which include only the first Service address and the first node address. The host's
+// SSH address is also included, so that users' kubeconfigs work without further setup.
 func names(c *cluster.Cluster, h v1alpha1.Host) (dns []string, addresses []netip.Addr) {
 	dns = []string{h.Name, "kubernetes", "kubernetes.default", "kubernetes.default.svc", "kubernetes.default.svc." +
 		c.Network.DNSDomain}
@@ -65,10 +65,10 @@ func appendNew[T comparable](list []T, one T) []T {
 	return append(list, one)
 }
 
-// kubeconfigs are kubeadm's (getKubeConfigSpecsBase in cmd/kubeadm/app/phases/kubeconfig). Controller manager and
-// scheduler ask the API server beside them, which is of their version or newer, as they need it; users ask whichever
-// answers. super-admin.conf, with which the API obeys before it has any rules, is on all control planes and not on a
-// first one alone, since there is none.
+// kubeconfigs returns the same kubeconfigs as kubeadm (getKubeConfigSpecsBase in cmd/kubeadm/app/phases/kubeconfig).
+// The controller manager and the scheduler use the local API server, which is never older than they are, as the version
+// skew policy requires. Administrators use the cluster endpoint. super-admin.conf, which works before any RBAC rules
+// exist, is written to every control plane node, because no node is the designated first one.
 func kubeconfigs(in component.Context, h v1alpha1.Host) []resource.Resource {
 	c := in.Cluster
 	var list []resource.Resource

@@ -10,7 +10,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
-// Component is the API server, the controller manager and the scheduler.
+// Component returns the component for the API server, the controller manager and the scheduler.
 func Component() component.Component {
 	return component.Component{
 		Steps:     Steps,
@@ -23,8 +23,8 @@ func Component() component.Component {
 	}
 }
 
-// withholds returns the goals that an unreachable API server prevents. It may return at any time, with an older version
-// and with the etcd members that it knew.
+// withholds returns the goals that cannot be reached while the API server on h is unreachable. That API server may come
+// back at any time, with an older version and an outdated list of etcd members.
 func withholds(in component.Context, h v1alpha1.Host) []plan.Goal {
 	if !slices.Contains(h.Roles, v1alpha1.ControlPlane) {
 		return nil
@@ -43,13 +43,15 @@ func ports(in component.Context, h v1alpha1.Host) []component.Port {
 		return []component.Port{component.TCP(api, "kube-apiserver"),
 			component.LocalTCP(controllerManagerPort, "kube-controller"),
 			component.LocalTCP(schedulerPort, "kube-scheduler")}
-	case component.Serves(in.Hosts[h.Name]): // others use its API server until that has stopped
+	// clients use a former control plane node's API server until it stops
+	case component.Serves(in.Hosts[h.Name]):
 		return []component.Port{component.TCP(api, "")}
 	}
 	return nil
 }
 
-// probes ask the controller manager and the scheduler. Whether the API server is ready is a fact of its host.
+// probes returns health checks for the controller manager and the scheduler. API server readiness is part of the host
+// facts.
 func probes(c *cluster.Cluster, h v1alpha1.Host) []resource.Probe {
 	if !slices.Contains(h.Roles, v1alpha1.ControlPlane) {
 		return nil

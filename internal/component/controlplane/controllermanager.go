@@ -21,10 +21,10 @@ import (
 	"github.com/kubewright/kubewright/internal/staticpod"
 )
 
-// signedFor is for how long controller managers sign certificates by themselves (--cluster-signing-duration).
+// defaultSigningDuration is the default of the controller manager's --cluster-signing-duration flag.
 const signedFor = 365 * 24 * time.Hour
 
-// controllerManagerPod is a controller manager as kubeadm 1.37 runs it (GetStaticPodSpecs).
+// controllerManagerPod returns the controller manager's static Pod, modeled on kubeadm 1.37 (GetStaticPodSpecs).
 func controllerManagerPod(c *cluster.Cluster, h v1alpha1.Host, f facts.Host, image string) corev1.Pod {
 	extra := c.ControllerManager.ExtraArgs
 	asked := bound(extra)
@@ -39,10 +39,10 @@ func controllerManagerPod(c *cluster.Cluster, h v1alpha1.Host, f facts.Host, ima
 		append(trustedCAs(f), keys, kubeconfig(controllerManagerConf))...), nil)
 }
 
-// controllerManagerPort is where it says how it is.
+// controllerManagerPort is the controller manager's port for health checks.
 const controllerManagerPort = 10257
 
-// bound is where a program is asked that answers on loopback, unless a flag of the user's says otherwise
+// probeEndpoint returns the endpoint for a component's health checks: loopback, unless the user sets --bind-address
 // (GetControllerManagerProbeAddress in kubeadm).
 func bound(extra map[string]string) staticpod.Endpoint {
 	return staticpod.Endpoint{Scheme: corev1.URISchemeHTTPS,
@@ -51,18 +51,18 @@ func bound(extra map[string]string) staticpod.Endpoint {
 
 const loopback = "127.0.0.1"
 
-// controllers are all that are on by default, and those that hosts join by.
+// controllers enables the default controllers and the two that bootstrap tokens need.
 const controllers = "*,bootstrapsigner,tokencleaner"
 
-// healthy asks a program how it is, as its kubelet does.
+// healthProbe returns a probe that checks a component's /healthz at the address that the kubelet probes.
 func healthy(program string, extra map[string]string, port int) resource.Probe {
 	host := cmp.Or(bound(extra).Host, loopback)
 	url := "https://" + net.JoinHostPort(host, strconv.Itoa(port)) + "/healthz"
 	return systemd.HTTPAnswers{Name: program, URL: url, SelfSigned: true}
 }
 
-// controllerManagerFlags are kubeadm's (getControllerManagerCommand), and what the cluster file says of nodes' ranges
-// and certificates.
+// controllerManagerFlags returns kubeadm's flags (getControllerManagerCommand) plus the node CIDR and certificate
+// settings from the cluster file.
 func controllerManagerFlags(c *cluster.Cluster) map[string]string {
 	const pki = credential.PKIDir
 	const conf = kubernetesDir + "/" + controllerManagerConf
@@ -89,12 +89,12 @@ func controllerManagerFlags(c *cluster.Cluster) map[string]string {
 	return flags
 }
 
-// ownControllerManagerFlags are those that kubeadm does not give them itself.
+// ownControllerManagerFlags returns the controller manager flags that Kubewright sets and kubeadm does not.
 func ownControllerManagerFlags(c *cluster.Cluster) map[string]string {
 	flags := map[string]string{
-		// Whoever becomes the leader asks for an account and a token for each of some forty controllers before any of
-		// them begins. By the defaults, 20 a second after the first 30, that takes half as long again (measured: 7.5 s,
-		// and 5.1); API servers protect themselves since they have priorities.
+		// A new leader requests a ServiceAccount and a token for each of about forty controllers before it starts any
+		// of them. With the default limits (20 QPS, burst 30) this takes about 50% longer (measured: 7.5 s instead of
+		// 5.1 s). Higher limits are safe, because API Priority and Fairness protects the API servers.
 		"kube-api-qps": "100", "kube-api-burst": "200",
 	}
 	maps.Copy(flags, hardened())
@@ -102,7 +102,7 @@ func ownControllerManagerFlags(c *cluster.Cluster) map[string]string {
 	for name, mask := range nodeMasks(c) {
 		flags[name] = strconv.Itoa(mask)
 	}
-	if v := c.CertificateValidity(); v != signedFor { // those of kubelets
+	if v := c.CertificateValidity(); v != signedFor { // applies to kubelet certificates
 		flags["cluster-signing-duration"] = v.String()
 	}
 	if c.CloudProvider != "" {
@@ -111,14 +111,14 @@ func ownControllerManagerFlags(c *cluster.Cluster) map[string]string {
 	return flags
 }
 
-// nodeMasks are how large a node's part of each range is. Of two ranges each is said by its family, and of one alone
-// without (setNodeCIDRMaskSizes in cmd/kube-controller-manager/app/core.go).
+// nodeMasks returns the node CIDR mask flags. A dual-stack cluster needs one flag per IP family, and a single-stack
+// cluster needs the flag without a family suffix (setNodeCIDRMaskSizes in cmd/kube-controller-manager/app/core.go).
 func nodeMasks(c *cluster.Cluster) map[string]int {
 	masks := map[string]int{}
 	for _, r := range c.Network.PodRanges {
 		p, err := netip.ParsePrefix(r)
 		if err != nil {
-			continue // the cluster file was checked
+			continue // cannot happen: the cluster file was validated
 		}
 		family, mask := "-ipv4", c.Network.NodeMask
 		if p.Addr().Is6() {

@@ -1,6 +1,6 @@
-// Package controlplane makes hosts control planes: API server, controller manager and scheduler as static Pods, with
-// their certificates and kubeconfigs, as kubeadm has them. It decides by the model and the bundle, does nothing itself,
-// and knows nothing of etcd but where its members answer.
+// Package controlplane plans the API server, the controller manager and the scheduler as static Pods, with the same
+// certificates and kubeconfigs as kubeadm. It derives steps from the cluster model and the bundle and performs no I/O.
+// It does not manage etcd and only needs the members' client URLs.
 package controlplane
 
 import (
@@ -25,20 +25,20 @@ import (
 	"github.com/kubewright/kubewright/internal/staticpod"
 )
 
-// Step is the name of the step on each control plane.
+// Step is the name of the step on each control plane node.
 const Step = "control plane"
 
-// kubernetesDir is where a machine has what is Kubernetes', as kubeadm has it.
+// kubernetesDir is the Kubernetes configuration directory on a host, the same as kubeadm's.
 const kubernetesDir = "/etc/kubernetes"
 
-// The programs, which are Pods, containers and images of the same names.
+// The control plane components. Each name is also the name of the Pod, the container and the image.
 const (
 	apiServer         = "kube-apiserver"
 	controllerManager = "kube-controller-manager"
 	scheduler         = "kube-scheduler"
 )
 
-// Steps are a step for each control plane that answered, and what blocks them.
+// Steps returns a step for each reachable control plane node, and the findings that block them.
 func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 	images, problems := images(in.ControlPlanes())
 	if len(problems) > 0 {
@@ -55,7 +55,8 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 			problems = append(problems, plan.Finding{Host: h.Name, Blocks: true, Message: err.Error()})
 			continue
 		}
-		if !f.Kubernetes.API && !in.Cluster.Balancer(h) { // it was a worker, whose load balancer has the port
+		// a former worker, whose load balancer still occupies the API port
+		if !f.Kubernetes.API && !in.Cluster.Balancer(h) {
 			s.Resources = append([]resource.Resource{systemd.UnitStopped{Name: facts.BalancerUnit}}, s.Resources...)
 		}
 		s.Needs, s.Provides = needs(in, h), provides(in, h, f)
@@ -64,8 +65,8 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 	return steps, problems
 }
 
-// needs are what a control plane waits for. Of its etcd that is a quorum, its own member if it has one, and that all
-// members vote which it asks: learners answer nobody.
+// needs returns the goals that a control plane node waits for. For etcd these are a quorum, the local member if there
+// is one, and the promotion of every member that the API server uses, because learners do not serve requests.
 func needs(in component.Context, h v1alpha1.Host) []plan.Goal {
 	main := in.Cluster.MainEtcd()
 	list := []plan.Goal{
@@ -76,8 +77,9 @@ func needs(in component.Context, h v1alpha1.Host) []plan.Goal {
 	if !beside {
 		list = append(list, component.Quorum(main))
 	}
-	// In an upgrade both change at once: a kubelet that replaces the member asks the API server beside it first, and
-	// that one hangs for half a minute while its etcd is away, unless it is away itself.
+	// During an upgrade the member and the API server are replaced together, so the API server does not wait for the
+	// member. A kubelet that replaces the member first calls the local API server, which hangs for half a minute while
+	// its etcd is down, unless it is stopped too.
 	if !beside || !in.Upgrades() && !in.ReplacesMember(in.Hosts[h.Name]) {
 		list = append(list, component.Member(main, h.Name))
 	}
@@ -91,9 +93,10 @@ func needs(in component.Context, h v1alpha1.Host) []plan.Goal {
 	return append(list, needsOfEvents(in, h)...)
 }
 
-// needsOfEvents are what an API server waits for of the etcd for events. One that is told of it now waits for its
-// quorum. One that knows it is healthy without it, but does not start again before it is connected to some member
-// (cluster.WithoutEvents): if none answers, it waits for one of them, so that it is left as it is if none comes.
+// needsOfEvents returns the goals of the events etcd that an API server waits for. An API server that is switching to
+// the events etcd waits for a quorum. One that already uses it stays healthy without it, but cannot restart until it
+// connects to a member (cluster.WithoutEvents). If no member responds, the step therefore waits for any member, and
+// leaves the API server untouched if none comes up.
 func needsOfEvents(in component.Context, h v1alpha1.Host) []plan.Goal {
 	e := in.Cluster.EventsEtcd()
 	var list []plan.Goal
@@ -110,23 +113,23 @@ func needsOfEvents(in component.Context, h v1alpha1.Host) []plan.Goal {
 	return list
 }
 
-// provides are what comes about with the API server of a host.
+// provides returns the goals that the API server on h contributes to.
 func provides(in component.Context, h v1alpha1.Host, f facts.Host) []plan.Goal {
 	list := []plan.Goal{component.APIServer(h.Name), component.APIReady, component.KeysInUse}
 	if !component.Serves(f) {
 		return append(list, component.NewAPIServers)
 	}
-	list = append(list, component.RepointedEvents) // each asks all members of that
+	list = append(list, component.RepointedEvents) // every API server uses all members of the events etcd
 	if in.Upgrades() {
 		list = append(list, component.Upgraded)
 	}
 	if _, member := f.Kubernetes.Manifests["etcd.yaml"]; !member || !in.Cluster.HasMember(h) {
-		list = append(list, component.Repointed) // it asked others than the one beside it, or is to do so
+		list = append(list, component.Repointed) // it uses, or is about to use, members on other hosts
 	}
 	return list
 }
 
-// images are those of the binaries, by their names.
+// images returns the images of the control plane components, by name.
 func images(b *bundle.Bundle) (map[string]bundle.Part, []plan.Finding) {
 	list := map[string]bundle.Part{}
 	var problems []plan.Finding
@@ -134,16 +137,17 @@ func images(b *bundle.Bundle) (map[string]bundle.Part, []plan.Finding) {
 		image, found := b.Image(name)
 		if !found {
 			problems = append(problems,
-				plan.Finding{Blocks: true, Message: fmt.Sprintf("the bundle of Kubernetes %s has no image %s",
-					b.Kubernetes, name),
-					Remedy: "Build it again with \"kubewright bundle build\""})
+				plan.Finding{Blocks: true,
+					Message: fmt.Sprintf("the bundle for Kubernetes %s does not contain the %s image",
+						b.Kubernetes, name),
+					Remedy: "Rebuild the bundle with \"kubewright bundle build\""})
 		}
 		list[name] = image
 	}
 	return list, problems
 }
 
-// controlPlane is the step of one host.
+// controlPlane returns the step for one control plane node.
 func controlPlane(in component.Context, h v1alpha1.Host, f facts.Host, images map[string]bundle.Part) (plan.Step,
 	error) {
 	c := in.Cluster
@@ -159,7 +163,7 @@ func controlPlane(in component.Context, h v1alpha1.Host, f facts.Host, images ma
 	if !c.Audit.Disabled {
 		s.Resources = append(s.Resources, files.Directory{Path: auditDir, Mode: 0o700, Purge: true})
 	}
-	// These two read their certificates only when they start; API servers reload theirs.
+	// These two read their certificates only at startup. The API server reloads its certificates.
 	s.Resources = append(s.Resources, restart(controllerManager, controllerManagerConf),
 		restart(scheduler, schedulerConf))
 	pods := []corev1.Pod{
@@ -171,19 +175,22 @@ func controlPlane(in component.Context, h v1alpha1.Host, f facts.Host, images ma
 		emulate(&pods[i], in.Emulated())
 		followKeys(&pods[i], in.Keys)
 	}
-	if in.Restore != nil { // what acts on its own account waits until the state of the cluster is put right
+	// controllers and the scheduler must not run until the restored state has been cleaned up
+	if in.Restore != nil {
 		pods = pods[:1]
 	}
 	for _, pod := range pods {
-		reads := []string{images[pod.Name].Content()} // an image of the same name with other content is another Pod
+		// replace the Pod if the image content changes under the same name
+		reads := []string{images[pod.Name].Content()}
 		reads = append(reads, component.OptionsOf(c, pod.Name).Digests(c, h)...)
 		if pod.Name == apiServer {
 			for _, file := range settings {
-				// It is read at the start, and a file that is mounted alone stays what it was in a container when
-				// another takes its place.
+				// The API server reads the file at startup, and a single-file mount keeps the old content when the file
+				// is replaced on the host.
 				reads = append(reads, file.Digest)
 			}
-			if c.Etcd.External.Wanted() { // its certificate and key it reads with each connection
+			// the client certificate and key are reloaded for each connection, the CA is not
+			if c.Etcd.External.Wanted() {
 				reads = append(reads, resource.DigestOf(c.EtcdAccess.CA))
 			}
 		}
@@ -207,7 +214,8 @@ func controlPlane(in component.Context, h v1alpha1.Host, f facts.Host, images ma
 	return s, nil
 }
 
-// emulate has a program serve, store and default as another minor version does, unless the cluster file says which.
+// emulate adds --emulated-version, so that the component serves, stores and defaults like the given minor version. A
+// value from the cluster file takes precedence.
 func emulate(pod *corev1.Pod, version string) {
 	const flag = "--emulated-version="
 	command := &pod.Spec.Containers[0].Command
@@ -216,11 +224,11 @@ func emulate(pod *corev1.Pod, version string) {
 	}
 }
 
-// restart has a program restarted when its kubeconfig changes.
+// restart returns a resource that restarts a component when its kubeconfig changes.
 func restart(program, conf string) resource.Resource {
 	return container.PodRestart{Name: program, Manifest: path.Join(staticpod.Dir, program+".yaml"),
 		RestartOn: []resource.ID{credential.Kubeconfig{Path: kubernetesDir + "/" + conf}.ID()}}
 }
 
-// localURL is the API server of a control plane itself.
+// localURL returns the URL of the API server on h.
 func localURL(c *cluster.Cluster, h v1alpha1.Host) string { return "https://" + c.APIServer(h) }

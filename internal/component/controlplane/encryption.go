@@ -10,13 +10,14 @@ import (
 	"github.com/kubewright/kubewright/internal/plan"
 )
 
-// EncryptionByHand says whether the provider that a control plane reports is one that no cluster file can ask for.
+// EncryptionByHand reports whether an encryption provider found on a host was configured manually, that is, whether the
+// cluster file cannot select it.
 func EncryptionByHand(provider string) bool {
 	return !slices.Contains([]string{"", v1alpha1.Secretbox, v1alpha1.AESGCM, v1alpha1.AESCBC}, provider)
 }
 
-// GuardEncryption says what is wrong with the configuration of encryption. All control planes have one file, so the
-// first that has it speaks for all.
+// GuardEncryption returns findings about the configuration of encryption at rest. All control plane nodes share one
+// file, so it reports only the first node with a problem.
 func GuardEncryption(c *cluster.Cluster, hosts map[string]facts.Host) []plan.Finding {
 	for _, h := range c.With(v1alpha1.ControlPlane) {
 		k := hosts[h.Name].Kubernetes
@@ -24,18 +25,20 @@ func GuardEncryption(c *cluster.Cluster, hosts map[string]facts.Host) []plan.Fin
 		switch {
 		case !there || k.Keys.Knows(encryptionFile, k.Shared[encryptionFile]):
 		case has == "":
-			return []plan.Finding{{Host: h.Name, Blocks: true, Message: fmt.Sprintf("API servers cannot start by %s: "+
-				"it is no EncryptionConfiguration that names resources and what encrypts them", encryptionFile),
-				Remedy: "Restore the previous value. If the cluster never ran, reset all its hosts with \"kubewright " +
-					"reset\", and apply again"}}
+			return []plan.Finding{{Host: h.Name, Blocks: true,
+				Message: fmt.Sprintf("API servers cannot start with %s: it is not an EncryptionConfiguration with "+
+					"resources and providers", encryptionFile),
+				Remedy: "Restore the previous content of the file. If the cluster has never run, reset all hosts " +
+					"with \"kubewright reset\" and apply again"}}
 		case EncryptionByHand(has):
-			return []plan.Finding{{Host: h.Name, Message: fmt.Sprintf("%s was written by hand, and stays as it is: "+
-				"encryption in the cluster file changes nothing", encryptionFile)}}
+			return []plan.Finding{{Host: h.Name,
+				Message: fmt.Sprintf("%s was written by hand and is left unchanged: the encryption section of the "+
+					"cluster file has no effect", encryptionFile)}}
 		}
 	}
 	if c.Encryption.Provider == v1alpha1.AESGCM {
-		return []plan.Finding{{Message: "a key of aesgcm is safe for only 200,000 writes, and nothing counts them",
-			Remedy: "Say encryption: {provider: secretbox}, and apply"}}
+		return []plan.Finding{{Message: "an aesgcm key is safe for only 200,000 writes, and writes are not counted",
+			Remedy: "Set encryption: {provider: secretbox} and apply"}}
 	}
 	return nil
 }

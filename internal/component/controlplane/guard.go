@@ -10,34 +10,37 @@ import (
 	"github.com/kubewright/kubewright/internal/plan"
 )
 
-// fixed is a setting that is fixed when a cluster is created.
+// immutableSetting describes a setting that is fixed when a cluster is created.
 type fixed struct {
-	setting string // as facts.Kubernetes.Settings has it
-	field   string // of the cluster file
+	setting string // key in facts.Kubernetes.Settings
+	field   string // field in the cluster file
 	want    func(*cluster.Cluster) string
 	why     string
 }
 
-// fixedSettings cannot change by starting programs with others: existing objects keep what was there before.
+// fixedSettings cannot be changed by restarting components with new flags, because existing objects keep the old
+// values.
 var fixedSettings = []fixed{
 	{facts.ServiceRanges, "network.serviceRanges", func(c *cluster.Cluster) string {
 		return strings.Join(c.Network.ServiceRanges, ",")
 	},
-		"Services that exist keep their addresses, and that of the API is in certificates and in every Pod"},
+		"existing Services keep their addresses, and the API's Service address is in certificates and in every Pod"},
 	{facts.PodRanges, "network.podRanges", func(c *cluster.Cluster) string {
 		return strings.Join(c.Network.PodRanges, ",")
 	},
-		"nodes keep the ranges that they were given, and controller managers do not start beside those"},
-	{facts.Endpoint, "endpoint.name, which comes of the cluster's name by default, or apiServer.port",
+		"nodes keep their assigned Pod CIDRs, and the controller manager does not start if those are outside the " +
+			"cluster's"},
+	{facts.Endpoint, "endpoint.name (derived from the cluster name by default) or apiServer.port",
 		func(c *cluster.Cluster) string { return c.EndpointURL() },
-		"kubeconfigs and certificates have it in them"},
+		"kubeconfigs and certificates contain it"},
 	{facts.EtcdPrefix, "etcd.external.prefix", func(c *cluster.Cluster) string { return c.Etcd.External.Prefix },
-		"all that the API stored has names that begin so"},
+		"all keys that the API servers have stored in etcd begin with it"},
 }
 
-// Guard says which settings of a running cluster the file would change that cannot be changed so. Where control planes
-// differ from each other, one of them was changed by hand, and is repaired; where none has what the file says, the file
-// was changed. hosts are those that answered, by name.
+// Guard returns findings for immutable settings that the cluster file would change on a running cluster, and for unsafe
+// authentication and encryption settings. If at least one control plane node matches the cluster file, any other value
+// is treated as a manual change and repaired. If none matches, the cluster file has changed. hosts holds the facts of
+// the reachable hosts, by name.
 func Guard(c *cluster.Cluster, hosts map[string]facts.Host) []plan.Finding {
 	var problems []plan.Finding
 	for _, f := range fixedSettings {
@@ -50,17 +53,19 @@ func Guard(c *cluster.Cluster, hosts map[string]facts.Host) []plan.Finding {
 	return append(problems, GuardEncryption(c, hosts)...)
 }
 
-// unchangeable is a setting that the file says otherwise than a host has it.
+// unchangeable returns the blocking finding for an immutable setting that differs between a host and the cluster file.
 func unchangeable(field, has, on, want, why string) plan.Finding {
 	return plan.Finding{Blocks: true,
-		Message: fmt.Sprintf("%s cannot be changed on an existing cluster: it has %s (%s), and the file says %s; %s",
+		Message: fmt.Sprintf("%s cannot be changed on an existing cluster: the current value is %s (on %s), but "+
+			"the cluster file sets %s; %s",
 			field, has, on, want, why),
-		Remedy: "Say what it has; a cluster with others is a new one. If somebody changed it by hand on " + on +
-			", put it back there"}
+		Remedy: "Set the current value in the cluster file; a different value requires a new cluster. If it was " +
+			"changed by hand on " + on +
+			", revert that change"}
 }
 
-// others is what control planes have of a setting if none of them has what is wanted, and one that has it; nothing
-// otherwise.
+// conflictingValue returns the current value of a setting and a control plane node that has it. It returns empty
+// strings if any control plane node has the wanted value, or if none has the setting.
 func others(c *cluster.Cluster, hosts map[string]facts.Host, setting, want string) (has, on string) {
 	for _, h := range c.With(v1alpha1.ControlPlane) {
 		k := hosts[h.Name].Kubernetes

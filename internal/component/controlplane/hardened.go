@@ -6,7 +6,8 @@ import (
 	"github.com/kubewright/kubewright/internal/component"
 )
 
-// hardened are flags of all three programs that the CIS Kubernetes Benchmark asks for, and that no workload notices.
+// hardened returns the flags, common to all three components, that the CIS Kubernetes Benchmark requires and that do
+// not affect workloads.
 func hardened() map[string]string {
 	return map[string]string{"profiling": "false", "tls-cipher-suites": strings.Join(component.CipherSuites(), ",")}
 }

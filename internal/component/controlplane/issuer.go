@@ -16,21 +16,22 @@ import (
 const (
 	issuerFlag    = "service-account-issuer"
 	audiencesFlag = "api-audiences"
-	// clusterIssuer is what a cluster's own issuer begins with, before the domain of its names.
+	// clusterIssuer is the prefix of the default issuer. The cluster's DNS domain follows it.
 	clusterIssuer = "https://kubernetes.default.svc."
 )
 
-// issuer is who tokens of service accounts say that they are from, unless the user says another.
+// issuer returns the default issuer of service account tokens.
 func issuer(c *cluster.Cluster) string { return clusterIssuer + c.Network.DNSDomain }
 
-// issuers are all whose tokens API servers accept; they sign as the first.
+// issuers returns all issuers that API servers accept. The first one is used for new tokens.
 func issuers(c *cluster.Cluster) []string {
 	return staticpod.Values(issuerFlag, issuer(c), c.Cluster.APIServer.ExtraArgs[issuerFlag])
 }
 
-// issuersNow are the same in the order in which a host's API server has them now. API servers are restarted one after
-// the other, and a token is shown to any of them: so each goes on to sign as it does until every control plane has
-// answered and accepts who is first in the file. A new one signs as another does.
+// issuersNow returns the issuers in the order that the API server on host must use in this run. API servers restart one
+// at a time, and a token can be presented to any of them. Each API server therefore keeps issuing with its current
+// issuer until every control plane node is reachable and accepts the first issuer in the cluster file. A new API server
+// adopts the issuer of an existing one.
 func issuersNow(c *cluster.Cluster, hosts map[string]facts.Host, host string) []string {
 	wanted := issuers(c)
 	planes := c.With(v1alpha1.ControlPlane)
@@ -54,7 +55,7 @@ func issuersNow(c *cluster.Cluster, hosts map[string]facts.Host, host string) []
 	return wanted
 }
 
-// accepted are the issuers that the API server of a host has.
+// accepted returns the issuers that the API server on a host currently accepts.
 func accepted(f facts.Host) []string {
 	if has := f.Kubernetes.Settings[facts.TokenIssuer]; has != "" {
 		return strings.Split(has, ",")
@@ -62,7 +63,7 @@ func accepted(f facts.Host) []string {
 	return nil
 }
 
-// apiServerArgs are the user's flags as the API server of a host gets them now.
+// apiServerArgs returns the user's extra flags for the API server on host, with the issuers ordered by issuersNow.
 func apiServerArgs(c *cluster.Cluster, hosts map[string]facts.Host, host string) map[string]string {
 	args := maps.Clone(c.Cluster.APIServer.ExtraArgs)
 	if _, given := args[issuerFlag]; given {
@@ -71,8 +72,8 @@ func apiServerArgs(c *cluster.Cluster, hosts map[string]facts.Host, host string)
 	return args
 }
 
-// guardIssuers says which tokens would be refused from now on. As in Guard, one control plane that has what the file
-// says is enough: others are repaired.
+// guardIssuers returns a finding if the cluster file would invalidate existing service account tokens. As in Guard, one
+// control plane node that matches the cluster file is enough, and the others are repaired.
 func guardIssuers(c *cluster.Cluster, hosts map[string]facts.Host) []plan.Finding {
 	wanted := issuers(c)
 	var problems []plan.Finding
@@ -92,13 +93,13 @@ func guardIssuers(c *cluster.Cluster, hosts map[string]facts.Host) []plan.Findin
 	return problems
 }
 
-// lostIssuer is what is wrong if API servers that accept some issuers are to accept others. Those may go that sign no
-// more.
+// lostIssuer returns a blocking finding if API servers cannot safely change from the issuers in has to those in wanted,
+// and nil otherwise. An issuer that is no longer used for new tokens may be removed.
 func lostIssuer(c *cluster.Cluster, wanted, has []string, on string) *plan.Finding {
 	for _, i := range has {
 		if strings.HasPrefix(i, clusterIssuer) && !slices.Contains(wanted, i) {
-			p := unchangeable("network.dnsDomain", i, on, issuer(c), "the tokens of all service accounts, and the "+
-				"names that Pods look for, have it in them")
+			p := unchangeable("network.dnsDomain", i, on, issuer(c),
+				"all service account tokens and the DNS names that Pods look up contain it")
 			return &p
 		}
 	}
@@ -106,8 +107,8 @@ func lostIssuer(c *cluster.Cluster, wanted, has []string, on string) *plan.Findi
 		return nil
 	}
 	return &plan.Finding{Blocks: true,
-		Message: fmt.Sprintf("API servers sign tokens of service accounts as %s (%s), and by the file they would "+
-			"accept none of them any more: all Pods would lose their access to the API at once", has[0], on),
-		Remedy: fmt.Sprintf("Keep it behind the others: apiServer: {extraArgs: {%s: %q}}. It can go a day later, "+
-			"when Pods have new tokens", issuerFlag, strings.Join(append(wanted, has[0]), ","))}
+		Message: fmt.Sprintf("all Pods would lose API access at once: service account tokens are issued by %s (on "+
+			"%s), and the cluster file no longer accepts that issuer", has[0], on),
+		Remedy: fmt.Sprintf("Keep it as the last issuer: apiServer: {extraArgs: {%s: %q}}. You can remove it a day "+
+			"later, when Pods have new tokens", issuerFlag, strings.Join(append(wanted, has[0]), ","))}
 }

@@ -9,9 +9,9 @@ import (
 	"github.com/kubewright/kubewright/internal/rotation"
 )
 
-// followKeys has a control plane restart for the keys that it reads only when it starts, or keeps connections by. All
-// its Pods are replaced: leaders end with their API server anyway, and the kubelet would wait longer each time before
-// it restarts them.
+// followKeys marks a Pod so that it is replaced when a key changes that is read only at startup or that long-lived
+// connections depend on. All control plane Pods on the host are replaced: leaders exit when their API server stops
+// anyway, and the kubelet would restart them with a growing back-off.
 func followKeys(pod *corev1.Pod, keys rotation.State) {
 	component.MarkKeys(pod, keys.Content(rotation.Kubernetes), keys.At(rotation.Kubelet, rotation.Issuing),
 		keys.Accepts(rotation.Etcd), keys.Content(rotation.ServiceAccounts), keys.Content(rotation.Encryption))

@@ -4,9 +4,9 @@ import (
 	"github.com/kubewright/kubewright/internal/cluster"
 )
 
-// metricsFlags have the scheduler and the controller manager serve metrics on loopback without a token, as etcd and
-// kube-proxy do. So neither the metrics proxy nor Prometheus needs credentials of the cluster. The other paths are
-// their default.
+// metricsFlags returns the flags that make the scheduler and the controller manager serve metrics on loopback without a
+// token, as etcd and kube-proxy do. Neither the metrics proxy nor Prometheus then needs cluster credentials. The other
+// paths in the list are the flag's default.
 func metricsFlags(c *cluster.Cluster) map[string]string {
 	if !c.Monitoring.Wanted() {
 		return nil

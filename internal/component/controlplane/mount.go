@@ -10,27 +10,27 @@ import (
 	"github.com/kubewright/kubewright/internal/staticpod"
 )
 
-// keys are those of the cluster.
+// keys mounts the cluster's PKI directory.
 var keys = staticpod.Mount{Name: "k8s-certs", Path: credential.PKIDir, Type: corev1.HostPathDirectoryOrCreate}
 
-// file is one that has to be there: nothing may stand for it.
+// file returns a mount for a file that must exist. The kubelet must not create an empty one in its place.
 func file(name, path string) staticpod.Mount {
 	return staticpod.Mount{Name: name, Path: path, Type: corev1.HostPathFile}
 }
 
-// kubeconfig is one of a program's own.
+// kubeconfig returns the mount for a component's kubeconfig.
 func kubeconfig(name string) staticpod.Mount {
 	return staticpod.Mount{Name: "kubeconfig", Path: kubernetesDir + "/" + name, Type: corev1.HostPathFileOrCreate}
 }
 
-// linked are directories that links in /etc/ssl/certs lead to, by package manager. kubeadm mounts those of both that it
-// finds (cmd/kubeadm/app/phases/controlplane/volumes.go).
+// caSymlinkDirs lists, by package manager, the directories that symlinks in /etc/ssl/certs point into. kubeadm mounts
+// whichever of them exist (cmd/kubeadm/app/phases/controlplane/volumes.go).
 var linked = map[string][]string{
 	"apt": {"/etc/ca-certificates", "/usr/share/ca-certificates", "/usr/local/share/ca-certificates"},
 	"dnf": {"/etc/pki/ca-trust", "/etc/pki/tls/certs"},
 }
 
-// trustedCAs are the CAs that the host trusts.
+// trustedCAs returns the mounts for the host's CA trust store.
 func trustedCAs(f facts.Host) []staticpod.Mount {
 	mounts := []staticpod.Mount{{Name: "ca-certs", Path: "/etc/ssl/certs", Type: corev1.HostPathDirectoryOrCreate}}
 	for _, dir := range linked[f.Packages] {

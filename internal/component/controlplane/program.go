@@ -10,24 +10,25 @@ import (
 	"github.com/kubewright/kubewright/internal/staticpod"
 )
 
-// Program is what a program has besides what kubeadm gives it and the cluster file's flags: what it would lose if
-// kubeadm, which does not know of it, rewrote its manifest.
+// Program holds the settings that Kubewright gives a control plane component beyond kubeadm's defaults and the flags in
+// the cluster file. The component would lose them if kubeadm rewrote its manifest without knowing them.
 type Program struct {
-	// Flags without dashes. Among them are those of kubeadm's that the cluster file's are added to (staticpod.Values).
+	// Flags are without leading dashes. They include kubeadm's list-valued flags that the cluster file extends
+	// (staticpod.Values).
 	Flags map[string]string
-	// Mounts are files and directories of the host.
+	// Mounts are files and directories on the host.
 	Mounts []staticpod.Mount
 }
 
-// Programs are all of them, by name. It is the same on all hosts.
+// Programs returns the additional settings of each component, by name. They are the same on all hosts.
 func Programs(c *cluster.Cluster) map[string]Program {
-	// mounts are what a program has besides those that kubeadm gives it.
+	// mounts returns the mounts of a component other than kubeadm's.
 	mounts := func(program string, kubeadms []staticpod.Mount, own ...staticpod.Mount) []staticpod.Mount {
 		h := v1alpha1.Host{Roles: []v1alpha1.Role{v1alpha1.ControlPlane}}
 		return component.OptionsOf(c, program).Mounts(c, h, append(kubeadms, own...)...)[len(kubeadms):]
 	}
 	flags := besides(ownAPIServerFlags(c), apiServerLists(c), c.Cluster.APIServer.ExtraArgs)
-	flags[pluginsFlag] = admissionPlugins(c) // kubeadm has fewer
+	flags[pluginsFlag] = admissionPlugins(c) // kubeadm enables fewer plugins
 	return map[string]Program{
 		apiServer: {flags, mounts(apiServer, append(trustedCAs(facts.Host{}), keys), ownAPIServerMounts(c)...)},
 		controllerManager: {
@@ -38,7 +39,7 @@ func Programs(c *cluster.Cluster) map[string]Program {
 	}
 }
 
-// besides are flags with those of some lists that the user gives, too.
+// withExtendedLists adds to flags each list-valued flag that the user also sets, and returns flags.
 func besides(flags, lists, users map[string]string) map[string]string {
 	maps.DeleteFunc(lists, func(name, _ string) bool {
 		_, given := users[name]

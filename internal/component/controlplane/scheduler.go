@@ -11,10 +11,10 @@ import (
 	"github.com/kubewright/kubewright/internal/staticpod"
 )
 
-// schedulerPort is where it says how it is.
+// schedulerPort is the scheduler's port for health checks.
 const schedulerPort = 10259
 
-// schedulerPod is a scheduler as kubeadm 1.37 runs it (GetStaticPodSpecs).
+// schedulerPod returns the scheduler's static Pod, modeled on kubeadm 1.37 (GetStaticPodSpecs).
 func schedulerPod(c *cluster.Cluster, h v1alpha1.Host, image string) corev1.Pod {
 	const conf = kubernetesDir + "/" + schedulerConf
 	extra := c.Scheduler.ExtraArgs
@@ -35,7 +35,7 @@ func schedulerPod(c *cluster.Cluster, h v1alpha1.Host, image string) corev1.Pod 
 	}, component.OptionsOf(c, scheduler).Mounts(c, h, kubeconfig(schedulerConf)), nil)
 }
 
-// ownSchedulerFlags are those that kubeadm does not give them itself.
+// ownSchedulerFlags returns the scheduler flags that Kubewright sets and kubeadm does not.
 func ownSchedulerFlags(c *cluster.Cluster) map[string]string {
 	flags := hardened()
 	maps.Copy(flags, metricsFlags(c))

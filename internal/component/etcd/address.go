@@ -9,7 +9,7 @@ import (
 	"github.com/kubewright/kubewright/internal/facts"
 )
 
-// addresses are those by which a member is reached, on its own host, too.
+// addresses returns the addresses of a member: the host's internal addresses and loopback.
 func addresses(h v1alpha1.Host) []netip.Addr {
 	var list []netip.Addr
 	for _, s := range append(h.InternalAddresses[:len(h.InternalAddresses):len(h.InternalAddresses)], "127.0.0.1",
@@ -21,9 +21,9 @@ func addresses(h v1alpha1.Host) []netip.Addr {
 	return list
 }
 
-// sourceAddress is the one from which a host reaches others in the subnet of its internal address, where that is
-// another: Linux takes the first IPv4 address that it has there. Members refuse a peer whose certificate lacks it
-// (checkCertSAN in client/pkg/transport/listener_tls.go of etcd v3.7).
+// sourceAddress returns the source address of the host's connections within the subnet of its internal address, if it
+// differs from the internal address. Linux picks the host's first IPv4 address in that subnet. etcd rejects a peer
+// whose certificate lacks its source address (checkCertSAN in client/pkg/transport/listener_tls.go of etcd v3.7).
 func sourceAddress(h v1alpha1.Host, f facts.Host) []netip.Addr {
 	own, _ := netip.ParseAddr(cluster.NodeAddress(h))
 	for _, i := range f.Interfaces {

@@ -10,8 +10,8 @@ import (
 	"github.com/kubewright/kubewright/internal/etcd"
 )
 
-// FreeSpace are the commands, a line each, by which root on a host with a member frees what old revisions take in the
-// database of all members, and has etcd accept writes again. They are also in docs/troubleshooting.md.
+// FreeSpace returns shell commands, one per line, that compact and defragment all members and clear the NOSPACE alarm.
+// They must be run as root on a host with a member. They are also in docs/troubleshooting.md.
 func FreeSpace(e cluster.EtcdCluster, h v1alpha1.Host) string {
 	client := file(e, "healthcheck-client")
 	return fmt.Sprintf(
@@ -23,20 +23,22 @@ $etcdctl defrag --cluster
 $etcdctl alarm disarm`, e.Name, e.LocalURL(h), pkiDir, client, client)
 }
 
-// CorruptRemedy is what to do about the alarm CORRUPT, which Kubewright never disarms.
-const CorruptRemedy = "CORRUPT says that members hold different data: replace the one that differs, " +
-	"and restore a backup if most do"
+// CorruptRemedy is the advice for a CORRUPT alarm, which Kubewright never disarms.
+const CorruptRemedy = "The CORRUPT alarm means that members hold different data. Replace the member that differs, " +
+	"or restore a backup if most members differ"
 
-// ExternalRemedy is what to do about an external etcd that is full or nearly so, and has some alarms. Kubewright
-// changes nothing there. Beside CORRUPT there are no commands: "alarm disarm" would clear that, too.
+// ExternalRemedy returns the advice for an external etcd that is at or near its quota and has the given alarms.
+// Kubewright never modifies an external etcd. With a CORRUPT alarm the advice contains no commands, because "alarm
+// disarm" would clear that alarm too.
 func ExternalRemedy(e v1alpha1.ExternalEtcd, alarms []string) string {
 	if slices.Contains(alarms, etcd.Corrupt) {
 		return CorruptRemedy
 	}
 	quoted := func(s string) string { return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'" }
 	lines := []string{
-		"Its own --quota-backend-bytes sets the quota. To compact and defragment it, in the directory of the " +
-			"cluster file (where etcd has users, with the certificate of its root):",
+		"The quota is set by --quota-backend-bytes on the external etcd. To compact and defragment it, run these " +
+			"commands in the directory of the cluster file (if etcd authentication is enabled, use the root " +
+			"user's certificate):",
 		fmt.Sprintf("export ETCDCTL_CACERT=%s ETCDCTL_CERT=%s ETCDCTL_KEY=%s ETCDCTL_COMMAND_TIMEOUT=10m",
 			quoted(e.CA), quoted(e.Certificate), quoted(e.Key)),
 		"export ETCDCTL_ENDPOINTS=" + quoted(strings.Join(e.Endpoints, ",")),

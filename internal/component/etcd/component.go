@@ -14,7 +14,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
-// Component is etcd, and the etcd for events.
+// Component returns the component for the main etcd and the events etcd.
 func Component() component.Component {
 	return component.Component{
 		Steps: Steps,
@@ -36,8 +36,8 @@ func withholds(in component.Context, h v1alpha1.Host) []plan.Goal {
 	return goals
 }
 
-// ports are those of the members that a host is to have, and of those that it still has: members that lose each other
-// lose the quorum.
+// ports returns the ports of the members that h should run and of those it currently runs. The current ports must stay
+// open, or the members lose contact and etcd loses quorum.
 func ports(in component.Context, h v1alpha1.Host) []component.Port {
 	var list []component.Port
 	for _, e := range clustersOn(in.Cluster, h) {
@@ -51,15 +51,16 @@ func ports(in component.Context, h v1alpha1.Host) []component.Port {
 	return list
 }
 
-// clustersOn are the etcd clusters that are to have a member on a host.
+// clustersOn returns the etcd clusters that should have a member on h.
 func clustersOn(c *cluster.Cluster, h v1alpha1.Host) []cluster.EtcdCluster {
 	if !c.HasAnyMember(h) {
-		return nil // most hosts: this spares each a pass over all others
+		return nil // fast path for most hosts, which avoids a scan of all other hosts
 	}
 	return slices.DeleteFunc(c.EtcdClusters(), func(e cluster.EtcdCluster) bool { return !e.Carries(h.Name) })
 }
 
-// memberPorts are one firewall rule if they are adjacent. A port that is 0 is unknown.
+// memberPorts returns the client and peer ports, as a single range if they are adjacent. A port of 0 is unknown and is
+// omitted.
 func memberPorts(client, peer int, process string) []component.Port {
 	if peer == client+1 {
 		return []component.Port{{Protocol: "tcp", Number: client, Last: peer, Process: process, Open: true}}
@@ -68,14 +69,14 @@ func memberPorts(client, peer int, process string) []component.Port {
 		func(p component.Port) bool { return p.Number == 0 })
 }
 
-// firstPort is the port of the first of some URLs, with commas between; 0 if there is none.
+// firstPort returns the port of the first URL in a comma-separated list, or 0 if it has none.
 func firstPort(urls string) int {
 	first, _, _ := strings.Cut(urls, ",")
 	u, err := url.Parse(first)
 	if err != nil {
 		return 0
 	}
-	port, _ := strconv.Atoi(u.Port()) // of no number, there is none
+	port, _ := strconv.Atoi(u.Port()) // 0 if the URL has no port
 	return port
 }
 

@@ -1,6 +1,6 @@
-// Package etcd makes hosts members of etcd, as static Pods, beside API servers or on dedicated hosts. It decides by the
-// model, the bundle and what machines have, does nothing itself, and says when nothing may be made: there must never be
-// a second cluster over an existing one.
+// Package etcd plans etcd members as static Pods, on control plane nodes or on dedicated hosts. It derives steps from
+// the cluster model, the bundle and host facts, and performs no I/O. Its guards block any plan that could bootstrap a
+// second etcd cluster in place of an existing one.
 package etcd
 
 import (
@@ -21,19 +21,21 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/files"
 )
 
-// Step and Formed are the names of the steps on each host, of the main cluster; those of another begin with its name.
+// Step and Formed are the names of the main etcd's steps on each host. The steps of another etcd cluster begin with
+// that cluster's name.
 const (
 	Step   = "etcd"
 	Formed = "etcd formed"
 )
 
-// StepOf is the name of the step by which a host has a member.
+// StepOf returns the name of the step that runs a member of e on a host.
 func StepOf(e cluster.EtcdCluster) string { return e.Name }
 
-// FormedOf is the name of the step by which a host remembers that all members were healthy.
+// FormedOf returns the name of the step that records on a host that e has been bootstrapped, meaning that all members
+// were healthy at the same time.
 func FormedOf(e cluster.EtcdCluster) string { return e.Name + " formed" }
 
-// formedFile is where it does.
+// formedFile returns the path of the marker file that records that e has been bootstrapped.
 func formedFile(e cluster.EtcdCluster) string {
 	if e.Events() {
 		return facts.EventsFormedFile
@@ -41,7 +43,7 @@ func formedFile(e cluster.EtcdCluster) string {
 	return facts.FormedFile
 }
 
-// client is the certificate that members are asked with, where that is not kubeadm's.
+// client returns the path of the client certificate for e, or "" if kubeadm's default applies.
 func client(e cluster.EtcdCluster) string {
 	if e.Events() {
 		return etcdmember.EventsClient
@@ -49,7 +51,8 @@ func client(e cluster.EtcdCluster) string {
 	return ""
 }
 
-// file is a certificate of a member, by kubeadm's name of it, or that of another cluster's member beside it.
+// file returns the path of a member's certificate, given kubeadm's name for it. Certificates of the events etcd have a
+// prefix.
 func file(e cluster.EtcdCluster, name string) string {
 	if e.Events() {
 		return pkiDir + "/events-" + name
@@ -57,28 +60,29 @@ func file(e cluster.EtcdCluster, name string) string {
 	return pkiDir + "/" + name
 }
 
-// pkiDir is where members have certificates.
+// pkiDir is the directory of the members' certificates.
 const pkiDir = credential.PKIDir + "/etcd"
 
-// Input is what the steps of one cluster of etcd are made of.
+// Input holds the data from which the steps of one etcd cluster are built.
 type Input struct {
 	component.Context
-	// Etcd is which of the clusters of etcd it is.
+	// Etcd is the etcd cluster to plan.
 	Etcd cluster.EtcdCluster
-	// Members is how members of a running cluster are added and removed.
+	// Members holds the planned membership changes of a running cluster.
 	Members Membership
 }
 
-// restoring says that the data of members comes by a step of its own (restoreSteps).
+// restoring reports whether the members' data is restored from a backup by separate steps (restoreSteps).
 func (in Input) restoring() bool { return in.Restore != nil && !in.Etcd.Events() }
 
-// Steps are those of the main etcd and of that for events, and what blocks them. Guard says when no step may be taken.
+// Steps returns the steps of the main etcd and the events etcd, and the findings that block them. Guard decides whether
+// any step may run at all.
 func Steps(c component.Context) ([]plan.Step, []plan.Finding) {
 	var steps []plan.Step
 	var problems []plan.Finding
 	for _, e := range []cluster.EtcdCluster{c.Cluster.MainEtcd(), c.Cluster.EventsEtcd()} {
 		if len(e.Hosts) == 0 {
-			continue // its members end all at once (endEvents)
+			continue // its members are all stopped at once (stopEventsSteps)
 		}
 		m := MembersOf(c, e)
 		in := Input{Context: c, Etcd: e, Members: m}
@@ -93,14 +97,15 @@ func Steps(c component.Context) ([]plan.Step, []plan.Finding) {
 	return append(steps, endEvents(c)...), problems
 }
 
-// stepsOf are a step for each member whose host answered, and one in which it and control planes without a member
-// remember that all members were healthy once; and what blocks them.
+// stepsOf returns a step for each member on a reachable host, the steps that write the bootstrap marker on those hosts
+// and on control plane nodes without a member, and the findings that block them.
 func stepsOf(in Input) ([]plan.Step, []plan.Finding) {
 	image, found := in.Bundle.Image("etcd")
 	if !found {
-		return nil, []plan.Finding{{Blocks: true, Message: fmt.Sprintf("the bundle of Kubernetes %s has no image etcd",
-			in.Bundle.Kubernetes),
-			Remedy: "Build it again with \"kubewright bundle build\""}}
+		return nil, []plan.Finding{{Blocks: true,
+			Message: fmt.Sprintf("the bundle for Kubernetes %s does not contain the etcd image",
+				in.Bundle.Kubernetes),
+			Remedy: "Rebuild the bundle with \"kubewright bundle build\""}}
 	}
 	var restored, members, formed []plan.Step
 	var problems []plan.Finding
@@ -115,12 +120,13 @@ func stepsOf(in Input) ([]plan.Step, []plan.Finding) {
 		s, err := member(in, h, in.Hosts[h.Name], image)
 		if err != nil {
 			problems = append(problems, plan.Finding{Host: h.Name, Blocks: true, Message: err.Error(),
-				Remedy: "Correct etcd in the cluster file"})
+				Remedy: "Correct the etcd section of the cluster file"})
 			continue
 		}
 		members, ids = append(members, s), append(ids, s.StepID)
 	}
-	// Control planes remember it, too, where members are on other hosts: all of these may get new disks.
+	// With dedicated etcd hosts, control plane nodes also get the marker, because all etcd hosts could have their disks
+	// replaced.
 	remember := in.Cluster.CoreHosts()
 	if in.Etcd.Events() {
 		remember = in.Etcd.Hosts
@@ -142,7 +148,7 @@ const formedText = `Kubewright wrote this when all members of the cluster's etcd
 anew: with enough of them, that would be another, empty cluster.
 `
 
-// group returns the group of the members.
+// group returns the disruption group of the members' steps.
 func (in Input) group() string {
 	if in.Etcd.Events() {
 		return cluster.EventsMembers
@@ -150,7 +156,7 @@ func (in Input) group() string {
 	return cluster.MainMembers
 }
 
-// member is the step of one.
+// member returns the step for one member.
 func member(in Input, h v1alpha1.Host, f facts.Host, image bundle.Part) (plan.Step, error) {
 	own, err := flags(in.Cluster, in.Etcd, h, in.dataAtStart(h.Name), in.Members.initial[h.Name])
 	if err != nil {
@@ -173,8 +179,8 @@ func member(in Input, h v1alpha1.Host, f facts.Host, image bundle.Part) (plan.St
 	} else if is := f.Kubernetes.Etcd; is.ID != "" {
 		s.Leads = is.ID == is.Leader
 	}
-	// An API server uses only the member on its own host. A full etcd serves no API server properly, and must restart
-	// on all hosts before that changes.
+	// An API server uses only the member on its own host. If etcd is over its quota, no API server works properly until
+	// etcd has restarted on all hosts.
 	if !in.Etcd.Events() && !in.full() {
 		s.Stops = []plan.Goal{component.APIServer(h.Name)}
 	}
@@ -184,38 +190,42 @@ func member(in Input, h v1alpha1.Host, f facts.Host, image bundle.Part) (plan.St
 		s.Resources = append(s.Resources, dataDirectory(in.Etcd))
 	}
 	if in.Members.learner[h.Name] {
-		s.Ensures = []resource.Probe{runs} // it is not ready before it votes
+		s.Ensures = []resource.Probe{runs} // a learner is not ready until it is promoted
 	}
 	s.Resources = append(s.Resources, certificates(in.Context, in.Etcd, h)...)
 	if stale, found := in.Members.stale[h.Name]; found {
-		s.Resources = append(s.Resources, stale) // after the certificates, which it queries the other members with
+		// after the certificates, which it needs to query the other members
+		s.Resources = append(s.Resources, stale)
 	}
 	if in.Members.learner[h.Name] && !f.Kubernetes.EtcdOf(in.Etcd.Name).Log {
-		// What a member leaves that could not begin, or whose log is gone: a new one would take it for its own.
+		// Move aside files left by a member that failed to start or lost its WAL. The new member would mistake them for
+		// its own.
 		s.Resources = append(s.Resources, files.SetAside{Path: in.Etcd.DataDir + "/member", Unless: "wal"})
 	}
-	// A member with an empty data directory must not wait for the API server: the one before it would leave data again.
-	// While etcd is full none is ended: the steps that see to their return come after those of all members.
+	// A member with an empty data directory must not wait for the API server to stop, because the previous member would
+	// write data again in the meantime. While etcd is over its quota no API server is stopped, because the steps that
+	// bring API servers back run only after the steps of all members.
 	if !in.Etcd.Events() && !in.Members.learner[h.Name] && !in.full() &&
 		(in.ReplacesAPIServer(f) || in.ReplacesMember(f)) {
 		manifest.EndsFirst = resource.StaticPod{Name: "kube-apiserver"}
-		if !in.ReplacesAPIServer(f) { // otherwise its own step sees to it that it is back before the next host's turn
+		// otherwise the API server's own step brings it back before the next host's turn
+		if !in.ReplacesAPIServer(f) {
 			s.Restarts = []plan.Goal{component.APIServer(h.Name)}
 		}
 	}
-	// last: the kubelet starts it at once
+	// The manifest comes last, because the kubelet starts the Pod immediately.
 	s.Resources = append(s.Resources, manifest, container.ManifestCopies{Manifest: manifest.Path})
 	return s, nil
 }
 
-// certificates are those of a member, as kubeadm has them (cmd/kubeadm/app/phases/certs/certlist.go, GetEtcdAltNames);
-// etcd reloads them with each connection.
+// certificates returns a member's certificates, which match kubeadm's (cmd/kubeadm/app/phases/certs/certlist.go,
+// GetEtcdAltNames). etcd reloads them for each connection.
 func certificates(in component.Context, e cluster.EtcdCluster, h v1alpha1.Host) []resource.Resource {
 	request := func(r pki.Request) pki.Request {
-		r.CA, r.Client = pki.Etcd, true // etcd's gateway shows the server's certificate as a client
+		r.CA, r.Client = pki.Etcd, true // etcd's gRPC gateway uses the server certificate as a client certificate
 		return in.Request(r)
 	}
-	// kubeadm names the first of the node's addresses only; a host with two families is reached by both.
+	// kubeadm includes only the node's first address, but a dual-stack host is reached on both.
 	member := request(pki.Request{CommonName: h.Name, DNSNames: []string{h.Name, "localhost"}, Addresses: addresses(h),
 		Server: true})
 	peer := member
@@ -228,7 +238,7 @@ func certificates(in component.Context, e cluster.EtcdCluster, h v1alpha1.Host) 
 	}
 }
 
-// Report looks at the member on a host.
+// Report returns the status report for the member on h.
 func Report(e cluster.EtcdCluster, h v1alpha1.Host) etcdmember.Report {
 	return etcdmember.Report{URL: e.LocalURL(h), Client: client(e)}
 }

@@ -13,12 +13,13 @@ import (
 	"github.com/kubewright/kubewright/internal/staticpod"
 )
 
-// restartWatchers is because each etcd counts its own revisions. A watch that resumes at one that the other etcd has
-// yet to reach stays open, and gets nothing.
-const restartWatchers = "Afterwards restart what watches events, such as event exporters: their watches may go silent"
+// restartWatchers is the advice after events move between etcd clusters. Each cluster counts its own revisions, so a
+// watch that resumes at a revision that the new cluster has not reached stays open and receives nothing.
+const restartWatchers = "Afterwards, restart anything that watches events, such as event exporters: their watches " +
+	"may stop receiving events"
 
-// MoveEvents says what becomes of the events that there are when they are stored elsewhere from now on; a new cluster
-// has none.
+// MoveEvents returns a warning about existing events if they move between the main etcd and the events etcd. It returns
+// nil for a new cluster.
 func MoveEvents(c component.Context) []plan.Finding {
 	wanted := c.Cluster.Etcd.Events.Wanted()
 	for _, h := range c.With(v1alpha1.ControlPlane) {
@@ -26,21 +27,22 @@ func MoveEvents(c component.Context) []plan.Finding {
 		case !f.Kubernetes.Formed || component.SeparatesEvents(f) == wanted:
 		case wanted:
 			return []plan.Finding{{Careful: true,
-				Message: "events move to a separate etcd: API servers switch to it one after the other; existing " +
-					"events stay in the main etcd, are no longer visible, and expire within an hour",
+				Message: "events move to a separate etcd: API servers switch to it one at a time; existing events " +
+					"stay in the main etcd, are no longer visible, and expire within an hour",
 				Remedy: restartWatchers}}
 		default:
 			return []plan.Finding{{Careful: true,
-				Message: "the etcd for events is removed: API servers store events in the main etcd again, one after " +
-					"the other, and existing events are lost",
+				Message: "the events etcd will be removed: API servers switch back to the main etcd one at a time, " +
+					"and existing events are lost",
 				Remedy: restartWatchers}}
 		}
 	}
 	return nil
 }
 
-// UnreachableEvents blocks the members of a new etcd for events while API servers still use one on an unreachable host
-// of the cluster file. Only that host may remember the cluster, and new members would bootstrap a second one.
+// UnreachableEvents blocks new members of the events etcd while API servers still use a member on an unreachable host
+// in the cluster file. That host may hold the only record of the existing cluster, and the new members would bootstrap
+// a second one.
 func UnreachableEvents(c component.Context) []plan.Finding {
 	e := c.Cluster.EventsEtcd()
 	if slices.ContainsFunc(slices.Collect(maps.Values(c.Every())), func(f facts.Host) bool {
@@ -56,9 +58,10 @@ func UnreachableEvents(c component.Context) []plan.Finding {
 		}
 		for _, h := range c.Answered(e.Hosts) {
 			findings = append(findings, plan.Finding{Host: h.Name, Blocks: true,
-				Message: "cannot add its member of the etcd for events: that cluster runs on " + former.Name +
+				Message: "cannot add a member of the events etcd: that etcd cluster runs on " + former.Name +
 					", which is unreachable",
-				Remedy: "Bring " + former.Name + " back or, if it is lost, take it out of the cluster file"})
+				Remedy: "Bring " + former.Name +
+					" back online or, if it is permanently lost, remove it from the cluster file"})
 		}
 	}
 	return findings
@@ -71,8 +74,9 @@ func usedForEvents(c component.Context, url string) bool {
 	})
 }
 
-// endEvents are the steps by which members of the etcd for events end where there are to be none: when no API server
-// asks them any more, and when others have what they had. What they leave is removed then.
+// stopEventsSteps returns the steps that stop the events etcd members on hosts that should no longer run one. Each step
+// waits until the member has been removed from its cluster and no API server uses it. The member's remaining files are
+// then removed.
 func endEvents(c component.Context) []plan.Step {
 	e := c.Cluster.EventsEtcd()
 	var list []plan.Step

@@ -19,32 +19,34 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/files"
 )
 
-// oldestExternal is the oldest etcd that API servers are used with (MinExternalEtcdVersion in cmd/kubeadm/app/constants
-// of Kubernetes v1.36 and v1.37).
+// oldestExternal is the oldest supported version of an external etcd (MinExternalEtcdVersion in
+// cmd/kubeadm/app/constants of Kubernetes v1.36 and v1.37).
 const oldestExternal = "3.5.24"
 
-// External is what control planes find an etcd of the user's to be, and who remembers what of it.
+// External holds what the control plane nodes observed and have recorded about an external etcd.
 type External struct {
 	Cluster *cluster.Cluster
-	// Hosts are those that answered, by name: of the file, and those that left it.
+	// Hosts holds the facts of the reachable hosts by name, including hosts that were removed from the cluster file.
 	Hosts map[string]facts.Host
-	// Unreachable are control planes that did not answer, of the file or such that left it.
+	// Unreachable lists the unreachable control plane nodes, including those that were removed from the cluster file.
 	Unreachable []string
-	// Found is what control planes of the file were told, by their names.
+	// Found holds the observations of each control plane node in the cluster file, by host name.
 	Found map[string]ExternalFound
 }
 
-// ExternalFound is what a control plane was told by an etcd of the user's, endpoint by endpoint.
+// ExternalFound holds the status of each external etcd endpoint as seen from one control plane node.
 type ExternalFound struct {
-	// File is what it was told when it came with what the cluster file says, at the endpoints of the file and at those
-	// that API servers have now.
+	// File holds the results obtained with the credentials from the cluster file. It covers the endpoints in the
+	// cluster file and those that API servers currently use.
 	File []etcd.Server
-	// Machine is what it was told at these when it came with what it has itself; nothing if it has nothing.
+	// Machine holds the results for the same endpoints, obtained with the credentials installed on the host. It is
+	// empty if the host has none.
 	Machine []etcd.Server
 }
 
-// ExternalQuestions ask it from a control plane: with what the cluster file says, and with what the machine has if it
-// has been one of a running cluster.
+// ExternalQuestions returns the reports that query an external etcd from a control plane node. file uses the
+// credentials from the cluster file. machine uses those installed on the host, and is nil unless the host has been part
+// of a running cluster.
 func ExternalQuestions(c *cluster.Cluster, hosts map[string]facts.Host, host string) (file etcdmember.ExternalReport,
 	machine *etcdmember.ExternalReport) {
 	e := external(c)
@@ -61,7 +63,7 @@ func ExternalQuestions(c *cluster.Cluster, hosts map[string]facts.Host, host str
 	return etcdmember.ExternalReport{External: e}, machine
 }
 
-// ExternalReport looks at the user's etcd from a running control plane.
+// ExternalReport returns the report that queries the external etcd from a running control plane node.
 func ExternalReport(c *cluster.Cluster) etcdmember.ExternalReport {
 	return etcdmember.ExternalReport{External: external(c)}
 }
@@ -70,7 +72,7 @@ func external(c *cluster.Cluster) etcdmember.External {
 	return etcdmember.External{Endpoints: c.Etcd.External.Endpoints, Prefix: c.Etcd.External.Prefix}
 }
 
-// serversNow are those that API servers ask by now, in the order of the hosts' names.
+// serversNow returns the etcd endpoints that API servers currently use, ordered by host name.
 func serversNow(hosts map[string]facts.Host) []string {
 	var list []string
 	for _, name := range slices.Sorted(maps.Keys(hosts)) {
@@ -83,8 +85,8 @@ func serversNow(hosts map[string]facts.Host) []string {
 	return list
 }
 
-// Steps give each control plane that answered what it comes to the user's etcd with, and have it remember which one
-// that is when the API answers. None, if the cluster has members of its own.
+// Steps returns the steps that install the external etcd's credentials on each reachable control plane node and, once
+// the API is ready, record the etcd cluster ID there. It returns nil if Kubewright runs the etcd members.
 func (x External) Steps(component.Context) ([]plan.Step, []plan.Finding) {
 	if !x.wanted() {
 		return nil, nil
@@ -110,7 +112,8 @@ func (x External) Steps(component.Context) ([]plan.Step, []plan.Finding) {
 			Ensures: []resource.Probe{etcdmember.ExternalAnswers{External: external(x.Cluster)}},
 		}
 		if x.lives() {
-			s.Group = cluster.GroupOf(h) // a running API server reads them with each connection: one at a time
+			// a running API server reloads the credentials for each connection, so change one host at a time
+			s.Group = cluster.GroupOf(h)
 		}
 		steps = append(steps, s)
 		if id := x.id(); id != "" {
@@ -129,10 +132,10 @@ const externalText = `Kubewright wrote this when the API had answered that keeps
 one, and no members are made in its place.
 `
 
-// wanted says whether there is to be one; by the zero value there is not.
+// wanted reports whether the cluster file configures an external etcd. It is false for the zero value.
 func (x External) wanted() bool { return x.Cluster != nil && x.Cluster.Etcd.External.Wanted() }
 
-// lives says whether the cluster has lived.
+// bootstrapped reports whether any reachable host has recorded that the cluster was bootstrapped.
 func (x External) lives() bool {
 	for _, f := range x.Hosts {
 		if f.Kubernetes.Formed {
@@ -142,7 +145,7 @@ func (x External) lives() bool {
 	return false
 }
 
-// remembered are the clusters of etcd that hosts remember, sorted: one.
+// recordedIDs returns the sorted etcd cluster IDs that hosts have recorded. There is normally exactly one.
 func (x External) remembered() []string {
 	ids := map[string]bool{}
 	for _, f := range x.Hosts {
@@ -153,8 +156,8 @@ func (x External) remembered() []string {
 	return slices.Sorted(maps.Keys(ids))
 }
 
-// id is the cluster of etcd that the cluster file names, as its endpoints say, or else as hosts remember; empty if
-// nobody knows, or they contradict each other.
+// id returns the etcd cluster ID reported by the endpoints in the cluster file, or else the ID that hosts have
+// recorded. It returns "" if the ID is unknown or the sources disagree.
 func (x External) id() string {
 	id := ""
 	for _, s := range x.servers() {
@@ -172,7 +175,7 @@ func (x External) id() string {
 	return id
 }
 
-// servers are all that were asked, as whoever was told most of it says, in the order of their URLs.
+// servers returns the most informative result for each queried endpoint, sorted by URL.
 func (x External) servers() []etcd.Server {
 	all := map[string]etcd.Server{}
 	for _, name := range slices.Sorted(maps.Keys(x.Found)) {
@@ -186,8 +189,8 @@ func (x External) servers() []etcd.Server {
 	return slices.SortedFunc(maps.Values(all), func(a, b etcd.Server) int { return strings.Compare(a.URL, b.URL) })
 }
 
-// ExternalGuard says whether the cluster has its data in an etcd of another kind than the cluster file says. hosts are
-// those that answered, by name.
+// ExternalGuard returns a blocking finding if the cluster file switches an existing cluster between managed and
+// external etcd. hosts holds the facts of the reachable hosts, by name.
 func ExternalGuard(c *cluster.Cluster, hosts map[string]facts.Host) []plan.Finding {
 	for _, name := range slices.Sorted(maps.Keys(hosts)) {
 		switch k := hosts[name].Kubernetes; {
@@ -196,22 +199,21 @@ func ExternalGuard(c *cluster.Cluster, hosts map[string]facts.Host) []plan.Findi
 			return []plan.Finding{{Blocks: true,
 				Message: fmt.Sprintf(
 					"etcd.external cannot be added to an existing cluster: its data is in etcd members that "+
-						"Kubewright runs "+
-						"(%s), and that is not moved", name),
-				Remedy: "Take etcd.external out of the cluster file; a cluster with another etcd is a new one"}}
+						"Kubewright manages (on %s), and migration is not supported", name),
+				Remedy: "Remove etcd.external from the cluster file; using a different etcd requires a new cluster"}}
 		case !c.Etcd.External.Wanted() && k.External != "":
 			return []plan.Finding{{Blocks: true,
 				Message: fmt.Sprintf(
-					"etcd.external cannot be removed from an existing cluster: its data is in that etcd (%s), "+
-						"and that is not moved", name),
-				Remedy: "Put etcd.external back into the cluster file"}}
+					"etcd.external cannot be removed from an existing cluster: its data is in the external etcd "+
+						"(recorded on %s), and migration is not supported", name),
+				Remedy: "Restore etcd.external in the cluster file"}}
 		}
 	}
 	return nil
 }
 
-// Problems are what is wrong with it. One of another cluster must never be written over, and an existing one must never
-// be led to another etcd than its own.
+// Problems returns findings about the external etcd. They ensure that another cluster's data is never overwritten, and
+// that an existing cluster is never pointed at a different etcd.
 func (x External) Problems() []plan.Finding {
 	if !x.wanted() || len(x.Found) == 0 {
 		return nil
@@ -224,7 +226,7 @@ func (x External) Problems() []plan.Finding {
 	return p.list
 }
 
-// externalProblems are what is wrong with it, as it is found.
+// externalProblems collects the findings about an external etcd.
 type externalProblems struct {
 	External
 	list []plan.Finding
@@ -237,7 +239,8 @@ func (p *externalProblems) say(blocks bool, remedy, format string, values ...any
 	}
 }
 
-// begun says whether an API server was made for what the cluster file says: what is there may be its own.
+// apiServerConfigured reports whether an API server is already configured with the prefix and an endpoint from the
+// cluster file. If so, the data in etcd may belong to this cluster.
 func (p *externalProblems) begun() bool {
 	e := p.Cluster.Etcd.External
 	for _, f := range p.Hosts {
@@ -250,8 +253,9 @@ func (p *externalProblems) begun() bool {
 	return false
 }
 
-// ways are those from each control plane to each endpoint of the file. API servers go on with those that answer; what
-// they do not ask yet has to answer first.
+// checkConnectivity checks the connection from each control plane node to each endpoint in the cluster file. API
+// servers keep working with the endpoints that respond, but a new endpoint must respond before they are configured with
+// it.
 func (p *externalProblems) ways() {
 	now, tells := serversNow(p.Hosts), map[string]bool{}
 	for _, s := range p.servers() {
@@ -273,42 +277,46 @@ func (p *externalProblems) ways() {
 		}
 		otherwise := slices.ContainsFunc(p.Found[name].Machine, func(s etcd.Server) bool { return s.Unhealthy == "" })
 		switch {
-		case healthy == 0 && otherwise: // its API server would be disconnected
+		case healthy == 0 && otherwise: // the new credentials would disconnect its API server
 			p.say(true, "Correct etcd.external.ca, certificate and key; nothing was changed",
-				"external etcd: %s is granted access with its own credentials, and not with those of the cluster "+
-					"file: "+
-					"%s", name,
+				"external etcd: %s can connect with its installed credentials, but not with those in the cluster "+
+					"file: %s", name,
 				strings.Join(append(why, unknown...), "; "))
 		case healthy == 0: // its API server would not start
 			p.say(!p.lives() || len(unknown) > 0,
-				"See that it runs, and that control planes reach it; etcd.external says where it is and what it is "+
-					"asked with", "external etcd: from %s no member answers: %s", name,
+				"Check that etcd is running and reachable from the control plane nodes, and that the endpoints and "+
+					"credentials in etcd.external are correct", "external etcd: no member is reachable from %s: %s",
+				name,
 				strings.Join(append(why, unknown...), "; "))
 		case len(unknown) > 0:
-			p.say(true, "Bring it back, or leave it out until it answers: it could be of another etcd",
-				"external etcd: an endpoint has to answer before API servers are told of it; from %s: %s", name,
+			p.say(true, "Make the endpoint reachable, or leave it out until it responds: it could belong to a "+
+				"different etcd cluster",
+				"external etcd: a new endpoint must respond before API servers can use it; from %s: %s", name,
 				strings.Join(unknown, "; "))
 		}
 		if healthy > 0 && len(why) > 0 {
-			p.say(false, "Bring back those that do not answer; API servers ask the others meanwhile",
-				"external etcd: from %s not all members answer: %s", name, strings.Join(why, "; "))
+			p.say(false, "Restore the unreachable members; until then, API servers use the others",
+				"external etcd: some members are unreachable from %s: %s", name, strings.Join(why, "; "))
 		}
 	}
 }
 
-// which says whether it is one etcd, and that which the cluster has had.
+// checkClusterID checks that all endpoints belong to one etcd cluster, and that it is the one this cluster has been
+// using.
 func (p *externalProblems) which() {
 	if apart := etcd.Apart(p.servers()); len(apart) > 0 {
 		var sides []string
 		for _, urls := range apart {
 			sides = append(sides, strings.Join(urls, ", "))
 		}
-		remedy := "Name members of one"
+		remedy := "List only members of one etcd cluster"
 		if p.lives() {
-			remedy = "Name members of the one that the cluster has its data in: API servers ask " +
+			remedy = "List only members of the etcd cluster that holds this cluster's data; API servers " +
+				"currently use " +
 				strings.Join(serversNow(p.Hosts), ", ")
 		}
-		p.say(true, remedy, "external etcd: these are members of different clusters: %s", strings.Join(sides, " and "))
+		p.say(true, remedy, "external etcd: the endpoints belong to different etcd clusters: %s", strings.Join(sides,
+			" and "))
 		return
 	}
 	known := p.remembered()
@@ -318,33 +326,32 @@ func (p *externalProblems) which() {
 		}
 		p.list = append(p.list, plan.Finding{Blocks: true,
 			Message: fmt.Sprintf(
-				"external etcd: %s is of the cluster %s of etcd, and this cluster has its data in another one, "+
-					"%s", s.URL,
+				"external etcd: %s belongs to etcd cluster %s, but this cluster's data is in etcd cluster %s", s.URL,
 				s.Cluster, strings.Join(known, ", ")),
-			Remedy: "Name the one that it had. One that was restored from a snapshot has another name, and the same " +
-				"data",
-			Loss: "if it is not the same data, restored from a snapshot, all that the cluster stores is gone for " +
-				"it, and what is there becomes its own"})
+			Remedy: "List the endpoints of the original etcd cluster. An etcd restored from a snapshot has the " +
+				"same data under a new cluster ID",
+			Loss: "unless this etcd was restored from a snapshot of the same data, the cluster loses all of its " +
+				"objects and adopts the data in this etcd"})
 		return
 	}
 }
 
-// health is about each that answered.
+// checkHealth checks the version and alarms of each member that responded.
 func (p *externalProblems) health() {
 	for _, s := range p.servers() {
 		if s.Version != "" && semver.Compare("v"+s.Version, "v"+oldestExternal) < 0 {
-			p.say(!p.lives(), "Upgrade it", "external etcd: %s is of version %s, and Kubernetes wants %s or "+
-				"newer", s.URL,
+			p.say(!p.lives(), "Upgrade etcd", "external etcd: %s runs version %s, but Kubernetes requires %s or newer",
+				s.URL,
 				s.Version, oldestExternal)
 		}
 		for _, a := range s.Alarms {
 			p.say(!p.lives(), ExternalRemedy(p.Cluster.Etcd.External, s.Alarms),
-				"external etcd: it has the alarm %s", a)
+				"external etcd: the %s alarm is active", a)
 		}
 	}
 }
 
-// content is whether there is what there has to be, and nothing that must not be.
+// checkContent checks that the prefix holds data if the cluster exists, and is empty if the cluster is new.
 func (p *externalProblems) content() {
 	e := p.Cluster.Etcd.External
 	asked, holds := false, int64(0)
@@ -356,19 +363,20 @@ func (p *externalProblems) content() {
 	switch {
 	case !asked:
 	case p.lives() && holds == 0:
-		p.say(true, "See that it is the etcd that the cluster had, and that its data is there",
-			"external etcd: it holds nothing below %s, and the cluster exists already", e.Prefix)
+		p.say(true, "Check that this is the cluster's original etcd and that its data is intact",
+			"external etcd: there are no keys under %s, but the cluster already exists", e.Prefix)
 	case p.lives() || p.begun() || holds == 0:
 	case len(p.Unreachable) > 0:
-		p.say(true, "Bring them back, and run again",
-			"external etcd: it holds %d objects below %s, which may be this cluster's own: %s not answer, and could "+
-				"say",
+		p.say(true, "Bring the unreachable control plane nodes back online and run the command again",
+			"external etcd: cannot tell whether the %d objects under %s belong to this cluster: %s unreachable",
 			holds, e.Prefix, do(p.Unreachable))
 	default:
 		p.say(true,
-			"Say another etcd.external.prefix, or another etcd. If nobody needs what is there: \"etcdctl del --prefix "+
+			"Choose a different etcd.external.prefix or a different etcd. If the data is no longer needed, delete "+
+				"it with \"etcdctl del --prefix "+
 				e.Prefix+"/\"",
-			"external etcd: it holds %d objects below %s, which are of another cluster: two would destroy each other",
+			"external etcd: the %d objects under %s belong to another cluster; two clusters that share a prefix "+
+				"would corrupt each other",
 			holds, e.Prefix)
 	}
 }

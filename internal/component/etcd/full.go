@@ -13,13 +13,14 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/etcdmember"
 )
 
-// full says whether the cluster has the alarm NOSPACE, and keeps its data.
+// full reports whether etcd has a NOSPACE alarm and its data is not about to be replaced by a restore.
 func (in Input) full() bool {
 	return !in.restoring() && slices.Contains(in.Members.alarms, etcd.NoSpace)
 }
 
-// freeSteps make a full cluster take writes again, or say why they cannot. They come after the steps of all members,
-// which bring a larger quota: then there may be nothing to defragment.
+// freeSteps returns the steps that make an etcd with a NOSPACE alarm accept writes again, or a finding that explains
+// why that is not possible. They run after the steps of all members, which may raise the quota and make defragmentation
+// unnecessary.
 func freeSteps(in Input) ([]plan.Step, []plan.Finding) {
 	if !in.full() {
 		return nil, nil
@@ -29,7 +30,7 @@ func freeSteps(in Input) ([]plan.Step, []plan.Finding) {
 			Message: in.Etcd.Name + " is full and rejects writes (alarm NOSPACE)" + message}}
 	}
 	if slices.Contains(in.Members.alarms, etcd.Corrupt) {
-		return nil, say(", and has raised the alarm CORRUPT, so it is left as it is", CorruptRemedy)
+		return nil, say("; it also has a CORRUPT alarm, so Kubewright does not change it", CorruptRemedy)
 	}
 	var unreachable []string
 	var started []plan.StepID
@@ -40,12 +41,13 @@ func freeSteps(in Input) ([]plan.Step, []plan.Finding) {
 		started = append(started, plan.StepID{Host: h.Name, Name: StepOf(in.Etcd)})
 	}
 	if len(unreachable) > 0 {
-		return nil, say(fmt.Sprintf(", and stays so while %s unreachable", verb(unreachable, "is", "are")),
-			"Bring back the unreachable hosts or, if they are lost, take them out of the cluster file")
+		return nil, say(fmt.Sprintf("; space cannot be freed while %s unreachable", verb(unreachable, "is", "are")),
+			"Bring the unreachable hosts back online or, if they are permanently lost, remove them from the "+
+				"cluster file")
 	}
 	quota, err := quantity.ParseQuantity(in.Cluster.Etcd.Quota)
 	if err != nil {
-		return nil, nil // the steps of members say so
+		return nil, nil // the members' steps report the error
 	}
 	var steps []plan.Step
 	last, hosts := []plan.Condition{plan.After(started...)}, in.Every()
@@ -55,7 +57,7 @@ func freeSteps(in Input) ([]plan.Step, []plan.Finding) {
 			Outages: in.outages(name)}
 		member := etcdmember.Defragmented{Report: etcdmember.Report{URL: is.ClientURL, Client: client(in.Etcd)},
 			DataDir: is.DataDir}
-		if in.Etcd.Carries(name) { // others leave, with the settings that they have
+		if in.Etcd.Carries(name) { // members that are being removed keep their current settings
 			member.Report, member.Quota, s.Group = Report(in.Etcd, *in.Cluster.Host(name)), quota.Value(), in.group()
 		}
 		s.Resources = []resource.Resource{member}
@@ -67,6 +69,6 @@ func freeSteps(in Input) ([]plan.Step, []plan.Finding) {
 	if !in.Etcd.Events() {
 		disarm.Provides = []plan.Goal{component.Writable}
 	}
-	return append(steps, disarm), say(": members that are near etcd.quota are compacted and defragmented one at a "+
-		"time, the leader last; then the alarm is disarmed. Watchers may have to list again", "")
+	return append(steps, disarm), say(": members close to etcd.quota will be compacted and defragmented one at a "+
+		"time, the leader last, and the alarm will then be disarmed. Clients with watches may have to relist", "")
 }

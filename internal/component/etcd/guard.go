@@ -14,24 +14,26 @@ import (
 	"github.com/kubewright/kubewright/internal/plan"
 )
 
-// Guard says why members may not be started, so that no second cluster is ever made over one that exists or once
-// existed. Members that start with an empty data directory form a new cluster by themselves as soon as most of them
-// agree: what was there before would be lost to it. hosts are those that answered, by name: of the file, and those that
-// left it.
+// Guard returns the findings that forbid starting etcd members. It ensures that a second etcd cluster is never
+// bootstrapped in place of one that exists or once existed: members with empty data directories form a new cluster as
+// soon as a majority of them agree, and that cluster has none of the old data. hosts holds the facts of the reachable
+// hosts by name, including hosts that were removed from the cluster file.
 //
-// None of it can be overridden (plan.Finding.Loss). To start empty members although others may exist is a second
-// cluster, whose price nobody can name; where a cluster exists without a quorum, no member could come, since etcd
-// changes nothing then. "etcd recover" is for that, and says what it loses itself.
+// None of these findings can be overridden (plan.Finding.Loss). Starting empty members while others may exist creates a
+// second cluster, and the resulting loss cannot be stated in advance. If a cluster exists but has no quorum, etcd
+// rejects membership changes, so no member could join anyway. "etcd recover" handles that case and reports what it
+// loses.
 func Guard(c *cluster.Cluster, e cluster.EtcdCluster, hosts map[string]facts.Host) []plan.Finding {
 	g := guard{cluster: c, etcd: e, members: e.Hosts, hosts: hosts}
 	return told(e, g.problems())
 }
 
-// told are problems with members of a cluster of etcd. Where it is not the main one, they say so.
+// withClusterPrefix prefixes the messages of findings about the events etcd, to distinguish them from findings about
+// the main etcd.
 func told(e cluster.EtcdCluster, problems []plan.Finding) []plan.Finding {
 	if e.Events() {
 		for i := range problems {
-			problems[i].Message = "etcd for events: " + problems[i].Message
+			problems[i].Message = "events etcd: " + problems[i].Message
 		}
 	}
 	return problems
@@ -49,16 +51,15 @@ func (g guard) problems() []plan.Finding {
 	}
 	if !g.hasCA() {
 		return []plan.Finding{{Blocks: true,
-			Message: fmt.Sprintf("%s data of etcd, and no host that answered has a CA of a cluster",
+			Message: fmt.Sprintf("%s etcd data, but no reachable host has a cluster CA",
 				have(g.withData())),
-			Remedy: "It is of a cluster that is damaged, or of another one: bring back /etc/kubernetes/pki on a " +
-				"control plane, or move the data away if nobody " +
-				"needs it"}}
+			Remedy: "The data belongs to a damaged cluster or to a different one. Restore /etc/kubernetes/pki on a " +
+				"control plane node, or move the data away if it is no longer needed"}}
 	}
 	return g.begun()
 }
 
-// guard is what is asked.
+// guard holds the inputs of Guard.
 type guard struct {
 	cluster *cluster.Cluster
 	members []v1alpha1.Host
@@ -66,7 +67,7 @@ type guard struct {
 	etcd    cluster.EtcdCluster
 }
 
-// formed says whether any host remembers that the cluster was bootstrapped.
+// formed reports whether any host has recorded that the cluster was bootstrapped.
 func (g guard) formed() bool {
 	for _, f := range g.hosts {
 		if f.Kubernetes.FormedOf(g.etcd.Name) {
@@ -76,7 +77,7 @@ func (g guard) formed() bool {
 	return false
 }
 
-// hasCA says whether any host has a CA.
+// hasCA reports whether any host has a CA.
 func (g guard) hasCA() bool {
 	for _, f := range g.hosts {
 		if len(f.Kubernetes.CAs) > 0 {
@@ -86,7 +87,7 @@ func (g guard) hasCA() bool {
 	return false
 }
 
-// withData are the members that have data, in the order of the file.
+// withData returns the hosts whose members have data, in the order of the cluster file.
 func (g guard) withData() []string {
 	var list []string
 	for _, h := range g.members {
@@ -97,8 +98,8 @@ func (g guard) withData() []string {
 	return list
 }
 
-// initial are the names of the first members, as far as those that have data know, in order; nothing if none of them
-// knows.
+// initial returns the sorted names of the founding members, according to the members that have data. It returns nil if
+// none of them has an --initial-cluster.
 func (g guard) initial() []string {
 	names := map[string]bool{}
 	for _, f := range g.hosts {
@@ -113,8 +114,8 @@ func (g guard) initial() []string {
 	return slices.Sorted(maps.Keys(names))
 }
 
-// runningHosts is for a cluster that was bootstrapped: a member that has no data comes to those that there are, and
-// only to a quorum of them.
+// checkBootstrapped returns the findings for a cluster that has been bootstrapped. A member without data must join the
+// existing members, and can do so only while they have quorum.
 func (g guard) runningHosts() []plan.Finding {
 	in := MembershipInput{Cluster: g.cluster, Etcd: g.etcd, Hosts: g.hosts}
 	problems := append(g.ports(), splitBrain(in)...)
@@ -122,42 +123,42 @@ func (g guard) runningHosts() []plan.Finding {
 	if changeHost == "" && g.elsewhere() != "" {
 		return []plan.Finding{{Blocks: true,
 			Message: fmt.Sprintf(
-				"the cluster's etcd runs on %s, which left the cluster file, and no host in the file has a member "+
+				"etcd runs on %s, which was removed from the cluster file, and no host in the file has a member "+
 					"with quorum", g.elsewhere()),
-			Remedy: "Keep at least one of its members in the file until the others have joined"}}
+			Remedy: "Keep at least one current etcd member in the cluster file until the new members have joined"}}
 	}
 	for _, name := range g.places() {
 		if e := g.hosts[name].Kubernetes.EtcdOf(g.etcd.Name); g.movesData(e) {
 			problems = append(problems, plan.Finding{Host: name, Blocks: true,
 				Message: fmt.Sprintf(
-					"its etcd member has its data in %s, and the file says %s: a member would start there with an "+
-						"empty data directory", e.DataDir, g.etcd.DataDir),
-				Remedy: "Say " + g.etcd.Field + ".dataDir: " + e.DataDir})
+					"the etcd member has its data in %s, but the cluster file sets %s: the member would start with "+
+						"an empty data directory", e.DataDir, g.etcd.DataDir),
+				Remedy: "Set " + g.etcd.Field + ".dataDir: " + e.DataDir})
 		}
 	}
 	for _, h := range g.members {
 		f, answered := g.hosts[h.Name]
 		switch {
-		case g.movesData(f.Kubernetes.EtcdOf(g.etcd.Name)): // it is said
+		case g.movesData(f.Kubernetes.EtcdOf(g.etcd.Name)): // reported above
 		case f.Mounts.Unmounted(g.etcd.DataDir): // its data is unknown; package mounts blocks the host
 		case !answered || f.Kubernetes.EtcdOf(g.etcd.Name).Log || changeHost != "":
 		case f.Kubernetes.FormedOf(g.etcd.Name) || slices.Contains(g.initial(), h.Name):
 			problems = append(problems, plan.Finding{Host: h.Name, Blocks: true,
-				Message: "the data of its etcd member is gone, and no reachable member has quorum: one with an empty " +
-					"data directory would form a second cluster",
-				Remedy: "Bring the others back first; then it is removed from the cluster and rejoins" +
+				Message: "the etcd member has lost its data, and no reachable member has quorum: starting it with " +
+					"an empty data directory would form a second cluster",
+				Remedy: "Restore the quorum of the other members first; this member is then removed and rejoins" +
 					g.orRecover()})
 		default:
 			problems = append(problems, plan.Finding{Host: h.Name, Blocks: true,
-				Message: "cannot add its etcd member: no reachable member has quorum",
-				Remedy:  "Bring the others back first" + g.orRecover()})
+				Message: "cannot add an etcd member: no reachable member has quorum",
+				Remedy:  "Restore the quorum of the other members first" + g.orRecover()})
 		}
 	}
 	return problems
 }
 
-// places are all hosts that can have a member: those that shall, in the order of the file, and all others that
-// answered, by name: members move away from those.
+// candidateHosts returns all hosts that may have a member: the etcd hosts in the order of the cluster file, followed by
+// all other reachable hosts sorted by name, because members may be moving off those.
 func (g guard) places() []string {
 	var list []string
 	for _, h := range g.members {
@@ -171,15 +172,15 @@ func (g guard) places() []string {
 	return list
 }
 
-// movesData says whether the data of a member is elsewhere than the file says.
+// movesData reports whether a member's data directory differs from the one in the cluster file.
 func (g guard) movesData(e facts.Etcd) bool {
 	return e.Data && e.DataDir != "" && e.DataDir != g.etcd.DataDir
 }
 
-// ports says which ports of members that live the file would change. Others find a member where it said that it is when
-// it came, and API servers ask it where their own flags say: both would have to change everywhere at once. Where none
-// of the members has what the file says, the file was changed; one that differs alone was changed by hand, and is
-// repaired.
+// ports returns a finding for each port of the running members that the cluster file would change. Peers reach a member
+// at the URL it was added with, and API servers at the URL in their flags, so a port would have to change everywhere at
+// once. If no member matches the cluster file, the file has changed. If only some members differ, they were changed by
+// hand and are repaired.
 func (g guard) ports() []plan.Finding {
 	var problems []plan.Finding
 	for _, p := range []struct {
@@ -203,16 +204,17 @@ func (g guard) ports() []plan.Finding {
 			field := g.etcd.Field + "." + p.name
 			problems = append(problems, plan.Finding{Blocks: true,
 				Message: fmt.Sprintf(
-					"%s cannot be changed on an existing cluster: it has %s (%s), and the file says %d; members and "+
-						"API servers know each member by the port that it was added with", field, has, on, p.want),
-				Remedy: fmt.Sprintf("Say %s: %s. If somebody changed it by hand on %s, put it back there", field, has,
+					"%s cannot be changed on an existing cluster: the current value is %s (on %s), but the cluster "+
+						"file sets %d; peers and API servers reach each member on the port that it was added with",
+					field, has, on, p.want),
+				Remedy: fmt.Sprintf("Set %s: %s. If the port was changed by hand on %s, revert that change", field, has,
 					on)})
 		}
 	}
 	return problems
 }
 
-// portOf is the port of a URL; nothing if it has none.
+// portOf returns the port of a URL, or "" if it has none.
 func portOf(address string) string {
 	u, err := url.Parse(address)
 	if err != nil {
@@ -221,20 +223,21 @@ func portOf(address string) string {
 	return u.Port()
 }
 
-// orRecover names a host of the file that answers and has data of a member, of which the cluster can be made again if
-// the others are lost for good; nothing if there is none.
+// recoverHint returns a sentence that suggests "etcd recover" from a reachable host with usable member data, for the
+// case that the other members are permanently lost. It returns "" if there is no such host.
 func (g guard) orRecover() string {
 	for _, h := range g.members {
 		if e := g.hosts[h.Name].Kubernetes.EtcdOf(g.etcd.Name); e.Log && !e.Learner && !e.RolledBack {
 			return fmt.Sprintf(
-				". If they are gone for good, \"kubewright etcd recover%s --from %s\" goes on with what %s has",
+				". If they are permanently lost, \"kubewright etcd recover%s --from %s\" rebuilds etcd from the "+
+					"data on %s",
 				recovers(g.etcd), h.Name, h.Name)
 		}
 	}
 	return ""
 }
 
-// recovers is the flag of "etcd recover" that says which.
+// recoverFlag returns the flag of "etcd recover" that selects e, with a leading space, or "" for the main etcd.
 func recovers(e cluster.EtcdCluster) string {
 	if e.Events() {
 		return " --events"
@@ -242,7 +245,8 @@ func recovers(e cluster.EtcdCluster) string {
 	return ""
 }
 
-// elsewhere is a host that left the cluster file and has a member with a quorum; empty if there is none.
+// removedHostWithQuorum returns a host that was removed from the cluster file and runs a member with quorum, or "" if
+// there is none.
 func (g guard) elsewhere() string {
 	for _, name := range slices.Sorted(maps.Keys(g.hosts)) {
 		if g.cluster.Host(name) == nil && g.hosts[name].Kubernetes.EtcdOf(g.etcd.Name).Quorum {
@@ -252,7 +256,7 @@ func (g guard) elsewhere() string {
 	return ""
 }
 
-// unknown is for a cluster that was never whole: all members have to be seen before any may be started.
+// checkAllReachable blocks the bootstrap of a new cluster unless the hosts of all members are reachable.
 func (g guard) unknown() []plan.Finding {
 	var unreachable []string
 	for _, h := range g.members {
@@ -265,32 +269,33 @@ func (g guard) unknown() []plan.Finding {
 	}
 	return []plan.Finding{{Blocks: true,
 		Message: fmt.Sprintf(
-			"%s not answer: etcd is bootstrapped only if the hosts of all members answer, since there may be a "+
-				"cluster already", do(unreachable)),
-		Remedy: "Make them reachable, or take them out of the cluster file"}}
+			"cannot bootstrap etcd: %s unreachable, and may already hold the data of an existing cluster",
+			do(unreachable)),
+		Remedy: "Make all etcd hosts reachable, or remove the unreachable ones from the cluster file"}}
 }
 
-// foreign is for members that have no data: only what Kubewright began may be there.
+// checkForeignManifests blocks the bootstrap if no member has data and an etcd host has static Pod manifests that
+// Kubewright did not write.
 func (g guard) foreign() []plan.Finding {
-	if g.hasCA() || g.etcd.Events() { // of the other it is said
-		return nil // it began: CAs come before manifests
+	if g.hasCA() || g.etcd.Events() { // the main etcd's guard reports this
+		return nil // Kubewright wrote them: it installs CAs before manifests
 	}
 	var problems []plan.Finding
 	for _, h := range g.members {
 		if m := g.hosts[h.Name].Kubernetes.Manifests; len(m) > 0 {
 			problems = append(problems, plan.Finding{Blocks: true,
 				Message: fmt.Sprintf(
-					"%s has manifests of static Pods (%s), and no host that answered has a CA of a cluster",
+					"%s has static Pod manifests (%s), but no reachable host has a cluster CA",
 					h.Name, strings.Join(slices.Sorted(maps.Keys(m)), ", ")),
-				Remedy: "They are of a cluster that is damaged, or of another one: bring back /etc/kubernetes/pki on " +
-					"a control plane, or move them away if nobody needs " +
-					"them"})
+				Remedy: "The manifests belong to a damaged cluster or to a different one. Restore " +
+					"/etc/kubernetes/pki on a control plane node, or move the manifests away if they are no " +
+					"longer needed"})
 		}
 	}
 	return problems
 }
 
-// begun is for a first run that was interrupted: it goes on with the members that it began with.
+// checkInterruptedBootstrap ensures that an interrupted bootstrap resumes with the members that it started with.
 func (g guard) begun() []plan.Finding {
 	var now []string
 	for _, h := range g.members {
@@ -303,14 +308,14 @@ func (g guard) begun() []plan.Finding {
 	}
 	return []plan.Finding{{Blocks: true,
 		Message: fmt.Sprintf(
-			"bootstrapping began with etcd on %s and was never completed, and the cluster file has etcd on %s now",
+			"an unfinished bootstrap started etcd on %s, but the cluster file now puts etcd on %s",
 			and(first), and(now)),
-		Remedy: "Put these hosts back into the file until the cluster is bootstrapped, or start over with " +
-			"\"kubewright reset\""}}
+		Remedy: "Restore the original etcd hosts in the cluster file until the cluster is bootstrapped, or start " +
+			"over with \"kubewright reset\""}}
 }
 
 func have(names []string) string { return verb(names, "has", "have") }
-func do(names []string) string   { return verb(names, "does", "do") }
+func do(names []string) string   { return verb(names, "is", "are") }
 
 func verb(names []string, one, more string) string {
 	if len(names) == 1 {

@@ -15,28 +15,29 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/etcdmember"
 )
 
-// Membership is how the members of a running cluster become those that there shall be, one after the other: members
-// that do not answer leave first, those whose address changed are told so, new ones come as learners and vote when they
-// have caught up, and those that answer leave last. So at no time fewer answer than there were, if that can be.
+// Membership is the plan that changes the members of a running etcd cluster, one at a time, to match the cluster file.
+// Unresponsive members are removed first. Peer URLs are updated next. New members are then added as learners, and
+// promoted when they have caught up. Healthy members are removed last. Where possible, this order never reduces the
+// number of healthy members below the number at the start.
 type Membership struct {
-	// Steps are all on the host of one member, which speaks with etcd for them.
+	// Steps all run on the host of one member, which sends the changes to etcd.
 	Steps []plan.Step
 	// Problems are blockers and warnings.
 	Problems []plan.Finding
 
-	initial map[string]string // of members that have not begun: all whom they find there
-	order   []string          // of hosts whose members leave
-	learner map[string]bool   // by host: its member does not vote yet
+	initial map[string]string // --initial-cluster for each member that has not started yet, by host
+	order   []string          // hosts whose members are removed, in order
+	learner map[string]bool   // hosts whose members are not promoted yet
 	// stale holds, by host, the data that is set aside before the host's new member starts.
 	stale map[string]etcdmember.StaleData
 
-	changeHost string   // speaks with etcd; empty without a quorum
-	alarms     []string // as its member knows them
-	voters     []string // hosts whose members answer and vote, the leader's last
+	changeHost string   // host that sends the changes to etcd; empty without a quorum
+	alarms     []string // active alarms, according to changeHost's member
+	voters     []string // hosts of the responding voters, the leader last
 }
 
-// InOrder are hosts that leave in the order in which their members are removed, or they would wait for each other;
-// those without one are first.
+// InOrder returns the hosts that are being removed, in the order in which their members are removed. Any other order
+// could deadlock. Hosts without a member come first.
 func InOrder(c component.Context) []facts.Leaver {
 	order := MembersOf(c, c.Cluster.MainEtcd()).order
 	return slices.SortedStableFunc(slices.Values(c.Leaving), func(a, b facts.Leaver) int {
@@ -44,7 +45,7 @@ func InOrder(c component.Context) []facts.Leaver {
 	})
 }
 
-// MembersOf finds out how those of one cluster of etcd come and go.
+// MembersOf plans the membership changes of one etcd cluster.
 func MembersOf(c component.Context, e cluster.EtcdCluster) Membership {
 	in := MembershipInput{Cluster: c.Cluster, Etcd: e, Hosts: c.Every()}
 	for _, l := range c.Leaving {
@@ -57,19 +58,19 @@ func MembersOf(c component.Context, e cluster.EtcdCluster) Membership {
 	return m
 }
 
-// MembershipInput is what a membership is made of.
+// MembershipInput holds the data from which membership changes are planned.
 type MembershipInput struct {
 	Cluster *cluster.Cluster
-	// Etcd is which of its clusters of etcd it is of.
+	// Etcd is the etcd cluster to plan.
 	Etcd cluster.EtcdCluster
-	// Hosts are those that answered, by name: of the cluster file, and those that left it.
+	// Hosts holds the facts of the reachable hosts by name, including hosts that were removed from the cluster file.
 	Hosts map[string]facts.Host
-	// Left are the names of hosts that left the cluster file, those among them that do not answer included.
+	// Left lists the hosts that were removed from the cluster file, whether or not they are reachable.
 	Left []string
 }
 
-// Members finds out which members are added and removed. Of a cluster that was never bootstrapped, or without a quorum,
-// nothing is known, and nobody does.
+// Members plans which members to add and remove. It plans no changes if the cluster was never bootstrapped or has no
+// quorum, because the member list is then unknown.
 func Members(in MembershipInput) Membership {
 	m := membership{MembershipInput: in, Membership: Membership{
 		initial: map[string]string{}, learner: map[string]bool{}, stale: map[string]etcdmember.StaleData{},
@@ -86,8 +87,9 @@ func Members(in MembershipInput) Membership {
 	return m.Membership
 }
 
-// changeHost is the first host of the file whose member has a quorum, and the members that it knows; none if there is
-// none. One whose member is to leave speaks only if there is no other.
+// changeHost returns the first host in the cluster file whose member is a voter with quorum, and that member's view of
+// the member list. It returns "" if there is no such host. A host whose member is to be removed is chosen only as a
+// last resort.
 func changeHost(in MembershipInput) (host string, members []facts.EtcdMember) {
 	for _, h := range slices.Concat(in.Etcd.Hosts, in.Cluster.Hosts) {
 		e := in.Hosts[h.Name].Kubernetes.EtcdOf(in.Etcd.Name)
@@ -103,10 +105,11 @@ type membership struct {
 	MembershipInput
 	Membership
 	listed []facts.EtcdMember
-	last   []plan.Condition // what the next change waits for
-	// replaced are members, by host, whose data is gone or stale: what comes there is not what is listed.
+	last   []plan.Condition // conditions that the next change waits for
+	// replaced holds, by host, the IDs of members whose data is lost or stale. The host's new member gets a different
+	// ID.
 	replaced map[string]string
-	// moved is the host whose member is the last that is told to be elsewhere.
+	// moved is the host of the most recently planned peer URL update.
 	moved string
 }
 
@@ -123,7 +126,8 @@ func (m *membership) votingHosts() []string {
 	return hosts
 }
 
-// found is the member of a host: with its address, or with its name, which one has that was begun.
+// listedMember returns the member of h from the member list. It matches by peer URL or, failing that, by name, which a
+// member has only after its first start.
 func (m *membership) found(h v1alpha1.Host) (facts.EtcdMember, bool) {
 	for _, is := range m.listed {
 		if slices.Contains(is.PeerURLs, m.Etcd.PeerURL(h)) {
@@ -138,7 +142,7 @@ func (m *membership) found(h v1alpha1.Host) (facts.EtcdMember, bool) {
 	return facts.EtcdMember{}, false
 }
 
-// answers says whether a member that is listed does, with a quorum, as its host says.
+// isHealthy reports whether a listed member responds and has quorum, according to its host's facts.
 func (m *membership) answers(is facts.EtcdMember) bool {
 	for _, f := range m.Hosts {
 		if e := f.Kubernetes.EtcdOf(m.Etcd.Name); e.ID == is.ID {
@@ -154,32 +158,33 @@ func (m *membership) plan() {
 		member facts.EtcdMember
 	}
 	var dead, live, moved, learners, fresh []change
-	staying := map[string]bool{} // IDs of members that do
+	staying := map[string]bool{} // IDs of the members that are kept
 	blocked := m.planStale()
 	for _, h := range m.Etcd.Hosts {
 		is, listed := m.found(h)
 		f, answered := m.Hosts[h.Name]
 		data := f.Kubernetes.EtcdOf(m.Etcd.Name)
 		_, stale := m.stale[h.Name]
-		// A learner that never started has promised nothing, and can start on an empty directory.
+		// A learner that never started has acknowledged nothing, so it can start with an empty data directory.
 		unused := is.Name == "" && (!stale || is.Learner && is.ID != data.DataMember)
 		switch {
 		case !answered || f.Mounts.Unmounted(m.Etcd.DataDir):
 			if listed {
-				staying[is.ID] = true // nobody knows whether it is there
+				staying[is.ID] = true // the state of its data is unknown
 			}
 		case listed && !unused && (!data.Log || stale):
-			// Its data is gone or stale. It has forgotten what it promised the others, so it needs a new member ID.
+			// Its data is lost or stale. It no longer has the votes and entries that it acknowledged, so it needs a new
+			// member ID.
 			dead, fresh = append(dead, change{h, is}), append(fresh, change{host: h})
 			m.replaced[h.Name] = is.ID
 		case blocked[h.Name], !stale && data.Log && (!listed || data.ID != "" && data.ID != is.ID):
-			// Its data is of another member, and stays. planStale or Guard has reported why.
+			// Its data belongs to another member and is left untouched. planStale or Guard has reported why.
 			staying[is.ID] = true
 		case !listed:
 			fresh = append(fresh, change{host: h})
 		default:
 			staying[is.ID] = true
-			if is.Learner { // it is told its address when it comes
+			if is.Learner { // addMember also updates its peer URL
 				learners = append(learners, change{h, is})
 			} else if !slices.Contains(is.PeerURLs, m.Etcd.PeerURL(h)) {
 				moved = append(moved, change{h, is})
@@ -195,7 +200,7 @@ func (m *membership) plan() {
 			m.Problems = append(m.Problems, plan.Finding{
 				Message: fmt.Sprintf("etcd has a member that Kubewright did not add: %s (%s, at %s)",
 					orUnnamed(is.Name), is.ID, strings.Join(is.PeerURLs, ", ")),
-				Remedy: "Whoever added it may remove it with \"etcdctl member remove " + is.ID + "\""})
+				Remedy: "If it is not needed, remove it with \"etcdctl member remove " + is.ID + "\""})
 			continue
 		}
 		c := change{v1alpha1.Host{Name: name}, is}
@@ -205,7 +210,7 @@ func (m *membership) plan() {
 			dead = append(dead, c)
 		}
 	}
-	// The one that leads goes last, so that leadership moves once.
+	// Remove the leader last, so that leadership changes only once.
 	leader := m.Hosts[m.changeHost].Kubernetes.EtcdOf(m.Etcd.Name).Leader
 	slices.SortStableFunc(live,
 		func(a, b change) int { return boolean(a.member.ID == leader) - boolean(b.member.ID == leader) })
@@ -217,7 +222,8 @@ func (m *membership) plan() {
 	}
 	var later []change
 	for _, c := range moved {
-		// Etcd may have too few members for one to be disconnected, where others come: they come first then.
+		// A peer URL update disconnects the member briefly. If that would break quorum and new members are being added,
+		// add them first.
 		if _, _, enough := m.enoughWithout(c.host.Name); !enough && len(learners)+len(fresh) > 0 {
 			later = append(later, c)
 			continue
@@ -229,7 +235,7 @@ func (m *membership) plan() {
 		path.comes()
 	}
 	if len(fresh) > 0 {
-		// Only for the first of them: each that votes makes the next one easier.
+		// Only the first new member has to wait: each promotion adds a healthy voter for the next.
 		m.last = slices.Concat(m.last, m.enoughToAdd(path))
 	}
 	for _, c := range fresh {
@@ -255,13 +261,13 @@ func boolean(b bool) int {
 
 func orUnnamed(name string) string {
 	if name == "" {
-		return "one without a name"
+		return "an unnamed member"
 	}
 	return name
 }
 
-// nameOf is the host that carries a member, or did: one of the file, which shall carry none any more, or one that left
-// it; empty if there is none.
+// nameOf returns the current or former host of a member, either in the cluster file or removed from it. It returns ""
+// if the host is unknown.
 func (m *membership) nameOf(is facts.EtcdMember) string {
 	known := slices.Clone(m.Left)
 	for _, h := range m.Cluster.Hosts {
@@ -270,7 +276,7 @@ func (m *membership) nameOf(is facts.EtcdMember) string {
 	if slices.Contains(known, is.Name) {
 		return is.Name
 	}
-	for name, f := range m.Hosts { // one that was not begun has no name yet
+	for name, f := range m.Hosts { // a member that has never started has no name
 		if f.Kubernetes.EtcdOf(m.Etcd.Name).ID == is.ID {
 			return name
 		}
@@ -278,7 +284,7 @@ func (m *membership) nameOf(is facts.EtcdMember) string {
 	return ""
 }
 
-// servers are the members that may be asked, that of the host that speaks first.
+// servers returns the client URLs of the listed members, starting with the member on changeHost.
 func (m *membership) servers() []string {
 	list := []string{m.Etcd.LocalURL(*m.Cluster.Host(m.changeHost))}
 	for _, h := range m.Etcd.Hosts {
@@ -289,7 +295,7 @@ func (m *membership) servers() []string {
 	return list
 }
 
-// step appends one that waits for the change before it, and for what s says besides.
+// step appends a step that waits for the previous membership change and for the prerequisites in s.
 func (m *membership) step(s plan.Step, host, does string, r resource.Resource) {
 	s.StepID, s.Resources = plan.StepID{Host: m.changeHost, Name: m.Etcd.Name + " member " + host + " " + does},
 		[]resource.Resource{r}
@@ -297,11 +303,12 @@ func (m *membership) step(s plan.Step, host, does string, r resource.Resource) {
 	m.Steps, m.last = append(m.Steps, s), []plan.Condition{plan.After(s.StepID)}
 }
 
-// unasked is that no API server asks any more the member of a host that answers and leaves. One that serves nobody is
-// not waited for: an API server beside it has nothing to lose, and must not keep those from coming that take its place.
+// removalPrerequisites returns the goals that ensure no API server still uses the healthy member on host. The removal
+// of an unresponsive member does not wait for them: its local API server has nothing to lose, and must not delay the
+// members that replace it.
 func (m *membership) unasked(host string) []plan.Goal {
 	switch {
-	case m.Etcd.Events(): // no API server asks only the member beside it for events
+	case m.Etcd.Events(): // every API server uses all members of the events etcd
 		return []plan.Goal{component.RepointedEvents}
 	case m.Etcd.Carries(host):
 		return []plan.Goal{component.Repointed}
@@ -315,7 +322,7 @@ func (m *membership) leaves(host string, is facts.EtcdMember, needs ...plan.Goal
 		s.Leaves = host
 	}
 	servers := m.servers()
-	if host == m.changeHost { // others see it to its end
+	if host == m.changeHost { // prefer other members, which still respond after the removal
 		servers = append(servers[1:], servers[0])
 	}
 	m.step(s, host, "leaves", etcdmember.Absent{Client: client(m.Etcd), Servers: servers, MemberID: is.ID, Name: host})
@@ -328,9 +335,10 @@ func (m *membership) moves(h v1alpha1.Host) {
 	if len(unreachable) > 0 {
 		m.Problems = append(m.Problems, plan.Finding{Host: h.Name, Blocks: true,
 			Message: fmt.Sprintf(
-				"its etcd member is to get another peer URL, and etcd would have no quorum meanwhile: %s "+
-					"not answer", do(unreachable)),
-			Remedy: "Bring back the unreachable hosts or, if they are lost, take them out of the file first"})
+				"cannot change the etcd member's peer URL: etcd would lose quorum during the change, because %s "+
+					"unreachable", do(unreachable)),
+			Remedy: "Bring the unreachable hosts back online or, if they are permanently lost, first remove them " +
+				"from the cluster file"})
 		return
 	}
 	m.moved = h.Name
@@ -340,7 +348,7 @@ func (m *membership) moves(h v1alpha1.Host) {
 	m.relist(h)
 }
 
-// relist notes the address that a member has from then on.
+// relist updates the peer URL of h's member in the planned member list.
 func (m *membership) relist(h v1alpha1.Host) {
 	m.listed = slices.Clone(m.listed)
 	for i := range m.listed {
@@ -350,15 +358,16 @@ func (m *membership) relist(h v1alpha1.Host) {
 	}
 }
 
-// enoughWithout is what a member waits for that is about to be disconnected for a while: the one that was moved before
-// it and, if those that are healthy are no quorum without it, all that are not. Unreachable are those of them that do
-// not answer, and cannot be waited for. Enough says whether all that can be healthy are a quorum without it.
+// quorumWithout returns the conditions to wait for before the member on host is briefly disconnected. These are the
+// restart of the previously updated member and, if the other healthy members are not a quorum, the repair of all
+// unhealthy ones. unreachable lists the members that are needed but cannot be waited for. enough reports whether the
+// other members form a quorum once the unhealthy ones are repaired.
 func (m *membership) enoughWithout(host string) (requires []plan.Condition, unreachable []string, enough bool) {
 	if m.moved != "" {
 		requires = []plan.Condition{m.started(m.moved)}
 	}
 	voters, healthy, unhealthy := 0, 0, []string{}
-	for _, is := range m.listed { // those that are added later cannot be waited for
+	for _, is := range m.listed { // members that are added later cannot be waited for
 		name := m.nameOf(is)
 		if is.Learner || name == "" {
 			continue
@@ -383,15 +392,15 @@ func (m *membership) enoughWithout(host string) (requires []plan.Condition, unre
 	return requires, unreachable, healthy+len(unhealthy) > voters/2
 }
 
-// started is that the member of a host is healthy after its own step.
+// started returns the condition that the member on host has completed its step and is healthy.
 func (m *membership) started(host string) plan.Condition {
 	return plan.After(plan.StepID{Host: host, Name: StepOf(m.Etcd)})
 }
 
-// enoughToAdd is what has to come true before etcd accepts a new member. The healthy ones have to be a quorum even if
-// the new one never starts (isConnectedToQuorumAfterAddingNewMemberSince in server/etcdserver/util.go of v3.7).
-// Unhealthy members are waited for if their hosts answer: the same run repairs them. Those of unreachable hosts may be
-// healthy all the same: etcd knows, and etcdmember.Member says so if it refuses.
+// enoughToAdd returns the conditions that must hold before etcd accepts a new member. The healthy members must form a
+// quorum even if the new one never starts (isConnectedToQuorumAfterAddingNewMemberSince in server/etcdserver/util.go of
+// v3.7). Unhealthy members on reachable hosts are waited for, because the same run repairs them. Members on unreachable
+// hosts may still be healthy. etcd decides that, and etcdmember.Member reports a refusal.
 func (m *membership) enoughToAdd(p *quorumPath) (requires []plan.Condition) {
 	needed := (p.voters+1)/2 + 1
 	if p.voters == 1 || p.answer >= needed {
@@ -436,8 +445,9 @@ func (m *membership) comes(h v1alpha1.Host) {
 	}
 }
 
-// initialFor are all members that a new one finds there, itself among them: etcd compares them with those that are
-// listed (ValidateClusterAndAssignIDs in server/etcdserver/api/membership/cluster.go of v3.7).
+// initialFor returns the --initial-cluster value for the new member on h: all members at the time it joins, including
+// itself. etcd compares the value with its member list (ValidateClusterAndAssignIDs in
+// server/etcdserver/api/membership/cluster.go of v3.7).
 func (m *membership) initialFor(h v1alpha1.Host) string {
 	var list []string
 	for _, is := range m.listed {
@@ -452,13 +462,13 @@ func (m *membership) initialFor(h v1alpha1.Host) string {
 	return strings.Join(list, ",")
 }
 
-// quorumPath is how many members vote and answer, change after change.
+// quorumPath tracks the number of voters and of healthy voters through a sequence of membership changes.
 type quorumPath struct {
 	voters, answer int
-	least          int      // how many of those that answer could be missed at the worst moment
-	at             string   // when that is: "when m2 has left"
-	broken         string   // the first change that would leave too few
-	doubtful       []string // hosts that are unreachable, and without whose members etcd takes no new one
+	least          int      // lowest number of member failures that etcd can tolerate
+	at             string   // when tolerance is lowest, such as "after m2 is removed"
+	broken         string   // description of the first change that would lose quorum
+	doubtful       []string // unreachable hosts whose members etcd needs to accept a new member
 	changes        bool
 }
 
@@ -471,8 +481,7 @@ func (m *membership) path() *quorumPath {
 		p.voters++
 		p.answer += boolean(m.answers(is))
 	}
-	// There is a quorum, as changeHost reports: so many are healthy, however few of their hosts are reachable from
-	// here.
+	// changeHost reports a quorum, so at least a majority is healthy, even if fewer hosts are reachable over SSH.
 	p.answer = max(p.answer, p.voters/2+1)
 	p.least = p.margin()
 	return p
@@ -485,13 +494,13 @@ func (p *quorumPath) leaves(is facts.EtcdMember, answers bool) {
 		p.voters--
 		p.answer -= boolean(answers)
 	}
-	p.note("when " + orUnnamed(is.Name) + " has left")
+	p.note("after " + orUnnamed(is.Name) + " is removed")
 }
 
 func (p *quorumPath) comes() {
 	p.voters++
 	p.answer++
-	p.note("when a new one votes")
+	p.note("after a new member is promoted")
 }
 
 func (p *quorumPath) note(at string) {
@@ -500,26 +509,27 @@ func (p *quorumPath) note(at string) {
 		p.least, p.at = m, at
 	}
 	if p.margin() < 0 && p.broken == "" {
-		p.broken = fmt.Sprintf("%s, %d of %d members of etcd would answer, and %d have to", at, p.answer, p.voters,
+		p.broken = fmt.Sprintf("etcd would lose quorum %s (%d of %d members healthy, %d required)", at, p.answer,
+			p.voters,
 			p.voters/2+1)
 	}
 }
 
-// problems say what is lost on the way, or what must not be. That a change would leave too few members cannot be
-// overridden (plan.Finding.Loss), for it could not be made: without those that do not answer etcd has no quorum to
-// agree to the removal, so etcdmember.Absent and etcd itself (mayRemoveMember in server/etcdserver/server.go of v3.7)
-// refuse it, and by then the host would have been drained and its API server ended for nothing. Nobody has to override
-// it either: the members still have a quorum, by which those leave that never come back.
+// problems returns a warning if the changes reduce fault tolerance, or a blocking finding if they would lose quorum.
+//
+// Loss of quorum cannot be overridden (plan.Finding.Loss), because such a removal cannot succeed. etcdmember.Absent and
+// etcd itself (mayRemoveMember in server/etcdserver/server.go of v3.7) reject it, and by then the host would have been
+// drained and its API server stopped for nothing. An override is also unnecessary: the cluster still has quorum, so
+// permanently lost members can be removed first.
 func (p *quorumPath) problems(e cluster.EtcdCluster) []plan.Finding {
-	stops, without := "the cluster would stop", "without the API stopping"
+	stops, without := "the cluster would stop", "without an API outage"
 	if e.Events() {
-		stops, without = "no events would be stored", "without events being lost"
+		stops, without = "no events would be stored", "without losing events"
 	}
 	switch {
 	case p.broken != "":
 		return []plan.Finding{{Blocks: true, Message: p.broken + ": " + stops,
-			Remedy: "Bring back the members that do not answer, or let their hosts leave first: take them out of the " +
-				"cluster file"}}
+			Remedy: "Restart the unreachable members, or first remove permanently lost hosts from the cluster file"}}
 	case len(p.doubtful) > 0:
 		its := "its member is"
 		if len(p.doubtful) > 1 {
@@ -527,21 +537,25 @@ func (p *quorumPath) problems(e cluster.EtcdCluster) []plan.Finding {
 		}
 		return []plan.Finding{{Careful: true,
 			Message: fmt.Sprintf(
-				"%s unreachable. If %s down, etcd accepts no new member: should that not start, too few "+
-					"would be left", verb(p.doubtful, "is", "are"), its),
-			Remedy: fmt.Sprintf("If so, bring back %s first, or take out of the cluster file what never comes back",
+				"%s unreachable. If %s down, etcd will refuse to add a member, because it would lose quorum if the "+
+					"new member failed to start", verb(p.doubtful, "is", "are"), its),
+			Remedy: fmt.Sprintf(
+				"In that case, first bring %s back online, or remove permanently lost hosts from the cluster file",
 				and(p.doubtful))}}
 	case p.changes && p.at != "":
 		return []plan.Finding{{Careful: true,
-			Message: fmt.Sprintf("of etcd's members, %s may fail at the worst moment, %s, %s", count(p.least), p.at,
+			Message: fmt.Sprintf("etcd fault tolerance drops %s: %s can fail %s", p.at, count(p.least),
 				without)}}
 	}
 	return nil
 }
 
 func count(n int) string {
-	if n == 0 {
-		return "none"
+	switch n {
+	case 0:
+		return "no member"
+	case 1:
+		return "1 member"
 	}
-	return fmt.Sprint(n)
+	return fmt.Sprintf("%d members", n)
 }

@@ -11,9 +11,9 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/etcdmember"
 )
 
-// outages describes a restart of the member on a host. Members may be added and removed during the same run, so the
-// quorum is counted over all that vote now or will: those of the cluster file, and the other voters that etcd lists.
-// A learner fails its probe, so only voters count as healthy.
+// outages describes a restart of the member on a host. Members may be added and removed in the same run, so quorum is
+// counted over all current and future voters: the members in the cluster file and the other voters that etcd lists. A
+// learner fails its probe, so only voters count as healthy.
 func (in Input) outages(host string) []plan.Outage {
 	asker, listed := changeHost(MembershipInput{Cluster: in.Cluster, Etcd: in.Etcd, Hosts: in.Hosts})
 	return outageAmong(in.Etcd, instances(in.Etcd, asker, listed), host)
@@ -44,8 +44,8 @@ func outageAmong(e cluster.EtcdCluster, all []plan.Instance, host string) []plan
 	return []plan.Outage{o}
 }
 
-// instances returns the members of an etcd cluster's hosts, followed by the other listed voters. The host asker probes
-// the latter.
+// instances returns the members on the hosts of e, followed by the other listed voters, which are probed from the host
+// named by asker.
 func instances(e cluster.EtcdCluster, asker string, listed []facts.EtcdMember) []plan.Instance {
 	var all []plan.Instance
 	for _, h := range e.Hosts {

@@ -21,10 +21,11 @@ import (
 	"github.com/kubewright/kubewright/internal/staticpod"
 )
 
-// pod is a member as kubeadm 1.37 runs it (GetEtcdPodSpec in cmd/kubeadm/app/phases/etcd/local.go), with flags.
+// pod returns a member's static Pod with the given flags, modeled on kubeadm 1.37 (GetEtcdPodSpec in
+// cmd/kubeadm/app/phases/etcd/local.go).
 func pod(c *cluster.Cluster, e cluster.EtcdCluster, h v1alpha1.Host, own map[string]string, image string) corev1.Pod {
 	annotations := map[string]string{}
-	if !e.Events() { // by which kubeadm finds members of the main one
+	if !e.Events() { // kubeadm finds the members of the main etcd by this annotation
 		annotations["kubeadm.kubernetes.io/etcd.advertise-client-urls"] = e.ClientURL(h)
 	}
 	asked := staticpod.Endpoint{Scheme: corev1.URISchemeHTTP, Host: cluster.LoopbackOf(h)}
@@ -36,7 +37,8 @@ func pod(c *cluster.Cluster, e cluster.EtcdCluster, h v1alpha1.Host, own map[str
 			corev1.ResourceMemory: "100Mi"}),
 		LivenessProbe:  asked.Liveness("/livez"),
 		ReadinessProbe: asked.Readiness("/readyz"),
-		// Not /readyz: a learner is not ready before it votes, and one with much to copy would be restarted meanwhile.
+		// Not /readyz: a learner is not ready until it is promoted, and would be restarted while it copies a large
+		// database.
 		StartupProbe: asked.Startup("/livez"),
 		Ports:        staticpod.Port(int32(e.MetricsPort)),
 	}, component.OptionsOf(c, "etcd").Mounts(c, h,
@@ -45,7 +47,8 @@ func pod(c *cluster.Cluster, e cluster.EtcdCluster, h v1alpha1.Host, own map[str
 	), annotations)
 }
 
-// manifest is the file of a Pod. An image of the same name with other content is another Pod.
+// manifest returns the manifest file for a Pod and a probe that checks that the Pod runs. The Pod is replaced if the
+// image content changes, even under the same name.
 func manifest(in component.Context, h v1alpha1.Host, pod corev1.Pod,
 	image bundle.Part) (files.File, resource.Probe, error) {
 	component.MarkKeys(&pod, in.Keys.Accepts(rotation.Etcd))
@@ -53,8 +56,8 @@ func manifest(in component.Context, h v1alpha1.Host, pod corev1.Pod,
 		append(component.OptionsOf(in.Cluster, "etcd").Digests(in.Cluster, h), image.Content())...)
 }
 
-// flags are kubeadm's (getEtcdCommand), and what the cluster file says of quota and compaction. Joins are all members
-// of the cluster that it comes to; empty if there is none yet.
+// flags returns kubeadm's flags (getEtcdCommand) plus the quota and compaction settings from the cluster file. joins is
+// the --initial-cluster value for joining an existing cluster, or "" when bootstrapping.
 func flags(c *cluster.Cluster, e cluster.EtcdCluster, h v1alpha1.Host, found facts.Etcd,
 	joins string) (map[string]string, error) {
 	flags := map[string]string{
@@ -76,7 +79,7 @@ func flags(c *cluster.Cluster, e cluster.EtcdCluster, h v1alpha1.Host, found fac
 		"listen-metrics-urls":            e.MetricsURL(h),
 		"feature-gates":                  features,
 		"watch-progress-notify-interval": "5s",
-		// kubeadm's first member is alone, and others join it one by one; these start at once.
+		// kubeadm starts one member and joins the others one by one. Here all founding members start together.
 		"initial-cluster": initialCluster(e),
 	}
 	own, err := OwnFlags(c)
@@ -85,11 +88,12 @@ func flags(c *cluster.Cluster, e cluster.EtcdCluster, h v1alpha1.Host, found fac
 	}
 	maps.Copy(flags, own)
 	if e.Events() {
-		flags["initial-cluster-token"] = e.Name // what came of the same first members has other IDs by it
+		// gives different IDs from a main etcd with the same founding members
+		flags["initial-cluster-token"] = e.Name
 	}
 	switch {
 	case found.Log && found.InitialCluster != "":
-		// it counts only while there is no data, and any other byte would restart the member
+		// etcd ignores these flags once it has data. Keep them, because any change would restart the member.
 		flags["initial-cluster"] = found.InitialCluster
 		if found.InitialClusterState != "" {
 			flags["initial-cluster-state"] = found.InitialClusterState
@@ -100,31 +104,31 @@ func flags(c *cluster.Cluster, e cluster.EtcdCluster, h v1alpha1.Host, found fac
 	return flags, nil
 }
 
-// OwnFlags are those that kubeadm leaves to etcd: it has a quota of 2 GiB, the API server alone compacts, and one port
-// serves gRPC and HTTP. They are the same on all hosts.
+// OwnFlags returns the etcd flags that Kubewright sets and kubeadm does not. By default etcd has a 2 GiB quota, leaves
+// compaction to the API server, and serves gRPC and HTTP on one port. The flags are the same on all hosts.
 func OwnFlags(c *cluster.Cluster) (map[string]string, error) {
 	quota, err := quantity.ParseQuantity(c.Etcd.Quota)
 	if err != nil {
-		return nil, fmt.Errorf("etcd.quota is %q: %w", c.Etcd.Quota, err)
+		return nil, fmt.Errorf("invalid etcd.quota %q: %w", c.Etcd.Quota, err)
 	}
 	flags := map[string]string{
 		"quota-backend-bytes":       strconv.FormatInt(quota.Value(), 10),
 		"auto-compaction-mode":      c.Etcd.CompactionMode,
 		"auto-compaction-retention": c.Etcd.CompactionRetention,
-		// A port that serves HTTP besides gRPC has watches wait while much is read (etcd's issue 15402), and takes more
-		// work. No part of a cluster asks by HTTP, so that is led to a socket within the container.
+		// Serving HTTP and gRPC on one port starves watches under heavy reads (etcd issue 15402) and costs more CPU. No
+		// cluster component uses HTTP, so it is moved to a socket inside the container.
 		"listen-client-http-urls": "unixs:///http.sock",
 	}
 	if _, given := c.Etcd.ExtraArgs["feature-gates"]; given {
-		flags["feature-gates"] = features // kubeadm's own, which those of the cluster file are added to
+		flags["feature-gates"] = features // kubeadm's gates, into which the user's are merged
 	}
 	return flags, nil
 }
 
-// features are those that members have by kubeadm.
+// features are the etcd feature gates that kubeadm sets.
 const features = "InitialCorruptCheck=true"
 
-// initialCluster are all members and where they find each other.
+// initialCluster returns the --initial-cluster value that lists all members and their peer URLs.
 func initialCluster(e cluster.EtcdCluster) string {
 	var members []string
 	for _, h := range e.Hosts {
@@ -133,7 +137,7 @@ func initialCluster(e cluster.EtcdCluster) string {
 	return strings.Join(members, ",")
 }
 
-// answers asks a member whether it is ready, which it is only with most of the others.
+// readyProbe returns a probe for a member's /readyz, which succeeds only with quorum.
 func answers(e cluster.EtcdCluster, h v1alpha1.Host) resource.Probe {
 	return systemd.HTTPAnswers{Name: e.Name, URL: e.MetricsURL(h) + "/readyz"}
 }

@@ -17,32 +17,33 @@ import (
 	"github.com/kubewright/kubewright/internal/staticpod"
 )
 
-// Names of the steps that make a cluster of one member again whose others are lost.
+// Suffixes of the names of the steps that rebuild etcd from one surviving member. Each follows the name of the etcd
+// cluster, as in "etcd ends".
 const (
-	// Ends, Alone and Settles begin with the name of a cluster of etcd: "etcd ends". Ends is that a member ends whose
-	// data does not count any more.
+	// Ends names the step that stops a member whose data is discarded.
 	Ends = " ends"
-	// Alone is that the one that is left forgets the others.
+	// Alone names the step that restarts the surviving member as a single-member cluster.
 	Alone = " alone"
-	// Settles is that it runs as always again.
+	// Settles names the step that restarts the surviving member with its normal flags.
 	Settles = " settles"
 )
 
-// forceNew has a member that is started with it remove all others from what it knows, and be a cluster of itself
-// (bootstrapWALFromSnapshot in server/etcdserver/bootstrap.go of v3.7). One that always has it would do so again.
+// forceNew is the etcd flag that makes a member drop all other members and become a single-member cluster
+// (bootstrapWALFromSnapshot in server/etcdserver/bootstrap.go of v3.7). It must be removed afterwards, or every restart
+// would do so again.
 const forceNew = "force-new-cluster"
 
-// RecoveryInput is what a recovery is made of.
+// RecoveryInput holds the data from which a recovery is planned.
 type RecoveryInput struct {
 	Input
-	// Host is the one whose member's data is to be the cluster's.
+	// Host is the host of the surviving member, whose data is kept.
 	Host v1alpha1.Host
-	// Others are hosts that answer and have a member, or the data of one.
+	// Others lists the other reachable hosts that have a member or member data.
 	Others []string
 }
 
-// Recovery are the steps after which the member of a host is a cluster of itself, with its own data: those of the
-// others end first, and their data is set aside.
+// Recovery returns the steps that turn the member on in.Host into a single-member cluster with its existing data. The
+// other members are stopped first, and their data is set aside.
 func Recovery(in RecoveryInput) ([]plan.Step, error) {
 	alone, err := in.runs(Alone, map[string]string{forceNew: "true"})
 	if err != nil {
@@ -55,7 +56,7 @@ func Recovery(in RecoveryInput) ([]plan.Step, error) {
 	return append(steps, alone), nil
 }
 
-// Ending are the steps by which the members of the others end, and what they have is set aside.
+// StopOthers returns the steps that stop the other members and set their data aside.
 func (in RecoveryInput) Ending() []plan.Step {
 	var steps []plan.Step
 	for _, name := range in.Others {
@@ -68,11 +69,12 @@ func (in RecoveryInput) Ending() []plan.Step {
 	return steps
 }
 
-// Settling is the step after which the member runs as it always does.
+// RestartNormally returns the step that restarts the surviving member with its normal flags.
 func (in RecoveryInput) Settling() (plan.Step, error) { return in.runs(Settles, nil) }
 
-// Relisting are the steps by which control planes that answer read the cluster's state again. They ask an API server
-// directly, and so resume their watches; behind a load balancer, a watch ends in a way that has its client list again.
+// Relisting returns the steps that restart the control plane on each reachable node, so that it lists the cluster's
+// state again. These components connect directly to an API server and would resume their watches. Clients behind a load
+// balancer need no restart, because their watches end in a way that makes them relist.
 func (in RecoveryInput) Relisting(at time.Time) []plan.Step {
 	var steps []plan.Step
 	for _, h := range in.Answered(in.Cluster.With(v1alpha1.ControlPlane)) {
@@ -85,12 +87,13 @@ func (in RecoveryInput) Relisting(at time.Time) []plan.Step {
 	return steps
 }
 
-// runs is the step of the member that is left, with flags besides its own.
+// memberStep returns a step that runs the surviving member with additional flags.
 func (in RecoveryInput) runs(name string, more map[string]string) (plan.Step, error) {
 	image, found := in.Bundle.Image("etcd")
 	if !found {
 		return plan.Step{},
-			fmt.Errorf("the bundle of Kubernetes %s has no image etcd; build it again with \"kubewright bundle build\"",
+			fmt.Errorf("the bundle for Kubernetes %s does not contain the etcd image; rebuild it with \"kubewright "+
+				"bundle build\"",
 				in.Bundle.Kubernetes)
 	}
 	own, err := flags(in.Cluster, in.Etcd, in.Host, in.Hosts[in.Host.Name].Kubernetes.EtcdOf(in.Etcd.Name), "")
@@ -104,21 +107,22 @@ func (in RecoveryInput) runs(name string, more map[string]string) (plan.Step, er
 	}
 	return plan.Step{
 		StepID: plan.StepID{Host: in.Host.Name, Name: in.Etcd.Name + name}, Resources: []resource.Resource{manifest},
-		Ensures: []resource.Probe{runs, answers(in.Etcd, in.Host)}, // it is ready only with a quorum, of one
+		// readiness needs a quorum, which is now this one member
+		Ensures: []resource.Probe{runs, answers(in.Etcd, in.Host)},
 	}, nil
 }
 
-// MayRecover says why the data of a host's member must not, or cannot, be made the cluster's. again says that it is a
-// cluster of itself already, as a recovery leaves it that did not come to its end. Hosts are those that answered, by
-// name: of the file, and those that left it.
+// MayRecover returns an error if etcd must not or cannot be recovered from the member on host. again reports that the
+// member already is a single-member cluster, as an interrupted recovery leaves it. in.Hosts must hold all reachable
+// hosts, including those removed from the cluster file.
 func MayRecover(in Input, host string) (again bool, err error) {
 	h := in.Cluster.Host(host)
 	if h == nil || !in.Etcd.Carries(host) {
-		return false, fmt.Errorf("the cluster file has no member of etcd on %s", host)
+		return false, fmt.Errorf("%s is not an etcd host in the cluster file", host)
 	}
 	f, answered := in.Hosts[host]
 	if !answered {
-		return false, fmt.Errorf("%s does not answer; name a host that does, and has the data of a member", host)
+		return false, fmt.Errorf("%s is unreachable; choose a reachable host that has etcd member data", host)
 	}
 	for _, name := range slices.Sorted(maps.Keys(in.Hosts)) {
 		e := in.Hosts[name].Kubernetes.EtcdOf(in.Etcd.Name)
@@ -129,8 +133,8 @@ func MayRecover(in Input, host string) (again bool, err error) {
 		default:
 			return false,
 				fmt.Errorf(
-					"etcd has a quorum, says its member on %s: there is nothing to recover. \"kubewright status\" says "+
-						"what is wrong, and \"kubewright apply\" repairs it", name)
+					"nothing to recover: the etcd member on %s has quorum. Run \"kubewright status\" to see what "+
+						"is wrong, and \"kubewright apply\" to repair members", name)
 		}
 	}
 	e := f.Kubernetes.EtcdOf(in.Etcd.Name)
@@ -141,28 +145,30 @@ func MayRecover(in Input, host string) (again bool, err error) {
 	is := f.Kubernetes.Manifests[in.Etcd.Name+".yaml"]
 	switch {
 	case has != "" && has != in.Etcd.DataDir:
-		return false, fmt.Errorf("the member of %s has its data in %s, and the file says %s: say %s.dataDir: %s", host,
+		return false, fmt.Errorf(
+			"the etcd member on %s has its data in %s, but the cluster file sets %s; set %s.dataDir: %s", host,
 			has, in.Etcd.DataDir, in.Etcd.Field, has)
 	case !e.Log:
 		return false,
 			fmt.Errorf(
-				"%s has no data of a member of etcd: there is no write-ahead log in %s. Name a host that has one, or "+
+				"%s has no etcd member data: there is no write-ahead log in %s. Choose a host that has one, or "+
 					"restore a snapshot", host, in.Etcd.DataDir+"/member/wal")
 	case e.Learner:
 		return false,
 			fmt.Errorf(
-				"the member of %s is a learner, and may lack much of what the others have: name a host whose member "+
-					"votes", host)
+				"the etcd member on %s is a learner and may be far behind the others; choose a host with a "+
+					"voting member", host)
 	case is != "" && is != image:
 		return false,
 			fmt.Errorf(
-				"%s runs %s, and the bundle of Kubernetes %s has %s: a recovery is no upgrade. Use the bundle that "+
-					"the cluster was made with (--kubernetes)", host, is, in.Bundle.Kubernetes, image)
+				"cannot change the etcd version during a recovery: %s runs %s, but the bundle for Kubernetes %s "+
+					"has %s. Use the bundle that the cluster currently runs (--kubernetes)", host, is,
+				in.Bundle.Kubernetes, image)
 	}
 	return again, nil
 }
 
-// HasMember says whether there is something of a member on a host.
+// HasMember reports whether a host has data or a manifest of a member of e.
 func HasMember(e cluster.EtcdCluster, f facts.Host) bool {
 	return f.Kubernetes.EtcdOf(e.Name).Data || f.Kubernetes.Manifests[e.Name+".yaml"] != ""
 }

@@ -11,10 +11,10 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/files"
 )
 
-// Restored is the name of the step by which a host has the data of a member that is made of a backup.
+// Restored is the name of the step that creates a member's data directory from a backup.
 const Restored = "etcd restored"
 
-// RestoredOn is that all members of the cluster file have their data: only then any of them starts.
+// RestoredOn returns the condition that the data of all members has been restored. No member starts before then.
 func RestoredOn(e cluster.EtcdCluster) plan.Condition {
 	c := plan.Condition{Name: "all members of etcd have the state of the backup"}
 	for _, h := range e.Hosts {
@@ -23,13 +23,14 @@ func RestoredOn(e cluster.EtcdCluster) plan.Condition {
 	return c
 }
 
-// restoreSteps make the data of each member.
+// restoreSteps returns the steps that restore each member's data from the backup.
 func restoreSteps(in Input) ([]plan.Step, error) {
 	const name = "etcdutl"
 	program, found := component.Program(in.Bundle, name)
 	if !found {
 		return nil,
-			fmt.Errorf("the bundle of Kubernetes %s has no program %s; build it again with \"kubewright bundle build\"",
+			fmt.Errorf("the bundle for Kubernetes %s does not contain the %s binary; rebuild it with \"kubewright "+
+				"bundle build\"",
 				in.Bundle.Kubernetes, name)
 	}
 	var steps []plan.Step
@@ -45,7 +46,7 @@ func restoreSteps(in Input) ([]plan.Step, error) {
 	return steps, nil
 }
 
-// dataDirectory is that of a member.
+// dataDirectory returns the resource for a member's data directory.
 func dataDirectory(e cluster.EtcdCluster) resource.Resource {
 	return files.Directory{Path: e.DataDir, Mode: 0o700, Purge: true}
 }

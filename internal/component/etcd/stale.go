@@ -15,7 +15,7 @@ import (
 // StaleMember describes a host whose etcd data the cluster cannot use.
 type StaleMember struct {
 	Host string
-	// Evidence shows that the data is stale.
+	// Evidence explains why the data is considered stale.
 	Evidence string
 	// Obstacle is the reason why apply does not replace the member, and Remedy is what to do instead. Both are empty if
 	// apply replaces it.
@@ -28,7 +28,7 @@ func (s StaleMember) Replaceable() bool { return s.Obstacle == "" }
 // Finding returns the error that status shows, which also blocks the host in a plan.
 func (s StaleMember) Finding() plan.Finding {
 	f := plan.Finding{Kind: plan.KindStaleData, Host: s.Host, Blocks: true,
-		Message: "its etcd data is stale: " + s.Evidence,
+		Message: "the etcd data is stale: " + s.Evidence,
 		Remedy:  "\"kubewright apply\" sets the data aside and replaces the member"}
 	if !s.Replaceable() {
 		f.Message, f.Remedy = f.Message+"; the member is not replaced, because "+s.Obstacle, s.Remedy
@@ -39,7 +39,8 @@ func (s StaleMember) Finding() plan.Finding {
 // announcement returns the finding that announces the replacement in a plan.
 func (s StaleMember) announcement(e cluster.EtcdCluster) plan.Finding {
 	return plan.Finding{Kind: plan.KindStaleData, Host: s.Host, Careful: true,
-		Message: fmt.Sprintf("its etcd data is stale: %s; %s/member is set aside, and the host joins as a new member",
+		Message: fmt.Sprintf(
+			"the etcd data is stale: %s; %s/member will be set aside, and the host will join as a new member",
 			s.Evidence, e.DataDir)}
 }
 
@@ -134,8 +135,8 @@ func (m *membership) evidence(h v1alpha1.Host, witness string) string {
 	return ""
 }
 
-// evidenceWithoutQuorum is evidence for a cluster without a quorum, where any member list may be out of date. It only
-// serves to explain.
+// evidenceWithoutQuorum is like evidence, for a cluster without quorum. Any member list may then be out of date, so the
+// result is only reported and never acted on.
 func (in MembershipInput) evidenceWithoutQuorum(h v1alpha1.Host) string {
 	data := in.etcdOn(h.Name)
 	if data.RolledBack {
@@ -181,7 +182,7 @@ func (m *membership) obstacle(h v1alpha1.Host, witness string) (why, remedy stri
 	return "", ""
 }
 
-// discardByHand explains how to turn a host with unwanted data into one that lost its data, which apply repairs.
+// discardByHand returns instructions for discarding a host's etcd data manually, after which apply replaces the member.
 func discardByHand(e cluster.EtcdCluster, host string) string {
 	return fmt.Sprintf("move %s/%s.yaml and then %s/member to another directory on %s, and run \"kubewright apply\"",
 		staticpod.Dir, e.Name, e.DataDir, host)
@@ -211,10 +212,10 @@ func splitBrain(in MembershipInput) []plan.Finding {
 				continue
 			}
 			return []plan.Finding{{Kind: plan.KindStaleData, Blocks: true,
-				Message: fmt.Sprintf("there are two etcd clusters, each with a quorum: %s is in one of size %d, and %s "+
-					"in one of size %d", a.Name, len(x.Members), b.Name, len(y.Members)),
+				Message: fmt.Sprintf("split brain: there are two etcd clusters, each with quorum: %s is in one of "+
+					"size %d, and %s is in one of size %d", a.Name, len(x.Members), b.Name, len(y.Members)),
 				Remedy: "Both may have accepted writes, so decide which to keep. Then " +
-					discardByHand(in.Etcd, "each host of the other")}}
+					discardByHand(in.Etcd, "each host of the other cluster")}}
 		}
 	}
 	return nil
@@ -258,7 +259,8 @@ func staleWarnings(in MembershipInput) []plan.Finding {
 	return warnings
 }
 
-// dataAtStart returns what a host has of etcd when its member starts. Stale data is set aside by then.
+// dataAtStart returns the etcd facts of a host as they will be when its member starts. Stale data has been set aside by
+// then.
 func (in Input) dataAtStart(host string) facts.Etcd {
 	if _, stale := in.Members.stale[host]; stale {
 		return facts.Etcd{}

@@ -2,5 +2,6 @@ package hostprep
 
 import "github.com/kubewright/kubewright/internal/component"
 
-// Component is host preparation, which installs the packages and opens the ports of all components.
+// Component returns the host preparation component, which also installs the packages and opens the ports that the other
+// components need.
 func Component() component.Component { return component.Component{Steps: Steps, PreparesHosts: true} }

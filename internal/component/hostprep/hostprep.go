@@ -1,7 +1,7 @@
-// Package hostprep makes a machine fit to carry a cluster: its name, what it knows of others, packages, swap, kernel
-// modules and parameters, limits, SELinux, firewall, time zone, journal, and files of the user's. It decides by the
-// model and by what machines are; it does nothing itself, and knows nothing of clocks, container runtimes and
-// Kubernetes but which packages, ports and parameters they need.
+// Package hostprep plans the preparation of hosts: hostname, /etc/hosts, packages, swap, kernel modules and parameters,
+// limits, SELinux, firewall, time zone, journal and user-supplied files. It derives steps from the cluster model and
+// host facts and performs no I/O. About time synchronization, container runtimes and Kubernetes it knows only which
+// packages, ports and parameters they need.
 package hostprep
 
 import (
@@ -24,7 +24,7 @@ import (
 // Step is the name of the step on each host.
 const Step = "host preparation"
 
-// Steps are a step for each host that answered, and what blocks them.
+// Steps returns a step for each reachable host, and the findings of the preflight checks.
 func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 	var steps []plan.Step
 	problems := problems(in)
@@ -42,10 +42,10 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 			tools(in),
 			packages(in, h, f),
 			swap(in.Cluster.HostPreparation),
-			modules(in.Cluster, h, f), // before the parameters that they bring
+			modules(in.Cluster, h, f), // before the sysctls that they provide
 			sysctls(in.Cluster, h),
 			sysctlConf(in.Cluster, h, f.SysctlConf),
-			limits(in.Cluster.HostPreparation, f), // after fs.nr_open, above which none can be set
+			limits(in.Cluster.HostPreparation, f), // after fs.nr_open, which caps the open files limit
 			security(in, h, f),
 			timeZone(in.Cluster.HostPreparation, f),
 			journal(in.Cluster.HostPreparation),
@@ -61,7 +61,7 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 	return steps, problems
 }
 
-// name is what the host is called, and what it calls those that it has to find without a name server.
+// hostNames returns the resources for the hostname and for the /etc/hosts entries that must resolve without DNS.
 func name(c *cluster.Cluster, h v1alpha1.Host, f facts.Host, known []v1alpha1.Host) []resource.Resource {
 	var list []resource.Resource
 	if *c.HostPreparation.Hostname {
@@ -71,10 +71,10 @@ func name(c *cluster.Cluster, h v1alpha1.Host, f facts.Host, known []v1alpha1.Ho
 		f.HostsTemplate)...)
 }
 
-// etcHosts are lines of /etc/hosts: the host itself, those that all have to know, control planes, and the endpoint.
-// Never all hosts: one that comes or goes must not touch the others. The endpoint comes last, so that the name of a
-// control plane's address is its own. On hosts that are led to others it is for their load balancer to say, once there
-// is a way.
+// etcHosts returns the /etc/hosts lines for the host itself, the control plane nodes and the endpoint. It never lists
+// all hosts, so that adding or removing a worker does not change other hosts. The endpoint comes last, so that a
+// reverse lookup of a control plane node's address returns the node's name. On hosts that use a load balancer, that
+// component adds the endpoint once the API is reachable through it.
 func etcHosts(c *cluster.Cluster, h v1alpha1.Host, known []v1alpha1.Host) string {
 	if !slices.ContainsFunc(known, func(k v1alpha1.Host) bool { return k.Name == h.Name }) {
 		known = slices.Concat([]v1alpha1.Host{h}, known)
@@ -93,7 +93,7 @@ func etcHosts(c *cluster.Cluster, h v1alpha1.Host, known []v1alpha1.Host) string
 	return text.String()
 }
 
-// swap is off, now and after restarts, unless the cluster file lets it stay.
+// swap returns the resources that turn swap off, now and at boot, unless the cluster file allows swap.
 func swap(p v1alpha1.HostPreparation) []resource.Resource {
 	if *p.Swap {
 		return nil
@@ -101,7 +101,8 @@ func swap(p v1alpha1.HostPreparation) []resource.Resource {
 	return []resource.Resource{kernel.FstabSwap{}, kernel.Swap{}}
 }
 
-// timeZone is set if the cluster file names one. Debian's own programs read its name beside the link.
+// timeZone returns the resources that set the time zone, if the cluster file specifies one. Debian's tools also read
+// /etc/timezone.
 func timeZone(p v1alpha1.HostPreparation, f facts.Host) []resource.Resource {
 	if p.TimeZone == "" {
 		return nil
@@ -114,9 +115,9 @@ func timeZone(p v1alpha1.HostPreparation, f facts.Host) []resource.Resource {
 	return list
 }
 
-// journal is kept over restarts, so that what happened at night can be understood in the morning, and bounded. It is
-// rotated by journald, logs of containers are by the kubelet; nothing that Kubewright installs writes logs of its own,
-// so there is nothing for logrotate.
+// journal returns the resources that make the journal persistent across reboots and limit its size. logrotate is not
+// needed: journald rotates the journal, the kubelet rotates container logs, and nothing else that Kubewright installs
+// writes log files.
 func journal(p v1alpha1.HostPreparation) []resource.Resource {
 	const dir = "/var/log/journal"
 	settings := files.NewFile("/etc/systemd/journald.conf.d/90-kubewright.conf", header("hostPreparation.journalSize")+
@@ -129,13 +130,14 @@ func journal(p v1alpha1.HostPreparation) []resource.Resource {
 	}
 }
 
-// header begins a file that belongs to Kubewright.
+// header returns the first line of a file that Kubewright manages.
 func header(field string) string {
 	return "# Kubewright wrote this, and writes it again when it is changed here: change " + field +
 		" in the cluster file.\n"
 }
 
-// usersFiles are the user's, for hosts with some roles. What Kubewright itself puts somewhere cannot be the user's.
+// usersFiles returns the user-supplied files for h, and a blocking finding for each one whose path Kubewright manages
+// itself.
 func usersFiles(in component.Context, h v1alpha1.Host, ours []resource.Resource) ([]resource.Resource, []plan.Finding) {
 	c, taken := in.Cluster, map[string]bool{}
 	for _, r := range ours {
@@ -151,9 +153,9 @@ func usersFiles(in component.Context, h v1alpha1.Host, ours []resource.Resource)
 			continue
 		}
 		if taken[f.Path] {
-			wrong = append(wrong, plan.Finding{Host: h.Name, Blocks: true, Message: "the cluster file puts " +
-				f.Source + " at " + f.Path + ", which Kubewright writes itself",
-				Remedy: "Take it out of files; hostPreparation says what can be set there"})
+			wrong = append(wrong, plan.Finding{Host: h.Name, Blocks: true, Message: "the cluster file copies " +
+				f.Source + " to " + f.Path + ", a path that Kubewright manages",
+				Remedy: "Remove the entry from files, and use the settings in hostPreparation instead"})
 			continue
 		}
 		list = append(list, file)
@@ -161,7 +163,7 @@ func usersFiles(in component.Context, h v1alpha1.Host, ours []resource.Resource)
 	return list, wrong
 }
 
-// placeOf is the path that a resource is about; empty if it is not about one.
+// managedPath returns the path that a resource manages, or "" if it has none.
 func placeOf(r resource.Resource) string {
 	switch r := r.(type) {
 	case files.File:

@@ -16,18 +16,17 @@ import (
 type module struct {
 	name   string
 	why    string
-	guides string // of the reference systems
-	// harmless is why a host will do without.
+	guides string // reference guides that load it
+	// harmless explains why a host works without the module. It is empty if the module is required.
 	harmless string
 }
 
 const ipvs = "only kube-proxy in IPVS mode needs it"
 
-// kernelModules are those that every host loads.
+// kernelModules are the modules that every host loads.
 var kernelModules = []module{
 	{"overlay", "layers of images become one file system", "A, B, C", ""},
-	// Where it is built in, the kernel does not list it; whether it works is seen by its parameters, which are not
-	// optional.
+	// The kernel does not list br_netfilter if it is built in. Its sysctls, which are required, show whether it works.
 	{"br_netfilter", "what crosses a bridge of Pods meets the rules of Services", "A, C",
 		"where net.bridge.bridge-nf-call-iptables can be set, the kernel has it"},
 	{"nf_conntrack", "connections to Services are followed", "A, C",
@@ -36,11 +35,11 @@ var kernelModules = []module{
 	{"ip_vs_rr", "scheduling in turn in IPVS mode", "A, C", ipvs},
 	{"ip_vs_wrr", "scheduling in weighted turn in IPVS mode", "A, C", ipvs},
 	{"ip_vs_sh", "scheduling by source in IPVS mode", "A, C", ipvs},
-	// Guide C lists nine more schedulers of IPVS: the kernel loads them when kube-proxy names one.
+	// Guide C lists nine more IPVS schedulers. The kernel loads them on demand when kube-proxy uses one.
 }
 
-// modules are loaded now and at boot. Where nothing can be loaded, there is nothing to say for the next boot: systemd
-// would only fail on it.
+// modules returns the resources that load kernel modules now and at boot. It omits the boot configuration on hosts that
+// cannot load modules, where it would only make systemd-modules-load fail.
 func modules(c *cluster.Cluster, h v1alpha1.Host, f facts.Host) []resource.Resource {
 	p := c.HostPreparation
 	var now []resource.Resource
@@ -48,7 +47,7 @@ func modules(c *cluster.Cluster, h v1alpha1.Host, f facts.Host) []resource.Resou
 	boot.WriteString(header("hostPreparation.kernelModules"))
 	for _, m := range kernelModules {
 		if slices.Contains(p.KernelModules, m.name) {
-			continue // asked for: it is not optional then
+			continue // requested in the cluster file, so it is added below as required
 		}
 		if m.name == "ip_vs" && c.ProxyMode() == v1alpha1.IPVS && !c.KubeProxy.Disabled && c.IsNode(h) {
 			m.harmless = ""
@@ -66,6 +65,6 @@ func modules(c *cluster.Cluster, h v1alpha1.Host, f facts.Host) []resource.Resou
 	if !f.LoadModules {
 		return now
 	}
-	// The file comes last, so it is the first to go: a restart in the middle of a reset must not load them again.
+	// The file comes last, so that a reset removes it first. A reboot during a reset must not load the modules again.
 	return append(now, files.NewFile("/etc/modules-load.d/kubewright.conf", boot.String()))
 }

@@ -10,18 +10,19 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/files"
 )
 
-// processes is how many processes and threads a user may have: the value of guide B. A kernel's own limit goes by
-// memory and may be less.
+// processes is the per-user limit of processes and threads, as in guide B. The kernel's own limit depends on memory and
+// may be lower.
 const processes = 655_350
 
-// limits are those of sessions, at the next login, and of services, when systemd reads its settings again or the host
-// boots; Kubewright's own units name theirs. Guides B and C set the same three, for sessions only, and memory that may
-// be locked for all users: with it, any user could take all memory for good.
+// limits returns the files that set resource limits for login sessions and for services. Session limits apply at the
+// next login, and service limits after a systemd reload or a reboot. Kubewright's own units set their limits
+// explicitly. Guides B and C set the same three limits, but only for sessions, and give all users unlimited locked
+// memory, which would let any user pin all memory.
 //
-// Both start with cluster.SoftFiles open files, and may raise that.
+// Sessions and services start with a soft limit of cluster.SoftFiles open files, and may raise it.
 //
-// Where limits cannot be raised, sessions get none: each login would fail to set them and log so, and that they are
-// lower harms nothing.
+// On hosts that cannot raise limits, no session limits are written: every login would log a failure to set them, and
+// lower limits do no harm.
 func limits(p v1alpha1.HostPreparation, f facts.Host) []resource.Resource {
 	services := files.NewFile("/etc/systemd/system.conf.d/90-kubewright.conf", header("hostPreparation.openFiles")+
 		"[Manager]\nDefault"+cluster.LimitFiles(p))
@@ -29,7 +30,7 @@ func limits(p v1alpha1.HostPreparation, f facts.Host) []resource.Resource {
 		return []resource.Resource{services}
 	}
 	text := header("hostPreparation.openFiles")
-	for _, who := range []string{"*", "root"} { // * is everyone but root
+	for _, who := range []string{"*", "root"} { // * matches every user except root
 		text += fmt.Sprintf("%-4s soft nofile  %d\n", who, cluster.SoftFiles)
 		text += fmt.Sprintf("%-4s hard nofile  %d\n", who, p.OpenFiles)
 		text += fmt.Sprintf("%-4s -    nproc   %d\n", who, processes)

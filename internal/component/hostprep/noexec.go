@@ -12,8 +12,8 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/systemd"
 )
 
-// executable mounts the directories of binaries over themselves without noexec; the rest of their file systems keeps
-// it. A mount unit would not do: a bind mount inherits the flag until it is remounted.
+// executable returns resources that bind-mount each binary directory onto itself without noexec. The rest of the file
+// system keeps the flag. A mount unit is not enough, because a bind mount inherits the flag until it is remounted.
 func executable(f facts.Host) []resource.Resource {
 	var list []resource.Resource
 	for _, dir := range facts.ProgramDirs() {
@@ -21,7 +21,8 @@ func executable(f facts.Host) []resource.Resource {
 			continue
 		}
 		unit := facts.ExecUnit(dir)
-		// It brings the mount point, which goes with the last file in it, and leaves one that is there as it is.
+		// The file creates the mount point if it is missing, and leaves an existing one unchanged. A directory created
+		// this way is removed with its last file.
 		note := files.NewFile(dir+"/.kubewright", unit+" mounts this directory with exec.\n")
 		list = append(list, note, files.NewFile(facts.UnitDir+"/"+unit,
 			`# Kubewright wrote this, and writes it again when it is changed here.
@@ -45,18 +46,19 @@ WantedBy=sysinit.target
 	return list
 }
 
-// noExec says what becomes of that flag. Volumes keep it: the cluster runs nothing from them, and it may be meant.
+// noExec returns a finding for each relevant directory on a noexec file system. The Pod volumes directory keeps the
+// flag, because no cluster component runs from it and the flag may be intentional.
 func noExec(c *cluster.Cluster, h v1alpha1.Host, f facts.Host) []plan.Finding {
 	var list []plan.Finding
 	for _, dir := range f.NoExec {
-		so := "that directory alone is mounted again with exec"
+		so := "only that directory will be remounted with exec"
 		if dir == facts.VolumesDir {
 			if !c.IsNode(h) {
 				continue
 			}
 			so = "Pods cannot run binaries from emptyDir volumes"
 		}
-		list = append(list, plan.Finding{Message: dir + " is on a file system that is mounted noexec, so " + so})
+		list = append(list, plan.Finding{Message: dir + " is on a file system mounted with noexec, so " + so})
 	}
 	return list
 }

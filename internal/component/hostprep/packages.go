@@ -15,10 +15,10 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/ospackage"
 )
 
-// distribution is a host's operating system as bundles name it: "debian-12".
+// distribution returns the name that bundles use for an operating system, such as "debian-12".
 func distribution(o facts.OS) string { return o.ID + "-" + o.Version }
 
-// repository is the part of a bundle with packages for an operating system; nil if it has none.
+// repository returns the bundle's package repository for an operating system, or nil if it has none.
 func repository(b *bundle.Bundle, o facts.OS) *bundle.Blob {
 	for _, p := range b.Parts {
 		if p.Kind != bundle.Packages || p.Name != distribution(o) {
@@ -33,12 +33,12 @@ func repository(b *bundle.Bundle, o facts.OS) *bundle.Blob {
 	return nil
 }
 
-// Provides says whether a bundle has packages for a host.
+// Provides reports whether a bundle has packages for a host's operating system.
 func Provides(b *bundle.Bundle, f facts.Host) bool {
 	return f.Packages == "apt" && repository(b, f.OS) != nil
 }
 
-// repositories are the operating systems that a bundle has packages for.
+// repositories returns the operating systems that a bundle has packages for, as text for a message.
 func repositories(b *bundle.Bundle) string {
 	var names []string
 	for _, p := range b.Parts {
@@ -52,13 +52,13 @@ func repositories(b *bundle.Bundle) string {
 	return strings.Join(names, ", ")
 }
 
-// lacking are those of some packages that a bundle does not have for an operating system that it has packages for.
+// lacking returns those of the given packages that are not in the bundle's repository for an operating system.
 func lacking(b *bundle.Bundle, o facts.OS, packages []string) []string {
 	has := map[string]bool{}
 	for _, p := range b.Parts {
 		if p.Kind == bundle.Packages && p.Name == distribution(o) {
 			for _, blob := range p.Blobs {
-				// of a file called as Debian has it: name_version_architecture.deb
+				// Debian package files are named name_version_architecture.deb.
 				name, _, _ := strings.Cut(blob.Title, "_")
 				has[name] = true
 			}
@@ -67,8 +67,9 @@ func lacking(b *bundle.Bundle, o facts.OS, packages []string) []string {
 	return slices.DeleteFunc(slices.Clone(packages), func(name string) bool { return has[name] })
 }
 
-// source is where a host gets the user's packages; nil is the bundle. No other source is used unless the cluster file
-// speaks of the host's package manager: its names may be Debian's alone, and the host may reach none.
+// source returns where a host gets the user's packages, or nil for the bundle. Another source is used only if the
+// cluster file configures the host's package manager, because the package names may be specific to Debian and the host
+// may have no repository access.
 func source(in component.Context, f facts.Host) *ospackage.Source {
 	m := in.Cluster.HostPreparation.PackageManagers.ByName()[f.Packages]
 	if m.Source == v1alpha1.FromBundle || m.Source == "" && (Provides(in.Bundle, f) || len(m.Packages) == 0) {
@@ -77,19 +78,20 @@ func source(in component.Context, f facts.Host) *ospackage.Source {
 	return &ospackage.Source{URL: m.URL(), Suite: m.Suite, Key: in.Cluster.PackageKeys[f.Packages]}
 }
 
-// requested are the packages that the cluster file names for a host.
+// requested returns the packages that the cluster file lists for a host.
 func requested(in component.Context, f facts.Host) []string {
 	p := in.Cluster.HostPreparation
 	return slices.Concat(p.Packages, p.PackageManagers.ByName()[f.Packages].Packages)
 }
 
-// divide says which packages of a host Kubewright manages, and names those that it has no source for.
+// partitionPackages splits the packages that a host needs into those that Kubewright manages and those that it has no
+// source for.
 func divide(in component.Context, h v1alpha1.Host, f facts.Host) (p ospackage.Packages, noSource []string) {
 	p = ospackage.Packages{Source: source(in, f), Dir: bundle.PackagesDir}
 	if f.Packages != "apt" {
 		p.Manager = f.Packages
 	}
-	var own []string // components start their services themselves, also where the user names the package, too
+	var own []string // packages whose services a component starts, even if the user also lists them
 	if Provides(in.Bundle, f) {
 		p.Repository = repository(in.Bundle, f.OS).Digest.String()
 		if !in.HasHostImages() {
@@ -111,7 +113,8 @@ func divide(in component.Context, h v1alpha1.Host, f facts.Host) (p ospackage.Pa
 	return p, noSource
 }
 
-// packages are those that a host can get; the others have to be there already (see unavailable).
+// packages returns the resource for the packages that Kubewright can install on a host. The others must already be
+// installed (see unavailable).
 func packages(in component.Context, h v1alpha1.Host, f facts.Host) []resource.Resource {
 	p, _ := divide(in, h, f)
 	if len(p.Names) == 0 {
@@ -130,24 +133,27 @@ func packages(in component.Context, h v1alpha1.Host, f facts.Host) []resource.Re
 	return []resource.Resource{p}
 }
 
-// unavailable are packages that a host is to have, and cannot get.
+// unavailable returns findings for the packages that a host needs but that Kubewright cannot install.
 func unavailable(in component.Context, h v1alpha1.Host, f facts.Host) []plan.Finding {
 	p, noSource := divide(in, h, f)
 	setSource := "set hostPreparation.packageManagers." + f.Packages + ".source to host or a URL"
 	if len(noSource) > 0 {
-		remedy := "Install them by its own means"
+		remedy := "Install them with the host's package manager"
 		if f.Packages != "" && p.Source == nil && len(requested(in, f)) > 0 {
-			remedy += "; for those of the cluster file, you can " + setSource
+			remedy += "; for packages listed in the cluster file, you can also " + setSource
 		}
 		return []plan.Finding{{Remedy: remedy,
-			Message: fmt.Sprintf("it is %s, and the bundle has packages for %s; these have to be there: %s",
-				cmp.Or(f.OS.Name, "an unknown system"), repositories(in.Bundle), strings.Join(noSource, ", "))}}
+			Message: fmt.Sprintf(
+				"the host runs %s, but the bundle has packages for %s; these packages must already be installed: %s",
+				cmp.Or(f.OS.Name, "an unknown operating system"), repositories(in.Bundle), strings.Join(noSource,
+					", "))}}
 	}
 	coming := slices.DeleteFunc(p.Requested, func(name string) bool { return slices.Contains(f.Brought, name) })
 	if none := lacking(in.Bundle, f.OS, coming); p.Source == nil && len(none) > 0 {
 		return []plan.Finding{{Blocks: true,
-			Message: "hostPreparation.packages asks for what the bundle does not have: " + strings.Join(none, ", "),
-			Remedy: "\"kubewright bundle show --packages\" lists what it has; build one with them in distro/" +
+			Message: "hostPreparation.packages lists packages that are not in the bundle: " + strings.Join(none, ", "),
+			Remedy: "\"kubewright bundle show --packages\" lists the available packages. Rebuild the bundle after " +
+				"adding the missing ones to distro/" +
 				distribution(f.OS) + ".yaml, or " + setSource}}
 	}
 	return nil

@@ -13,9 +13,9 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/systemd"
 )
 
-// openPorts are the ports, and the protocols without ports, that the firewall of a host has to let in. Host preparation
-// comes before anything moves, so what nobody needs any more is closed by the next plan. The port of sshd stays as it
-// is: we came in by it.
+// openPorts returns the ports, and the protocols without ports, that a host's firewall must allow. Host preparation
+// runs before any service moves, so a port that is no longer needed is closed only by the next apply. The SSH port is
+// left alone, because it evidently works already.
 func openPorts(in component.Context, h v1alpha1.Host) (ports, protocols []string) {
 	for _, p := range in.Ports(h) {
 		switch rule := p.String(); {
@@ -29,7 +29,7 @@ func openPorts(in component.Context, h v1alpha1.Host) (ports, protocols []string
 	return ports, protocols
 }
 
-// podRanges are the addresses of Pods, on hosts that carry them: a firewall would stop what they send to each other and
+// podRanges returns the Pod CIDRs if h is a node. A firewall would otherwise block traffic between Pods and from Pods
 // to the host.
 func podRanges(c *cluster.Cluster, h v1alpha1.Host) []string {
 	if !c.IsNode(h) {
@@ -38,11 +38,11 @@ func podRanges(c *cluster.Cluster, h v1alpha1.Host) []string {
 	return c.Network.PodRanges
 }
 
-// firewalls are units of systemd.
+// firewalls are the systemd units of the supported firewalls.
 var firewalls = []string{"firewalld.service", "ufw.service"}
 
-// security is what becomes of SELinux and of firewalls. That a firewall is off is said whether it runs or not:
-// otherwise it would be wanted again as soon as it does not.
+// security returns the resources for SELinux and the firewall. With firewall: disable, the units are declared as
+// stopped even if they are not running. Otherwise the next run would drop the resource and restore the firewall.
 func security(in component.Context, h v1alpha1.Host, f facts.Host) []resource.Resource {
 	p := in.Cluster.HostPreparation
 	var list []resource.Resource
@@ -60,12 +60,13 @@ func security(in component.Context, h v1alpha1.Host, f facts.Host) []resource.Re
 		list = append(list, rules)
 		address, _ := netip.ParseAddr(cluster.NodeAddress(h))
 		if name, _, found := f.InterfaceOf(address); found && f.Firewall == "firewalld" {
-			// Besides the default zone, by which clients may come in on another interface.
+			// Open the node interface's zone in addition to the default zone, through which clients may connect on
+			// another interface.
 			rules.Interface, rules.Sources = name, nil
 			list = append(list, rules)
 		}
 	}
-	// With a unit that loads rules of iptables, the policy DROP may be the user's wish.
+	// If a unit loads iptables rules, a DROP policy may be intentional.
 	own := slices.ContainsFunc(f.OtherFirewalls, func(unit string) bool { return unit != "nftables.service" })
 	if p.Firewall != v1alpha1.Leave && f.Firewall == "" && !own {
 		for _, r := range podRanges(in.Cluster, h) {

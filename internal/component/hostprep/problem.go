@@ -14,29 +14,29 @@ import (
 	"github.com/kubewright/kubewright/internal/plan"
 )
 
-// What a machine needs at least.
+// Minimum requirements for a host.
 const (
-	// minSystemd is what the oldest hosts of the reference systems have (RHEL 8 and its like).
+	// minSystemd is the version on the oldest hosts in the reference guides (RHEL 8 and its derivatives).
 	minSystemd = 239
-	// minSystemdUnified is the first that gives all controllers of control groups version 2 away (runc,
-	// docs/cgroup-v2.md).
+	// minSystemdUnified is the first version that delegates all cgroup v2 controllers (runc, docs/cgroup-v2.md).
 	minSystemdUnified = 244
-	// minMemory and minCPUs of a control plane are kubeadm's (ControlPlaneMem and ControlPlaneNumCPU in
+	// minMemory and minCPUs are kubeadm's minimums for a control plane node (ControlPlaneMem and ControlPlaneNumCPU in
 	// cmd/kubeadm/app/constants of v1.37).
 	minMemory = 1700 << 20 // bytes
 	minCPUs   = 2
-	// minDiskSpace is what binaries, images, and packages take on a control plane, 1.3 GB, and some to work with.
+	// minDiskSpace covers the 1.3 GB of binaries, images and packages on a control plane node, plus working space.
 	minDiskSpace = 2 << 30 // bytes
 )
 
-// minKernel is what guide C checks, and what RHEL 8 and its like have, with newer features in it; testedKernel is the
-// oldest that kubeadm accepts without a warning (validators/types_unix.go of k8s.io/system-validators v1.12).
+// minKernel is the minimum in guide C and the kernel of RHEL 8 and its derivatives, which backport newer features.
+// testedKernel is the oldest version that kubeadm accepts without a warning (validators/types_unix.go of
+// k8s.io/system-validators v1.12).
 var (
 	minKernel    = [2]int{4, 18}
 	testedKernel = [2]int{5, 4}
 )
 
-// problems are the blockers and warnings found before anything is done.
+// problems runs the preflight checks on all reachable hosts and returns their findings.
 func problems(in component.Context) []plan.Finding {
 	var list []plan.Finding
 	boots, identities := sameMachines(in)
@@ -55,7 +55,7 @@ func problems(in component.Context) []plan.Finding {
 	return list
 }
 
-// system is wrong with its kernel, systemd or architecture.
+// checkSystem checks a host's architecture, systemd version, cgroups and kernel version.
 func system(in component.Context, f facts.Host) []plan.Finding {
 	var list []plan.Finding
 	blocks := func(remedy, format string, args ...any) {
@@ -66,79 +66,86 @@ func system(in component.Context, f facts.Host) []plan.Finding {
 	}
 	os, arch, _ := strings.Cut(in.Bundle.Platform, "/")
 	if f.Arch != arch {
-		blocks("Take a host of that kind, or a bundle for "+os+"/"+f.Arch,
-			"it is %s/%s, and the bundle of Kubernetes %s is for %s", os, f.Arch, in.Bundle.Kubernetes,
+		blocks("Use a host with the bundle's architecture, or a bundle for "+os+"/"+f.Arch,
+			"the host is %s/%s, but the bundle for Kubernetes %s is built for %s", os, f.Arch, in.Bundle.Kubernetes,
 			in.Bundle.Platform)
 	}
 	switch {
 	case f.Systemd == 0:
-		blocks("Take a distribution that starts with it, such as Debian 12", "systemd does not run on it")
+		blocks("Use a distribution that boots with systemd, such as Debian 12", "systemd is not running")
 	case f.Systemd < minSystemd:
-		blocks("Take a newer release of its distribution",
-			"its systemd is version %d, and %d is the oldest that will do", f.Systemd, minSystemd)
+		blocks("Upgrade to a newer release of the distribution",
+			"systemd %d is too old: version %d or newer is required", f.Systemd, minSystemd)
 	case f.Cgroup == 2 && f.Systemd < minSystemdUnified:
-		blocks("Take a newer release of its distribution, or boot with systemd.unified_cgroup_hierarchy=0",
-			"its systemd is version %d, and with control groups version 2 it takes %d", f.Systemd, minSystemdUnified)
+		blocks("Upgrade to a newer release of the distribution, or boot with systemd.unified_cgroup_hierarchy=0",
+			"systemd %d is too old for cgroup v2: version %d or newer is required", f.Systemd, minSystemdUnified)
 	}
 	if f.Cgroup == 0 {
-		blocks("See that /sys/fs/cgroup is mounted, which systemd does",
-			"it has no control groups, without which containers cannot be limited")
+		blocks("Check that /sys/fs/cgroup is mounted; systemd normally mounts it",
+			"cgroups are not available, so container resources cannot be limited")
 	}
 	var kernel [2]int
 	if _, err := fmt.Sscanf(f.Kernel, "%d.%d", &kernel[0], &kernel[1]); err != nil {
-		blocks("", "its kernel calls itself %q, which is no version", f.Kernel)
+		blocks("", "cannot parse the kernel version %q", f.Kernel)
 	} else if slices.Compare(kernel[:], minKernel[:]) < 0 {
-		blocks("Install a newer kernel", "its kernel is %s, and %d.%d is the oldest that will do", f.Kernel,
+		blocks("Install a newer kernel", "kernel %s is too old: version %d.%d or newer is required", f.Kernel,
 			minKernel[0], minKernel[1])
 	} else if slices.Compare(kernel[:], testedKernel[:]) < 0 {
-		warns("", "its kernel is %s, and Kubernetes is tested with %d.%d and newer", f.Kernel, testedKernel[0],
+		warns("", "kernel %s is untested: Kubernetes is tested with %d.%d and newer", f.Kernel, testedKernel[0],
 			testedKernel[1])
 	}
 	return list
 }
 
-// size is too small. A host that was prepared already is not stopped from being repaired.
+// checkSize checks a host's memory, CPUs and free disk space. Low disk space blocks only hosts that have not been
+// prepared yet, so that existing hosts can still be repaired.
 func size(h v1alpha1.Host, f facts.Host) []plan.Finding {
 	var list []plan.Finding
 	if slices.Contains(h.Roles, v1alpha1.ControlPlane) {
 		if f.Memory < minMemory {
-			list = append(list, plan.Finding{Message: fmt.Sprintf("it has %s of memory, and a control plane needs %s",
-				units.BytesSize(float64(f.Memory)), units.BytesSize(minMemory)),
-				Remedy: "It may be killed for lack of it; give it more"})
+			list = append(list,
+				plan.Finding{Message: fmt.Sprintf("the host has %s of memory, but a control plane node needs %s",
+					units.BytesSize(float64(f.Memory)), units.BytesSize(minMemory)),
+					Remedy: "Add memory, or control plane components may be OOM-killed"})
 		}
 		if f.CPUs < minCPUs {
-			list = append(list, plan.Finding{Message: fmt.Sprintf("it has %d CPU, and a control plane needs %d", f.CPUs,
-				minCPUs), Remedy: "It will be slow, and may lose leases; give it more"})
+			list = append(list,
+				plan.Finding{Message: fmt.Sprintf("the host has %d CPU, but a control plane node needs %d", f.CPUs,
+					minCPUs),
+					Remedy: "Add CPUs, or the control plane will be slow and may lose leader election leases"})
 		}
 	}
 	if free, known := f.Free["/var/lib"]; known && free < minDiskSpace {
 		list = append(list, plan.Finding{
 			Blocks: f.Identity.Cluster == "",
-			Message: fmt.Sprintf("there are %s free in /var/lib, and a host needs %s", units.BytesSize(float64(free)),
+			Message: fmt.Sprintf("not enough disk space: /var/lib has %s free, but a host needs %s",
+				units.BytesSize(float64(free)),
 				units.BytesSize(minDiskSpace)),
-			Remedy: "Free disk space there",
+			Remedy: "Free up disk space in /var/lib",
 		})
 	}
 	return list
 }
 
-// addresses that it shall be reached by are not its own.
+// checkAddresses checks that a host has internal addresses and that they are assigned to its interfaces.
 func addresses(h v1alpha1.Host, f facts.Host) []plan.Finding {
 	if len(h.InternalAddresses) == 0 {
-		return []plan.Finding{{Blocks: true, Message: "it is not known by which address other hosts reach it",
-			Remedy: "Say internalAddresses in the cluster file; it has " + join(f.Addresses) + ". Addresses of the " +
-				"API, of other hosts, and in the Pod or Service CIDRs are not chosen"}}
+		return []plan.Finding{{Blocks: true, Message: "cannot determine the host's internal address",
+			Remedy: "Set internalAddresses in the cluster file; the host has " + join(f.Addresses) +
+				". Addresses of the API or of other hosts, and " +
+				"addresses in the Pod or Service CIDRs, are never chosen automatically"}}
 	}
 	var list []plan.Finding
 	for _, s := range h.InternalAddresses {
 		a, err := netip.ParseAddr(s)
 		if err != nil || slices.Contains(f.Addresses, a.Unmap()) {
-			continue // the cluster file was checked
+			continue // a parse error cannot happen: the cluster file was validated
 		}
 		list = append(list, plan.Finding{Blocks: true,
-			Message: fmt.Sprintf("it shall be reached by other hosts at %s, which is no address of it; it has %s", a,
+			Message: fmt.Sprintf("the internal address %s is not assigned to the host, which has %s", a,
 				join(f.Addresses)),
-			Remedy: "Say internalAddresses in the cluster file, without those of routers in between"})
+			Remedy: "Set internalAddresses in the cluster file to the host's own addresses, not those of a router or " +
+				"NAT gateway"})
 	}
 	return list
 }
@@ -154,26 +161,27 @@ func join(list []netip.Addr) string {
 	return strings.Join(s, ", ")
 }
 
-// left as it is, because the cluster file or the machine says so.
+// checkUnchangedSettings reports the settings that are left unchanged, because the cluster file says so or the host
+// does not allow the change.
 func left(in component.Context, h v1alpha1.Host, f facts.Host) []plan.Finding {
 	var list []plan.Finding
 	if p := in.Cluster.HostPreparation; !*p.Hostname && f.Hostname != h.Name {
 		list = append(list, plan.Finding{
 			Message: fmt.Sprintf(
-				"it calls itself %s and stays so, as hostPreparation.hostname says; its node will be called %s",
+				"the hostname stays %s because hostPreparation.hostname is false; the node will be named %s",
 				f.Hostname, h.Name)})
 	}
 	if !f.RaisePriority {
 		list = append(list, plan.Finding{
-			Message: "limits cannot be raised on it (it lacks CAP_SYS_RESOURCE), so those of sessions stay as they " +
-				"are, and Pods that matter most are not spared when memory runs out, " +
-				"which is harmless while there is enough"})
+			Message: "resource limits cannot be raised (the host lacks CAP_SYS_RESOURCE): session limits stay " +
+				"unchanged, and critical Pods are not protected from the OOM killer; this is harmless while " +
+				"there is enough memory"})
 	}
 	return list
 }
 
-// inUse says that a host carries something already that is none of Kubewright's: it would be taken over, and be gone.
-// One that a run began on is Kubewright's.
+// checkInUse blocks a host that already runs services which Kubewright did not install and would replace. A host that
+// an earlier run started to prepare belongs to Kubewright and passes.
 func inUse(in component.Context, h v1alpha1.Host, f facts.Host) []plan.Finding {
 	if r := in.Cluster.RuntimeOf(h); r.Name == v1alpha1.Docker && r.Docker.External {
 		f.Carries = slices.DeleteFunc(slices.Clone(f.Carries), func(unit string) bool {
@@ -183,23 +191,23 @@ func inUse(in component.Context, h v1alpha1.Host, f facts.Host) []plan.Finding {
 	if len(f.Carries) == 0 || f.Identity.Cluster != "" {
 		return nil
 	}
-	return []plan.Finding{{Blocks: true, Message: "it already runs " + strings.Join(f.Carries, ", ") +
+	return []plan.Finding{{Blocks: true, Message: "the host already runs " + strings.Join(f.Carries, ", ") +
 		"; Kubewright would take it over",
-		Remedy: "Take a fresh host, or stop and disable these first, and remove what they left"}}
+		Remedy: "Use a fresh host, or first stop and disable these services and remove their data"}}
 }
 
-// rewritten says that another program writes what Kubewright does, and of nothing that Kubewright could write to as
-// well.
+// checkCloudInit warns if cloud-init overwrites /etc/hosts and there is no template that Kubewright could add its
+// entries to.
 func rewritten(f facts.Host) []plan.Finding {
 	if f.WritesHosts == "" || f.HostsTemplate != "" {
 		return nil
 	}
-	return []plan.Finding{{Message: "cloud-init writes /etc/hosts when it boots (" + f.WritesHosts +
-		"), and the names of the cluster's hosts may be gone from it until Kubewright runs again",
-		Remedy: "Set manage_etc_hosts: false there, or in its user data if it comes from that"}}
+	return []plan.Finding{{Message: "cloud-init overwrites /etc/hosts at boot (" + f.WritesHosts +
+		"), which may remove the cluster's entries until the next apply",
+		Remedy: "Set manage_etc_hosts: false in that file, or in the user data if the setting comes from there"}}
 }
 
-// firewalled says that a firewall may block what the host's roles need, and cannot be asked to let it in.
+// checkFirewall warns about a firewall that Kubewright cannot configure and that may block the ports the host needs.
 func firewalled(in component.Context, h v1alpha1.Host, f facts.Host) []plan.Finding {
 	if len(f.OtherFirewalls) == 0 || in.Cluster.HostPreparation.Firewall == v1alpha1.Leave {
 		return nil
@@ -207,19 +215,19 @@ func firewalled(in component.Context, h v1alpha1.Host, f facts.Host) []plan.Find
 	open := slices.Concat(openPorts(in, h))
 	forwards := ""
 	if pods := podRanges(in.Cluster, h); len(pods) > 0 {
-		forwards = ", and forwards all that Pods send and get: from and to " + strings.Join(pods, ", ")
+		forwards = ", and forwards all Pod traffic from and to " + strings.Join(pods, ", ")
 	}
-	return []plan.Finding{{Message: "its firewall is " + strings.Join(f.OtherFirewalls, ", ") +
-		", which Kubewright leaves as it is",
-		Remedy: "See that it lets these in: " + strings.Join(open, ", ") + forwards +
-			"; or say hostPreparation.firewall: leave if it does"}}
+	return []plan.Finding{{Message: "the host's firewall is " + strings.Join(f.OtherFirewalls, ", ") +
+		", which Kubewright does not configure",
+		Remedy: "Make sure that it allows " + strings.Join(open, ", ") + forwards +
+			"; if it already does, set hostPreparation.firewall: leave"}}
 }
 
-// same are hosts by what only one machine can have.
+// hostsByID groups host names by an ID that should be unique to one machine.
 type same map[string][]string
 
-// sameMachines finds hosts that are the same machine: by the name that it was given, and by its boot, which containers
-// share with their host.
+// sameMachines groups hosts by boot ID and by machine identity, to detect duplicates. Boot IDs are ignored for
+// containers, which share the boot ID of their host.
 func sameMachines(in component.Context) (boots, identities same) {
 	boots, identities = same{}, same{}
 	for _, h := range in.Cluster.Hosts {
@@ -234,21 +242,23 @@ func sameMachines(in component.Context) (boots, identities same) {
 	return boots, identities
 }
 
-// others are the hosts that share an ID with one.
+// others returns the hosts other than host that have the given ID.
 func (s same) others(id, host string) []string {
 	return slices.DeleteFunc(slices.Clone(s[id]), func(name string) bool { return name == host })
 }
 
-// twice says whether another host is the same machine.
+// checkDuplicate blocks a host that is the same machine as another host, or a clone of it.
 func twice(boots, identities same, h v1alpha1.Host, f facts.Host) []plan.Finding {
 	if others := boots.others(f.BootID, h.Name); len(others) > 0 && !f.Container {
-		return []plan.Finding{{Blocks: true, Message: "it is the same machine as " + strings.Join(others, ", "),
-			Remedy: "Correct the addresses"}}
+		return []plan.Finding{{Blocks: true, Message: "the host is the same machine as " + strings.Join(others, ", "),
+			Remedy: "Correct the host addresses in the cluster file"}}
 	}
 	if others := identities.others(f.Identity.Machine, h.Name); len(others) > 0 {
-		return []plan.Finding{{Blocks: true, Message: "it has the identity of " + strings.Join(others, ", ") +
-			": it is the same machine, or its disk is a copy",
-			Remedy: "Correct its address, or give the copy its own: " + facts.NewMachineID + ", and restart it"}}
+		return []plan.Finding{{Blocks: true,
+			Message: "the host has the same machine identity as " + strings.Join(others, ", ") +
+				": it is the same machine, or its disk was cloned",
+			Remedy: "Correct the host's address, or give the clone a new identity: " + facts.NewMachineID +
+				", and reboot it"}}
 	}
 	return nil
 }

@@ -12,15 +12,15 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/files"
 )
 
-// basePackages are what every host gets from a bundle without host images, by Debian's names.
+// basePackages are the Debian packages that every host gets from a bundle without host images.
 var basePackages = []string{"conntrack", "e2fsprogs", "ethtool", "iproute2", "iptables", "kmod", "mount", "nftables",
 	"procps", "util-linux"}
 
-// needed are the packages of a host, sorted: those that the cluster file asks for, and on a usual server no others
-// unless an older bundle is in use or was.
+// needed returns the sorted names of the packages that a host needs. On a typical server these are only the packages in
+// the cluster file, unless an older bundle is or was in use.
 func needed(in component.Context, h v1alpha1.Host) []string {
 	f, names := in.Hosts[h.Name], slices.Concat(basePackages, in.Packages(h))
-	if in.HasHostImages() { // what came once stays: volumes and people may rely on it
+	if in.HasHostImages() { // keep packages installed earlier: volumes and users may rely on them
 		names = slices.DeleteFunc(names, func(n string) bool { return !slices.Contains(f.Brought, n) })
 	}
 	if Provides(in.Bundle, f) {
@@ -33,7 +33,8 @@ func needed(in component.Context, h v1alpha1.Host) []string {
 	return slices.Compact(names)
 }
 
-// tools are in one place whatever their version, so that new ones restart nothing.
+// tools returns the resources for the bundled host tools. Their path is the same for every version, so an update
+// restarts nothing.
 func tools(in component.Context) []resource.Resource {
 	image, found := in.HostImage(component.Tools)
 	if !found {
@@ -42,39 +43,39 @@ func tools(in component.Context) []resource.Resource {
 	return []resource.Resource{image, files.Link{Path: facts.ToolsDir, Target: image.Dir() + bundle.LaunchersDir}}
 }
 
-// ownProgram is something that has to be the host's own.
+// hostRequirement is a binary or file that the host's operating system must provide.
 type ownProgram struct {
-	what, debian    string // as facts name it; its package
-	so              string // what follows without it
+	what, debian    string // name in the host facts, and Debian package name
+	so              string // effect of its absence
 	matters, blocks bool
 }
 
-// missing is what a host has not, needs, and gets from no host image.
+// missing returns the requirements that a host lacks and that no host image provides.
 func missing(in component.Context, h v1alpha1.Host, f facts.Host) []ownProgram {
 	c, node, older := in.Cluster, in.Cluster.IsNode(h), !in.HasHostImages()
 	masquerades := node && c.Network.Plugin == v1alpha1.Routed && *c.Network.Masquerade
 	caches := node && c.Addons.NodeLocalDNS.Enabled
-	const rebuild = "this bundle will not do for it until it is built again"
+	const rebuild = "this bundle cannot be used for the host until it is rebuilt"
 	return slices.DeleteFunc([]ownProgram{
-		{facts.Mount, "mount", "Pods get no volumes and no tokens", node, true},
+		{facts.Mount, "mount", "Pods cannot mount volumes or service account tokens", node, true},
 		{facts.Modprobe, "kmod", "kernel modules cannot be loaded", f.LoadModules, true},
 		{facts.AppArmorParser, "apparmor", "AppArmor does not confine containers", node && f.AppArmor, false},
 		{facts.MkfsExt4, "e2fsprogs", "the kubelet cannot format volumes with ext4", node, false},
-		{facts.CACertificates, "ca-certificates", "it trusts no public registry", node, false},
+		{facts.CACertificates, "ca-certificates", "no public registry is trusted", node, false},
 		{facts.HAProxy, "haproxy", rebuild, older && c.Balancer(h), true},
 		{facts.Keepalived, "keepalived", rebuild, older && c.HoldsVIP(h), true},
 		{facts.Nft, "nftables", rebuild, older && (c.HoldsVIP(h) || masquerades || caches), true},
-		{facts.IP, "iproute2", "the DNS cache gets no address", caches, true},
+		{facts.IP, "iproute2", "the DNS cache address cannot be configured", caches, true},
 	}, func(p ownProgram) bool { return !p.matters || !slices.Contains(f.Lacks, p.what) })
 }
 
-// lacks names what is missing, and does not come as a package either.
+// checkRequirements returns a finding for each missing requirement that no planned package provides.
 func lacks(in component.Context, h v1alpha1.Host, f facts.Host) (list []plan.Finding) {
 	for _, m := range missing(in, h, f) {
 		if coming, _ := divide(in, h, f); !slices.Contains(coming.Names, m.debian) {
-			list = append(list, plan.Finding{Blocks: m.blocks, Message: "it has no " + m.what + ", so " + m.so,
-				Remedy: "Install the package that Debian calls " + m.debian +
-					", or name it in hostPreparation.packageManagers"})
+			list = append(list, plan.Finding{Blocks: m.blocks, Message: "the host lacks " + m.what + ", so " + m.so,
+				Remedy: "Install the equivalent of the Debian package " + m.debian +
+					", or list it in hostPreparation.packageManagers"})
 		}
 	}
 	return list

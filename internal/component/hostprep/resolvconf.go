@@ -14,15 +14,16 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/files"
 )
 
-// maxNameServers is how many resolvers read (MAXNS in resolv.conf(5)).
+// maxNameServers is the number of nameserver lines that resolvers read (MAXNS in resolv.conf(5)).
 const maxNameServers = 3
 
 func correctsDNS(c *cluster.Cluster, h v1alpha1.Host, d facts.DNS) bool {
 	return d.Corrected() && c.HasKubelet(h) && c.Kubelet.Config["resolvConf"] == nil
 }
 
-// resolvConf is what Pods inherit where the host's own file is unfit for them. Its first server stays, also on
-// loopback: Pods in the host's network reach it, and others are refused at once and ask the next.
+// resolvConf returns the resolv.conf that Pods inherit if the host's own file is unsuitable for them. The first server
+// is kept even if it is on loopback: host-network Pods can reach it, and other Pods are refused immediately and try the
+// next server.
 func resolvConf(c *cluster.Cluster, h v1alpha1.Host, d facts.DNS) []resource.Resource {
 	if !correctsDNS(c, h, d) {
 		return nil
@@ -44,17 +45,18 @@ func resolvConf(c *cluster.Cluster, h v1alpha1.Host, d facts.DNS) []resource.Res
 	return []resource.Resource{files.NewFile(facts.PodsResolvConf, text)}
 }
 
-// wildcards says why Pods lack a search domain: with ndots:5 they try it first for nearly every name.
+// wildcards returns a finding that explains why wildcard search domains are omitted for Pods. With ndots:5, Pods would
+// try such a domain first for almost every name.
 func wildcards(c *cluster.Cluster, h v1alpha1.Host, d facts.DNS) []plan.Finding {
 	if len(d.Wildcards) == 0 || !correctsDNS(c, h, d) {
 		return nil
 	}
-	return []plan.Finding{{Message: "every name has an address in its search domain " +
-		strings.Join(d.Wildcards, ", ") + " (wildcard DNS), so new Pods do not search there"}}
+	return []plan.Finding{{Message: "the search domain " +
+		strings.Join(d.Wildcards, ", ") + " resolves every name (wildcard DNS), so it is omitted for new Pods"}}
 }
 
-// KeepSearchDomains gives hosts without their wildcards, and warnings instead, if Pods of the cluster search there
-// already: they may rely on short names.
+// KeepSearchDomains preserves wildcard search domains if the cluster's Pods already use them, because those Pods may
+// rely on short names. It returns the host facts with the wildcards cleared, and a warning for each affected host.
 func KeepSearchDomains(in component.Context) (map[string]facts.Host, []plan.Finding) {
 	runs, wild := false, false
 	for _, f := range in.Hosts {
@@ -70,9 +72,11 @@ func KeepSearchDomains(in component.Context) (map[string]facts.Host, []plan.Find
 	var list []plan.Finding
 	for _, h := range in.Cluster.Hosts {
 		if f := hosts[h.Name]; len(wildcards(in.Cluster, h, f.DNS)) > 0 {
-			list = append(list, plan.Finding{Host: h.Name, Message: "every name has an address in its search domain " +
-				strings.Join(f.DNS.Wildcards, ", ") + " (wildcard DNS), so Pods get wrong addresses for outside names",
-				Remedy: "Take it out of the host's resolv.conf, or name a file without it in kubelet.config.resolvConf"})
+			list = append(list, plan.Finding{Host: h.Name, Message: "the search domain " +
+				strings.Join(f.DNS.Wildcards,
+					", ") + " resolves every name (wildcard DNS), so Pods get wrong addresses for external names",
+				Remedy: "Remove the domain from the host's resolv.conf, or set kubelet.config.resolvConf to a file " +
+					"without it"})
 			f.DNS.Wildcards = nil
 			hosts[h.Name] = f
 		}

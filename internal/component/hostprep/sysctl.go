@@ -18,12 +18,12 @@ import (
 type parameter struct {
 	name, value string
 	why         string
-	guides      string // of the reference systems, with their value where it is another
-	// harmless is why a host will do without.
+	guides      string // reference guides that set it, with their value if it differs
+	// harmless explains why a host works without the parameter. It is empty if the parameter is required.
 	harmless string
-	// module brings it.
+	// module is the kernel module that provides the parameter.
 	module string
-	// limit says that a host may have more of it.
+	// limit is true if the value is a minimum, so a higher value on the host is kept.
 	limit bool
 }
 
@@ -32,8 +32,8 @@ const (
 	network = "it only counts for very many connections at once"
 )
 
-// parameters are those that every host has: what guides B (a worker's tuning) and C (kernel parameters of all hosts)
-// set, but for what is below.
+// parameters are set on every host. They follow guides B (worker tuning) and C (kernel parameters for all hosts), with
+// the exceptions listed below. The why texts are written to hosts as comments and must not be reworded.
 var parameters = []parameter{
 	{"net.ipv4.ip_forward", "1", "Packets of Pods go through their host.", "A, B, C", "", "", false},
 	{"net.bridge.bridge-nf-call-iptables", "1", "What crosses a bridge of Pods meets the rules of Services.", "A, C",
@@ -41,8 +41,8 @@ var parameters = []parameter{
 	{"net.bridge.bridge-nf-call-ip6tables", "1",
 		"What crosses a bridge of Pods by IPv6 meets the rules of Services, too.", "A, C", "", "br_netfilter", false},
 
-	// The kubelet sets these itself, and where it cannot it complains (setupKernelTunables in pkg/kubelet/cm); here
-	// they stand so that they go with the cluster.
+	// The kubelet sets these itself and complains if it cannot (setupKernelTunables in pkg/kubelet/cm). They are listed
+	// here so that a reset restores them.
 	{"vm.overcommit_memory", "1",
 		"Memory is limited by control groups, and not refused because much of it could be used; the kubelet insists " +
 			"on it.", "C", "", "", false},
@@ -101,29 +101,31 @@ var parameters = []parameter{
 		"most kernels let no such user load any", "", true},
 }
 
-// What guides B and C set and Kubewright does not, unless the cluster file asks for it:
+// Guides B and C also set the following parameters. Kubewright sets them only if the cluster file asks for it:
 //
-//   - net.ipv4.tcp_timestamps=0 (C): it harms every connection of the host (no protection against old segments, worse
-//     round-trip times). The faults behind NAT that it is to fix came from tcp_tw_recycle, which Linux 4.12 removed.
-//   - net.ipv4.tcp_tw_reuse=1 (C): the kernel's documentation asks not to change it without need; it is on for
-//     loopback.
-//   - net.ipv4.tcp_max_tw_buckets (B: 32768, C: 36000) and net.ipv4.tcp_max_orphans (B: 32768, C: 327680): the kernel
-//     has them by the host's memory. Less cuts off live connections, more takes 64 kB each that cannot be swapped.
-//   - net.ipv4.tcp_rmem and tcp_wmem, 12 MB from the start (B): each connection takes so much, and some thousands all
-//     memory. The kernel lets buffers grow.
-//   - net.ipv4.conf.all.rp_filter=1 (B): hosts with several networks, and network plugins that send answers another
-//     way, lose packets.
-//   - net.netfilter.nf_conntrack_max (C: 2310720): kube-proxy sets it, by the number of CPUs. net.ipv4.ip_conntrack_max
-//     (C) is what it was called before 2.6.
-//   - kernel.threads-max=30058 (B) and fs.file-max (B: 2097152, C: 52706963): less than what kernels have (by memory;
-//     systemd raises the second to the most).
-//   - fs.nr_open=52706963 (C): programs that close all files that they could have open need minutes then. It is at
-//     least openFiles, see below.
-//   - net.core.bpf_jit_kallsyms=1 (B): without effect while bpf_jit_harden is on.
-//   - net.core.rps_sock_flow_entries=8192 (B): without effect unless each queue of each network card is told its share.
-//   - net.core.dev_weight_tx_bias=1 (B): it is 1. fs.may_detach_mounts=1 (C): only the kernel of RHEL 7 has it.
+//   - net.ipv4.tcp_timestamps=0 (C) harms every connection: it disables protection against old segments and worsens
+//     round-trip time estimates. The NAT problems that it is meant to fix came from tcp_tw_recycle, which Linux 4.12
+//     removed.
+//   - net.ipv4.tcp_tw_reuse=1 (C) should not be changed without need, according to the kernel documentation. It is
+//     already enabled for loopback.
+//   - net.ipv4.tcp_max_tw_buckets (B: 32768, C: 36000) and net.ipv4.tcp_max_orphans (B: 32768, C: 327680) are sized by
+//     the kernel according to memory. Lower values drop live connections, and each orphan uses 64 kB of unswappable
+//     memory.
+//   - net.ipv4.tcp_rmem and tcp_wmem with a 12 MB default (B) would let a few thousand connections exhaust memory. The
+//     kernel grows buffers on demand.
+//   - net.ipv4.conf.all.rp_filter=1 (B) drops packets on multi-homed hosts and with network plugins that route
+//     asymmetrically.
+//   - net.netfilter.nf_conntrack_max (C: 2310720) is set by kube-proxy, based on the number of CPUs.
+//     net.ipv4.ip_conntrack_max (C) is its name from before Linux 2.6.
+//   - kernel.threads-max=30058 (B) and fs.file-max (B: 2097152, C: 52706963) are below the defaults. The kernel sizes
+//     both according to memory, and systemd raises the second to the maximum.
+//   - fs.nr_open=52706963 (C) makes programs that close every possible file descriptor take minutes. Kubewright raises
+//     it only to openFiles; see wanted.
+//   - net.core.bpf_jit_kallsyms=1 (B) has no effect while bpf_jit_harden is enabled.
+//   - net.core.rps_sock_flow_entries=8192 (B) has no effect unless each NIC queue is also configured.
+//   - net.core.dev_weight_tx_bias=1 (B) is the default. fs.may_detach_mounts=1 (C) exists only in the RHEL 7 kernel.
 
-// ofVRRPHosts are the parameters of hosts that hold a virtual IP, by whether it is of IPv4.
+// vipParameters holds the parameter for hosts that can hold the virtual IP, keyed by whether that address is IPv4.
 var ofVRRPHosts = map[bool]parameter{
 	true: {"net.ipv4.ip_nonlocal_bind", "1",
 		"Balancers listen at the address that wanders before their host holds it.", "C", "", "", false},
@@ -131,7 +133,7 @@ var ofVRRPHosts = map[bool]parameter{
 		"Balancers listen at the address that wanders before their host holds it.", "C, of IPv4", "", "", false},
 }
 
-// wanted are the parameters of a host, those of the cluster file among them.
+// wanted returns the kernel parameters for a host, including those from the cluster file.
 func wanted(c *cluster.Cluster, h v1alpha1.Host) []parameter {
 	p := c.HostPreparation
 	own := map[string]string{}
@@ -147,7 +149,7 @@ func wanted(c *cluster.Cluster, h v1alpha1.Host) []parameter {
 	list = slices.DeleteFunc(list, func(q parameter) bool { _, ok := own[q.name]; return ok })
 	for _, name := range slices.Sorted(maps.Keys(own)) {
 		if own[name] == "" {
-			continue // leave it alone
+			continue // an empty value leaves the parameter unmanaged
 		}
 		q := parameter{name: name, value: own[name], why: "As the cluster file says."}
 		switch {
@@ -161,8 +163,8 @@ func wanted(c *cluster.Cluster, h v1alpha1.Host) []parameter {
 	return list
 }
 
-// dotted is the name with dots of a parameter whose name may have slashes: then dots are part of it, and become
-// slashes, as in sysctl.d(5).
+// dotted converts a parameter name from slash notation to dot notation. As in sysctl.d(5), dots within a
+// slash-separated name become slashes.
 func dotted(name string) string {
 	i := strings.IndexAny(name, "./")
 	if i < 0 || name[i] == '.' {
@@ -179,9 +181,10 @@ func dotted(name string) string {
 	}, name)
 }
 
-// sysctls are set now and at boot. The file comes after others, /etc/sysctl.conf (as 99-sysctl.conf) and k8s.conf of
-// many a guide among them: the last one that names a parameter wins, and it is no use to set what the next boot sets
-// otherwise. Limits that a host has more of are left so, now and at boot; what the cluster file says is set as it says.
+// sysctls returns the resources that set kernel parameters now and at boot. The file name sorts after common ones, such
+// as 99-sysctl.conf (/etc/sysctl.conf) and the k8s.conf of many guides, because the last file that sets a parameter
+// wins at boot. Limits that are already higher on the host are kept, now and at boot. Values from the cluster file are
+// set exactly.
 func sysctls(c *cluster.Cluster, h v1alpha1.Host) []resource.Resource {
 	boot := kernel.SysctlFile{Path: "/etc/sysctl.d/zz-kubewright.conf", Header: header("hostPreparation.sysctls")}
 	var now []resource.Resource
@@ -191,12 +194,12 @@ func sysctls(c *cluster.Cluster, h v1alpha1.Host) []resource.Resource {
 		boot.Parameters = append(boot.Parameters, kernel.SysctlLine{Name: q.name, Value: q.value, AtLeast: q.limit,
 			Optional: q.harmless != "", Why: q.why})
 	}
-	// The file comes last, so it is the first to go: a restart in the middle of a reset must not set them again.
+	// The file comes last, so that a reset removes it first. A reboot during a reset must not set the parameters again.
 	return append(now, boot)
 }
 
-// sysctlConf has the last word in /etc/sysctl.conf where that file contradicts: "sysctl --system" reads it after all
-// others, "sysctl -p" alone, and hardening guides turn forwarding off there.
+// sysctlConf returns a block for the end of /etc/sysctl.conf that overrides conflicting values in that file. "sysctl
+// --system" reads the file last, "sysctl -p" reads only that file, and hardening guides often disable forwarding in it.
 func sysctlConf(c *cluster.Cluster, h v1alpha1.Host, theirs map[string]string) []resource.Resource {
 	block := files.Block{Path: "/etc/sysctl.conf", Name: "parameters", Last: true}
 	if len(theirs) == 0 {

@@ -9,8 +9,9 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/files"
 )
 
-// checkpoints removes those that the kubelet would refuse under a configuration. Under the static policy one may become
-// stale during the run: a Pod of a drained node comes here, and gets a CPU that is about to be reserved.
+// checkpoints returns a resource that removes the CPU and memory manager checkpoints that the kubelet would reject
+// under the new configuration. With the static CPU policy a checkpoint can become stale during the run: a Pod evicted
+// from another node may land here and get a CPU that is about to be reserved.
 func checkpoints(in component.Context, h v1alpha1.Host, config files.File) []resource.Resource {
 	if !in.StaleCheckpoints(h) && in.Hosts[h.Name].Kubernetes.Checkpoints.CPU.Policy != checkpoint.StaticCPUs {
 		return nil
@@ -18,16 +19,16 @@ func checkpoints(in component.Context, h v1alpha1.Host, config files.File) []res
 	return []resource.Resource{checkpoint.Valid{Config: config, Wanted: in.Managers(), EndFirst: endFirst(in, h)}}
 }
 
-// checkpointFindings say what stale checkpoints cost a host.
+// checkpointFindings returns a warning about the effect of stale checkpoints on a node.
 func checkpointFindings(in component.Context, h v1alpha1.Host) []plan.Finding {
 	if !in.StaleCheckpoints(h) || !in.Hosts[h.Name].Kubernetes.Joined {
 		return nil
 	}
-	how := "the node is drained first"
+	how := "the node will be drained first"
 	if !in.Drains(h) {
-		how = "the node cannot be drained, so its Pods stay and may get other CPUs"
+		how = "the node cannot be drained, so its Pods keep running and may be assigned different CPUs"
 	}
 	return []plan.Finding{{Host: h.Name, Careful: true,
-		Message: "its kubelet does not start with the old checkpoint of its CPU manager or memory manager, which is " +
-			"removed; " + how}}
+		Message: "the old CPU manager or memory manager checkpoint will be removed, because the kubelet cannot start " +
+			"with it; " + how}}
 }

@@ -8,7 +8,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/systemd"
 )
 
-// Component is the kubelet.
+// Component returns the kubelet component.
 func Component() component.Component {
 	return component.Component{
 		Steps:  Steps,
@@ -17,7 +17,8 @@ func Component() component.Component {
 	}
 }
 
-// ports are for health, and for logs, exec and metrics, which nobody asks of a standalone kubelet.
+// ports returns the kubelet's health port and its port for logs, exec and metrics. The latter is not opened for a
+// standalone kubelet, which has no remote clients.
 func ports(in component.Context, h v1alpha1.Host) []component.Port {
 	if !in.Cluster.HasKubelet(h) {
 		return nil

@@ -16,17 +16,18 @@ import (
 	"github.com/kubewright/kubewright/internal/staticpod"
 )
 
-// configuration is config.yaml: a KubeletConfiguration (kubelet.config.k8s.io/v1beta1).
+// configuration returns the content of config.yaml, a KubeletConfiguration (kubelet.config.k8s.io/v1beta1).
 func configuration(in component.Context, h v1alpha1.Host, f facts.Host) (string, error) {
 	own := common(in.Cluster)
 	maps.Copy(own, ofHost(f))
-	own["containerRuntimeEndpoint"] = in.Runtime(h).Endpoint() // kubeadm puts it in from instance-config.yaml
+	own["containerRuntimeEndpoint"] = in.Runtime(h).Endpoint() // kubeadm takes it from instance-config.yaml
 	if in.Runtime(h).Name == v1alpha1.Docker && semver.Compare(in.Bundle.Kubernetes, "v1.36") >= 0 {
-		// cri-dockerd's URLs for exec and attach have no scheme, which the kubelet's translator takes for HTTPS.
+		// cri-dockerd's exec and attach URLs have no scheme, and the kubelet's WebSocket translator would assume HTTPS.
 		own["featureGates"] = map[string]any{"ExtendWebSocketsToKubelet": false}
 	}
 	maps.Copy(own, enforcement(in.Cluster))
-	if cache := in.Cluster.DNSCacheAddress(); cache.IsValid() { // not in common: nodes that join by kubeadm have none
+	// not in common: nodes joined by kubeadm have no cache
+	if cache := in.Cluster.DNSCacheAddress(); cache.IsValid() {
 		own["clusterDNS"] = append([]string{cache.String()}, in.Cluster.ClusterDNS()...)
 	}
 	all := merge(own, in.Cluster.Kubelet.Config)
@@ -40,8 +41,8 @@ func configuration(in component.Context, h v1alpha1.Host, f facts.Host) (string,
 	return written(all)
 }
 
-// Configuration is what all kubelets have alike, as kubeadm keeps it in the ConfigMap kubelet-config for nodes that
-// join by it.
+// Configuration returns the settings that all kubelets share, as kubeadm stores them in the kubelet-config ConfigMap
+// for "kubeadm join".
 func Configuration(c *cluster.Cluster) (string, error) {
 	return written(merge(common(c), c.Kubelet.Config))
 }
@@ -49,13 +50,14 @@ func Configuration(c *cluster.Cluster) (string, error) {
 func written(config map[string]any) (string, error) {
 	b, err := yaml.Marshal(config)
 	if err != nil {
-		return "", fmt.Errorf("writing the configuration of the kubelet: %w", err)
+		return "", fmt.Errorf("cannot encode the KubeletConfiguration: %w", err)
 	}
 	return string(b), nil
 }
 
-// common is what kubeadm 1.37 writes (kubeletConfig.Default in cmd/kubeadm/app/componentconfigs/kubelet.go), but for
-// fields that say the default, and what the cluster file asks for.
+// common returns the settings that kubeadm 1.37 writes (kubeletConfig.Default in
+// cmd/kubeadm/app/componentconfigs/kubelet.go), without fields that have their default value, plus the settings from
+// the cluster file.
 func common(c *cluster.Cluster) map[string]any {
 	config := map[string]any{
 		"apiVersion": "kubelet.config.k8s.io/v1beta1",
@@ -73,11 +75,11 @@ func common(c *cluster.Cluster) map[string]any {
 		"healthzPort":        10248,
 		"rotateCertificates": true,
 		"staticPodPath":      staticpod.Dir,
-		// kubeadm leaves kubelets serve by certificates of their own making, which nobody can verify.
+		// With kubeadm, kubelets use self-signed serving certificates, which clients cannot verify.
 		"serverTLSBootstrap": true,
 		"tlsCipherSuites":    component.CipherSuites(),
 		"maxPods":            c.Kubelet.MaxPods,
-		// A container cannot turn its host's swap off, and a service may turn some on at boot.
+		// A host that is a container cannot turn swap off, and a service may enable swap at boot.
 		"failSwapOn": false,
 	}
 	for name, values := range map[string]map[string]string{
@@ -89,26 +91,26 @@ func common(c *cluster.Cluster) map[string]any {
 		}
 	}
 	if len(c.Kubelet.EvictionHard) > 0 {
-		config["mergeDefaultEvictionSettings"] = true // signals that are not named keep their thresholds
+		config["mergeDefaultEvictionSettings"] = true // unlisted eviction signals keep their default thresholds
 	}
 	if *c.HostPreparation.Swap {
-		// Swap may stay, for what is no Pod; those may use it by swapBehavior: LimitedSwap.
+		// Swap stays available to processes outside Pods. Pods can use it with swapBehavior: LimitedSwap.
 		config["memorySwap"] = map[string]any{"swapBehavior": "NoSwap"}
 	}
 	return config
 }
 
-// ofHost is what depends on the machine.
+// hostSettings returns the settings that depend on the host.
 func ofHost(f facts.Host) map[string]any {
 	config := map[string]any{}
 	if f.Cgroup == 1 {
-		config["failCgroupV1"] = false // kubelets refuse it since 1.35
+		config["failCgroupV1"] = false // the kubelet rejects cgroup v1 by default since 1.35
 	}
 	if !f.RaisePriority {
-		config["oomScoreAdj"] = 0 // it would try for -999 for ever
+		config["oomScoreAdj"] = 0 // otherwise the kubelet retries setting -999 forever
 	}
 	if f.Resolver {
-		// /etc/resolv.conf names an address on loopback, where Pods would ask themselves (mutateResolverConfig in
+		// /etc/resolv.conf points to a loopback address, so Pods would query themselves (mutateResolverConfig in
 		// cmd/kubeadm/app/componentconfigs/kubelet_unix.go).
 		config["resolvConf"] = facts.ResolvedConf
 	}
@@ -118,10 +120,11 @@ func ofHost(f facts.Host) map[string]any {
 	return config
 }
 
-// alone is a configuration for a standalone kubelet: it has no API to ask who somebody is and what he may do, so it
-// listens on loopback alone, and does what whoever has a certificate of the cluster's CA says
-// (https://kubernetes.io/docs/setup/production-environment/tools/kubeadm/setup-ha-etcd-with-kubeadm/, where nobody is
-// asked for one). Nobody would sign it one to serve by, so it makes its own.
+// standaloneConfig adapts a configuration for a standalone kubelet, which has no API server for authentication and
+// authorization. The kubelet listens only on loopback and authorizes any client with a certificate from the cluster CA.
+// (kubeadm's guide requires no certificate at all:
+// https://kubernetes.io/docs/setup/production-environment/tools/kubeadm/setup-ha-etcd-with-kubeadm/.) It uses a
+// self-signed serving certificate, because it cannot request one.
 func alone(config map[string]any) map[string]any {
 	config = maps.Clone(config)
 	for _, field := range []string{"authentication", "authorization", "clusterDNS", "clusterDomain",
@@ -142,7 +145,7 @@ func alone(config map[string]any) map[string]any {
 	return config
 }
 
-// merge puts some fields over others: of maps each field, of anything else the whole.
+// merge returns own overlaid with over. Nested maps are merged, and all other values are replaced.
 func merge(own, over map[string]any) map[string]any {
 	merged := maps.Clone(own)
 	for name, value := range over {
@@ -155,7 +158,7 @@ func merge(own, over map[string]any) map[string]any {
 	return merged
 }
 
-// asMap is a value as a map of any, if it is one.
+// asMap converts value to a map[string]any, and reports whether it is a map.
 func asMap(value any) (map[string]any, bool) {
 	switch m := value.(type) {
 	case map[string]any:

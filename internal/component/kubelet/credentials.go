@@ -12,19 +12,20 @@ import (
 	"github.com/kubewright/kubewright/internal/rotation"
 )
 
-// credentials are what the kubelet of a host begins with, and that it has been let in; neither where it is standalone.
+// credentials returns the resource for a kubelet's initial credentials and, if it uses TLS bootstrapping, a resource
+// that waits until it has joined. Both are nil for a standalone kubelet.
 func credentials(in component.Context, h v1alpha1.Host) (credentials, joined resource.Resource) {
 	c, client := in.Cluster, clientRequest(in, h)
 	server := c.EndpointURL()
 	if slices.Contains(h.Roles, v1alpha1.ControlPlane) {
-		// as kubeadm has it, it asks the API server beside it, which is never older than it is
+		// As with kubeadm, the kubelet uses the local API server, which is never older than the kubelet.
 		server = "https://" + c.APIServer(h)
 	}
 	switch {
 	case c.Standalone(h):
 		return nil, nil
 	case c.Carries(h):
-		// The API lets nobody in before static Pods run.
+		// TLS bootstrapping needs the API, which depends on this kubelet's static Pods.
 		return credential.KubeletIdentity{Cluster: c.Name, Server: server, Request: client}, nil
 	}
 	return credential.KubeletBootstrap{Cluster: c.Name, Server: server, Node: h.Name, Trust: client.Trust},
@@ -36,13 +37,14 @@ func clientRequest(in component.Context, h v1alpha1.Host) pki.Request {
 		Organizations: []string{"system:nodes"}, Client: true})
 }
 
-// reissued are the certificates of a kubelet as they follow rotations of the CA; none before the first.
+// reissued returns the kubelet's client and serving certificates, so that they are reissued during a CA rotation. It
+// returns nil if the CA has never been rotated.
 func reissued(in component.Context, h v1alpha1.Host) []resource.Resource {
 	if in.Keys.Key(rotation.Kubernetes).From == 0 || in.Cluster.Standalone(h) {
 		return nil
 	}
 	client := clientRequest(in, h)
-	server := client // a kubelet that needs more names asks the API for them
+	server := client // a kubelet that needs more SANs requests them through a CSR
 	server.Client, server.Server, server.DNSNames = false, true, []string{h.Name}
 	for _, address := range h.InternalAddresses {
 		if a, err := netip.ParseAddr(address); err == nil {

@@ -11,18 +11,18 @@ import (
 	"github.com/kubewright/kubewright/internal/staticpod"
 )
 
-// environment is kubeadm-flags.env, which the unit reads: flags that have no field in the configuration
-// (WriteKubeletDynamicEnvFile in cmd/kubeadm/app/phases/kubelet/flags.go).
+// environment returns the content of kubeadm-flags.env, from which the unit reads the flags that have no configuration
+// field (WriteKubeletDynamicEnvFile in cmd/kubeadm/app/phases/kubelet/flags.go).
 //
-// The name of the node is always told: a kubelet that finds it out takes that of the host when it starts. Whoever
-// changes that name, cloud-init or DHCP at a boot, would take the node away: its credentials are for the old one.
+// The node name is always set explicitly. Otherwise the kubelet uses the hostname at startup, and if cloud-init or DHCP
+// changed the hostname at boot, the node would be lost because its credentials are for the old name.
 func environment(c *cluster.Cluster, h v1alpha1.Host) string {
 	flags := map[string]string{"hostname-override": h.Name}
 	if len(h.InternalAddresses) > 0 {
 		flags["node-ip"] = strings.Join(h.InternalAddresses, ",")
 	}
 	if c.Standalone(h) {
-		return flagsFile(flags) // it registers no node
+		return flagsFile(flags) // a standalone kubelet registers no Node
 	}
 	if list := cluster.TaintsOf(h); len(list) > 0 {
 		var texts []string
@@ -50,7 +50,7 @@ func flagsFile(flags map[string]string) string {
 	return fmt.Sprintf("KUBELET_KUBEADM_ARGS=%q\n", strings.Join(staticpod.Command("kubelet", flags, nil)[1:], " "))
 }
 
-// taintText is a taint as Kubernetes writes it (Taint.ToString in core/v1).
+// taintText formats a taint as Kubernetes does (Taint.ToString in core/v1).
 func taintText(t v1alpha1.Taint) string {
 	if t.Value == "" {
 		return t.Key + ":" + string(t.Effect)
@@ -58,8 +58,8 @@ func taintText(t v1alpha1.Taint) string {
 	return t.Key + "=" + t.Value + ":" + string(t.Effect)
 }
 
-// labels are Kubernetes' own that a kubelet may give its node (k8s.io/kubelet/pkg/apis/well_known_labels.go); it
-// refuses to start with others.
+// labels are the reserved Kubernetes labels that a kubelet may set on its Node
+// (k8s.io/kubelet/pkg/apis/well_known_labels.go). The kubelet refuses to start with other reserved labels.
 var labels = []string{
 	"kubernetes.io/hostname", "topology.kubernetes.io/zone", "topology.kubernetes.io/region",
 	"failure-domain.beta.kubernetes.io/zone",
@@ -68,8 +68,8 @@ var labels = []string{
 	"beta.kubernetes.io/os", "beta.kubernetes.io/arch",
 }
 
-// mayLabel says whether a kubelet may give its node a label. The others are for who may do more:
-// node-role.kubernetes.io/….
+// mayLabel reports whether a kubelet may set a label on its Node. Other labels, such as node-role.kubernetes.io/…,
+// require more privileges.
 func mayLabel(name string) bool {
 	namespace, _, found := strings.Cut(name, "/")
 	within := func(domain string) bool { return namespace == domain || strings.HasSuffix(namespace, "."+domain) }

@@ -9,10 +9,10 @@ import (
 	"github.com/kubewright/kubewright/internal/plan"
 )
 
-// Guard says which hosts are nodes and shall be none any more, though they stay: a kubelet that forgets the API ends
-// the Pods that it had from there, and leaves a node that is dead, and rules and routes of theirs on the host. The
-// other way is open: a kubelet that is told of the API registers a node, and what runs on the host runs on. hosts are
-// those that answered, by name.
+// Guard returns a blocking finding for each node that the cluster file would turn into a host with a standalone
+// kubelet. A kubelet that is disconnected from the API stops the Pods it got from there, and leaves behind a dead Node
+// object and the Pods' rules and routes. The opposite change is allowed: the kubelet registers a Node, and its static
+// Pods keep running. hosts holds the facts of the reachable hosts, by name.
 func Guard(c *cluster.Cluster, hosts map[string]facts.Host) []plan.Finding {
 	var problems []plan.Finding
 	for _, h := range c.Hosts {
@@ -20,14 +20,14 @@ func Guard(c *cluster.Cluster, hosts map[string]facts.Host) []plan.Finding {
 			continue
 		}
 		p := plan.Finding{Host: h.Name, Blocks: true,
-			Message: "it is a node of the cluster, and by the file it would run only static Pods, with a standalone " +
-				"kubelet",
-			Remedy: "Give it the role worker, too; or take it out of the file and apply, so that it leaves " +
-				"gracefully, and put it back then"}
+			Message: "the host is a node, but the cluster file would turn its kubelet into a standalone kubelet that " +
+				"runs only static Pods",
+			Remedy: "Add the worker role. Alternatively, remove the host from the cluster file, apply so that it " +
+				"leaves gracefully, and then add it again"}
 		if slices.Contains(h.Roles, v1alpha1.ControlPlane) {
-			p.Message = "it is a node of the cluster, and with controlPlane.standalone control planes have no Node " +
-				"objects"
-			p.Remedy = "Take controlPlane.standalone out of the file: it can be turned on only at creation"
+			p.Message = "the host is a node, but with controlPlane.standalone control plane hosts have no Node objects"
+			p.Remedy = "Remove controlPlane.standalone from the cluster file: it can be enabled only when the " +
+				"cluster is created"
 		}
 		problems = append(problems, p)
 	}

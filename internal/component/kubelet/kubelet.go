@@ -1,6 +1,6 @@
-// Package kubelet makes hosts nodes, or has them carry static Pods without being nodes: Kubernetes' binaries, the
-// kubelet with its settings as kubeadm has them, and the credentials that it begins with. It decides by the model, the
-// bundle and what machines are, and does nothing itself. Which container runtime there is, is for others to know.
+// Package kubelet plans the Kubernetes binaries, the kubelet with kubeadm's settings, and its initial credentials. The
+// kubelet either registers the host as a node or runs standalone, with only static Pods. The package derives steps from
+// the cluster model, the bundle and host facts, and performs no I/O. Other packages install the container runtime.
 package kubelet
 
 import (
@@ -28,20 +28,21 @@ const (
 )
 
 const (
-	// dir is where the kubelet has what it needs, and what Pods have.
+	// dir is the kubelet's root directory, which holds its state and the Pods' volumes.
 	dir = "/var/lib/kubelet"
-	// program is all of Kubernetes' binaries in one.
+	// program is the multi-call binary that contains all Kubernetes binaries.
 	program = "kubernetes"
 )
 
-// ProgramSteps are the step of Kubernetes' binaries for each host with a kubelet that answered, and what blocks them. A
-// kubelet that runs goes on with the program that it was started from.
+// ProgramSteps returns a step that installs the Kubernetes binaries on each reachable host with a kubelet, or the
+// findings that block it. A running kubelet keeps using the binary that it was started from.
 func ProgramSteps(in component.Context) ([]plan.Step, []plan.Finding) {
 	program, found := component.Program(in.Bundle, program)
 	if !found {
-		return nil, []plan.Finding{{Blocks: true, Message: fmt.Sprintf("the bundle of Kubernetes %s has no program %s",
-			in.Bundle.Kubernetes, program.Name),
-			Remedy: "Build it again with \"kubewright bundle build\""}}
+		return nil, []plan.Finding{{Blocks: true,
+			Message: fmt.Sprintf("the bundle for Kubernetes %s does not contain the %s binary",
+				in.Bundle.Kubernetes, program.Name),
+			Remedy: "Rebuild the bundle with \"kubewright bundle build\""}}
 	}
 	var steps []plan.Step
 	for _, h := range in.Cluster.Hosts {
@@ -51,7 +52,7 @@ func ProgramSteps(in component.Context) ([]plan.Step, []plan.Finding) {
 		steps = append(steps, plan.Step{
 			StepID:    plan.StepID{Host: h.Name, Name: Programs},
 			Resources: append(component.Members(in.Bundle, program.Name), program),
-			// one that is restarted meanwhile is of the new version
+			// Drain first: a kubelet that restarts after this step runs the new version.
 			Needs:    []plan.Goal{component.Prepared(h.Name), component.Drained(h.Name)},
 			Provides: []plan.Goal{component.Binaries(h.Name)},
 		})
@@ -59,11 +60,12 @@ func ProgramSteps(in component.Context) ([]plan.Step, []plan.Finding) {
 	return steps, nil
 }
 
-// Steps are a step for each host with a kubelet that answered, after its binaries, and what blocks them.
+// Steps returns the kubelet step for each reachable host with a kubelet, and the findings that block it. The step runs
+// after the binaries are installed.
 func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 	program, found := component.Program(in.Bundle, program)
 	if !found {
-		return nil, nil // ProgramSteps says so
+		return nil, nil // ProgramSteps reports it
 	}
 	var steps []plan.Step
 	var problems []plan.Finding
@@ -82,7 +84,7 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 			StepID: plan.StepID{Host: h.Name, Name: Step}, Group: cluster.GroupOf(h),
 			Resources: resources(in, h, f, program, config),
 			Needs:     needs(in, h), Provides: []plan.Goal{component.Kubelet(h.Name), in.KeysInUse(h)},
-			Steady:  true, // one that was just started may miss a manifest that changes
+			Steady:  true, // a kubelet that has just started may miss a manifest change
 			Ensures: probes(in.Cluster, h),
 		}
 		if in.Outdated(h) {
@@ -96,7 +98,8 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 		if !in.ManagesPods(h) {
 			s.Provides = append(s.Provides, component.StaticPods(h.Name))
 		}
-		// Where nothing is drained, the new settings are tried before any node is. An upgrade has its own order.
+		// A host that is not drained tests the new settings before any other node is drained. An upgrade has its own
+		// order.
 		if in.CheckpointsUnproven(h) || in.StaleCheckpoints(h) && !in.Drains(h) && !in.RestartsPods(h) {
 			s.Provides = append(s.Provides, component.CheckpointsProven)
 		}
@@ -105,39 +108,41 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 	return steps, problems
 }
 
-// needs are what the kubelet of a host waits for. Images have to be there: a node that is registered gets Pods at once.
-// And one that waits long for its API server looks for it ever less often, in the end every half minute (client-go's
-// reflectors).
+// needs returns the goals that the kubelet on h waits for. Images must be present, because a node gets Pods as soon as
+// it registers. The kubelet should also not start long before its API server, because client-go's reflectors back off
+// to one retry every half minute.
 func needs(in component.Context, h v1alpha1.Host) []plan.Goal {
 	list := []plan.Goal{
 		component.Binaries(h.Name), component.Images(h.Name), component.CAs(h.Name), component.APIPath(h.Name),
 		component.DNSCacheAddress(h.Name), component.RuntimeChanged(h.Name), component.Drained(h.Name),
-		// a kubelet that was restarted stops no static Pod before it reaches an API server
+		// A restarted kubelet does not stop static Pods until it reaches an API server.
 		component.APIServerGone(h.Name),
 	}
 	switch {
 	case in.ManagesPods(h):
 		list = append(list, staticPods(in, h)...)
-		if !slices.Contains(h.Roles, v1alpha1.ControlPlane) { // it asks the API servers of others
+		if !slices.Contains(h.Roles, v1alpha1.ControlPlane) { // it uses the API servers on other hosts
 			list = append(list, component.Upgraded)
 		}
 		return list
 	case !in.Cluster.Carries(h):
-		// no kubelet is to be newer than an API server that it asks
+		// A kubelet must not be newer than any API server that it uses.
 		return append(list, component.APIReady, component.CanJoin, component.Upgraded)
 	case in.Cluster.IsNode(h), slices.Contains(h.Roles, v1alpha1.ControlPlane):
-		return append(list, component.KeysPlaced) // the API may need its static Pods first, so we sign its certificate
+		// the API may depend on its static Pods, so we sign its certificate directly
+		return append(list, component.KeysPlaced)
 	}
 	return list
 }
 
-// staticPods are the goals that those of a host provide.
+// staticPods returns the goals that the static Pods on h provide.
 func staticPods(in component.Context, h v1alpha1.Host) []plan.Goal {
 	return []plan.Goal{component.APIServer(h.Name), component.Member(in.Cluster.MainEtcd(), h.Name),
 		component.Member(in.Cluster.EventsEtcd(), h.Name)}
 }
 
-// endFirst are the static Pods that a new kubelet would kill all at once, each before what it depends on.
+// endFirst returns the static Pods to stop before a kubelet restart that would otherwise kill them all at once. Each
+// Pod is listed before the Pods that it depends on.
 func endFirst(in component.Context, h v1alpha1.Host) []resource.StaticPod {
 	if !in.RestartsPods(h) {
 		return nil
@@ -152,7 +157,7 @@ func endFirst(in component.Context, h v1alpha1.Host) []resource.StaticPod {
 	return list
 }
 
-// resources are what a kubelet is on a host.
+// resources returns the resources of the kubelet step on a host.
 func resources(in component.Context, h v1alpha1.Host, f facts.Host, program files.Program,
 	config string) []resource.Resource {
 	written := []files.File{
@@ -162,15 +167,16 @@ func resources(in component.Context, h v1alpha1.Host, f facts.Host, program file
 		private(systemd.KubeadmDropIn, dropIn(f, program, in.Cluster.Standalone(h))+in.Cluster.RuntimeSliceDirective()),
 	}
 	list := []resource.Resource{
-		files.Directory{Path: staticpod.Dir, Mode: 0o700}, // as kubeadm makes it
+		files.Directory{Path: staticpod.Dir, Mode: 0o700}, // same mode as kubeadm
 		files.Directory{Path: dir, Mode: 0o700, Purge: true},
-		files.Directory{Path: "/var/log/pods", Mode: 0o750, Purge: true}, // as the kubelet makes them
+		files.Directory{Path: "/var/log/pods", Mode: 0o750, Purge: true}, // same modes as the kubelet
 		files.Directory{Path: "/var/log/containers", Purge: true},
-		// for volume plugins, as the kubelet and kubeadm have it
+		// The default volume plugin directory of the kubelet and kubeadm.
 		files.Directory{Path: "/usr/libexec/kubernetes/kubelet-plugins/volume/exec", Purge: true},
-		// Pods that load modules mount it; without a kernel of its own a machine has none
+		// Pods that load kernel modules mount this directory. It is missing on hosts without their own kernel.
 		files.Directory{Path: "/lib/modules"},
-		// "kubeadm upgrade" asks it for the runtime (GetNodeRegistration in cmd/kubeadm/app/util/config/cluster.go).
+		// "kubeadm upgrade" reads the runtime endpoint from this file (GetNodeRegistration in
+		// cmd/kubeadm/app/util/config/cluster.go).
 		files.NewFile(dir+"/instance-config.yaml",
 			fmt.Sprintf("containerRuntimeEndpoint: %q\n", in.Runtime(h).Endpoint())),
 	}
@@ -196,7 +202,7 @@ func resources(in component.Context, h v1alpha1.Host, f facts.Host, program file
 	if joined != nil {
 		list = append(list, joined)
 	}
-	if f.Kubernetes.Joined && in.Cluster.IsNode(h) { // one that joins now registers its node by itself
+	if f.Kubernetes.Joined && in.Cluster.IsNode(h) { // a kubelet that is joining now registers its Node anyway
 		list = append(list, kubeapi.NodeRegistered{Node: h.Name, API: asked(in.Cluster, h)})
 		list = append(list, podRules(in)...)
 	}
@@ -206,15 +212,17 @@ func resources(in component.Context, h v1alpha1.Host, f facts.Host, program file
 	return list
 }
 
-// private is a file that only root reads (CIS Kubernetes Benchmark 4.1.1 and 4.1.9). Plans still show what changes.
+// private returns a file that only root can read (CIS Kubernetes Benchmark 4.1.1 and 4.1.9). Plans still show its
+// changes.
 func private(path, content string) files.File {
 	f := files.NewFile(path, content)
 	f.Mode, f.ShowMasked = 0o600, true
 	return f
 }
 
-// copies are what Pods that share the node's network know of its address, and on a control plane, which is its own
-// way to the API, of that. The kubelet has to know the address before them: it tells them.
+// hostsCopies returns a resource that updates the copies of /etc/hosts in host-network Pods with the node's address. On
+// a control plane node, which uses its own API server, it also updates the endpoint's address. It must come after the
+// kubelet's restart, because the kubelet supplies the address to Pods.
 func copies(in component.Context, h v1alpha1.Host) container.HostsCopies {
 	known := map[string]string{h.Name: cluster.NodeAddress(h)}
 	if !in.Cluster.UsesLoadBalancer(h) {
@@ -223,7 +231,7 @@ func copies(in component.Context, h v1alpha1.Host) container.HostsCopies {
 	return container.HostsCopies{Addresses: known}
 }
 
-// asked is the API as the kubelet of a host reaches it.
+// kubeletAPI returns the API servers that the kubelet on h can use.
 func asked(c *cluster.Cluster, h v1alpha1.Host) kubeapi.API {
 	if slices.Contains(h.Roles, v1alpha1.ControlPlane) {
 		return kubeapi.API{Servers: []string{c.APIServer(h)}}

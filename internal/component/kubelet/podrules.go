@@ -7,8 +7,8 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/container"
 )
 
-// podRules have the kubelet restart Pods whose rules of nftables were flushed. With iptables they notice it themselves.
-// Host ports are lost in either mode.
+// podRules returns resources that make the kubelet restart Pods whose nftables rules were flushed. In iptables mode,
+// kube-proxy and flannel detect a flush themselves. hostPort rules are lost in both modes.
 func podRules(in component.Context) []resource.Resource {
 	list := []resource.Resource{container.HostPorts{}}
 	if in.Cluster.ProxyMode() != v1alpha1.NFTables {

@@ -12,8 +12,8 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/systemd"
 )
 
-// enforcement are the fields by which a kubelet enforces reservations. They are not for nodes that join by kubeadm,
-// which lack the slices.
+// enforcement returns the settings that make the kubelet enforce resource reservations. They are not shared with nodes
+// joined by kubeadm, which lack the slices.
 func enforcement(c *cluster.Cluster) map[string]any {
 	if len(c.Kubelet.EnforceNodeAllocatable) == 0 {
 		return nil
@@ -25,10 +25,11 @@ func enforcement(c *cluster.Cluster) map[string]any {
 	return config
 }
 
-// reservationUnit does what the kubelet leaves undone: it only sets limits, on a cgroup that has to exist with all
-// controllers, and never lifts one. The unit names the amounts, so that it is restarted when one of them goes.
+// reservationUnit returns a unit that creates and cleans up the cgroup for a reservation. The kubelet only sets limits:
+// it needs the cgroup to exist with all controllers, and never removes a limit. The unit's description includes the
+// amounts, so the unit restarts when one is removed.
 func reservationUnit(r cluster.Reservation, f facts.Host) (files.File, systemd.Unit) {
-	// With cgroup v2 the slice has the controllers of its sibling kubepods.slice, which the kubelet makes first.
+	// With cgroup v2 the slice gets the controllers of its sibling kubepods.slice, which the kubelet creates first.
 	controllers := "ExecStart=/bin/true\n"
 	if f.Cgroup == 1 {
 		dirs := fmt.Sprintf("/sys/fs/cgroup/cpuset/%[1]s /sys/fs/cgroup/hugetlb/%[1]s\n", r.Slice)

@@ -7,9 +7,9 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/files"
 )
 
-// restored has the kubelet of a node restart when the API is back after a restore. It would not list Pods again for
-// minutes, as it waits ever longer for an API that is gone, and until then Services lead to the addresses that Pods had
-// at the time of the backup.
+// restored returns a resource that restarts a node's kubelet once the API is back after a restore. Otherwise the
+// kubelet, which backs off while the API is down, would not relist Pods for minutes. Until it does, Services point to
+// the addresses that Pods had at the time of the backup.
 func restored(in component.Context, h v1alpha1.Host) []resource.Resource {
 	if in.Restored == nil || !in.Hosts[h.Name].Kubernetes.Joined || !in.Cluster.IsNode(h) {
 		return nil

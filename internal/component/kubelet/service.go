@@ -10,8 +10,9 @@ import (
 
 const unit = "kubelet.service"
 
-// service is the unit of Kubernetes' own packages (cmd/krel/templates/latest/kubelet/kubelet.service in
-// kubernetes/release), which start it without its container runtime and let it wait.
+// service returns the kubelet unit, based on the one in the upstream packages
+// (cmd/krel/templates/latest/kubelet/kubelet.service in kubernetes/release). The upstream unit does not depend on the
+// container runtime, and lets the kubelet wait for it.
 func service(runtime, path string) string {
 	return `# Kubewright wrote this, and writes it again when it is changed here: change kubelet in the cluster file, or put more beside it with "systemctl edit".
 [Unit]
@@ -31,13 +32,14 @@ WantedBy=multi-user.target
 `
 }
 
-// userFlags are where packages have users put flags, by package manager.
+// userFlags maps each package manager to the file in which the upstream packages let users add kubelet flags.
 var userFlags = map[string]string{"apt": "/etc/default/kubelet", "dnf": "/etc/sysconfig/kubelet",
 	"zypper": "/etc/sysconfig/kubelet"}
 
-// dropIn is what the packages of kubeadm add to it (cmd/krel/templates/latest/kubeadm/10-kubeadm.conf), by which
-// kubeadm knows a kubelet. It names the program's content, so that another program is another drop-in: the unit is
-// restarted by what changes in its own step, and the program is in one before. A standalone kubelet has no kubeconfig.
+// dropIn returns the drop-in that the kubeadm package adds to the kubelet unit
+// (cmd/krel/templates/latest/kubeadm/10-kubeadm.conf), by which kubeadm recognizes the kubelet. The drop-in includes
+// the binary's digest, so a new binary restarts the unit. This is necessary because only changes in the same step
+// trigger a restart, and the binary is installed in an earlier step. A standalone kubelet gets no kubeconfig.
 func dropIn(f facts.Host, program files.Program, standalone bool) string {
 	kubeconfig := "--bootstrap-kubeconfig=/etc/kubernetes/bootstrap-kubelet.conf " +
 		"--kubeconfig=/etc/kubernetes/kubelet.conf"

@@ -11,7 +11,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
 )
 
-// Component is kube-proxy.
+// Component returns the kube-proxy component.
 func Component() component.Component {
 	return component.Component{
 		Steps:    Steps,
@@ -20,12 +20,12 @@ func Component() component.Component {
 		Rollouts: rollouts,
 		Links:    []string{"kube-ipvs0"},
 		Tables:   []string{"ip kube-proxy", "ip6 kube-proxy"},
-		Chains:   []string{"KUBE-"}, // the kubelet's, too
+		Chains:   []string{"KUBE-"}, // includes the kubelet's chains
 	}
 }
 
-// ports are for metrics, for health checks of external load balancers, and for NodePort Services. Whatever replaces
-// kube-proxy needs the last, too.
+// ports returns the ports for metrics, for health checks by external load balancers, and for NodePort Services. A
+// replacement for kube-proxy also needs the NodePort range.
 func ports(in component.Context, h v1alpha1.Host) []component.Port {
 	if !in.Cluster.IsNode(h) {
 		return nil
@@ -35,7 +35,7 @@ func ports(in component.Context, h v1alpha1.Host) []component.Port {
 		list = append(list, component.LocalTCP(10249, "kube-proxy"), component.TCP(10256, "kube-proxy"))
 	}
 	nodePorts := cmp.Or(in.Cluster.Cluster.APIServer.ExtraArgs["service-node-port-range"], "30000-32767")
-	if r, err := net.ParsePortRange(nodePorts); err == nil { // API servers do not start otherwise
+	if r, err := net.ParsePortRange(nodePorts); err == nil { // API servers do not start with an invalid range
 		for _, p := range []string{"tcp", "udp"} {
 			list = append(list, component.Port{Protocol: p, Number: r.Base, Last: r.Base + r.Size - 1, Open: true})
 		}

@@ -11,8 +11,8 @@ import (
 	"github.com/kubewright/kubewright/internal/component"
 )
 
-// configuration is KubeProxyConfiguration (kubeproxy.config.k8s.io/v1alpha1) in YAML, as kubeadm writes it but for what
-// is as kube-proxy has it by itself.
+// configuration returns the KubeProxyConfiguration (kubeproxy.config.k8s.io/v1alpha1) as YAML. It matches kubeadm's,
+// without fields that have their default value.
 func configuration(in component.Context) (string, error) {
 	config := map[string]any{
 		"apiVersion":       "kubeproxy.config.k8s.io/v1alpha1",
@@ -23,19 +23,19 @@ func configuration(in component.Context) (string, error) {
 		"mode":             in.Cluster.ProxyMode(),
 	}
 	if shared(in) {
-		// A machine that shares its kernel may not set how many connections are followed, and for how long; kube-proxy
-		// would not start. All nodes have one configuration, so it is left as it is on all.
+		// A host that shares its kernel cannot set conntrack limits and timeouts, and kube-proxy would fail to start.
+		// All nodes use one configuration, so these settings are left unchanged on every node.
 		config["conntrack"] = map[string]any{"maxPerCore": 0, "tcpEstablishedTimeout": "0s",
 			"tcpCloseWaitTimeout": "0s"}
 	}
 	b, err := yaml.Marshal(merged(config, in.Cluster.KubeProxy.Config))
 	if err != nil {
-		return "", fmt.Errorf("the configuration of kube-proxy cannot be written: %w", err)
+		return "", fmt.Errorf("cannot encode the KubeProxyConfiguration: %w", err)
 	}
 	return string(b), nil
 }
 
-// bindAddress is any of the first family of addresses.
+// bindAddress returns the wildcard address of the primary IP family.
 func bindAddress(c *cluster.Cluster) string {
 	if len(c.Network.PodRanges) > 0 && strings.Contains(c.Network.PodRanges[0], ":") {
 		return "::"
@@ -43,8 +43,8 @@ func bindAddress(c *cluster.Cluster) string {
 	return "0.0.0.0"
 }
 
-// shared says whether some node shares its kernel with others. What one is that does not answer is not known: others of
-// its kind tell, since such machines come together.
+// anySharedKernel reports whether any reachable node is a container. Unreachable nodes are ignored, because a cluster
+// with such nodes usually has several of them.
 func shared(in component.Context) bool {
 	for _, h := range in.Cluster.Nodes() {
 		if in.Hosts[h.Name].Container {
@@ -54,7 +54,7 @@ func shared(in component.Context) bool {
 	return false
 }
 
-// merged is a configuration with the user's fields in place of ours, to any depth.
+// merged returns our configuration overlaid with the user's fields. Nested objects are merged.
 func merged(ours, users map[string]any) map[string]any {
 	all := maps.Clone(ours)
 	for name, value := range users {
@@ -68,7 +68,7 @@ func merged(ours, users map[string]any) map[string]any {
 	return all
 }
 
-// kubeconfig has kube-proxy ask the endpoint, as whom the token of its Pod says.
+// kubeconfig returns kube-proxy's kubeconfig, which uses the cluster endpoint and the Pod's service account token.
 func kubeconfig(c *cluster.Cluster) string {
 	return `apiVersion: v1
 kind: Config

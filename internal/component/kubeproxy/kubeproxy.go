@@ -1,5 +1,5 @@
-// Package kubeproxy has Services reach their Pods from every node, by kube-proxy as kubeadm runs it. It decides by the
-// model, the bundle and what machines are, and does nothing itself.
+// Package kubeproxy plans kube-proxy, deployed as kubeadm deploys it. It derives steps from the cluster model, the
+// bundle and host facts, and performs no I/O.
 package kubeproxy
 
 import (
@@ -12,7 +12,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
 )
 
-// Step is the name of the step, owner labels its objects.
+// Step is the name of the step, and owner is the value of the owner label on its objects.
 const (
 	Step  = "kube-proxy"
 	owner = "kube-proxy"
@@ -21,7 +21,7 @@ const (
 //go:embed kube-proxy.yaml
 var manifest string
 
-// Steps are one step, and what blocks it.
+// Steps returns the step that deploys kube-proxy, and the findings that block it.
 func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 	step := plan.Step{
 		StepID:   plan.StepID{Host: in.Executor, Name: Step},
@@ -36,9 +36,10 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 	image, found := in.Bundle.Image("kube-proxy")
 	if !found {
 		return nil, append(problems,
-			plan.Finding{Blocks: true, Message: fmt.Sprintf("the bundle of Kubernetes %s has no image kube-proxy",
-				in.Bundle.Kubernetes),
-				Remedy: "Build it again with \"kubewright bundle build\""})
+			plan.Finding{Blocks: true,
+				Message: fmt.Sprintf("the bundle for Kubernetes %s does not contain the kube-proxy image",
+					in.Bundle.Kubernetes),
+				Remedy: "Rebuild the bundle with \"kubewright bundle build\""})
 	}
 	configuration, err := configuration(in)
 	if err != nil {

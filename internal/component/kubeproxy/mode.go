@@ -12,19 +12,19 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/files"
 )
 
-// DefaultModeStep is the name of the step by which a host remembers the default mode.
+// DefaultModeStep is the name of the step that records the default proxy mode on a host.
 const DefaultModeStep = "default mode of kube-proxy"
 
-// tooOld says that kube-proxy refuses the mode nftables on a host's kernel (pkg/proxy/nftables/supported.go).
+// tooOld reports whether a host's kernel is too old for kube-proxy's nftables mode (pkg/proxy/nftables/supported.go).
 func tooOld(f facts.Host) bool {
 	var major, minor int
 	_, err := fmt.Sscanf(f.Kernel, "%d.%d", &major, &minor)
 	return err == nil && slices.Compare([]int{major, minor}, []int{5, 13}) < 0
 }
 
-// DefaultMode is the mode where the cluster file names none. Kernels decide only while no kube-proxy runs by the
-// default: in a new cluster, or while the file names a mode that old kernels have. Hosts remember iptables; an existing
-// cluster that remembers nothing has nftables.
+// DefaultMode returns the proxy mode to use if the cluster file sets none. Kernel versions affect it only while no
+// kube-proxy runs in the default mode: in a new cluster, or while the file sets a mode that old kernels support. Hosts
+// record a default of iptables. An existing cluster without that record uses nftables.
 func DefaultMode(in component.Context) string {
 	iptables, exists := remembered(in)
 	named := in.Cluster.KubeProxy.Mode
@@ -36,8 +36,9 @@ func DefaultMode(in component.Context) string {
 	return v1alpha1.NFTables
 }
 
-// remembered is what hosts know of the default mode, and whether the cluster exists. Workers count only if the others
-// know no cluster, as in a restore onto new control planes: one that is added may still belong to another cluster.
+// recordedDefault reports whether hosts have recorded iptables as the default mode, and whether the cluster exists. A
+// newly added worker may still belong to another cluster, so workers are consulted only if no other host knows of the
+// cluster, as in a restore onto new control plane nodes.
 func remembered(in component.Context) (iptables, exists bool) {
 	ask := func(f facts.Host) {
 		k := f.Kubernetes
@@ -54,8 +55,8 @@ func remembered(in component.Context) (iptables, exists bool) {
 	return iptables, exists
 }
 
-// DefaultModeSteps have hosts remember iptables as the default, before anything of the cluster runs on them: whichever
-// host knows that the cluster exists knows this, too.
+// DefaultModeSteps returns the steps that record iptables as the default mode. They run before any cluster component,
+// so every host that has a record of the cluster also has this one.
 func DefaultModeSteps(in component.Context) ([]plan.Step, []plan.Finding) {
 	if DefaultMode(in) != v1alpha1.IPTables {
 		return nil, nil
@@ -72,7 +73,8 @@ func DefaultModeSteps(in component.Context) ([]plan.Step, []plan.Finding) {
 	return steps, nil
 }
 
-// unfit are nodes whose kernel cannot do what the mode needs. Host preparation finds those that lack a module.
+// checkKernels returns a finding for each node whose kernel does not support the proxy mode. Host preparation reports
+// missing kernel modules.
 func unfit(in component.Context) []plan.Finding {
 	var list []plan.Finding
 	mode, byDefault := in.Cluster.ProxyMode(), DefaultMode(in)
@@ -80,9 +82,9 @@ func unfit(in component.Context) []plan.Finding {
 		switch f := in.Hosts[h.Name]; {
 		case mode == v1alpha1.IPVS && f.Container:
 			list = append(list, plan.Finding{Host: h.Name, Blocks: true,
-				Message: "kube-proxy's mode ipvs needs kernel modules of its own, and it shares its kernel with " +
-					"others (" + f.Virtualization + "), so none can be loaded",
-				Remedy: "Say kubeProxy.mode: nftables in the cluster file"})
+				Message: "kube-proxy's ipvs mode needs kernel modules, but the host shares its kernel (" +
+					f.Virtualization + ") and cannot load them",
+				Remedy: "Set kubeProxy.mode: nftables in the cluster file"})
 		case mode == v1alpha1.NFTables && tooOld(f):
 			list = append(list, oldKernel(h.Name, f, byDefault))
 		}
@@ -90,17 +92,18 @@ func unfit(in component.Context) []plan.Finding {
 	return list
 }
 
-// oldKernel keeps a host from joining, and a cluster from changing to nftables. A node of a cluster that has nftables
-// already is only named, so that it can be repaired.
+// oldKernel returns the finding for a kernel that is too old for nftables mode. It blocks a host from joining, and a
+// cluster from switching to nftables. For a node in a cluster that already uses nftables it is only a warning, so that
+// the node can still be repaired.
 func oldKernel(host string, f facts.Host, byDefault string) plan.Finding {
 	p := plan.Finding{Host: host, Blocks: !f.Kubernetes.Joined,
-		Message: "its kernel is " + f.Kernel + ", and kube-proxy's mode nftables needs 5.13 or newer",
-		Remedy: "Install a newer kernel, or say kubeProxy.mode: iptables in the cluster file: all nodes change, " +
-			"and NodePorts then answer at all their addresses"}
+		Message: "kernel " + f.Kernel + " is too old: kube-proxy's nftables mode needs 5.13 or newer",
+		Remedy: "Install a newer kernel, or set kubeProxy.mode: iptables in the cluster file; that changes all " +
+			"nodes, and NodePorts then listen on all node addresses"}
 	if f.Kubernetes.Joined && byDefault == v1alpha1.IPTables {
-		// Blocking the host would not keep the DaemonSet from it.
+		// Block the whole plan: the DaemonSet would roll out to a blocked host anyway.
 		p.Host, p.Blocks, p.Message = "", true, host+": "+p.Message
-		p.Loss = "kube-proxy does not start on " + host
+		p.Loss = "kube-proxy will not start on " + host
 	}
 	return p
 }

@@ -1,6 +1,6 @@
-// Package leave has hosts leave the cluster that left the cluster file: their nodes are drained, their API server and
-// etcd member end in order, their Node object goes, and they are reset. It decides by what hosts are, does nothing
-// itself, and knows nothing of how members of etcd leave: that is said to it.
+// Package leave plans the removal of hosts that were taken out of the cluster file. It drains each node, gracefully
+// stops its API server and etcd member, resets the host and deletes the Node object. It derives steps from host facts
+// and performs no I/O. Package etcd plans the removal of members, and this package waits for it through goals.
 package leave
 
 import (
@@ -18,31 +18,32 @@ import (
 	"github.com/kubewright/kubewright/internal/staticpod"
 )
 
-// Names of the steps on a host that leaves.
+// Names of the steps on a host that is being removed.
 const (
-	// Stop ends what a control plane serves.
+	// Stop names the step that stops the control plane's static Pods.
 	Stop = "control plane leaves"
-	// Reset resets the host.
+	// Reset names the step that resets the host.
 	Reset = "reset"
-	// Ended confirms that the host's etcd members were removed, and releases their data for deletion.
+	// Ended names the step that confirms the removal of the host's etcd members and releases their data for deletion.
 	Ended = "etcd leaves"
 )
 
-// Input is what steps are made of.
+// Input holds the data from which the steps are built.
 type Input struct {
 	component.Context
-	// Together is how many workers leave at once; at least 1.
+	// Together is the number of workers that are removed in parallel, at least 1.
 	Together int
 }
 
-// ends says whether a host that stays has a member of etcd, or what is left of one, and shall have none.
+// losesEtcdMember reports whether a host that stays in the cluster still has an etcd manifest but should no longer run
+// a member.
 func ends(in Input, h v1alpha1.Host) bool {
 	f, answered := in.Hosts[h.Name]
 	return answered && f.Kubernetes.Manifests["etcd.yaml"] != "" && !in.Cluster.HasMember(h)
 }
 
-// Steps are those of all hosts that leave, and of those that stay and are control planes no more, or carry no member of
-// etcd any more; and warnings of destructive changes.
+// Steps returns the steps for hosts that are being removed, and for remaining hosts that lose their control plane role
+// or etcd member. It also returns a warning for each of these destructive changes.
 func Steps(in Input) ([]plan.Step, []plan.Finding) {
 	var steps []plan.Step
 	var problems []plan.Finding
@@ -61,16 +62,17 @@ func Steps(in Input) ([]plan.Step, []plan.Finding) {
 		}
 		steps = append(steps, ended)
 		p := plan.Finding{Host: h.Name, Careful: true,
-			Message: "is no longer a control plane: its API server is stopped and its etcd member removed"}
+			Message: "is no longer a control plane node: its API server will be stopped and its etcd member removed"}
 		switch {
 		case !stops:
-			p.Message = "no longer runs an etcd member: the member is removed and its data deleted"
+			p.Message = "no longer runs an etcd member: the member will be removed and its data deleted"
 		case in.Cluster.HasMember(h), in.Cluster.Etcd.External.Wanted():
-			p.Message = "is no longer a control plane: its API server is stopped"
+			p.Message = "is no longer a control plane node: its API server will be stopped"
 		}
 		problems = append(problems, p)
 	}
-	lanes := map[bool][]plan.Condition{} // by whether it is a control plane: the ends of those before
+	// completion of the earlier removals; true for control plane and etcd hosts
+	lanes := map[bool][]plan.Condition{}
 	for _, l := range in.Leaving {
 		plane := slices.Contains(l.Roles, string(v1alpha1.ControlPlane)) ||
 			slices.Contains(l.Roles, string(v1alpha1.Etcd))
@@ -90,31 +92,33 @@ func Steps(in Input) ([]plan.Step, []plan.Finding) {
 	return steps, problems
 }
 
-// careful says what becomes of a host.
+// removalWarning returns a warning that describes what happens to a removed host.
 func careful(l facts.Leaver) plan.Finding {
 	if l.Renamed != "" {
-		return plan.Finding{Careful: true, Message: fmt.Sprintf("%s is called %s from now on: it leaves the cluster "+
-			"as %s, is reset, and joins the cluster as %s in the same run",
+		return plan.Finding{Careful: true, Message: fmt.Sprintf(
+			"%s is renamed to %s: in one run it will leave the cluster as %s, be reset, and rejoin as %s",
 			l.Name, l.Renamed, l.Name, l.Renamed)}
 	}
 	if l.Host == nil {
-		return plan.Finding{Host: l.Name, Careful: true, Message: "left the cluster file and does not answer (" +
-			l.Unreachable + "): it is removed from the cluster without a reset, and what still runs on it is no longer " +
-			"managed"}
+		return plan.Finding{Host: l.Name, Careful: true,
+			Message: "was removed from the cluster file and is unreachable (" +
+				l.Unreachable +
+				"): it will be removed from the cluster without a reset, and anything still running on " +
+				"it will be unmanaged"}
 	}
 	if !l.Host.Kubernetes.Joined && slices.Contains(l.Roles, string(v1alpha1.Etcd)) &&
 		!slices.Contains(l.Roles, string(v1alpha1.Worker)) {
 		return plan.Finding{Host: l.Name, Careful: true,
-			Message: "left the cluster file: its etcd member is removed, and it is reset"}
+			Message: "was removed from the cluster file: its etcd member will be removed, and the host will be reset"}
 	}
 	return plan.Finding{Host: l.Name, Careful: true,
-		Message: "left the cluster file: it is drained and reset"}
+		Message: "was removed from the cluster file: it will be drained and reset"}
 }
 
-// host are the steps of one host, and that it has left.
+// removalSteps returns the steps that remove one host, and the condition that the removal is complete.
 func host(in Input, l facts.Leaver, begin []plan.Condition) (steps []plan.Step, left plan.Condition) {
-	// What it was for others goes first: Pods that move away, connections, its vote. Then it is reset, and its node
-	// goes last: a kubelet that runs would register it again.
+	// First move away what others depend on: Pods, API connections and the etcd vote. Then reset the host. Delete the
+	// Node object last, because a running kubelet would register it again.
 	drain := plan.Step{
 		StepID: plan.StepID{Host: in.Executor, Name: "drain " + l.Name}, Leaves: l.Name, Requires: begin,
 		Needs:     []plan.Goal{component.Access},
@@ -128,7 +132,7 @@ func host(in Input, l facts.Leaver, begin []plan.Condition) (steps []plan.Step, 
 	}
 	needs := removed(in, l.Name)
 	if slices.Contains(l.Roles, string(v1alpha1.LoadBalancer)) {
-		needs = append(needs, component.Balanced) // nobody is led to it any more
+		needs = append(needs, component.Balanced) // no host sends traffic to it any more
 	}
 	if l.Host != nil {
 		retire := slices.Concat(in.Retire(in.Cluster.MainEtcd(), l.Name, *l.Host),
@@ -150,13 +154,13 @@ func host(in Input, l facts.Leaver, begin []plan.Condition) (steps []plan.Step, 
 	return append(steps, node), plan.After(node.StepID)
 }
 
-// removed is that the host has no member of etcd any more.
+// membersRemoved returns the goals that the host's members have been removed from both etcd clusters.
 func removed(in Input, host string) []plan.Goal {
 	return []plan.Goal{component.MemberRemoved(in.Cluster.MainEtcd(), host),
 		component.MemberRemoved(in.Cluster.EventsEtcd(), host)}
 }
 
-// stop ends what a control plane serves, when nobody is led there any more.
+// stop returns the step that stops a host's control plane Pods once load balancers no longer send traffic to it.
 func stop(in Input, name, leaves string, after ...plan.Condition) plan.Step {
 	s := plan.Step{StepID: plan.StepID{Host: name, Name: Stop}, Leaves: leaves, Requires: slices.Clone(after),
 		Needs: []plan.Goal{component.Balanced}, Provides: []plan.Goal{component.APIServerGone(name)},

@@ -9,7 +9,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
-// Component is the API endpoint.
+// Component returns the component for the API endpoint.
 func Component() component.Component {
 	return component.Component{
 		Steps:    Steps,
@@ -19,7 +19,8 @@ func Component() component.Component {
 	}
 }
 
-// ports are those of the load balancer that a host is to have, and of the one that others still use.
+// ports returns the ports of the load balancer that h should run, and of the one that it currently runs for other
+// hosts.
 func ports(in component.Context, h v1alpha1.Host) []component.Port {
 	c, has := in.Cluster, in.Hosts[h.Name].Ways
 	var list []component.Port
@@ -33,7 +34,7 @@ func ports(in component.Context, h v1alpha1.Host) []component.Port {
 			list = append(list, component.TCP(s.Port, "haproxy"))
 		}
 	}
-	if c.HoldsVIP(h) || has.Address { // their own rules restrict it to the VRRP hosts
+	if c.HoldsVIP(h) || has.Address { // our nftables rules restrict VRRP to the VRRP hosts
 		list = append(list, component.Port{Protocol: "vrrp", Open: true})
 	}
 	for _, p := range has.Ports {
@@ -42,8 +43,9 @@ func ports(in component.Context, h v1alpha1.Host) []component.Port {
 	return list
 }
 
-// packages are for what a host is to have, and for what others still use: packages are the first thing that changes.
-// With host images they go in the round after the one that restarted the units.
+// packages returns the packages for the load balancer that h should run, and for the one that is still in use, because
+// packages change before anything else. With host images, the packages are removed in the round after the units are
+// restarted.
 func packages(in component.Context, h v1alpha1.Host) []string {
 	switch has := in.Hosts[h.Name].Ways; {
 	case in.HasHostImages() && !has.Packaged:
@@ -56,7 +58,8 @@ func packages(in component.Context, h v1alpha1.Host) []string {
 	return nil
 }
 
-// probes go beyond what steps ensure: in a new cluster these end before there is an API server to answer.
+// probes returns more checks than the steps ensure, because in a new cluster the steps finish before any API server is
+// up.
 func probes(c *cluster.Cluster, h v1alpha1.Host) []resource.Probe {
 	var list []resource.Probe
 	if c.Balancer(h) {
@@ -68,8 +71,8 @@ func probes(c *cluster.Cluster, h v1alpha1.Host) []resource.Probe {
 	return list
 }
 
-// AsksEndpoint says whether a host is asked for its path to the endpoint's own address: one that is led there, and a
-// control plane if no host is.
+// AsksEndpoint reports whether h probes the endpoint's public address. Hosts that use that address probe it. If no host
+// uses it, the control plane nodes do.
 func AsksEndpoint(c *cluster.Cluster, h v1alpha1.Host) bool {
 	switch {
 	case c.PublicAddress() == "":

@@ -11,11 +11,11 @@ import (
 	"github.com/kubewright/kubewright/internal/cluster"
 )
 
-// upstream is an API server as a load balancer outside of the cluster reaches it.
+// upstream is an API server as a load balancer backend.
 type upstream struct{ name, address string }
 
-// upstreams are all API servers of a cluster file, at the addresses that other hosts reach them by, or where the file
-// leaves these to be found out, that it has for us.
+// upstreams returns all API servers in the cluster file, at their internal addresses. If a host's internal address has
+// not been determined, its SSH address is used.
 func upstreams(c *cluster.Cluster) []upstream {
 	var list []upstream
 	for _, h := range c.With(v1alpha1.ControlPlane) {
@@ -25,24 +25,24 @@ func upstreams(c *cluster.Cluster) []upstream {
 	return list
 }
 
-// publicPort is the port that an endpoint is reached at.
+// publicPort returns the port on which clients reach the endpoint.
 func publicPort(c *cluster.Cluster) int { return cmp.Or(c.Endpoint.Port, c.Cluster.APIServer.Port) }
 
-// about begins a configuration for others.
+// externalHeader returns the comment at the top of a configuration for an external load balancer.
 func about(c *cluster.Cluster) string {
 	return fmt.Sprintf(
-		"# The endpoint of the cluster %s: port %d, in front of its control planes. \"kubewright endpoint config\" "+
-			"printed this of the cluster file;\n"+
-			"# print it again when control planes come or go.\n", c.Name, publicPort(c))
+		"# API load balancer for the cluster %s, on port %d. Generated from the cluster file by \"kubewright "+
+			"endpoint config\".\n# Generate it again after adding or removing control plane nodes.\n", c.Name,
+		publicPort(c))
 }
 
-// ExternalHAProxy is a whole configuration for a HAProxy of the user's, 2.2 or newer. It is like that of a load
-// balancer on hosts, where is said why it is as it is, but for these:
+// ExternalHAProxy returns a complete configuration for a user-managed HAProxy 2.2 or newer. It follows haproxyConfig,
+// which explains the settings, with these differences:
 //
-//   - Certificates of API servers are not verified, since the CA may not be there yet. Clients verify them in any case;
-//     what is said here is how the load balancer does, too.
-//   - Servers are those with the fewest connections: one load balancer knows of all of them.
-//   - There are more connections: all of the cluster's.
+//   - API server certificates are not verified, because the CA may not exist yet. Clients still verify them, and a
+//     comment in the output explains how to enable verification.
+//   - Backends are chosen by least connections, because one load balancer sees all connections.
+//   - The connection limit is higher, because it serves the whole cluster.
 func ExternalHAProxy(c *cluster.Cluster) string {
 	var b strings.Builder
 	line := func(format string, args ...any) { fmt.Fprintf(&b, format+"\n", args...) }
@@ -50,7 +50,7 @@ func ExternalHAProxy(c *cluster.Cluster) string {
 	line("global")
 	line("    log stdout format short daemon notice")
 	line("    maxconn 20000")
-	line("    no strict-limits # where it may not open so many files, it takes fewer connections, rather than none")
+	line("    no strict-limits # if the open files limit is too low, accept fewer connections instead of failing")
 	line("    hard-stop-after 30s")
 	line("\ndefaults")
 	line("    log global")
@@ -74,8 +74,8 @@ func ExternalHAProxy(c *cluster.Cluster) string {
 	line("    http-check send meth GET uri %s ver HTTP/1.1 hdr Host %s", checkPath(c), c.Endpoint.Name)
 	line("    http-check expect status 200")
 	line(
-		"    # To have the checks verify certificates, copy %s of a control plane here, and put these in the place "+
-			"of \"verify none\":", caPath)
+		"    # To verify certificates in health checks, copy %s from a control plane node to this host, and replace "+
+			"\"verify none\" with:", caPath)
 	line("    # verify required verifyhost %[1]s check-sni %[1]s ca-file PATH", c.Endpoint.Name)
 	line(
 		"    default-server check check-ssl verify none inter 1s fastinter 250ms downinter 1s fall 3 rise 2 observe " +
@@ -86,14 +86,15 @@ func ExternalHAProxy(c *cluster.Cluster) string {
 	return b.String() + haproxyRegistry(c, "", "none")
 }
 
-// ExternalNginx is what the main context of an nginx of the user's needs, with its module stream. It asks no server
-// whether it is ready, which only the commercial one can: a server that does not take a connection is skipped.
+// ExternalNginx returns the configuration for the main context of a user-managed nginx with the stream module. It has
+// no active health checks, which only the commercial edition supports. A server that does not accept connections is
+// skipped.
 func ExternalNginx(c *cluster.Cluster) string {
 	var b strings.Builder
 	line := func(format string, args ...any) { fmt.Fprintf(&b, format+"\n", args...) }
 	b.WriteString(about(c))
 	line(
-		"# It belongs beside \"http { … }\" in nginx.conf, not into it, and needs the module stream (on Debian: " +
+		"# Put this next to \"http { … }\" in nginx.conf, not inside it. It needs the stream module (on Debian: " +
 			"libnginx-mod-stream).")
 	line("stream {")
 	line("    upstream %s-apiservers {", c.Name)
@@ -106,7 +107,7 @@ func ExternalNginx(c *cluster.Cluster) string {
 	line("        listen %d; # with IPv6 also: listen [::]:%[1]d;", publicPort(c))
 	line("        proxy_pass %s-apiservers;", c.Name)
 	line("        proxy_connect_timeout 2s;")
-	line("        proxy_timeout 4h; # exec and port-forward may be silent")
+	line("        proxy_timeout 4h; # exec and port-forward may be idle")
 	line("        proxy_socket_keepalive on;")
 	line("    }")
 	b.WriteString(nginxRegistry(c))

@@ -16,42 +16,40 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/credential"
 )
 
-// Files and a unit of our own: the package's haproxy.service and /etc/haproxy belong to whoever has a HAProxy for other
-// purposes on the host.
+// Kubewright uses its own files and unit, so that haproxy.service and /etc/haproxy remain available for another HAProxy
+// on the host.
 const (
 	configPath = facts.BalancerConfig
-	// Unit is that of systemd.
+	// Unit is the load balancer's systemd unit.
 	Unit = facts.BalancerUnit
 
-	// caPath is that of the CA that API servers have their certificates from; it lies on every node before the load
-	// balancer starts.
+	// caPath is the certificate of the CA that signs API server certificates. It is installed on every node before the
+	// load balancer starts.
 	caPath = credential.PKIDir + "/" + pki.Kubernetes + ".crt"
 )
 
-// haproxyConfig is the configuration of HAProxy 2.6 (what Debian 12 has) and newer. It differs from what kubeadm's
-// guide (docs/ha-considerations.md) and Kubespray (roles/kubernetes/node/templates/loadbalancer/haproxy.cfg.j2) have in
-// these:
+// haproxyConfig returns the configuration for HAProxy 2.6 (as in Debian 12) and newer. It differs from kubeadm's guide
+// (docs/ha-considerations.md) and Kubespray (roles/kubernetes/node/templates/loadbalancer/haproxy.cfg.j2) as follows:
 //
-//   - Certificates of API servers are verified: what pretends to be one gets no connections, which would fail there.
-//   - /readyz is asked for, not /healthz, so that an API server gets no connections before it can serve them.
-//   - Servers are chosen at random. Each worker has a load balancer of its own that knows of its own connections alone:
-//     taking turns, or the least of these, sends the first one of each, and that is the kubelet's, to the same server.
-//   - Connections that are idle are closed after 4 hours (35 s and 15 min there), as the kubelet does with streams
-//     (streamingConnectionIdleTimeout of kubelet.config.k8s.io/v1beta1): exec and port-forward may well be idle.
-//     Whether an idle peer is still alive is asked by TCP after 30 s, as Kubernetes' own clients do (ReadIdleTimeout of
-//     HTTP/2 in k8s.io/apimachinery/pkg/util/net).
-//   - A server that is found dead loses its connections at once. Clients would take up to 45 s to find out.
-//   - A server has 1 s to take a connection (5 s there): who loses its power takes none, and is noticed after 3 of
-//     those.
-//   - What is reloaded ends connections that are left after 30 s. The old process asks no server any more whether it is
-//     healthy, so who is connected through it would not be disconnected from one that dies or whose etcd does; and it
-//     would stay for as long as a kubelet runs.
+//   - Health checks verify API server certificates, so clients are not sent to an impostor, where their connections
+//     would fail.
+//   - Health checks use /readyz instead of /healthz, so an API server gets no connections before it can serve them.
+//   - Backends are chosen at random. Each worker has its own load balancer, which sees only its own connections. Round
+//     robin or least connections would send the first connection of every worker, the kubelet's, to the same server.
+//   - Idle connections are closed after 4 hours instead of 35 s or 15 min, because exec and port-forward are often
+//     idle. This matches streamingConnectionIdleTimeout in kubelet.config.k8s.io/v1beta1. TCP keepalives start after 30
+//     s, like the health checks of Kubernetes clients (the HTTP/2 ReadIdleTimeout in k8s.io/apimachinery/pkg/util/net).
+//   - Connections to a server that is marked down are closed immediately. Clients would need up to 45 s to notice.
+//   - The connect timeout is 1 s instead of 5 s, so a server that loses power is detected after three such timeouts.
+//   - After a reload, the old process closes its remaining connections after 30 s. It no longer runs health checks, so
+//     its clients would stay connected to a server that fails or loses its etcd, and it would live as long as the
+//     kubelet.
 //
-// How many connections there may be is Kubespray's.
+// The connection limit is Kubespray's.
 //
-// The load balancer of a host that may hold the virtual IP serves all others, too: it has more connections, and sends
-// new ones to the API server that has the fewest. Beside its own purpose it says on loopback whether an API server
-// answers through it, which keepalived asks, and shows its statistics if somebody wants them.
+// On a host that can hold the virtual IP, the load balancer also serves all other hosts. It has a higher connection
+// limit and chooses backends by least connections. It also serves a health endpoint for keepalived on loopback, and
+// optionally a statistics page.
 func haproxyConfig(c *cluster.Cluster, h v1alpha1.Host) string {
 	var b strings.Builder
 	line := func(format string, args ...any) { fmt.Fprintf(&b, format+"\n", args...) }
@@ -78,7 +76,7 @@ func haproxyConfig(c *cluster.Cluster, h v1alpha1.Host) string {
 	line("    srvtcpka-cnt 3")
 	line("    option redispatch 1")
 	line("    retries 3")
-	line("    timeout connect 1s") // also of checks, if inter is not shorter
+	line("    timeout connect 1s") // also applies to health checks, unless inter is shorter
 	line("    timeout check 5s")
 	line("    timeout queue 20s")
 	line("    timeout client 4h")
@@ -112,16 +110,16 @@ func haproxyConfig(c *cluster.Cluster, h v1alpha1.Host) string {
 	return b.String()
 }
 
-// checkPath is what load balancers ask. An API server that was told to end serves on for a moment and then closes its
-// connections itself: to mark it down before that would cut requests short.
+// checkPath returns the path for load balancer health checks. It excludes the shutdown check: a terminating API server
+// keeps serving briefly and then closes its connections itself, and marking it down earlier would abort requests.
 func checkPath(c *cluster.Cluster) string { return c.Health("/readyz", "shutdown") }
 
-// checksPerSecond is how many checks an API server gets from all load balancers together at most, while it is healthy:
-// each is a TLS handshake, of about a millisecond.
+// checksPerSecond is the maximum total rate of health checks that all load balancers send to one healthy API server.
+// Each check is a TLS handshake of about a millisecond.
 const checksPerSecond = 250
 
-// checkEvery is the time between checks of a server: 1 s in clusters of up to 250 load balancers, twice that for twice
-// as many, so that a new worker changes nothing on others but for a few that cross such a bound.
+// checkEvery returns the health check interval: 1 s for up to 250 load balancers, doubling each time their number
+// doubles. Adding a worker therefore changes other hosts only when the count crosses such a threshold.
 func checkEvery(c *cluster.Cluster) time.Duration {
 	balancers := 0
 	for _, h := range c.Hosts {
@@ -136,14 +134,14 @@ func checkEvery(c *cluster.Cluster) time.Duration {
 	return every
 }
 
-// servers are the API servers that are known.
+// servers returns the API servers whose internal addresses are known.
 func servers(c *cluster.Cluster) []upstream {
 	return slices.DeleteFunc(upstreams(c), func(u upstream) bool {
-		return cluster.NodeAddress(*c.Host(u.name)) == "" // nobody knows it yet
+		return cluster.NodeAddress(*c.Host(u.name)) == "" // not determined yet
 	})
 }
 
-// binds are where a load balancer listens: on loopback for its host alone, at the virtual IP for all.
+// binds returns the load balancer's listen addresses: loopback for its own host, and the virtual IP for all hosts.
 func binds(c *cluster.Cluster, h v1alpha1.Host) []string {
 	var list []string
 	if c.LocalBalancer(h) {
@@ -171,7 +169,8 @@ func balancing(c *cluster.Cluster, h v1alpha1.Host) string {
 	return "random"
 }
 
-// health asks an API server, as everybody else is led to one, and takes its certificate for no less.
+// health returns the configuration of the health endpoint for keepalived. It forwards /readyz to a healthy API server
+// and verifies that server's certificate, as a client would.
 func health(c *cluster.Cluster) string {
 	var b strings.Builder
 	line := func(format string, args ...any) { fmt.Fprintf(&b, format+"\n", args...) }
@@ -198,7 +197,8 @@ func health(c *cluster.Cluster) string {
 	return b.String()
 }
 
-// statistics is the page of them, if one is wanted. The password is in no configuration: it comes by the environment.
+// statistics returns the configuration of the statistics page, or "" if it is disabled. The password is passed in the
+// environment and never appears in the configuration.
 func statistics(c *cluster.Cluster, h v1alpha1.Host) string {
 	s := c.Endpoint.Keepalived.Statistics
 	if !s.Wanted() {
@@ -217,13 +217,13 @@ func statistics(c *cluster.Cluster, h v1alpha1.Host) string {
 }
 
 const (
-	// passwordVariable is the variable of a load balancer's environment that holds the password of its statistics,
-	// passwordPath the file that brings it.
+	// passwordVariable is the environment variable that holds the password of the statistics page, and passwordPath is
+	// the file that sets it.
 	passwordVariable = "STATISTICS_PASSWORD"
 	passwordPath     = "/etc/kubewright/endpoint-statistics.env"
 )
 
-// environment is a file of systemd's with the password of statistics. What is in double quotes there has these escaped
+// environment returns a systemd environment file with the statistics password, escaped for double quotes
 // (systemd.exec(5), EnvironmentFile).
 func environment(password string) string {
 	return passwordVariable + `="` + strings.NewReplacer(`\`, `\\`, `"`, `\"`, "`", "\\`", "$",

@@ -20,21 +20,21 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/kernel"
 )
 
-// Files and units of hosts that may hold the virtual IP; the package's keepalived.service and /etc/keepalived belong to
-// whoever has a keepalived for other purposes on the host.
+// Files and units on hosts that can hold the virtual IP. keepalived.service and /etc/keepalived remain available for
+// another keepalived on the host.
 const (
 	keepalivedPath = "/etc/kubewright/keepalived.conf"
 	healthScript   = "/etc/kubewright/endpoint-health"
 	rulesPath      = "/etc/kubewright/endpoint.nft"
-	// AddressUnit is that of keepalived, RulesUnit loads rules of nftables.
+	// AddressUnit runs keepalived, and RulesUnit loads the nftables rules.
 	AddressUnit = facts.AddressUnit
 	RulesUnit   = "kubewright-endpoint-rules.service"
 )
 
-// healthAddress is where a load balancer says whether an API server answers through it.
+// healthAddress is the address at which the load balancer reports whether it can reach a ready API server.
 var healthAddress = net.JoinHostPort("127.0.0.1", strconv.Itoa(v1alpha1.HealthPort))
 
-// holder is what a host needs besides a load balancer to hold the virtual IP.
+// vipResources returns the resources, other than the load balancer, that a host needs to hold the virtual IP.
 func holder(in component.Context, h v1alpha1.Host, f facts.Host) []resource.Resource {
 	c := in.Cluster
 	rules := files.NewFile(rulesPath, rules(c, h))
@@ -48,11 +48,10 @@ func holder(in component.Context, h v1alpha1.Host, f facts.Host) []resource.Reso
 		[]resource.Resource{health}, p.runs(AddressUnit, config, unit))
 }
 
-// tables of nftables that RulesUnit loads.
+// tables returns the nftables tables that RulesUnit loads.
 func tables(c *cluster.Cluster) []string { return []string{family(c) + " " + table} }
 
-// addressOf is the address by which a host takes part: that of its internal ones which is of the family of the virtual
-// IP.
+// addressOf returns the address that a host uses for VRRP: its internal address in the IP family of the virtual IP.
 func addressOf(c *cluster.Cluster, h v1alpha1.Host) netip.Addr {
 	floating := floating(c)
 	for _, s := range h.InternalAddresses {
@@ -63,13 +62,13 @@ func addressOf(c *cluster.Cluster, h v1alpha1.Host) netip.Addr {
 	return netip.Addr{}
 }
 
-// floating is the virtual IP. The cluster file was checked to have one.
+// virtualIP returns the virtual IP. The cluster file has been validated, so parsing cannot fail.
 func floating(c *cluster.Cluster) netip.Addr {
 	a, _ := netip.ParseAddr(c.Endpoint.Address)
 	return a.Unmap()
 }
 
-// peers are the others that may hold the address.
+// peers returns the addresses of the other VRRP hosts.
 func peers(c *cluster.Cluster, h v1alpha1.Host) []string {
 	var list []string
 	for _, o := range c.VRRPHosts() {
@@ -80,24 +79,24 @@ func peers(c *cluster.Cluster, h v1alpha1.Host) []string {
 	return list
 }
 
-// priority of a host among those that could take the address.
+// priority returns the VRRP priority of a host.
 func priority(c *cluster.Cluster, h v1alpha1.Host) int {
 	i := slices.IndexFunc(c.VRRPHosts(), func(o v1alpha1.Host) bool { return o.Name == h.Name })
 	return cmp.Or(c.Endpoint.Keepalived.Priorities[h.Name], max(1, 100-i))
 }
 
-// keepalivedConfig is the configuration of keepalived 2.2 (what Debian 12 has) and newer, VRRP of version 3 alone. It
-// differs from guide C's in these:
+// keepalivedConfig returns the configuration for keepalived 2.2 (as in Debian 12) and newer, using only VRRP version 3.
+// It differs from guide C as follows:
 //
-//   - A host whose load balancer finds no API server gives the address up, whatever its priority: it does not depend on
-//     sums of priorities, and goes with nopreempt. Guide C ends keepalived for good.
-//   - All begin as backups, and the address stays where it is when another comes back, unless preempt says otherwise:
-//     each move breaks connections.
-//   - Adverts go to the other hosts by their addresses, since many networks carry no multicast, and are taken from
-//     these alone. No password stands in them, which anybody on the network could read (RFC 5798 has none, either).
-//     A single host has no peers: it uses multicast, and yields to any router there with the same router ID.
-//   - They come every 300 ms, not 2 s: another host takes over after 0.9 to 1.2 s.
-//   - It runs the script, and itself, as a user that may do nothing else.
+//   - A host whose load balancer reaches no API server releases the virtual IP regardless of its priority. This needs
+//     no priority arithmetic and works with nopreempt. Guide C stops keepalived permanently instead.
+//   - All hosts start as BACKUP. Unless preempt is set, the virtual IP does not move when another host comes back,
+//     because each move breaks connections.
+//   - Advertisements are sent by unicast, because many networks do not carry multicast, and are accepted only from the
+//     peers. They contain no password, which anyone on the network could read (RFC 5798 has none either). A single host
+//     has no peers, so it uses multicast and yields to any router on the network with the same router ID.
+//   - Advertisements are sent every 300 ms instead of 2 s, so failover takes 0.9 to 1.2 s.
+//   - keepalived and its health script run as an unprivileged user.
 func keepalivedConfig(c *cluster.Cluster, h v1alpha1.Host, f facts.Host, p program) string {
 	var b strings.Builder
 	line := func(format string, args ...any) { fmt.Fprintf(&b, format+"\n", args...) }
@@ -120,8 +119,8 @@ func keepalivedConfig(c *cluster.Cluster, h v1alpha1.Host, f facts.Host, p progr
 	line("\nvrrp_script api {")
 	line("    script %s", healthScript)
 	line("    interval 1")
-	line("    timeout 5") // the script is done within 3 s
-	line("    fall 1")    // what may pass by itself is asked about twice by the script
+	line("    timeout 5") // the script finishes within 3 s
+	line("    fall 1")    // the script itself retries transient failures
 	line("    rise 2")
 	line("}")
 	line("\nvrrp_instance endpoint {")
@@ -155,8 +154,8 @@ func keepalivedConfig(c *cluster.Cluster, h v1alpha1.Host, f facts.Host, p progr
 	return b.String()
 }
 
-// address is the virtual IP, with the prefix of a network of its own: it is not the host's, which has another in that
-// network.
+// address returns the virtual IP as a /32 or /128 prefix, followed by the device if it is known. The host already has
+// its own address in the subnet.
 func address(c *cluster.Cluster, device string, known bool) string {
 	a := floating(c)
 	text := netip.PrefixFrom(a, a.BitLen()).String()
@@ -166,13 +165,15 @@ func address(c *cluster.Cluster, device string, known bool) string {
 	return text
 }
 
-// seconds is a time as keepalived has it: "0.3". The cluster file was checked to have one.
+// seconds formats a duration in seconds for keepalived, such as "0.3". The cluster file has been validated, so parsing
+// cannot fail.
 func seconds(interval string) string {
 	d, _ := time.ParseDuration(interval)
 	return strconv.FormatFloat(d.Seconds(), 'f', -1, 64)
 }
 
-// healthText asks by what bash has itself: hosts need no other program for it. Wherever it fails, the answer is no.
+// healthText is keepalived's health script. It uses bash's built-in TCP support, so hosts need no HTTP client. Any
+// failure counts as unhealthy.
 const healthText = `#!/bin/bash
 # Kubewright wrote this, and writes it again when it is changed here. keepalived runs it: does an API server say, through the balancer of this host, that it is ready?
 exec 2>/dev/null
@@ -186,9 +187,10 @@ ready() {
 ready || { sleep 1 && ready; }
 `
 
-// rules are those of nftables. VRRP comes from the other VRRP hosts alone: whoever else could say that he holds the
-// address would have it. Where an API server has the API's port, what comes to the address there is led to the load
-// balancer beside it; without that it would reach the API server of the host, which is no harm either.
+// rules returns the nftables rules for a VRRP host. They accept VRRP only from the other VRRP hosts, because any sender
+// could otherwise claim the virtual IP. If an API server on the host occupies the API port, they redirect traffic for
+// the virtual IP to the load balancer's port. Without that redirect the traffic would reach the local API server, which
+// is harmless.
 func rules(c *cluster.Cluster, h v1alpha1.Host) string {
 	var b strings.Builder
 	line := func(format string, args ...any) { fmt.Fprintf(&b, format+"\n", args...) }
@@ -201,7 +203,7 @@ func rules(c *cluster.Cluster, h v1alpha1.Host) string {
 	line("table %s %s {", family, table)
 	line("    chain input {")
 	line("        type filter hook input priority -10; policy accept;")
-	// by the virtual router ID, the second byte (RFC 5798, 5.1): users may run a keepalived of their own
+	// Match the virtual router ID in the second byte (RFC 5798, 5.1), because users may run their own keepalived.
 	ours := fmt.Sprintf("meta l4proto %d @th,8,8 %d", vrrp, c.Endpoint.Keepalived.RouterID)
 	if list := peers(c, h); len(list) > 0 {
 		line("        %s %s saddr != { %s } drop", ours, family, strings.Join(list, ", "))
@@ -214,7 +216,7 @@ func rules(c *cluster.Cluster, h v1alpha1.Host) string {
 		for _, hook := range []struct {
 			name     string
 			priority int
-		}{{"prerouting", -110}, {"output", -110}} { // before those of Services
+		}{{"prerouting", -110}, {"output", -110}} { // before the rules for Services
 			line("    chain %s {", hook.name)
 			line("        type nat hook %s priority %d; policy accept;", hook.name, hook.priority)
 			line("        %s daddr %s tcp dport %d dnat to %s", family, a, c.Cluster.APIServer.Port,
@@ -227,13 +229,13 @@ func rules(c *cluster.Cluster, h v1alpha1.Host) string {
 }
 
 const (
-	// table of nftables that holds the rules.
+	// table is the nftables table that holds the rules.
 	table = "kubewright_endpoint"
-	// vrrp is the number of the protocol.
+	// vrrp is the IP protocol number of VRRP.
 	vrrp = 112
 )
 
-// family of the virtual IP, as nftables calls it.
+// family returns the nftables family of the virtual IP.
 func family(c *cluster.Cluster) string {
 	if floating(c).Is4() {
 		return "ip"
@@ -241,7 +243,7 @@ func family(c *cluster.Cluster) string {
 	return "ip6"
 }
 
-// problems are what blocks a virtual IP, by what hosts are.
+// problems checks the virtual IP against the hosts' addresses and subnets, and returns blocking findings.
 func problems(in component.Context) []plan.Finding {
 	var list []plan.Finding
 	blocks := func(host, remedy, format string, args ...any) {
@@ -252,7 +254,7 @@ func problems(in component.Context) []plan.Finding {
 		return nil
 	}
 	a := floating(in.Cluster)
-	const another = "Say another endpoint.address in the cluster file, one that nobody has"
+	const another = "Set endpoint.address in the cluster file to an unused address"
 	for _, h := range in.Cluster.Hosts {
 		f, answered := in.Hosts[h.Name]
 		if !answered {
@@ -260,9 +262,10 @@ func problems(in component.Context) []plan.Finding {
 		}
 		name, has, found := f.InterfaceOf(a)
 		if !in.Cluster.HoldsVIP(h) {
-			if found && !(f.Ways.Address && has.Bits() == a.BitLen()) { // a keepalived of ours lets it go when it ends
-				blocks(h.Name, another+"; or take it away there, if it is left from before",
-					"it has the address %s on %s, which the file gives to hosts with the role %s", a, name,
+			// our keepalived releases it when it stops
+			if found && !(f.Ways.Address && has.Bits() == a.BitLen()) {
+				blocks(h.Name, another+", or remove the address from this host if it is a leftover",
+					"the host has the virtual IP %s on %s, but only hosts with the role %s may hold it", a, name,
 					in.Cluster.Endpoint.Keepalived.Role)
 			}
 			continue
@@ -272,16 +275,17 @@ func problems(in component.Context) []plan.Finding {
 		switch {
 		case found && has.Bits() < a.BitLen():
 			blocks(h.Name, another,
-				"it has the address %s as one of its own (%s on %s), and endpoint.address is a virtual IP", a, has,
+				"endpoint.address must be an unused virtual IP, but %s is one of the host's own addresses (%s on %s)",
+				a, has,
 				name)
 		case !own.IsValid():
-			blocks(h.Name, "Give it one in internalAddresses, or take an address of another family",
-				"it has no address of the family of %s, which it is to hold", a)
-		case !known: // that it does not have its own address, host preparation says
+			blocks(h.Name, "Add such an address to internalAddresses, or choose a virtual IP in the other IP family",
+				"the host has no internal address in the IP family of the virtual IP %s", a)
+		case !known: // host preparation reports an unassigned internal address
 		case !network.Masked().Contains(a):
 			blocks(h.Name,
-				"Take an address of that network, or hosts in the network of the address (endpoint.keepalived.role)",
-				"it cannot hold the address %s: that is not in its network, %s on %s, where others would look for it",
+				"Choose a virtual IP in that subnet, or hosts in the virtual IP's subnet (endpoint.keepalived.role)",
+				"the host cannot hold the virtual IP %s: the address is outside its subnet %s on %s",
 				a, network.Masked(), device)
 		}
 	}

@@ -1,6 +1,6 @@
-// Package loadbalancer gives workers and users a way to the API that no single machine's death closes: a HAProxy in
-// front of all API servers, on loopback of each worker, or on several hosts one of which holds a virtual IP; or a
-// configuration for a load balancer of the user's. It decides by the model and does nothing itself.
+// Package loadbalancer plans a highly available API endpoint for workers and users. It runs HAProxy in front of all API
+// servers, either on each worker's loopback interface or on several hosts that share a virtual IP. It can also generate
+// the configuration for an external load balancer. It derives steps from the cluster model and performs no I/O.
 package loadbalancer
 
 import (
@@ -24,8 +24,8 @@ import (
 // Step is the name of the step on each host.
 const Step = "endpoint"
 
-// Steps are a step for each host that answered and has a load balancer or is led to one, and what blocks a virtual IP.
-// In a new cluster, whether an API server answers through a load balancer is not theirs to say: there is none yet.
+// Steps returns a step for each reachable host that runs or uses a load balancer, and the findings that block the
+// virtual IP. In a new cluster the steps do not check that an API server responds, because none is running yet.
 func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 	held := held(in)
 	var steps []plan.Step
@@ -43,8 +43,8 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 			s.Resources = append(s.Resources, holder(in, h, f)...)
 			s.Ensures = append(s.Ensures, systemd.UnitActive{Name: RulesUnit}, systemd.UnitActive{Name: AddressUnit})
 		}
-		// what comes last goes first: it ends connections while there is an address to say so from, or clients would
-		// wait for 45 s
+		// Resources are removed in reverse order. HAProxy must close its connections while the host still has the
+		// virtual IP, or clients would hang for 45 s.
 		if in.Cluster.Balancer(h) {
 			s.Resources = append(s.Resources, balancer(in, h)...)
 		}
@@ -58,10 +58,10 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 	return steps, problems(in)
 }
 
-// name is what a host that is led to the API knows it by. In a running cluster it comes once an API server answers
-// there: until then, the host finds one where it did before. Pods that share the host's network are told of it, too,
-// before the old way goes. Where name servers know the API there is no line, and one that was there has to go before
-// them.
+// endpointHosts returns the /etc/hosts entries for the endpoint name on a host that uses a load balancer. In a running
+// cluster they are written only once an API server responds at the new address, and the host keeps the old entry until
+// then. Host-network Pods are updated too, before the old path is removed. If the name resolves through DNS there is no
+// entry, and an existing one is removed before those Pods are updated.
 func name(in component.Context, h v1alpha1.Host) []resource.Resource {
 	c := in.Cluster
 	addresses := c.EndpointAddresses(h)
@@ -81,7 +81,7 @@ func name(in component.Context, h v1alpha1.Host) []resource.Resource {
 		container.HostsCopies{Addresses: map[string]string{c.Endpoint.Name: first}})
 }
 
-// balancer is what a HAProxy is on a host.
+// balancer returns the resources that run HAProxy on a host.
 func balancer(in component.Context, h v1alpha1.Host) []resource.Resource {
 	c, p := in.Cluster, programOf(in, "haproxy")
 	restartOn := []resource.Resource{files.NewFile("/etc/systemd/system/"+Unit, service(c, h, p))}
@@ -91,14 +91,15 @@ func balancer(in component.Context, h v1alpha1.Host) []resource.Resource {
 		restartOn = append(restartOn, password)
 	}
 	config := haproxyConfig(c, h)
-	if mark := in.Keys.Accepts(rotation.Kubernetes); mark != "" { // it reads the CAs with its configuration
+	// trigger a reload, because HAProxy reads the CAs only with its configuration
+	if mark := in.Keys.Accepts(rotation.Kubernetes); mark != "" {
 		config += "\n# CAs: " + mark + "\n"
 	}
 	return p.runs(Unit, files.NewFile(configPath, config), restartOn...)
 }
 
-// Probes ask whether the load balancer of a host runs, and whether an API server answers through it; of one that may
-// hold the virtual IP, also whether it takes part in that.
+// Probes returns checks that the load balancer on h is running and can reach an API server. On a host that can hold the
+// virtual IP they also check keepalived and its nftables rules.
 func Probes(c *cluster.Cluster, h v1alpha1.Host) []resource.Probe {
 	probes := []resource.Probe{systemd.UnitActive{Name: Unit}}
 	if c.LocalBalancer(h) {
@@ -113,12 +114,14 @@ func Probes(c *cluster.Cluster, h v1alpha1.Host) []resource.Probe {
 	return probes
 }
 
-// Way asks whether an API server of the cluster answers at the endpoint's own address, which has to have one.
+// EndpointProbe returns a check that one of the cluster's API servers responds at the endpoint's public address. The
+// endpoint must have such an address.
 func Way(c *cluster.Cluster) systemd.HTTPAnswers {
 	return answers(c, c.PublicAddress(), c.PublicAddress())
 }
 
-// answers asks for an API server by the name that is in all certificates from the first day, whatever the address.
+// apiProbe returns a readiness check of the API at address. It verifies the certificate against the endpoint name,
+// which every API server certificate has contained since the cluster was created.
 func answers(c *cluster.Cluster, who, address string) systemd.HTTPAnswers {
 	return systemd.HTTPAnswers{Name: who, URL: "https://" + address + c.Health("/readyz"), CA: caPath,
 		ServerName: c.Endpoint.Name}

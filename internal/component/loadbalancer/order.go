@@ -8,9 +8,9 @@ import (
 	"github.com/kubewright/kubewright/internal/plan"
 )
 
-// needs are what the step of a host waits for.
+// needs returns the goals that the step on h waits for.
 func needs(in component.Context, h v1alpha1.Host) []plan.Goal {
-	// an API server that stops had the port
+	// An API server that is being removed must release the port first.
 	list := []plan.Goal{component.Prepared(h.Name), component.CAs(h.Name), component.APIServerGone(h.Name)}
 	if learnsLate(in, h) {
 		list = append(list, component.NewAPIServers)
@@ -21,34 +21,37 @@ func needs(in component.Context, h v1alpha1.Host) []plan.Goal {
 	return list
 }
 
-// learnsLate says whether the load balancer of a host waits for new control planes before it is told of them, and so
-// until none leaves before. HAProxy takes a server that it was just told of for healthy, and when its first check
-// fails, breaks off what it led there and elsewhere then. That of a new control plane leads nobody yet, nor does one
-// that is not there.
+// waitsForNewAPIServers reports whether the load balancer on h is reconfigured only after the new API servers are up,
+// which also delays the removal of old ones. HAProxy assumes that a newly added server is healthy, and when the first
+// check fails it aborts the connections that it sent there or redispatched from there. A load balancer that is new, or
+// on a new control plane node, has no clients yet and need not wait.
 func learnsLate(in component.Context, h v1alpha1.Host) bool {
 	f := in.Hosts[h.Name]
 	added := slices.Contains(h.Roles, v1alpha1.ControlPlane) && !component.Serves(f)
 	return in.Running && in.Cluster.Balancer(h) && f.Ways.Balancer && !added
 }
 
-// held says whether the virtual IP has a holder on which no API server stops first, or there is none at all.
+// held reports whether some VRRP host can hold the virtual IP without first stopping its API server. It is also true if
+// no VRRP host is reachable or configured.
 func held(in component.Context) bool {
 	holders := in.Answered(in.Cluster.VRRPHosts())
 	return len(holders) == 0 ||
 		slices.ContainsFunc(holders, func(h v1alpha1.Host) bool { return !in.StopsAPIServer(h.Name) })
 }
 
-// provides are what comes about with the step of a host. Where an API server stops first, nobody is led there yet.
+// provides returns the goals that the step on h contributes to. A host that must first stop its API server has no load
+// balancer clients yet.
 func provides(in component.Context, h v1alpha1.Host, held bool) []plan.Goal {
 	c, stops := in.Cluster, in.StopsAPIServer(h.Name)
 	var list []plan.Goal
 	if c.HoldsVIP(h) {
-		list = append(list, component.APIPort(h.Name)) // it may have a load balancer yet that has the port of the API
+		list = append(list, component.APIPort(h.Name)) // its current load balancer may still occupy the API port
 		if !stops || !held {
 			list = append(list, component.VIPHeld)
 		}
 	}
-	if c.UsesLoadBalancer(h) && (stops || !in.Hosts[h.Name].Kubernetes.Joined) { // others that have joined have a path
+	// other joined hosts already have a path to the API
+	if c.UsesLoadBalancer(h) && (stops || !in.Hosts[h.Name].Kubernetes.Joined) {
 		list = append(list, component.APIPath(h.Name))
 	}
 	if !stops && (c.Balancer(h) || held) {

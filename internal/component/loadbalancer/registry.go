@@ -11,9 +11,10 @@ import (
 	"github.com/kubewright/kubewright/internal/registry"
 )
 
-// haproxyRegistry is the section for the cluster's registry, if it has one. Any host can answer any request; a client
-// stays with one only to spare them the forwarding. Connections to a host that is marked down stay: it may be draining
-// them. Those to a dead one end by tcp-ut, or by keepalives. The limit leaves most connections to the API.
+// haproxyRegistry returns the HAProxy section for the cluster's registry, or "" if there is none. Any registry host can
+// serve any request, and source affinity only avoids forwarding between hosts. Connections to a host that is marked
+// down stay open, because it may be draining them. Connections to a dead host are ended by tcp-ut or keepalives.
+// maxconn reserves most connections for the API.
 func haproxyRegistry(c *cluster.Cluster, address, verify string) string {
 	if !c.HasRegistry() {
 		return ""
@@ -34,7 +35,7 @@ listen %s-registry
 	return b.String()
 }
 
-// nginxRegistry is the same for nginx's module stream.
+// nginxRegistry is like haproxyRegistry, for the nginx stream module.
 func nginxRegistry(c *cluster.Cluster) string {
 	if !c.HasRegistry() {
 		return ""

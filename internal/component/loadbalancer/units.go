@@ -12,15 +12,17 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/systemd"
 )
 
-// program is where a unit finds its program. The zero one is a package of the host, as older bundles have it.
+// program describes where a unit finds its binary. The zero value means a package installed on the host, as with older
+// bundles.
 type program struct {
 	image []resource.Resource
-	// root are the lines by which a unit runs within the image.
+	// root holds the unit directives that run the service inside the image.
 	root string
 }
 
-// programOf is a host image. All of /etc is bound, since the mount of a file or directory in it would keep what was
-// replaced. Older versions of systemd do not bring their socket along by themselves.
+// programOf returns the program for the named host image, or the zero program if the bundle lacks that image. All of
+// /etc is bind-mounted, because a mount of a single file or directory would keep the old version after it is replaced.
+// The notify socket is mounted explicitly, because older systemd versions do not do so.
 func programOf(in component.Context, name string) program {
 	image, found := in.HostImage(name)
 	if !found {
@@ -32,10 +34,11 @@ func programOf(in component.Context, name string) program {
 
 func (p program) packaged() bool { return p.image == nil }
 
-// runs is a unit that is restarted when its image or one of some resources changes, and reloaded for its configuration.
+// unitResources returns the resources that run the named unit. The unit is restarted when the image or one of restartOn
+// changes, and reloaded when config changes.
 func (p program) runs(name string, config resource.Resource, restartOn ...resource.Resource) []resource.Resource {
 	unit := systemd.Unit{Name: name, Active: true, Enabled: true, ReloadOn: []resource.ID{config.ID()}}
-	if name == AddressUnit { // connections end while there is an address to say so from, or watches would hang for 45 s
+	if name == AddressUnit { // close connections while the host has the virtual IP, or watches hang for 45 s
 		unit.Pauses = Unit
 	}
 	for _, r := range slices.Concat(p.image, restartOn) {
@@ -44,8 +47,8 @@ func (p program) runs(name string, config resource.Resource, restartOn ...resour
 	return slices.Concat(p.image, []resource.Resource{config}, restartOn, []resource.Resource{unit})
 }
 
-// service is like Debian's haproxy.service, with a user of its own that may do nothing but listen, at a port below 1024
-// if the API has one.
+// service returns the load balancer's unit. It resembles Debian's haproxy.service, but runs as a dynamic user whose
+// only capability is to bind ports below 1024, in case the API uses one.
 func service(c *cluster.Cluster, h v1alpha1.Host, p program) string {
 	text := strings.Replace(unit, "[Service]\n", "[Service]\n"+p.root, 1)
 	if c.HoldsVIP(h) {
@@ -94,8 +97,8 @@ SystemCallArchitectures=native
 WantedBy=multi-user.target
 `
 
-// user is that of keepalived. It cannot be a dynamic one: keepalived looks the name up, and if that fails goes on
-// without its health check.
+// user returns the user that keepalived runs as. It cannot be a dynamic user: keepalived looks up the name, and
+// continues without its health check if the lookup fails.
 func (p program) user() string {
 	if p.packaged() {
 		return "haproxy"
@@ -103,14 +106,14 @@ func (p program) user() string {
 	return "nobody"
 }
 
-// addressService is keepalived without what only root may do but for addresses and raw packets, and choosing groups,
-// which it does before each run of the script although it has them already. An address that it leaves behind when it
-// dies is taken away, since another host has it by then.
+// addressService returns the keepalived unit. It has capabilities only to manage addresses, send raw packets and set
+// groups, which keepalived does before every run of the script even though they do not change. If keepalived dies and
+// leaves the virtual IP behind, the unit removes it, because another host has taken over by then.
 func addressService(c *cluster.Cluster, h v1alpha1.Host, f facts.Host, p program) string {
-	// With a configuration that fails this test, it would start and hold the address without a health check.
+	// If the configuration fails this test, keepalived would start and hold the virtual IP without a health check.
 	check := "ExecStartPre=/usr/sbin/keepalived --config-test --use-file=" + keepalivedPath + "\n"
 	user, ip := "User="+p.user(), "/sbin/ip"
-	if p.packaged() { // as it runs on such hosts: another unit would restart it
+	if p.packaged() { // keep the unit that such hosts already have: any change would restart keepalived
 		user, ip, check = user+"\nGroup="+p.user(), "+"+ip, ""
 	}
 	after := ""

@@ -1,6 +1,6 @@
-// Package monitoring lets Prometheus read what the components of a host serve on loopback, through a HAProxy that asks
-// for a password and passes on nothing but requests for metrics. It decides by the model and the bundle, and does
-// nothing itself.
+// Package monitoring plans a proxy through which Prometheus scrapes the metrics that components serve on loopback. The
+// proxy is an HAProxy that requires a password and forwards only metrics requests. The package derives steps from the
+// cluster model and the bundle and performs no I/O.
 package monitoring
 
 import (
@@ -11,12 +11,12 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/systemd"
 )
 
-// Component is the metrics proxy.
+// Component returns the metrics proxy component.
 func Component() component.Component {
 	return component.Component{Steps: Steps, Ports: ports, Probes: probes}
 }
 
-// wanted says whether a host has the proxy.
+// wanted reports whether h runs the metrics proxy.
 func wanted(c *cluster.Cluster, h v1alpha1.Host) bool {
 	return c.Monitoring.Wanted() && len(sources(c, h)) > 0
 }

@@ -18,9 +18,10 @@ const (
 	header      = "# Kubewright wrote this, and writes it again when it is changed here.\n"
 )
 
-// haproxyConfig is that of a host whose list of targets has so many bytes; 0 if it has none.
+// haproxyConfig returns the proxy's configuration. listSize is the size in bytes of the host's target list, or 0 if it
+// has none.
 func haproxyConfig(c *cluster.Cluster, h v1alpha1.Host, listSize int) string {
-	const buffer = 16 << 10 // HAProxy's default; a file that it returns has to fit into one
+	const buffer = 16 << 10 // HAProxy's default buffer size; a file that it serves must fit in one buffer
 	var front, back strings.Builder
 	fmt.Fprintf(&front, header+`global
     maxconn 200
@@ -50,7 +51,7 @@ frontend metrics
 	for _, s := range sources(c, h) {
 		server := net.JoinHostPort(s.host, strconv.Itoa(s.port))
 		if s.tls {
-			server += " ssl verify none" // self-signed, on loopback, and told no secret
+			server += " ssl verify none" // self-signed, on loopback, and no secret is sent
 		}
 		fmt.Fprintf(&front, "    use_backend %s if { path %s }\n", s.job, s.path())
 		fmt.Fprintf(&back, "\nbackend %s\n    http-request set-uri /metrics\n    server local %s\n", s.job, server)
@@ -59,7 +60,7 @@ frontend metrics
 		"\nbackend unknown\n    http-request deny deny_status 404\n"
 }
 
-// service runs HAProxy within its image, without privileges.
+// service returns the unit that runs HAProxy unprivileged inside its image.
 func service(image files.HostImage) string {
 	return header + `[Unit]
 Description=Metrics proxy for Prometheus

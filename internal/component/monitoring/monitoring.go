@@ -17,24 +17,25 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/systemd"
 )
 
-// Step is the name of the step on each host, Unit that of its service.
+// Step is the name of the step on each host, and Unit is the proxy's systemd unit.
 const (
 	Step = "metrics proxy"
 	Unit = "kubewright-metrics.service"
 )
 
-// Steps are a step for each host with metrics that answered, and what blocks them.
+// Steps returns a step for each reachable host that has metrics, or the findings that block them.
 func Steps(in component.Context) (steps []plan.Step, _ []plan.Finding) {
 	if !in.Cluster.Monitoring.Wanted() {
 		return nil, nil
 	}
-	// A copy of its own: that of the load balancer comes and goes with another step.
+	// Unpack a separate copy, because another step installs and removes the load balancer's copy.
 	image, found := in.Unpacked(bundle.HostImagePrefix+"haproxy", "metrics")
 	if !found {
 		return nil, []plan.Finding{{Blocks: true,
-			Message: fmt.Sprintf("monitoring needs the host image haproxy, which the bundle of Kubernetes %s lacks",
+			Message: fmt.Sprintf(
+				"monitoring needs the haproxy host image, which the bundle for Kubernetes %s does not contain",
 				in.Bundle.Kubernetes),
-			Remedy: "Build it again with \"kubewright bundle build\", or take monitoring out of the cluster file"}}
+			Remedy: "Rebuild the bundle with \"kubewright bundle build\", or remove monitoring from the cluster file"}}
 	}
 	for _, h := range in.Answered(in.Cluster.Hosts) {
 		if wanted(in.Cluster, h) {
@@ -52,7 +53,7 @@ func resources(c *cluster.Cluster, h v1alpha1.Host, image files.HostImage) []res
 	unit := systemd.Unit{Name: Unit, Active: true, Enabled: true,
 		RestartOn: []resource.ID{image.ID(), secret.ID(), text.ID()}}
 	var listed files.File
-	if slices.Contains(h.Roles, v1alpha1.ControlPlane) { // a new worker must change nothing on other workers
+	if slices.Contains(h.Roles, v1alpha1.ControlPlane) { // adding a worker must not change other workers
 		listed = files.NewFile(targetsPath, targets(c))
 		list, unit.ReloadOn = append(list, listed), append(unit.ReloadOn, listed.ID())
 	}
@@ -61,8 +62,8 @@ func resources(c *cluster.Cluster, h v1alpha1.Host, image files.HostImage) []res
 	return append(list, config, unit)
 }
 
-// login holds a digest of the header that Prometheus sends. So no character of the password needs quoting, and the time
-// that a comparison takes tells nothing of it.
+// login returns an environment file with the digest of the Authorization header that Prometheus sends. With a digest,
+// the password needs no quoting and the timing of the comparison reveals nothing about it.
 func login(c *cluster.Cluster) files.File {
 	encoded := base64.StdEncoding.EncodeToString([]byte(c.Monitoring.Credentials.Username + ":" + c.MonitoringPassword))
 	file := files.NewFile(loginPath, fmt.Sprintf("LOGIN=%X\n", sha256.Sum256([]byte("Basic "+encoded))))

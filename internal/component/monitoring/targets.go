@@ -21,10 +21,10 @@ type source struct {
 
 func (s source) path() string { return "/metrics/" + s.job }
 
-// sources are those of a host.
+// sources returns the metrics sources on a host.
 func sources(c *cluster.Cluster, h v1alpha1.Host) (list []source) {
 	const loopback = "127.0.0.1"
-	if c.HasAnyMember(h) { // this spares most hosts a pass over all others
+	if c.HasAnyMember(h) { // fast path for most hosts, which avoids a scan of all other hosts
 		for _, e := range c.EtcdClusters() {
 			if e.Carries(h.Name) {
 				list = append(list, source{e.Name, cluster.LoopbackOf(h), e.MetricsPort, false})
@@ -44,7 +44,8 @@ func sources(c *cluster.Cluster, h v1alpha1.Host) (list []source) {
 	return list
 }
 
-// kubeProxyLoopback is of the family of its bindAddress (getDefaultAddresses in pkg/proxy/apis/config/v1alpha1).
+// kubeProxyLoopback returns the loopback address on which kube-proxy serves metrics. It is in the IP family of
+// bindAddress (getDefaultAddresses in pkg/proxy/apis/config/v1alpha1).
 func kubeProxyLoopback(c *cluster.Cluster) string {
 	bind, _ := c.KubeProxy.Config["bindAddress"].(string)
 	if strings.Contains(cmp.Or(bind, c.Network.PodRanges[0]), ":") {
@@ -53,17 +54,18 @@ func kubeProxyLoopback(c *cluster.Cluster) string {
 	return "127.0.0.1"
 }
 
-// address is where the proxy of a host listens.
+// address returns the listen address of the proxy on h.
 func address(h v1alpha1.Host) string {
 	return net.JoinHostPort(cluster.NodeAddress(h), strconv.Itoa(v1alpha1.MonitoringPort))
 }
 
-// targets are all sources of the cluster for Prometheus's HTTP service discovery: the Kubernetes API does not know
-// hosts without Node objects. One is on each line, for plans to show. Unreachable hosts stay, so that alerts fire.
+// targets returns all metrics sources of the cluster for Prometheus HTTP service discovery. Kubernetes service
+// discovery would miss hosts without Node objects. Each target has its own line, so that plans show readable diffs.
+// Unreachable hosts stay in the list, so that alerts fire.
 func targets(c *cluster.Cluster) string {
 	var lines []string
 	for _, h := range c.Hosts {
-		if cluster.NodeAddress(h) == "" { // it never answered
+		if cluster.NodeAddress(h) == "" { // the host has never been reachable
 			continue
 		}
 		for _, s := range sources(c, h) {

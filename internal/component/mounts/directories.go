@@ -9,7 +9,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/systemd"
 )
 
-// directory holds state on a host.
+// directory is a state directory on a host.
 type directory struct {
 	path string
 	// data describes the content in messages.
@@ -20,8 +20,8 @@ type directory struct {
 	ownStep bool
 }
 
-// directories returns the state directories of a host: those that the cluster file gives it, and those that it still
-// uses. A host that left the cluster file has no roles.
+// directories returns the state directories of a host: those that the cluster file configures, and those that the host
+// still uses. A host that was removed from the cluster file has no roles.
 func directories(c *cluster.Cluster, h v1alpha1.Host, f facts.Host) []directory {
 	var list []directory
 	add := func(d directory, paths ...string) {
@@ -33,8 +33,8 @@ func directories(c *cluster.Cluster, h v1alpha1.Host, f facts.Host) []directory 
 	}
 	// etcd is a static Pod, so only the kubelet can start it.
 	kubelet := []string{systemd.KubeletUnit}
-	mainEtcd := directory{data: "the data of etcd", units: kubelet}
-	eventsEtcd := directory{data: "the data of the etcd for events", units: kubelet}
+	mainEtcd := directory{data: "the etcd data", units: kubelet}
+	eventsEtcd := directory{data: "the events etcd data", units: kubelet}
 	if c.HasMember(h) {
 		add(mainEtcd, c.Etcd.DataDir)
 	}
@@ -43,9 +43,9 @@ func directories(c *cluster.Cluster, h v1alpha1.Host, f facts.Host) []directory 
 	}
 	add(mainEtcd, f.Kubernetes.Etcd.DataDir)
 	add(eventsEtcd, f.Kubernetes.Events.DataDir)
-	runtime := directory{data: "the data of the container runtime"}
+	runtime := directory{data: "the container runtime's data"}
 	if c.HasKubelet(h) || f.Kubernetes.Runtime != "" {
-		add(directory{data: "the data of the kubelet", units: kubelet}, facts.VolumesDir)
+		add(directory{data: "the kubelet's data", units: kubelet}, facts.VolumesDir)
 	}
 	if c.HasKubelet(h) {
 		r := c.RuntimeOf(h)
@@ -62,13 +62,13 @@ func directories(c *cluster.Cluster, h v1alpha1.Host, f facts.Host) []directory 
 			units: []string{"kubewright-backup.service", "kubewright-backup-test.service"}}, c.Backup.Directory)
 	}
 	if cluster.IsRegistry(h) {
-		add(directory{data: "the images of the registry", ownStep: true,
+		add(directory{data: "the registry's images", ownStep: true,
 			units: []string{"kubewright-registry.service", "kubewright-registry-gc.service"}}, c.Registry.DataDir)
 	}
 	return list
 }
 
-// runtimeUnits returns the units of a runtime that Kubewright manages. A host's own Docker is not among them.
+// runtimeUnits returns the units of a runtime that Kubewright manages. They do not include an external Docker.
 func runtimeUnits(r v1alpha1.Runtime) []string {
 	known := facts.RuntimeNamed(r.Name)
 	if r.Name == v1alpha1.Docker && !r.Docker.External {

@@ -1,5 +1,5 @@
-// Package mounts keeps a cluster off directories whose disk is not mounted. It blocks hosts with a missing mount, and
-// makes services depend on the mounts of their data. It does no I/O.
+// Package mounts prevents a cluster from using a directory whose disk is not mounted. It blocks hosts with a missing
+// mount, and makes services depend on the mounts that hold their data. It performs no I/O.
 package mounts
 
 import (
@@ -18,7 +18,7 @@ import (
 // Step is the name of the step on each host.
 const Step = "mounts"
 
-// Component checks mounts as a part of host preparation.
+// Component returns the component that checks mounts as part of host preparation.
 func Component() component.Component { return component.Component{Steps: Steps, PreparesHosts: true} }
 
 // Steps returns a step for each reachable host with state directories, and a blocking finding for each missing mount.
@@ -36,15 +36,15 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 		}
 	}
 	for _, l := range in.Leaving {
-		if l.Host != nil { // its reset would leave the data on the disk
+		if l.Host != nil { // a reset would miss the data on the unmounted disk
 			problems = append(problems, Blockers(in.Cluster, l.Name, *l.Host)...)
 		}
 	}
 	return steps, append(problems, bootstrapBlockers(in)...)
 }
 
-// checks returns resources that check the mounts again on the host, where symbolic links to a directory that is new in
-// the cluster file can be followed. It leaves out directories that a finding already names.
+// checks returns resources that repeat the mount check on the host, where symbolic links can be resolved for
+// directories that are new in the cluster file. It omits directories that a finding already reports.
 func checks(dirs []directory, all facts.Mounts) []resource.Resource {
 	var list []resource.Resource
 	for _, d := range blockingHost(dirs) {
@@ -65,12 +65,12 @@ func Blockers(c *cluster.Cluster, host string, f facts.Host) []plan.Finding {
 	return findings(host, f.Mounts, blockingHost(directories(c, h, f)))
 }
 
-// blockingHost returns the directories without which nothing on a host may change.
+// blockingHost returns the directories whose missing mount blocks all changes to the host.
 func blockingHost(dirs []directory) []directory {
 	return slices.DeleteFunc(slices.Clone(dirs), func(d directory) bool { return d.ownStep })
 }
 
-// Findings returns a finding for each missing mount of any state directory on some hosts.
+// Findings returns a finding for each missing mount of any state directory on the given hosts.
 func Findings(c *cluster.Cluster, hosts map[string]facts.Host) []plan.Finding {
 	var list []plan.Finding
 	for _, h := range c.Hosts {
@@ -79,8 +79,8 @@ func Findings(c *cluster.Cluster, hosts map[string]facts.Host) []plan.Finding {
 	return list
 }
 
-// EtcdBlockers returns a finding for each missing mount of the data of one etcd cluster, on hosts that have a member or
-// are to have one.
+// EtcdBlockers returns a finding for each missing mount of an etcd cluster's data directory, on hosts that run or
+// should run a member.
 func EtcdBlockers(e cluster.EtcdCluster, hosts map[string]facts.Host) []plan.Finding {
 	var list []plan.Finding
 	for _, name := range slices.Sorted(maps.Keys(hosts)) {
@@ -106,11 +106,11 @@ func bootstrapBlockers(in component.Context) []plan.Finding {
 	if len(missing) == 0 {
 		return nil
 	}
-	return []plan.Finding{{Blocks: true, Kind: plan.KindMount, Remedy: "Mount it first",
+	return []plan.Finding{{Blocks: true, Kind: plan.KindMount, Remedy: "Mount the disk first",
 		Message: "cannot bootstrap etcd: the unmounted disk of " + missing[0].Host + " may hold an existing cluster"}}
 }
 
-// findings names each missing mount once.
+// findings returns one finding for each missing mount of dirs.
 func findings(host string, all facts.Mounts, dirs []directory) []plan.Finding {
 	var list []plan.Finding
 	named := map[string]bool{}

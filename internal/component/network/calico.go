@@ -16,7 +16,7 @@ import (
 	"github.com/kubewright/kubewright/internal/rotation"
 )
 
-// Steps of the cluster for Calico, and the one of a node that it leaves.
+// Names of the cluster-wide Calico steps, and of the step that removes Calico from a node.
 const (
 	definitionsStep = "Calico CRDs"
 	poolsStep       = "Calico IP pools"
@@ -27,24 +27,24 @@ const (
 
 const felixHealthPort = 9099
 
-// calico carries packets, and has addresses of its own for Pods.
+// calico returns the plugin for Calico networking, which assigns Pod addresses with its own IPAM.
 func calico(c *cluster.Cluster) plugin {
-	p := plugin{ownAddresses: true, hint: "calico-node has to run on both nodes, and "}
+	p := plugin{ownAddresses: true, hint: "check that calico-node is running on both nodes and that "}
 	switch kind, _ := c.Network.Calico.Tunnel(); kind {
 	case v1alpha1.VXLAN:
 		p.overhead4, p.overhead6 = overhead, overhead+20
 		p.ports = []component.Port{{Protocol: "udp", Number: 4789, Process: component.Kernel, Open: true}}
-		p.hint += "UDP port 4789 to be open between them"
+		p.hint += "UDP port 4789 is open between them"
 		return p
 	case v1alpha1.IPIP:
 		p.overhead4 = 20
-		p.hint += "TCP port 179 and IP protocol 4 to be open between them"
+		p.hint += "TCP port 179 and IP protocol 4 are allowed between them"
 	default:
-		p.hint += "TCP port 179 to be open between them; without encapsulation, routers between them have to be BGP peers"
+		p.hint += "TCP port 179 is open between them; without encapsulation, any routers between them must be BGP peers"
 	}
 	process := "bird"
 	if _, v6 := families(c.Network); v6 {
-		process = "" // bird6 listens, too
+		process = "" // bird6 also listens on the port
 	}
 	p.ports = []component.Port{component.TCP(179, process)}
 	return p
@@ -62,7 +62,8 @@ func families(n v1alpha1.Network) (v4, v6 bool) {
 	return v4, v6
 }
 
-// blockSizes are those of Calico's pools by CIDR; none where it only enforces policies.
+// blockSizes returns the block size of each Calico IP pool, by CIDR. It returns nil if Calico is not the network
+// plugin, even if it enforces policies.
 func blockSizes(n v1alpha1.Network) map[string]int {
 	if n.Plugin != v1alpha1.Calico {
 		return nil
@@ -76,7 +77,7 @@ func blockSizes(n v1alpha1.Network) map[string]int {
 	return sizes
 }
 
-// calicoPorts are those of a node besides the plugin's.
+// calicoPorts returns the ports that Calico uses on a node in addition to the plugin's ports.
 func calicoPorts(n v1alpha1.Network, f facts.Host) []component.Port {
 	if !n.UsesCalico() {
 		return nil
@@ -85,14 +86,15 @@ func calicoPorts(n v1alpha1.Network, f facts.Host) []component.Port {
 	if n.Calico.Typha > 0 {
 		list = append(list, component.TCP(5473, "calico-typha"), component.LocalTCP(9098, "calico-typha"))
 	}
-	// ufw has no name for the protocol, and needs none: Felix accepts it before ufw's rules, in the same table.
+	// ufw has no name for this protocol and needs no rule: Felix accepts it in the same table, before ufw's rules.
 	if kind, _ := n.Calico.Tunnel(); kind == v1alpha1.IPIP && f.Firewall == "firewalld" {
 		list = append(list, component.Port{Protocol: "4", Open: true})
 	}
 	return list
 }
 
-// calicoRollouts are calico-node, which Pods need, and its other workloads.
+// calicoRollouts returns the rollout of calico-node, which Pods depend on, and the rollouts of Calico's other
+// workloads.
 func calicoRollouts(c *cluster.Cluster, api kubeapi.API) (nodes, others []kubeapi.Rollout) {
 	of := func(kind, name string, rounds int) kubeapi.Rollout {
 		return kubeapi.Rollout{API: api, Kind: kind, Namespace: "kube-system", Name: name, Rounds: rounds}
@@ -100,7 +102,7 @@ func calicoRollouts(c *cluster.Cluster, api kubeapi.API) (nodes, others []kubeap
 	if typha := c.Network.Calico.Typha; typha > 0 {
 		others = append(others, of("Deployment", "calico-typha", 2*typha))
 	}
-	if c.Network.UsesCalico() { // it takes longer to start than others, and BGP to settle
+	if c.Network.UsesCalico() { // allow extra time: calico-node starts slowly, and BGP has to converge
 		nodes = append(nodes, of("DaemonSet", "calico-node", 3*kubeapi.RoundsOf(len(c.Nodes()))))
 	}
 	if c.Network.Plugin == v1alpha1.Calico {
@@ -109,7 +111,7 @@ func calicoRollouts(c *cluster.Cluster, api kubeapi.API) (nodes, others []kubeap
 	return nodes, others
 }
 
-// calicoSteps are those of the cluster.
+// calicoSteps returns the cluster-wide steps that install or remove Calico.
 func calicoSteps(in component.Context) ([]plan.Step, []plan.Finding) {
 	n := in.Cluster.Network
 	if !n.UsesCalico() {
@@ -141,21 +143,23 @@ func calicoSteps(in component.Context) ([]plan.Step, []plan.Finding) {
 		Resources: slices.Clip(all[:len(objects)]), Ensures: component.AsProbes(nodes),
 		Needs: []plan.Goal{component.NodeImages}, Provides: []plan.Goal{component.Networked},
 	}
-	// The CNI plugin keeps its token for up to 12 hours unless calico-node restarts: the old key has to wait for that.
+	// The CNI plugin keeps its token for up to 12 hours unless calico-node restarts, so the old key must stay valid
+	// until that restart.
 	if in.Keys.Key(rotation.ServiceAccounts).Stage == rotation.Issued && !in.Urgent {
 		workloads.Provides = append(workloads.Provides, component.KeysInUse)
 	}
-	// The pools say how packets go, so BGP runs everywhere before they rely on it, and until they do no more.
+	// The pools select the encapsulation. BGP must run on all nodes before the pools depend on it, and until they no
+	// longer do.
 	steps := []plan.Step{definitions, pools, workloads}
 	switch {
 	case n.Plugin != v1alpha1.Calico:
 		steps = []plan.Step{definitions, workloads}
 	case speaksBGP(n) && in.Running:
-		// Felix restarts for another tunnel, and its Pod counts as ready for three more probes.
+		// Felix restarts when the encapsulation changes, but its Pod stays Ready for three more probes.
 		pools.Ensures, pools.HealthyFor = workloads.Ensures, 25*time.Second
 		steps = []plan.Step{definitions, workloads, pools}
 	}
-	// Pruning comes last: Typha has to stay while a node asks it.
+	// Prune last, because Typha must keep running while any node uses it.
 	steps = append(steps, plan.Step{StepID: plan.StepID{Host: in.Executor, Name: restStep},
 		Resources: all[len(objects):], Ensures: component.AsProbes(others)})
 	for i := 1; i < len(steps); i++ {
@@ -164,7 +168,8 @@ func calicoSteps(in component.Context) ([]plan.Step, []plan.Finding) {
 	return steps, nil
 }
 
-// calicoLeaves removes it where nodes remember it: after the Pods that it connects, and before what it left on hosts.
+// calicoRemovalSteps returns the steps that remove Calico if any node has a record of it. The workloads are removed
+// after the Pods that depend on Calico are replaced, and before Calico's state on the hosts is cleaned up.
 func calicoLeaves(in component.Context) []plan.Step {
 	workloads := plan.Step{StepID: plan.StepID{Host: in.Executor, Name: calicoStep},
 		Resources: kubeapi.OnlyObjects(in.API, calicoOwner, nil), Needs: []plan.Goal{component.Access}}

@@ -12,7 +12,8 @@ import (
 	"github.com/kubewright/kubewright/internal/plan"
 )
 
-// calicoGuard says what it costs a cluster with Pods that Calico comes, goes or changes.
+// calicoGuard returns findings about the disruption caused by adding, removing or reconfiguring Calico in a running
+// cluster.
 func calicoGuard(in component.Context) []plan.Finding {
 	n := in.Cluster.Network
 	var had *facts.Calico
@@ -27,33 +28,37 @@ func calicoGuard(in component.Context) []plan.Finding {
 	case !joined || !in.Running:
 	case routed != (n.Plugin == v1alpha1.Calico):
 		return []plan.Finding{{Blocks: true,
-			Message: fmt.Sprintf("network.plugin cannot become %s while Pods run: Calico does not take addresses "+
-				"from the Pod CIDRs of nodes, as the other plugins do", n.Plugin),
-			Remedy: "Change it back. For NetworkPolicies beside flannel or routed, set network.policy: true",
-			Loss:   "Pods do not reach each other until you have restarted every node"}}
+			Message: fmt.Sprintf("network.plugin cannot be changed to %s while Pods are running: unlike the other "+
+				"plugins, Calico does not assign addresses from each node's Pod CIDR", n.Plugin),
+			Remedy: "Revert the change. To use NetworkPolicies with flannel or routed, set network.policy: true",
+			Loss:   "Pods cannot reach each other until you have rebooted every node"}}
 	case routed:
 		for _, cidr := range slices.Sorted(maps.Keys(had.BlockSizes)) {
 			if size := had.BlockSizes[cidr]; size != blockSizes(n)[cidr] {
 				return []plan.Finding{{Blocks: true,
-					Message: fmt.Sprintf("Calico has handed out %s in blocks of /%d: neither can be changed", cidr, size),
-					Remedy:  "Change network.podRanges and the block size in network.calico back"}}
+					Message: fmt.Sprintf("Calico has allocated %s in /%d blocks: neither the Pod CIDR nor the block "+
+						"size can be changed", cidr, size),
+					Remedy: "Restore the previous network.podRanges and the block size in network.calico"}}
 			}
 		}
 		if kind, _ := n.Calico.Tunnel(); kind != had.Tunnel {
 			return []plan.Finding{{Careful: true, Message: fmt.Sprintf("the encapsulation changes from %s to %s on all "+
-				"nodes at once: Pods do not reach other nodes for some seconds, and %s. Reboot the nodes one by one "+
-				"afterwards: some old routes stay until then", had.Tunnel, kind, Hint(in.Cluster))}}
+				"nodes at once: Pods cannot reach other nodes for a few seconds. If that persists, %s. "+
+				"Afterwards, reboot the nodes one at a time to clear old routes", had.Tunnel, kind, Hint(in.Cluster))}}
 		}
 	case n.Policy && had == nil:
-		return []plan.Finding{{Careful: true, Message: "NetworkPolicies take effect (network.policy): " + evictions}}
+		return []plan.Finding{{Careful: true,
+			Message: "NetworkPolicies will be enforced (network.policy): " + evictions}}
 	case n.Plugin == v1alpha1.NoPlugin && had != nil:
 		return []plan.Finding{{Careful: true,
-			Message: "NetworkPolicies lose their effect: re-create all Pods once your own plugin is installed"}}
+			Message: "NetworkPolicies will no longer be enforced: re-create all Pods after you have installed your " +
+				"own network plugin"}}
 	case !n.Policy && had != nil:
-		return []plan.Finding{{Careful: true, Message: "NetworkPolicies lose their effect (network.policy): " + evictions}}
+		return []plan.Finding{{Careful: true,
+			Message: "NetworkPolicies will no longer be enforced (network.policy): " + evictions}}
 	}
 	return nil
 }
 
-const evictions = "all Pods without hostNetwork are evicted, node by node and as their budgets allow, and lose " +
-	"their emptyDir volumes"
+const evictions = "all Pods without hostNetwork will be evicted, node by node and as PodDisruptionBudgets allow, " +
+	"and will lose their emptyDir volumes"

@@ -17,10 +17,11 @@ import (
 
 const calicoConflist = "10-calico.conflist"
 
-// recordStep is the step by which a node remembers Calico.
+// recordStep is the name of the step that records the Calico settings on a node.
 const recordStep = "Calico record"
 
-// calicoRecord comes before Calico connects Pods on a node, and blocks that where it cannot work.
+// calicoRecord returns the step that records the Calico settings on a node. It runs before Calico connects any Pod
+// there, and fails if the node cannot support Calico.
 func calicoRecord(in component.Context, h v1alpha1.Host) plan.Step {
 	n := in.Cluster.Network
 	v4, _ := families(n)
@@ -37,12 +38,12 @@ func calicoRecord(in component.Context, h v1alpha1.Host) plan.Step {
 	return s
 }
 
-// calicoConfiguration is what the runtime calls for each Pod. We write it, not Calico's installer: it differs from node
-// to node, and apply repairs it.
+// calicoConfiguration returns Calico's CNI configuration for a node. Kubewright writes it instead of Calico's
+// installer, because it differs between nodes and so that apply can repair it.
 func calicoConfiguration(in component.Context, h v1alpha1.Host) resource.Resource {
 	n := in.Cluster.Network
 	v4, v6 := families(n)
-	name, mtu := "k8s-pod-network", n.MTU // without one, Felix finds it out
+	name, mtu := "k8s-pod-network", n.MTU // if 0, Felix detects the MTU
 	ipam := map[string]any{"type": "calico-ipam",
 		"assign_ipv4": strconv.FormatBool(v4), "assign_ipv6": strconv.FormatBool(v6)}
 	if n.Plugin != v1alpha1.Calico {
@@ -56,11 +57,11 @@ func calicoConfiguration(in component.Context, h v1alpha1.Host) resource.Resourc
 			ranges = append(ranges, []map[string]string{{"subnet": subnet}})
 			extra = max(extra, Overhead(in.Cluster, p.Addr()))
 		}
-		// By the same name, the addresses of Pods on the bridge stay taken.
+		// Using the same network name keeps the addresses of existing Pods on the bridge allocated.
 		name, ipam = cniNetwork, map[string]any{"type": "host-local", "ranges": ranges}
 		mtu = cmp.Or(n.MTU, max(0, mtuOf(in, h)-extra))
 	}
-	text, _ := json.MarshalIndent(map[string]any{ // strings and numbers
+	text, _ := json.MarshalIndent(map[string]any{ // strings and numbers always encode
 		"cniVersion": "1.0.0", "name": name,
 		"plugins": []map[string]any{
 			{

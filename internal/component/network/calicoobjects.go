@@ -24,14 +24,14 @@ var (
 	controllersManifest string
 )
 
-// Owners of Calico's objects. CRDs and pools are never pruned: users' policies and the record of addresses would go
-// with them.
+// Owner labels of Calico's objects. CRDs and IP pools are never pruned, because that would delete users' policies and
+// the address allocations.
 const (
 	calicoOwner     = "calico"
 	calicoDataOwner = "calico-data"
 )
 
-// asObjects labels objects with their owner.
+// asObjects converts decoded manifests into objects with an owner label.
 func asObjects(in component.Context, owner string, list []map[string]any) (objects []kubeapi.Object, err error) {
 	for _, object := range list {
 		one, err := kubeapi.ObjectsOf(in.API, owner, "${object}", map[string]any{"object": object})
@@ -43,7 +43,7 @@ func asObjects(in component.Context, owner string, list []map[string]any) (objec
 	return objects, nil
 }
 
-// calicoWorkloads are its Pods, and what they may do.
+// calicoWorkloads returns Calico's workloads and their RBAC objects.
 func calicoWorkloads(in component.Context, r calicoRelease) ([]kubeapi.Object, error) {
 	n := in.Cluster.Network
 	manifests := []string{nodeManifest}
@@ -54,7 +54,7 @@ func calicoWorkloads(in component.Context, r calicoRelease) ([]kubeapi.Object, e
 		manifests = append(manifests, controllersManifest)
 	}
 	var started any
-	if speaksBGP(n) { // not -bird-ready: the first node that begins with BGP has no peer, and would end the rollout
+	if speaksBGP(n) { // not -bird-ready: the first node to start BGP has no peer and would stall the rollout
 		started = map[string]any{"periodSeconds": 5, "timeoutSeconds": 20, "failureThreshold": 60,
 			"exec": map[string]any{"command": []string{"/bin/calico-node", "-bird-live"}}}
 	}
@@ -71,7 +71,7 @@ func calicoWorkloads(in component.Context, r calicoRelease) ([]kubeapi.Object, e
 	return append(roles, objects...), errors.Join(wrong, err)
 }
 
-// calicoEnv configures calico-node (docs.tigera.io/calico/3.28/reference/configure-calico-node).
+// calicoEnv returns the environment of calico-node (docs.tigera.io/calico/3.28/reference/configure-calico-node).
 func calicoEnv(c *cluster.Cluster) []any {
 	n := c.Network
 	v4, v6 := families(n)
@@ -82,9 +82,9 @@ func calicoEnv(c *cluster.Cluster) []any {
 
 		"FELIX_DEFAULTENDPOINTTOHOSTACTION": "ACCEPT", "FELIX_IPV6SUPPORT": strconv.FormatBool(v6),
 		"FELIX_HEALTHENABLED": "true", "FELIX_HEALTHHOST": "127.0.0.1", "FELIX_USAGEREPORTINGENABLED": "false",
-		// As kube-proxy. Felix would guess by the rules that it finds.
+		// Match kube-proxy. Otherwise Felix guesses from the existing rules.
 		"FELIX_IPTABLESBACKEND": "NFT",
-		// Both need programs for eBPF, which bundles lack.
+		// Both need eBPF programs, which bundles do not contain.
 		"FELIX_XDPENABLED": "false", "FELIX_BPFENABLED": "false",
 	}
 	if n.Calico.Typha > 0 {
@@ -103,10 +103,10 @@ func calicoEnv(c *cluster.Cluster) []any {
 	return list
 }
 
-// routingEnv has Calico carry packets, between the addresses that nodes have in the API.
+// routingEnv returns the environment that makes Calico route Pod traffic between the nodes' InternalIP addresses.
 func routingEnv(n v1alpha1.Network, v4, v6 bool) map[string]string {
 	env := map[string]string{"CALICO_NETWORKING_BACKEND": "vxlan",
-		"FELIX_FEATUREGATES": "DeleteConflictingRoutes=enabled"} // those that BIRD left
+		"FELIX_FEATUREGATES": "DeleteConflictingRoutes=enabled"} // routes left by BIRD
 	if speaksBGP(n) {
 		env["CALICO_NETWORKING_BACKEND"] = "bird"
 	}
@@ -124,7 +124,7 @@ func routingEnv(n v1alpha1.Network, v4, v6 bool) map[string]string {
 	return env
 }
 
-// calicoPools are an IP pool for each Pod CIDR. Users may set its other fields.
+// calicoPools returns an IPPool for each Pod CIDR. Users may set the fields that are not set here.
 func calicoPools(n v1alpha1.Network) (pools []map[string]any) {
 	sizes := blockSizes(n)
 	for _, cidr := range slices.Sorted(maps.Keys(sizes)) {

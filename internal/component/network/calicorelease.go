@@ -18,25 +18,25 @@ import (
 	"github.com/kubewright/kubewright/internal/plan"
 )
 
-// bundledRelease is what we take of upstream's manifest, for the version in bundles.
+// bundledRelease is the part of the upstream manifest that Kubewright uses, for the Calico version in bundles.
 //
 //go:embed calico-release.yaml
 var bundledRelease []byte
 
-// calicoRelease is what depends on the version of Calico.
+// calicoRelease holds the objects and images that depend on the Calico version.
 type calicoRelease struct {
 	definitions, roles []map[string]any
-	// images by the names of containers.
+	// images holds the image names, by container name.
 	images map[string]string
 }
 
-// calicoImages are the images of bundles by the names of upstream's containers.
+// calicoImages maps the upstream container names to the image names in bundles.
 func calicoImages() map[string]string {
 	return map[string]string{"calico-node": "calico/node", "install-cni": "calico/cni",
 		"calico-kube-controllers": "calico/kube-controllers", "calico-typha": "calico/typha"}
 }
 
-// releaseOf is that of the cluster file's manifest, or of the bundle.
+// releaseOf returns the Calico release from the manifest that the cluster file names, or else the bundled release.
 func releaseOf(in component.Context) (calicoRelease, []plan.Finding) {
 	own, text := in.Cluster.Network.Calico.Manifest, bundledRelease
 	if own != "" {
@@ -47,23 +47,24 @@ func releaseOf(in component.Context) (calicoRelease, []plan.Finding) {
 		if part, _ := in.Bundle.Image(calicoImages()[container]); own == "" {
 			r.images[container] = part.Name
 		} else if err == nil && r.images[container] == "" {
-			err = fmt.Errorf("it has no container %s", container)
+			err = fmt.Errorf("the manifest has no container named %s", container)
 		}
 	}
 	if err != nil {
 		return r, []plan.Finding{{Blocks: true, Message: fmt.Sprintf("network.calico.manifest: %s: %v", own, err),
-			Remedy: "Take manifests/calico-typha.yaml of a release of Calico"}}
+			Remedy: "Use manifests/calico-typha.yaml from a Calico release"}}
 	}
 	return r, Lacking(in.Cluster, in.Bundle)
 }
 
-// Lacking blocks a bundle without the Calico that a cluster needs of it.
+// Lacking returns a blocking finding if the cluster needs Calico from the bundle and the bundle does not contain it.
 func Lacking(c *cluster.Cluster, b *bundle.Bundle) []plan.Finding {
 	if _, has := b.Image("calico/node"); has || !c.Network.UsesCalico() || c.Network.Calico.Manifest != "" {
 		return nil
 	}
-	return []plan.Finding{{Blocks: true, Message: "the bundle of Kubernetes " + b.Kubernetes + " has no Calico",
-		Remedy: "Add it: \"kubewright bundle build --kubernetes " + b.Kubernetes + " --with calico\""}}
+	return []plan.Finding{{Blocks: true,
+		Message: "the bundle for Kubernetes " + b.Kubernetes + " does not contain Calico",
+		Remedy:  "Add it with \"kubewright bundle build --kubernetes " + b.Kubernetes + " --with calico\""}}
 }
 
 func readRelease(manifest []byte) (calicoRelease, error) {
@@ -78,7 +79,8 @@ func readRelease(manifest []byte) (calicoRelease, error) {
 		}
 		switch object["kind"] {
 		case "CustomResourceDefinition":
-			// It is false, which the API does not return: each plan would need a dry run to see that nothing differs.
+			// The API omits this field when it is false, so every plan would need a dry run to confirm that nothing
+			// differs.
 			unstructured.RemoveNestedField(object, "spec", "preserveUnknownFields")
 			r.definitions = append(r.definitions, object)
 		case "ClusterRole":
@@ -94,7 +96,7 @@ func readRelease(manifest []byte) (calicoRelease, error) {
 		}
 	}
 	if len(r.definitions) == 0 || len(r.roles) == 0 {
-		return r, errors.New("it lacks Calico's CRDs or ClusterRoles")
+		return r, errors.New("the manifest lacks Calico's CRDs or ClusterRoles")
 	}
 	return r, nil
 }

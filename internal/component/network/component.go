@@ -10,7 +10,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
 )
 
-// Component is the Pod network, by the plugin that the cluster file names.
+// Component returns the Pod network component, which uses the plugin selected in the cluster file.
 func Component() component.Component {
 	return component.Component{
 		Steps:    Steps,
@@ -18,7 +18,7 @@ func Component() component.Component {
 		Images:   images,
 		Probes:   Probes,
 		Rollouts: rollouts,
-		// of flannel, and of the CNI plugins bridge and portmap
+		// Created by flannel and by the bridge and portmap CNI plugins.
 		Links:  []string{bridge, "flannel.1", "flannel-v6.1"},
 		Tables: []string{"ip flannel-ipv4", "ip6 flannel-ipv6", "inet cni_plugins_masquerade", "inet cni_hostport"},
 		Chains: []string{"FLANNEL-", "CNI-"},

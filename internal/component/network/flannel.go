@@ -21,12 +21,12 @@ var flannelManifest string
 func flannel(c *cluster.Cluster) plugin {
 	p := plugin{
 		objects: flannelObjects, configuration: flannelConflist, files: flannelFiles, told: flannelTold,
-		rollouts: flannelRollouts, hint: "flannel has to run on both nodes",
+		rollouts: flannelRollouts, hint: "check that flannel is running on both nodes",
 	}
 	if f := c.Network.Flannel; f.Backend == v1alpha1.VXLAN {
 		p.ports = []component.Port{{Protocol: "udp", Number: f.Port, Process: component.Kernel, Open: true}}
-		p.overhead4, p.overhead6 = overhead, overhead+20 // the outer IPv6 header is that much longer
-		p.hint += fmt.Sprintf(", and its UDP port %d to be open between them", f.Port)
+		p.overhead4, p.overhead6 = overhead, overhead+20 // the outer IPv6 header is 20 bytes longer
+		p.hint += fmt.Sprintf(" and that UDP port %d is open between them", f.Port)
 	}
 	return p
 }
@@ -38,7 +38,7 @@ func flannelObjects(in component.Context) ([]kubeapi.Object, error) {
 	}
 	b, err := json.MarshalIndent(flannelConfiguration(in.Cluster), "", "  ")
 	if err != nil {
-		return nil, fmt.Errorf("the configuration of flannel cannot be written as JSON: %w", err)
+		return nil, fmt.Errorf("cannot encode the flannel configuration: %w", err)
 	}
 	configuration := string(b) + "\n"
 	return kubeapi.ObjectsOf(in.API, owner, flannelManifest, map[string]any{
@@ -54,7 +54,7 @@ func flannelObjects(in component.Context) ([]kubeapi.Object, error) {
 func flannelArguments(c *cluster.Cluster) []string {
 	arguments := []string{"--kube-subnet-mgr", "--iface=$(HOST_IP)"}
 	if ranges := c.Network.PodRanges; len(ranges) == 2 && strings.Contains(ranges[0], ":") {
-		// with both families, --iface alone is of use for IPv4 (LookupExtIface in pkg/ipmatch)
+		// In a dual-stack cluster, --iface applies only to IPv4 (LookupExtIface in pkg/ipmatch).
 		arguments = append(arguments, "--public-ipv6=$(HOST_IP)")
 	}
 	if *c.Network.Masquerade {
@@ -68,13 +68,13 @@ func flannelRollouts(c *cluster.Cluster, api kubeapi.API) []kubeapi.Rollout {
 		Rounds: kubeapi.RoundsOf(len(c.Nodes()))}}
 }
 
-// flannelConfig is net-conf.json (pkg/subnet/config.go of flannel v0.28.4).
+// flannelConfig is the content of net-conf.json (pkg/subnet/config.go of flannel v0.28.4).
 type flannelConfig struct {
 	Network        string         `json:",omitempty"`
 	IPv6Network    string         `json:",omitempty"`
-	EnableIPv4     bool           // true if it is not said
+	EnableIPv4     bool           // defaults to true if omitted
 	EnableIPv6     bool           `json:",omitempty"`
-	EnableNFTables bool           // otherwise its rules are of iptables
+	EnableNFTables bool           // if false, flannel uses iptables
 	Backend        flannelBackend // Documentation/backends.md
 }
 
@@ -82,16 +82,16 @@ type flannelBackend struct {
 	Type          string
 	Port          int  `json:",omitempty"`
 	DirectRouting bool `json:",omitempty"`
-	// MTU of the hosts' interfaces, which flannel takes overhead from.
+	// MTU is the MTU of the host interfaces. flannel subtracts the overhead from it.
 	MTU int `json:",omitempty"`
 }
 
-// overhead in bytes that flannel counts for VXLAN (pkg/backend/vxlan/device.go).
+// overhead is the number of bytes that flannel reserves for VXLAN (pkg/backend/vxlan/device.go).
 const overhead = 50
 
 func flannelConfiguration(c *cluster.Cluster) flannelConfig {
 	n := c.Network
-	// Rules are of the kind that kube-proxy's are of, so that one tool shows them all.
+	// Use the same backend as kube-proxy, so that one tool shows all rules.
 	config := flannelConfig{EnableNFTables: c.ProxyMode() == v1alpha1.NFTables,
 		Backend: flannelBackend{Type: n.Flannel.Backend}}
 	for _, r := range n.PodRanges {
@@ -110,21 +110,22 @@ func flannelConfiguration(c *cluster.Cluster) flannelConfig {
 	return config
 }
 
-// flannelConflist is the name of its CNI configuration, as upstream has it.
+// flannelConflist is the upstream name of flannel's CNI configuration file.
 const flannelConflist = "10-flannel.conflist"
 
-// flannelTold has flannel know the Pod CIDR of a node that was registered again.
+// flannelSubnet returns a resource that makes flannel pick up the new Pod CIDR of a re-registered node.
 func flannelTold(in component.Context, h v1alpha1.Host) resource.Resource {
 	return kubeapi.FlannelSubnet{Node: h.Name, API: asKubelet(in, h)}
 }
 
-// flannelFiles is what the runtime calls for each Pod: the plugin flannel reads what flanneld wrote on the node
-// (/run/flannel/subnet.env) and has bridge do the work. flanneld masquerades, or nobody does: where it does not, the
-// plugin would have bridge do so. The MTU is what flanneld found out, unless the cluster file says one. A node that was
-// registered again has another Pod CIDR, and then its bridge has another address (forceAddress).
+// flannelFiles returns flannel's CNI configuration and its runtime directory. The flannel CNI plugin reads
+// /run/flannel/subnet.env, which flanneld writes, and delegates to the bridge plugin. ipMasq is false so that only
+// flanneld masquerades: by default the bridge plugin would masquerade whenever flanneld does not. The MTU is the one
+// that flanneld detects, unless the cluster file sets it. A re-registered node gets a new Pod CIDR, so its bridge needs
+// a new address (forceAddress).
 //
-// With CNI 1.1.0 the runtime asks for STATUS, so a node is not Ready before flanneld has a subnet. The plugins of all
-// bundles answer it. Older readers of this file, which know no cniVersions, stay with 1.0.0.
+// With CNI 1.1.0 the runtime calls STATUS, so a node is not Ready until flanneld has a subnet. The plugins in all
+// bundles support STATUS. Older runtimes, which ignore cniVersions, use 1.0.0.
 func flannelFiles(in component.Context, _ v1alpha1.Host) []resource.Resource {
 	mtu := ""
 	if n := in.Cluster.Network; n.MTU > 0 {

@@ -1,5 +1,5 @@
-// Package network connects Pods on all nodes. By what is a seam: each plugin is in a file of its own. It decides by the
-// model and the bundle, and does nothing itself.
+// Package network plans the Pod network. Each network plugin is described by a plugin value in its own file. The
+// package derives steps from the cluster model and the bundle and performs no I/O.
 package network
 
 import (
@@ -21,8 +21,8 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
 )
 
-// Step is the name of the cluster's step, HostStep that of the step on each node, AddressStep that of the one which has
-// nodes follow their Pod CIDR, and owner labels the objects.
+// Step is the name of the cluster-wide step. HostStep writes the CNI configuration on each node, and AddressStep brings
+// a node's Pods in line with its Pod CIDR. owner is the value of the owner label on the objects.
 const (
 	Step        = "pod network"
 	HostStep    = "network configuration"
@@ -30,45 +30,46 @@ const (
 	owner       = "pod-network"
 )
 
-// Where CNI configurations are, and the first of them.
+// The directory of CNI configurations, and the configuration that sorts first in it.
 const (
 	configurations = facts.CNIDir + "/"
 	first          = facts.FirstCNI
 )
 
-// bridge connects the Pods of a node, and cniNetwork is the name of the configuration, whichever plugin it is of.
+// bridge is the interface that connects the Pods of a node. cniNetwork is the CNI network name, which the plugins
+// share.
 const (
 	bridge     = "cni0"
 	cniNetwork = "cbr0"
 )
 
-// plugin is what connects Pods.
+// plugin describes a network plugin.
 type plugin struct {
-	// objects of the cluster.
+	// objects returns the plugin's API objects.
 	objects func(in component.Context) ([]kubeapi.Object, error)
-	// configuration is the name of its CNI configuration.
+	// configuration is the file name of its CNI configuration.
 	configuration string
-	// files of a node, that among them; may be nil.
+	// files returns the plugin's resources on a node, including the CNI configuration. It may be nil.
 	files func(in component.Context, h v1alpha1.Host) []resource.Resource
-	// told has what runs on a node know its Pod CIDR; may be nil.
+	// syncPodCIDR returns a resource that gives the plugin on a node its current Pod CIDR. It may be nil.
 	told func(in component.Context, h v1alpha1.Host) resource.Resource
-	// ofNode says that what the files are depends on the node in the API.
+	// needsNodeObject is true if the files depend on the Node object.
 	ofNode bool
-	// ownAddresses says that Pods do not get theirs from the Pod CIDR of their node.
+	// ownAddresses is true if the plugin has its own IPAM and ignores the node's Pod CIDR.
 	ownAddresses bool
-	// rollouts are the workloads among its objects; may be nil.
+	// rollouts returns the workloads among its objects. It may be nil.
 	rollouts func(*cluster.Cluster, kubeapi.API) []kubeapi.Rollout
-	// overhead4 and overhead6 are the bytes that it adds to packets between nodes, over IPv4 and IPv6.
+	// overhead4 and overhead6 are the encapsulation overhead between nodes in bytes, over IPv4 and IPv6.
 	overhead4, overhead6 int
-	// hint is where to look when Pods of different nodes do not reach each other.
+	// hint is troubleshooting advice for when Pods on different nodes cannot reach each other.
 	hint string
-	// ports that it has on each node.
+	// ports are the plugin's ports on each node.
 	ports []component.Port
-	// problems are what users have to know; may be nil.
+	// problems returns the plugin's findings. It may be nil.
 	problems func(in component.Context) []plan.Finding
 }
 
-// pluginOf is the plugin that the cluster file names. It was checked to name one.
+// pluginOf returns the plugin selected in the cluster file, which has been validated.
 func pluginOf(c *cluster.Cluster) plugin {
 	switch c.Network.Plugin {
 	case v1alpha1.Flannel:
@@ -77,15 +78,15 @@ func pluginOf(c *cluster.Cluster) plugin {
 		return calico(c)
 	case v1alpha1.Routed:
 		return plugin{configuration: routedConflist, files: routedFiles, ofNode: true, problems: routesWanted,
-			hint: "\"kubewright network routes\" prints what your routers have to know"}
+			hint: "check that your routers have the routes printed by \"kubewright network routes\""}
 	}
-	return plugin{hint: "see what your network plugin says on both nodes"}
+	return plugin{hint: "check the logs of your network plugin on both nodes"}
 }
 
-// Hint is where to look when Pods of different nodes do not reach each other.
+// Hint returns troubleshooting advice for when Pods on different nodes cannot reach each other.
 func Hint(c *cluster.Cluster) string { return pluginOf(c).hint }
 
-// Overhead is how much longer packets of Pods are on their way to the address of another node.
+// Overhead returns the encapsulation overhead, in bytes, of Pod traffic sent to a node address.
 func Overhead(c *cluster.Cluster, to netip.Addr) int {
 	if to.Is6() {
 		return pluginOf(c).overhead6
@@ -93,7 +94,7 @@ func Overhead(c *cluster.Cluster, to netip.Addr) int {
 	return pluginOf(c).overhead4
 }
 
-// Steps are those of the cluster and of each node that answered, and what blocks them.
+// Steps returns the cluster-wide steps, the steps for each reachable node, and their findings.
 func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 	p := pluginOf(in.Cluster)
 	var objects []kubeapi.Object
@@ -101,7 +102,7 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 		var err error
 		if objects, err = p.objects(in); err != nil {
 			return nil, []plan.Finding{{Blocks: true, Message: err.Error(),
-				Remedy: "Build the bundle again with \"kubewright bundle build\""}}
+				Remedy: "Rebuild the bundle with \"kubewright bundle build\""}}
 		}
 	}
 	steps, problems := calicoSteps(in)
@@ -123,7 +124,7 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 			steps = append(steps, calicoRecord(in, h))
 		}
 		steps = append(steps, configuration(in, p, h))
-		// one that joins now has no Pods yet
+		// A node that is joining now has no Pods yet.
 		if in.Hosts[h.Name].Kubernetes.Joined && (!p.ownAddresses || in.Restored != nil) {
 			steps = append(steps, addresses(in, p, h))
 		}
@@ -134,7 +135,7 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 	return steps, problems
 }
 
-// configuration is the step that says how the runtime of a node connects new Pods.
+// configuration returns the step that writes the CNI configuration on a node.
 func configuration(in component.Context, p plugin, h v1alpha1.Host) plan.Step {
 	s := plan.Step{StepID: plan.StepID{Host: h.Name, Name: HostStep}, Needs: []plan.Goal{component.Prepared(h.Name)}}
 	if p.ofNode {
@@ -148,10 +149,10 @@ func configuration(in component.Context, p plugin, h v1alpha1.Host) plan.Step {
 		return s
 	}
 	s.Requires = []plan.Condition{plan.After(plan.StepID{Host: h.Name, Name: recordStep})}
-	// Before the plugin's own, by which Pods would come that no policy applies to.
+	// Write Calico's configuration before the plugin's, under which new Pods would bypass NetworkPolicies.
 	own := []resource.Resource{calicoConfiguration(in, h), files.Link{Path: first, Target: calicoConflist}}
 	if !p.ownAddresses && in.Hosts[h.Name].Kubernetes.Joined {
-		// Pods on the bridge take all of the node's Pod CIDR for neighbours, and Calico's are not.
+		// Pods on the bridge treat the node's whole Pod CIDR as on-link, but Calico's Pods are not on the bridge.
 		own = slices.Insert(own, 0, resource.Resource(kernel.ProxyARP{Link: bridge}))
 		s.Requires = append(s.Requires, plan.After(plan.StepID{Host: in.Executor, Name: calicoStep}))
 	}
@@ -159,18 +160,19 @@ func configuration(in component.Context, p plugin, h v1alpha1.Host) plan.Step {
 	return s
 }
 
-// addresses is the step which has a node follow its Pod CIDR: who deletes a node in the API, and has it registered
-// again, gives it another. It also has Pods follow network.policy.
+// addresses returns the step that brings a node's Pods in line with its Pod CIDR, which changes if the Node object is
+// deleted and registered again. The step also applies a change of network.policy to existing Pods.
 func addresses(in component.Context, p plugin, h v1alpha1.Host) plan.Step {
 	s := plan.Step{
 		StepID: plan.StepID{Host: h.Name, Name: AddressStep}, Group: cluster.GroupOf(h),
 		Requires: []plan.Condition{plan.After(plan.StepID{Host: h.Name, Name: HostStep})},
 		Needs:    []plan.Goal{component.Kubelet(h.Name), component.Access},
 	}
-	if p.ownAddresses { // only after a restore; the minute is for clocks that differ, and the time that a backup takes
+	if p.ownAddresses { // only after a restore; the minute allows for clock skew and the backup's duration
 		s.Resources = []resource.Resource{container.CalicoAddresses{From: in.Restored.Backup.Add(-time.Minute),
 			To: in.Restored.At}}
-		s.Replaces = []resource.ID{files.File{Path: facts.RestoringFile}.ID()} // the restore is not over before
+		// the restore is complete only after this step
+		s.Replaces = []resource.ID{files.File{Path: facts.RestoringFile}.ID()}
 		return s
 	}
 	if p.told != nil {
@@ -183,16 +185,16 @@ func addresses(in component.Context, p plugin, h v1alpha1.Host) plan.Step {
 	return s
 }
 
-// asKubelet is the API as a node reaches it.
+// asKubelet returns the API as the kubelet on h reaches it.
 func asKubelet(in component.Context, h v1alpha1.Host) kubeapi.API {
 	return kubeapi.API{Servers: in.Cluster.APIServers(h.Name), New: in.API.New}
 }
 
-// image of a plugin.
+// image returns the full name of a plugin's image in the bundle.
 func image(b *bundle.Bundle, name string) (string, error) {
 	p, found := b.Image(name)
 	if !found {
-		return "", fmt.Errorf("the bundle of Kubernetes %s has no image %s", b.Kubernetes, name)
+		return "", fmt.Errorf("the bundle for Kubernetes %s does not contain the %s image", b.Kubernetes, name)
 	}
 	return p.Name, nil
 }

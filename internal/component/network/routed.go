@@ -16,7 +16,8 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/systemd"
 )
 
-// Files and unit of nodes that masquerade what Pods send out of the cluster, where the network is the routers'.
+// Files, unit and nftables table of the routed plugin, in which external routers carry Pod traffic and nodes masquerade
+// traffic that leaves the cluster.
 const (
 	routedConflist  = "10-routed.conflist"
 	masqueradePath  = "/etc/kubewright/pod-network.nft"
@@ -24,9 +25,9 @@ const (
 	masqueradeTable = "kubewright_pods"
 )
 
-// routedFiles are what the runtime calls for each Pod, and rules for what Pods send out of the cluster. The range comes
-// from the API, and not from containerd's conf_template: that is filled in once only, and never again when the template
-// or the range of the node changes, and other runtimes have none.
+// routedFiles returns the CNI configuration of the routed plugin, and the rules that masquerade outbound Pod traffic.
+// The Pod CIDR is read from the API. containerd's conf_template is not used, because it is rendered only once, even if
+// the template or the Pod CIDR changes, and other runtimes have no equivalent.
 func routedFiles(in component.Context, h v1alpha1.Host) []resource.Resource {
 	list := []resource.Resource{kubeapi.PodRangeFile{
 		Path: configurations + routedConflist, Node: h.Name, API: asKubelet(in, h),
@@ -40,7 +41,7 @@ func routedFiles(in component.Context, h v1alpha1.Host) []resource.Resource {
 		"Rules for what Pods send out of the cluster", rules, masqueradeTables(in.Cluster)...)...)
 }
 
-// masqueradeTables are what masqueradeUnit loads.
+// masqueradeTables returns the nftables tables that masqueradeUnit loads.
 func masqueradeTables(c *cluster.Cluster) []string {
 	var tables []string
 	for _, p := range prefixes(c.Network.PodRanges) {
@@ -50,7 +51,8 @@ func masqueradeTables(c *cluster.Cluster) []string {
 	return tables
 }
 
-// Probes ask whether a node has what its Pods' packets need on their way, where Kubewright itself put that there.
+// Probes returns checks that the masquerade rules of the routed plugin are loaded on a node. It returns nil if
+// Kubewright installs no such rules.
 func Probes(c *cluster.Cluster, h v1alpha1.Host) []resource.Probe {
 	if c.Network.Plugin != v1alpha1.Routed || !*c.Network.Masquerade || !c.IsNode(h) {
 		return nil
@@ -61,8 +63,8 @@ func Probes(c *cluster.Cluster, h v1alpha1.Host) []resource.Probe {
 	}
 }
 
-// mtuOf is what the cluster file says, or what the interface has by which a node is reached: nothing is put around what
-// Pods send. It is 0 if it is not known.
+// mtuOf returns the MTU from the cluster file, or else the MTU of the interface with the node's internal address. It
+// subtracts no encapsulation overhead. It returns 0 if the MTU is unknown.
 func mtuOf(in component.Context, h v1alpha1.Host) int {
 	if in.Cluster.Network.MTU > 0 || len(h.InternalAddresses) == 0 {
 		return in.Cluster.Network.MTU
@@ -81,9 +83,9 @@ func mtuOf(in component.Context, h v1alpha1.Host) int {
 	return 0
 }
 
-// routedConfiguration has the names that flannel's has (its network is cbr0, plugin bridge's interface cni0): the
-// addresses that Pods have stay taken when the plugin changes. A node that was re-registered may have another range,
-// and then its bridge has another address (forceAddress).
+// routedConfiguration returns the CNI configuration of the routed plugin. It uses the same network name (cbr0) and
+// bridge (cni0) as flannel, so the addresses of existing Pods stay allocated when the plugin changes. A re-registered
+// node may get a new Pod CIDR, so its bridge may need a new address (forceAddress).
 func routedConfiguration(mtu int) string {
 	size := ""
 	if mtu > 0 {
@@ -116,7 +118,7 @@ func routedConfiguration(mtu int) string {
 `
 }
 
-// tableOf is what nftables calls the family of a range, and the ranges that go to many, which nobody masquerades.
+// tableOf returns the nftables family of a prefix, and that family's multicast range, which is never masqueraded.
 func tableOf(p netip.Prefix) (family, many string) {
 	if p.Addr().Is4() {
 		return "ip", "224.0.0.0/4"
@@ -124,7 +126,7 @@ func tableOf(p netip.Prefix) (family, many string) {
 	return "ip6", "ff00::/8"
 }
 
-// prefixes are ranges of the cluster file, which was checked.
+// prefixes parses CIDRs from the cluster file, which has been validated.
 func prefixes(texts []string) []netip.Prefix {
 	var list []netip.Prefix
 	for _, s := range texts {
@@ -135,8 +137,8 @@ func prefixes(texts []string) []netip.Prefix {
 	return list
 }
 
-// masqueradeRules are those of nftables. What Pods send to each other, and to networks whose routers know the way to
-// Pods, keeps its address.
+// masqueradeRules returns the nftables rules that masquerade outbound Pod traffic. Traffic between Pods, and to
+// networks that have routes to the Pods, keeps its source address.
 func masqueradeRules(c *cluster.Cluster) string {
 	var b strings.Builder
 	line := func(format string, args ...any) { fmt.Fprintf(&b, format+"\n", args...) }
@@ -165,7 +167,7 @@ func masqueradeRules(c *cluster.Cluster) string {
 	return b.String()
 }
 
-// routesWanted says of nodes that come that routers have to know the way to their Pods.
+// routesWanted returns a reminder that routers need routes to the Pods of joining nodes.
 func routesWanted(in component.Context) []plan.Finding {
 	var names []string
 	for _, h := range in.Cluster.Nodes() {
@@ -180,9 +182,9 @@ func routesWanted(in component.Context) []plan.Finding {
 	if len(names) > 8 {
 		who = fmt.Sprintf("%s and %d others", strings.Join(names[:7], ", "), len(names)-7)
 	}
-	return []plan.Finding{{Message: "routers have to know the way to the Pods of " + who +
+	return []plan.Finding{{Message: "your routers need routes to the Pods on " + who +
 		": network.plugin is routed, and each node gets its own Pod CIDR",
-		Remedy: "Put the routes that \"kubewright network routes\" prints on your routers once the nodes are " +
-			"registered, from another terminal while \"kubewright apply\" waits for CoreDNS: before, Pods reach " +
-			"neither Pods nor API servers on other nodes"}}
+		Remedy: "Once the nodes are registered, run \"kubewright network routes\" in another terminal while " +
+			"\"kubewright apply\" waits for CoreDNS, and add the routes to your routers. Until then, Pods cannot " +
+			"reach Pods or API servers on other nodes"}}
 }

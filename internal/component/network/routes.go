@@ -13,16 +13,17 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
 )
 
-// Route is the way to the Pods of a node.
+// Route is a route to the Pods of a node.
 type Route struct {
 	Node string `json:"node"`
 	// To is a Pod CIDR of the node.
 	To netip.Prefix `json:"to"`
-	// Via is the node's address of the same family.
+	// Via is the node's address in the same IP family.
 	Via netip.Addr `json:"via"`
 }
 
-// Routes are the ways to the Pods of nodes, in order of ranges, and of each node without one why it has none.
+// Routes returns the routes to the nodes' Pod CIDRs, sorted by destination. without holds an explanation for each route
+// that is missing.
 func Routes(nodes []kubeapi.NodeFound) (routes []Route, without []string) {
 	for _, n := range nodes {
 		if len(n.PodRanges) == 0 {
@@ -36,7 +37,8 @@ func Routes(nodes []kubeapi.NodeFound) (routes []Route, without []string) {
 			}
 			via := addressFor(to, n.Addresses)
 			if !via.IsValid() {
-				without = append(without, fmt.Sprintf("%s has no address of the family of its Pod CIDR %s", n.Name, to))
+				without = append(without, fmt.Sprintf("%s has no address in the IP family of its Pod CIDR %s", n.Name,
+					to))
 				continue
 			}
 			routes = append(routes, Route{n.Name, to, via})
@@ -48,7 +50,7 @@ func Routes(nodes []kubeapi.NodeFound) (routes []Route, without []string) {
 	return routes, without
 }
 
-// addressFor is the first address of a range's family; not valid if there is none.
+// addressFor returns the first address in the IP family of to, or the zero Addr if there is none.
 func addressFor(to netip.Prefix, addresses []string) netip.Addr {
 	for _, s := range addresses {
 		if a, err := netip.ParseAddr(s); err == nil && a.Unmap().Is4() == to.Addr().Is4() {
@@ -58,7 +60,7 @@ func addressFor(to netip.Prefix, addresses []string) netip.Addr {
 	return netip.Addr{}
 }
 
-// RouteFormats are how routes are written, by their names.
+// RouteFormats returns the functions that print routes, by format name.
 func RouteFormats() map[string]func(io.Writer, []Route) error {
 	return map[string]func(io.Writer, []Route) error{"text": asTable, "ip": asCommands, "frr": asFRR, "bird": asBIRD,
 		"json": asJSON}
@@ -73,15 +75,15 @@ func asTable(out io.Writer, routes []Route) error {
 	return t.Flush()
 }
 
-// asCommands are for a router that is a Linux machine; they may be run again (ip-route(8)).
+// asCommands prints idempotent ip-route(8) commands for a Linux router.
 func asCommands(out io.Writer, routes []Route) error {
 	return lines(out, routes, func(r Route) string {
 		return fmt.Sprintf("ip %sroute replace %s via %s", six(r, "-6 "), r.To, r.Via)
 	})
 }
 
-// asFRR are static routes of FRR (https://docs.frrouting.org/en/latest/static.html); Cisco's IOS reads those of IPv4
-// with masks only.
+// asFRR prints FRR static routes (https://docs.frrouting.org/en/latest/static.html). Cisco IOS does not accept the IPv4
+// ones, because it requires netmasks.
 func asFRR(out io.Writer, routes []Route) error {
 	return lines(out, routes, func(r Route) string {
 		ip := "ip"
@@ -92,7 +94,7 @@ func asFRR(out io.Writer, routes []Route) error {
 	})
 }
 
-// asBIRD are a protocol for each family, of BIRD 2 and newer.
+// asBIRD prints one static protocol per IP family, for BIRD 2 and newer.
 func asBIRD(out io.Writer, routes []Route) error {
 	var b strings.Builder
 	for _, family := range []string{"ipv4", "ipv6"} {
@@ -114,7 +116,7 @@ func asBIRD(out io.Writer, routes []Route) error {
 func asJSON(out io.Writer, routes []Route) error {
 	e := json.NewEncoder(out)
 	e.SetIndent("", "  ")
-	return e.Encode(append([]Route{}, routes...)) // of none a list, too
+	return e.Encode(append([]Route{}, routes...)) // print [] instead of null
 }
 
 func lines(out io.Writer, routes []Route, line func(Route) string) error {
@@ -126,7 +128,7 @@ func lines(out io.Writer, routes []Route, line func(Route) string) error {
 	return nil
 }
 
-// six is what is said of routes of IPv6 alone.
+// ifIPv6 returns text for an IPv6 route, and "" otherwise.
 func six(r Route, text string) string {
 	if r.To.Addr().Is6() {
 		return text

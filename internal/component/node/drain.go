@@ -9,9 +9,9 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
 )
 
-// drain empties a node for another minor version, container runtime or kubelet checkpoint. Nothing else restarts
-// meanwhile: without a controller manager or kube-proxy, Services go on sending requests to Pods that are gone. The
-// node counts as disrupted until its new kubelet has brought it back.
+// drain returns the step that drains a node before a change of minor version, container runtime or kubelet checkpoint.
+// Nothing else restarts during the drain, because without the controller manager or kube-proxy, Services would keep
+// sending requests to evicted Pods. The node counts as disrupted until it is back with its new kubelet.
 func drain(in component.Context, h v1alpha1.Host) plan.Step {
 	s := plan.Step{
 		StepID: plan.StepID{Host: in.Executor, Name: "drain " + h.Name}, Group: cluster.GroupOf(h),

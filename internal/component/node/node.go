@@ -1,5 +1,5 @@
-// Package node says what the node of each host is like in the API: its labels and taints, and that it is ready. Its
-// kubelet registers it.
+// Package node plans each host's Node object: it sets labels and taints, and waits until the node is Ready. The kubelet
+// registers the Node.
 package node
 
 import (
@@ -17,13 +17,15 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
 )
 
-// StepOf is the name of the step about a host's node. It is a step of the host that speaks with the API.
+// StepOf returns the name of the step for a host's Node object. The step runs on the executor, the host that sends API
+// requests.
 func StepOf(host string) string { return "node " + host }
 
-// noBalancerLabel is what kubeadm gives control planes, too (LabelExcludeFromExternalLB in its constants).
+// noBalancerLabel is a label that kubeadm also sets on control plane nodes (LabelExcludeFromExternalLB in its
+// constants).
 const noBalancerLabel = "node.kubernetes.io/exclude-from-external-load-balancers"
 
-// Steps are a step for each host that answered.
+// Steps returns the steps for each reachable node.
 func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 	var steps []plan.Step
 	for _, h := range in.Cluster.Nodes() {
@@ -55,7 +57,7 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 		if h.Name != in.Executor {
 			s.About = h.Name
 		}
-		// without a plugin nodes are ready when the user's own is there
+		// Without a plugin, nodes become Ready only after the user installs one.
 		if in.Cluster.Network.Plugin != v1alpha1.NoPlugin {
 			s.Ensures = []resource.Probe{kubeapi.NodeReady{API: in.API, Name: h.Name}}
 		}
@@ -64,14 +66,15 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 	return steps, nil
 }
 
-// becomesNode says whether a control plane of a running cluster had no node so far. They become nodes one after the
-// other, which takes longer than what is to run there may take to start.
+// becomesNode reports whether h is a standalone control plane host of a running cluster that is about to get a Node
+// object. Such hosts are converted one at a time, which takes longer than the rollout timeout of the workloads that run
+// on them.
 func becomesNode(in component.Context, h v1alpha1.Host) bool {
 	f := in.Hosts[h.Name]
 	return in.Running && slices.Contains(h.Roles, v1alpha1.ControlPlane) && component.Serves(f) && !f.Kubernetes.Joined
 }
 
-// Labels are those that the node of a host shall have.
+// Labels returns the desired labels of a host's Node.
 func Labels(h v1alpha1.Host) map[string]string {
 	labels := map[string]string{}
 	if slices.Contains(h.Roles, v1alpha1.ControlPlane) {
@@ -81,7 +84,7 @@ func Labels(h v1alpha1.Host) map[string]string {
 	return labels
 }
 
-// taints are those that the node of a host shall have.
+// taints returns the desired taints of a host's Node.
 func taints(h v1alpha1.Host) []kubeapi.NodeTaint {
 	var list []kubeapi.NodeTaint
 	for _, t := range cluster.TaintsOf(h) {

@@ -1,5 +1,6 @@
-// Package registry has hosts with that role serve one image registry together: binaries, settings, a certificate and
-// units. It decides by the model and the bundle; how they serve and replicate, it leaves to internal/registry.
+// Package registry plans the cluster's replicated image registry on hosts with the registry role: binaries, settings, a
+// certificate and units. It derives steps from the cluster model and the bundle. Package internal/registry implements
+// serving and replication.
 package registry
 
 import (
@@ -11,7 +12,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/systemd"
 )
 
-// Component is the cluster's own registry.
+// Component returns the component for the cluster's own registry.
 func Component() component.Component {
 	return component.Component{Steps: Steps, Ports: ports, Probes: probes}
 }
@@ -19,7 +20,7 @@ func Component() component.Component {
 func ports(in component.Context, h v1alpha1.Host) []component.Port {
 	c := in.Cluster
 	switch serves, balances := cluster.IsRegistry(h), c.HoldsVIP(h) && c.HasRegistry(); {
-	case serves && balances: // each at its own address
+	case serves && balances: // the registry and HAProxy share the port on different addresses
 		return []component.Port{component.TCP(c.Registry.Port, "")}
 	case serves:
 		return []component.Port{component.TCP(c.Registry.Port, "kubewright-regi")}
@@ -29,13 +30,15 @@ func ports(in component.Context, h v1alpha1.Host) []component.Port {
 	return nil
 }
 
-// ensures has a host copy what it lacks before the next one is restarted.
+// ensures returns the probes that the step waits for. They make a host finish replication before the next one is
+// restarted.
 func ensures(c *cluster.Cluster, h v1alpha1.Host) []resource.Probe {
 	return []resource.Probe{systemd.UnitActive{Name: Unit}, answers(c, h, "registry", registry.ReadyPath),
 		answers(c, h, "registry replication", registry.ReplicatedPath)}
 }
 
-// probes go beyond that: a step must not fail because another host is down.
+// probes adds a check of the peers to ensures. The step omits that check, because it must not fail when another host is
+// down.
 func probes(c *cluster.Cluster, h v1alpha1.Host) []resource.Probe {
 	if !cluster.IsRegistry(h) {
 		return nil

@@ -26,7 +26,7 @@ import (
 const Step = "registry"
 
 const (
-	// distribution is the name of its program in the bundle.
+	// distribution is the name of the CNCF Distribution binary in the bundle.
 	distribution    = "registry"
 	ownProgram      = "/usr/local/bin/kubewright-registry"
 	configDir       = "/etc/kubewright-registry"
@@ -35,7 +35,7 @@ const (
 	certificatePath = credential.PKIDir + "/registry"
 )
 
-// Steps are a step for each host with the role that answered, and what blocks them.
+// Steps returns a step for each reachable registry host, and their findings.
 func Steps(in component.Context) (steps []plan.Step, _ []plan.Finding) {
 	c := in.Cluster
 	if lacking := Lacking(c, in.Bundle); lacking != nil {
@@ -51,22 +51,25 @@ func Steps(in component.Context) (steps []plan.Step, _ []plan.Finding) {
 	return steps, leaving(in)
 }
 
-// Lacking blocks a bundle without the registry that a cluster needs of it.
+// Lacking returns a blocking finding if the cluster has a registry and the bundle does not contain one.
 func Lacking(c *cluster.Cluster, b *bundle.Bundle) []plan.Finding {
 	if _, has := b.Program(distribution); has || !c.HasRegistry() {
 		return nil
 	}
-	return []plan.Finding{{Blocks: true, Message: "the bundle of Kubernetes " + b.Kubernetes + " has no registry",
-		Remedy: "Add it: \"kubewright bundle build --kubernetes " + b.Kubernetes + " --with registry\""}}
+	return []plan.Finding{{Blocks: true,
+		Message: "the bundle for Kubernetes " + b.Kubernetes + " does not contain the registry",
+		Remedy:  "Add it with \"kubewright bundle build --kubernetes " + b.Kubernetes + " --with registry\""}}
 }
 
-// leaving says what becomes of the images of hosts that left the cluster file.
+// leaving returns a warning about the images on each registry host that was removed from the cluster file.
 func leaving(in component.Context) (list []plan.Finding) {
 	for _, l := range in.Leaving {
 		if slices.Contains(l.Roles, string(v1alpha1.RegistryRole)) {
 			list = append(list, plan.Finding{Host: l.Name, Careful: true,
-				Message: "its registry stops: images stay on its disk, but those that no other host has are not served",
-				Remedy:  "Add new registry hosts in an earlier apply, and check them with \"kubewright status\""})
+				Message: "the registry on this host will be stopped: its images stay on disk, but images that no " +
+					"other host has are no longer served",
+				Remedy: "Add the new registry hosts in a separate apply first, and check them with \"kubewright " +
+					"status\""})
 		}
 	}
 	return list
@@ -78,7 +81,8 @@ func resources(in component.Context, h v1alpha1.Host, users files.File) []resour
 	certificate := credential.Certificate{Path: certificatePath, Request: in.Request(request(r, h))}
 	read := []resource.Resource{program, files.OwnProgram{Path: ownProgram}, settingsFile(in, h), users,
 		files.NewFile(facts.UnitDir+"/"+Unit, service(r))}
-	data := files.Directory{Path: r.DataDir, Mode: 0o700, Owner: user} // never purged: images are the user's
+	// never purged, because the images are user data
+	data := files.Directory{Path: r.DataDir, Mode: 0o700, Owner: user}
 	unit := systemd.Unit{Name: Unit, Active: true, Enabled: true, RestartOn: []resource.ID{data.ID()},
 		ReloadOn: []resource.ID{certificate.ID()}}
 	for _, one := range read {
@@ -89,7 +93,8 @@ func resources(in component.Context, h v1alpha1.Host, users files.File) []resour
 		[]resource.Resource{files.NewFile(facts.UnitDir+"/"+collectUnit, collectService(r)), unit})
 }
 
-// request is for the shared address, and for the host's own, at which it can be asked alone.
+// request returns the request for a registry host's certificate. It covers the shared address and the host's own, so
+// that each host can be reached directly.
 func request(r v1alpha1.OwnRegistry, h v1alpha1.Host) pki.Request {
 	wanted := pki.Request{CA: pki.Kubernetes, CommonName: h.Name, Server: true}
 	names := []string{registry.PeerName, h.Name, r.Address, cluster.NodeAddress(h)}

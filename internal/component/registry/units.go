@@ -3,16 +3,16 @@ package registry
 import "github.com/kubewright/kubewright/api/v1alpha1"
 
 const (
-	// Unit is that of the registry. Users start collectUnit themselves.
+	// Unit runs the registry. collectUnit runs garbage collection, and is started only by the user.
 	Unit        = "kubewright-registry.service"
 	collectUnit = "kubewright-registry-gc.service"
 	runDir      = "/run/kubewright-registry"
-	// user is not a dynamic one, since that can own no directory outside of /var/lib/private.
+	// user is a static user, because a dynamic user cannot own directories outside /var/lib/private.
 	user = "nobody"
 )
 
-// handOver copies what only root may read to where only the service can. LoadCredential needs systemd 247, and a
-// restart for each new certificate.
+// handOver is the command that copies root-only credentials to a directory that only the service can read.
+// LoadCredential would need systemd 247, and a restart for each new certificate.
 const handOver = "+/bin/cp --remove-destination --no-preserve=mode " + certificatePath + ".key " + certificatePath +
 	".crt " + usersPath + " " + runDir
 
@@ -38,7 +38,8 @@ WantedBy=multi-user.target
 `
 }
 
-// collectService stops the registry, and starts it again however the collection ends.
+// collectService returns the garbage collection unit. It stops the registry, and restarts it whether or not the
+// collection succeeds.
 func collectService(r v1alpha1.OwnRegistry) string {
 	return `[Unit]
 Description=Free the disk space of images that were deleted from the registry

@@ -11,7 +11,8 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/systemd"
 )
 
-// Component is the renewal of certificates. Its steps follow from those of all others: StepsAfter makes them.
+// Component returns the certificate renewal component. Its steps depend on those of all other components, so StepsAfter
+// builds them.
 func Component() component.Component {
 	return component.Component{
 		Steps:  func(component.Context) ([]plan.Step, []plan.Finding) { return nil, nil },
@@ -39,7 +40,7 @@ func probes(c *cluster.Cluster, h v1alpha1.Host) (list []resource.Probe) {
 
 func hasKeys(h v1alpha1.Host) bool { return slices.Contains(h.Roles, v1alpha1.ControlPlane) }
 
-// askers are the hosts that have certificates to renew and no CA keys.
+// signingClients returns the hosts that have certificates to renew but no CA keys.
 func askers(c *cluster.Cluster) []v1alpha1.Host {
 	list := c.With(v1alpha1.RegistryRole)
 	for _, e := range c.EtcdClusters() {

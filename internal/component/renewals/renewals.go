@@ -1,6 +1,6 @@
-// Package renewals has control planes, etcd hosts and registries renew their certificates: a program, its settings,
-// and the units that start it. Which certificates there are, it reads from the steps of other components; how they are
-// renewed, it leaves to package renewal.
+// Package renewals plans automatic certificate renewal on control plane nodes, etcd hosts and registry hosts: the
+// binary, its settings and the units that start it. It finds the certificates in the steps of the other components.
+// Package renewal implements the renewal itself.
 package renewals
 
 import (
@@ -23,16 +23,18 @@ import (
 // Step is the name of the step on each host.
 const Step = "certificate renewal"
 
-// permissions say what control planes sign for each host, and from which addresses the host may ask.
+// permissions lists the certificates that control plane nodes sign for each host, and the addresses from which each
+// host may request them.
 type permissions struct {
 	grants  map[string]map[string]pki.Request
 	sources source.Addresses
 }
 
-// StepsAfter are a step for each host that has certificates in the steps of others.
+// StepsAfter returns a renewal step for each host that has certificates in the other steps.
 func StepsAfter(in component.Context, others []plan.Step) (steps []plan.Step, problems []plan.Finding) {
 	byHost := certifying(others)
-	// Registries on control planes ask for nothing, but their peers need the record while they are unreachable.
+	// Registries on control plane nodes request no certificates, but their peers need the recorded addresses while they
+	// are unreachable.
 	recorded := slices.Concat(askers(in.Cluster), in.Cluster.With(v1alpha1.RegistryRole))
 	granted := permissions{grants: grants(in, byHost), sources: source.Allowed(in.Cluster, in.Hosts, recorded)}
 	for _, h := range in.Cluster.Hosts {
@@ -42,21 +44,23 @@ func StepsAfter(in component.Context, others []plan.Step) (steps []plan.Step, pr
 		s, err := step(in, h, byHost[h.Name], granted)
 		if err != nil {
 			return nil, []plan.Finding{{Host: h.Name, Blocks: true,
-				Message: "internal error, please report it: encoding the settings of renewal: " + err.Error()}}
+				Message: "internal error, please report it: cannot encode the certificate renewal settings: " +
+					err.Error()}}
 		}
 		steps = append(steps, s)
 	}
 	return steps, nil
 }
 
-// certified leaves out what only follows rotations: kubelets renew that.
+// certified reports whether r is a certificate that the timer renews. It excludes KubeletCertificate, which exists only
+// for CA rotations, because kubelets renew those certificates themselves.
 func certified(r resource.Resource) bool {
 	_, is := r.(resource.Certified)
 	_, kubelets := r.(credential.KubeletCertificate)
 	return is && !kubelets
 }
 
-// certifying are the steps that have certificates, by host.
+// certifying returns the steps that contain certificates, by host.
 func certifying(steps []plan.Step) map[string][]plan.Step {
 	byHost := map[string][]plan.Step{}
 	for _, s := range steps {
@@ -67,7 +71,7 @@ func certifying(steps []plan.Step) map[string][]plan.Step {
 	return byHost
 }
 
-// grants are what control planes sign for others.
+// grants returns the certificate requests that control plane nodes sign for other hosts, by host and resource ID.
 func grants(in component.Context, byHost map[string][]plan.Step) map[string]map[string]pki.Request {
 	all, records := map[string]map[string]pki.Request{}, source.Recorded(in.Cluster, in.Hosts)
 	for _, h := range askers(in.Cluster) {
@@ -81,7 +85,8 @@ func grants(in component.Context, byHost map[string][]plan.Step) map[string]map[
 			for _, r := range s.Resources {
 				if c, ok := anyStage(r).(resource.Certified); ok && certified(r) {
 					id, request := r.ID().String(), c.Requested()
-					if !answered { // an etcd peer certificate may hold an address that only the host reports
+					// an etcd peer certificate may contain an address that only the host itself reports
+					if !answered {
 						request.Addresses = records.Certified(h.Name, id, request.Addresses)
 					}
 					all[h.Name][id] = request
@@ -92,21 +97,22 @@ func grants(in component.Context, byHost map[string][]plan.Step) map[string]map[
 	return all
 }
 
-// ifReachable are the steps with certificates that an unreachable host would have. It must not lose its grants because
-// it was off during an apply.
+// ifReachable returns the steps with certificates that an unreachable host would have if it were reachable. A host must
+// not lose its grants because it was down during an apply.
 func ifReachable(in component.Context, host string) (steps []plan.Step) {
 	in.Hosts = maps.Clone(in.Hosts)
 	in.Hosts[host] = facts.Host{}
 	for _, one := range in.All {
 		if !one.PreparesHosts {
-			more, _ := one.Steps(in) // findings about made-up facts say nothing
+			more, _ := one.Steps(in) // findings about placeholder facts are meaningless
 			steps = append(steps, certifying(more)[host]...)
 		}
 	}
 	return steps
 }
 
-// step comes after those that it is made from, so that a timer never carries out what an apply failed at.
+// step returns the renewal step for a host. It runs after the steps that it is derived from, so that the timer never
+// carries out a change that failed during an apply.
 func step(in component.Context, h v1alpha1.Host, from []plan.Step, granted permissions) (plan.Step, error) {
 	told, err := settings(in, h, from, granted)
 	if err != nil {
@@ -120,13 +126,13 @@ func step(in component.Context, h v1alpha1.Host, from []plan.Step, granted permi
 	file.Mode = 0o600
 	program := files.OwnProgram{Path: "/usr/local/bin/kubewright-renewal"}
 	s := plan.Step{StepID: plan.StepID{Host: h.Name, Name: Step}, Resources: []resource.Resource{program}}
-	if !in.Urgent { // it waits for backups
-		s.Provides = []plan.Goal{component.KeysInUse} // a certificate may have gone over to the kubelet CA
+	if !in.Urgent { // the step waits for the backup step, which must not delay an urgent rotation
+		s.Provides = []plan.Goal{component.KeysInUse} // a certificate may have moved to the kubelet CA
 	}
 	for _, other := range from {
 		s.Requires = append(s.Requires, plan.After(other.StepID))
 		for _, r := range other.Resources {
-			if there, ok := r.(files.OwnProgram); ok { // that of backups: one copy is enough
+			if there, ok := r.(files.OwnProgram); ok { // reuse the copy that the backup step installs
 				program, s.Resources = there, nil
 			}
 		}

@@ -20,7 +20,8 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/systemd"
 )
 
-// settings are what a host is told. They leave out what holds for one apply only, or the next would change them.
+// settings returns the renewal settings for a host. They omit anything that is valid for only one apply, because the
+// next apply would then change them.
 func settings(in component.Context, h v1alpha1.Host, from []plan.Step, granted permissions) (
 	s renewal.Settings, failed error,
 ) {
@@ -29,7 +30,7 @@ func settings(in component.Context, h v1alpha1.Host, from []plan.Step, granted p
 		return e
 	}
 	s.Host = h.Name
-	// Backward, so that the kubelet is last: it would start Pods that are then stopped again.
+	// Go backward, so that the kubelet restarts last. Otherwise it would start Pods that are then stopped again.
 	for _, step := range slices.Backward(from) {
 		var leaves []resource.ID
 		restarts := false
@@ -48,7 +49,8 @@ func settings(in component.Context, h v1alpha1.Host, from []plan.Step, granted p
 				}
 			}
 		}
-		for _, p := range step.Ensures { // a registry is only reloaded, and may be behind for reasons of its own
+		// skip registries: they are only reloaded, and replication may lag for other reasons
+		for _, p := range step.Ensures {
 			if _, ofManifest := p.(resource.Follower); restarts && !ofManifest && step.Group != cluster.RegistryHosts {
 				s.Probes = append(s.Probes, encoded(resource.EncodeProbe(p)))
 			}
@@ -68,7 +70,8 @@ func settings(in component.Context, h v1alpha1.Host, from []plan.Step, granted p
 	return s, failed
 }
 
-// anyStage is a certificate without the stage of a rotation: a timer goes by the CAs that its host has then.
+// anyStage returns a certificate resource without the state of a CA rotation. The timer uses whichever CAs the host has
+// when it runs.
 func anyStage(r resource.Resource) resource.Resource {
 	switch r := r.(type) {
 	case credential.Certificate:
@@ -84,7 +87,8 @@ func anyStage(r resource.Resource) resource.Resource {
 	return r
 }
 
-// readerOf is a resource as far as some certificates trigger it; nil if none does.
+// readerOf returns r if any of the certificates in leaves triggers it, and nil otherwise. A unit is returned with only
+// those certificates as restart triggers.
 func readerOf(r resource.Resource, leaves []resource.ID) resource.Resource {
 	t, ok := r.(resource.Triggered)
 	if !ok {
@@ -96,16 +100,17 @@ func readerOf(r resource.Resource, leaves []resource.ID) resource.Resource {
 		return nil
 	}
 	if u, ok := r.(systemd.Unit); ok {
-		u.RestartOn, u.EndFirst = by, nil // Pods end first in upgrades only
+		u.RestartOn, u.EndFirst = by, nil // Pods are stopped first only during upgrades
 		return u
 	}
 	return r
 }
 
-// lock is taken with the credentials of the API server, which every control plane has.
+// lock returns the settings of the renewal lock in etcd. It uses the API server's etcd credentials, which every control
+// plane node has.
 func lock(c *cluster.Cluster) *renewal.Lock {
 	const key = "/kubewright/renewal/lock"
-	if x := c.Etcd.External; x.Wanted() { // the cluster may have no rights outside of its prefix
+	if x := c.Etcd.External; x.Wanted() { // the cluster may have no permissions outside its prefix
 		return &renewal.Lock{Key: x.Prefix + key, Servers: x.Endpoints, CA: etcdmember.ExternalDir + "/ca.crt",
 			Certificate: etcdmember.ExternalDir + "/client"}
 	}

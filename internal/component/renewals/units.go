@@ -19,7 +19,8 @@ const (
 	socketUnit = "kubewright-signer.socket"
 )
 
-// period gives a certificate ten attempts or more in the last third of its time.
+// period returns the timer interval, which allows at least ten renewal attempts in the last third of a certificate's
+// lifetime.
 func period(validity time.Duration) time.Duration { return min(validity/30, 15*time.Minute) }
 
 func timer(program string, validity time.Duration) []resource.Resource {
@@ -77,8 +78,9 @@ WantedBy=sockets.target
 `, v1alpha1.SignerPort, addressFilter(granted)))
 }
 
-// addressFilter returns the lines that make systemd drop connections from other hosts before it starts a signer. It
-// returns none while a host may still ask from any address. systemd ignores them without cgroup BPF support.
+// addressFilter returns the lines that make systemd drop connections from unknown addresses before it starts a signer.
+// It returns "" while any host may still connect from any address. systemd ignores the lines without cgroup BPF
+// support.
 func addressFilter(granted permissions) string {
 	var lines strings.Builder
 	for _, host := range slices.Sorted(maps.Keys(granted.grants)) {
@@ -93,7 +95,7 @@ func addressFilter(granted permissions) string {
 	return "IPAddressDeny=any\n" + lines.String()
 }
 
-// activated is a service and the unit that starts it.
+// activated returns the resources for a service and the timer or socket that starts it.
 func activated(service, serviceText, by, byText string) []resource.Resource {
 	file := files.NewFile(unitDir+by, byText)
 	return []resource.Resource{files.NewFile(unitDir+service, serviceText), file,

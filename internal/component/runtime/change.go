@@ -15,7 +15,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
 )
 
-// formerRuntime is the runtime that a host has until it changes.
+// formerRuntime returns the runtime that a host runs before the change.
 func formerRuntime(in component.Context, h v1alpha1.Host) v1alpha1.Runtime {
 	k := in.Hosts[h.Name].Kubernetes
 	h.Runtime = v1alpha1.HostRuntime{Name: k.Runtime, Root: k.RuntimeRoot}
@@ -24,8 +24,9 @@ func formerRuntime(in component.Context, h v1alpha1.Host) v1alpha1.Runtime {
 	return r
 }
 
-// changeStep makes the step that installs a runtime one that takes the Pods over from another. Nothing of the new one
-// comes before the host's turn, and the old one goes afterwards like all that is no longer wanted.
+// changeStep turns the step that installs a runtime into one that migrates the host's Pods from the old runtime.
+// Nothing of the new runtime is installed before the host's disruption slot. The old runtime is pruned afterwards, like
+// any other orphaned resource.
 func changeStep(in component.Context, h v1alpha1.Host, s plan.Step) plan.Step {
 	from, to, images := formerRuntime(in, h), in.Cluster.RuntimeOf(h), imagesOf(in, h)
 	s.Resources = append(s.Resources, engineOf(to).images(in, h, images))
@@ -38,13 +39,13 @@ func changeStep(in component.Context, h v1alpha1.Host, s plan.Step) plan.Step {
 	}
 	changed := container.RuntimeChanged{From: from.Name, To: to.Name, Pods: engineOf(from).pods}
 	if from.Name == v1alpha1.Docker {
-		changed.Unmount = changed.Pods.Namespaces // it never unmounts the host's own
+		changed.Unmount = changed.Pods.Namespaces // Docker never unmounts the host's network namespace
 	}
 	s.Resources = append(s.Resources, changed)
 	// The probes test the new runtime, so they say nothing about the host's health before the change.
 	s.Ensures, s.Restores = nil, s.Ensures
 	s.Provides = []plan.Goal{component.RuntimeChanged(h.Name)}
-	if !in.ChangesRuntimeLast(h) { // the other steps of the host come after it, and make it healthy
+	if !in.ChangesRuntimeLast(h) { // the host's other steps run afterwards and make it healthy
 		s.Provides, s.Stops = append(s.Provides, component.Images(h.Name)), stoppedWithPods(in, h)
 		return s
 	}
@@ -63,8 +64,8 @@ func criticalPods(in component.Context, h v1alpha1.Host) resource.Probe {
 		Runtime: in.Runtime(h).Name}
 }
 
-// proofStep holds back what an unfinished change step would have: the uncordon, the removal of the old runtime, and
-// the next host.
+// proofStep returns a step that waits for the critical Pods to run under the new runtime. Like an unfinished change
+// step, it holds back the uncordon, the removal of the old runtime, and the next host.
 func proofStep(in component.Context, h v1alpha1.Host) plan.Step {
 	return plan.Step{
 		StepID:  plan.StepID{Host: h.Name, Name: "Pods under the new runtime"},
@@ -77,44 +78,49 @@ func copiesImages(from, to v1alpha1.Runtime) bool {
 	return from.Name == v1alpha1.Docker && to.Name == v1alpha1.Containerd
 }
 
-// changeFinding says what a change costs, or why it cannot be.
+// changeFinding returns a warning about the disruption that a runtime change causes, or a finding that blocks the
+// change.
 func changeFinding(in component.Context, h v1alpha1.Host) plan.Finding {
 	from, to := formerRuntime(in, h), in.Cluster.RuntimeOf(h)
-	kubelet, change := in.Hosts[h.Name].Kubernetes.KubeletVersion, from.Name+" gives way to "+to.Name
+	kubelet, change := in.Hosts[h.Name].Kubernetes.KubeletVersion, from.Name+" will be replaced by "+to.Name
 	if kubelet != "" && semver.MajorMinor(kubelet) != semver.MajorMinor(in.ControlPlanes().Kubernetes) {
-		return plan.Finding{Host: h.Name, Blocks: true, Message: change + " during a minor upgrade of Kubernetes",
-			Remedy: "Do one after the other: say runtime.name: " + from.Name + " until the upgrade is over"}
+		return plan.Finding{Host: h.Name, Blocks: true,
+			Message: change + ", but the runtime cannot change during a minor Kubernetes upgrade",
+			Remedy: "Keep runtime.name: " + from.Name +
+				" until the upgrade is complete, and change the runtime afterwards"}
 	}
 	if refusal := ownDockerInTheWay(in, h); refusal != nil {
 		return *refusal
 	}
 	if strings.HasPrefix(from.Root+"/", to.Root+"/") || strings.HasPrefix(to.Root, from.Root+"/") {
-		return plan.Finding{Host: h.Name, Blocks: true, Remedy: "Name a directory beside it in runtime.root",
-			Message: fmt.Sprintf("%s, which cannot share %s with it", change, from.Root)}
+		return plan.Finding{Host: h.Name, Blocks: true, Remedy: "Set runtime.root to a separate directory",
+			Message: fmt.Sprintf("%s, but the two runtimes cannot share the directory %s", change, from.Root)}
 	}
 	if copiesImages(from, to) && in.Hosts[h.Name].Kubernetes.RuntimeDown {
-		loss := "all images, containers and volumes in " + from.Root + " on " + h.Name + " are lost"
+		loss := "all images, containers and volumes in " + from.Root + " on " + h.Name + " will be lost"
 		if from.Docker.External {
-			loss = "Pods on " + h.Name + " lose the images that only its Docker has"
+			loss = "Pods on " + h.Name + " will lose the images that exist only in its Docker"
 		}
 		return plan.Finding{Host: h.Name, Blocks: true, Loss: loss,
-			Message: change + ", but does not answer, so no image can be copied",
-			Remedy:  "Have apply repair it first, with runtime.name: docker"}
+			Message: change + ", but Docker is not responding, so its images cannot be copied",
+			Remedy:  "First repair Docker by applying with runtime.name: docker"}
 	}
-	pods, images := "all Pods of a host restart, without a drain", "images that are not of the bundle are pulled again"
+	pods, images := "all Pods on the host restart without a drain", "images that are not in the bundle are pulled again"
 	if in.Drains(h) {
-		pods = "a node is drained, and the Pods that stay on it restart"
+		pods = "the node is drained, and its remaining Pods restart"
 	}
 	if copiesImages(from, to) {
 		images = "images are copied"
 	}
-	rest := fmt.Sprintf("Then %s is removed with all in %s, also containers and volumes that are not of Pods",
+	rest := fmt.Sprintf(
+		"Afterwards %s is removed with everything in %s, including containers and volumes that do not belong to Pods",
 		from.Name, from.Root)
 	if keepsContainerd(in, h) {
-		rest = "The bundle's containerd stays, since Docker runs on it"
+		rest = "The bundle's containerd stays installed, because Docker runs on it"
 	} else if from.Docker.External {
-		stays := "Docker stays, and runs on the bundle's containerd instead of its own: " + container.ConfigPath +
-			" is replaced, and Docker may restart with your other containers"
+		stays := "Docker stays installed, and runs on the bundle's containerd instead of its own: " +
+			container.ConfigPath +
+			" is replaced, and Docker and your other containers may restart"
 		if rest += ". " + stays; from.Name == v1alpha1.Docker {
 			rest = stays
 		}

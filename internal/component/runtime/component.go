@@ -10,7 +10,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/container"
 )
 
-// Component is the container runtime, which loads the images of all components.
+// Component returns the container runtime component, which also loads the images of all components.
 func Component() component.Component {
 	return component.Component{
 		PreparesHosts: true,
@@ -36,7 +36,8 @@ func probes(c *cluster.Cluster, h v1alpha1.Host) []resource.Probe {
 	return engineOf(c.RuntimeOf(h)).ensures
 }
 
-// reports are about the static Pods of control planes and etcd, which the runtime knows even while the API is down.
+// reports returns the report on control plane and etcd static Pods, which the runtime can provide even while the API is
+// down.
 func reports(_ *cluster.Cluster, h v1alpha1.Host) []resource.Report {
 	if !slices.Contains(h.Roles, v1alpha1.ControlPlane) && !slices.Contains(h.Roles, v1alpha1.Etcd) {
 		return nil

@@ -21,13 +21,13 @@ const (
 	containerdUnit   = "containerd.service"
 )
 
-// containerdEngine 2.4 and what goes with it.
+// containerdEngine returns the engine for containerd 2.4, with runc and the CNI plugins.
 func containerdEngine(r v1alpha1.Runtime) engine {
 	return engine{
 		pods: containerdPods(),
 		packages: func(f facts.Host) []string {
 			if f.AppArmor {
-				// apparmor_parser loads the profile of containers; with it comes a Python
+				// apparmor_parser loads the container profile. Its package pulls in Python.
 				return []string{"apparmor", "ca-certificates"}
 			}
 			return []string{"ca-certificates"}
@@ -38,7 +38,8 @@ func containerdEngine(r v1alpha1.Runtime) engine {
 			config := files.NewFile(container.ConfigPath, containerdConfig(r, f, pause))
 			unit := files.NewFile("/etc/systemd/system/"+containerdUnit, containerdService(in, f))
 			list := []resource.Resource{
-				// containerd makes these itself, with these modes; here they stand so that they go with it.
+				// containerd creates these directories itself, with these modes. They are declared so that they are
+				// removed with it.
 				files.Directory{Path: r.Root, Mode: 0o700, Purge: true},
 				files.Directory{Path: "/run/containerd", Mode: 0o711, Purge: true},
 				files.Directory{Path: "/run/nri", Mode: 0o700, Purge: true},
@@ -72,14 +73,14 @@ func containerdPods() container.Pods {
 		Remove:     removePods(facts.RuntimeNamed(v1alpha1.Containerd)),
 		Tasks:      "/run/containerd/io.containerd.runtime.v2.task/k8s.io",
 		Mounts:     []string{kubeletRoot, "/run/containerd"},
-		Namespaces: "/run/netns/cni-", // pkg/netns of containerd
+		Namespaces: "/run/netns/cni-", // see pkg/netns in containerd
 		Slice:      "kubepods.slice",
 	}
 }
 
-// containerdConfig is config.toml in the version that containerd 2.4 has (docs/man/containerd-config.toml.5.md). What
-// it leaves out is as containerd has it; users may add to it in /etc/containerd/conf.d, which is named in it:
-// containerd reads no other by itself then.
+// containerdConfig returns config.toml in the format of containerd 2.4 (docs/man/containerd-config.toml.5.md). Omitted
+// settings keep their defaults. Users can add settings in /etc/containerd/conf.d, which the file must import
+// explicitly, because containerd otherwise reads no other file.
 func containerdConfig(r v1alpha1.Runtime, f facts.Host, pause string) string {
 	var b strings.Builder
 	line := func(format string, args ...any) { fmt.Fprintf(&b, format+"\n", args...) }
@@ -110,19 +111,19 @@ func containerdConfig(r v1alpha1.Runtime, f facts.Host, pause string) string {
 	line("\n[plugins.%s]", quote("io.containerd.cri.v1.runtime")+".cni")
 	line(`bin_dirs = ["/opt/cni/bin"]`)
 	line(`conf_dir = "/etc/cni/net.d"`)
-	// the CRI's own key would make it pull in the old way
+	// Setting these in the CRI plugin would make containerd fall back to the legacy pull path.
 	line("\n[plugins.%s]", quote("io.containerd.transfer.v1.local"))
 	line("max_concurrent_downloads = %d", r.MaxConcurrentDownloads)
 	line("config_path = %s", quote(registriesDir))
 	return b.String()
 }
 
-// containerdService is upstream's unit (containerd.service of v2.4), with the limit of open files that the cluster file
-// says.
+// containerdService returns the upstream unit (containerd.service of v2.4), with the open files limit from the cluster
+// file.
 func containerdService(in component.Context, f facts.Host) string {
 	spared := "OOMScoreAdjust=-999\n"
 	if !f.RaisePriority {
-		spared = "" // systemd would not start it
+		spared = "" // systemd would fail to start the unit
 	}
 	return `# Kubewright wrote this, and writes it again when it is changed here: change runtime in the cluster file, or put more beside it with "systemctl edit".
 [Unit]

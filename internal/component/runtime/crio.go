@@ -19,13 +19,13 @@ import (
 
 const (
 	crioUnit = "crio.service"
-	// crioTasks is where runc has the state of containers; /run/runc would be podman's, too.
+	// crioTasks is runc's state directory for CRI-O containers. The default, /run/runc, would be shared with podman.
 	crioTasks = "/run/crio/runc"
-	// conmonDir stays the same with a new conmon, so that runtime handlers of the user's can name it.
+	// conmonDir does not change with the conmon version, so that user-defined runtime handlers can refer to it.
 	conmonDir = "/opt/kubewright/conmon"
 )
 
-// crioEngine is CRI-O 1.34 with conmon and runc.
+// crioEngine returns the engine for CRI-O 1.34, with conmon and runc.
 func crioEngine(r v1alpha1.Runtime) engine {
 	return engine{
 		packages:  containerdEngine(r).packages,
@@ -45,7 +45,7 @@ func crioEngine(r v1alpha1.Runtime) engine {
 
 func crioResources(in component.Context, h v1alpha1.Host, pause string) []resource.Resource {
 	f, root := in.Hosts[h.Name], in.Cluster.RuntimeOf(h).Root
-	conmon, _ := in.HostImage("conmon") // a bundle with CRI-O has it
+	conmon, _ := in.HostImage("conmon") // present in every bundle with CRI-O
 	launcher := files.Link{Path: conmonDir, Target: conmon.Dir() + bundle.LaunchersDir}
 	list := slices.Concat([]resource.Resource{conmon, launcher}, crioDirectories(root), crioCAs(in.Cluster),
 		[]resource.Resource{crioLogins(in.Cluster), files.NewFile(crioPolicyPath, crioPolicy)})
@@ -72,14 +72,17 @@ func crioResources(in component.Context, h v1alpha1.Host, pause string) []resour
 	return append(list, unit)
 }
 
-// crioNamespaces are where namespaces of Pods are mounted, but those of the network: others use /run/netns, too.
+// crioNamespaces returns the directories in which CRI-O mounts Pod namespaces. /run/netns is omitted, because other
+// programs use it too.
 func crioNamespaces() []string {
 	return []string{"/run/ipcns", "/run/pidns", "/run/userns", "/run/utsns"}
 }
 
-// crioDirectories are made by CRI-O itself, with these modes; here they stand so that they go with it.
+// crioDirectories returns the directories that CRI-O creates itself, with the same modes. They are declared so that
+// they are removed with it.
 func crioDirectories(root string) []resource.Resource {
-	list := []resource.Resource{files.Directory{Path: root, Mode: 0o711, Purge: true}} // as user namespaces need it
+	// user namespaces need this mode
+	list := []resource.Resource{files.Directory{Path: root, Mode: 0o711, Purge: true}}
 	for _, dir := range []string{"/run/nri", "/var/log/crio", "/var/lib/containers/cache", "/var/cache/containers"} {
 		list = append(list, files.Directory{Path: dir, Mode: 0o700, Purge: true})
 	}
@@ -93,9 +96,9 @@ func crioDirectories(root string) []resource.Resource {
 	return list
 }
 
-// crioPods end by more than crictl. Unlike containerd, CRI-O waits for containers as long as its client does. It keeps
-// a Pod that the network plugin cannot release, as Calico cannot once the API is gone. It names network namespaces by
-// UUIDs alone, and has its own rules for host ports.
+// crioPods describes how to remove CRI-O's Pods, which takes more than crictl. Unlike containerd, CRI-O waits for a
+// container to stop for as long as its client waits. It keeps a Pod whose network teardown fails, as Calico's does once
+// the API is gone. It also names network namespaces with bare UUIDs, and has its own rules for host ports.
 func crioPods(r v1alpha1.Runtime) container.Pods {
 	script := fmt.Sprintf(`for c in $(%[2]s list -q); do %[2]s kill "$c" KILL; done
 %[1]s

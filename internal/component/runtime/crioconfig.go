@@ -19,11 +19,11 @@ const (
 	crioHeader     = "# Kubewright wrote this, and writes it again when it is changed here.\n"
 	crioProxyPath  = "/etc/crio/proxy.env"
 	crioPolicyPath = "/etc/crio/policy.json"
-	// crioPolicy asks for no signatures, as containerd does not. Without a policy, CRI-O pulls nothing.
+	// crioPolicy requires no image signatures, like containerd. CRI-O pulls nothing without a policy.
 	crioPolicy = `{"default": [{"type": "insecureAcceptAnything"}]}` + "\n"
 )
 
-// crioConfig is crio.conf (docs/crio.conf.5.md of CRI-O). What it leaves out is as CRI-O has it.
+// crioConfig returns crio.conf (docs/crio.conf.5.md in CRI-O). Omitted settings keep their defaults.
 func crioConfig(root, pause, runc string) string {
 	return crioHeader + `# Change runtime in the cluster file, or put more into /etc/crio/crio.conf.d.
 [crio]
@@ -66,7 +66,8 @@ plugin_dirs = ["/opt/cni/bin"]
 `
 }
 
-// crioPinned keeps images from the kubelet's garbage collection. It is a file of its own, since a reload will do.
+// crioPinned returns the drop-in that protects images from the kubelet's garbage collection. It is a separate file,
+// because a change needs only a reload.
 func crioPinned(images []containerd.Image) files.File {
 	var names strings.Builder
 	for _, i := range images {
@@ -78,21 +79,21 @@ func crioPinned(images []containerd.Image) files.File {
 //go:embed crio-runc.sh
 var crioRuncScript string
 
-// crioRunc is runc for hosts that are containers. CRI-O's rootless mode would drop the control groups, device rules
-// and AppArmor profiles of containers.
+// crioRunc returns a runc wrapper for hosts that are themselves containers. CRI-O's rootless mode is no alternative,
+// because it drops the cgroups, device rules and AppArmor profiles of containers.
 func crioRunc() files.File {
 	f := files.NewFile(bundle.ProgramPath("crio-runc"), crioRuncScript)
 	f.Mode = 0o755
 	return f
 }
 
-// crioService is upstream's unit (contrib/systemd/crio.service), with the limits of containerd's.
+// crioService returns the upstream unit (contrib/systemd/crio.service), with the same limits as containerd's unit.
 func crioService(in component.Context, f facts.Host) string {
 	settings := cluster.LimitFiles(in.Cluster.HostPreparation) + in.Cluster.RuntimeSliceDirective()
 	if in.Cluster.Runtime.Proxy.URL != "" {
 		settings += "EnvironmentFile=" + crioProxyPath + "\n"
 	}
-	if f.RaisePriority { // or systemd would not start it
+	if f.RaisePriority { // otherwise systemd would fail to start the unit
 		settings += "OOMScoreAdjust=-999\n"
 	}
 	return crioHeader + `[Unit]

@@ -14,39 +14,40 @@ import (
 
 const podmanRoot = "/var/lib/containers/storage"
 
-// crioFindings are roots that CRI-O cannot have, settings that it ignores, and what upstream does not support.
+// crioFindings returns findings about unusable root directories, settings that CRI-O ignores, and version combinations
+// that upstream does not support.
 func crioFindings(in component.Context, h v1alpha1.Host) []plan.Finding {
 	var list []plan.Finding
 	r, has := in.Cluster.RuntimeOf(h), in.Hosts[h.Name].Kubernetes
 	if has.Runtime == r.Name && has.RuntimeRoot != "" && has.RuntimeRoot != r.Root {
 		list = append(list, plan.Finding{Host: h.Name, Blocks: true,
-			Message: fmt.Sprintf("runtime.root of CRI-O cannot move from %s to %s", has.RuntimeRoot, r.Root),
-			Remedy: "Keep " + has.RuntimeRoot + " in the host's runtime.root, " +
-				"or take the host out of the cluster and add it again"})
+			Message: fmt.Sprintf("CRI-O's runtime.root cannot be moved from %s to %s", has.RuntimeRoot, r.Root),
+			Remedy: "Keep " + has.RuntimeRoot +
+				" as the host's runtime.root, or remove the host from the cluster and add it again"})
 	} else if strings.HasPrefix(podmanRoot+"/", r.Root+"/") {
 		list = append(list, plan.Finding{Host: h.Name, Blocks: true,
-			Message: "runtime.root " + r.Root + " is where podman has its storage, which a reset would delete",
-			Remedy:  "Name a directory for CRI-O alone, such as /var/lib/containers/crio"})
+			Message: "runtime.root " + r.Root + " contains podman's storage, which a reset would delete",
+			Remedy:  "Use a dedicated directory for CRI-O, such as /var/lib/containers/crio"})
 	}
 	for _, p := range in.Bundle.Parts {
 		minor, kubernetes := semver.MajorMinor(p.Version), semver.MajorMinor(in.Bundle.Kubernetes)
 		if p.Kind == bundle.Programs && p.Name == r.Name && minor != kubernetes {
 			list = append(list, plan.Finding{Host: h.Name, Message: fmt.Sprintf(
 				"upstream supports CRI-O %s only with Kubernetes %s, not with %s", p.Version, minor, kubernetes),
-				Remedy: "Use containerd if you need a combination that is supported"})
+				Remedy: "Use containerd if you need a supported combination"})
 		}
 	}
-	if r.MaxConcurrentDownloads != 3 { // the default, which nobody asked for
-		list = append(list, plan.Finding{Host: h.Name, Remedy: "Leave it out, unless other hosts need it",
+	if r.MaxConcurrentDownloads != 3 { // 3 is the default, so the user did not set it
+		list = append(list, plan.Finding{Host: h.Name, Remedy: "Remove the setting, unless other hosts need it",
 			Message: "runtime.maxConcurrentDownloads has no effect on CRI-O, which downloads 6 layers at once"})
 	}
 	for _, registry := range in.Cluster.Registries {
 		_, unusable := crioMirrors(registry)
 		for _, m := range unusable {
 			list = append(list, plan.Finding{Host: h.Name,
-				Message: "CRI-O cannot use the mirror " + m + " of " + registry.Host + ", and pulls without it",
-				Remedy: "Give it a DNS name or an IPv4 address, with a dot or a port, " +
-					"and no path but /v2/PROJECT in lower case"})
+				Message: "CRI-O cannot use the mirror " + m + " for " + registry.Host + ", and pulls images without it",
+				Remedy: "Use a mirror URL whose host is a DNS name or an IPv4 address and contains a dot or a " +
+					"port, and whose path is empty or /v2/PROJECT in lower case"})
 		}
 	}
 	return list

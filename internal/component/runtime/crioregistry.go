@@ -17,26 +17,28 @@ import (
 const (
 	crioRegistriesPath = "/etc/crio/registries.conf"
 	crioLoginsPath     = "/etc/crio/auth.json"
-	// crioCAsDir cannot be chosen. CRI-O reads it, and the logins, for each pull.
+	// crioCAsDir is hard-coded in CRI-O, which reads it and the credentials for each pull.
 	crioCAsDir = "/etc/containers/certs.d"
 )
 
-// imagePrefix is how the name of an image can begin: a host with a dot or a port, and a part of a repository.
+// imagePrefix matches a valid prefix of an image name: a host with a dot or a port, and optionally the start of a
+// repository path.
 var imagePrefix = regexp.MustCompile(`^(localhost|[a-zA-Z0-9-]+[.:][a-zA-Z0-9.:-]+)` +
 	`(/[a-z0-9]+(([._]|__|-+)[a-z0-9]+)*)*$`)
 
-// crioMirror is a mirror as CRI-O knows it: not by a URL, but by how the names of its images begin.
+// crioMirror is a mirror in CRI-O's terms, which identifies it by an image name prefix instead of a URL.
 type crioMirror struct {
 	host, location string
 	http           bool
 }
 
-// crioMirrors are those of a registry, and the URLs that CRI-O cannot ask. One invalid mirror would fail all pulls.
+// crioMirrors returns the mirrors of a registry that CRI-O can use, and the URLs of those that it cannot. A single
+// invalid mirror would make all pulls fail.
 func crioMirrors(r cluster.Registry) (mirrors []crioMirror, unusable []string) {
 	for n, address := range r.Mirrors {
 		u, err := url.Parse(address)
 		if err != nil || slices.Contains(r.Mirrors[:n], address) {
-			continue // the cluster file was checked
+			continue // a duplicate; parsing cannot fail, because the cluster file was validated
 		}
 		project, ofAPI := strings.CutPrefix(u.Path+"/", "/v2/")
 		m := crioMirror{u.Host, strings.TrimRight(u.Host+"/"+project, "/"), u.Scheme == "http"}
@@ -49,8 +51,8 @@ func crioMirrors(r cluster.Registry) (mirrors []crioMirror, unusable []string) {
 	return mirrors, unusable
 }
 
-// crioRegistries is registries.conf (containers-registries.conf(5)). A mirror that is a registry of the cluster file
-// itself is reached as is said there.
+// crioRegistries returns registries.conf (containers-registries.conf(5)). A mirror that is also listed as a registry in
+// the cluster file uses that entry's settings.
 func crioRegistries(c *cluster.Cluster) files.File {
 	insecure := map[string]bool{}
 	for _, r := range c.Registries {
@@ -69,26 +71,30 @@ func crioRegistries(c *cluster.Cluster) files.File {
 	return files.NewFile(crioRegistriesPath, b.String())
 }
 
-// crioLogins are used where a Pod has no secret for a registry (containers-auth.json(5)).
+// crioLogins returns the registry credentials that CRI-O uses if a Pod has no pull secret for a registry
+// (containers-auth.json(5)).
 func crioLogins(c *cluster.Cluster) files.File {
 	logins := map[string]any{}
 	for _, r := range c.Registries {
 		if r.Credentials != nil {
-			logins[r.Host] = map[string][]byte{"auth": []byte(r.Credentials.Username + ":" + r.Password)} // as base64
+			// base64 in JSON
+			logins[r.Host] = map[string][]byte{"auth": []byte(r.Credentials.Username + ":" + r.Password)}
 		}
 	}
-	content, _ := json.Marshal(map[string]any{"auths": logins}) // it cannot fail for these types
+	content, _ := json.Marshal(map[string]any{"auths": logins}) // cannot fail for these types
 	f := files.NewFile(crioLoginsPath, string(content)+"\n")
 	f.Mode, f.Secret = 0o600, true
 	return f
 }
 
-// crioCAsPath is where hosts have the CAs of a registry for a server: itself, or a mirror of it.
+// crioCAsPath returns the path of a registry's CA certificates for one server, which is the registry itself or one of
+// its mirrors.
 func crioCAsPath(registry, server string) string {
 	return crioCAsDir + "/" + server + "/kubewright_" + registry + ".crt"
 }
 
-// crioCAs has those of a registry trusted for it and its mirrors. CRI-O skips a link whose target is not there yet.
+// crioCAs returns the resources that make CRI-O trust each registry's CAs for the registry and its mirrors. CRI-O skips
+// a link whose target does not exist yet.
 func crioCAs(c *cluster.Cluster) []resource.Resource {
 	byDir := map[string][]resource.Resource{}
 	for _, r := range c.Registries {

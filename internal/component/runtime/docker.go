@@ -26,7 +26,7 @@ const (
 		"cluster file.\n"
 )
 
-// dockerEngine is cri-dockerd in front of the bundle's Docker, or of the host's own.
+// dockerEngine returns the engine for cri-dockerd with the bundle's Docker or an external Docker.
 func dockerEngine(r v1alpha1.Runtime) engine {
 	known := facts.RuntimeNamed(v1alpha1.Docker)
 	e := engine{
@@ -53,14 +53,15 @@ func dockerEngine(r v1alpha1.Runtime) engine {
 				Root: cmp.Or(in.Hosts[h.Name].Docker.Root, r.Root)}
 		},
 	}
-	if !r.Docker.External { // in /usr/local/bin they would hide those of the host's Docker
+	if !r.Docker.External { // in /usr/local/bin these would shadow an external Docker's binaries
 		e.programs = append(e.programs, "runc", "containerd-shim-runc-v2", "containerd")
 		e.ensures = append(e.ensures, systemd.UnitActive{Name: facts.DockerContainerdUnit})
 	}
 	return e
 }
 
-// dockerPods are all containers of the bundle's Docker, which goes with them; of the host's own, only the kubelet's.
+// dockerPods describes how to remove Docker's Pods. With the bundle's Docker, which is removed too, all containers are
+// stopped. With an external Docker, only the kubelet's containers are.
 func dockerPods(r v1alpha1.Runtime) container.Pods {
 	known := facts.RuntimeNamed(v1alpha1.Docker)
 	// If the network plugin fails, the first attempt stops only the sandbox.
@@ -69,7 +70,7 @@ func dockerPods(r v1alpha1.Runtime) container.Pods {
 	p := container.Pods{
 		Kubelet: kubeletUnit, Runtime: known.Unit, Slice: "kubepods.slice", Mounts: []string{kubeletRoot},
 		Tasks:      criDockerdRoot + "/sandbox",
-		Namespaces: criDockerdRoot + "/", // none: those of Pods are among those of the user's containers
+		Namespaces: criDockerdRoot + "/", // matches nothing: Pod namespaces share a directory with the user's
 	}
 	if !r.Docker.External {
 		const cli = dockerCLI + " --host unix://" + facts.DockerSocket
@@ -81,10 +82,11 @@ func dockerPods(r v1alpha1.Runtime) container.Pods {
 	return p
 }
 
-// criDockerdResources have upstream's unit (packaging/systemd of cri-dockerd), without socket activation.
+// criDockerdResources returns the resources for cri-dockerd. The unit is upstream's (packaging/systemd in cri-dockerd),
+// without socket activation.
 func criDockerdResources(in component.Context, h v1alpha1.Host, pause string) []resource.Resource {
 	known := facts.RuntimeNamed(v1alpha1.Docker)
-	tools, _ := in.HostImage("cri-dockerd-tools") // it comes with the program
+	tools, _ := in.HostImage("cri-dockerd-tools") // present in every bundle with cri-dockerd
 	list := []resource.Resource{tools, files.Directory{Path: criDockerdRoot, Purge: true}}
 	for _, file := range component.DropIns(in.Cluster, h, known.Unit) {
 		list = append(list, file)
@@ -102,9 +104,10 @@ ExecStopPost=-/bin/rm -f `+known.Socket+`
 `, files.Program{Name: criDockerd}.ID())...)
 }
 
-// dockerService is one of the three units. Containers live on when any of them is restarted.
+// dockerService returns the resources for the unit of dockerd, its containerd or cri-dockerd. Containers keep running
+// when any of them restarts.
 func dockerService(in component.Context, h v1alpha1.Host, name, head string, reads ...resource.ID) []resource.Resource {
-	if in.Hosts[h.Name].RaisePriority { // or systemd would not start it
+	if in.Hosts[h.Name].RaisePriority { // otherwise systemd would fail to start the unit
 		head += "OOMScoreAdjust=-999\n"
 	}
 	unit := files.NewFile(facts.UnitDir+"/"+name, dockerHeader+"[Unit]\n"+head+`Type=notify

@@ -23,15 +23,16 @@ const (
 	dockerRuncPath         = "/opt/kubewright/docker-runc"
 )
 
-// dockerDaemon is the bundle's Docker.
+// dockerDaemon returns the resources that run the bundle's Docker.
 func dockerDaemon(in component.Context, h v1alpha1.Host, r v1alpha1.Runtime) []resource.Resource {
 	f := in.Hosts[h.Name]
-	image, _ := in.HostImage(v1alpha1.Docker) // it comes with cri-dockerd
+	image, _ := in.HostImage(v1alpha1.Docker) // present in every bundle with cri-dockerd
 	home := files.Link{Path: facts.DockerHome, Target: image.Dir()}
 	config := files.NewFile(facts.DockerConfig, dockerConfig(in.Cluster, r, f))
 	list := []resource.Resource{
 		image, home, files.Link{Path: bundle.ProgramPath("docker"), Target: dockerCLI},
-		// Docker makes these itself, with these modes; here they stand so that they go with it.
+		// Docker creates these directories itself, with these modes. They are declared so that they are removed with
+		// it.
 		files.Directory{Path: r.Root, Mode: 0o710, Purge: true},
 		files.Directory{Path: dockerState, Mode: 0o700, Purge: true},
 		files.Directory{Path: "/etc/docker"}, config,
@@ -40,8 +41,9 @@ func dockerDaemon(in component.Context, h v1alpha1.Host, r v1alpha1.Runtime) []r
 		list = append(list, dockerRunc())
 	}
 	if f.Cgroup == 1 {
-		// Delegate=yes leaves these out in systemd 252, which then moves containers out of their devices cgroups. runc
-		// finds processes by those: exec fails, and containerd drops the containers at its next start.
+		// In systemd 252, Delegate=yes omits these controllers, and systemd then moves containers out of their devices
+		// cgroups. runc finds processes through those cgroups, so exec fails and containerd drops the containers at its
+		// next start.
 		const dir = facts.UnitDir + "/docker-.scope.d"
 		list = append(list, files.Directory{Path: dir},
 			files.NewFile(dir+"/kubewright.conf", dockerHeader+"[Scope]\nDelegate=blkio cpuacct devices\n"))
@@ -64,7 +66,7 @@ TimeoutStartSec=10min
 `, reads...))
 }
 
-// dockerConfig is daemon.json.
+// dockerConfig returns the content of daemon.json.
 func dockerConfig(c *cluster.Cluster, r v1alpha1.Runtime, f facts.Host) string {
 	insecure := []string{}
 	for _, registry := range c.Registries {
@@ -74,12 +76,12 @@ func dockerConfig(c *cluster.Cluster, r v1alpha1.Runtime, f facts.Host) string {
 	}
 	config := map[string]any{
 		"data-root": r.Root, "containerd": dockerContainerdSocket, "live-restore": true,
-		"storage-driver":   "overlay2", // or it falls back to vfs, which copies the image for each container
+		"storage-driver":   "overlay2", // no fallback to vfs, which copies the image for each container
 		"exec-opts":        []string{"native.cgroupdriver=systemd"},
 		"registry-mirrors": dockerMirrors(c), "insecure-registries": insecure,
 		"max-concurrent-downloads": r.MaxConcurrentDownloads,
 		"log-driver":               "json-file", "log-opts": dockerLogOptions(c.Kubelet.Config),
-		// Pods get their network by CNI. Docker's own would take a CIDR, and may set the policy of FORWARD to DROP.
+		// Pods use CNI. Docker's own networking would claim a CIDR and may set the FORWARD policy to DROP.
 		"bridge": "none", "iptables": false, "ip6tables": false, "ip-forward": false, "ip-masq": false,
 	}
 	if !f.RaisePriority {
@@ -90,11 +92,12 @@ func dockerConfig(c *cluster.Cluster, r v1alpha1.Runtime, f facts.Host) string {
 }
 
 func dockerJSON(config map[string]any) string {
-	b, _ := json.MarshalIndent(config, "", "  ") // of strings, numbers and booleans
+	b, _ := json.MarshalIndent(config, "", "  ") // strings, numbers and booleans always encode
 	return string(b) + "\n"
 }
 
-// dockerLogOptions have Docker rotate logs by the kubelet's settings, a little before the kubelet would try in vain.
+// dockerLogOptions returns the options that make Docker rotate logs according to the kubelet's settings. Docker rotates
+// slightly earlier, because the kubelet's own attempt would fail.
 func dockerLogOptions(kubelet map[string]any) map[string]string {
 	size, count := int64(10<<20), "5" // the kubelet's defaults
 	if q, err := quantity.ParseQuantity(fmt.Sprint(kubelet["containerLogMaxSize"])); err == nil {
@@ -109,7 +112,8 @@ func dockerLogOptions(kubelet map[string]any) map[string]string {
 	return map[string]string{"max-size": fmt.Sprint(size - size/100), "max-file": count}
 }
 
-// dockerContainerd shares no path with containerd.service, which runs beside it while a host changes its runtime.
+// dockerContainerd returns the resources for Docker's own containerd. It shares no path with containerd.service,
+// because both run while a host changes its runtime.
 func dockerContainerd(in component.Context, h v1alpha1.Host, r v1alpha1.Runtime) []resource.Resource {
 	config := files.NewFile("/etc/docker/containerd.toml", dockerHeader+`version = 4
 imports = ["/etc/docker/containerd.d/*.toml"]
@@ -141,7 +145,8 @@ LimitCORE=infinity
 `, config.ID(), files.Program{Name: "containerd"}.ID())...)
 }
 
-// dockerRunc does what restrict_oom_score_adj does in containerd, for machines without CAP_SYS_RESOURCE.
+// dockerRunc returns a runc wrapper that works like containerd's restrict_oom_score_adj, for hosts without
+// CAP_SYS_RESOURCE.
 func dockerRunc() files.File {
 	f := files.NewFile(dockerRuncPath, `#!/bin/sh
 `+dockerHeader+`# This machine cannot give a container a lower OOM score than its runtime has.

@@ -16,13 +16,14 @@ import (
 	"github.com/kubewright/kubewright/internal/plan"
 )
 
-// The versions of Docker's API that cri-dockerd v0.4.0 speaks: MinimumDockerAPIVersion, and that of its client.
+// The range of Docker API versions that cri-dockerd v0.4.0 supports: from its MinimumDockerAPIVersion to the version of
+// its client.
 const (
 	oldestDockerAPI = "1.42"
 	newestDockerAPI = "1.46"
 )
 
-// dockerFindings are what keeps Docker from a host, and what it does not do there.
+// dockerFindings returns the findings that block Docker on a host, and warnings about its limitations.
 func dockerFindings(in component.Context, h v1alpha1.Host) []plan.Finding {
 	r, f := in.Cluster.RuntimeOf(h), in.Hosts[h.Name]
 	var list []plan.Finding
@@ -31,11 +32,11 @@ func dockerFindings(in component.Context, h v1alpha1.Host) []plan.Finding {
 	} else {
 		list = append(dockerInTheWay(r, f.Docker), ignoredMirrors(in.Cluster)...)
 	}
-	if f.Kubernetes.Runtime != v1alpha1.Docker { // once is enough
-		list = append(list, plan.Finding{Message: "cri-dockerd has the CRI of Kubernetes 1.30: Pods get no user " +
-			"namespaces and no image volumes. Docker cannot pin images: when the disk fills, the kubelet removes " +
-			"any that no container uses, whoever brought it, and apply loads those of the bundle again",
-			Remedy: "Use containerd on hosts where that matters"})
+	if f.Kubernetes.Runtime != v1alpha1.Docker { // warn only before the host first uses Docker
+		list = append(list, plan.Finding{Message: "cri-dockerd implements the CRI of Kubernetes 1.30, so Pods " +
+			"cannot use user namespaces or image volumes. Docker cannot pin images: when the disk fills up, the " +
+			"kubelet removes any unused image, including your own, and apply reloads those from the bundle",
+			Remedy: "Use containerd on hosts where these limits matter"})
 	}
 	for i := range list {
 		list[i].Host = h.Name
@@ -43,15 +44,16 @@ func dockerFindings(in component.Context, h v1alpha1.Host) []plan.Finding {
 	return list
 }
 
-// dockerInTheWay is why the bundle's Docker cannot be set up as the cluster file says.
+// bundledDockerConflicts returns the findings that prevent installing the bundle's Docker as configured.
 func dockerInTheWay(r v1alpha1.Runtime, d facts.Docker) []plan.Finding {
 	switch {
 	case d.External:
-		return []plan.Finding{{Blocks: true, Message: "it has a Docker of its own, which the bundle's would replace",
-			Remedy: "Set runtime.docker.external: true to use it, or uninstall it"}}
+		return []plan.Finding{{Blocks: true,
+			Message: "the host already has its own Docker, which the bundle's Docker would replace",
+			Remedy:  "Set runtime.docker.external: true to use it, or uninstall it"}}
 	case d.Root != "" && d.Root != r.Root:
 		return []plan.Finding{{Blocks: true,
-			Message: fmt.Sprintf("runtime.root is %s, but Docker has its data in %s and cannot move", r.Root, d.Root),
+			Message: fmt.Sprintf("runtime.root is %s, but Docker's data is in %s and cannot be moved", r.Root, d.Root),
 			Remedy:  "Set runtime.root of this host to " + d.Root + ", or remove the host and add it again"}}
 	}
 	return nil
@@ -68,23 +70,24 @@ func ignoredMirrors(c *cluster.Cluster) (list []plan.Finding) {
 				ignored = append(ignored, r.Host)
 			case r.Credentials != nil || slices.ContainsFunc(c.Registries, hasLogin):
 				list = append(list, plan.Finding{Message: "Docker logs in to the mirror " + host +
-					" with the credentials of docker.io, and with no others",
-					Remedy: "Use a mirror that may see those, and needs none of its own"})
+					" only with the credentials for docker.io",
+					Remedy: "Use a mirror that you trust with those credentials and that needs no others"})
 			}
 		}
 	}
 	if len(ignored) > 0 {
-		list = append(list, plan.Finding{Message: "Docker ignores mirrors of " +
-			strings.Join(slices.Compact(ignored), ", ") + ": it uses only those of docker.io that have no /v2/ path",
-			Remedy: "Put the mirror into the names of images, or use containerd"})
+		list = append(list, plan.Finding{Message: "Docker ignores mirrors for " +
+			strings.Join(slices.Compact(ignored), ", ") + ": it supports only docker.io mirrors without a /v2/ path",
+			Remedy: "Name the mirror in the image references, or use containerd"})
 	}
 	return list
 }
 
-// unfitDocker is why the host's own Docker cannot run Pods.
+// checkExternalDocker returns the findings that prevent a host's own Docker from running Pods.
 func unfitDocker(c *cluster.Cluster, f facts.Host) (list []plan.Finding) {
 	d := f.Docker
-	unfit := func(message, remedy string) { // a host that uses it already has to stay repairable
+	// do not block a host that already uses it, so that it can be repaired
+	unfit := func(message, remedy string) {
 		list = append(list, plan.Finding{Blocks: d.Bundled || f.Kubernetes.Runtime != v1alpha1.Docker,
 			Message: message, Remedy: remedy})
 	}
@@ -97,36 +100,40 @@ func unfitDocker(c *cluster.Cluster, f facts.Host) (list []plan.Finding) {
 			"Remove the host from the cluster, install Docker, and add it again")
 	case !d.External:
 		unfit("runtime.docker.external is true, but the host has no "+facts.DockerUnit,
-			"Install Docker 23 or later, or leave runtime.docker.external out")
+			"Install Docker 23 or later, or remove runtime.docker.external")
 	case d.Unreachable != "":
-		unfit("its Docker does not answer: "+d.Unreachable, `Run "systemctl enable --now docker" on it`)
+		unfit("the host's Docker is not responding: "+d.Unreachable, `Run "systemctl enable --now docker" on the host`)
 	}
 	if len(list) > 0 {
 		return list
 	}
 	if semver.Compare("v"+d.API, "v"+oldestDockerAPI) < 0 || semver.Compare("v"+d.OldestAPI, "v"+newestDockerAPI) > 0 {
-		unfit(fmt.Sprintf("its Docker speaks API versions %s to %s, and cri-dockerd %s to %s", d.OldestAPI, d.API,
-			oldestDockerAPI, newestDockerAPI), "Install a Docker that speaks one of those; Docker 23 is the oldest")
+		unfit(fmt.Sprintf("the host's Docker supports API versions %s to %s, but cri-dockerd needs one from %s to %s",
+			d.OldestAPI, d.API,
+			oldestDockerAPI, newestDockerAPI),
+			"Install a Docker release that supports one of these versions (Docker 23 or later)")
 	}
 	if d.CgroupDriver != "systemd" {
-		unfit("its Docker has the cgroup driver "+d.CgroupDriver+", and the kubelet needs systemd",
+		unfit("the host's Docker uses the cgroup driver "+d.CgroupDriver+", but the kubelet needs systemd",
 			set(`"exec-opts": ["native.cgroupdriver=systemd"]`))
 	}
 	for _, cidr := range slices.Concat(c.Network.PodRanges, c.Network.ServiceRanges) {
-		p, _ := netip.ParsePrefix(cidr) // the cluster file was checked
+		p, _ := netip.ParsePrefix(cidr) // the cluster file was validated
 		if slices.ContainsFunc(d.Networks, p.Overlaps) {
-			unfit("a network of its Docker overlaps the cluster's CIDR "+cidr,
-				`Remove it ("docker network ls" lists them), or move docker0 by "bip" in `+facts.DockerConfig)
+			unfit("a Docker network on the host overlaps the cluster's CIDR "+cidr,
+				`Remove that network ("docker network ls" lists them), or move docker0 by setting "bip" in `+
+					facts.DockerConfig)
 		}
 	}
 	if d.LogDriver != "json-file" {
 		list = append(list, plan.Finding{Remedy: set(`"log-driver": "json-file"`),
-			Message: "its Docker has the log driver " + d.LogDriver + ", so \"kubectl logs\" does not work"})
+			Message: "the host's Docker uses the log driver " + d.LogDriver + ", so \"kubectl logs\" does not work"})
 	}
 	return list
 }
 
-// ignoredByOwnDocker names the settings that would be in daemon.json, or beside it.
+// ignoredByOwnDocker returns a warning about the settings that have no effect on an external Docker, because Kubewright
+// does not write its configuration.
 func ignoredByOwnDocker(c *cluster.Cluster, r v1alpha1.Runtime, f facts.Host) []plan.Finding {
 	ignored := map[string]bool{
 		"runtime.root":                        r.Root != f.Docker.Root && r.Root != "/var/lib/docker",
@@ -136,15 +143,15 @@ func ignoredByOwnDocker(c *cluster.Cluster, r v1alpha1.Runtime, f facts.Host) []
 		"kubelet.config.containerLogMaxFiles": c.Kubelet.Config["containerLogMaxFiles"] != nil,
 	}
 	for _, registry := range c.Registries {
-		ignored["mirrors of "+registry.Host] = len(registry.Mirrors) > 0
-		ignored["the CA of "+registry.Host] = len(registry.CAs) > 0 || registry.HostCAs != ""
-		ignored["insecure of "+registry.Host] = registry.Insecure
+		ignored["mirrors for "+registry.Host] = len(registry.Mirrors) > 0
+		ignored["the CA for "+registry.Host] = len(registry.CAs) > 0 || registry.HostCAs != ""
+		ignored["insecure for "+registry.Host] = registry.Insecure
 	}
 	maps.DeleteFunc(ignored, func(_ string, set bool) bool { return !set })
 	if len(ignored) == 0 {
 		return nil
 	}
 	return []plan.Finding{{Remedy: "Configure them in Docker yourself",
-		Message: "these have no effect on the host's own Docker: " +
+		Message: "these settings have no effect on the host's own Docker: " +
 			strings.Join(slices.Sorted(maps.Keys(ignored)), ", ")}}
 }

@@ -13,12 +13,12 @@ import (
 
 const (
 	dockerHub = "docker.io"
-	// dockerCAsDir is read at each pull.
+	// dockerCAsDir is read for each pull.
 	dockerCAsDir = "/etc/docker/certs.d"
 )
 
-// dockerMirror is the host of a mirror if Docker can use it. Docker has mirrors only for Docker Hub, and always appends
-// /v2/ to their paths.
+// dockerMirror returns the host of a mirror and whether Docker can use it. Docker supports mirrors only for Docker Hub,
+// and always appends /v2/ to their paths.
 func dockerMirror(of cluster.Registry, mirror string) (host string, usable bool) {
 	u, err := url.Parse(mirror)
 	if err != nil || of.Host != dockerHub || strings.HasPrefix(u.Path, "/v2/") {
@@ -43,7 +43,8 @@ func dockerCAsPath(registry, server string) string {
 	return dockerCAsDir + "/" + server + "/" + registry + ".crt"
 }
 
-// dockerCAs are in a directory for each host that Docker connects to, and named after the registry that they are of.
+// dockerCAs returns the resources for registry CA certificates. There is a directory for each host that Docker connects
+// to, and each file is named after its registry.
 func dockerCAs(c *cluster.Cluster) []resource.Resource {
 	byPath := map[string]resource.Resource{dockerCAsDir: files.Directory{Path: dockerCAsDir}}
 	for _, r := range c.Registries {
@@ -72,8 +73,9 @@ func dockerCAs(c *cluster.Cluster) []resource.Resource {
 	return list
 }
 
-// dockerLogins are for the kubelet, which sends them with each pull: the Docker daemon keeps none. Of the places where
-// it looks (pkg/credentialprovider of Kubernetes), this one is neither a user's nor the kubelet's own.
+// dockerLogins returns the file with registry credentials. The kubelet reads it and sends the credentials with each
+// pull, because the Docker daemon stores none. Of the paths that the kubelet searches (pkg/credentialprovider in
+// Kubernetes), this one belongs neither to a user nor to the kubelet.
 func dockerLogins(c *cluster.Cluster) []resource.Resource {
 	logins := map[string]any{}
 	for _, r := range c.Registries {

@@ -11,7 +11,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/container/containerd"
 )
 
-// imagesStep loads the images of a host into a runtime.
+// imagesStep returns the step that loads a host's images into a runtime.
 func imagesStep(in component.Context, h v1alpha1.Host, e engine, after ...plan.Condition) plan.Step {
 	s := plan.Step{
 		StepID:    plan.StepID{Host: h.Name, Name: Images},
@@ -19,8 +19,8 @@ func imagesStep(in component.Context, h v1alpha1.Host, e engine, after ...plan.C
 		Requires:  after,
 		Provides:  []plan.Goal{component.Images(h.Name)},
 	}
-	if !in.Drains(h) { // or the binaries wait until it is drained
-		// of the same blobs as layers of images, which travel once then
+	if !in.Drains(h) { // on a drained node the binaries wait for the drain, which needs the images
+		// The binaries share blobs with image layers, so this order transfers them only once.
 		s.Needs = []plan.Goal{component.Binaries(h.Name)}
 	}
 	// With standalone control planes, the first rollouts would time out while slow workers are prepared.
@@ -30,8 +30,8 @@ func imagesStep(in component.Context, h v1alpha1.Host, e engine, after ...plan.C
 	return s
 }
 
-// imagesOf are the images that a host needs: those of the bundle, and of control planes that go ahead in an upgrade.
-// They keep the others to go back by.
+// imagesOf returns the images that a host needs from the bundle. During an upgrade, control plane nodes also get the
+// newer control plane images, and keep the current ones for a rollback.
 func imagesOf(in component.Context, h v1alpha1.Host) []containerd.Image {
 	names := in.Images(h)
 	list := imagesFrom(in.Bundle, names)
@@ -43,7 +43,7 @@ func imagesOf(in component.Context, h v1alpha1.Host) []containerd.Image {
 	return list
 }
 
-// imagesFrom are the images of a bundle with some names, except those for tests.
+// imagesFrom returns the bundle's images with the given short names, except test images.
 func imagesFrom(b *bundle.Bundle, names []string) []containerd.Image {
 	var list []containerd.Image
 	for _, p := range b.Parts {

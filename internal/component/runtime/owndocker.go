@@ -9,44 +9,46 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
-// A host's own Docker runs on a containerd that has the unit, the socket and the configuration file of the bundle's. So
-// when Pods leave that Docker, the bundle's containerd takes that place with the same data, and serves both.
+// An external Docker runs on a containerd with the same unit, socket and configuration file as the bundle's. When Pods
+// move from that Docker to containerd, the bundle's containerd replaces the existing one, keeps its data, and serves
+// both the kubelet and Docker.
 
-// keepsContainerd says whether Pods are back in such a Docker. The bundle's containerd stays then: an older one could
-// not take over the containers that it started.
+// keepsContainerd reports whether Pods have moved back to an external Docker that runs on the bundle's containerd. That
+// containerd must stay, because an older one could not take over the containers that it started.
 func keepsContainerd(in component.Context, h v1alpha1.Host) bool {
 	r := in.Cluster.RuntimeOf(h)
 	return r.Name == v1alpha1.Docker && r.Docker.External && in.Hosts[h.Name].Docker.ContainerdBundled
 }
 
-// onContainerd is the engine of that Docker with what it runs on.
+// onContainerd extends the engine of such a Docker with the bundle's containerd.
 func onContainerd(docker engine, in component.Context, h v1alpha1.Host) engine {
 	h.Runtime = v1alpha1.HostRuntime{Name: v1alpha1.Containerd, Root: in.Hosts[h.Name].Docker.ContainerdRoot}
 	below, e := containerdEngine(in.Cluster.RuntimeOf(h)), docker
 	e.programs = append(below.programs, criDockerd)
 	e.resources = func(in component.Context, h v1alpha1.Host, pause string) []resource.Resource {
 		own, bare := docker.resources(in, h, pause), *in.Cluster
-		bare.Files, in.Cluster = nil, &bare // drop-ins for containerd are among the user's other files now
+		bare.Files, in.Cluster = nil, &bare // containerd drop-ins are now installed as ordinary user files
 		return slices.Concat(below.resources(in, h, pause), own)
 	}
 	return e
 }
 
-// ownDockerInTheWay is why the host's own Docker rules out the runtime that it is to have, or its root; may be nil.
+// externalDockerConflict returns a blocking finding if a host's own Docker conflicts with the configured runtime or its
+// root directory, and nil otherwise.
 func ownDockerInTheWay(in component.Context, h v1alpha1.Host) *plan.Finding {
 	to, d := in.Cluster.RuntimeOf(h), in.Hosts[h.Name].Docker
 	switch {
 	case !d.External || to.Name == v1alpha1.Docker:
 	case to.Name != v1alpha1.Containerd:
 		return &plan.Finding{Host: h.Name, Blocks: true,
-			Message: "it has a Docker of its own, beside which only containerd can run Pods",
-			Remedy:  "Change to containerd first, and uninstall Docker before you change to " + to.Name}
+			Message: "the host has its own Docker, and the only other runtime that can run alongside it is containerd",
+			Remedy:  "Switch to containerd first, and uninstall Docker before you switch to " + to.Name}
 	case to.Root != d.ContainerdRoot:
 		return &plan.Finding{Host: h.Name, Blocks: true,
-			Message: "runtime.root is " + to.Root + ", but its own Docker would lose what its containerd has in " +
+			Message: "runtime.root is " + to.Root + ", but the host's own Docker would lose its containerd data in " +
 				d.ContainerdRoot,
 			Remedy: "Set runtime.root of this host to " + d.ContainerdRoot +
-				". It can move when Docker is uninstalled, and apply has run once since"}
+				". To move it, uninstall Docker and run apply once before you change the setting"}
 	}
 	return nil
 }

@@ -14,17 +14,18 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/files"
 )
 
-// What the kubelet is on a host, wherever it comes from.
+// The kubelet's unit and root directory, regardless of how it was installed.
 const (
 	kubeletUnit = "kubelet.service"
 	kubeletRoot = "/var/lib/kubelet"
 )
 
-// podNetwork is what components may have left of a Pod network. It is removed with the runtime, once no Pod runs.
+// podNetwork describes the interfaces, rules and routes that the Pod network may leave on a host. They are removed with
+// the runtime, once no Pod is running.
 func podNetwork(in component.Context) container.PodNetwork {
 	n := container.PodNetwork{
 		Ranges: in.Cluster.Network.PodRanges, // routes to other nodes
-		// IPVS and its sets of addresses
+		// Removes IPVS rules and ipsets.
 		Cleanup: []string{bundle.ProgramPath("kubernetes"), "kube-proxy", "--cleanup"},
 	}
 	for _, one := range in.All {
@@ -35,14 +36,16 @@ func podNetwork(in component.Context) container.PodNetwork {
 	return n
 }
 
-// cniDirectories are where network plugins put their configuration, and remember which addresses Pods have.
+// cniDirectories returns the directories in which network plugins store their configuration and Pod address
+// allocations.
 func cniDirectories() []resource.Resource {
 	return []resource.Resource{
 		files.Directory{Path: facts.CNIDir, Purge: true}, files.Directory{Path: "/var/lib/cni", Purge: true},
 	}
 }
 
-// earlierCNI sets aside the configurations of an earlier cluster that a runtime would take instead of this cluster's.
+// earlierCNI returns resources that set aside the CNI configurations of an earlier cluster if the runtime would prefer
+// them to this cluster's.
 func earlierCNI(in component.Context, h v1alpha1.Host) (list []resource.Resource) {
 	for _, file := range in.Hosts[h.Name].Kubernetes.EarlierCNI {
 		read := slices.Contains([]string{".conf", ".conflist", ".json"}, path.Ext(file))

@@ -11,10 +11,11 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/files"
 )
 
-// proxyPath holds the variables. They are not in the unit: systemd shows those of a unit to every user.
+// proxyPath holds the proxy environment variables. They are not in the unit, because systemd shows a unit's environment
+// to every user.
 const proxyPath = "/etc/containerd/proxy.env"
 
-// proxySetting is the line of the runtime's unit that reads them; empty without a proxy.
+// proxySetting returns the unit directive that loads proxyPath, or "" if there is no proxy.
 func proxySetting(c *cluster.Cluster) string {
 	if c.Runtime.Proxy.URL == "" {
 		return ""
@@ -22,14 +23,14 @@ func proxySetting(c *cluster.Cluster) string {
 	return "EnvironmentFile=" + proxyPath + "\n"
 }
 
-// proxyFiles has the file with the variables, if there is a proxy.
+// proxyFiles returns the file with the proxy variables, or nil if there is no proxy.
 func proxyFiles(c *cluster.Cluster, h v1alpha1.Host) []files.File {
 	p := c.Runtime.Proxy
 	if p.URL == "" {
 		return nil
 	}
 	address := p.URL
-	if p.Credentials.Username != "" { // quotes and line ends are percent-encoded
+	if p.Credentials.Username != "" { // quotes and newlines are percent-encoded
 		login := url.UserPassword(p.Credentials.Username, c.ProxyPassword)
 		address = strings.Replace(address, "://", "://"+login.String()+"@", 1)
 	}
@@ -40,8 +41,8 @@ func proxyFiles(c *cluster.Cluster, h v1alpha1.Host) []files.File {
 	return []files.File{f}
 }
 
-// noProxy is what a host reaches directly. CNI plugins inherit the variables, and some of them ask the API. Other
-// hosts are not in it: one that comes or goes must not restart the runtimes of all.
+// noProxy returns the NO_PROXY entries for a host. CNI plugins inherit the variables, and some of them connect to the
+// API. Other hosts are not listed, so that adding or removing a host does not restart the runtime everywhere.
 func noProxy(c *cluster.Cluster, h v1alpha1.Host) []string {
 	list := slices.Concat([]string{"localhost", "127.0.0.0/8", "::1", h.Name}, h.InternalAddresses,
 		[]string{c.Endpoint.Name, c.Endpoint.Address, ".svc", "." + c.Network.DNSDomain},

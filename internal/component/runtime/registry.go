@@ -12,16 +12,15 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/files"
 )
 
-// registriesDir has a directory for each registry, in which containerd and CRI-O look when they pull from it: no
-// restart is needed.
+// registriesDir has a directory for each registry. containerd reads it for each pull, so changes need no restart.
 const registriesDir = "/etc/containerd/certs.d"
 
 func registryDir(r cluster.Registry) string { return registriesDir + "/" + r.Host }
 
-// containerdCAsPath is where hosts have the certificates that a registry is trusted by.
+// containerdCAsPath returns the path of a registry's CA certificates on hosts.
 func containerdCAsPath(r cluster.Registry) string { return registryDir(r) + "/authorities.pem" }
 
-// registries are what is to be known of them (docs/hosts.md of containerd).
+// registries returns the resources for containerd's registry configuration (docs/hosts.md in containerd).
 func registries(c *cluster.Cluster) []resource.Resource {
 	list := []resource.Resource{files.Directory{Path: registriesDir}}
 	byHost := map[string]cluster.Registry{}
@@ -35,18 +34,19 @@ func registries(c *cluster.Cluster) []resource.Resource {
 				files.File{Path: containerdCAsPath(r), Digest: resource.DigestOf(r.CAs), Content: r.CAs})
 		}
 		f := files.NewFile(registryDir(r)+"/hosts.toml", hosts(r, byHost))
-		f.Mode, f.Secret = 0o600, true // there may be a password in it, or was before
+		f.Mode, f.Secret = 0o600, true // the new or the old content may contain a password
 		list = append(list, f)
 	}
 	return list
 }
 
-// hosts is the hosts.toml of a registry. The registry itself is what stands before the first host; where it is,
-// containerd knows. A mirror that is a registry of the cluster file itself is reached as is said there, too: with its
-// CAs and credentials. The credentials of a registry are for nobody else.
+// hosts returns the hosts.toml for a registry. The settings before the first host table apply to the registry itself,
+// whose address containerd derives from its name. A mirror that is also listed as a registry in the cluster file uses
+// that entry's CAs and credentials. A registry's credentials are never sent to another host.
 //
-// A fixed header hides a Pod's imagePullSecrets, which containerd sends only after a 401. But it asks the next host
-// after any refusal. So what has a login is listed twice: with the header, then without.
+// A fixed Authorization header would hide a Pod's imagePullSecrets, which containerd sends only after a 401. However,
+// containerd tries the next host after any failure. A host with credentials is therefore listed twice: first with the
+// header, then without.
 func hosts(r cluster.Registry, byHost map[string]cluster.Registry) string {
 	var b strings.Builder
 	line := func(format string, args ...any) { fmt.Fprintf(&b, format+"\n", args...) }
@@ -54,7 +54,7 @@ func hosts(r cluster.Registry, byHost map[string]cluster.Registry) string {
 		if of.Credentials == nil {
 			return
 		}
-		table := "host." + quote(address+"#login") // keys have to differ; containerd drops the fragment
+		table := "host." + quote(address+"#login") // keys must be unique; containerd drops the fragment
 		line("\n[%s]", table)
 		settings()
 		line("\n[%s.header]", table)
@@ -66,16 +66,16 @@ func hosts(r cluster.Registry, byHost map[string]cluster.Registry) string {
 	for _, m := range r.Mirrors {
 		u, err := url.Parse(m)
 		if err != nil || seen[m] {
-			continue // the cluster file was checked
+			continue // a duplicate; parsing cannot fail, because the cluster file was validated
 		}
 		seen[m] = true
 		own, known := byHost[u.Host]
 		settings := func() {
 			line(`capabilities = ["pull", "resolve"]`)
 			if strings.HasPrefix(u.Path, "/v2/") {
-				line("override_path = true") // it is the path of the API already, as proxies of Harbor have it
+				line("override_path = true") // the path already includes the API root, as with Harbor proxies
 			}
-			if u.Scheme == "https" { // with something to trust, containerd would try https where http was asked for
+			if u.Scheme == "https" { // with TLS settings, containerd would try https for an http mirror
 				of := []cluster.Registry{r}
 				if known && own.Host != r.Host {
 					of = append(of, own)
@@ -89,14 +89,14 @@ func hosts(r cluster.Registry, byHost map[string]cluster.Registry) string {
 	}
 	address, unverified := serverOf(r.Host)
 	if seen[address] {
-		address += "#server" // it is its own mirror, too
+		address += "#server" // the registry is also listed as its own mirror
 	}
 	withLogin(address, r, func() { trust(line, []cluster.Registry{r}, r.Insecure || unverified) })
 	return b.String()
 }
 
-// serverOf is where containerd looks for a registry by itself, and whether it takes any certificate there
-// (ConfigureHosts in its core/remotes/docker/config). With http and unverified, it tries https first.
+// serverOf returns containerd's default URL for a registry, and whether containerd skips certificate verification there
+// (ConfigureHosts in its core/remotes/docker/config). For an unverified http URL, containerd tries https first.
 func serverOf(host string) (address string, unverified bool) {
 	name, port, _ := strings.Cut(host, ":")
 	switch {
@@ -110,7 +110,7 @@ func serverOf(host string) (address string, unverified bool) {
 	return "http://" + host, port != "80"
 }
 
-// trust says by whose certificates a host is known.
+// trust writes the TLS verification settings for a host.
 func trust(line func(string, ...any), of []cluster.Registry, insecure bool) {
 	var paths []string
 	for _, r := range of {
@@ -129,8 +129,8 @@ func trust(line func(string, ...any), of []cluster.Registry, insecure bool) {
 	}
 }
 
-// basic is the value of a header by which one logs in (RFC 7617). containerd gives it to the server that makes tokens,
-// too.
+// basic returns the Authorization header value for basic authentication (RFC 7617). containerd also sends it to the
+// token server.
 func basic(r cluster.Registry) string {
 	return "Basic " + base64.StdEncoding.EncodeToString([]byte(r.Credentials.Username+":"+r.Password))
 }

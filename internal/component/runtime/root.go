@@ -9,14 +9,15 @@ import (
 	"github.com/kubewright/kubewright/internal/plan"
 )
 
-// rootMoves says whether a host has its images and containers elsewhere than the cluster file says.
+// rootMoves reports whether containerd's root directory on a host differs from the one in the cluster file.
 func rootMoves(in component.Context, h v1alpha1.Host) bool {
 	root := in.Hosts[h.Name].Kubernetes.RuntimeRoot
 	return in.Runtime(h).Name == v1alpha1.Containerd && !in.ChangesRuntime(h) &&
 		root != "" && root != in.Cluster.RuntimeOf(h).Root
 }
 
-// stoppedWithPods has to be healthy again before the next host's turn. What a host does not run yet comes later.
+// stoppedWithPods returns the goals of the services that stop with the host's Pods, and that must be healthy again
+// before the next host is disrupted. Services that the host does not run yet are omitted.
 func stoppedWithPods(in component.Context, h v1alpha1.Host) []plan.Goal {
 	f := in.Hosts[h.Name]
 	var goals []plan.Goal
@@ -35,13 +36,14 @@ func stoppedWithPods(in component.Context, h v1alpha1.Host) []plan.Goal {
 	return goals
 }
 
-// moveFinding says what a move costs, or why it cannot be.
+// moveFinding returns a warning about the disruption that moving runtime.root causes, or a finding that blocks the
+// move.
 func moveFinding(in component.Context, h v1alpha1.Host) plan.Finding {
 	if refusal := ownDockerInTheWay(in, h); refusal != nil {
 		return *refusal
 	}
 	return plan.Finding{Host: h.Name, Careful: true, Message: fmt.Sprintf(
-		"runtime.root moves from %s to %s: all Pods of a host stop, without a drain, while its images are copied, "+
-			"and then start again there. What containers wrote outside of volumes is lost",
+		"runtime.root moves from %s to %s: all Pods on the host stop without a drain while the images are copied, "+
+			"and then restart. Data that containers wrote outside volumes is lost",
 		in.Hosts[h.Name].Kubernetes.RuntimeRoot, in.Cluster.RuntimeOf(h).Root)}
 }

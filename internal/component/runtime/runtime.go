@@ -1,6 +1,6 @@
-// Package runtime gives hosts a container runtime and the images that their roles need. Which runtime is a seam: each
-// is an engine in a file of its own. It decides by the model, the bundle and what machines are, and does nothing
-// itself.
+// Package runtime plans the container runtime on each host and the images that the host's roles need. Each runtime is
+// described by an engine value in its own file. The package derives steps from the cluster model, the bundle and host
+// facts, and performs no I/O.
 package runtime
 
 import (
@@ -25,25 +25,26 @@ const (
 	Images = "images"
 )
 
-// engine is a container runtime.
+// engine describes a container runtime.
 type engine struct {
-	// packages of the distribution that it needs on a host, by Debian's names.
+	// packages returns the Debian names of the packages that the runtime needs on a host.
 	packages func(facts.Host) []string
-	// programs of the bundle that make it up, in the order in which they come.
+	// programs lists the runtime's binaries in the bundle, in installation order.
 	programs []string
-	// resources are what it is on a host, after its binaries and what all runtimes have.
+	// resources returns the runtime's own resources on a host. They follow its binaries and the resources common to all
+	// runtimes.
 	resources func(in component.Context, h v1alpha1.Host, pause string) []resource.Resource
-	// pods are what it runs for the kubelet.
+	// pods describes how to find and remove the kubelet's Pods.
 	pods container.Pods
-	// ensures is what has to be healthy then.
+	// ensures are the probes that must pass after the step.
 	ensures []resource.Probe
-	// findings are what it cannot do on a host, or what upstream does not support; may be nil.
+	// findings returns the runtime's limitations on a host and unsupported combinations. It may be nil.
 	findings func(in component.Context, h v1alpha1.Host) []plan.Finding
-	// images are loaded into it.
+	// images returns the resource that loads images into the runtime.
 	images func(in component.Context, h v1alpha1.Host, images []containerd.Image) resource.Resource
 }
 
-// engineOf is the engine that the cluster file names for a host. It was checked to name one.
+// engineOf returns the engine for a runtime from the cluster file, which has been validated.
 func engineOf(r v1alpha1.Runtime) engine {
 	engines := map[string]func(v1alpha1.Runtime) engine{
 		v1alpha1.Containerd: containerdEngine,
@@ -53,12 +54,13 @@ func engineOf(r v1alpha1.Runtime) engine {
 	return engines[r.Name](r)
 }
 
-// needed says whether anything runs in containers on a host: a load balancer is a service of its own.
+// needed reports whether a host runs containers. A dedicated load balancer host does not, because HAProxy is a systemd
+// service.
 func needed(h v1alpha1.Host) bool {
 	return cluster.RunsContainers(h)
 }
 
-// Steps are those of each host that answered and carries containers, and what blocks them.
+// Steps returns the steps for each reachable host that runs containers, and their findings.
 func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 	if lacking := Lacking(in.Cluster, in.Bundle); lacking != nil {
 		return nil, lacking
@@ -90,7 +92,8 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 		} else if rootMoves(in, h) {
 			s.Restarts, problems = stoppedWithPods(in, h), append(problems, moveFinding(in, h))
 		}
-		// While the last differs, the step runs, and the host remembers by which runtime a reset stops Pods.
+		// The crictl configuration comes last. The step reruns until that file is written, so the host always records
+		// how a reset must stop its Pods.
 		s.Resources = append(s.Resources, podNetwork(in), e.pods, crictlConfig(in.Runtime(h)))
 		steps = append(steps, s)
 		if in.RuntimeUnproven(h) {
@@ -98,34 +101,36 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 		}
 		if !in.ChangesRuntime(h) {
 			steps = append(steps, imagesStep(in, h, e, plan.After(s.StepID)))
-		} else if in.ChangesRuntimeLast(h) { // until then, new Pods start by the old runtime
+		} else if in.ChangesRuntimeLast(h) { // until then, new Pods start under the old runtime
 			steps = append(steps, imagesStep(in, h, engineOf(formerRuntime(in, h)), in.First(h.Name)...))
 		}
 	}
 	return steps, problems
 }
 
-// parts are the binaries of an engine, and the image that holds a Pod's namespaces.
+// parts returns the binaries of an engine and the name of the pause image, with a finding for each one that the bundle
+// lacks.
 func parts(in component.Context, e engine) (programs []resource.Resource, pause string, problems []plan.Finding) {
 	b := in.Bundle
 	lacks := func(what string) {
 		problems = append(problems,
-			plan.Finding{Blocks: true, Message: fmt.Sprintf("the bundle of Kubernetes %s has no %s", b.Kubernetes,
-				what),
-				Remedy: "Build it again with \"kubewright bundle build\""})
+			plan.Finding{Blocks: true,
+				Message: fmt.Sprintf("the bundle for Kubernetes %s does not contain the %s", b.Kubernetes,
+					what),
+				Remedy: "Rebuild the bundle with \"kubewright bundle build\""})
 	}
 	for _, name := range e.programs {
 		p, found := component.Program(b, name)
 		if !found {
-			lacks("program " + name)
+			lacks("binary " + name)
 		}
-		// Installers of network plugins bring their own portmap, loopback and others.
+		// Network plugin installers overwrite portmap, loopback and others with their own versions.
 		p.Replaceable = name == "cni" && in.Cluster.Network.Plugin == v1alpha1.NoPlugin
 		programs = append(append(programs, component.Members(b, name)...), p)
 	}
 	image, found := b.Image("pause")
 	if !found {
-		lacks("image pause")
+		lacks("pause image")
 	}
 	return programs, image.Name, problems
 }
@@ -136,13 +141,13 @@ func crictlConfig(r facts.ContainerRuntime) files.File {
 			"runtime-endpoint: %s\nimage-endpoint: %[1]s\ntimeout: 10\n", r.Endpoint()))
 }
 
-// removePods is the command that has a runtime stop and remove all Pods.
+// removePods returns the command that stops and removes all Pods of a runtime.
 func removePods(r facts.ContainerRuntime) []string {
 	return []string{bundle.ProgramPath("crictl"), "--runtime-endpoint", r.Endpoint(), "--timeout", "2m",
 		"rmp", "--all", "--force"}
 }
 
-// CAsOnHosts is where hosts with a runtime have the certificates that a registry is trusted by.
+// CAsOnHosts returns the path of a registry's CA certificates on hosts with the given runtime.
 func CAsOnHosts(runtime string, r v1alpha1.Registry) string {
 	switch runtime {
 	case v1alpha1.CRIO:

@@ -5,7 +5,7 @@ import (
 	"strings"
 )
 
-// quote is a basic string of TOML 1.0.
+// quote returns s as a TOML 1.0 basic string.
 func quote(s string) string {
 	var b strings.Builder
 	b.WriteByte('"')

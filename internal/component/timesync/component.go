@@ -10,7 +10,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
-// Component is time synchronisation. provides says whether a bundle has packages for a host.
+// Component returns the time synchronization component. provides reports whether a bundle has packages for a host.
 func Component(provides func(*bundle.Bundle, facts.Host) bool) component.Component {
 	return component.Component{
 		PreparesHosts: true,
@@ -38,7 +38,8 @@ func packages(c component.Context, h v1alpha1.Host) []string {
 	return []string{"chrony"}
 }
 
-// probes are asked without facts, so each host tells by itself whether it got our chrony.
+// probes returns the clock checks. No host facts are available here, so each host skips the check if Kubewright's
+// chrony is not installed.
 func probes(c *cluster.Cluster, h v1alpha1.Host) []resource.Probe {
 	if c.TimeSync.Mode != chrony {
 		return nil

@@ -11,19 +11,19 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/systemd"
 )
 
-// Unit runs the chrony of the bundle.
+// Unit runs the bundle's chrony.
 const Unit = "kubewright-chrony.service"
 
-// stateDir has what chrony learned of the clock.
+// stateDir holds chrony's drift file.
 const stateDir = "/var/lib/kubewright-chrony"
 
-// client is chronyc of the bundle, in one place whatever its version.
+// client is the path of the bundle's chronyc, which is the same for every version.
 const client = "/opt/kubewright/chrony/chronyc"
 
-// daemon is where a host has chrony.
+// daemon holds the unit and the paths of chrony on a host.
 type daemon struct {
 	unit, config, drift, client string
-	// image is nil with an older bundle: it is the distribution's then.
+	// image is nil with an older bundle, in which case the distribution's chrony is used.
 	image *files.HostImage
 }
 
@@ -37,11 +37,11 @@ func daemonOf(in component.Context, f facts.Host) daemon {
 	return daemon{"chrony.service", "/etc/chrony/chrony.conf", "/var/lib/chrony/chrony.drift", "chronyc", nil}
 }
 
-// others are units that keep clocks, too; two of them would set it against each other. They are off whether they run or
-// not: otherwise they would be wanted again as soon as they do not.
+// otherDaemons are competing time daemons, which would fight with chrony over the clock. They are declared as stopped
+// even if they are not running. Otherwise the next run would drop the resource and restore them.
 var others = []string{"systemd-timesyncd.service", "ntp.service", "ntpd.service", "ntpsec.service", "openntpd.service"}
 
-// resources have it run with a configuration.
+// resources returns the resources that run chrony with the given configuration.
 func (d daemon) resources(configuration string) []resource.Resource {
 	var list []resource.Resource
 	for _, unit := range others {
@@ -61,8 +61,9 @@ func (d daemon) resources(configuration string) []resource.Resource {
 	return append(list, config, unit)
 }
 
-// service has no root directory of its own: chrony needs the host's resolver, which may change at any time, and the
-// devices and keys that users name in /etc/chrony/conf.d. It gives up root once it has its sockets.
+// service returns chrony's unit. It has no RootDirectory, because chrony needs the host's resolver configuration, which
+// can change at any time, and the devices and keys that users name in /etc/chrony/conf.d. chrony drops root privileges
+// once its sockets are open.
 func (d daemon) service() string {
 	return `# Kubewright wrote this, and writes it again when it is changed here: put more beside it with "systemctl edit".
 [Unit]
@@ -98,9 +99,10 @@ WantedBy=multi-user.target
 `
 }
 
-// right asks whether a clock is right. Of one that others follow, it is enough that chrony answers: when nobody outside
-// does, its own time is right, which chronyc does not call synchronised. The others have found somebody to follow, and
-// at most 2 seconds to correct; chronyc looks once, and is asked again.
+// syncProbe returns a check that the clock is synchronized. On a time server it is enough that chrony responds: if no
+// upstream server is reachable, the local clock is authoritative, which chronyc does not count as synchronized. Other
+// hosts must have selected a source and have at most 2 seconds left to correct. chronyc checks once, and the probe is
+// retried.
 func (d daemon) right(serves bool) systemd.Answers {
 	if serves {
 		return systemd.Answers{Name: "chrony", Command: []string{d.client, "-n", "tracking"}}

@@ -10,13 +10,14 @@ import (
 	"github.com/kubewright/kubewright/internal/plan"
 )
 
-// maxOffset is how far clocks may be apart.
+// maxOffset is the maximum tolerated clock skew.
 const maxOffset = 2 * time.Second
 
-// off says whether a clock is certainly off from this workstation's.
+// skewed reports whether a host's clock differs from the workstation's by more than maxOffset, even allowing for
+// measurement error.
 func off(f facts.Host) bool { return f.ClockOffset.Abs()-f.ClockError/2 > maxOffset }
 
-// Problems are what is wrong with clocks.
+// Problems returns findings about clock skew and missing time synchronization.
 func Problems(in Input) []plan.Finding {
 	servers := Servers(in)
 	var list []plan.Finding
@@ -29,62 +30,69 @@ func Problems(in Input) []plan.Finding {
 		if !answered {
 			continue
 		}
-		is := "its clock is " + offset(f.ClockOffset) + " this workstation's"
+		is := "clock skew: the host's clock is " + offset(f.ClockOffset) + " this workstation's"
 		wrong := off(f) && !ours
 		t := in.Cluster.TimeSync
 		follows := in.runs(f)
 		if follows && !in.HasHostImages() && !f.Chrony && in.Provided != nil && !in.Provided(h.Name) {
 			list = append(list, plan.Finding{Host: h.Name, Blocks: true,
-				Message: "it shall have chrony, which is not there, and the bundle has no packages for it",
-				Remedy:  "Build the bundle again, which brings one for all hosts, or let timeSync.mode be leave"})
+				Message: "chrony is required but not installed, and the bundle has no packages for this host",
+				Remedy:  "Rebuild the bundle, which then includes chrony for all hosts, or set timeSync.mode: leave"})
 			continue
 		}
 		switch {
 		case wrong && follows && len(t.Servers) > 0:
-			list = append(list, plan.Finding{Kind: plan.KindClock, Host: h.Name, Message: is + "; chrony will set it"})
+			list = append(list, plan.Finding{Kind: plan.KindClock, Host: h.Name,
+				Message: is + "; chrony will correct it"})
 		case wrong && follows && serves(servers, h):
 			list = append(list, plan.Finding{Kind: plan.KindClock, Host: h.Name, Blocks: true,
-				Message: is + ", and it would serve time to the others",
-				Remedy:  "Set its clock first, or name timeSync.servers"})
+				Message: is + ", and the host would serve this time to the others",
+				Remedy:  "Correct the host's clock first, or set timeSync.servers"})
 		case wrong && follows && someRight(in, servers):
-			list = append(list, plan.Finding{Kind: plan.KindClock, Host: h.Name, Message: is + "; chrony will set it"})
+			list = append(list, plan.Finding{Kind: plan.KindClock, Host: h.Name,
+				Message: is + "; chrony will correct it"})
 		case wrong && follows:
 			list = append(list, plan.Finding{Kind: plan.KindClock, Host: h.Name, Blocks: true,
-				Message: is + ", and no host that serves time is known to be right",
-				Remedy:  "Set the clocks of those that serve time first, or name timeSync.servers"})
+				Message: is + ", and no time server in the cluster is known to have the correct time",
+				Remedy:  "Correct the clocks of the cluster's time servers first, or set timeSync.servers"})
 		case wrong && !f.SetClock:
 			list = append(list, plan.Finding{Kind: plan.KindClock, Host: h.Name, Blocks: true,
-				Message: is + ", and may not be set from inside",
-				Remedy:  "Set the clock of the computer that it runs on"})
+				Message: is + ", and cannot be set from inside the host",
+				Remedy:  "Correct the clock of the machine that runs this host"})
 		case wrong && t.Mode == chrony:
 			list = append(list, plan.Finding{Kind: plan.KindClock, Host: h.Name, Blocks: true,
-				Message: is + ", and no host can serve it time",
-				Remedy:  "Name servers or serverHosts in timeSync, or set its clock"})
+				Message: is + ", and there is no time server for the host",
+				Remedy:  "Set timeSync.servers or timeSync.serverHosts, or correct the host's clock"})
 		case wrong:
 			list = append(list, plan.Finding{Kind: plan.KindClock, Host: h.Name, Blocks: true,
-				Message: is + ", and timeSync does not manage it", Remedy: "Set it, or name timeSync.servers"})
+				Message: is + ", and timeSync does not manage it",
+				Remedy:  "Correct the host's clock, or set timeSync.servers"})
 		case t.Mode == chrony && !f.SetClock:
 			list = append(list, plan.Finding{Kind: plan.KindClockSync, Host: h.Name,
-				Message: "its clock belongs to the computer that it runs on, so it gets no chrony; it is right"})
+				Message: "chrony is not installed, because the clock belongs to the machine that runs this host; the " +
+					"time is correct"})
 		case t.Mode == chrony && !follows:
 			list = append(list, plan.Finding{Kind: plan.KindClockSync, Host: h.Name,
-				Message: "no host can serve it time, so it gets no chrony; its clock is right now",
-				Remedy:  "Name servers or serverHosts in timeSync"})
+				Message: "chrony is not installed, because there is no time server for the host; the time is " +
+					"currently correct",
+				Remedy: "Set timeSync.servers or timeSync.serverHosts"})
 		case t.Mode != chrony && f.SetClock && len(f.Clocks) == 0:
 			list = append(list, plan.Finding{Kind: plan.KindClockSync, Host: h.Name,
-				Message: "nothing keeps its clock, and timeSync does not manage it; it is right now",
-				Remedy:  "Name timeSync.servers, or say mode: chrony to have control planes serve time"})
+				Message: "no time synchronization service is running, and timeSync does not manage the clock; the " +
+					"time is currently correct",
+				Remedy: "Set timeSync.servers, or set timeSync.mode: chrony to use the control plane nodes as " +
+					"time servers"})
 		}
 	}
 	return list
 }
 
-// serves says whether a host is one of those that serve time.
+// serves reports whether h is one of the time servers.
 func serves(servers []v1alpha1.Host, h v1alpha1.Host) bool {
 	return slices.ContainsFunc(servers, func(s v1alpha1.Host) bool { return s.Name == h.Name })
 }
 
-// someRight says whether a host that serves time is right, as far as can be told.
+// anyServerCorrect reports whether any reachable time server agrees with the workstation's clock.
 func someRight(in Input, servers []v1alpha1.Host) bool {
 	return slices.ContainsFunc(servers, func(s v1alpha1.Host) bool {
 		f, answered := in.Hosts[s.Name]
@@ -92,7 +100,8 @@ func someRight(in Input, servers []v1alpha1.Host) bool {
 	})
 }
 
-// oursIsOff says whether several hosts agree with each other, and only this workstation does not with any of them.
+// workstationSkewed reports whether the workstation's clock is the wrong one: several hosts agree with each other, and
+// none agrees with the workstation. If so, it also returns a finding.
 func oursIsOff(in Input) (bool, plan.Finding) {
 	var first, last, slack time.Duration
 	n := 0
@@ -114,13 +123,14 @@ func oursIsOff(in Input) (bool, plan.Finding) {
 		return false, plan.Finding{}
 	}
 	return true, plan.Finding{
-		Kind:    plan.KindClock,
-		Message: fmt.Sprintf("the clocks of all hosts agree, and are %s this workstation's", offset(first)),
-		Remedy:  "Set the clock of this workstation",
+		Kind: plan.KindClock,
+		Message: fmt.Sprintf("clock skew: the clocks of all hosts agree with each other, but are %s this workstation's",
+			offset(first)),
+		Remedy: "Correct the clock of this workstation",
 	}
 }
 
-// offset in words.
+// offset formats a clock offset for a message, such as "3s behind".
 func offset(d time.Duration) string {
 	if d < 0 {
 		return d.Abs().Round(time.Millisecond).String() + " behind"

@@ -1,6 +1,6 @@
-// Package timesync keeps clocks together by chrony: some hosts ask servers outside and serve time to the others, which
-// ask them. It decides by the model and by what machines are, and does nothing itself. Certificates and leases of a
-// cluster need clocks that agree within two seconds.
+// Package timesync plans time synchronization with chrony. Some hosts follow external servers and serve time to the
+// other hosts. A cluster's certificates and leases need clocks that agree within two seconds. The package derives steps
+// from the cluster model and host facts, and performs no I/O.
 package timesync
 
 import (
@@ -18,21 +18,21 @@ import (
 // Step is the name of the step on each host.
 const Step = "time synchronisation"
 
-// Input is what steps are made of.
+// Input holds the data from which the steps are built.
 type Input struct {
 	component.Context
-	// Provided says whether a host gets the packages that it needs; where it does not, chrony has to be there. May be
-	// nil: all do.
+	// Provided reports whether Kubewright can install packages on a host. If it cannot, chrony must already be
+	// installed. A nil Provided means true for all hosts.
 	Provided func(host string) bool
 }
 
-// chrony is the mode in which this package does something.
+// chrony is the only mode in which this package changes hosts.
 const chrony = "chrony"
 
-// Steps are a step for each host that answered and whose clock may be set, and what is wrong with clocks.
+// Steps returns a step for each reachable host that should run chrony, and findings about the clocks.
 func Steps(in Input) ([]plan.Step, []plan.Finding) {
 	servers := Servers(in)
-	var asked []plan.StepID // that others wait for
+	var asked []plan.StepID // the time servers' steps, which other hosts wait for
 	for _, s := range servers {
 		if _, answered := in.Hosts[s.Name]; answered {
 			asked = append(asked, plan.StepID{Host: s.Name, Name: Step})
@@ -63,21 +63,20 @@ func Steps(in Input) ([]plan.Step, []plan.Finding) {
 	return steps, Problems(in)
 }
 
-// runs says whether chrony is to run on a host that answered: where the clock may be set, and there is somebody to ask.
+// runs reports whether a reachable host should run chrony: its clock can be set, and a time server is available.
 func (in *Input) runs(f facts.Host) bool {
 	t := in.Cluster.TimeSync
 	return t.Mode == chrony && f.SetClock && (len(t.Servers) > 0 || slices.ContainsFunc(in.Cluster.Hosts, in.isServer))
 }
 
-// Replaces are the packages that chrony may take the place of: Debian has at most one program that keeps the clock on a
-// host.
+// Replaces returns the packages that chrony may replace. Debian allows only one time daemon per host.
 func Replaces() map[string][]string {
 	return map[string][]string{"chrony": {"systemd-timesyncd", "ntp", "ntpsec", "openntpd"}}
 }
 
-// Servers are the hosts that serve time to others: those of the cluster file; the control planes, if it names none, nor
-// servers outside. A host whose clock may not be set cannot; of one that did not answer that is not known, and others
-// are told to ask it.
+// Servers returns the hosts that serve time to the others. These are timeSync.serverHosts, or the control plane nodes
+// if neither serverHosts nor external servers are set. Hosts whose clocks cannot be set are excluded. Unreachable hosts
+// are included, because that is unknown for them.
 func Servers(in Input) []v1alpha1.Host {
 	return slices.DeleteFunc(slices.Clone(in.Cluster.Hosts), func(h v1alpha1.Host) bool { return !in.isServer(h) })
 }
@@ -93,7 +92,7 @@ func (in *Input) isServer(h v1alpha1.Host) bool {
 	return !answered || f.SetClock
 }
 
-// configuration is chrony.conf(5) of a host.
+// configuration returns the chrony.conf(5) for a host.
 func configuration(t v1alpha1.TimeSync, h v1alpha1.Host, servers []v1alpha1.Host, serves bool, drift string) string {
 	var text strings.Builder
 	line := func(format string, args ...any) { fmt.Fprintf(&text, format+"\n", args...) }
@@ -107,7 +106,7 @@ func configuration(t v1alpha1.TimeSync, h v1alpha1.Host, servers []v1alpha1.Host
 	}
 	for _, s := range servers {
 		if s.Name != h.Name {
-			// servers ask each other, too, so that they agree when nobody outside answers
+			// Time servers also poll each other, so that they agree when no external server is reachable.
 			line("server %s iburst", address(s))
 		}
 	}
@@ -128,7 +127,7 @@ func configuration(t v1alpha1.TimeSync, h v1alpha1.Host, servers []v1alpha1.Host
 	return text.String()
 }
 
-// address that other hosts reach a host by.
+// address returns the address at which other hosts reach h.
 func address(h v1alpha1.Host) string {
 	if len(h.InternalAddresses) > 0 {
 		return h.InternalAddresses[0]

@@ -6,7 +6,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
 )
 
-// Component is CoreDNS.
+// Component returns the CoreDNS component.
 func Component() component.Component {
 	return component.Component{
 		Steps:    Steps,

@@ -5,8 +5,8 @@ import (
 	"github.com/kubewright/kubewright/internal/plan"
 )
 
-// corefile is the user's, or that of kubeadm v1.37.1 with who is asked for names outside of the cluster, if anybody.
-// CoreDNS reads it again when it changes.
+// corefile returns the user's Corefile if there is one. Otherwise it returns the Corefile of kubeadm v1.37.1, which
+// forwards external names to the upstream name servers, if any. CoreDNS reloads that Corefile when it changes.
 func corefile(in component.Context) (string, []plan.Finding) {
 	if len(in.Cluster.Corefile) > 0 {
 		return string(in.Cluster.Corefile), nil
@@ -18,7 +18,7 @@ func corefile(in component.Context) (string, []plan.Finding) {
        max_concurrent 1000
     }
 `
-		loop = "    loop\n" // finds out whether it asks itself
+		loop = "    loop\n" // detects forwarding loops
 	}
 	domain := in.Cluster.Network.DNSDomain
 	return `.:53 {

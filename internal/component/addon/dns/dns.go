@@ -1,5 +1,5 @@
-// Package dns is the cluster's name service: CoreDNS as kubeadm runs it. It decides by the model and the bundle, and
-// does nothing itself.
+// Package dns plans the cluster DNS: CoreDNS, deployed as kubeadm deploys it. It derives steps from the cluster model
+// and the bundle and performs no I/O.
 package dns
 
 import (
@@ -13,7 +13,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
 )
 
-// Step is the name of the step, owner labels its objects.
+// Step is the name of the step, and owner is the value of the owner label on its objects.
 const (
 	Step  = "CoreDNS"
 	owner = "dns"
@@ -22,11 +22,11 @@ const (
 //go:embed coredns.yaml
 var manifest string
 
-// serviceAddress is which address of the Services' ranges names are asked for at, as kubeadm has it (GetDNSIP in
+// serviceAddress is the index of the cluster DNS address in each Service CIDR. It matches kubeadm (GetDNSIP in
 // cmd/kubeadm/app/constants).
 const serviceAddress = 10
 
-// Steps are one step, and what blocks it.
+// Steps returns the step that deploys CoreDNS, and any findings about its configuration.
 func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 	step := plan.Step{StepID: plan.StepID{Host: in.Executor, Name: Step}, Needs: []plan.Goal{component.Access,
 		component.NodeImages}, Provides: []plan.Goal{component.Networked}}
@@ -37,8 +37,9 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 	image, found := in.Bundle.Image("coredns")
 	if !found {
 		return nil, []plan.Finding{{Blocks: true,
-			Message: fmt.Sprintf("the bundle of Kubernetes %s has no image coredns", in.Bundle.Kubernetes),
-			Remedy:  "Build it again with \"kubewright bundle build\""}}
+			Message: fmt.Sprintf("the bundle for Kubernetes %s does not contain the coredns image",
+				in.Bundle.Kubernetes),
+			Remedy: "Rebuild the bundle with \"kubewright bundle build\""}}
 	}
 	corefile, problems := corefile(in)
 	problems = append(problems, missingPlugins(corefile, image)...)
@@ -56,9 +57,10 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 	return []plan.Step{step}, problems
 }
 
-// annotations have Pods restart with a Corefile of the user's, one after the other. It may not have the plugin
-// reload; and one that CoreDNS refuses would be found out only when the last Pod that has read the one before is gone,
-// and with it the names. Kubewright's own is read again without that.
+// annotations returns the Pod annotations that trigger a rolling restart when a user-supplied Corefile changes. Such a
+// Corefile may lack the reload plugin. Also, without a restart, an invalid Corefile would go unnoticed until the last
+// Pod with the previous configuration is gone, and cluster DNS would then be down. The generated Corefile is reloaded
+// without a restart.
 func annotations(in component.Context) any {
 	if len(in.Cluster.Corefile) == 0 {
 		return nil
@@ -66,8 +68,8 @@ func annotations(in component.Context) any {
 	return map[string]string{"kubewright.dev/corefile": resource.DigestOf(in.Cluster.Corefile)}
 }
 
-// addService says at which addresses the Service is: kubeadm has one of the first family; where there are two, kubelets
-// name both to Pods, so it is at both.
+// addService adds the addresses of the DNS Service to the template values. kubeadm uses only an address of the primary
+// IP family. In a dual-stack cluster our kubelets give Pods both addresses, so the Service needs both.
 func addService(values map[string]any, addresses []netip.Addr) {
 	values["address"], values["addresses"], values["families"], values["policy"] = nil, nil, nil, nil
 	if len(addresses) > 0 {

@@ -9,12 +9,13 @@ import (
 	"github.com/kubewright/kubewright/internal/plan"
 )
 
-// leftOut are upstream's plugins that a built bundle lacks (distro/coredns/main.go).
+// omittedPlugins returns the upstream plugins that CoreDNS lacks in a built bundle (distro/coredns/main.go).
 func leftOut() []string {
 	return strings.Fields("azure clouddns dnstap geoip grpc grpc_server https3 nomad proxyproto quic route53 trace")
 }
 
-// missingPlugins refuses a Corefile with which CoreDNS would not start. A pulled image is upstream's, and has all.
+// missingPlugins returns a blocking finding for each use of a plugin that the image lacks, because CoreDNS would fail
+// to start. A pulled image is the upstream image and has all plugins.
 func missingPlugins(corefile string, image bundle.Part) []plan.Finding {
 	if image.Verified != "" {
 		return nil
@@ -31,9 +32,9 @@ func missingPlugins(corefile string, image bundle.Part) []plan.Finding {
 				depth--
 			case n == 0 && depth == 1 && slices.Contains(leftOut(), word):
 				problems = append(problems, plan.Finding{Blocks: true,
-					Message: fmt.Sprintf("addons.coreDNS.corefile, line %d: the CoreDNS of this bundle lacks the "+
-						"plugin %s", i+1, word),
-					Remedy: `Remove it, or take upstream's CoreDNS by "kubewright bundle pull"`})
+					Message: fmt.Sprintf("addons.coreDNS.corefile, line %d: CoreDNS in this bundle does not include "+
+						"the plugin %s", i+1, word),
+					Remedy: `Remove the plugin, or use the upstream CoreDNS image from "kubewright bundle pull"`})
 			}
 		}
 	}

@@ -9,25 +9,29 @@ import (
 	"github.com/kubewright/kubewright/internal/plan"
 )
 
-// maxUpstreams is how many the plugin forward takes.
+// maxUpstreams is the maximum number of servers that the forward plugin accepts.
 const maxUpstreams = 15
 
-// upstream is who is asked for names outside of the cluster, as the plugin forward takes it: the user's name servers,
-// or what the Pod inherits from its node. CoreDNS v1.14 exits if that is nobody, or loopback. So if any node is like
-// that, the servers are named that most other nodes ask, or else most resolvers on loopback; nobody, if there are none.
-// A control plane's servers come before those of workers that are equally fit: a worker could name its own server.
-// Lists are never mixed: a public server would deny the site's own names.
+// upstream returns the argument of the forward plugin, that is, the servers that resolve names outside the cluster.
+// These are the name servers in the cluster file, or else the resolv.conf that the Pod inherits from its node.
+//
+// CoreDNS v1.14 exits if the inherited file lists no servers or only loopback addresses. If any node has such a file,
+// upstream returns the server list that is most common among the other nodes or, failing that, among the upstreams of
+// the nodes' loopback resolvers. It returns "" if no server is known.
+//
+// Among equally suitable nodes, control plane nodes take precedence, because a worker could advertise a server that it
+// controls. Lists are never merged, because a public server would return NXDOMAIN for the site's internal names.
 func upstream(in component.Context) (string, []plan.Finding) {
 	if servers := in.Cluster.Addons.CoreDNS.Upstream; len(servers) > 0 {
 		return strings.Join(servers, " "), nil
 	}
 	inherits, resolves := true, false
 	type class struct{ fit, trusted bool }
-	nodes := map[class]map[string]int{} // by their servers
+	nodes := map[class]map[string]int{} // number of nodes per server list
 	for _, h := range in.Answered(in.Cluster.Nodes()) {
 		f := in.Hosts[h.Name]
 		fit := len(f.DNS.Servers) > 0 && !f.DNS.Loops()
-		if in.Cluster.Kubelet.Config["resolvConf"] != nil { // what the user's file holds is unknown
+		if in.Cluster.Kubelet.Config["resolvConf"] != nil { // the content of the user's file is unknown
 			fit = len(f.NameServers) > 0
 		}
 		inherits, resolves = inherits && fit, resolves || f.DNS.Loops()
@@ -49,10 +53,10 @@ func upstream(in component.Context) (string, []plan.Finding) {
 		}
 	}
 	if len(known) == 0 {
-		none := plan.Finding{Message: "no host has a name server that Pods can reach, and " +
-			"addons.coreDNS.upstream says none, so that Pods find names of the cluster alone"}
-		if resolves { // hosts find other names, so users expect Pods to
-			none.Remedy = "Name servers in addons.coreDNS.upstream, by addresses that are not loopback"
+		none := plan.Finding{Message: "Pods can resolve only cluster-internal names: no host has a name server " +
+			"that Pods can reach, and addons.coreDNS.upstream is not set"}
+		if resolves { // the hosts resolve external names, so users expect Pods to do the same
+			none.Remedy = "List name servers with non-loopback addresses in addons.coreDNS.upstream"
 		}
 		return "", []plan.Finding{none}
 	}

@@ -9,7 +9,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
 )
 
-// Component is metrics-server.
+// Component returns the metrics-server component.
 func Component() component.Component {
 	return component.Component{
 		Steps:    Steps,
@@ -19,7 +19,8 @@ func Component() component.Component {
 	}
 }
 
-// ports are on nodes where API servers reach no Pods: it uses the host network then.
+// ports returns the port of metrics-server on nodes of a cluster with standalone control plane hosts. API servers
+// cannot reach the Pod network there, so metrics-server uses the host network.
 func ports(in component.Context, h v1alpha1.Host) []component.Port {
 	if c := in.Cluster; !c.IsNode(h) || !c.ControlPlane.Standalone || c.Addons.MetricsServer.Disabled {
 		return nil
@@ -27,7 +28,8 @@ func ports(in component.Context, h v1alpha1.Host) []component.Port {
 	return []component.Port{component.TCP(v1alpha1.MetricsPort, "metrics-server")}
 }
 
-// mayRun is true of workers, and of control planes if there are no other nodes.
+// mayRun reports whether metrics-server can be scheduled on h: on workers, or on control plane nodes if the cluster has
+// no workers.
 func mayRun(c *cluster.Cluster, h v1alpha1.Host) bool {
 	return slices.Contains(h.Roles, v1alpha1.Worker) || c.IsNode(h) && len(c.With(v1alpha1.Worker)) == 0
 }

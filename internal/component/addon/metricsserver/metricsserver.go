@@ -1,5 +1,5 @@
-// Package metricsserver is what "kubectl top" and autoscalers ask. It decides by the model and the bundle, and does
-// nothing itself.
+// Package metricsserver plans metrics-server, which serves "kubectl top" and autoscalers. It derives steps from the
+// cluster model and the bundle and performs no I/O.
 package metricsserver
 
 import (
@@ -14,7 +14,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
 )
 
-// Step is the name of the step, owner labels its objects.
+// Step is the name of the step, and owner is the value of the owner label on its objects.
 const (
 	Step  = "metrics-server"
 	owner = "metrics-server"
@@ -23,7 +23,7 @@ const (
 //go:embed metrics-server.yaml
 var manifest string
 
-// Steps are one step, and what blocks it.
+// Steps returns the step that deploys metrics-server, or the findings that block it.
 func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 	step := plan.Step{StepID: plan.StepID{Host: in.Executor, Name: Step}, Needs: []plan.Goal{component.Access,
 		component.NodeImages}}
@@ -34,14 +34,15 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 	image, found := in.Bundle.Image("metrics-server")
 	if !found {
 		return nil, []plan.Finding{{Blocks: true,
-			Message: fmt.Sprintf("the bundle of Kubernetes %s has no image metrics-server", in.Bundle.Kubernetes),
-			Remedy:  "Build it again with \"kubewright bundle build\""}}
+			Message: fmt.Sprintf("the bundle for Kubernetes %s does not contain the metrics-server image",
+				in.Bundle.Kubernetes),
+			Remedy: "Rebuild the bundle with \"kubewright bundle build\""}}
 	}
 	replicas := in.Cluster.Addons.MetricsServer.Replicas
 	values := map[string]any{
 		"image":       image.Name,
 		"replicas":    replicas,
-		"unavailable": min(replicas-1, 1), // upstream: 0 of one, 1 of more
+		"unavailable": min(replicas-1, 1), // as upstream: 0 with one replica, otherwise 1
 		"surge":       nil,
 		"tolerations": tolerations(in.Cluster),
 		"hostNetwork": nil,
@@ -60,8 +61,9 @@ func Steps(in component.Context) ([]plan.Step, []plan.Finding) {
 	return []plan.Step{step}, nil
 }
 
-// onHosts are values where API servers reach no Pods but those that have the network of their host. The kubelet has
-// upstream's port there. Only one of them fits on a host, so an old one goes before a new one comes.
+// hostNetworkValues returns the template values for a cluster whose API servers can reach only host-network Pods. The
+// port differs from upstream's, which the kubelet already uses on the host. Only one Pod fits on a host, so a rollout
+// deletes an old Pod before it creates a new one.
 func onHosts(replicas, nodes int) map[string]any {
 	return map[string]any{
 		"replicas": min(replicas, nodes), "unavailable": 1, "surge": 0, "hostNetwork": true,
@@ -69,7 +71,7 @@ func onHosts(replicas, nodes int) map[string]any {
 	}
 }
 
-// tolerations are upstream's, none, unless there is no other node than control planes.
+// tolerations returns no tolerations, like the upstream manifest, unless the cluster has only control plane nodes.
 func tolerations(c *cluster.Cluster) any {
 	if len(c.With(v1alpha1.Worker)) > 0 {
 		return nil

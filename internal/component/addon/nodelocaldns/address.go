@@ -23,7 +23,8 @@ const (
 	header    = "# Kubewright wrote this, and writes it again when it is changed here.\n"
 )
 
-// addressResources have a node answer every query to some addresses at once: by the cache, or else with a refusal.
+// addressResources returns the resources that make a node respond immediately to every DNS query sent to the addresses:
+// the cache answers if it is running, and otherwise the query is rejected.
 func addressResources(in component.Context, h v1alpha1.Host, addresses []netip.Addr) []resource.Resource {
 	list := kernel.NftablesRules(in.Nft(h.Name), rulesUnit, "Rules for the DNS cache",
 		files.NewFile("/etc/kubewright/dns-cache.nft", rules(addresses)), table)
@@ -41,7 +42,8 @@ func onLoopback(a netip.Addr) kernel.LoopbackAddress {
 	return kernel.LoopbackAddress{Unit: facts.DNSCacheAddressUnit + a.String() + ".service", Address: a.String()}
 }
 
-// addressService adds an address such that the host never picks it as the source of its own connections.
+// addressService returns a systemd unit that adds a to the loopback interface, with options that keep the host from
+// choosing it as a source address.
 func addressService(a netip.Addr) string {
 	unpicked := "scope host"
 	if a.Is6() {
@@ -64,8 +66,9 @@ WantedBy=multi-user.target
 `, netip.PrefixFrom(a, a.BitLen()), unpicked, rulesUnit)
 }
 
-// unlimitedRefusals are the kernel's default masks without "destination unreachable". With it, a Pod would get one
-// refusal a second, and glibc waits 5 s for each that it does not get.
+// unlimitedRefusals returns sysctls that remove "destination unreachable" from the kernel's default ICMP rate masks.
+// With the default masks a Pod gets only one rejection per second, and glibc waits 5 s for each query that is not
+// rejected.
 func unlimitedRefusals(c *cluster.Cluster, addresses []netip.Addr) (list []resource.Resource) {
 	boot := kernel.SysctlFile{Path: "/etc/sysctl.d/zz-kubewright-dns.conf", Header: header}
 	for _, a := range addresses {
@@ -82,9 +85,10 @@ func unlimitedRefusals(c *cluster.Cluster, addresses []netip.Addr) (list []resou
 	return append(list, boot)
 }
 
-// rules keep queries out of conntrack, and lead them from port 53 to the cache's own. At port 53 it could not start
-// beside a resolver of the host that listens at all addresses, and that one would deny the cluster's names. The port
-// changes after firewalls and network policies saw a query, and changes back before they see the answer.
+// rules returns nftables rules that exempt DNS queries from conntrack and redirect them from port 53 to the port of the
+// cache. The cache cannot use port 53: it would fail to start if a resolver on the host listens on all addresses, and
+// that resolver would return NXDOMAIN for cluster names. The port is rewritten after firewalls and network policies
+// have seen the query, and restored before they see the response.
 func rules(addresses []netip.Addr) string {
 	each := func(lines ...string) string {
 		var list []string

@@ -13,7 +13,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/systemd"
 )
 
-// Unit runs the cache.
+// Unit is the systemd unit that runs the cache.
 const Unit = "kubewright-dns-cache.service"
 
 const corefilePath = "/etc/kubewright/dns-cache.Corefile"
@@ -30,8 +30,8 @@ func cacheProbes() []resource.Probe {
 		URL: fmt.Sprintf("http://127.0.0.1:%d/health", v1alpha1.DNSCacheHealthPort)}}
 }
 
-// corefile forwards all names to the cluster's DNS, so that its stub domains, rewrites and upstreams hold. No answer is
-// kept for longer than its TTL, and no failure at all.
+// corefile returns the Corefile of the cache. It forwards all names to the cluster DNS, so the stub domains, rewrites
+// and upstreams configured there still apply. Responses are never cached beyond their TTL, and SERVFAIL is not cached.
 func corefile(c *cluster.Cluster) string {
 	return header + fmt.Sprintf(`.:%d {
     bind %s
@@ -58,8 +58,8 @@ func corefile(c *cluster.Cluster) string {
 		strings.Join(c.ClusterDNS(), " "))
 }
 
-// service has new queries refused before the cache stops, while it answers those that it has (lameduck): a query that
-// is lost costs glibc 5 s.
+// service returns the systemd unit of the cache. On stop, new queries are rejected while the cache finishes those in
+// flight (lameduck), because a dropped query delays glibc by 5 s.
 func service(in component.Context, h v1alpha1.Host, image files.HostImage) string {
 	return header + `[Unit]
 Description=DNS cache for Pods

@@ -1,5 +1,6 @@
-// Package nodelocaldns is a DNS cache on each node: the bundle's CoreDNS as a service of systemd, at an address that
-// outlives it. It decides by the model, the bundle and what machines are, and does nothing itself.
+// Package nodelocaldns plans a DNS cache on each node. The cache is the bundle's CoreDNS, run as a systemd service on
+// an address that stays configured while the service is down. The package derives steps from the cluster model, the
+// bundle and host facts, and performs no I/O.
 package nodelocaldns
 
 import (
@@ -11,7 +12,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/systemd"
 )
 
-// Component is the DNS cache.
+// Component returns the node-local DNS cache component.
 func Component() component.Component {
 	return component.Component{Steps: Steps, Ports: ports, Probes: probes}
 }
@@ -20,7 +21,7 @@ func wanted(c *cluster.Cluster, h v1alpha1.Host) bool {
 	return c.Addons.NodeLocalDNS.Enabled && c.IsNode(h)
 }
 
-// ports need not be opened: firewalls let the Pod CIDR in.
+// ports returns the ports of the cache. They need no firewall rules, because firewalls already allow the Pod CIDR.
 func ports(in component.Context, h v1alpha1.Host) []component.Port {
 	if !wanted(in.Cluster, h) {
 		return nil

@@ -16,21 +16,23 @@ const (
 	Step        = "DNS cache"
 )
 
-// Steps are those of each node that answered, and what the change means for Pods.
+// Steps returns the steps for each reachable node, and findings that describe the effect of the change on Pods.
 func Steps(in component.Context) (steps []plan.Step, findings []plan.Finding) {
 	address := in.Cluster.DNSCacheAddress()
 	image, found := in.Unpacked("coredns", "coredns")
 	if address.IsValid() && !found {
 		return nil, []plan.Finding{{Blocks: true,
-			Message: fmt.Sprintf("the bundle of Kubernetes %s has no image coredns", in.Bundle.Kubernetes),
-			Remedy:  "Build it again with \"kubewright bundle build\""}}
+			Message: fmt.Sprintf("the bundle for Kubernetes %s does not contain the coredns image",
+				in.Bundle.Kubernetes),
+			Remedy: "Rebuild the bundle with \"kubewright bundle build\""}}
 	}
 	for _, h := range in.Answered(in.Cluster.Nodes()) {
 		f := in.Hosts[h.Name]
 		addresses := inUse(f)
 		first := plan.Step{StepID: plan.StepID{Host: h.Name, Name: AddressStep},
 			Needs: []plan.Goal{component.Prepared(h.Name)}}
-		// A kubelet that hands the address out already does not wait: trouble here must not keep it from a repair.
+		// A kubelet that already gives this address to Pods does not wait for the step, so that a failure here cannot
+		// block a repair of the kubelet.
 		if address.IsValid() && !slices.Contains(addresses, address) {
 			addresses, first.Provides = append(addresses, address), []plan.Goal{component.DNSCacheAddress(h.Name)}
 		}
@@ -54,8 +56,8 @@ func Steps(in component.Context) (steps []plan.Step, findings []plan.Finding) {
 	return steps, findings
 }
 
-// inUse are the addresses that a node keeps whatever the cluster file says: without one, each lookup of a Pod that has
-// it in its resolv.conf would wait for a timeout.
+// inUse returns the cache addresses that a node must keep regardless of the cluster file. If such an address were
+// removed, every lookup by a Pod that has it in resolv.conf would wait for a timeout.
 func inUse(f facts.Host) (list []netip.Addr) {
 	for _, a := range f.DNSCache {
 		if a.InUse {
@@ -65,18 +67,18 @@ func inUse(f facts.Host) (list []netip.Addr) {
 	return list
 }
 
-// notes say what becomes of the Pods that run on a node.
+// notes returns findings that describe how the change affects the Pods on a node.
 func notes(address netip.Addr, f facts.Host) (list []plan.Finding) {
 	if address.IsValid() && f.Kubernetes.Joined && !slices.Contains(inUse(f), address) {
 		list = append(list, plan.Finding{Message: fmt.Sprintf(
-			"new Pods ask the DNS cache at %s; existing Pods change over as they are re-created", address),
-			Remedy: "If NetworkPolicies restrict egress, let them allow port 53 of that address first"})
+			"new Pods will use the DNS cache at %s; existing Pods switch to it when they are re-created", address),
+			Remedy: "If NetworkPolicies restrict egress, first allow traffic to port 53 of that address"})
 	}
 	for _, a := range inUse(f) {
 		if a != address {
-			list = append(list, plan.Finding{Message: fmt.Sprintf("nodes keep %s, the former address of the DNS "+
-				"cache, for existing Pods, which fall back to the cluster's DNS", a),
-				Remedy: "Run \"kubewright apply\" again once they are re-created: it removes the address"})
+			list = append(list, plan.Finding{Message: fmt.Sprintf("nodes keep the previous DNS cache address %s for "+
+				"existing Pods, which fall back to the cluster DNS", a),
+				Remedy: "After those Pods are re-created, run \"kubewright apply\" again to remove the address"})
 		}
 	}
 	return list
