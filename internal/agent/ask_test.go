@@ -15,7 +15,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
 )
 
-// keys answer what agents ask.
+// keys is a fake agent.Keys.
 type keys struct {
 	sign   func(ctx context.Context, host string, of resource.ID, request []byte) ([]byte, error)
 	secret func(ctx context.Context, host string, of resource.ID, name string) ([]byte, error)
@@ -29,7 +29,7 @@ func (k keys) Secret(ctx context.Context, host string, of resource.ID, name stri
 	return k.secret(ctx, host, of, name)
 }
 
-// secretFile is a file that control planes share.
+// secretFile returns a secret file that control plane nodes share.
 func secretFile(content string) credential.SharedFile {
 	return credential.SharedFile{Path: credential.EncryptionConfig, Secret: "encryption",
 		Digest: resource.DigestOf([]byte(content))}
@@ -51,10 +51,10 @@ func TestAsking(t *testing.T) {
 				return nil, fail
 			}
 			if host != "m1" || of != wanted.ID() {
-				t.Errorf("%s asks for %s", host, of)
+				t.Errorf("unexpected request from %s for %s", host, of)
 			}
 			if strings.Contains(string(request), "PRIVATE KEY") {
-				t.Error("a key travels")
+				t.Error("the request contains a private key")
 			}
 			return pki.Sign(ca, wanted.Request, request, h.env.Kernel.Now())
 		},
@@ -63,7 +63,7 @@ func TestAsking(t *testing.T) {
 				return nil, fail
 			}
 			if host != "m1" || of != secretFile("").ID() || name != "encryption" {
-				t.Errorf("%s asks for %s of %s", host, name, of)
+				t.Errorf("unexpected request from %s for secret %s of %s", host, name, of)
 			}
 			return []byte("the secret\n"), nil
 		},
@@ -73,25 +73,25 @@ func TestAsking(t *testing.T) {
 	for _, r := range []resource.Resource{wanted, secretFile("the secret\n")} {
 		_, changed, err := applied(t, c, step(r))
 		if err == nil || !strings.Contains(err.Error(), fail.Error()) || len(changed) > 0 {
-			t.Errorf("%s: %v, changed are %q", r.ID(), err, changed)
+			t.Errorf("%s: %v, changed %q", r.ID(), err, changed)
 		}
 	}
 	if h.text(credential.EncryptionConfig) != "" || h.text(wanted.Path+".crt") != "" ||
 		h.text(wanted.Path+".key") != "" {
-		t.Error("something was written of what failed")
+		t.Error("a file was written although the request failed")
 	}
 	fail = nil
 	mustApply(t, c, step(wanted, secretFile("the secret\n")))
 	if h.text(credential.EncryptionConfig) != "the secret\n" || !strings.Contains(h.text(wanted.Path+".crt"),
 		"CERTIFICATE") {
-		t.Errorf("there is %q", h.text(credential.EncryptionConfig))
+		t.Errorf("the secret or the certificate is missing; the secret file contains %q", h.text(credential.EncryptionConfig))
 	}
 	if again := mustApply(t, c, step(wanted, secretFile("the secret\n"))); len(again) > 0 {
-		t.Errorf("again it changes %q", again)
+		t.Errorf("the second apply changed %q", again)
 	}
 }
 
-// TestAskingWithoutKeys has a run that knows none asked for one.
+// TestAskingWithoutKeys checks the error when the agent requests a secret from a client that has no keys.
 func TestAskingWithoutKeys(t *testing.T) {
 	h := newHost(t)
 	c := h.session(t)
@@ -101,7 +101,7 @@ func TestAskingWithoutKeys(t *testing.T) {
 	}
 }
 
-// TestAskerGoes has the client go while it is asked: the agent does not wait for it.
+// TestAskerGoes checks that the agent stops waiting for a secret when the client disconnects.
 func TestAskerGoes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		h := newHost(t)
@@ -118,16 +118,17 @@ func TestAskerGoes(t *testing.T) {
 			c.Close()
 		}()
 		if _, _, err := applied(t, c, step(secretFile("x"))); err == nil {
-			t.Error("it is there, and nobody answered")
+			t.Error("apply succeeded although the client never answered")
 		}
 		<-ended
 		if h.text(credential.EncryptionConfig) != "" || h.locks.isHeld() {
-			t.Errorf("there is %q, and the lock is held: %t", h.text(credential.EncryptionConfig), h.locks.isHeld())
+			t.Errorf("file content %q, lock held %t; want neither", h.text(credential.EncryptionConfig), h.locks.isHeld())
 		}
 	})
 }
 
-// TestWhatIsTheClusters has objects of the API made by a machine that does not remember them: they are not its.
+// TestWhatIsTheClusters checks that a host does not record the API objects that it creates, because they belong to the
+// cluster.
 func TestWhatIsTheClusters(t *testing.T) {
 	api := kubefake.New()
 	defer api.Close()
@@ -145,27 +146,27 @@ func TestWhatIsTheClusters(t *testing.T) {
 	}
 	c := h.session(t)
 	if changed := mustApply(t, c, step(object("a"), object("b"))); len(changed) != 2 {
-		t.Fatalf("changed are %q", changed)
+		t.Fatalf("changed %q, want both objects", changed)
 	}
-	// one that is found as it shall be is not taken over, either
+	// An object that is already up to date is not adopted either.
 	if again := mustApply(t, c, step(object("a"), h.file("/etc/a", "a\n"))); len(again) != 1 {
-		t.Errorf("again it changes %q", again)
+		t.Errorf("the second apply changed %q", again)
 	}
 	if text := h.text(owned); strings.Contains(text, "ConfigMap") || !strings.Contains(text, "/etc/a") {
-		t.Errorf("the machine remembers %s", text)
+		t.Errorf("the host's record is %s, want only the file", text)
 	}
 	if o := observe(t, c); len(o.Removals) != 1 {
-		t.Errorf("%v would go", o.Removals)
+		t.Errorf("removals = %v, want only the file", o.Removals)
 	}
 	if gone := reset(t, c); len(gone) != 1 {
-		t.Errorf("%q went", gone)
+		t.Errorf("the reset removed %q, want only the file", gone)
 	}
 	if again := mustApply(t, h.session(t), step(object("a"), object("b"))); len(again) > 0 {
-		t.Errorf("%q went with the machine", again)
+		t.Errorf("the reset deleted the objects %q", again)
 	}
 }
 
-// TestShared gives what control planes share to who has the lock alone.
+// TestShared checks that only a client that holds the lock receives the shared files.
 func TestShared(t *testing.T) {
 	h := newHost(t)
 	private, public, err := pki.NewServiceAccount(pki.ECDSAP256)
@@ -189,10 +190,10 @@ func TestShared(t *testing.T) {
 		credential.ServiceAccountPublic: string(public), credential.PKIDir + "/etcd/ca.key": "key of etcd\n"}
 	for path, content := range want {
 		if string(files[path]) != content {
-			t.Errorf("%s is not what lies there", path)
+			t.Errorf("%s has the wrong content", path)
 		}
 	}
 	if len(files) != len(want) {
-		t.Errorf("%d files are given; want %d", len(files), len(want))
+		t.Errorf("got %d files; want %d", len(files), len(want))
 	}
 }

@@ -15,7 +15,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/kubeapi"
 )
 
-// A user's certificate is had by the machine's credentials, without its lock, and nothing on it changes.
+// A user certificate is issued with the host's credentials. That needs no lock and changes nothing on the host.
 func TestCertify(t *testing.T) {
 	h := newHost(t)
 	a := kubefake.New()
@@ -34,7 +34,7 @@ func TestCertify(t *testing.T) {
 	u := kubeapi.UserCertificate{API: kubeapi.API{Servers: []string{a.Address}}, Request: []byte("request"),
 		TTL: time.Hour}
 	if got, err := c.Certify(t.Context(), u); err != nil || string(got) != "signed" {
-		t.Fatalf("it is %q, %v", got, err)
+		t.Fatalf("Certify = %q, %v", got, err)
 	}
 	for name, state := range h.State() {
 		if before[name] != state {
@@ -44,11 +44,11 @@ func TestCertify(t *testing.T) {
 	a.Close()
 	u.API.Servers = []string{"127.0.0.1:1"}
 	if _, err := c.Certify(t.Context(), u); err == nil {
-		t.Error("it works without an API")
+		t.Error("Certify succeeded without an API server")
 	}
 }
 
-// A token is made without the machine's lock, and left nowhere on it.
+// A bootstrap token is created without the host's lock, and is not stored on the host.
 func TestJoin(t *testing.T) {
 	h := newHost(t)
 	a := kubefake.New()
@@ -69,7 +69,7 @@ func TestJoin(t *testing.T) {
 	}
 }
 
-// Reports are looked at all at once, without the machine's lock; one that fails does not hold up the others.
+// Reports are collected concurrently and without the host's lock. A failing report does not affect the others.
 func TestLook(t *testing.T) {
 	h := newHost(t)
 	h.write(t, "/etc/kubernetes/pki/x.crt", "rubbish")
@@ -83,10 +83,10 @@ func TestLook(t *testing.T) {
 	var certificates []credential.CertificateFound
 	if why := found.Get(credential.CertificatesReport{}.ID(), &certificates); why != "" || len(certificates) != 1 ||
 		certificates[0].Path != "/etc/kubernetes/pki/x.crt" {
-		t.Errorf("it finds %+v, %s", certificates, why)
+		t.Errorf("certificates = %+v, %s", certificates, why)
 	}
 	if why := found.Get(nodes.ID(), &[]kubeapi.NodeFound{}); !strings.Contains(why, "credentials") {
-		t.Errorf("without credentials, nodes are not known because %q", why)
+		t.Errorf("the nodes report failed with %q, want an error about credentials", why)
 	}
 	for name, state := range h.State() {
 		if before[name] != state {

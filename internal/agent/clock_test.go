@@ -9,25 +9,25 @@ func TestClockOffset(t *testing.T) {
 	now := time.Date(2026, 11, 27, 12, 0, 0, 0, time.UTC)
 	const s = time.Second
 	for name, c := range map[string]struct {
-		machine       time.Time // when it answered
+		machine       time.Time // the host's clock in its reply
 		took, byClock time.Duration
-		least, most   time.Duration // that its clock may be ahead
+		least, most   time.Duration // range of the true offset
 	}{
-		"at once":                                {now, 0, 0, 0, 0},
-		"behind":                                 {now.Add(-5 * s), s / 2, s / 2, -5 * s, -9 * s / 2},
-		"ahead":                                  {now.Add(5 * s), s / 2, s / 2, 5 * s, 11 * s / 2},
-		"looked at first, and the way back took": {now.Add(-6 * s), 6 * s, 6 * s, -6 * s, 0},
-		"looked at last, and all before took":    {now, 6 * s, 6 * s, 0, 6 * s},
-		"the clock here was set by 10 s after the machine looked":      {now.Add(-10 * s), s, 11 * s, -10 * s, 0},
-		"the clock here was set back by 10 s after the machine looked": {now.Add(10 * s), s, -9 * s, 0, 10 * s},
+		"instant reply":                 {now, 0, 0, 0, 0},
+		"behind":                        {now.Add(-5 * s), s / 2, s / 2, -5 * s, -9 * s / 2},
+		"ahead":                         {now.Add(5 * s), s / 2, s / 2, 5 * s, 11 * s / 2},
+		"clock read first, slow reply":  {now.Add(-6 * s), 6 * s, 6 * s, -6 * s, 0},
+		"slow request, clock read last": {now, 6 * s, 6 * s, 0, 6 * s},
+		"local clock set forward by 10 s during the reply": {now.Add(-10 * s), s, 11 * s, -10 * s, 0},
+		"local clock set back by 10 s during the reply":    {now.Add(10 * s), s, -9 * s, 0, 10 * s},
 	} {
 		offset, uncertain := clockOffset(c.machine, now, c.took, c.byClock)
 		if offset-uncertain/2 > c.least || offset+uncertain/2 < c.most {
-			t.Errorf("%s: it is %s to %s ahead; want %s to %s within that", name, offset-uncertain/2,
+			t.Errorf("%s: the offset range is %s to %s; want it to include %s to %s", name, offset-uncertain/2,
 				offset+uncertain/2, c.least, c.most)
 		}
 		if c.took == c.byClock && uncertain > c.took {
-			t.Errorf("%s: it is uncertain by %s", name, uncertain)
+			t.Errorf("%s: the uncertainty %s exceeds the round trip", name, uncertain)
 		}
 	}
 }

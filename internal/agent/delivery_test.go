@@ -23,8 +23,8 @@ func TestDelivery(t *testing.T) {
 		end    error
 	}{
 		{"nothing", nil, io.EOF},
-		{"more than may wait", []string{"one ", "", "two ", "t", "hree ", "four ", "five ", "six ", "seven"}, io.EOF},
-		{"broken off", []string{"one ", "two"}, broken},
+		{"more than the queue", []string{"one ", "", "two ", "t", "hree ", "four ", "five ", "six ", "seven"}, io.EOF},
+		{"ends with an error", []string{"one ", "two"}, broken},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			d := newDelivery()
@@ -57,7 +57,7 @@ func bytesOf(texts []string) [][]byte {
 	return all
 }
 
-// Who puts must not wait for a reader that has gone.
+// put must not block once the reader is closed.
 func TestDeliveryUnread(t *testing.T) {
 	d := newDelivery()
 	for range waitingPieces {
@@ -69,6 +69,6 @@ func TestDeliveryUnread(t *testing.T) {
 		t.Fatal(err)
 	}
 	if err := d.put(piece("more")); !errors.Is(err, errUnwanted) {
-		t.Errorf("putting to nobody: %v", err)
+		t.Errorf("put after Close = %v, want errUnwanted", err)
 	}
 }

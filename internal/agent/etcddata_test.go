@@ -9,7 +9,8 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/files"
 )
 
-// Whatever it is asked to remove, the agent deletes a member's data only with proof, or for "kubewright reset".
+// The agent deletes a member's data only with proof that the member was removed, or for "kubewright reset", whatever
+// the request says.
 func TestEtcdDataNeedsProof(t *testing.T) {
 	const (
 		dataDir  = "/var/lib/etcd"

@@ -19,30 +19,30 @@ func TestCloudInitWritesHosts(t *testing.T) {
 		template string
 	}{
 		{"no cloud-init", nil, "", ""},
-		{"not told to", map[string]string{main: "users:\n- default\n"}, "", ""},
+		{"not set", map[string]string{main: "users:\n- default\n"}, "", ""},
 		{"a comment", map[string]string{main: "# manage_etc_hosts: true\n"}, "", ""},
-		{"told to", map[string]string{main: "x: y\nmanage_etc_hosts: True # as ever\n"},
+		{"true", map[string]string{main: "x: y\nmanage_etc_hosts: True # as ever\n"},
 			main + ": manage_etc_hosts: true", debian},
-		{"told to by yes", map[string]string{main: "manage_etc_hosts: yes\n"}, main + ": manage_etc_hosts: yes",
+		{"yes", map[string]string{main: "manage_etc_hosts: yes\n"}, main + ": manage_etc_hosts: yes",
 			debian},
-		{"told to by on", map[string]string{main: "manage_etc_hosts: On\n"}, main + ": manage_etc_hosts: on", debian},
-		{"told to by a number", map[string]string{main: "manage_etc_hosts: 1\n"}, main + ": manage_etc_hosts: 1",
+		{"on", map[string]string{main: "manage_etc_hosts: On\n"}, main + ": manage_etc_hosts: on", debian},
+		{"1", map[string]string{main: "manage_etc_hosts: 1\n"}, main + ": manage_etc_hosts: 1",
 			debian},
-		{"by its own template", map[string]string{main: "", more + "90_x.cfg": "manage_etc_hosts: 'template'\n"},
+		{"template", map[string]string{main: "", more + "90_x.cfg": "manage_etc_hosts: 'template'\n"},
 			more + "90_x.cfg: manage_etc_hosts: template", debian},
-		{"its own name only", map[string]string{main: "manage_etc_hosts: localhost\n"}, "", ""},
-		{"the last one counts", map[string]string{main: "manage_etc_hosts: true\n",
+		{"localhost only", map[string]string{main: "manage_etc_hosts: localhost\n"}, "", ""},
+		{"the last setting wins", map[string]string{main: "manage_etc_hosts: true\n",
 			more + "90_x.cfg": "manage_etc_hosts: false\n"}, "", ""},
-		{"no settings", map[string]string{main: "", more + "x.cfg.bak": "manage_etc_hosts: true\n"}, "", ""},
-		{"by the cloud", map[string]string{main: "manage_etc_hosts: false\n",
+		{"not a .cfg file", map[string]string{main: "", more + "x.cfg.bak": "manage_etc_hosts: true\n"}, "", ""},
+		{"user data", map[string]string{main: "manage_etc_hosts: false\n",
 			user: "#cloud-config\nmanage_etc_hosts: true\n"},
 			user + ": manage_etc_hosts: true", debian},
-		{"by the vendor", map[string]string{main: "", vendor: "manage_etc_hosts: true\n"},
+		{"vendor data", map[string]string{main: "", vendor: "manage_etc_hosts: true\n"},
 			vendor + ": manage_etc_hosts: true", debian},
-		{"by the vendor's later data", map[string]string{main: "", vendor: "manage_etc_hosts: false\n",
+		{"dynamic vendor data", map[string]string{main: "", vendor: "manage_etc_hosts: false\n",
 			dynamic: "manage_etc_hosts: true\n"},
 			dynamic + ": manage_etc_hosts: true", debian},
-		{"the user counts more than the vendor", map[string]string{main: "", dynamic: "manage_etc_hosts: true\n",
+		{"user data overrides vendor data", map[string]string{main: "", dynamic: "manage_etc_hosts: true\n",
 			user: "manage_etc_hosts: false\n"}, "", ""},
 		{"off", map[string]string{main: "manage_etc_hosts: true\n", "/etc/cloud/cloud-init.disabled": ""}, "", ""},
 		{"another family", map[string]string{main: "manage_etc_hosts: true\n",
@@ -54,12 +54,12 @@ func TestCloudInitWritesHosts(t *testing.T) {
 		files := map[string]string{"/etc/os-release": "ID=debian\n", debian: "", redhat: ""}
 		maps.Copy(files, c.files)
 		if f := gather(t, files); f.WritesHosts != c.want || f.HostsTemplate != c.template {
-			t.Errorf("%s: %q of %q; want %q of %q", c.name, f.WritesHosts, f.HostsTemplate, c.want, c.template)
+			t.Errorf("%s: setting %q, template %q; want %q, %q", c.name, f.WritesHosts, f.HostsTemplate, c.want, c.template)
 		}
 	}
 }
 
-// Templates have the name of the family that cloud-init counts a distribution to.
+// Templates are named after cloud-init's family for the distribution.
 func TestFamilies(t *testing.T) {
 	for _, c := range []struct {
 		id   string
@@ -76,7 +76,7 @@ func TestFamilies(t *testing.T) {
 		{"arch", nil, "arch"},
 	} {
 		if got := family(facts.OS{ID: c.id, Like: c.like}); got != c.want {
-			t.Errorf("%s like %q is of the family %s; want %s", c.id, c.like, got, c.want)
+			t.Errorf("family of %s (like %q) = %s; want %s", c.id, c.like, got, c.want)
 		}
 	}
 }

@@ -7,7 +7,8 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/etcdmember"
 )
 
-// Data in a custom directory is identified by its log, also after an interrupted replacement has parked the manifest.
+// Data in a custom directory is identified by its log, even after an interrupted replacement has moved the manifest
+// aside.
 func TestEtcdDataOwner(t *testing.T) {
 	for _, manifest := range []string{manifests + "/etcd.yaml", etcdmember.ParkedManifest(manifests, "etcd")} {
 		e := gather(t, map[string]string{

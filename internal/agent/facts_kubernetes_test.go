@@ -21,7 +21,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/credential"
 )
 
-// manifestOf is a static Pod as kubeadm writes it.
+// manifestOf returns a static Pod manifest as kubeadm writes it.
 func manifestOf(image string, command ...string) string {
 	return "apiVersion: v1\nkind: Pod\nmetadata: {name: x, namespace: kube-system}\nspec:\n  containers:\n  - image: " +
 		image + "\n    command:\n    - " + strings.Join(command, "\n    - ") + "\n"
@@ -48,7 +48,7 @@ func TestManifests(t *testing.T) {
 		etcd      facts.Etcd
 		manifests map[string]string
 	}{
-		{"a member that began", map[string]string{dir + "etcd.yaml": etcd},
+		{"a new member", map[string]string{dir + "etcd.yaml": etcd},
 			facts.Etcd{InitialCluster: "cp1=https://10.0.0.11:2380,cp2=https://10.0.0.12:2380",
 				InitialClusterState: "existing",
 				ClientURL:           "https://10.0.0.11:4001", PeerURL: "https://10.0.0.11:7001",
@@ -58,13 +58,13 @@ func TestManifests(t *testing.T) {
 			map[string]string{}},
 		{"a directory without data", map[string]string{"/var/lib/etcd/lost+found": ""}, facts.Etcd{},
 			map[string]string{}},
-		{"data where the manifest says", map[string]string{dir + "etcd.yaml": elsewhere,
+		{"data in the manifest's directory", map[string]string{dir + "etcd.yaml": elsewhere,
 			"/data/etcd/member/wal/0": "x"}, facts.Etcd{DataDir: "/data/etcd", Data: true, Log: true,
 			Unhealthy: unreachable}, map[string]string{"etcd.yaml": "registry.k8s.io/etcd:3.7.3-0"}},
 		{"data elsewhere is not the member's", map[string]string{dir + "etcd.yaml": elsewhere,
 			"/var/lib/etcd/member/wal/0": "x"}, facts.Etcd{DataDir: "/data/etcd", Unhealthy: unreachable},
 			map[string]string{"etcd.yaml": "registry.k8s.io/etcd:3.7.3-0"}},
-		{"what the kubelet does not read, and what is no Pod", map[string]string{dir + ".etcd.yaml": elsewhere,
+		{"files that the kubelet ignores, and invalid Pods", map[string]string{dir + ".etcd.yaml": elsewhere,
 			dir + "etcd.yaml.bak": elsewhere, dir + "broken.yaml": "{", dir + "other.yaml": "kind: Pod\n"},
 			facts.Etcd{}, map[string]string{"broken.yaml": "", "other.yaml": ""}},
 	} {
@@ -95,10 +95,10 @@ func TestManifests(t *testing.T) {
 	if s := gather(t, map[string]string{credential.EncryptionConfig: "resources:\n- resources:\n  - " +
 		"*.*\n"}).Kubernetes.Settings; !maps.Equal(s, map[string]string{facts.EncryptionProvider: "",
 		facts.EncryptedResources: ""}) {
-		t.Errorf("of an encryption that no API server reads it says %v", s)
+		t.Errorf("settings for an invalid encryption configuration = %v", s)
 	}
 	if !gather(t, map[string]string{facts.FormedFile: ""}).Kubernetes.Formed {
-		t.Error("it does not remember that etcd was bootstrapped")
+		t.Error("Formed is false although FormedFile exists")
 	}
 }
 
@@ -123,7 +123,7 @@ func TestEtcd(t *testing.T) {
 	check := func(what string, got, want facts.Etcd) {
 		t.Helper()
 		if !reflect.DeepEqual(got, want) {
-			t.Errorf("%s: it is %+v; want %+v", what, got, want)
+			t.Errorf("%s: got %+v; want %+v", what, got, want)
 		}
 	}
 	cp1, cp2 := c.ID("cp1"), c.ID("cp2")
@@ -135,7 +135,7 @@ func TestEtcd(t *testing.T) {
 	}
 	c.Stop("cp1")
 	if got := ask("cp1"); got.ID != "" || got.Members != nil || got.Quorum || got.Unhealthy == "" {
-		t.Errorf("what does not answer: %+v", got)
+		t.Errorf("stopped member: %+v", got)
 	}
 	check("one of three is gone", ask("cp2"), facts.Etcd{ID: cp2, Leader: cp2, Members: members, Quorum: true})
 	elections := 0
@@ -164,11 +164,11 @@ func TestEtcd(t *testing.T) {
 	}
 	check("a learner", ask("cp4"), facts.Etcd{ID: c.ID("cp4"), Leader: cp2, Learner: true})
 	if got := ask("cp2"); len(got.Members) != 4 || !got.Members[3].Learner {
-		t.Errorf("who knows a learner: %+v", got)
+		t.Errorf("the member list lacks the learner: %+v", got)
 	}
 }
 
-// membersOf are those of a fake etcd as facts have them.
+// membersOf returns the members of a fake etcd cluster as facts.
 func membersOf(c *fake.Cluster) []facts.EtcdMember {
 	var members []facts.EtcdMember
 	for _, m := range c.Members() {
@@ -208,11 +208,11 @@ func TestSharedFiles(t *testing.T) {
 	}{
 		{"both", map[string]string{credential.ServiceAccountKey: string(private),
 			credential.ServiceAccountPublic: string(public)}, both},
-		// What belongs to the private key is the cluster's, although the run ended before it was there.
+		// The public key is derived from the private key if a run stopped before writing it.
 		{"the private key alone", map[string]string{credential.ServiceAccountKey: string(private)}, both},
 		{"the public key alone", map[string]string{credential.ServiceAccountPublic: string(public)},
 			map[string]string{credential.ServiceAccountPublic: resource.DigestOf(public)}},
-		{"another public key is what it is", map[string]string{credential.ServiceAccountKey: string(private),
+		{"a mismatched public key is reported unchanged", map[string]string{credential.ServiceAccountKey: string(private),
 			credential.ServiceAccountPublic: "x"},
 			map[string]string{credential.ServiceAccountKey: key,
 				credential.ServiceAccountPublic: resource.DigestOf([]byte("x"))}},
@@ -231,7 +231,7 @@ func TestSharedFiles(t *testing.T) {
 	}
 }
 
-// pair is a certificate of a CA that is valid from now on.
+// pair returns a certificate that is signed by ca and valid from now, and its key.
 func pair(t *testing.T, ca pki.KeyPair, r pki.Request, now time.Time) (certificate, key []byte) {
 	t.Helper()
 	r.CA, r.Algorithm, r.Validity = pki.Kubernetes, pki.ECDSAP256, time.Hour
@@ -263,7 +263,7 @@ func TestJoined(t *testing.T) {
 	ca := newCA(t)
 	credentials := func(now time.Time) string {
 		certificate, key := pair(t, ca, pki.Request{CommonName: "system:node:m", Client: true}, now)
-		return string(bytes.Join([][]byte{key, certificate}, nil)) // in either order
+		return string(bytes.Join([][]byte{key, certificate}, nil)) // the key may come first
 	}
 	for _, tt := range []struct {
 		name  string
@@ -274,7 +274,7 @@ func TestJoined(t *testing.T) {
 		{"expired", map[string]string{conf: "x", current: credentials(time.Now().Add(-2 * time.Hour))}, false},
 		{"without kubelet.conf", map[string]string{current: credentials(time.Now())}, false},
 		{"without a certificate", map[string]string{conf: "x"}, false},
-		{"with something else there", map[string]string{conf: "x",
+		{"with an invalid certificate", map[string]string{conf: "x",
 			current: "-----BEGIN CERTIFICATE-----\nMA==\n-----END CERTIFICATE-----\n"}, false},
 	} {
 		if got := gather(t, tt.files).Kubernetes.Joined; got != tt.want {
@@ -290,14 +290,14 @@ func TestAPIIsReady(t *testing.T) {
 		signs   pki.KeyPair
 		as      string
 		code    int
-		command string // with the port at its end
+		command string // the port is appended
 		want    bool
 	}{
 		{"ready", ca, "kubernetes", http.StatusOK, "--secure-port=", true},
 		{"not ready", ca, "kubernetes", http.StatusInternalServerError, "--secure-port=", false},
 		{"another's", other, "kubernetes", http.StatusOK, "--secure-port=", false},
-		{"something else with a certificate of the cluster's", ca, "etcd", http.StatusOK, "--secure-port=", false},
-		{"no manifest that says where", ca, "kubernetes", http.StatusOK, "--other=", false},
+		{"another service with a certificate from the cluster's CA", ca, "etcd", http.StatusOK, "--secure-port=", false},
+		{"no port in the manifest", ca, "kubernetes", http.StatusOK, "--other=", false},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			var paths []string
@@ -325,10 +325,10 @@ func TestAPIIsReady(t *testing.T) {
 					tt.command+port),
 			})
 			if f.Kubernetes.API != tt.want {
-				t.Errorf("it is ready: %t; want %t", f.Kubernetes.API, tt.want)
+				t.Errorf("API = %t; want %t", f.Kubernetes.API, tt.want)
 			}
 			if tt.want && !slices.Equal(paths, []string{"/readyz"}) {
-				t.Errorf("it is asked for %q", paths)
+				t.Errorf("requested paths = %q, want /readyz", paths)
 			}
 		})
 	}

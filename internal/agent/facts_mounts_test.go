@@ -24,7 +24,7 @@ func TestMountsFollowLinksOfKnownDirectories(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	f, _ := Gather(t.Context(), env) // other facts of a fake machine fail
+	f, _ := Gather(t.Context(), env) // some other facts are unavailable on a fake machine
 	for dir, want := range map[string]bool{"/var/lib/etcd": true, "/backups": true, "/var/lib/kubelet": false} {
 		if got := f.Mounts.Unmounted(dir); got != want {
 			t.Errorf("%s is unmounted: %t; want %t", dir, got, want)

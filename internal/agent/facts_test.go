@@ -16,7 +16,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/fake"
 )
 
-// gather is what is found out about a machine with some files and units; "enabled NAME" and "active NAME".
+// gather returns the facts of a fake machine with the given files and units (see declare).
 func gather(t *testing.T, files map[string]string, units ...string) facts.Host {
 	t.Helper()
 	m := fake.New("m", nil)
@@ -30,11 +30,11 @@ func gather(t *testing.T, files map[string]string, units ...string) facts.Host {
 		}
 	}
 	declare(m, units)
-	f, _ := Gather(t.Context(), env) // of this machine in memory, some cannot be found out
+	f, _ := Gather(t.Context(), env) // some facts are unavailable on a fake machine
 	return f
 }
 
-// declare makes units that are there: "enabled NAME", "active NAME", "disabled NAME".
+// declare creates units, each given as "enabled NAME", "active NAME" or "disabled NAME".
 func declare(m *fake.Machine, units []string) {
 	for _, u := range units {
 		is, name, _ := strings.Cut(u, " ")
@@ -75,7 +75,7 @@ func TestFirewalls(t *testing.T) {
 	}
 }
 
-// oneByOne is a systemd that remembers which units were asked for each by itself.
+// oneByOne wraps a systemd and records the units that are queried individually.
 type oneByOne struct {
 	resource.Systemd
 	asked []string
@@ -86,7 +86,7 @@ func (s *oneByOne) Unit(ctx context.Context, name string) (resource.UnitState, e
 	return s.Systemd.Unit(ctx, name)
 }
 
-// aliases is a systemd to which all that is called like one unit is that unit.
+// aliases wraps a systemd and treats every name with a prefix as an alias of one unit.
 type aliases struct {
 	resource.Systemd
 	prefix, unit string
@@ -103,7 +103,7 @@ func (s aliases) Units(ctx context.Context, names ...string) ([]resource.UnitSta
 	return s.Systemd.Units(ctx, own...)
 }
 
-// Most machines have none of the units that are looked for. Only of those that are there and do not run it is asked
+// Most hosts have none of the units of interest. Only units that exist and are inactive need a separate query to see
 // whether they are enabled.
 func TestUnitsAreAskedForAtOnce(t *testing.T) {
 	for _, c := range []struct{ units, asked []string }{
@@ -120,14 +120,14 @@ func TestUnitsAreAskedForAtOnce(t *testing.T) {
 		declare(m, c.units)
 		s := &oneByOne{Systemd: env.Systemd}
 		env.Systemd = s
-		_, _ = Gather(t.Context(), env) // of this machine in memory, some cannot be found out
+		_, _ = Gather(t.Context(), env) // some facts are unavailable on a fake machine
 		if !slices.Equal(s.asked, c.asked) {
 			t.Errorf("%q: asked for %q, want %q", c.units, s.asked, c.asked)
 		}
 	}
 }
 
-// Distributions give the unit of one program the names that it has in others: it is one nevertheless.
+// Distributions give a unit aliases for the names that it has elsewhere. It must still count as one unit.
 func TestAliasesOfUnits(t *testing.T) {
 	m := fake.New("m", nil)
 	env := m.Env(nil)
@@ -137,7 +137,7 @@ func TestAliasesOfUnits(t *testing.T) {
 	}
 	env.Systemd = aliases{env.Systemd, "chrony", "chrony.service"}
 	env.Systemd = aliases{env.Systemd, "iptables", "netfilter-persistent.service"}
-	f, _ := Gather(t.Context(), env) // of this machine in memory, some cannot be found out
+	f, _ := Gather(t.Context(), env) // some facts are unavailable on a fake machine
 	if want := []string{"chrony.service"}; !slices.Equal(f.Clocks, want) {
 		t.Errorf("the clocks are %q, want %q", f.Clocks, want)
 	}
@@ -148,13 +148,13 @@ func TestAliasesOfUnits(t *testing.T) {
 
 func TestCarries(t *testing.T) {
 	if f := gather(t, nil, "disabled docker.service"); f.Carries != nil {
-		t.Errorf("a plain machine carries %q", f.Carries)
+		t.Errorf("Carries on a fresh machine = %q", f.Carries)
 	}
 	f := gather(t, map[string]string{"/etc/kubernetes/manifests/x.yaml": ""}, "active kubelet.service",
 		"active containerd.service", "disabled docker.service")
 	if want := []string{"kubelet.service", "containerd.service", "/etc/kubernetes/manifests"}; !slices.Equal(f.Carries,
 		want) {
-		t.Errorf("it carries %q; want %q", f.Carries, want)
+		t.Errorf("Carries = %q; want %q", f.Carries, want)
 	}
 }
 
@@ -189,19 +189,19 @@ func TestBestAddressesComeFirst(t *testing.T) {
 	}{
 		{"loopback and link-local", []address{on(1, false, "127.0.0.1/8", 0), on(2, true, "fe80::1/64", 0),
 			on(2, true, "10.0.0.1/24", 0)}, "10.0.0.1"},
-		{"of the default route", []address{on(2, false, "10.0.0.1/24", 0), on(3, true, "10.1.0.1/24", 0)},
+		{"default route", []address{on(2, false, "10.0.0.1/24", 0), on(3, true, "10.1.0.1/24", 0)},
 			"10.1.0.1 10.0.0.1"},
 		{"a virtual IP", []address{on(2, true, "10.0.0.100/32", 0), on(2, true, "10.0.0.1/24", 0)},
 			"10.0.0.1 10.0.0.100"},
-		{"one without a network only", []address{on(2, true, "10.0.0.1/32", 0), on(3, false, "10.9.0.1/24", 0)},
+		{"only a /32 address", []address{on(2, true, "10.0.0.1/32", 0), on(3, false, "10.9.0.1/24", 0)},
 			"10.0.0.1 10.9.0.1"},
-		{"without a network beside link-local", []address{on(2, true, "fe80::1/64", 0), on(2, true, "2001:db8::1/128",
+		{"a /128 next to a link-local address", []address{on(2, true, "fe80::1/64", 0), on(2, true, "2001:db8::1/128",
 			0), on(3, false, "2001:db8:1::1/64", 0)}, "2001:db8::1 2001:db8:1::1"},
 		{"temporary", []address{on(2, true, "2001:db8::a/64", unix.IFA_F_TEMPORARY), on(2, true, "2001:db8::1/64", 0)},
 			"2001:db8::1 2001:db8::a"},
 		{"deprecated", []address{on(2, true, "10.0.0.9/24", unix.IFA_F_DEPRECATED), on(2, true, "10.0.0.1/24", 0)},
 			"10.0.0.1 10.0.0.9"},
-		{"secondary of IPv4", []address{on(2, true, "10.0.0.1/24", unix.IFA_F_SECONDARY),
+		{"secondary IPv4 address", []address{on(2, true, "10.0.0.1/24", unix.IFA_F_SECONDARY),
 			on(2, true, "10.0.0.2/24", 0)}, "10.0.0.1 10.0.0.2"},
 	} {
 		var got []string
@@ -223,15 +223,15 @@ func TestDumpAsksAgain(t *testing.T) {
 		return []int{1, 2}, nil
 	})
 	if err != nil || len(list) != 2 || asked != 3 {
-		t.Errorf("after %d questions: %v, %v", asked, list, err)
+		t.Errorf("after %d attempts: %v, %v", asked, list, err)
 	}
 	asked = 0
 	if _, err := dump(func() ([]int, error) { asked++; return nil, netlink.ErrDumpInterrupted }); err == nil ||
 		asked != dumps {
-		t.Errorf("%d questions without an answer: %v", asked, err)
+		t.Errorf("%d attempts when every dump is interrupted: %v", asked, err)
 	}
 	asked = 0
 	if _, err := dump(func() ([]int, error) { asked++; return nil, errors.New("no") }); err == nil || asked != 1 {
-		t.Errorf("%d questions after an answer: %v", asked, err)
+		t.Errorf("%d attempts after a permanent error: %v", asked, err)
 	}
 }

@@ -16,13 +16,13 @@ func TestWays(t *testing.T) {
 		want  facts.Ways
 	}{
 		{"none", nil, facts.Ways{}},
-		{"for itself", map[string]string{unit: "", facts.BalancerConfig: own}, facts.Ways{Balancer: true}},
-		{"for others", map[string]string{unit: "", address: "", facts.BalancerConfig: own +
+		{"local load balancer", map[string]string{unit: "", facts.BalancerConfig: own}, facts.Ways{Balancer: true}},
+		{"load balancer for other hosts", map[string]string{unit: "", address: "", facts.BalancerConfig: own +
 			"    bind [fd00::10]:16443\nfrontend statistics\n    bind 10.0.0.11:9000\n"},
 			facts.Ways{Balancer: true, Address: true, Ports: []int{9000, 16443}}},
-		{"a configuration that nothing reads", map[string]string{facts.BalancerConfig: "    bind 10.0.0.10:16443\n"},
+		{"a configuration without a unit", map[string]string{facts.BalancerConfig: "    bind 10.0.0.10:16443\n"},
 			facts.Ways{}},
-		{"a unit that came first", map[string]string{unit: ""}, facts.Ways{Balancer: true}},
+		{"a unit without a configuration", map[string]string{unit: ""}, facts.Ways{Balancer: true}},
 	} {
 		if got := gather(t, c.files).Ways; !reflect.DeepEqual(got, c.want) {
 			t.Errorf("%s: %+v, want %+v", c.name, got, c.want)

@@ -18,7 +18,7 @@ func TestBinary(t *testing.T) {
 	}
 	defer func() { _ = b.Close() }()
 	if b.Platform != "linux/"+runtime.GOARCH {
-		t.Errorf("this program is for %s", b.Platform)
+		t.Errorf("Platform = %s", b.Platform)
 	}
 	for _, compressed := range []bool{false, true, true} {
 		r, size, err := b.content(compressed)
@@ -44,7 +44,7 @@ func TestBinary(t *testing.T) {
 	}
 	for _, path := range []string{script, script + ".none"} {
 		if _, err := OpenBinary(path); err == nil {
-			t.Errorf("%s is a program", path)
+			t.Errorf("OpenBinary(%s) succeeded, want an error", path)
 		}
 	}
 }

@@ -31,7 +31,7 @@ func TestInstall(t *testing.T) {
 		t.Helper()
 		entries, err := os.ReadDir(home)
 		if err != nil || len(entries) != 1 || entries[0].Name() != digest {
-			t.Errorf("%s: there is %v, %v", what, entries, err)
+			t.Errorf("%s: the directory contains %v, %v", what, entries, err)
 			return
 		}
 		info, err := entries[0].Info()
@@ -39,17 +39,17 @@ func TestInstall(t *testing.T) {
 			t.Errorf("%s: %v, %v", what, info, err)
 		}
 		if b, err := os.ReadFile(filepath.Join(home, digest)); err != nil || string(b) != string(content) {
-			t.Errorf("%s: it is %q, %v", what, b, err)
+			t.Errorf("%s: the cached binary contains %q, %v", what, b, err)
 		}
 		if _, err := os.Stat(filepath.Join(root, scratch+"1-x")); !errors.Is(err, os.ErrNotExist) {
-			t.Errorf("%s: what was uploaded is left: %v", what, err)
+			t.Errorf("%s: the upload directory remains: %v", what, err)
 		}
 	}
 	program := upload()
 	if err := install(t.Context(), program, program, home); err != nil {
 		t.Fatal(err)
 	}
-	check("the first")
+	check("first install")
 	for _, other := range []string{"0000", unfinished + "1"} {
 		if err := os.WriteFile(filepath.Join(home, other), content, 0o755); err != nil {
 			t.Fatal(err)
@@ -58,7 +58,7 @@ func TestInstall(t *testing.T) {
 	if err := install(t.Context(), filepath.Join(home, digest), filepath.Join(home, digest), home); err != nil {
 		t.Fatal(err)
 	}
-	check("in place")
+	check("already cached")
 	if err := os.WriteFile(filepath.Join(home, digest), []byte("broken"), 0o755); err != nil {
 		t.Fatal(err)
 	}
@@ -66,9 +66,9 @@ func TestInstall(t *testing.T) {
 	if err := install(t.Context(), program, program, home); err != nil {
 		t.Fatal(err)
 	}
-	check("over a broken one")
+	check("over a corrupt binary")
 
-	// Somebody else installs: nothing is done.
+	// Nothing happens while another process is installing.
 	dir, err := os.Open(home)
 	if err != nil {
 		t.Fatal(err)
@@ -82,19 +82,19 @@ func TestInstall(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, err := os.Stat(program); err != nil {
-		t.Errorf("while somebody else installs: %v", err)
+		t.Errorf("the upload was removed while another process held the lock: %v", err)
 	}
 	if err := unix.Flock(int(dir.Fd()), unix.LOCK_UN); err != nil {
 		t.Fatal(err)
 	}
-	// An end in the middle leaves what was there.
+	// A canceled install leaves the previous state.
 	ended, cancel := context.WithCancel(t.Context())
 	cancel()
 	if err := install(ended, program, program, home); !errors.Is(err, context.Canceled) {
-		t.Errorf("after the end: %v", err)
+		t.Errorf("install with a canceled context = %v", err)
 	}
 	if err := os.RemoveAll(filepath.Dir(program)); err != nil {
 		t.Fatal(err)
 	}
-	check("after the end")
+	check("after cancellation")
 }

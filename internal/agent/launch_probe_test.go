@@ -12,7 +12,8 @@ import (
 
 func TestFacts(t *testing.T) {
 	f, err := parseFacts([]string{"uid 1000", "sudo", "runs"})
-	if err != nil || !f.runs || f.uid != 1000 || !f.sudo { // that it was started says what system it is
+	// the platform is not reported if the cached binary starts
+	if err != nil || !f.runs || f.uid != 1000 || !f.sudo {
 		t.Fatalf("%+v, %v", f, err)
 	}
 	f, err = parseFacts([]string{"uid 0", "gzip", "system Linux aarch64", "dir readonly /var/tmp", "dir full /tmp 300",
@@ -24,12 +25,12 @@ func TestFacts(t *testing.T) {
 	for _, said := range [][]string{nil, {"uid 0"}, {"uid x", "system Linux x86_64"}, {"system Linux x86_64"},
 		{"uid 0", "system Linux x86_64", "dir full /tmp x"}} {
 		if f, err := parseFacts(said); err == nil {
-			t.Errorf("%q is understood: %+v", said, f)
+			t.Errorf("parseFacts(%q) = %+v, want an error", said, f)
 		}
 	}
 }
 
-// What is in place is started at once, if it can be trusted; otherwise it is uploaded.
+// A cached binary is started directly if it can be trusted, and is uploaded again otherwise.
 func TestLaunchInPlace(t *testing.T) {
 	type place struct{ dir, home, file string } // owner, mode and size of each, as stat prints them
 	const size = "SIZE"
@@ -38,8 +39,8 @@ func TestLaunchInPlace(t *testing.T) {
 		place   place
 		uid     int
 		sudo    string
-		program string // in place; agentEchoes if empty
-		link    bool   // what is in place is a link to it
+		program string // the cached binary; agentEchoes if empty
+		link    bool   // the cached binary is a symbolic link
 		uploads bool
 	}{
 		"root":                 {place: good},
@@ -49,15 +50,15 @@ func TestLaunchInPlace(t *testing.T) {
 		"set-group-ID":         {place: place{"0 45ed 4096", "0 45ed 4096", "0 81ed " + size}},
 		"does not start":       {place: good, program: "exit 126", uploads: true},
 		"does not start, sudo": {place: good, uid: 1000, sudo: sudoFree, program: "exit 126", uploads: true},
-		"nothing is known":     {uploads: true},
-		"somebody's dir":       {place: place{"1000 41ed 4096", good.home, good.file}, uploads: true},
-		"anybody's dir":        {place: place{"0 43ff 4096", good.home, good.file}, uploads: true},
+		"no stat output":       {uploads: true},
+		"user-owned dir":       {place: place{"1000 41ed 4096", good.home, good.file}, uploads: true},
+		"world-writable dir":   {place: place{"0 43ff 4096", good.home, good.file}, uploads: true},
 		"not a dir":            {place: place{"0 a1ff 4096", good.home, good.file}, uploads: true},
-		"somebody's home":      {place: place{good.dir, "1000 41ed 4096", good.file}, uploads: true},
-		"a group's home":       {place: place{good.dir, "0 41fd 4096", good.file}, uploads: true},
-		"somebody's file":      {place: place{good.dir, good.home, "1000 81ed " + size}, uploads: true},
-		"a group's file":       {place: place{good.dir, good.home, "0 81fd " + size}, uploads: true},
-		"others' file":         {place: place{good.dir, good.home, "0 81ef " + size}, uploads: true},
+		"user-owned home":      {place: place{good.dir, "1000 41ed 4096", good.file}, uploads: true},
+		"group-writable home":  {place: place{good.dir, "0 41fd 4096", good.file}, uploads: true},
+		"user-owned file":      {place: place{good.dir, good.home, "1000 81ed " + size}, uploads: true},
+		"group-writable file":  {place: place{good.dir, good.home, "0 81fd " + size}, uploads: true},
+		"world-writable file":  {place: place{good.dir, good.home, "0 81ef " + size}, uploads: true},
 		"cut":                  {place: place{good.dir, good.home, "0 81ed 99"}, uploads: true},
 		"a link":               {place: good, link: true, uploads: true},
 		"not a file":           {place: place{good.dir, good.home, "0 41ed " + size}, uploads: true},
@@ -91,7 +92,7 @@ func TestLaunchInPlace(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
-			// -L -c FORMAT DIR HOME FILE, and of file systems, -f -c FORMAT DIR
+			// stat is called as "-L -c FORMAT DIR HOME FILE" or, for a file system, as "-f -c FORMAT DIR".
 			if err := os.Remove(filepath.Join(h.dir, "stat")); err != nil {
 				t.Fatal(err)
 			}
@@ -99,7 +100,7 @@ func TestLaunchInPlace(t *testing.T) {
 				fmt.Sprintf(
 					`case "$1" in -L) echo >>looked; printf "%%s\n%%s\n%%s\n" "%s" "%s" "%s" ;; *) echo 1000000 \* 4096 / 1024 ;; esac`,
 					each.place.dir, each.place.home, strings.ReplaceAll(each.place.file, size, fmt.Sprint(b.Size))))
-			if !each.uploads { // then it is started with no other program's help
+			if !each.uploads { // starting a cached binary must need no other programs
 				for _, tool := range []string{"uname", "mkdir", "rm", "grep", "chmod", "head", "wc"} {
 					if err := os.Remove(filepath.Join(h.dir, tool)); err != nil {
 						t.Fatal(err)
@@ -110,13 +111,13 @@ func TestLaunchInPlace(t *testing.T) {
 				Host: "h", Binary: b, Patience: 2 * time.Second, SudoPassword: h.secret, home: home, self: self,
 			}))
 			if _, err := os.Stat(filepath.Join(h.dir, "asked")); err == nil {
-				t.Error("who is logged in was asked of a program")
+				t.Error("the script ran id instead of reading the status file")
 			}
 			if looked, err := os.ReadFile(filepath.Join(h.dir, "looked")); !each.uploads && string(looked) != "\n" {
-				t.Errorf("it was looked %d times, %v; want once", len(looked), err)
+				t.Errorf("stat ran %d times, %v; want once", len(looked), err)
 			}
 			if _, err := os.Stat(filepath.Join(h.dir, "uploaded")); (err == nil) != each.uploads {
-				t.Errorf("it was uploaded: %v, want %v", err == nil, each.uploads)
+				t.Errorf("uploaded = %v, want %v", err == nil, each.uploads)
 			}
 		})
 	}

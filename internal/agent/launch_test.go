@@ -27,21 +27,23 @@ import (
 	"github.com/kubewright/kubewright/internal/ssh"
 )
 
-// host is an sshd on loopback that runs commands, in a directory and with few binaries. Its user is not root, says its
-// program id: LaunchOptions have to have noSelf, or the kernel would be asked, which knows who runs the test.
+// host is an SSH server on loopback that runs commands in a temporary directory, with only a few binaries. Its fake id
+// program reports a user other than root. LaunchOptions.self must be noSelf, or the script would read the test's real
+// user from /proc.
 type host struct {
 	t     *testing.T
 	dir   string
 	shell string // the login shell
 	c     *ssh.Client
-	// patience is how long it may say nothing: long enough for a busy computer, where a test does not wait for its end.
+	// patience is the timeout for output. The default is generous, for busy machines; tests that wait for it shorten
+	// it.
 	patience time.Duration
 
 	mu     sync.Mutex
-	tokens []string // of starts
+	tokens []string // the tokens of all launches
 }
 
-// noSelf is a file that is not there.
+// noSelf is a path that does not exist.
 const noSelf = "/proc/none"
 
 func newHost(t *testing.T, more ...string) *host {
@@ -90,7 +92,7 @@ func newHost(t *testing.T, more ...string) *host {
 				defer func() { _ = conn.Close() }()
 				_, channels, requests, err := xssh.NewServerConn(conn, config)
 				if err != nil {
-					return // the first contact
+					return // the connection that only fetches the host key
 				}
 				served.Go(func() { xssh.DiscardRequests(requests) })
 				for ch := range channels {
@@ -155,7 +157,7 @@ func (h *host) session(n xssh.NewChannel) {
 		h.t.Error(err)
 		return
 	}
-	go func() { // ends with the channel
+	go func() { // exits with the channel
 		_, _ = io.Copy(stdin, ch)
 		_ = stdin.Close()
 	}()
@@ -166,11 +168,11 @@ func (h *host) session(n xssh.NewChannel) {
 	_, _ = ch.SendRequest("exit-status", false, binary.BigEndian.AppendUint32(nil, code))
 }
 
-// script puts a program there.
+// script writes an executable shell script into the host's directory.
 func (h *host) script(name, content string) string {
 	h.t.Helper()
 	file := filepath.Join(h.dir, name)
-	// A process that another test starts meanwhile would have the file open for writing, and nobody could execute it
+	// A process forked by another test would inherit the file open for writing, which makes it impossible to execute
 	// (go.dev/issue/22315).
 	syscall.ForkLock.RLock()
 	defer syscall.ForkLock.RUnlock()
@@ -180,17 +182,17 @@ func (h *host) script(name, content string) string {
 	return file
 }
 
-// These stand for sudo. What they are called with is: -S -p PROMPT -- PROGRAM….
+// Fake sudo scripts. Their arguments are: -S -p PROMPT -- PROGRAM….
 const (
 	sudoFree   = `shift 4; exec "$@"`
 	sudoWants  = `for try in 1 2; do printf %s "$3" >&2; read -r password; [ "$password" = secret-1 ] && { shift 4; exec "$@"; }; echo Sorry, try again. >&2; done; exit 1`
 	sudoAnswer = `echo "sudo: sorry, you must have a tty to run sudo" >&2; exit 1`
 )
 
-// agentEchoes stands for the agent.
+// agentEchoes is a fake agent that echoes its input.
 const agentEchoes = `echo hello >&2; echo; echo "` + Magic + ` $2"; exec cat`
 
-// program is a script that is uploaded as the agent.
+// program returns a script as the Binary to upload.
 func (h *host) program(content string) *Binary {
 	h.t.Helper()
 	f, err := os.Open(h.script("program", content))
@@ -215,10 +217,10 @@ func (h *host) launch(b *Binary, password []byte) (*Stream, error) {
 	})
 }
 
-// secret is the password that sudoWants.
+// secret returns the password that sudoWants accepts.
 func (h *host) secret(context.Context, string) ([]byte, error) { return []byte("secret-1"), nil }
 
-// echoes checks that a stream leads to agentEchoes and ends with it.
+// echoes checks that a stream is connected to agentEchoes, and that closing it ends the agent.
 func (h *host) echoes(s *Stream, err error) {
 	h.t.Helper()
 	if err != nil {
@@ -230,21 +232,21 @@ func (h *host) echoes(s *Stream, err error) {
 	go func() { _, _ = s.Write(sent) }()
 	got := make([]byte, len(sent))
 	if _, err := io.ReadFull(s, got); err != nil || !bytes.Equal(got, sent) {
-		h.t.Errorf("what comes back is something else: %v", err)
+		h.t.Errorf("the echoed data differs: %v", err)
 	}
 	if !strings.HasSuffix(s.Stderr(), "hello") {
-		h.t.Errorf("it says %q", s.Stderr())
+		h.t.Errorf("Stderr = %q", s.Stderr())
 	}
 	if err := s.Close(); err != nil {
 		h.t.Error(err)
 	}
 	if _, err := s.Read(got); err == nil {
-		h.t.Error("it can be read after Close")
+		h.t.Error("Read succeeded after Close")
 	}
 	select {
 	case <-s.Ended():
 	case <-time.After(20 * time.Second):
-		h.t.Error("it does not end")
+		h.t.Error("the agent did not exit")
 	}
 }
 
@@ -279,24 +281,24 @@ func TestLaunchThroughOddities(t *testing.T) {
 	}
 }
 
-// A large program goes in parts.
+// A large binary is uploaded in parts.
 func TestLaunchInParts(t *testing.T) {
 	for _, tools := range [][]string{{"sha256sum"}, {"gzip", "sha256sum"}} {
 		t.Run(strings.Join(tools, " "), func(t *testing.T) {
 			t.Parallel()
 			h := newHost(t, tools...)
 			h.script("sudo", sudoFree)
-			noise := make([]byte, 2*uploadPart) // in hexadecimal it compresses by half
+			noise := make([]byte, 2*uploadPart) // its hexadecimal form compresses by half
 			_, _ = rand.Read(noise)
 			h.echoes(h.launch(h.program(agentEchoes+"\nexit\n# "+hex.EncodeToString(noise)), nil))
 			whole := strings.Repeat("#", uploadPart-len("#!/bin/sh\n\n")-len(agentEchoes+"\nexit\n"))
-			// exactly one part, if it is not compressed
+			// Exactly one part when uncompressed.
 			h.echoes(h.launch(h.program(agentEchoes+"\nexit\n"+whole), nil))
 		})
 	}
 }
 
-// Several at once must not take each other's directories for forgotten ones.
+// Concurrent launches must not remove each other's upload directories as leftovers.
 func TestLaunchAtOnce(t *testing.T) {
 	t.Parallel()
 	h := newHost(t, "gzip")
@@ -325,21 +327,21 @@ func TestLaunchFails(t *testing.T) {
 			reason: WrongPlatform, says: "linux/other"},
 		"other content": {sudo: sudoFree, change: func(b *Binary) { b.Digest = strings.Repeat("0", 64) },
 			reason: UploadCut, says: "is not what was sent"},
-		"no room": {sudo: sudoFree, change: func(b *Binary) { b.Size = 1 << 60 }, reason: NoRoom,
+		"disk full": {sudo: sudoFree, change: func(b *Binary) { b.Size = 1 << 60 }, reason: NoRoom,
 			says: "/var/tmp ("},
 		"crash": {sudo: sudoFree, program: `printf 'panic: \033[31mboom\n' >&2; exit 3`,
 			reason: NotStarted, says: "exit code 3; it said: panic: [31mboom"},
 		"silence": {sudo: sudoFree, program: "exec cat >/dev/null", reason: NotStarted,
 			says: "nothing came for 2s"},
-		"something else": {sudo: sudoFree, program: "while echo yes; do :; done", reason: NotStarted,
+		"endless output": {sudo: sudoFree, program: "while echo yes; do :; done", reason: NotStarted,
 			says: "it printed: yes"},
 		"nologin": {shell: "echo This account is currently not available.; exit 1", reason: NoShell,
 			says: "account is currently not available. Log in"},
 		"a shell that waits": {shell: "exec sleep 5", reason: NoShell, says: "nothing came for 2s"},
-		"a terminal between": {sudo: sudoFree, program: `printf "\n` + Magic + ` $2\r\n"; exec cat`, reason: Terminal},
+		"a terminal":         {sudo: sudoFree, program: `printf "\n` + Magic + ` $2\r\n"; exec cat`, reason: Terminal},
 		"another token": {sudo: sudoFree, program: `echo "` + Magic + ` 0123"`, reason: NotStarted,
 			says: "exit code 0"},
-		"sudo asks otherwise": {sudo: `printf "Verification code: " >&2; read -r code`, reason: NotStarted,
+		"sudo asks for a code": {sudo: `printf "Verification code: " >&2; read -r code`, reason: NotStarted,
 			says: "it said: Verification code:"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -362,13 +364,13 @@ func TestLaunchFails(t *testing.T) {
 				t.Errorf("%v; want %s and %q", err, each.reason, each.says)
 			}
 			if err != nil && (strings.Contains(err.Error(), "secret") || strings.ContainsAny(err.Error(), "\x1b\r")) {
-				t.Errorf("it shows what it must not: %q", err)
+				t.Errorf("the error contains a password or control characters: %q", err)
 			}
 		})
 	}
 }
 
-// An agent that reads nothing makes nobody wait who closes the stream.
+// Closing the stream unblocks a write, even if the agent does not read.
 func TestLaunchedDeaf(t *testing.T) {
 	t.Parallel()
 	h := newHost(t)
@@ -388,8 +390,9 @@ func TestLaunchedDeaf(t *testing.T) {
 	}()
 	select {
 	case err := <-full:
-		t.Fatalf("before it was closed: %v", err)
-	case <-time.After(300 * time.Millisecond): // the window is full by now; if it is not, this test finds less
+		t.Fatalf("Write failed before Close: %v", err)
+	// the SSH window should be full by now; if not, the test merely checks less
+	case <-time.After(300 * time.Millisecond):
 	}
 	if err := s.Close(); err != nil {
 		t.Error(err)
@@ -400,11 +403,11 @@ func TestLaunchedDeaf(t *testing.T) {
 			t.Error(err)
 		}
 	case <-time.After(2 * time.Second):
-		t.Error("a write goes on after Close")
+		t.Error("Write still blocks after Close")
 	}
 }
 
-// An agent that crashes is explained by what it said.
+// Stderr shows why an agent crashed.
 func TestLaunchedCrash(t *testing.T) {
 	t.Parallel()
 	h := newHost(t)
@@ -416,14 +419,14 @@ func TestLaunchedCrash(t *testing.T) {
 	}
 	defer func() { _ = s.Close() }()
 	if rest, err := io.ReadAll(s); err != nil || string(rest) != "last" {
-		t.Errorf("it said %q, %v", rest, err)
+		t.Errorf("output = %q, %v", rest, err)
 	}
 	if said := s.Stderr(); !strings.HasSuffix(said, "\npanic 1999") || len(said) > 1000 {
-		t.Errorf("it is explained by %q", said)
+		t.Errorf("Stderr = %q", said)
 	}
 	<-s.Ended()
 	if code, err := s.Code(); code != 3 || err != nil {
-		t.Errorf("it ended with %d, %v", code, err)
+		t.Errorf("Code = %d, %v", code, err)
 	}
 }
 
@@ -449,7 +452,7 @@ func TestLaunchEndsWithItsContext(t *testing.T) {
 	wg.Wait()
 }
 
-// A login shell of any kind has to read a command as it is meant.
+// Every kind of login shell must interpret the start command in the same way.
 func TestStartCommand(t *testing.T) {
 	b := &Binary{Digest: strings.Repeat("a", 64), Size: 5}
 	for _, p := range []probed{{uid: 0, dir: "/tmp"}, {uid: 5, dir: "/tmp", gzip: true}} {
@@ -458,14 +461,14 @@ func TestStartCommand(t *testing.T) {
 		inner, ok := strings.CutPrefix(command, "/bin/sh -c '")
 		inner, end := strings.CutSuffix(inner, "'")
 		if !ok || !end || strings.ContainsAny(inner, "'\\!\n") {
-			t.Errorf("a shell may read this otherwise: %s", command)
+			t.Errorf("the command is not safely quoted for all shells: %s", command)
 		}
 		if strings.Contains(command, promptFor(token)) || strings.Contains(command, magicLine(token)) ||
 			strings.Contains(command, token+" ") {
-			t.Errorf("a shell that shows this would be taken for somebody else: %s", command)
+			t.Errorf("a shell that echoes this command would be mistaken for sudo or the agent: %s", command)
 		}
 		if sudo := strings.Contains(command, "sudo"); sudo != (p.uid != 0) {
-			t.Errorf("sudo for %d: %s", p.uid, command)
+			t.Errorf("wrong use of sudo for user ID %d: %s", p.uid, command)
 		}
 		if out, err := exec.Command("/bin/sh", "-n", "-c", inner).CombinedOutput(); err != nil {
 			t.Errorf("%s: %v: %s", inner, err, out)

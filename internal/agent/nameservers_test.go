@@ -19,14 +19,14 @@ func TestNameServers(t *testing.T) {
 		{"none", "# nobody\nsearch example.com\n", nil},
 		{"two", "search a b\nnameserver 10.0.0.2\n nameserver\t2001:db8::2 # second\noptions ndots:2\n",
 			[]string{"10.0.0.2", "2001:db8::2"}},
-		{"nothing said", "nameserver\n#nameserver 10.0.0.2\n", nil},
+		{"no address", "nameserver\n#nameserver 10.0.0.2\n", nil},
 	} {
 		if f := gather(t, map[string]string{"/etc/resolv.conf": c.text}); !slices.Equal(f.NameServers, c.want) {
-			t.Errorf("%s: they are %q; want %q", c.name, f.NameServers, c.want)
+			t.Errorf("%s: name servers = %q; want %q", c.name, f.NameServers, c.want)
 		}
 	}
 	if f := gather(t, nil); f.NameServers != nil {
-		t.Errorf("without the file they are %q", f.NameServers)
+		t.Errorf("name servers without resolv.conf = %q", f.NameServers)
 	}
 }
 
@@ -39,7 +39,7 @@ func TestForwarders(t *testing.T) {
 	} {
 		f := gather(t, map[string]string{resolvConf: "nameserver 127.0.0.1\n", file: text})
 		if !slices.Equal(f.DNS.Forwarders, []string{"10.0.0.2"}) {
-			t.Errorf("by %s they are %q", file, f.DNS.Forwarders)
+			t.Errorf("forwarders from %s = %q", file, f.DNS.Forwarders)
 		}
 	}
 }
@@ -56,7 +56,7 @@ func TestWildcardsOutliveADeadNameServer(t *testing.T) {
 	} {
 		m.SetMeasured(found)
 		if got := g.wildcards([]string{"old.test", "new.test"}); !slices.Equal(got, []string{want}) {
-			t.Errorf("they are %q; want %s", got, want)
+			t.Errorf("wildcards = %q; want %s", got, want)
 		}
 	}
 }

@@ -14,8 +14,8 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/systemd"
 )
 
-// asReleased are a machine and resources on it, as testdata/released.json remembers them: the first release applied
-// them all, and was waiting for a kubelet to join when it ended.
+// asReleased sets up a host and returns the resources that testdata/released.json records. The first release applied
+// them all, and stopped while waiting for a kubelet to join.
 func asReleased(t *testing.T, h *host) []resource.Resource {
 	t.Helper()
 	h.write(t, "/etc/found", "as it was\n")
@@ -48,7 +48,7 @@ func asReleased(t *testing.T, h *host) []resource.Resource {
 	}
 }
 
-// What hosts remember since the first release is understood, and undone.
+// Records written by the first release can still be read and undone.
 func TestWhatTheFirstReleaseRemembers(t *testing.T) {
 	text, err := os.ReadFile("testdata/released.json")
 	if err != nil {
@@ -71,13 +71,13 @@ func TestWhatTheFirstReleaseRemembers(t *testing.T) {
 	c := h.session(t)
 	o := observe(t, c, step(resources...))
 	if want := []resource.ID{{Kind: "kubelet-joined", Name: "kubelet"}}; !slices.Equal(o.Removals, want) {
-		t.Errorf("%v shall go, want %v", o.Removals, want)
+		t.Errorf("removals = %v, want %v", o.Removals, want)
 	}
 	if changed := mustApply(t, c, step(resources...)); len(changed) > 0 {
 		t.Errorf("%q are applied again", changed)
 	}
 	reset(t, c)
 	if d := differences(before, h.State()); len(d) > 0 {
-		t.Errorf("after a reset %q", d)
+		t.Errorf("differences after a reset: %q", d)
 	}
 }

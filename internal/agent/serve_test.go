@@ -37,22 +37,22 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/systemd"
 )
 
-// host is a machine, with agents on it one after the other or several at once.
+// host is a fake machine on which agents run, in sequence or concurrently.
 type host struct {
 	*fake.Machine
 	env   *resource.Env
 	locks memoryLock
 	blobs contents
-	// locker is the lock instead, if it is not nil.
+	// locker replaces locks if it is not nil.
 	locker agent.Locker
-	// broken are the blobs instead, if it is not nil.
+	// broken replaces blobs if it is not nil.
 	broken agent.Blobs
 	keys   agent.Keys // may be nil
 
-	endSession func() // of the one that session made last
+	endSession func() // ends the latest session
 }
 
-// contents are blobs by digest.
+// contents holds blobs by digest.
 type contents map[string][]byte
 
 func (c contents) Open(digest string) (io.ReadCloser, error) {
@@ -63,7 +63,7 @@ func (c contents) Open(digest string) (io.ReadCloser, error) {
 	return io.NopCloser(bytes.NewReader(b)), nil
 }
 
-// memoryLock is the lock of a machine whose processes are goroutines.
+// memoryLock is a host lock for agents that run as goroutines.
 type memoryLock struct {
 	mu     sync.Mutex
 	held   bool
@@ -108,7 +108,7 @@ func (h *host) write(t *testing.T, name, content string) {
 	}
 }
 
-// text of a file; empty if it is not there.
+// text returns a file's content, or "" if the file does not exist.
 func (h *host) text(name string) string {
 	r, err := h.env.Files.Open(name)
 	if err != nil {
@@ -121,14 +121,15 @@ func (h *host) text(name string) string {
 	return string(b)
 }
 
-// file is one whose content the client has.
+// file returns a file resource, and makes its content available as a blob.
 func (h *host) file(path, content string) files.File {
 	f := files.NewFile(path, content)
 	h.blobs[f.Digest] = []byte(content)
 	return f
 }
 
-// connect starts an agent. ended is closed when it has; what runs to it can be changed by wrap.
+// connect starts an agent and returns its client. The channel ended is closed when the agent exits. The functions in
+// wrap can wrap the client's connection.
 func (h *host) connect(t *testing.T, wrap ...func(net.Conn) net.Conn) (c *agent.Client, ended <-chan struct{}) {
 	t.Helper()
 	here, there := net.Pipe()
@@ -150,7 +151,7 @@ func (h *host) connect(t *testing.T, wrap ...func(net.Conn) net.Conn) (c *agent.
 			Lock: locker,
 		})
 		if err != nil {
-			t.Errorf("the agent ends with %v", err)
+			t.Errorf("Serve = %v", err)
 		}
 	}()
 	var blobs agent.Blobs = h.blobs
@@ -168,7 +169,7 @@ func (h *host) connect(t *testing.T, wrap ...func(net.Conn) net.Conn) (c *agent.
 	return c, done
 }
 
-// session is one with the lock; the one before is over.
+// session ends the previous session and returns a new one that holds the lock.
 func (h *host) session(t *testing.T) *agent.Client {
 	t.Helper()
 	h.endSession()
@@ -192,7 +193,7 @@ func step(resources ...resource.Resource) plan.Step {
 	return plan.Step{StepID: plan.StepID{Host: "m1", Name: "a step"}, Resources: resources}
 }
 
-// applied applies a step and says what was begun and what was changed.
+// applied applies a step, and returns the resources that were started and those that were changed.
 func applied(t *testing.T, c *agent.Client, s plan.Step) (begun, changed []string, err error) {
 	t.Helper()
 	err = c.Apply(t.Context(), s, func(p agent.Progress) {
@@ -236,7 +237,7 @@ func reset(t *testing.T, c *agent.Client) (gone []string) {
 	return gone
 }
 
-// differences of two states of a machine.
+// differences lists the differences between two states of a machine.
 func differences(before, after map[string]string) (d []string) {
 	for key := range maps.Keys(after) {
 		if before[key] != after[key] {
@@ -245,7 +246,7 @@ func differences(before, after map[string]string) (d []string) {
 	}
 	for key := range before {
 		if _, ok := after[key]; !ok {
-			d = append(d, key+" has gone")
+			d = append(d, key+" was removed")
 		}
 	}
 	slices.Sort(d)
@@ -254,15 +255,15 @@ func differences(before, after map[string]string) (d []string) {
 
 const unitText = "[Service]\nExecStart=/x\n"
 
-// service is a unit with what it reads.
+// service returns a step with a unit and the files that it reads.
 func (h *host) service(config string) plan.Step {
 	c, u := h.file("/etc/a/a.conf", config), h.file("/etc/systemd/system/a.service", unitText)
 	return step(c, u, systemd.Unit{Name: "a.service", Active: true, Enabled: true, RestartOn: []resource.ID{c.ID(),
 		u.ID()}})
 }
 
-// Steps are looked at at once, and what a step's probes ask is asked at once: each of these answers when all were
-// asked.
+// Steps are observed concurrently, and so are the probes of a step. Each probe here returns only after all four have
+// started.
 func TestStepsAreObservedAtOnce(t *testing.T) {
 	h := newHost(t)
 	var asked sync.WaitGroup
@@ -280,7 +281,7 @@ func TestStepsAreObservedAtOnce(t *testing.T) {
 	second.Ensures = []resource.Probe{ask("three"), ask("four")}
 	o := observe(t, h.session(t), first, second)
 	if len(o.Resources) != 2 || len(o.Unhealthy) != 4 || o.Unhealthy["answers four"] != "four: unhealthy" {
-		t.Errorf("it found %v, %v", o.Resources, o.Unhealthy)
+		t.Errorf("observed %v, %v", o.Resources, o.Unhealthy)
 	}
 }
 
@@ -289,11 +290,11 @@ func TestThereAndBack(t *testing.T) {
 	h.write(t, "/etc/found", "as it was\n")
 	h.DeclareSysctl("a.b", "0", "")
 	before := h.State()
-	// What is remembered is remembered first.
+	// Each file must be recorded before it is written.
 	h.Before = func(op string) error {
 		if what, path, _ := strings.Cut(op, " "); what == "write" && !strings.HasPrefix(path, agent.Dir) {
 			if !strings.Contains(h.text(agent.Dir+"/owned.json"), `"name":"`+path+`"`) {
-				t.Errorf("%s, and nobody remembers it", op)
+				t.Errorf("%s happened before it was recorded", op)
 			}
 		}
 		return nil
@@ -306,22 +307,22 @@ func TestThereAndBack(t *testing.T) {
 	c := h.session(t)
 	o := observe(t, c, s)
 	if got := slices.Sorted(maps.Keys(o.Resources)); len(got) != len(all) || len(o.Removals) > 0 {
-		t.Errorf("at first %q differ, and %v shall go", got, o.Removals)
+		t.Errorf("before apply: %q differ, removals = %v", got, o.Removals)
 	}
 	begun, changed, err := applied(t, c, s)
 	if err != nil || !slices.Equal(begun, all) || !slices.Equal(changed, all) {
-		t.Errorf("begun are %q, changed are %q, %v", begun, changed, err)
+		t.Errorf("started %q, changed %q, %v", begun, changed, err)
 	}
 	after := h.State()
 	begun, changed, err = applied(t, c, s)
 	if err != nil || !slices.Equal(begun, all) || len(changed) > 0 || len(differences(after, h.State())) > 0 ||
 		h.Restarts("a.service") > 0 {
-		t.Errorf("again, begun are %q, changed are %q, %v: %q", begun, changed, err, differences(after, h.State()))
+		t.Errorf("second apply: started %q, changed %q, %v: %q", begun, changed, err, differences(after, h.State()))
 	}
 	o = observe(t, c, s)
-	// a unit may be triggered, which is for the plan to see
+	// A unit is always reported, because the plan decides whether it is triggered.
 	if len(o.Resources) != 1 || len(o.Resources["unit a.service"].Pending) > 0 {
-		t.Errorf("all is as it shall be, but seen as %+v", o)
+		t.Errorf("everything is up to date, but the observation is %+v", o)
 	}
 	slices.Reverse(all)
 	if got := reset(t, c); !slices.Equal(got, all) {
@@ -332,7 +333,7 @@ func TestThereAndBack(t *testing.T) {
 	}
 }
 
-// TestPreviousIsTheFirst changes a file twice: what it was before the first time comes back.
+// TestPreviousIsTheFirst checks that a reset restores a file's original content after several changes.
 func TestPreviousIsTheFirst(t *testing.T) {
 	h := newHost(t)
 	h.write(t, "/etc/a", "as it was\n")
@@ -340,7 +341,7 @@ func TestPreviousIsTheFirst(t *testing.T) {
 	for _, content := range []string{"one\n", "two\n", "three\n"} {
 		mustApply(t, h.session(t), step(h.file("/etc/a", content)))
 	}
-	h.write(t, "/etc/a", "by hand\n") // is nothing that was found
+	h.write(t, "/etc/a", "by hand\n") // a later manual edit does not count as the original
 	c := h.session(t)
 	mustApply(t, c, step(h.file("/etc/a", "three\n")))
 	reset(t, c)
@@ -357,20 +358,20 @@ func TestNoLongerWanted(t *testing.T) {
 	mustApply(t, c, step(a, b, keep))
 	removals := observe(t, c, step(keep)).Removals
 	if fmt.Sprint(removals) != "[file /etc/b file /etc/a]" {
-		t.Fatalf("%v shall go", removals)
+		t.Fatalf("removals = %v", removals)
 	}
 	if err := c.Remove(t.Context(), removals, func(agent.Progress) {}); err != nil {
 		t.Fatal(err)
 	}
 	if h.text("/etc/a") != "" || h.text("/etc/b") != "as it was\n" || h.text("/etc/keep") != "k\n" {
-		t.Errorf("there are %q, %q and %q", h.text("/etc/a"), h.text("/etc/b"), h.text("/etc/keep"))
+		t.Errorf("the files contain %q, %q and %q", h.text("/etc/a"), h.text("/etc/b"), h.text("/etc/keep"))
 	}
 	if got := observe(t, c, step(keep)).Removals; len(got) > 0 {
-		t.Errorf("and still %v shall go", got)
+		t.Errorf("removals after Remove = %v", got)
 	}
 }
 
-// TestWhatReadsAFileThatGoesIsRestarted has a unit that stays be restarted when a file goes that it reads.
+// TestWhatReadsAFileThatGoesIsRestarted checks that a remaining unit is restarted when a file that it reads is removed.
 func TestWhatReadsAFileThatGoesIsRestarted(t *testing.T) {
 	h := newHost(t)
 	c := h.session(t)
@@ -387,18 +388,18 @@ func TestWhatReadsAFileThatGoesIsRestarted(t *testing.T) {
 	restarts := h.Restarts("a.service")
 	if got := observe(t, c, without).Resources[reads.ID().String()].Pending; fmt.Sprint(
 		got) != "[file /etc/a.d/more.conf]" {
-		t.Errorf("what it has to be restarted for is %v", got)
+		t.Errorf("pending restart triggers = %v", got)
 	}
 	mustApply(t, c, without)
 	if got := h.Restarts("a.service"); got != restarts+1 {
-		t.Errorf("it was restarted %d times, not once", got-restarts)
+		t.Errorf("the unit was restarted %d times, want once", got-restarts)
 	}
 	if got := observe(t, c, without).Resources[reads.ID().String()].Pending; len(got) > 0 {
-		t.Errorf("and still has to be, for %v", got)
+		t.Errorf("a restart is still pending for %v", got)
 	}
 }
 
-// TestDirectoriesGoWithTheLast has a directory go that several files share, whichever goes last.
+// TestDirectoriesGoWithTheLast checks that a directory shared by several files is removed with the last of them.
 func TestDirectoriesGoWithTheLast(t *testing.T) {
 	h := newHost(t)
 	a, b := h.file("/opt/own/below/a", "a\n"), h.file("/opt/own/below/b", "b\n")
@@ -408,19 +409,19 @@ func TestDirectoriesGoWithTheLast(t *testing.T) {
 		t.Fatal(err)
 	}
 	if h.text("/opt/own/below/b") != "b\n" {
-		t.Fatal("b went with a")
+		t.Fatal("removing a also removed b")
 	}
 	if err := c.Remove(t.Context(), observe(t, c).Removals, func(agent.Progress) {}); err != nil {
 		t.Fatal(err)
 	}
 	for name := range h.State() {
 		if strings.Contains(name, "/opt/own") {
-			t.Errorf("there is left %s", name)
+			t.Errorf("%s was left behind", name)
 		}
 	}
 }
 
-// TestPodsGoFirst has what runs go before what it runs by, although that came later.
+// TestPodsGoFirst checks that Pods are removed before the services that run them, even those installed later.
 func TestPodsGoFirst(t *testing.T) {
 	h := newHost(t)
 	pods := container.Pods{Kubelet: "k.service", Runtime: "r.service", Remove: []string{"rm-pods"}, Tasks: "/run/tasks",
@@ -459,9 +460,9 @@ func TestPodsGoFirst(t *testing.T) {
 	want := []string{"pods kubelet", "pod-network kubelet", "unit k.service", "file /etc/systemd/system/k.service",
 		"directory /var/lib/k", "file /etc/r"}
 	if !slices.Equal(order, want) {
-		t.Errorf("gone are %q, want %q", order, want)
+		t.Errorf("removal order = %q, want %q", order, want)
 	}
-	// It is not forgotten that they are to go, in case they run again.
+	// After an interrupted reset, the Pods are still on record, in case they run again.
 	h.Before, order = nil, nil
 	h.SetLinks("lo", "cni0")
 	if err := c.Reset(t.Context(), began); err != nil {
@@ -469,17 +470,17 @@ func TestPodsGoFirst(t *testing.T) {
 	}
 	want = []string{"pods kubelet", "pod-network kubelet", "file /etc/r"}
 	if !slices.Equal(order, want) {
-		t.Errorf("gone are %q, want %q", order, want)
+		t.Errorf("removal order = %q, want %q", order, want)
 	}
 	for name := range h.State() {
 		if strings.Contains(name, "/var/lib/k") || strings.HasPrefix(name, "link cni0") ||
 			strings.Contains(name, "k.service") {
-			t.Errorf("there is left %s", name)
+			t.Errorf("%s was left behind", name)
 		}
 	}
 }
 
-// TestLostList has a machine forget: nothing is taken away that may be somebody's.
+// TestLostList checks that a host that lost its record removes nothing, because the files might not be Kubewright's.
 func TestLostList(t *testing.T) {
 	h := newHost(t)
 	a, b := h.file("/etc/a", "a\n"), h.file("/etc/b", "b\n")
@@ -495,7 +496,7 @@ func TestLostList(t *testing.T) {
 		t.Errorf("with the list lost, %q are applied", changed)
 	}
 	if !strings.Contains(h.text(agent.Dir+"/owned.json"), `"found":true`) {
-		t.Errorf("what is as it shall be is not adopted: %s", h.text(agent.Dir+"/owned.json"))
+		t.Errorf("the up-to-date file was not adopted: %s", h.text(agent.Dir+"/owned.json"))
 	}
 	reset(t, c)
 	if h.text("/etc/a") != "a\n" || h.text("/etc/b") != "b\n" {
@@ -514,7 +515,7 @@ func TestDamagedListIsLeftAlone(t *testing.T) {
 	}
 }
 
-// TestRestartIsNotForgotten cuts an agent off between a change and the restart that it needs.
+// TestRestartIsNotForgotten interrupts an agent between a change and the restart that it requires.
 func TestRestartIsNotForgotten(t *testing.T) {
 	killed := errors.New("killed")
 	cut := func(t *testing.T) *host {
@@ -533,40 +534,40 @@ func TestRestartIsNotForgotten(t *testing.T) {
 		h.Before = nil
 		return h
 	}
-	t.Run("it is done later", func(t *testing.T) {
+	t.Run("the next apply restarts", func(t *testing.T) {
 		h := cut(t)
 		c := h.session(t)
 		if got := observe(t, c, h.service("two\n")).Resources["unit a.service"].Pending; fmt.Sprint(
 			got) != "[file /etc/a/a.conf]" {
-			t.Errorf("pending is %v", got)
+			t.Errorf("pending = %v", got)
 		}
 		if changed := mustApply(t, c, h.service("two\n")); !slices.Equal(changed, []string{"unit a.service"}) ||
 			h.Restarts("a.service") != 1 {
-			t.Errorf("changed are %q, restarts %d", changed, h.Restarts("a.service"))
+			t.Errorf("changed %q, restarts %d", changed, h.Restarts("a.service"))
 		}
 		if got := observe(t, c, h.service("two\n")).Resources["unit a.service"].Pending; len(got) > 0 {
-			t.Errorf("still pending is %v", got)
+			t.Errorf("still pending: %v", got)
 		}
 		if changed := mustApply(t, c, h.service("two\n")); len(changed) > 0 || h.Restarts("a.service") != 1 {
-			t.Errorf("again changed are %q, restarts %d", changed, h.Restarts("a.service"))
+			t.Errorf("second apply: changed %q, restarts %d", changed, h.Restarts("a.service"))
 		}
 	})
-	t.Run("a boot does it", func(t *testing.T) {
+	t.Run("a reboot counts as the restart", func(t *testing.T) {
 		h := cut(t)
 		h.Reboot()
 		h.write(t, bootFile, "boot 2\n")
 		c := h.session(t)
 		if got := observe(t, c, h.service("two\n")).Resources["unit a.service"].Pending; len(got) > 0 {
-			t.Errorf("pending is %v", got)
+			t.Errorf("pending = %v", got)
 		}
 		if changed := mustApply(t, c, h.service("two\n")); len(changed) > 0 || h.Restarts("a.service") != 0 {
-			t.Errorf("changed are %q, restarts %d", changed, h.Restarts("a.service"))
+			t.Errorf("changed %q, restarts %d", changed, h.Restarts("a.service"))
 		}
 	})
 }
 
-// TestPodsReadWhatTheyStartWith has a static Pod restarted when what it reads changes, once, also if that was
-// interrupted.
+// TestPodsReadWhatTheyStartWith checks that a static Pod is restarted exactly once when a file that it reads changes,
+// even after an interruption.
 func TestPodsReadWhatTheyStartWith(t *testing.T) {
 	h := newHost(t)
 	var stopped []string
@@ -594,27 +595,27 @@ func TestPodsReadWhatTheyStartWith(t *testing.T) {
 	}
 	c := h.session(t)
 	if changed := mustApply(t, c, steps("one\n")); len(changed) == 0 || len(stopped) > 0 {
-		t.Errorf("at first %q changes, and %q is done", changed, stopped)
+		t.Errorf("first apply: changed %q, stopped %q", changed, stopped)
 	}
 	if o := observe(t, c, steps("two\n")); len(o.Resources["pod-restart x"].Pending) > 0 {
-		t.Errorf("before anything changed, it is %+v", o.Resources)
+		t.Errorf("a restart is pending before any change: %+v", o.Resources)
 	}
 	if _, _, err := applied(t, c, steps("two\n")); err == nil {
-		t.Error("it cannot be restarted, and that is not reported")
+		t.Error("the failed restart was not reported")
 	}
 	fail = false
 	if o := observe(t, c, steps("two\n")); len(o.Resources["pod-restart x"].Pending) != 1 {
-		t.Errorf("it is forgotten that it reads what it did when it started: %+v", o.Resources)
+		t.Errorf("the pending restart was forgotten: %+v", o.Resources)
 	}
 	if mustApply(t, c, steps("two\n")); !slices.Equal(stopped, []string{"c1"}) {
-		t.Errorf("%q is done", stopped)
+		t.Errorf("stopped %q, want c1", stopped)
 	}
 	if again := mustApply(t, c, steps("two\n")); len(again) > 0 || len(stopped) != 1 {
-		t.Errorf("again %q changes, and %q is done", again, stopped)
+		t.Errorf("second apply: changed %q, stopped %q", again, stopped)
 	}
 	reset(t, c)
 	if len(stopped) != 1 {
-		t.Errorf("at the end %q is done", stopped)
+		t.Errorf("after a reset, stopped %q", stopped)
 	}
 }
 
@@ -635,15 +636,15 @@ func TestNothingIsWrittenWithoutTheLock(t *testing.T) {
 	check("reset", c.Reset(t.Context(), none))
 	lock(t, c, "run 1")
 	if err := c.Unlock(t.Context()); err != nil || h.locks.isHeld() {
-		t.Errorf("giving it back: %v", err)
+		t.Errorf("Unlock: %v", err)
 	}
-	check("apply once it is given back", c.Apply(t.Context(), step(h.file("/etc/a", "a\n")), none))
+	check("apply after Unlock", c.Apply(t.Context(), step(h.file("/etc/a", "a\n")), none))
 }
 
-// slowLock is held by another run when it is asked for first, and takes its time to say so.
+// slowLock blocks until its gate is closed. It reports another holder on the first call.
 type slowLock struct {
-	asked chan struct{} // one thing each time that it is asked for
-	gate  chan struct{} // closed when it may answer
+	asked chan struct{} // receives a value on each call
+	gate  chan struct{} // closed to let calls return
 	times atomic.Int64
 }
 
@@ -657,7 +658,7 @@ func (l *slowLock) TryLock(agent.Holder) (func(), *agent.Holder, error) {
 	return func() {}, nil, nil
 }
 
-// TestLateAnswer has an answer come that nobody waits for any more: it is not taken for that to the next question.
+// TestLateAnswer checks that the reply to an abandoned request is not mistaken for the reply to the next one.
 func TestLateAnswer(t *testing.T) {
 	h := newHost(t)
 	slow := &slowLock{asked: make(chan struct{}, 2), gate: make(chan struct{})}
@@ -669,24 +670,24 @@ func TestLateAnswer(t *testing.T) {
 		cancel()
 	}()
 	if _, err := c.Lock(ctx, agent.Holder{Run: "mine"}); !errors.Is(err, context.Canceled) {
-		t.Fatalf("the first question ends with %v", err)
+		t.Fatalf("first Lock = %v, want context.Canceled", err)
 	}
 	close(slow.gate)
 	if busy, err := c.Lock(t.Context(), agent.Holder{Run: "mine"}); busy != nil || err != nil {
-		t.Errorf("the second is answered by %v, %v", busy, err)
+		t.Errorf("second Lock = %v, %v", busy, err)
 	}
 }
 
-// TestTwoRuns has two agents on a machine.
+// TestTwoRuns covers two agents that compete for one host's lock.
 func TestTwoRuns(t *testing.T) {
 	h := newHost(t)
 	first, ended := h.connect(t)
 	second, _ := h.connect(t)
 	lock(t, first, "run 1")
-	lock(t, first, "run 1") // it has it already
+	lock(t, first, "run 1") // locking again is allowed
 	busy, err := second.Lock(t.Context(), agent.Holder{Run: "run 2"})
 	if err != nil || busy == nil || busy.Run != "run 1" {
-		t.Errorf("the second is told %v, %v", busy, err)
+		t.Errorf("the second run's Lock = %v, %v", busy, err)
 	}
 	first.Close()
 	<-ended
@@ -709,21 +710,22 @@ func TestBlobs(t *testing.T) {
 			t.Errorf("%v, want %q", err, what)
 		}
 		if got := h.text("/etc/a"); got != "" {
-			t.Errorf("%d bytes of it are there", len(got))
+			t.Errorf("%d bytes were written", len(got))
 		}
 	}
 	large := h.file("/etc/a", strings.Repeat("0123456789", 300_000))
 	mustApply(t, c, step(large))
 	if h.text("/etc/a") != string(large.Content) {
-		t.Error("a large one arrives as another")
+		t.Error("a large blob arrived corrupted")
 	}
 }
 
-// TestWhyABlobFails has what goes wrong here be said there, whatever is in its words, and wherever it goes wrong.
+// TestWhyABlobFails checks that the client's error for a blob reaches the step intact, whatever its text and whenever
+// it occurs.
 func TestWhyABlobFails(t *testing.T) {
 	h := newHost(t)
 	why := errors.New("öffnen von /home/jürgen/…:\nno such file")
-	for what, blobs := range map[string]agent.Blobs{"at first": failing{opens: why}, "midway": failing{reads: why}} {
+	for what, blobs := range map[string]agent.Blobs{"on open": failing{opens: why}, "midway": failing{reads: why}} {
 		h.broken = blobs
 		c, ended := h.connect(t)
 		lock(t, c, "run")
@@ -736,7 +738,7 @@ func TestWhyABlobFails(t *testing.T) {
 	}
 }
 
-// failing are blobs that cannot be had.
+// failing provides blobs that fail on open or during reading.
 type failing struct{ opens, reads error }
 
 func (f failing) Open(string) (io.ReadCloser, error) {
@@ -746,12 +748,12 @@ func (f failing) Open(string) (io.ReadCloser, error) {
 	return io.NopCloser(io.MultiReader(strings.NewReader("some of it"), iotest.ErrReader(f.reads))), nil
 }
 
-// line is a connection that can be cut, or lose what is written to it.
+// flakyConn is a connection that can break, or drop everything written to it.
 type line struct {
 	net.Conn
 	lost atomic.Bool
 	sent atomic.Int64
-	cut  int64 // after how many bytes it ends; 0 is never
+	cut  int64 // number of bytes after which it breaks; 0 means never
 }
 
 func (l *line) Write(p []byte) (int, error) {
@@ -764,8 +766,8 @@ func (l *line) Write(p []byte) (int, error) {
 	return l.Conn.Write(p)
 }
 
-// TestCutInTheMiddleOfABlob ends the connection while content is on its way: it is there as a whole or not at all, and
-// the next session brings it.
+// TestCutInTheMiddleOfABlob checks that a connection lost during a transfer leaves no partial file, and that the next
+// session delivers it.
 func TestCutInTheMiddleOfABlob(t *testing.T) {
 	h := newHost(t)
 	large := h.file("/etc/a", strings.Repeat("0123456789", 100_000))
@@ -773,19 +775,19 @@ func TestCutInTheMiddleOfABlob(t *testing.T) {
 	lock(t, c, "run 1")
 	_, _, err := applied(t, c, step(large))
 	if _, lost := errors.AsType[*agent.LostError](err); !lost {
-		t.Errorf("the client is told %v", err)
+		t.Errorf("Apply = %v, want a LostError", err)
 	}
 	<-ended
 	if got := h.text("/etc/a"); got != "" {
-		t.Errorf("%d bytes of it are there", len(got))
+		t.Errorf("%d bytes were written", len(got))
 	}
 	mustApply(t, h.session(t), step(large))
 	if h.text("/etc/a") != string(large.Content) {
-		t.Error("it is not there")
+		t.Error("the second session did not deliver the file")
 	}
 }
 
-// TestSilence has a client that is not heard any more: the agent finishes what it has in progress, and ends.
+// TestSilence checks that an agent that stops receiving heartbeats finishes its current resource and exits.
 func TestSilence(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		h := newHost(t)
@@ -794,13 +796,13 @@ func TestSilence(t *testing.T) {
 		l := new(line)
 		c, ended := h.connect(t, func(n net.Conn) net.Conn { l.Conn = n; return l })
 		lock(t, c, "run 1")
-		time.Sleep(time.Hour) // a client that says nothing else is heard
+		time.Sleep(time.Hour) // heartbeats keep an idle session alive
 		h.Before = func(op string) error {
 			if op == "sysctl a.a" {
 				l.lost.Store(true)
 				time.Sleep(agent.BeatTimeout + time.Minute)
 				if !h.locks.isHeld() {
-					t.Error("something is in progress without the lock")
+					t.Error("the lock was released during a change")
 				}
 			}
 			return nil
@@ -814,37 +816,37 @@ func TestSilence(t *testing.T) {
 		}()
 		<-ended
 		if took := time.Since(start); took != agent.BeatTimeout+time.Minute {
-			t.Errorf("it ends after %v", took)
+			t.Errorf("the agent exited after %v", took)
 		}
 		if _, lost := errors.AsType[*agent.LostError](<-failed); !lost {
-			t.Error("the client is not told that the agent is lost")
+			t.Error("Apply did not return a LostError")
 		}
 		if s := h.State(); s["sysctl a.a"] != "1" || s["sysctl a.b"] != "0" || h.locks.isHeld() {
-			t.Errorf("what was in progress is %s, what came after it %s; the lock is held: %t", s["sysctl a.a"],
+			t.Errorf("the current resource is %s and the next is %s; the lock is held: %t", s["sysctl a.a"],
 				s["sysctl a.b"], h.locks.isHeld())
 		}
 	})
 }
 
-// TestSilentAgentThatDoesNothing ends in time.
+// TestSilentAgentThatDoesNothing checks that an idle agent exits after BeatTimeout without heartbeats.
 func TestSilentAgentThatDoesNothing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		h := newHost(t)
 		l := new(line)
 		c, ended := h.connect(t, func(n net.Conn) net.Conn { l.Conn = n; return l })
 		lock(t, c, "run 1")
-		time.Sleep(7 * time.Second) // it was heard 2 s ago
+		time.Sleep(7 * time.Second) // the last heartbeat was 2 s ago
 		l.lost.Store(true)
 		start := time.Now()
 		<-ended
 		if took := time.Since(start); took != agent.BeatTimeout-2*time.Second || h.locks.isHeld() {
-			t.Errorf("it ends after %v, the lock is held: %t", took, h.locks.isHeld())
+			t.Errorf("the agent exited after %v; the lock is held: %t", took, h.locks.isHeld())
 		}
 	})
 }
 
-// TestSilenceWhileItWaits has a client that is not heard any more while the agent waits for others: the lock is not
-// held until they come.
+// TestSilenceWhileItWaits checks that an agent that is waiting for another component exits and releases the lock when
+// heartbeats stop.
 func TestSilenceWhileItWaits(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		h := newHost(t)
@@ -862,10 +864,10 @@ func TestSilenceWhileItWaits(t *testing.T) {
 		}()
 		<-ended
 		if took := time.Since(start); took != agent.BeatTimeout || h.locks.isHeld() {
-			t.Errorf("it ends after %v, the lock is held: %t", took, h.locks.isHeld())
+			t.Errorf("the agent exited after %v; the lock is held: %t", took, h.locks.isHeld())
 		}
 		if _, lost := errors.AsType[*agent.LostError](<-failed); !lost {
-			t.Error("the client is not told that the agent is lost")
+			t.Error("Apply did not return a LostError")
 		}
 	})
 }
@@ -878,7 +880,7 @@ func TestFinish(t *testing.T) {
 	h.Before = func(op string) error {
 		if op == "sysctl a.a" {
 			c.Finish()
-			// That it was heard shows in an answer to what is asked after it.
+			// The reply to a later request proves that the agent received Finish.
 			if err := c.Unlock(t.Context()); err != nil {
 				t.Error(err)
 			}
@@ -888,14 +890,14 @@ func TestFinish(t *testing.T) {
 	begun, changed, err := applied(t, c, step(kernel.Sysctl{Name: "a.a", Value: "1"},
 		kernel.Sysctl{Name: "a.b", Value: "1"}))
 	if !errors.Is(err, context.Canceled) || len(begun) != 1 || len(changed) != 1 {
-		t.Errorf("%v, begun are %q, changed are %q", err, begun, changed)
+		t.Errorf("%v, started %q, changed %q", err, begun, changed)
 	}
 	if s := h.State(); s["sysctl a.a"] != "1" || s["sysctl a.b"] != "0" {
-		t.Errorf("what was in progress is %s, what came after it %s", s["sysctl a.a"], s["sysctl a.b"])
+		t.Errorf("the current resource is %s and the next is %s", s["sysctl a.a"], s["sysctl a.b"])
 	}
 }
 
-// What waits for others is not waited for: it ends where it is.
+// Finish interrupts a resource that is waiting for another component.
 func TestFinishWhatWaits(t *testing.T) {
 	h := newHost(t)
 	a := kubefake.New()
@@ -915,11 +917,11 @@ func TestFinishWhatWaits(t *testing.T) {
 		}
 	})
 	if !errors.Is(err, context.Canceled) || !waits {
-		t.Errorf("it waits: %t, %v", waits, err)
+		t.Errorf("waited %t, error %v", waits, err)
 	}
 }
 
-// TestErrorsTravel has resources fail: the client can tell how.
+// TestErrorsTravel checks that the type of a resource's error reaches the client.
 func TestErrorsTravel(t *testing.T) {
 	h := newHost(t)
 	h.DeclareSysctl("a.b", "0", "")
@@ -943,7 +945,7 @@ func TestErrorsTravel(t *testing.T) {
 	}
 }
 
-// TestFullDisk says what to do, whoever finds it full.
+// TestFullDisk checks that a full disk error includes the fix, wherever it comes from.
 func TestFullDisk(t *testing.T) {
 	const fix = "Free up disk space on the host"
 	for _, c := range []struct {
@@ -951,14 +953,14 @@ func TestFullDisk(t *testing.T) {
 		err  error
 		says bool
 	}{
-		{"the kernel says so", &fs.PathError{Op: "write", Path: "/etc/a", Err: syscall.ENOSPC}, true},
-		{"it is beyond a quota", syscall.EDQUOT, true},
-		{"a program says so", errors.New("dpkg: error processing archive: No space left on device"), true},
-		{"it may pass", resource.TransientError{Err: syscall.ENOSPC}, true},
+		{"ENOSPC", &fs.PathError{Op: "write", Path: "/etc/a", Err: syscall.ENOSPC}, true},
+		{"quota exceeded", syscall.EDQUOT, true},
+		{"reported by a program", errors.New("dpkg: error processing archive: No space left on device"), true},
+		{"transient error", resource.TransientError{Err: syscall.ENOSPC}, true},
 		{"something else", syscall.EROFS, false},
-		{"watches are used up",
+		{"inotify watches exhausted",
 			errors.New("kubelet: inotify_add_watch /etc/kubernetes/manifests: no space left on device"), false},
-		{"a cgroup takes no value", &fs.PathError{Op: "write", Path: "/sys/fs/cgroup/kubepods/cpuset.cpus",
+		{"a cgroup rejects a value", &fs.PathError{Op: "write", Path: "/sys/fs/cgroup/kubepods/cpuset.cpus",
 			Err: syscall.ENOSPC}, false},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -973,7 +975,7 @@ func TestFullDisk(t *testing.T) {
 			_, _, err := applied(t, session, step(h.file("/etc/a", "a\n")))
 			if err == nil || !strings.Contains(err.Error(), c.err.Error()) ||
 				strings.Contains(err.Error(), fix) != c.says {
-				t.Errorf("it says %v; want %q in it: %t", err, fix, c.says)
+				t.Errorf("got %v; want it to contain %q: %t", err, fix, c.says)
 			}
 		})
 	}
@@ -1013,11 +1015,11 @@ func TestCheck(t *testing.T) {
 	}
 	if _, err := c.Check(t.Context(), []resource.Probe{systemd.UnitActive{Name: "none.service"}}); err == nil ||
 		!strings.Contains(err.Error(), "systemd knows no unit none.service") {
-		t.Errorf("what never comes true by waiting: %v", err)
+		t.Errorf("Check of a missing unit = %v, want a permanent error", err)
 	}
 }
 
-// TestHello measures how far the machine's clock is off.
+// TestHello checks the measured offset of the host's clock.
 func TestHello(t *testing.T) {
 	h := newHost(t)
 	c, _ := h.connect(t)
@@ -1035,14 +1037,14 @@ func TestFileLock(t *testing.T) {
 	}
 	if _, busy, err = l.TryLock(agent.Holder{Run: "run 2"}); err != nil || busy == nil ||
 		busy.Run != "run 1 with a long name" || busy.Who != "anna" {
-		t.Errorf("another is told %v, %v", busy, err)
+		t.Errorf("second TryLock = %v, %v", busy, err)
 	}
 	release()
 	if release, busy, err = l.TryLock(agent.Holder{Run: "run 2"}); err != nil || busy != nil {
 		t.Fatal(busy, err)
 	}
 	defer func() { release() }()
-	// A reset takes the file away while it is held; whoever takes it then has one that others see.
+	// A reset removes the file while the lock is held. The next holder must then lock a file that others can see.
 	if err := os.Remove(l.Path); err != nil {
 		t.Fatal(err)
 	}
@@ -1052,11 +1054,11 @@ func TestFileLock(t *testing.T) {
 	}
 	old()
 	if _, busy, err = l.TryLock(agent.Holder{}); err != nil || busy == nil || busy.Run != "run 2" || busy.Who != "" {
-		t.Errorf("what the one before wrote shows: %v, %v", busy, err)
+		t.Errorf("got the holder %v, %v; want run 2 without data from the previous holder", busy, err)
 	}
 }
 
-// Taking permissions away restarts nothing, in the plan or on the machine. Granting some does.
+// Removing permissions from a file causes no restart, in the plan or on the host. Granting permissions does.
 func TestModeAndRestart(t *testing.T) {
 	h := newHost(t)
 	c := h.session(t)
@@ -1077,12 +1079,12 @@ func TestModeAndRestart(t *testing.T) {
 		}
 		if changed := mustApply(t, c, s); !slices.Contains(changed, "file /etc/a/a.conf") ||
 			h.Restarts("a.service") != restarts {
-			t.Errorf("for %o changed are %q, restarts %d", mode, changed, h.Restarts("a.service"))
+			t.Errorf("mode %o: changed %q, restarts %d", mode, changed, h.Restarts("a.service"))
 		}
 	}
 }
 
-// A trigger need not be something that the machine remembers.
+// A resource that the host does not record can still trigger a restart.
 func TestNoticedRestarts(t *testing.T) {
 	h := newHost(t)
 	c := h.session(t)
@@ -1091,7 +1093,7 @@ func TestNoticedRestarts(t *testing.T) {
 	s := step(noticed, systemd.Unit{Name: "a.service", Active: true, RestartOn: []resource.ID{noticed.ID()}})
 	for range 2 {
 		if mustApply(t, c, s); h.Restarts("a.service") != 1 {
-			t.Errorf("it was restarted %d times", h.Restarts("a.service"))
+			t.Errorf("the unit was restarted %d times, want once", h.Restarts("a.service"))
 		}
 	}
 }

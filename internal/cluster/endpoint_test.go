@@ -25,7 +25,7 @@ func TestEndpointAddresses(t *testing.T) {
 		want     []string
 	}{
 		{"control plane", local, ipv4, []v1alpha1.Role{v1alpha1.ControlPlane}, addresses},
-		{"control plane that works, too", local, ipv4, []v1alpha1.Role{v1alpha1.ControlPlane, v1alpha1.Worker},
+		{"control plane and worker", local, ipv4, []v1alpha1.Role{v1alpha1.ControlPlane, v1alpha1.Worker},
 			addresses},
 		{"worker", local, ipv4, []v1alpha1.Role{v1alpha1.Worker}, []string{"127.0.0.1"}},
 		{"worker with both families", local, ipv6, []v1alpha1.Role{v1alpha1.Worker}, []string{"127.0.0.1", "::1"}},
@@ -60,7 +60,7 @@ func TestPublicAddress(t *testing.T) {
 	}
 }
 
-// A control plane asks its own API server first; workers begin at all of them, and each always at the same.
+// A control plane host tries its own API server first. Workers spread evenly over the servers, each in a stable order.
 func TestAPIServers(t *testing.T) {
 	model := &Cluster{Cluster: &v1alpha1.Cluster{APIServer: v1alpha1.APIServer{Port: 6443}}}
 	for i := range 3 {
@@ -70,7 +70,7 @@ func TestAPIServers(t *testing.T) {
 		})
 	}
 	if got := model.APIServers("cp2"); !slices.Equal(got, []string{"10.0.0.2:6443", "10.0.0.1:6443", "10.0.0.3:6443"}) {
-		t.Errorf("cp2 asks %q", got)
+		t.Errorf("APIServers(cp2) = %q", got)
 	}
 	first := map[string]int{}
 	for i := range 3000 {
@@ -78,15 +78,15 @@ func TestAPIServers(t *testing.T) {
 		list := model.APIServers(name)
 		first[list[0]]++
 		if !slices.Equal(list, model.APIServers(name)) || len(slices.Compact(slices.Sorted(slices.Values(list)))) != 3 {
-			t.Fatalf("%s asks %q", name, list)
+			t.Fatalf("APIServers(%s) = %q", name, list)
 		}
 	}
 	for server, n := range first {
 		if n < 800 || n > 1200 {
-			t.Errorf("%d of 3000 workers ask %s first", n, server)
+			t.Errorf("%d of 3000 workers try %s first", n, server)
 		}
 	}
 	if got := (&Cluster{Cluster: &v1alpha1.Cluster{}}).APIServers("w1"); len(got) > 0 {
-		t.Errorf("without control planes, w1 asks %q", got)
+		t.Errorf("APIServers(w1) without control plane hosts = %q", got)
 	}
 }

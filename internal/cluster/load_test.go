@@ -9,7 +9,7 @@ import (
 	"github.com/kubewright/kubewright/api/v1alpha1"
 )
 
-// What the cluster file names is there, or all that is wrong with it is said.
+// Load reads the files that the cluster file refers to, and reports every problem with them.
 func TestLoadFilesOfKubernetes(t *testing.T) {
 	const policy = "apiVersion: audit.k8s.io/v1\nkind: Policy\nrules: [{level: Metadata}]\n"
 	dir := t.TempDir()
@@ -43,7 +43,7 @@ func TestLoadFilesOfKubernetes(t *testing.T) {
 			t.Errorf("%+v: %v", c, err)
 		case len(c.says) == 0 && (c.policy != "" && string(got.AuditPolicy) != policy || c.policy == "" &&
 			got.AuditPolicy != nil || (c.corefile != "") != (len(got.Corefile) > 0)):
-			t.Errorf("%+v: they are %q and %q", c, got.AuditPolicy, got.Corefile)
+			t.Errorf("%+v: got policy %q and Corefile %q", c, got.AuditPolicy, got.Corefile)
 		}
 		for _, says := range c.says {
 			if err == nil || !strings.Contains(err.Error(), says) {

@@ -23,7 +23,7 @@ func TestCleanUpIsGuarded(t *testing.T) {
 		t.Fatalf("got %d steps; want cleanups on m1 and m2, and none on the host whose steps are incomplete", len(p.Steps))
 	}
 	if s := p.Steps[0]; s.Group != "" || s.Disturbs() {
-		t.Errorf("a removal that stops nothing takes turns in the group %q", s.Group)
+		t.Errorf("a removal that stops nothing is disruptive or has the group %q", s.Group)
 	}
 	if s := p.Steps[1]; s.Group != "members" || !s.Disturbs() || len(s.Restores) != 1 {
 		t.Errorf("a removal that stops a unit has the group %q and the probes %v", s.Group, s.Restores)

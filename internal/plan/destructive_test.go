@@ -25,14 +25,14 @@ func TestAnnouncement(t *testing.T) {
 		later     []plan.StepChange
 		announced bool
 	}{
-		{"it was shown", plan.Plan{Steps: change(step, stale.ID())}, change(step, stale.ID()), true},
-		{"it is harmless", plan.Plan{}, change(step, config.ID()), true},
-		{"it is new", plan.Plan{}, change(step, stale.ID()), false},
+		{"the change was shown", plan.Plan{Steps: change(step, stale.ID())}, change(step, stale.ID()), true},
+		{"the change is harmless", plan.Plan{}, change(step, config.ID()), true},
+		{"the change is new", plan.Plan{}, change(step, stale.ID()), false},
 		{"its host had an unrelated warning", plan.Plan{Problems: warning}, change(step, stale.ID()), false},
-		{"it was unknown", plan.Plan{Steps: unknown}, change(step, stale.ID()), false},
-		{"it was unknown, with a warning", plan.Plan{Steps: unknown, Problems: warning},
+		{"the resource was unknown", plan.Plan{Steps: unknown}, change(step, stale.ID()), false},
+		{"the resource was unknown, with a warning", plan.Plan{Steps: unknown, Problems: warning},
 			change(step, stale.ID()), true},
-		{"its host leaves", plan.Plan{Graph: []plan.Step{leaving}, Problems: warning},
+		{"its host is being removed", plan.Plan{Graph: []plan.Step{leaving}, Problems: warning},
 			change(leaving, stale.ID()), true},
 		{"a cleanup that follows a stage", plan.Plan{}, cleanup, true},
 		{"a cleanup that was withheld",

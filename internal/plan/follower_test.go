@@ -9,9 +9,8 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/systemd"
 )
 
-// TestFollower has a Pod run by an older manifest: while the manifest is to be changed that says nothing of whether it
-// is healthy, and afterwards it does. With what would be said before, all members of a group would be worked on at
-// once.
+// TestFollower checks that a Pod running from an older manifest counts as unhealthy only once the manifest is up to
+// date. Otherwise all members of a group would look unhealthy before a change, and would be restarted at once.
 func TestFollower(t *testing.T) {
 	manifest := files.NewFile("/etc/kubernetes/manifests/etcd.yaml", "new")
 	runs := container.StaticPodRuns{Name: "etcd", Manifest: manifest.Path}
@@ -27,11 +26,11 @@ func TestFollower(t *testing.T) {
 		unhealthy     map[string]string
 		want          []resource.ID
 	}{
-		{"another manifest", "old", map[string]string{runs.ID().String(): "etcd still runs by an older manifest"}, nil},
-		{"another manifest, and it does not serve", "old",
+		{"old manifest", "old", map[string]string{runs.ID().String(): "etcd still runs by an older manifest"}, nil},
+		{"old manifest, and not serving", "old",
 			map[string]string{runs.ID().String(): "etcd still runs by an older manifest",
 				serves.ID().String(): "refused"}, []resource.ID{serves.ID()}},
-		{"the manifest", "new", map[string]string{runs.ID().String(): "etcd still runs by an older manifest"},
+		{"current manifest", "new", map[string]string{runs.ID().String(): "etcd still runs by an older manifest"},
 			[]resource.ID{runs.ID()}},
 	} {
 		got := compare(s, Observation{Resources: map[string]resource.Observed{manifest.ID().String(): is(c.content)},
@@ -44,7 +43,7 @@ func TestFollower(t *testing.T) {
 			ids = append(ids, u.Resource)
 		}
 		if len(ids) != len(c.want) || len(ids) > 0 && ids[0] != c.want[0] {
-			t.Errorf("%s: unhealthy are %v; want %v", c.name, ids, c.want)
+			t.Errorf("%s: failing probes = %v; want %v", c.name, ids, c.want)
 		}
 	}
 }

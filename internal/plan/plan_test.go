@@ -34,7 +34,7 @@ var (
 
 func id(host, name string) plan.StepID { return plan.StepID{Host: host, Name: name} }
 
-// steps of three hosts: what is before, a service, what is after.
+// steps returns two steps for each of three hosts: a prerequisite and a service.
 func steps() []plan.Step {
 	var all []plan.Step
 	for _, h := range []string{"m1", "m2", "m3"} {
@@ -58,14 +58,15 @@ func present(values ...string) resource.Observed {
 	return o
 }
 
-// runs is a unit that is as it shall be. Agents say so, as it may be triggered.
+// runs returns the observation of a unit in the desired state. Agents report such units, because a change may trigger
+// them.
 func runs() resource.Observed { return present("active", "active", "enabled", "enabled") }
 
 func asItShallBe() plan.Observation {
 	return plan.Observation{Resources: map[string]resource.Observed{"unit a.service": runs()}}
 }
 
-// bare is a host that has nothing.
+// bare returns the observation of a fresh host.
 func bare() plan.Observation {
 	absent := resource.Observed{State: resource.Absent}
 	return plan.Observation{
@@ -75,7 +76,7 @@ func bare() plan.Observation {
 	}
 }
 
-// edited is a host where somebody changed a file.
+// edited returns the observation of a file that was edited by hand.
 func edited() resource.Observed {
 	o := present("type", "file", "mode", "0600", "owner", "root:root", "digest",
 		resource.DigestOf([]byte("one\n2\nthree\n")))
@@ -87,7 +88,7 @@ type world struct {
 	observed map[string]plan.Observation
 	missing  map[string]string
 	problems []plan.Finding
-	replaces resource.ID // by the first step
+	replaces resource.ID // Replaces of the first step
 }
 
 func (w world) plan(t *testing.T) *plan.Plan {
@@ -106,7 +107,7 @@ func (w world) plan(t *testing.T) *plan.Plan {
 	return p
 }
 
-// compared compares the steps of hosts with what was observed there.
+// compared compares each host's steps with its observation.
 func compared(steps []plan.Step, observed map[string]plan.Observation) map[string]plan.Difference {
 	var all plan.Comparison
 	found := map[string]plan.Difference{}
@@ -122,11 +123,11 @@ func with(o plan.Observation, name string, seen resource.Observed) plan.Observat
 	return o
 }
 
-// refused is what a person may override.
+// refused is a blocking finding that --force can override.
 var refused = plan.Finding{Message: "9 of 12 hosts leave", Remedy: "Put them back in", Blocks: true,
 	Loss: "all that is on them is lost"}
 
-// worlds have golden files of their names.
+// worlds returns the test scenarios. Each has a golden file of the same name.
 func worlds() map[string]world {
 	drifted := with(asItShallBe(), "file /etc/a.conf", edited())
 	drifted.Removals = []resource.ID{{Kind: "file", Name: "/etc/old"}, {Kind: "unit", Name: "old.service"}}
@@ -199,14 +200,14 @@ func TestText(t *testing.T) {
 				colored = strings.ReplaceAll(colored, code, "")
 			}
 			if want := text(t, p, plan.TextOptions{Lines: 2}); colored != want {
-				t.Errorf("with colours it says something else:\n%s", strings.Join(resource.DiffLines(want, colored),
+				t.Errorf("the colored output has different text:\n%s", strings.Join(resource.DiffLines(want, colored),
 					"\n"))
 			}
 		})
 	}
 }
 
-// Warnings say what happens: not all that is disrupted restarts.
+// Warnings describe the actual effect of a change, which is not always a restart.
 func TestLookTwice(t *testing.T) {
 	s := plan.Step{StepID: id("m1", "drain m3"), Resources: []resource.Resource{kubeapi.Drain{Node: "m3"}}}
 	observed := plan.Observation{Resources: map[string]resource.Observed{"drain m3": present("cordoned", "no",
@@ -230,11 +231,11 @@ m1
         cordoned: no → yes
 `
 	if got := text(t, p, plan.TextOptions{}); !strings.Contains(got, want) {
-		t.Errorf("it says\n%s", got)
+		t.Errorf("got\n%s", got)
 	}
 }
 
-// What happens to what runs is said as users know it, and red is what is lost, not what Kubewright tidies up.
+// Warnings use the terms that users know, and are red only for losses, not for Kubewright's own cleanup.
 func TestWarningsInColor(t *testing.T) {
 	change := func(kind, name string, action plan.Action, c resource.Change) plan.ResourceChange {
 		return plan.ResourceChange{Resource: resource.ID{Kind: kind, Name: name}, Action: action,
@@ -308,11 +309,11 @@ func TestWarningsInColor(t *testing.T) {
   c1, c2: file /etc/old is removed
 `
 	if got := text(t, p, plan.TextOptions{Color: true}); !strings.Contains(got, want) {
-		t.Errorf("it says\n%q\nwant\n%q", got, want)
+		t.Errorf("got\n%q\nwant\n%q", got, want)
 	}
 }
 
-// Of a plan that does not fit on the screen, the end is read: the warnings stand there again, above the sum.
+// If a plan does not fit on the screen, users see only its end, so the warnings are repeated above the totals.
 func TestWarningsAtTheEnd(t *testing.T) {
 	p := worlds()["drift"].plan(t)
 	for _, c := range []struct {
@@ -321,12 +322,12 @@ func TestWarningsAtTheEnd(t *testing.T) {
 		want          int
 	}{
 		{"no screen", 0, 0, 1}, {"it fits", 200, 25, 1}, {"too few rows", 200, 24, 2},
-		{"narrow, so that lines are broken", 80, 25, 2},
+		{"narrow, so that lines wrap", 80, 25, 2},
 	} {
 		got := text(t, p, plan.TextOptions{Columns: c.columns, Rows: c.rows})
 		n := strings.Count(got, "\nWarnings\n")
 		if n != c.want || n == 2 && !strings.Contains(got, "\n  m2: file /etc/old is removed\n\nPlan: ") {
-			t.Errorf("%s: it has the warnings %d times, not %d:\n%s", c.name, n, c.want, got)
+			t.Errorf("%s: the warnings appear %d times, want %d:\n%s", c.name, n, c.want, got)
 		}
 	}
 	for i := range 20 {
@@ -334,11 +335,11 @@ func TestWarningsAtTheEnd(t *testing.T) {
 	}
 	got := text(t, p, plan.TextOptions{Notes: true, Columns: 80, Rows: 24})
 	if strings.Count(got, "loss 19\n") != 1 || !strings.Contains(got, "loss 11\n  11 more; all are above\n\nPlan: ") {
-		t.Errorf("with all asked for, it says\n%s", got)
+		t.Errorf("with Notes set, got\n%s", got)
 	}
 }
 
-// What is wrong with something that no step changes is said although there is nothing to do.
+// A problem that no step can fix is reported even if there is nothing to do.
 func TestLookTwiceAtWhatIsNotOurs(t *testing.T) {
 	problem := plan.Finding{Message: "nobody answers at your load balancer", Remedy: "See that it runs", Careful: true}
 	p, err := plan.Make(plan.Input{Hosts: []string{"m1"}, Problems: []plan.Finding{problem}})
@@ -347,7 +348,7 @@ func TestLookTwiceAtWhatIsNotOurs(t *testing.T) {
 	}
 	const want = "\nWarnings\n  nobody answers at your load balancer. See that it runs\n1 host: nothing to do.\n"
 	if got := text(t, p, plan.TextOptions{}); got != want {
-		t.Errorf("it says\n%s\nwant\n%s", got, want)
+		t.Errorf("got\n%s\nwant\n%s", got, want)
 	}
 }
 
@@ -381,7 +382,7 @@ func TestCounts(t *testing.T) {
 	for name, w := range worlds() {
 		p := w.plan(t)
 		if got := p.Counts(); got != want[name] {
-			t.Errorf("%s comes to %+v, want %+v", name, got, want[name])
+			t.Errorf("%s: Counts = %+v, want %+v", name, got, want[name])
 		}
 		if p.Empty() != (name == "nothing") {
 			t.Errorf("%s is empty: %t", name, p.Empty())
@@ -389,7 +390,7 @@ func TestCounts(t *testing.T) {
 	}
 }
 
-// of says what happens to a resource in a plan.
+// changesTo returns the planned changes of a resource as text.
 func of(p *plan.Plan, step plan.StepID, r resource.ID) (what []string) {
 	for _, s := range p.Steps {
 		for _, c := range s.Changes {
@@ -418,19 +419,19 @@ func TestTriggers(t *testing.T) {
 			"restart (because /etc/token changed and it was not restarted since)"},
 		{"both", both,
 			"restart (because /etc/a.conf changes, and because /etc/token changed and it was not restarted since)"},
-		{"what changes cannot", with(asItShallBe(), "file /etc/a.conf",
+		{"the file is blocked", with(asItShallBe(), "file /etc/a.conf",
 			resource.Observed{Blocked: "it is a directory"}), ""},
-		{"what changes is unknown", with(asItShallBe(), "file /etc/a.conf", resource.Observed{State: resource.Unknown}),
+		{"the file is unknown", with(asItShallBe(), "file /etc/a.conf", resource.Observed{State: resource.Unknown}),
 			""},
 	} {
 		p := world{observed: map[string]plan.Observation{"m1": c.observed}}.plan(t)
 		if got := strings.Join(of(p, id("m1", "service"), unit.ID()), "; "); got != c.want {
-			t.Errorf("%s: the unit changes by %q, want %q", c.name, got, c.want)
+			t.Errorf("%s: the unit's changes = %q, want %q", c.name, got, c.want)
 		}
 	}
 }
 
-// quiet is triggered by a file, which means nothing to it.
+// quiet is a unit that needs no restart when it is triggered.
 type quiet struct{ systemd.Unit }
 
 func (quiet) Trigger(resource.Observed, []resource.ID) resource.Change { return resource.Change{} }
@@ -444,7 +445,7 @@ func TestTriggerThatMeansNothing(t *testing.T) {
 		t.Fatal(err)
 	}
 	if got := of(p, id("m1", "service"), unit.ID()); got != nil {
-		t.Errorf("a trigger that means nothing is planned as %q", got)
+		t.Errorf("an ignored trigger is planned as %q", got)
 	}
 }
 
@@ -452,18 +453,18 @@ func TestCleanUpComesLast(t *testing.T) {
 	p := worlds()["drift"].plan(t)
 	last := p.Graph[len(p.Graph)-1]
 	if last.StepID != id("m2", plan.CleanUp) || len(last.Requires) != 2 {
-		t.Errorf("what is no longer wanted goes by %s after %v", last.StepID, last.Requires)
+		t.Errorf("the last step is %s and requires %v; want the cleanup", last.StepID, last.Requires)
 	}
 	w := worlds()["drift"]
 	w.replaces = resource.ID{Kind: "unit", Name: "old.service"}
 	p = w.plan(t)
 	if last := p.Graph[len(p.Graph)-1]; len(last.Requires) != 3 || last.Requires[2].Of[0].Host != "m1" ||
 		last.Requires[2].Name != "nothing needs unit old.service any more" {
-		t.Errorf("what m1 needs goes after %v", last.Requires)
+		t.Errorf("the cleanup requires %v; want it to wait for m1", last.Requires)
 	}
 	if c := p.Steps[len(p.Steps)-1]; c.Changes[0].Resource.Name != "/etc/old" ||
 		c.Changes[1].Resource.Name != "old.service" {
-		t.Errorf("it goes in another order than the agent said: %v", c.Changes)
+		t.Errorf("the removals are not in the agent's order: %v", c.Changes)
 	}
 }
 
@@ -518,12 +519,12 @@ func TestSave(t *testing.T) {
 			t.Fatal(err)
 		}
 		if strings.Contains(string(b), secret) {
-			t.Errorf("saved, %s shows a secret: %s", name, b)
+			t.Errorf("the saved plan of %s contains a secret: %s", name, b)
 		}
 		got, ok, err := plan.ParseSaved(b)
 		if err != nil || !ok || got.Digest != w.plan(t).Digest() || string(got.Content) != "x" ||
 			got.Counts != w.plan(t).Counts() {
-			t.Errorf("saved, %s is read as %+v, %t, %v", name, got, ok, err)
+			t.Errorf("ParseSaved of %s = %+v, %t, %v", name, got, ok, err)
 		}
 	}
 	for content, want := range map[string]string{
@@ -531,13 +532,12 @@ func TestSave(t *testing.T) {
 	} {
 		_, ok, err := plan.ParseSaved([]byte(content))
 		if ok != (want != "") || ok && (err == nil || !strings.Contains(err.Error(), want)) {
-			t.Errorf("%s is a saved plan: %t, %v", content, ok, err)
+			t.Errorf("ParseSaved(%s) = %t, %v", content, ok, err)
 		}
 	}
 }
 
-// Only findings that block and say what is lost can be overridden. They block no more then, and says that
-// it did.
+// Only blocking findings with a Loss can be overridden. They then stop blocking and report that they were overridden.
 func TestOverride(t *testing.T) {
 	hard := plan.Finding{Host: "m1", Message: "it belongs to another cluster", Remedy: "Leave it", Blocks: true}
 	careful := plan.Finding{Host: "m1", Message: "left the cluster file", Careful: true}
@@ -562,7 +562,7 @@ func TestOverride(t *testing.T) {
 		t.Errorf("%+v", p.Problems)
 	}
 	if p := of(hard, want); !p.Blocked() {
-		t.Error("what cannot be overridden does not block any more")
+		t.Error("a finding that cannot be overridden no longer blocks")
 	}
 }
 
@@ -582,14 +582,14 @@ func TestCheckSeesMistakes(t *testing.T) {
 		}
 	}
 	if err := plan.Check(nil, []plan.Group{{Name: "g"}}); err == nil {
-		t.Error("a group of which none may be disturbed is taken")
+		t.Error("Check accepted a group with AtOnce 0")
 	}
 	if err := plan.Check(steps(), members); err != nil {
 		t.Error(err)
 	}
 }
 
-// One of two is enough, so it is no circle that the other waits for it.
+// If a condition needs only one of two steps, the other may wait for it without forming a cycle.
 func TestCheckKnowsHowManyAreNeeded(t *testing.T) {
 	a, b, c := id("m1", "a"), id("m2", "a"), id("m2", "c")
 	steps := func(atLeast int) []plan.Step {
@@ -603,7 +603,7 @@ func TestCheckKnowsHowManyAreNeeded(t *testing.T) {
 		t.Error(err)
 	}
 	if err := plan.Check(steps(2), nil); err == nil || !strings.Contains(err.Error(), "m2 a for m2 c for m2 a") {
-		t.Errorf("of two that are needed one waits for what needs it: %v", err)
+		t.Errorf("got %v, want a cycle when both steps are needed", err)
 	}
 }
 
@@ -611,7 +611,7 @@ func TestNeeded(t *testing.T) {
 	three := []plan.StepID{id("m1", "a"), id("m2", "a"), id("m3", "a")}
 	for _, c := range []struct{ atLeast, want int }{{0, 3}, {1, 1}, {3, 3}, {5, 3}} {
 		if got := (plan.Condition{Of: three, AtLeast: c.atLeast}).Needed(); got != c.want {
-			t.Errorf("at least %d of three needs %d", c.atLeast, got)
+			t.Errorf("AtLeast %d of three: Needed = %d", c.atLeast, got)
 		}
 	}
 }
@@ -639,6 +639,6 @@ func TestWarningOfResource(t *testing.T) {
 	p := world{observed: map[string]plan.Observation{"m2": seen}}.plan(t)
 	var text strings.Builder
 	if err := p.Text(&text, plan.TextOptions{}); err != nil || !strings.Contains(text.String(), "m2: mind it") {
-		t.Errorf("%v: the plan says\n%s", err, &text)
+		t.Errorf("%v: the plan lacks the warning:\n%s", err, &text)
 	}
 }

@@ -16,13 +16,13 @@ import (
 
 var began = time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC)
 
-// at makes an event some seconds after the beginning.
+// at sets an event's time to the given number of seconds after the start.
 func at(seconds float64, v event.Event) event.Event {
 	v.Time = began.Add(time.Duration(seconds * float64(time.Second)))
 	return v
 }
 
-// life is a run: m1 a and m2 a at once, then m1 b, which fails.
+// sampleRun holds the events of a run in which step a runs on m1 and m2 in parallel, and then step b fails on m1.
 var life = []event.Event{
 	at(0, event.Event{Kind: event.RunStarted, Message: "apply prod"}),
 	at(1, event.Event{Kind: event.HostConnected, Host: "m1"}),
@@ -45,7 +45,7 @@ var life = []event.Event{
 func TestJournal(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "runs")
 	if ids, err := run.Runs(dir); err != nil || ids != nil {
-		t.Errorf("before any run there are %q, %v", ids, err)
+		t.Errorf("Runs before the first run = %q, %v; want none", ids, err)
 	}
 	j, err := run.NewJournal(dir, "20260301-120000-aaaaaa")
 	if err != nil {
@@ -55,15 +55,15 @@ func TestJournal(t *testing.T) {
 		j.Record(v)
 		j.Record(at(0, event.Event{Kind: event.ResourceProgress, Message: "12 %"}))
 	}
-	// A run that is killed leaves what it told.
+	// The events must be readable before Close, in case the run is killed.
 	if got, err := run.ReadRun(dir, "20260301-120000-aaaaaa"); err != nil || !reflect.DeepEqual(got, life) {
-		t.Errorf("before its end it is read as %+v, %v", got, err)
+		t.Errorf("ReadRun before Close = %+v, %v", got, err)
 	}
 	if err := j.Close(); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := run.NewJournal(dir, "20260301-120000-aaaaaa"); err == nil {
-		t.Error("a record is written over")
+		t.Error("NewJournal overwrote an existing journal")
 	}
 	for _, id := range []string{"20260302-120000-bbbbbb", "20251231-235959-cccccc"} {
 		if j, err = run.NewJournal(dir, id); err != nil {
@@ -75,11 +75,11 @@ func TestJournal(t *testing.T) {
 	}
 	if ids, err := run.Runs(dir); err != nil ||
 		!slices.Equal(ids, []string{"20260302-120000-bbbbbb", "20260301-120000-aaaaaa", "20251231-235959-cccccc"}) {
-		t.Errorf("newest first, runs are %q, %v", ids, err)
+		t.Errorf("Runs = %q, %v; want newest first", ids, err)
 	}
 	info, err := os.Stat(filepath.Join(dir, "20260301-120000-aaaaaa.jsonl"))
 	if err != nil || info.Mode().Perm() != 0o600 {
-		t.Errorf("a record has the mode %v, %v", info.Mode(), err)
+		t.Errorf("journal mode = %v, %v; want 0600", info.Mode(), err)
 	}
 }
 
@@ -109,7 +109,7 @@ func TestDamagedJournal(t *testing.T) {
 	}
 	for _, id := range []string{"none", "../x", "a/b"} {
 		if _, err := run.ReadRun(dir, id); err == nil {
-			t.Errorf("there is a run %s", id)
+			t.Errorf("ReadRun(%s) succeeded, want an error", id)
 		}
 	}
 }
@@ -124,21 +124,21 @@ func TestReport(t *testing.T) {
 	for _, s := range r.Critical {
 		path = append(path, strings.TrimSpace(s.Host+" "+s.Step)+" "+s.Begin.String()+" "+s.Elapsed.String())
 	}
-	// m1 b began when m2 a was done; m1 a was never waited for.
+	// m1 b started when m2 a finished; no step waited for m1 a.
 	if want := []string{"connecting, looking and planning 0s 2s", "m2 a 2s 4.5s", "m1 b 6.5s 2.5s",
 		"ending 9s 500ms"}; !slices.Equal(path, want) {
 		t.Errorf("the critical path is %q, want %q", path, want)
 	}
 	if len(r.Slowest) != 2 || r.Slowest[0].Resource != "packages x" || r.Slowest[0].Begin != 2*time.Second ||
 		len(r.Critical[1].Resources) != 1 {
-		t.Errorf("slowest are %+v, on the path %+v", r.Slowest, r.Critical[1].Resources)
+		t.Errorf("slowest resources = %+v, on the critical path = %+v", r.Slowest, r.Critical[1].Resources)
 	}
 	if len(r.Failures) != 2 || r.Failures[0].Host != "m3" || r.Failures[1].Step != "b" {
 		t.Errorf("failures are %+v", r.Failures)
 	}
 }
 
-// TestReportOfRounds has each of them on the critical path, also where steps of the same name come again.
+// TestReportOfRounds checks that every round is on the critical path, even if step names repeat.
 func TestReportOfRounds(t *testing.T) {
 	r := run.MakeReport([]event.Event{
 		at(0, event.Event{Kind: event.RunStarted, Message: "apply prod"}),
@@ -149,7 +149,7 @@ func TestReportOfRounds(t *testing.T) {
 		at(6, event.Event{Kind: event.StepDone, Host: "m1", Step: "b"}),
 		at(8, event.Event{Kind: event.RoundStarted, Total: 2}),
 		at(8, event.Event{Kind: event.StepStarted, Host: "m2", Step: "c"}),
-		// which was done before this round
+		// m1 a finished in the previous round.
 		at(9, event.Event{Kind: event.StepStarted, Host: "m1", Step: "b", After: "m1 a"}),
 		at(9, event.Event{Kind: event.StepDone, Host: "m2", Step: "c"}),
 		at(13, event.Event{Kind: event.StepDone, Host: "m1", Step: "b"}),

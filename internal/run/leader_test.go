@@ -8,7 +8,7 @@ import (
 	"github.com/kubewright/kubewright/internal/plan"
 )
 
-// order is the hosts on which steps of a name began.
+// order returns the hosts on which the named step started, in order.
 func (l *lab) order(step string) string {
 	var hosts []string
 	for _, line := range l.log {
@@ -19,7 +19,7 @@ func (l *lab) order(step string) string {
 	return strings.Join(hosts, " ")
 }
 
-// A minor upgrade restarts each member twice. Leadership changes once a round.
+// A minor upgrade restarts each member twice. Leadership must change only once per round of restarts.
 func TestLeaderGoesLast(t *testing.T) {
 	planes := []string{"cp1", "cp2", "cp3"}
 	for leads, want := range map[string][2]string{
@@ -42,7 +42,7 @@ func TestLeaderGoesLast(t *testing.T) {
 				t.Fatal(err, r)
 			}
 			if got := [2]string{l.order("etcd"), l.order("kubelet")}; got != want {
-				t.Errorf("%q leads: members restart as %q, want %q", leads, got, want)
+				t.Errorf("leader %q: restart order = %q, want %q", leads, got, want)
 			}
 		})
 	}
@@ -53,8 +53,8 @@ func TestLeaderHoldsUpNothing(t *testing.T) {
 		leader plan.StepChange
 		other  []plan.Condition
 	}{
-		"the other waits for it": {disrupts, after(id("cp1", "etcd"))},
-		"it is unhealthy":        {repairs, nil},
+		"the other member waits for the leader": {disrupts, after(id("cp1", "etcd"))},
+		"the leader is unhealthy":               {repairs, nil},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			l := &lab{groups: []plan.Group{{Name: "planes", Members: []string{"cp1", "cp2"}, AtOnce: 1, MinHealthy: 1}}}

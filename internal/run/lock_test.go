@@ -13,17 +13,17 @@ import (
 	"github.com/kubewright/kubewright/internal/run"
 )
 
-// lockable is a host whose lock can be taken.
+// lockable is a fake host with a lock.
 type lockable struct {
 	name  string
-	asked *[]string // names, in the order in which they were asked
+	asked *[]string // log of calls: "name" for Lock, "-name" for Unlock
 	err   error
 
 	mu     sync.Mutex
-	holder string // the run that has it
+	holder string // ID of the run that holds the lock
 }
 
-// held is the run that has it.
+// held returns the ID of the run that holds the lock.
 func (l *lockable) held() string {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -58,19 +58,19 @@ func TestLock(t *testing.T) {
 	lost, broken := &agent.LostError{Host: "b", Err: errors.New("cut")}, errors.New("/run is read-only")
 	for _, c := range []struct {
 		name    string
-		holders []string // of a, b and c before; "gone" does not answer
-		err     error    // of b
+		holders []string // initial holders on a, b and c; "gone" means unreachable
+		err     error    // error of b's Lock
 		want    string
 		asked   string
 		waits   bool
 	}{
 		{name: "free", holders: []string{"", "", ""}, asked: "a b c"},
-		{name: "one does not answer", holders: []string{"gone", "", ""}, asked: "b c"},
-		{name: "one is lost", holders: []string{"", "", ""}, err: lost, asked: "a b c"},
-		{name: "two do not answer", holders: []string{"gone", "", "gone"}, asked: "b -b",
+		{name: "one host is unreachable", holders: []string{"gone", "", ""}, asked: "b c"},
+		{name: "one connection is lost", holders: []string{"", "", ""}, err: lost, asked: "a b c"},
+		{name: "two hosts are unreachable", holders: []string{"gone", "", "gone"}, asked: "b -b",
 			want: "the locks of most of the 3 control-plane and etcd hosts are needed, so that no two runs change " +
 				"the cluster at once, but only 1 could be had: a does not answer\nc does not answer"},
-		{name: "one cannot be locked", holders: []string{"", "", ""}, err: broken, asked: "a b -a",
+		{name: "one host cannot be locked", holders: []string{"", "", ""}, err: broken, asked: "a b -a",
 			want: "/run is read-only"},
 		{name: "busy", holders: []string{"", "", "other"}, waits: true, asked: "a b c -a -b"},
 	} {
@@ -102,24 +102,24 @@ func TestLock(t *testing.T) {
 						t.Errorf("%v", err)
 					}
 					if len(waits) != 1 || !strings.Contains(waits[0], "another run holds the lock of c: anna on desk") {
-						t.Errorf("it is said that it waits: %q", waits)
+						t.Errorf("wait messages = %q, want one that names the holder", waits)
 					}
 					if hosts["a"].holder != "" || hosts["b"].holder != "" {
-						t.Error("while it waits, it keeps others from getting theirs")
+						t.Error("Lock kept its other locks while waiting")
 					}
-					asked = asked[:min(len(asked), 5)] // and so on
+					asked = asked[:min(len(asked), 5)] // the retries repeat this sequence
 				} else if (err == nil) != (c.want == "") || err != nil && err.Error() != c.want {
 					t.Errorf("%v, want %q", err, c.want)
 				}
 				if got := strings.Join(asked, " "); got != c.asked {
-					t.Errorf("it asks %q, want %q", got, c.asked)
+					t.Errorf("calls = %q, want %q", got, c.asked)
 				}
 			})
 		})
 	}
 }
 
-// TestLockIsHadWhenTheOtherRunEnds waits, and goes on.
+// TestLockIsHadWhenTheOtherRunEnds checks that Lock waits for another run and then succeeds.
 func TestLockIsHadWhenTheOtherRunEnds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var asked []string

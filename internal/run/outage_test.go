@@ -40,10 +40,11 @@ func TestOutages(t *testing.T) {
 		name   string
 		n      int
 		change plan.StepChange
-		// down holds how long each host fails its probe, unless its step has run. A host in broken fails it afterwards.
+		// down holds how long each host fails its probe until its step has run. If broken is true, hosts fail it
+		// afterwards.
 		down   map[string]time.Duration
 		broken bool
-		// most is the number of steps in progress at once, and refused the number that end with ErrUnsafe.
+		// most is the maximum number of concurrent steps, and refused is the number that fail with ErrUnsafe.
 		most, done, refused int
 	}{
 		{name: "healthy members take turns", n: 3, change: disrupts, most: 1, done: 3},
@@ -52,7 +53,7 @@ func TestOutages(t *testing.T) {
 			down: map[string]time.Duration{"m1": 5 * time.Second, "m2": 5 * time.Second, "m3": 5 * time.Second}},
 		{name: "members that are down restart together", n: 3, change: reportedDown, most: 3, done: 3,
 			down: map[string]time.Duration{"m1": always, "m2": always, "m3": always}},
-		{name: "so do members that went down after the plan", n: 3, change: disrupts, most: 3, done: 3,
+		{name: "members that went down after the plan restart together", n: 3, change: disrupts, most: 3, done: 3,
 			down: map[string]time.Duration{"m1": always, "m2": always, "m3": always}},
 		{name: "a member that crashed after the plan goes first", n: 3, change: disrupts, most: 1, done: 3,
 			down: map[string]time.Duration{"m3": always}},

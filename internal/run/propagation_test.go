@@ -22,7 +22,7 @@ func failing(steps ...plan.StepID) func(context.Context, plan.StepID) error {
 	}
 }
 
-// A failure passes through steps without changes, and through harmless ones, to every step that could do harm.
+// A failure propagates through no-op steps and harmless steps, and stops every dependent step that could do harm.
 func TestFailurePropagates(t *testing.T) {
 	removal := etcdmember.Absent{Name: "m3"}
 	for name, c := range map[string]struct {
@@ -113,7 +113,7 @@ func TestStallKeepsOrder(t *testing.T) {
 	})
 }
 
-// Hosts that are unhealthy for another reason still take turns.
+// Hosts that are unhealthy for an unrelated reason are still disrupted one at a time.
 func TestUnrelatedFailureGivesNoFreePass(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var l lab

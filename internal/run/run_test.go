@@ -22,7 +22,7 @@ import (
 	"github.com/kubewright/kubewright/internal/run"
 )
 
-// lab is where plans are executed: on hosts that do what a test says, in fake time.
+// lab executes plans on fake hosts that the test controls, in fake time.
 type lab struct {
 	steps   []plan.Step
 	changes []plan.StepChange
@@ -31,32 +31,32 @@ type lab struct {
 	blocked []plan.Finding
 	options run.Options
 
-	// apply is what a step does; it takes a second if nil.
+	// apply implements a step. If it is nil, each step takes one second.
 	apply func(ctx context.Context, step plan.StepID) error
-	// partly is what a step gets done before it fails; nothing if nil.
+	// partly, if not nil, returns a resource that a step changes before it fails.
 	partly func() resource.ID
-	// check is what of a step is unhealthy; nothing if nil.
+	// check, if not nil, returns the failing probes of a step.
 	check func(step plan.StepID) (map[string]string, error)
-	// connect fails for hosts that cannot be worked with; nil if all can.
+	// connect, if not nil, returns the error of connecting to a host.
 	connect func(host string) error
-	// waits is a host that cannot be connected to until the context ends.
+	// waits names a host for which connecting blocks until the context is done.
 	waits string
-	// finishing is what it takes to tell a host to finish; nothing if nil.
+	// finishing, if not nil, is called when a host is told to finish.
 	finishing func(host string)
 
 	mu      sync.Mutex
 	start   time.Time
-	log     []string // "begin m1 a", "end m1 a", and what else is told, each with its second
+	log     []string // lines such as "3 begin m1 a", each starting with its time in seconds
 	inHand  map[string]bool
-	most    int // hosts being worked on at once, at most
+	most    int // maximum number of hosts worked on at once
 	removed []resource.ID
-	failed  []string // "m1 a": what is told as failed
+	failed  []string // steps with a StepFailed event, such as "m1 a"
 	finish  map[string]chan struct{}
 }
 
 func id(host, name string) plan.StepID { return plan.StepID{Host: host, Name: name} }
 
-// step adds one that has something to do.
+// step adds a step that has work to do.
 func (l *lab) step(s plan.Step, change plan.StepChange) {
 	l.steps = append(l.steps, s)
 	change.Step, change.ID = s, s.StepID
@@ -69,14 +69,14 @@ var (
 		Changes: []resource.Change{{What: "present"}}}}}
 	disrupts = plan.StepChange{Changes: []plan.ResourceChange{{Resource: file, Action: plan.Update,
 		Changes: []resource.Change{{What: "restart", Disturbs: true}}}}}
-	// repairs is what is done on a member that is unhealthy.
+	// repairs is a disruptive change on a member that is already unhealthy.
 	repairs = plan.StepChange{Changes: disrupts.Changes,
 		Unhealthy: []plan.Remark{{Resource: file, Text: "it fell over"}}}
 )
 
 func after(ids ...plan.StepID) []plan.Condition { return []plan.Condition{plan.After(ids...)} }
 
-// run executes the plan in a bubble of its own.
+// run executes the plan. It must be called in a synctest bubble.
 func (l *lab) run(t *testing.T, ctx context.Context) (r run.Result, err error) {
 	t.Helper()
 	l.start, l.inHand, l.finish = time.Now(), map[string]bool{}, map[string]chan struct{}{}
@@ -87,7 +87,7 @@ func (l *lab) run(t *testing.T, ctx context.Context) (r run.Result, err error) {
 	p := &plan.Plan{Steps: l.changes, Graph: l.steps, Groups: l.groups, Missing: l.missing, Problems: l.blocked,
 		Hosts: slices.Sorted(maps.Keys(hosts))}
 	o := l.options
-	o.HealthyFor = cmp.Or(o.HealthyFor, time.Nanosecond) // who wants more says so
+	o.HealthyFor = cmp.Or(o.HealthyFor, time.Nanosecond) // tests that need a longer time set it themselves
 	o.Host = func(ctx context.Context, name string) (run.Host, error) {
 		if l.waits == name {
 			<-ctx.Done()
@@ -124,7 +124,7 @@ func (l *lab) run(t *testing.T, ctx context.Context) (r run.Result, err error) {
 			begun[v.Host+" "+v.Step]++
 		case event.StepDone:
 			if begun[v.Host+" "+v.Step] != 1 {
-				t.Errorf("%s %s is done but was begun %d times", v.Host, v.Step, begun[v.Host+" "+v.Step])
+				t.Errorf("%s %s finished but started %d times", v.Host, v.Step, begun[v.Host+" "+v.Step])
 			}
 		case event.StepFailed:
 			l.failed = append(l.failed, v.Host+" "+v.Step)
@@ -140,7 +140,7 @@ func (l *lab) say(what string, s plan.StepID) {
 	l.log = append(l.log, fmt.Sprintf("%d %s %s", int(time.Since(l.start).Seconds()), what, s))
 }
 
-// at is when something was said, in seconds after the start; -1 if it was not.
+// at returns the time of a log line in seconds after the start, or -1 if there is no such line.
 func (l *lab) at(what string) int {
 	for _, line := range l.log {
 		var n int
@@ -219,7 +219,7 @@ func (h *host) Finish() {
 	close(h.finish)
 }
 
-// failures are what failed or was skipped, in words, sorted.
+// failures formats failed or skipped steps and sorts them.
 func failures(list []run.Failure) []string {
 	var all []string
 	for _, f := range list {
@@ -245,7 +245,7 @@ func TestStepsStartWhenTheirConditionsHold(t *testing.T) {
 			Requires: []plan.Condition{{Name: "one", Of: []plan.StepID{id("m1", "a"), id("m2", "a")}, AtLeast: 1}}},
 			adds)
 		l.step(plan.Step{StepID: id("m4", "all"), Requires: after(id("m1", "a"), id("m2", "a"))}, adds)
-		l.steps = append(l.steps, plan.Step{StepID: id("m5", "done")}) // nothing to do is done
+		l.steps = append(l.steps, plan.Step{StepID: id("m5", "done")}) // a no-op step counts as done
 		l.step(plan.Step{StepID: id("m5", "b"), Requires: after(id("m5", "done"))}, adds)
 		l.apply = func(_ context.Context, s plan.StepID) error {
 			time.Sleep(map[string]time.Duration{"m1": 2, "m2": 5}[s.Host] * time.Second)
@@ -263,8 +263,8 @@ func TestStepsStartWhenTheirConditionsHold(t *testing.T) {
 	})
 }
 
-// TestOrderHoldsByWhatIsThere has steps with nothing to do between others: those still come one after the other. What
-// failed before such a step stops nobody, since that is as it shall be.
+// TestOrderHoldsByWhatIsThere checks that steps keep their order when there are no-op steps between them. A failure
+// before a no-op step does not stop a harmless step after it.
 func TestOrderHoldsByWhatIsThere(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var l lab
@@ -288,14 +288,14 @@ func TestOrderHoldsByWhatIsThere(t *testing.T) {
 		}
 		for _, host := range []string{"m1", "m2"} {
 			if got := l.at("begin " + host + " last"); got != 2 {
-				t.Errorf("%s last begins after %d s; all: %q", host, got, l.log)
+				t.Errorf("%s last started after %d s, want 2 s; log: %q", host, got, l.log)
 			}
 		}
 	})
 }
 
-// TestSkipped fails a step: what cannot come true any more is not begun, and says what it goes back to; what still can
-// is.
+// TestSkipped checks that after a failure, steps whose conditions can no longer hold are skipped with the original
+// cause, and the others still run.
 func TestSkipped(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var l lab
@@ -326,13 +326,13 @@ func TestSkipped(t *testing.T) {
 			"m2 both: m1 broken failed")
 		for _, f := range r.Skipped {
 			if !errors.Is(f.Err, cause) {
-				t.Errorf("%s does not go back to its cause", f.Step)
+				t.Errorf("the error of %s does not wrap the original cause", f.Step)
 			}
 		}
 	})
 }
 
-// TestNotBegun has hosts and steps that cannot be worked on from the start.
+// TestNotBegun covers hosts and steps that the plan already reports as unreachable, blocked or unknown.
 func TestNotBegun(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var l lab
@@ -352,19 +352,21 @@ func TestNotBegun(t *testing.T) {
 		if err != nil || r.Done != 1 {
 			t.Errorf("%+v, %v", r, err)
 		}
-		same(t, "failed", failures(r.Failed), // hosts that the plan told of are not told again
+		same(t, "failed", failures(r.Failed), // hosts that the plan reported are not listed again
 			"m3 blocked: file /a: it is a directory",
 			"m3 unknown: file /a: what is there could not be found out: input/output error")
-		same(t, "told as failed", l.failed, "m3 blocked") // what did not answer yet is nothing that failed
+		// a step with an unknown resource is reported as skipped
+		same(t, "StepFailed events", l.failed, "m3 blocked")
 		same(t, "skipped", failures(r.Skipped),
 			"m3 b: m1 is not there: no route to host", "m3 c: m2 cannot be worked on: its clock is off")
 		if !errors.Is(r.Failed[0].Err, run.ErrUnknown) && !errors.Is(r.Failed[1].Err, run.ErrUnknown) {
-			t.Error("what is unknown cannot be told from what failed")
+			t.Error("no failure wraps ErrUnknown")
 		}
 	})
 }
 
-// TestHostGivenUp loses a host for good: what others do about it ends then, whether it was begun or not.
+// TestHostGivenUp checks that when a host is lost for good, steps on other hosts that wait for it fail, whether or not
+// they have started.
 func TestHostGivenUp(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := lab{options: run.Options{Attempts: 3}}
@@ -402,7 +404,8 @@ func TestHostGivenUp(t *testing.T) {
 	})
 }
 
-// TestBadConnection loses a host over and over. It is given up if nothing new gets done meanwhile, and only then.
+// TestBadConnection checks that a host that keeps losing its connection is given up if, and only if, its step makes no
+// progress.
 func TestBadConnection(t *testing.T) {
 	for _, further := range []bool{true, false} {
 		synctest.Test(t, func(t *testing.T) {
@@ -423,13 +426,13 @@ func TestBadConnection(t *testing.T) {
 			r, err := l.run(t, t.Context())
 			if err != nil || further && (r.Done != 1 || time.Since(l.start) > time.Minute) || !further &&
 				(len(r.Failed) != 1 || lost != 5) {
-				t.Errorf("further %t: %+v, %v after %d losses and %v", further, r, err, lost, time.Since(l.start))
+				t.Errorf("progress %t: %+v, %v after %d lost connections and %v", further, r, err, lost, time.Since(l.start))
 			}
 		})
 	}
 }
 
-// TestLocksLost has a step fail because the run lost its locks: its host is no worse for that.
+// TestLocksLost checks that a step that fails because the run lost its locks does not mark its host as lost.
 func TestLocksLost(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := lab{options: run.Options{Attempts: 1}}
@@ -448,7 +451,8 @@ func TestLocksLost(t *testing.T) {
 	})
 }
 
-// TestHeldBack has a group stop: what builds on a member that was not touched says so, and not that it failed.
+// TestHeldBack checks that when a group stops its rollout, the dependents of an untouched member report that reason
+// instead of a failure.
 func TestHeldBack(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var l lab
@@ -482,7 +486,7 @@ func TestNothingIsDoneWhereTheClusterIsBlocked(t *testing.T) {
 	})
 }
 
-// members makes a group of n hosts, each with a step that does something.
+// members adds a group of n hosts, each with one step that has work.
 func (l *lab) members(n int, g plan.Group, change func(i int) plan.StepChange) {
 	g.Name = "members"
 	for i := range n {
@@ -511,31 +515,31 @@ func TestGroups(t *testing.T) {
 		group  plan.Group
 		change func(int) plan.StepChange
 		apply  func(context.Context, plan.StepID) error
-		gone   string // a host that does not answer from the start
-		// seconds that it takes, members that are worked on at once at most, and steps done, failed and skipped.
+		gone   string // a host that is unreachable from the start
+		// The expected duration, maximum number of concurrent members, and numbers of done, failed and skipped steps.
 		seconds, most, done, failed, skipped int
-		why                                  string // the last one is skipped
+		why                                  string // expected error of the last skipped step
 	}{
 		{name: "one at a time", n: 4, group: plan.Group{AtOnce: 1}, change: always(disrupts), seconds: 4, most: 1,
 			done: 4},
 		{name: "two at a time", n: 4, group: plan.Group{AtOnce: 2}, change: always(disrupts), seconds: 2, most: 2,
 			done: 4},
-		{name: "first one alone", n: 5, group: plan.Group{AtOnce: 2, Canary: true}, change: always(disrupts),
+		{name: "the canary goes first", n: 5, group: plan.Group{AtOnce: 2, Canary: true}, change: always(disrupts),
 			seconds: 3, most: 2, done: 5},
-		{name: "the first one fails", n: 5, group: plan.Group{AtOnce: 2, Canary: true, StopAfter: 1},
+		{name: "the canary fails", n: 5, group: plan.Group{AtOnce: 2, Canary: true, StopAfter: 1},
 			change: always(disrupts), apply: fails("m1"),
 			seconds: 1, most: 1, failed: 1, skipped: 4, why: "m1 failed, so no further one is disrupted"},
-		{name: "two may fail", n: 6, group: plan.Group{AtOnce: 1, StopAfter: 2}, change: always(disrupts),
+		{name: "stop after two failures", n: 6, group: plan.Group{AtOnce: 1, StopAfter: 2}, change: always(disrupts),
 			apply:   fails("m2", "m4"),
 			seconds: 4, most: 1, done: 2, failed: 2, skipped: 2, why: "m2, m4 failed, so no further one is disrupted"},
-		{name: "any may fail", n: 3, group: plan.Group{AtOnce: 1}, change: always(disrupts),
+		{name: "no limit on failures", n: 3, group: plan.Group{AtOnce: 1}, change: always(disrupts),
 			apply: fails("m1", "m2", "m3"), seconds: 3, most: 1, failed: 3},
-		{name: "what adds disturbs nobody", n: 4, group: plan.Group{AtOnce: 1, MinHealthy: 4}, change: always(adds),
+		{name: "additions are not disruptive", n: 4, group: plan.Group{AtOnce: 1, MinHealthy: 4}, change: always(adds),
 			seconds: 1, most: 4, done: 4},
-		{name: "what is broken is free, and goes first", n: 4, group: plan.Group{AtOnce: 1},
+		{name: "repairs need no slot", n: 4, group: plan.Group{AtOnce: 1},
 			change:  func(i int) plan.StepChange { return []plan.StepChange{disrupts, repairs, repairs, repairs}[i] },
 			seconds: 1, most: 4, done: 4},
-		{name: "most have to be healthy", n: 3, group: plan.Group{AtOnce: 3, MinHealthy: 2}, change: always(disrupts),
+		{name: "a majority stays healthy", n: 3, group: plan.Group{AtOnce: 3, MinHealthy: 2}, change: always(disrupts),
 			seconds: 3, most: 1, done: 3},
 		{name: "too few are healthy", n: 3, group: plan.Group{AtOnce: 1, MinHealthy: 2}, apply: fails("m1"),
 			change:  func(i int) plan.StepChange { return []plan.StepChange{repairs, disrupts, disrupts}[i] },
@@ -544,7 +548,7 @@ func TestGroups(t *testing.T) {
 		{name: "the broken one is repaired first", n: 3, group: plan.Group{AtOnce: 3, MinHealthy: 2},
 			change:  func(i int) plan.StepChange { return []plan.StepChange{disrupts, disrupts, repairs}[i] },
 			seconds: 3, most: 1, done: 3},
-		{name: "one does not answer", n: 3, group: plan.Group{AtOnce: 1, MinHealthy: 2}, gone: "m1",
+		{name: "one member is unreachable", n: 3, group: plan.Group{AtOnce: 1, MinHealthy: 2}, gone: "m1",
 			change: always(disrupts),
 			most:   0, skipped: 2, why: "1 of the other members are healthy, and 2 have to be while it is disrupted"},
 	} {
@@ -554,7 +558,7 @@ func TestGroups(t *testing.T) {
 				l.members(c.n, c.group, c.change)
 				if c.gone != "" {
 					l.missing = map[string]string{c.gone: "no route to host"}
-					// Nothing is asked of what does not answer: its steps are not even known.
+					// A plan has no steps for an unreachable host.
 					l.steps = slices.DeleteFunc(l.steps, func(s plan.Step) bool { return s.Host == c.gone })
 					l.changes = slices.DeleteFunc(l.changes, func(s plan.StepChange) bool { return s.Host == c.gone })
 				}
@@ -567,15 +571,15 @@ func TestGroups(t *testing.T) {
 						l.log)
 				}
 				if c.why != "" && (len(r.Skipped) == 0 || r.Skipped[len(r.Skipped)-1].Err.Error() != c.why) {
-					t.Errorf("skipped are %+v, want the last because %q", r.Skipped, c.why)
+					t.Errorf("skipped = %+v, want the last with the error %q", r.Skipped, c.why)
 				}
 			})
 		})
 	}
 }
 
-// TestHealthyForAWhile has members disrupted whose program is restarted 10 s after each time that it ends: one that
-// ends soon after its start is not healthy, however often it happens to run.
+// TestHealthyForAWhile checks that members must stay healthy after a disruption. A process that crashes soon after it
+// starts and is restarted 10 s later must not count as healthy while it happens to run.
 func TestHealthyForAWhile(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var l lab
@@ -596,10 +600,10 @@ func TestHealthyForAWhile(t *testing.T) {
 		}
 		if first, second, repaired := l.at("begin m1 restart"), l.at("begin m2 restart"),
 			l.at("begin m3 restart"); first != 0 || second != 13 || repaired != 0 {
-			t.Errorf("they begin after %d, %d and %d s; want 0, 13 and 0: %q", first, second, repaired, l.log)
+			t.Errorf("the steps started after %d, %d and %d s; want 0, 13 and 0: %q", first, second, repaired, l.log)
 		}
 		if took := time.Since(l.start); took < 26*time.Second || took > 28*time.Second {
-			t.Errorf("it took %s, want twice a second and 12, and less than a second more each", took)
+			t.Errorf("the run took %s, want 2 × (1 s + 12 s) plus less than a second per step", took)
 		}
 	})
 	synctest.Test(t, func(t *testing.T) {
@@ -620,13 +624,13 @@ func TestHealthyForAWhile(t *testing.T) {
 		same(t, "skipped", failures(r.Skipped), "m2 restart: m1 failed, so no further one is disrupted",
 			"m3 restart: m1 failed, so no further one is disrupted")
 		if !slices.Equal(r.Broken["members"], []string{"m1"}) {
-			t.Errorf("broken are %v", r.Broken)
+			t.Errorf("Broken = %v, want m1", r.Broken)
 		}
 	})
 }
 
-// TestStepsOfOneHostFollow has two hosts get two steps each. The second follows when its host is healthy; the other
-// host waits until that stayed so.
+// TestStepsOfOneHostFollow runs two steps on each of two hosts. A host's second step starts as soon as it is healthy,
+// but the other host waits until it has stayed healthy.
 func TestStepsOfOneHostFollow(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := lab{
@@ -652,14 +656,14 @@ func TestStepsOfOneHostFollow(t *testing.T) {
 	})
 }
 
-// TestNoLongerHealthy has a host be healthy for a moment after a step: what follows there does not begin on a broken
-// host. After a steady step it never begins early.
+// TestNoLongerHealthy checks that the next step on a host does not start if the host was only briefly healthy, and that
+// it never starts early after a Steady step.
 func TestNoLongerHealthy(t *testing.T) {
 	for _, c := range []struct {
 		name   string
 		steady bool
 		breaks bool
-		want   int // when the second step begins, in seconds; -1 if it does not
+		want   int // start of the second step in seconds; -1 if it never starts
 	}{{"stays healthy", false, false, 5}, {"breaks", false, true, -1}, {"steady", true, false, 13}} {
 		t.Run(c.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -691,14 +695,15 @@ func TestNoLongerHealthy(t *testing.T) {
 					t.Fatal(err)
 				}
 				if got := l.at("begin m1 kubelet"); got != c.want {
-					t.Errorf("the second step begins after %d s; want %d: %q", got, c.want, l.log)
+					t.Errorf("the second step started after %d s; want %d: %q", got, c.want, l.log)
 				}
 			})
 		})
 	}
 }
 
-// TestMostly has a step wait until others have ended, and go on if a tenth of them failed, or one.
+// TestMostly checks that a Mostly condition waits for all its steps, and tolerates the failure of a tenth of them,
+// rounded up.
 func TestMostly(t *testing.T) {
 	for _, c := range []struct{ hosts, fail, begins int }{{2, 0, 7}, {2, 1, 7}, {2, 2, -1}, {10, 1, 7}, {10, 2, -1},
 		{11, 2, 7}, {11, 3, -1}} {
@@ -722,29 +727,30 @@ func TestMostly(t *testing.T) {
 				t.Fatal(err)
 			}
 			if got := l.at("begin cp1 kube-proxy"); got != c.begins {
-				t.Errorf("%d of %d fail: it begins after %d s; want %d", c.fail, c.hosts, got, c.begins)
+				t.Errorf("%d of %d failed: the dependent step started after %d s; want %d", c.fail, c.hosts, got, c.begins)
 			}
 		})
 	}
 }
 
-// TestBrokenBefore has a member be broken by what the others are to get: in a run before, or as the plan shows.
+// TestBrokenBefore covers a member that a change has already broken, according to an earlier run or to the plan, while
+// other members have yet to get that change.
 func TestBrokenBefore(t *testing.T) {
 	inPlace := plan.StepChange{Unhealthy: repairs.Unhealthy}
 	for _, c := range []struct {
 		name    string
-		first   plan.StepChange // what there is to do on m1
-		broken  bool            // m1 failed in a run before
-		missing bool            // m1 does not answer
+		first   plan.StepChange // the work on m1
+		broken  bool            // m1 failed in an earlier run
+		missing bool            // m1 is unreachable
 		fails   bool            // m1 does not become healthy
 		done    int
-		second  int // when m2 begins, in seconds; -1 if it does not
+		second  int // start of m2's step in seconds; -1 if it never starts
 	}{
-		{name: "it does not become healthy", first: inPlace, fails: true, done: 0, second: -1},
-		{name: "it becomes healthy", first: inPlace, done: 2, second: 0},
-		{name: "it failed before and is lost", broken: true, missing: true, done: 0, second: -1},
-		{name: "it failed before, and gets something else", first: repairs, broken: true, done: 2, second: 1},
-		{name: "it failed before, and is healthy", broken: true, done: 1, second: 0},
+		{name: "m1 stays unhealthy", first: inPlace, fails: true, done: 0, second: -1},
+		{name: "m1 recovers", first: inPlace, done: 2, second: 0},
+		{name: "m1 failed earlier and is unreachable", broken: true, missing: true, done: 0, second: -1},
+		{name: "m1 failed earlier and gets a repair", first: repairs, broken: true, done: 2, second: 1},
+		{name: "m1 failed earlier and is healthy", broken: true, done: 1, second: 0},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -776,16 +782,16 @@ func TestBrokenBefore(t *testing.T) {
 	}
 }
 
-// TestBrokenElsewhere has a host of another group have all that a step brings, and not be healthy: that speaks against
-// the step only if it was healthy until it was disrupted.
+// TestBrokenElsewhere covers a host in another group that has a step's changes and is unhealthy. It stops the rollout
+// only if it was healthy before a run disrupted it.
 func TestBrokenElsewhere(t *testing.T) {
 	for _, c := range []struct {
 		name      string
 		disrupted bool // w1 was healthy before a run disrupted it
-		second    int  // when cp2 begins, in seconds; -1 if it does not
+		second    int  // start of cp2's step in seconds; -1 if it never starts
 	}{
-		{"for a reason of its own", false, 1},
-		{"by the run before", true, -1},
+		{"broken for an unrelated reason", false, 1},
+		{"broken by the previous run", true, -1},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -821,7 +827,8 @@ func TestBrokenElsewhere(t *testing.T) {
 	}
 }
 
-// TestFirstOfAllGroups has hosts of two groups get the same: if it breaks one, no other gets it.
+// TestFirstOfAllGroups checks that a change for two groups has a single canary: if it breaks that host, no other host
+// gets it.
 func TestFirstOfAllGroups(t *testing.T) {
 	for _, fails := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
@@ -846,17 +853,17 @@ func TestFirstOfAllGroups(t *testing.T) {
 				t.Error(err)
 			}
 			if fails && (len(r.Failed) != 1 || len(r.Skipped) != 3) {
-				t.Errorf("%d failed and %d were not begun, want 1 and 3", len(r.Failed), len(r.Skipped))
+				t.Errorf("%d failed and %d were skipped, want 1 and 3", len(r.Failed), len(r.Skipped))
 			}
 			if took := time.Since(l.start); !fails && (r.Done != 4 || took != 3*time.Second) {
-				t.Errorf("%d are done after %s, want 4 after 3 s: the first alone, then one of each group", r.Done,
+				t.Errorf("%d steps done after %s, want 4 after 3 s: the canary alone, then one host per group", r.Done,
 					took)
 			}
 		})
 	}
 }
 
-// TestMemberWithTwoSteps has a member worked on twice at once: the end of one is not the end of its being disrupted.
+// TestMemberWithTwoSteps checks that a member with concurrent disruptive steps holds its slot until all of them end.
 func TestMemberWithTwoSteps(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var l lab
@@ -874,12 +881,13 @@ func TestMemberWithTwoSteps(t *testing.T) {
 			t.Errorf("%+v, %v", r, err)
 		}
 		if got := l.at("begin m2 long"); got != 7 {
-			t.Errorf("m2 is disturbed after %d s, want 7 s: %q", got, l.log)
+			t.Errorf("m2 was disrupted after %d s, want 7 s: %q", got, l.log)
 		}
 	})
 }
 
-// TestLostMemberIsNotCountedOn has a member stop answering in the middle, by a step that belongs to no group.
+// TestLostMemberIsNotCountedOn checks that a group stops relying on a member that becomes unreachable during an
+// ungrouped step.
 func TestLostMemberIsNotCountedOn(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var l lab
@@ -911,19 +919,19 @@ func TestRetries(t *testing.T) {
 	for _, c := range []struct {
 		name    string
 		err     error
-		times   int // it fails before it succeeds
+		times   int // number of failures before the step succeeds
 		connect bool
 		want    string
 		seconds int
 	}{
 		{name: "lost", err: lost, times: 2, seconds: 3},
-		{name: "its agent ends on its own", err: context.Canceled, times: 2, seconds: 3},
+		{name: "the agent cancels the call", err: context.Canceled, times: 2, seconds: 3},
 		{name: "lost while connecting", err: lost, times: 2, connect: true, seconds: 3},
 		{name: "busy", err: fmt.Errorf("packages: %w", busy), times: 4, seconds: 15},
-		{name: "lost for ever", err: lost, times: 99, want: "m1 a: m1: the agent was lost: cut (tried 5 times)",
+		{name: "lost permanently", err: lost, times: 99, want: "m1 a: m1: the agent was lost: cut (tried 5 times)",
 			seconds: 15},
 		{name: "busy for minutes", err: busy, times: 40, seconds: 15 + 36*15},
-		{name: "busy for ever", err: busy, times: 99, want: "m1 a: dpkg is busy (tried for 10m0s)", seconds: 600},
+		{name: "busy permanently", err: busy, times: 99, want: "m1 a: dpkg is busy (tried for 10m0s)", seconds: 600},
 		{name: "blocked", err: resource.BlockedError{Reason: "no"}, times: 1, want: "m1 a: no"},
 		{name: "wrong", err: errors.New("it failed"), times: 1, want: "m1 a: it failed"},
 	} {
@@ -956,16 +964,16 @@ func TestRetries(t *testing.T) {
 	}
 }
 
-// TestEnsures waits for what a step ensures, and says what it waits for.
+// TestEnsures checks that a step waits for its probes and reports why they fail.
 func TestEnsures(t *testing.T) {
 	for _, c := range []struct {
 		name    string
-		healthy time.Duration // after which it is
+		healthy time.Duration // time until the probe passes
 		err     error
 		want    string
 		seconds int
 	}{
-		{name: "at last", healthy: 20 * time.Second, seconds: 20},
+		{name: "eventually", healthy: 20 * time.Second, seconds: 20},
 		{name: "never", healthy: time.Hour, seconds: 180,
 			want: "m1 a: all is in place, but after 3m0s it is unhealthy: unit-active a: cannot bind"},
 		{name: "hopeless", err: errors.New("there is no such unit"), want: "m1 a: there is no such unit"},
@@ -973,7 +981,7 @@ func TestEnsures(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				var l lab
-				// All is in place: nothing is applied, only waited for.
+				// The step has no changes, so it only waits.
 				l.step(plan.Step{StepID: id("m1", "a"), Ensures: []resource.Probe{systemd.UnitActive{Name: "a"}}},
 					plan.StepChange{Unhealthy: []plan.Remark{{Text: "it is unhealthy"}}})
 				l.step(plan.Step{StepID: id("m1", "next"), Requires: after(id("m1", "a"))}, adds)
@@ -990,7 +998,7 @@ func TestEnsures(t *testing.T) {
 				if c.want == "" {
 					same(t, "failed", failures(r.Failed))
 					if got := l.at("begin m1 next"); got < c.seconds || got > c.seconds+1 {
-						t.Errorf("what builds on it begins after %d s, want %d s", got, c.seconds)
+						t.Errorf("the dependent step started after %d s, want %d s", got, c.seconds)
 					}
 				} else {
 					same(t, "failed", failures(r.Failed), c.want)
@@ -999,14 +1007,14 @@ func TestEnsures(t *testing.T) {
 					}
 				}
 				if c.err == nil && l.at("step-waiting m1: unit-active a: cannot bind") != 0 {
-					t.Errorf("it is not said what is waited for: %q", l.log)
+					t.Errorf("no event reports the failing probe: %q", l.log)
 				}
 			})
 		})
 	}
 }
 
-// TestInterrupt finishes what is in progress, and begins nothing else.
+// TestInterrupt checks that an interrupt lets running steps finish and starts no new ones.
 func TestInterrupt(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		interrupt := make(chan struct{})
@@ -1035,13 +1043,13 @@ func TestInterrupt(t *testing.T) {
 			t.Errorf("after %v: %q", time.Since(l.start), l.log)
 		}
 		if l.at("run-interrupted : finishing what is in progress; interrupt again to cut it off") != 5 {
-			t.Errorf("nobody said so: %q", l.log)
+			t.Errorf("no RunInterrupted event after 5 s: %q", l.log)
 		}
 	})
 }
 
-// TestInterruptReachesWhoConnects ends what waits for a host, and tells hosts at once, however long one of them takes
-// to hear it.
+// TestInterruptReachesWhoConnects checks that an interrupt cancels connection attempts, and notifies all hosts
+// immediately even if some are slow to respond.
 func TestInterruptReachesWhoConnects(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		interrupt := make(chan struct{})
@@ -1072,26 +1080,26 @@ func TestInterruptReachesWhoConnects(t *testing.T) {
 		if err != nil || !r.Interrupted || len(r.Failed)+len(r.Skipped) > 0 {
 			t.Errorf("%+v, %v", r, err)
 		}
-		// m4 has nothing in progress any more.
+		// m4's step has already finished.
 		if !maps.Equal(told, map[string]int{"m1": 5, "m2": 5, "m3": 5}) || int(time.Since(l.start).Seconds()) != 25 {
-			t.Errorf("after %v, told: %v", time.Since(l.start), told)
+			t.Errorf("after %v, Finish was called at %v", time.Since(l.start), told)
 		}
 	})
 }
 
-// TestCure is tried once, and only if waiting does not help.
+// TestCure checks that a remediation is applied once, and only if waiting does not help.
 func TestCure(t *testing.T) {
 	for _, c := range []struct {
 		name      string
-		healthyAt time.Duration // by itself
-		cured     bool          // by the cure
+		healthyAt time.Duration // time until the probe passes by itself
+		cured     bool          // whether the remediation fixes it
 		begins    int
-		ends      int // seconds after the beginning
+		ends      int // seconds after the start
 		failed    string
 	}{
-		{"it comes by itself", 70 * time.Second, false, 1, 70, ""},
-		{"the cure helps", time.Hour, true, 2, 76, ""},
-		{"the cure does not help", time.Hour, false, 2, 180,
+		{"recovers by itself", 70 * time.Second, false, 1, 70, ""},
+		{"the remediation helps", time.Hour, true, 2, 76, ""},
+		{"the remediation does not help", time.Hour, false, 2, 180,
 			"m1 a: all is in place, but after 3m0s it is unhealthy: static-pod etcd: it is down"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -1116,14 +1124,14 @@ func TestCure(t *testing.T) {
 				}
 				same(t, "failed", failures(r.Failed), want...)
 				if took := int(time.Since(start).Seconds()); begins != c.begins || took < c.ends-2 || took > c.ends+2 {
-					t.Errorf("%d times applied, after %d s it ended", begins, took)
+					t.Errorf("applied %d times, ended after %d s", begins, took)
 				}
 			})
 		})
 	}
 }
 
-// TestHangingCheck says that nothing came of it.
+// TestHangingCheck checks the error for a health check that never returns a result.
 func TestHangingCheck(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var l lab
@@ -1142,7 +1150,7 @@ func TestHangingCheck(t *testing.T) {
 	})
 }
 
-// TestCutOff is the end of the context: what is in progress is left.
+// TestCutOff checks that running steps are abandoned when the context is done.
 func TestCutOff(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), 3*time.Second)

@@ -11,7 +11,7 @@ import (
 	"github.com/kubewright/kubewright/internal/run"
 )
 
-// lines are a timeline as a test reads it.
+// lines renders a timeline as text for comparison.
 func lines(t *run.Timeline) []string {
 	var all []string
 	say := func(format string, a ...any) { all = append(all, fmt.Sprintf(format, a...)) }
@@ -94,7 +94,7 @@ func TestTimeline(t *testing.T) {
 			at(1, event.Event{Kind: event.HostConnecting, Host: "m2", Message: "connecting"}),
 			at(2, event.Event{Kind: event.HostConnecting, Host: "m1", Message: "uploading"}),
 			at(3, event.Event{Kind: event.HostConnected, Host: "m1", Elapsed: 2 * time.Second}),
-			// nobody said that it was begun
+			// This host has no HostConnecting event.
 			at(3, event.Event{Kind: event.HostConnected, Host: "m3", Elapsed: time.Second}),
 			at(4, event.Event{Kind: event.HostFailed, Host: "m2", Error: "no route"}),
 			at(5, event.Event{Kind: event.HostLost, Host: "m1"}),
@@ -108,7 +108,7 @@ func TestTimeline(t *testing.T) {
 			"m3 connected true", "m3 connecting 2s+1s",
 			"interrupted 7s",
 		}},
-		{"what a step goes through", []event.Event{
+		{"waits and retries of a step", []event.Event{
 			begin, round, start(1, "m1", "a", ""),
 			at(2, event.Event{Kind: event.ResourceDone, Host: "m1", Step: "a", Resource: "file /a",
 				Elapsed: time.Second}),
@@ -126,7 +126,7 @@ func TestTimeline(t *testing.T) {
 			"  wait 7.5s+500ms refused", "  said 4s its connection ended",
 			"round 1 at 1s",
 		}},
-		{"locks of the run, and of a host", []event.Event{
+		{"lock waits of the run and of a host", []event.Event{
 			begin,
 			at(0.2, event.Event{Kind: event.LockWaiting, Host: "m1", Message: "held by ann"}),
 			at(0.4, event.Event{Kind: event.LockWaiting, Host: "m1", Message: "held by bob"}),
@@ -150,7 +150,7 @@ func TestTimeline(t *testing.T) {
 			"m2 connected false", "m2 a 1s+1s", "m2 b 5s+1s after m1 a #3", "  idle 2s+3s until b",
 			"round 1 at 1s",
 		}},
-		{"waiting for its turn", []event.Event{
+		{"waiting for a slot", []event.Event{
 			begin, round, start(1, "m1", "a", ""), start(1, "m2", "prepare", ""),
 			done(2, "m2", "prepare"), done(4, "m1", "a"), start(4, "m2", "a", "m2 prepare"), done(6, "m2", "a"),
 			start(6, "m3", "a", ""), done(9, "m3", "a"),
@@ -160,7 +160,7 @@ func TestTimeline(t *testing.T) {
 			"m3 connected false", "m3 a 6s+3s turn 5s #4", "  idle 1s+5s until a",
 			"round 1 at 1s",
 		}},
-		{"beginning a little later is no turn", []event.Event{
+		{"a short delay is not a slot wait", []event.Event{
 			begin, round, start(1, "m1", "a", ""), start(1, "m2", "a", ""), done(2, "m1", "a"), done(2.04, "m2", "a"),
 			start(2.0625, "m1", "b", "m1 a"), done(3, "m1", "b"),
 		}, []string{

@@ -9,8 +9,8 @@ import (
 	"github.com/kubewright/kubewright/internal/plan"
 )
 
-// A node that is drained counts as disrupted until it is back, also if a run before drained it. So there is never more
-// than one here.
+// A drained node counts as disrupted until it is uncordoned, even if an earlier run drained it. Only one node is
+// therefore disrupted at a time here.
 func TestDisruptedUntilAnotherStep(t *testing.T) {
 	for before, want := range map[string]string{
 		"":      "drain w1, kubelet, node w1, drain w2, kubelet, node w2, drain w3, kubelet, node w3",
@@ -40,13 +40,13 @@ func TestDisruptedUntilAnotherStep(t *testing.T) {
 				}
 			}
 			if got := strings.Join(slices.Compact(begun), ", "); got != want {
-				t.Errorf("drained before: %q: steps begin as %s; want %s", before, got, want)
+				t.Errorf("already drained %q: step order = %s; want %s", before, got, want)
 			}
 		})
 	}
 }
 
-// A node that a user drained must not hold the slot which others need before its own turn can come.
+// A node that a user drained must not hold the slot that its own prerequisites need.
 func TestDrainedNodeLetsOthersGoFirst(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := &lab{groups: []plan.Group{{Name: "planes", Members: []string{"cp1", "cp2"}, AtOnce: 1}}}

@@ -12,7 +12,7 @@ import (
 	"github.com/kubewright/kubewright/internal/run"
 )
 
-// TestWaits has hosts wait for conditions, for a disruption slot in a group, and for room.
+// TestWaits covers hosts that wait for a condition, for a disruption slot, and for the limit on parallel steps.
 func TestWaits(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var l lab
@@ -27,11 +27,12 @@ func TestWaits(t *testing.T) {
 		members := plan.Group{Name: "members", Members: []string{"m2", "m3"}, AtOnce: 1}
 		l.groups = append(l.groups, members)
 		l.step(plan.Step{StepID: id("m1", "a")}, adds)
-		// of a host that has something in progress
+		// Not reported, because m1 has a running step.
 		l.step(plan.Step{StepID: id("m1", "b"), Requires: after(id("m1", "a"))}, adds)
 		l.step(plan.Step{StepID: id("m2", "a"), Group: "members"}, disrupts)
 		l.step(plan.Step{StepID: id("m3", "a"), Group: "members"}, disrupts)
-		l.step(plan.Step{StepID: id("m3", "b"), Requires: after(id("m3", "a"))}, adds) // not the first that is left
+		// not m3's first remaining step
+		l.step(plan.Step{StepID: id("m3", "b"), Requires: after(id("m3", "a"))}, adds)
 		l.step(plan.Step{StepID: id("m4", "a")}, adds)
 		l.step(plan.Step{StepID: id("m5", "a"),
 			Requires: []plan.Condition{{Name: "one", Of: []plan.StepID{id("m1", "a"), id("m2", "a")}, AtLeast: 1},
@@ -44,7 +45,7 @@ func TestWaits(t *testing.T) {
 			t.Errorf("%+v, %v", r, err)
 		}
 		same(t, "told", told,
-			// m1 a and m4 a have begun: those that disrupt nothing go first.
+			// m1 a and m4 a have started, because steps that disrupt nothing go first.
 			"0: m2 a for a slot [] 2 steps are in progress, on all hosts together; m3 a for a slot [] 2 steps are in "+
 				"progress, on all hosts together; m5 a for one [m1 a m2 a]",
 			"2: m2 a for a slot [] 2 steps are in progress, on all hosts together; m3 a for a slot [] 2 steps are in "+
@@ -55,8 +56,8 @@ func TestWaits(t *testing.T) {
 	})
 }
 
-// TestWaitsOfAnInterruptedRun tells of what is left on hosts that have nothing in progress any more: the step, too,
-// that ended before it was done.
+// TestWaitsOfAnInterruptedRun checks that idle hosts report their remaining work after an interrupt, including a step
+// that stopped before it was done.
 func TestWaitsOfAnInterruptedRun(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var l lab
@@ -83,7 +84,7 @@ func TestWaitsOfAnInterruptedRun(t *testing.T) {
 	})
 }
 
-// TestWaitsAreToldNowAndThen has many steps end within a second.
+// TestWaitsAreToldNowAndThen checks that calls of Options.Waits are rate-limited when many steps end within a second.
 func TestWaitsAreToldNowAndThen(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var l lab
@@ -100,7 +101,7 @@ func TestWaitsAreToldNowAndThen(t *testing.T) {
 			t.Errorf("%+v, %v", r, err)
 		}
 		if times < 4 || times > 6 {
-			t.Errorf("they are told of %d times in a second", times)
+			t.Errorf("Waits was called %d times in a second, want 4 to 6", times)
 		}
 	})
 }

@@ -18,7 +18,7 @@ var update = flag.Bool("update", false, "regenerate the golden files")
 
 var begin = time.Date(2026, 11, 27, 12, 0, 0, 0, time.UTC)
 
-// story tells a board what happens, second by second.
+// story feeds events to a board and keeps a fake clock.
 type story struct {
 	*board
 	now time.Time
@@ -57,7 +57,7 @@ const refused = "http-answers kube-apiserver: kube-apiserver: dial tcp 10.0.0.11
 	"static-pod kube-apiserver: " +
 	"the kubelet has not started kube-apiserver; \"journalctl -u kubelet\" says why"
 
-// fiveHosts are in the middle of a first run.
+// fiveHosts returns a board in the middle of a first installation.
 func fiveHosts() *story {
 	s := newStory()
 	for _, h := range []string{"cp2", "w10", "w9", "cp1", "w8"} {
@@ -89,7 +89,7 @@ func fiveHosts() *story {
 	return s
 }
 
-// manyHosts are in the middle of an upgrade of some kind.
+// manyHosts returns a board of 500 hosts in the middle of an upgrade.
 func manyHosts() *story {
 	s := newStory()
 	name := func(i int) string {
@@ -147,7 +147,7 @@ func manyHosts() *story {
 	return s
 }
 
-// TestRows shows 5 and 500 hosts on terminals of all sizes.
+// TestRows compares boards of 5 and 500 hosts with golden files, at several terminal sizes.
 func TestRows(t *testing.T) {
 	for _, c := range []struct {
 		name string
@@ -181,7 +181,7 @@ func TestRows(t *testing.T) {
 	}
 }
 
-// TestRowsFit tries sizes that make no sense, too, at all times of a run.
+// TestRowsFit checks that rows fit the terminal at every stage of a run, even at absurd sizes.
 func TestRowsFit(t *testing.T) {
 	connecting := newStory()
 	for i := range 30 {
@@ -207,7 +207,7 @@ func TestRowsFit(t *testing.T) {
 	}
 }
 
-// TestHosts says what one host is at.
+// TestHosts checks the row of a single host in each state.
 func TestHosts(t *testing.T) {
 	m, other := plan.StepID{Host: "m", Name: "kubelet"}, plan.StepID{Host: "cp", Name: "joining"}
 	waits := run.Wait{Step: m, For: "cp joining", Of: []plan.StepID{other}}
@@ -221,7 +221,7 @@ func TestHosts(t *testing.T) {
 		{"answered", func(s *story) { s.say(of(event.HostConnected, "m", "")) }, "|answered|"},
 		{"unreachable", func(s *story) { s.say(erring(of(event.HostFailed, "m", ""), "m: no route")) },
 			"7s|no answer|no route"},
-		{"tried in vain again", func(s *story) {
+		{"reconnecting while unreachable", func(s *story) {
 			s.say(erring(of(event.HostFailed, "m", ""), "m: no route"), saying(of(event.HostConnecting, "m", ""),
 				"connecting"))
 		}, "7s|no answer|no route"},
@@ -234,17 +234,17 @@ func TestHosts(t *testing.T) {
 		{"in progress", func(s *story) {
 			s.say(of(event.StepStarted, "m", "etcd"), of(event.StepStarted, "m", "images"))
 		}, "7s|etcd|"},
-		{"at a resource", func(s *story) {
+		{"working on a resource", func(s *story) {
 			s.say(of(event.StepStarted, "m", "etcd"), event.Event{Kind: event.ResourceStarted, Host: "m", Step: "etcd",
 				Resource: "file a"})
 		}, "7s|etcd|file a"},
 		{"not healthy yet", func(s *story) {
 			s.say(of(event.StepStarted, "m", "etcd"), saying(of(event.StepWaiting, "m", "etcd"), "no"))
 		}, "7s|etcd|waiting: no"},
-		{"tried again", func(s *story) {
+		{"retrying", func(s *story) {
 			s.say(of(event.StepStarted, "m", "etcd"), saying(of(event.StepRetried, "m", "etcd"), "locked"))
 		}, "7s|etcd|trying again: locked"},
-		{"goes on", func(s *story) {
+		{"progress after a retry", func(s *story) {
 			s.say(of(event.StepStarted, "m", "etcd"), saying(of(event.StepRetried, "m", "etcd"), "locked"),
 				event.Event{Kind: event.ResourceStarted, Host: "m", Step: "etcd", Resource: "file a"})
 		}, "7s|etcd|file a"},
@@ -262,13 +262,13 @@ func TestHosts(t *testing.T) {
 			s.say(of(event.StepStarted, "m", "a"), erring(of(event.StepFailed, "m", "a"), "m: no"),
 				erring(of(event.StepFailed, "m", "b"), "no"))
 		}, "|FAILED|a: no (and 1 more)"},
-		{"tried in the next round", func(s *story) {
+		{"failure is cleared in the next round", func(s *story) {
 			s.say(of(event.StepStarted, "m", "a"), erring(of(event.StepFailed, "m", "a"), "no"),
 				event.Event{Kind: event.RoundStarted, Total: 1})
 		}, "|nothing to do|"},
-		{"left out", func(s *story) { s.say(saying(of(event.StepSkipped, "m", "a"), "cp etcd: no")) },
+		{"skipped", func(s *story) { s.say(saying(of(event.StepSkipped, "m", "a"), "cp etcd: no")) },
 			"|not begun|cp etcd: no"},
-		{"waits for what nobody has begun", func(s *story) { s.waits([]run.Wait{waits}) },
+		{"waits for a step that has not started", func(s *story) { s.waits([]run.Wait{waits}) },
 			"7s|kubelet|waits for cp joining"},
 		{"waits for a step", func(s *story) {
 			s.say(of(event.HostConnected, "m", ""), of(event.StepStarted, "cp", "joining"))
@@ -279,20 +279,20 @@ func TestHosts(t *testing.T) {
 				saying(of(event.StepWaiting, "cp", "joining"), "no"))
 			s.waits([]run.Wait{waits})
 		}, "7s|kubelet|waits for cp joining: waiting: no"},
-		{"waits for what comes behind another step", func(s *story) {
+		{"waits for a step queued behind another", func(s *story) {
 			s.say(of(event.HostConnected, "m", ""), of(event.StepStarted, "cp", "etcd"))
 			s.waits([]run.Wait{waits})
 		}, "7s|kubelet|waits for cp joining: cp etcd: in progress"},
-		{"waits for who waits", func(s *story) {
+		{"waits for a host that waits", func(s *story) {
 			s.say(of(event.HostConnected, "m", ""), of(event.StepStarted, "c2", "etcd"))
 			s.waits([]run.Wait{waits, {Step: other, For: "most", Of: []plan.StepID{{Host: "c3", Name: "etcd"},
 				{Host: "c2", Name: "etcd"}}}})
 		}, "7s|kubelet|waits for cp joining: c2 etcd: in progress"},
-		{"waits for whose turn it is not", func(s *story) {
+		{"waits for a host without a slot", func(s *story) {
 			s.say(of(event.HostConnected, "m", ""))
 			s.waits([]run.Wait{waits, {Step: other, For: "a slot", Why: "one at once"}})
 		}, "7s|kubelet|waits for cp joining: cp joining waits for a slot: one at once"},
-		{"waits for who does not answer", func(s *story) {
+		{"waits for an unreachable host", func(s *story) {
 			s.say(of(event.HostConnected, "m", ""), erring(of(event.HostFailed, "cp", ""), "no route"))
 			s.waits([]run.Wait{waits})
 		}, "7s|kubelet|waits for cp joining: cp does not answer: no route"},
@@ -300,12 +300,12 @@ func TestHosts(t *testing.T) {
 			s.say(of(event.HostConnected, "m", ""))
 			s.waits([]run.Wait{waits, {Step: other, For: "m kubelet", Of: []plan.StepID{m}}})
 		}, "7s|kubelet|waits for cp joining"},
-		{"begins before it is known", func(s *story) {
+		{"starts before the wait is reported", func(s *story) {
 			s.say(of(event.StepStarted, "m", "kubelet"))
 			s.waits([]run.Wait{waits})
 			s.say(of(event.StepDone, "m", "kubelet"))
 		}, "|done|"},
-		{"waits when it is interrupted", func(s *story) {
+		{"interrupted while waiting", func(s *story) {
 			s.waits([]run.Wait{waits})
 			s.say(event.Event{Kind: event.RunInterrupted})
 		}, "|kubelet|begins no more"},
@@ -316,7 +316,7 @@ func TestHosts(t *testing.T) {
 		s.after(7)
 		l := s.line(s.hosts["m"], s.now)
 		if got := l.elapsed + "|" + l.what + "|" + l.text; got != c.want {
-			t.Errorf("%s: it is at %q, want %q", c.what, got, c.want)
+			t.Errorf("%s: row = %q, want %q", c.what, got, c.want)
 		}
 		if l.more != max(0, len(s.hosts["m"].inHand)-1) {
 			t.Errorf("%s: %d more steps are in progress", c.what, l.more)
@@ -359,12 +359,12 @@ func TestHead(t *testing.T) {
 		c.tell(s)
 		s.after(7)
 		if got := s.head(s.now); got != c.want {
-			t.Errorf("it says %q, want %q", got, c.want)
+			t.Errorf("head = %q, want %q", got, c.want)
 		}
 	}
 }
 
-// BenchmarkBoard is what a frame of 500 hosts costs, with ten events before it.
+// BenchmarkBoard measures ten events followed by one frame for 500 hosts.
 func BenchmarkBoard(b *testing.B) {
 	s := manyHosts()
 	for b.Loop() {

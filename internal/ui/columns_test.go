@@ -15,14 +15,14 @@ func TestCut(t *testing.T) {
 		{"abc", 3, "abc"}, {"abcd", 3, "ab…"}, {"abcd", 1, "…"}, {"abcd", 0, ""}, {"", 0, ""}, {"abcd", -1, ""},
 		{"日本語", 6, "日本語"}, {"日本語", 5, "日本…"}, {"日本語", 4, "日…"}, {"日本語", 2, "…"}, {"日本語", 1, "…"},
 		{"a日", 3, "a日"}, {"a日", 2, "a…"},
-		// what belongs to a character takes no room
+		// Combining characters take no columns.
 		{"e\u0301e\u0301e\u0301", 3, "e\u0301e\u0301e\u0301"}, {"e\u0301e\u0301e\u0301", 2, "e\u0301…"},
 		{"🙂🙂", 4, "🙂🙂"}, {"🙂🙂", 3, "🙂…"},
-		{"a\nb\tc\x1b[31m\u0085d", 20, "a b c [31m d"}, // nothing that commands a terminal
+		{"a\nb\tc\x1b[31m\u0085d", 20, "a b c [31m d"}, // control characters are replaced
 	} {
 		got := Cut(c.s, c.n)
 		if got != c.want || columns(got) > max(0, c.n) {
-			t.Errorf("of %q %d columns are %q, want %q", c.s, c.n, got, c.want)
+			t.Errorf("Cut(%q, %d) = %q, want %q", c.s, c.n, got, c.want)
 		}
 		if got := pad(c.s, c.n); columns(got) != max(0, c.n) {
 			t.Errorf("%q is padded to %d columns, not %d", c.s, columns(got), c.n)
@@ -43,7 +43,7 @@ func TestFold(t *testing.T) {
 		{"ab", 0, []string{"a", "b"}},
 	} {
 		if got := foldAll(c.s, c.n); !slices.Equal(got, c.want) {
-			t.Errorf("%q in %d columns is %q, want %q", c.s, c.n, got, c.want)
+			t.Errorf("foldAll(%q, %d) = %q, want %q", c.s, c.n, got, c.want)
 		}
 	}
 	if got := Fold("one two three four", 7, 2); !slices.Equal(got, []string{"one two", "three …"}) {

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// drawn is a region on a screen.
+// drawn is a region together with the fake screen that it draws on.
 type drawn struct {
 	*screen
 	region
@@ -15,7 +15,7 @@ func newDrawn(t *testing.T, width, height int) *drawn {
 	return &drawn{newScreen(t, width, height), region{color: true}}
 }
 
-// draw draws rows, separated by |, after lines that stay.
+// draw prints the permanent lines in stays, and then draws rows, which are separated by "|".
 func (d *drawn) draw(rows string, stays ...Row) {
 	d.drawAt(rows, false, stays...)
 }
@@ -38,14 +38,14 @@ func (d *drawn) height() int { return d.screen.height }
 func TestRegion(t *testing.T) {
 	d := newDrawn(t, 20, 6)
 	_, _ = d.Write([]byte("$ ap"))
-	d.draw("") // nothing is there, and nothing is touched
+	d.draw("") // an empty region writes nothing
 	_, _ = d.Write([]byte("ply\r\n"))
 	d.draw("a|b|c")
 	d.want("$ apply", "a", "b", "c")
 	if d.y != 1 || d.x != 0 {
 		t.Errorf("the cursor rests at %d, %d", d.x, d.y)
 	}
-	// What is longer, shorter, more and fewer.
+	// Rows become longer, shorter, more and fewer.
 	d.draw("a|longer|c|d")
 	d.want("$ apply", "a", "longer", "c", "d")
 	d.draw("a|b|c|d")
@@ -54,15 +54,15 @@ func TestRegion(t *testing.T) {
 	n := d.writes
 	d.draw("a|b")
 	if d.writes != n {
-		t.Error("a frame is written in which nothing changed")
+		t.Error("a frame was written although nothing changed")
 	}
-	// Lines that stay, one of them longer than a row.
+	// Permanent lines, one of them wider than the screen.
 	d.draw("a|b", Row{"m1: FAILED", true}, Row{"a note that is longer than a row", false})
 	d.want("$ apply", "m1: FAILED", "a note that is longe", "r than a row", "a", "b")
 	if !d.reds["m1: FAILED"] || len(d.reds) > 10 {
-		t.Errorf("red are %v", d.reds)
+		t.Errorf("red rows = %v", d.reds)
 	}
-	// More than there is room for below.
+	// More rows than fit below the permanent lines.
 	d.draw("a|b|c|d|e", Row{Text: "another"})
 	d.want("another", "a", "b", "c", "d", "e")
 	d.wantHistory("$ apply", "m1: FAILED", "a note that is longe", "r than a row")
@@ -74,7 +74,7 @@ func TestRegion(t *testing.T) {
 	}
 }
 
-// TestRegionAtTheTop has rows from the first of a screen on.
+// TestRegionAtTheTop covers a region that starts at the first row of the screen.
 func TestRegionAtTheTop(t *testing.T) {
 	d := newDrawn(t, 20, 4)
 	d.draw("a|b|c")
@@ -86,7 +86,7 @@ func TestRegionAtTheTop(t *testing.T) {
 	d.want("stays")
 }
 
-// TestKeys has somebody press keys that a terminal shows.
+// TestKeys covers key presses that the terminal echoes.
 func TestKeys(t *testing.T) {
 	d := newDrawn(t, 20, 6)
 	_, _ = d.Write([]byte("$ apply\r\n"))
@@ -96,7 +96,7 @@ func TestKeys(t *testing.T) {
 	d.want("$ apply", "", "A", "B", "C")
 }
 
-// TestResize has terminals become narrower, lower, wider and higher while rows are there.
+// TestResize makes the terminal narrower, shorter, wider and taller while a region is shown.
 func TestResize(t *testing.T) {
 	for _, below := range []bool{false, true} {
 		d := newDrawn(t, 20, 10)
@@ -107,18 +107,18 @@ func TestResize(t *testing.T) {
 		d.want("$ apply", "", "twelve", "c", "four…")
 		d.resize(30, 5)
 		d.drawAt("|twelve chars|c|fourteen chars", below)
-		if !below { // else a row is above
+		if !below { // otherwise one row has scrolled off
 			d.want("$ apply", "", "twelve chars", "c", "fourteen chars")
 		}
 		d.resize(30, 12)
 		d.drawAt("|twelve chars|c|fourteen chars|d", below)
 		if got := strings.Count(strings.Join(append(d.history, d.text()...), "\n"), "twelve"); got != 1 {
-			t.Errorf("below: %t: there are %d of it:\n%s", below, got, strings.Join(d.text(), "\n"))
+			t.Errorf("below %t: the row appears %d times, want once:\n%s", below, got, strings.Join(d.text(), "\n"))
 		}
 	}
 }
 
-// TestBelow leaves the cursor where the next program writes.
+// TestBelow checks that the cursor can be left below the region, where the next program writes.
 func TestBelow(t *testing.T) {
 	d := newDrawn(t, 20, 5)
 	_, _ = d.Write([]byte("$ apply\r\n"))
@@ -143,7 +143,7 @@ func TestBelow(t *testing.T) {
 	d.want("", "a", "b", "$")
 }
 
-// TestTooWide draws on a terminal that has become narrower since it was asked.
+// TestTooWide draws on a terminal that became narrower after its size was read.
 func TestTooWide(t *testing.T) {
 	d := newDrawn(t, 10, 5)
 	_, _ = d.Write(d.frame(nil, []Row{{}, {Text: "more than ten columns"}, {Text: "b"}}, 80, 24, false))
@@ -158,6 +158,6 @@ func TestNoColor(t *testing.T) {
 	d.draw("a", Row{"FAILED", true})
 	d.want("FAILED", "a")
 	if len(d.reds) > 0 {
-		t.Errorf("red are %v", d.reds)
+		t.Errorf("red rows = %v", d.reds)
 	}
 }

@@ -8,22 +8,22 @@ import (
 	"testing"
 )
 
-// screen is a terminal: enough of one for what is used here. It is as strict as the strictest: where a line is broken,
-// where the cursor is, what goes to the history, and that all that was changed for a frame is as before after it.
+// screen is a minimal terminal emulator. It follows the strictest real terminals in line wrapping, cursor position and
+// scrollback, and checks that each frame restores the modes that it changed.
 type screen struct {
 	t             *testing.T
-	mu            sync.Mutex // held while it is written to or becomes of another size
+	mu            sync.Mutex // held during writes and resizes
 	width, height int
-	history       []string // rows that left it at the top
-	rows          [][]rune // a wide character has a zero behind it
+	history       []string // rows that scrolled off the top
+	rows          [][]rune // a wide character is followed by a zero
 	x, y          int
 	savedX        int
 	savedY        int
-	hidden        bool // the cursor
+	hidden        bool // whether the cursor is hidden
 	nowrap        bool
 	inFrame       bool
 	red           bool
-	reds          map[string]bool // rows on which something red was written
+	reds          map[string]bool // rows that contain red text
 	writes        int
 }
 
@@ -40,7 +40,7 @@ func (s *screen) Write(p []byte) (int, error) {
 	}
 	if s.hidden || s.nowrap || s.inFrame || s.red {
 		s.t.Errorf(
-			"after a frame the cursor is hidden: %t, lines do not wrap: %t, the frame is not over: %t, all is red: %t",
+			"modes not restored after a frame: cursor hidden %t, no wrap %t, in frame %t, red %t",
 			s.hidden, s.nowrap, s.inFrame, s.red)
 	}
 	return len(p), nil
@@ -52,14 +52,14 @@ func (s *screen) size() (width, height int) {
 	return s.width, s.height
 }
 
-// frames is how often it was written to.
+// frames returns the number of writes.
 func (s *screen) frames() int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.writes
 }
 
-// take does the first thing that is written.
+// take processes the first character or control sequence, and returns the rest.
 func (s *screen) take(written string) (rest string) {
 	modes := map[string]func(){
 		hideCursor: func() { s.hidden = true }, showCursor: func() { s.hidden = false },
@@ -134,7 +134,7 @@ func (s *screen) put(r rune) {
 	}
 }
 
-// resize breaks what is too wide, as most terminals do, and keeps the cursor where it was in the text.
+// resize rewraps rows that are too wide, as most terminals do, and keeps the cursor at the same place in the text.
 func (s *screen) resize(width, height int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -166,7 +166,7 @@ func (s *screen) line(y int) string {
 	return strings.TrimRight(strings.ReplaceAll(string(s.rows[y]), "\x00", ""), " ")
 }
 
-// text is what it shows, without what is empty at the end.
+// text returns the visible lines, without trailing empty ones.
 func (s *screen) text() []string {
 	var lines []string
 	for y := range s.rows {
@@ -181,7 +181,7 @@ func (s *screen) text() []string {
 func (s *screen) want(lines ...string) {
 	s.t.Helper()
 	if got := s.text(); !slices.Equal(got, lines) {
-		s.t.Errorf("it shows\n  %s\nwant\n  %s", strings.Join(got, "\n  "), strings.Join(lines, "\n  "))
+		s.t.Errorf("screen:\n  %s\nwant\n  %s", strings.Join(got, "\n  "), strings.Join(lines, "\n  "))
 	}
 }
 
@@ -192,6 +192,6 @@ func (s *screen) wantHistory(lines ...string) {
 		got = append(got, strings.TrimRight(l, " "))
 	}
 	if !slices.Equal(got, lines) {
-		s.t.Errorf("above it there is\n  %s\nwant\n  %s", strings.Join(got, "\n  "), strings.Join(lines, "\n  "))
+		s.t.Errorf("scrollback:\n  %s\nwant\n  %s", strings.Join(got, "\n  "), strings.Join(lines, "\n  "))
 	}
 }

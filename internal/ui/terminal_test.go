@@ -12,7 +12,7 @@ import (
 	"github.com/kubewright/kubewright/internal/run"
 )
 
-// live is a view on a screen, in a bubble of fake time.
+// live is a terminal view on a fake screen, for use in a synctest bubble.
 type live struct {
 	*terminal
 	*screen
@@ -28,7 +28,7 @@ func (l *live) send(v event.Event) {
 	l.Event(v)
 }
 
-// shows is what is there two frames later.
+// shows waits for two frames and returns the screen's text.
 func (l *live) shows() string {
 	time.Sleep(2 * frameTime)
 	synctest.Wait()
@@ -62,15 +62,15 @@ func TestTerminal(t *testing.T) {
 		has("while it works", "m2: FAILED: unreachable\n", "apply prod, 0s: 0 of 3 steps done",
 			"m1      0s  runtime: program containerd: 40 %", "m2      0s  no answer: unreachable")
 		if !v.reds["m2: FAILED: unreachable"] {
-			t.Errorf("what failed is not red, but %v", v.reds)
+			t.Errorf("the failure is not red; red rows = %v", v.reds)
 		}
 		v.Waits([]run.Wait{{Step: plan.StepID{Host: "m3", Name: "kubelet"}, For: "m1 runtime",
 			Of: []plan.StepID{{Host: "m1", Name: "runtime"}}}})
 		has("while another waits", "m3      0s  kubelet: waits for m1 runtime: program containerd:")
-		// Without an event, time passes.
+		// Elapsed times advance even without events.
 		time.Sleep(3 * time.Second)
 		has("later", "apply prod, 3s", "m1      2s")
-		// What others said does not command the terminal.
+		// Text from hosts cannot control the terminal.
 		v.send(event.Event{Kind: event.Note, Host: "m1", Message: "\x1b[2Jhello\x07\nsecond"})
 		has("with a note", "m1:  [2Jhello\nsecond\n\napply prod")
 		// More hosts than rows.
@@ -91,7 +91,7 @@ func TestTerminal(t *testing.T) {
 		has("again", "m5: FAILED: unreachable\n\napply prod")
 		v.send(event.Event{Kind: event.RunDone})
 		if got := strings.Join(v.screen.text(), "\n"); strings.Contains(got, "apply prod") {
-			t.Errorf("of a run that is done there is\n%s", got)
+			t.Errorf("the live display remains after the run is done:\n%s", got)
 		}
 		v.Close()
 		v.Close()
@@ -101,12 +101,12 @@ func TestTerminal(t *testing.T) {
 			all += strings.TrimRight(l, " ") + "\n"
 		}
 		if want := "m2: FAILED: unreachable\nm1:  [2Jhello\nsecond\nApply it? [y/N] y\nm5: FAILED: unreachable\n"; all != want {
-			t.Errorf("at the end there stays\n%s\nwant\n%s", all, want)
+			t.Errorf("final output:\n%s\nwant\n%s", all, want)
 		}
 	})
 }
 
-// TestInterruptedTerminal leaves what is in progress for who is interrupted a second time.
+// TestInterruptedTerminal checks that the running steps stay visible if a second interrupt kills the program.
 func TestInterruptedTerminal(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		v := newLive(t, 74, 10)
@@ -121,12 +121,12 @@ func TestInterruptedTerminal(t *testing.T) {
 		want := "interrupted: " + run.InterruptedMessage +
 			"\n\napply prod, 0s: interrupted, finishing 1 step in progress, 0 of 3 steps …\n  m1      0s  runtime\n^C\n$"
 		if got := v.shows(); got != want {
-			t.Errorf("there is\n%s\nwant\n%s", got, want)
+			t.Errorf("got\n%s\nwant\n%s", got, want)
 		}
 	})
 }
 
-// TestCalmTerminal has a thousand events, and then a second without one.
+// TestCalmTerminal checks the frame rate during a second with a thousand events, and during a second with none.
 func TestCalmTerminal(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		v := newLive(t, 80, 24)
@@ -150,16 +150,16 @@ func TestCalmTerminal(t *testing.T) {
 		if n := v.frames() - before; n != 1 {
 			t.Errorf("%d frames are drawn in a second in which nothing happens", n)
 		}
-		// Of another size it is drawn at once.
+		// A resize causes an immediate redraw.
 		before = v.frames()
 		v.resize(60, 20)
 		if v.shows(); v.frames() == before {
-			t.Error("nothing is drawn on a terminal of another size")
+			t.Error("no frame was drawn after a resize")
 		}
 	})
 }
 
-// stopped is a terminal whose user has pressed Ctrl-S.
+// stopped is a terminal that blocks writes, as after Ctrl-S.
 type stopped struct{ again chan struct{} }
 
 func (s stopped) Write(p []byte) (int, error) {
@@ -167,7 +167,8 @@ func (s stopped) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// TestStoppedTerminal does not stop who tells what happens; that would be found out as a deadlock.
+// TestStoppedTerminal checks that a blocked terminal does not block senders of events. A failure shows up as a
+// deadlock.
 func TestStoppedTerminal(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := stopped{make(chan struct{})}
@@ -181,7 +182,7 @@ func TestStoppedTerminal(t *testing.T) {
 	})
 }
 
-// TestShow has something else shown than a run.
+// TestShow covers custom content instead of a run.
 func TestShow(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		v := newLive(t, 70, 10)
@@ -195,13 +196,13 @@ func TestShow(t *testing.T) {
 		v.send(of(event.HostLost, "m1", ""))
 		if got, want := v.shows(),
 			"m1: the connection was lost; connecting again\n\nlooked 2s ago, 70x10"; got != want {
-			t.Errorf("it shows\n%s\nwant\n%s", got, want)
+			t.Errorf("got\n%s\nwant\n%s", got, want)
 		}
 		v.Close()
 		_, _ = v.Write([]byte("$ "))
 		if got, want := v.shows(),
 			"m1: the connection was lost; connecting again\n\nlooked 2s ago, 70x10\n$"; got != want {
-			t.Errorf("at the end there is\n%s\nwant\n%s", got, want)
+			t.Errorf("after Close, got\n%s\nwant\n%s", got, want)
 		}
 	})
 }

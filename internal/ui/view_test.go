@@ -41,12 +41,12 @@ func TestPlainAndJSON(t *testing.T) {
 	for _, e := range events {
 		var got event.Event
 		if err := d.Decode(&got); err != nil || got != e {
-			t.Errorf("JSON says %+v, %v, not %+v", got, err, e)
+			t.Errorf("JSON event = %+v, %v; want %+v", got, err, e)
 		}
 	}
 }
 
-// A host that waits long is said to, once, and what it waits for.
+// A long wait is reported once, with what the host waits for.
 func TestLongWaits(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var plain, lines bytes.Buffer
@@ -63,7 +63,7 @@ func TestLongWaits(t *testing.T) {
 		}
 		waits("m2", "m3", "m4")
 		time.Sleep(5 * time.Second)
-		waits("m2", "m3", "m5") // m4 has begun
+		waits("m2", "m3", "m5") // m4 has started
 		for _, v := range []View{p, j} {
 			v.Event(event.Event{Kind: event.StepStarted, Host: "m3", Step: "kubelet"})
 		}
@@ -85,7 +85,7 @@ func TestLongWaits(t *testing.T) {
 		if n := strings.Count(lines.String(),
 			`"kind":"host-waiting","host":"m2","step":"kubelet","message":"a slot: one at once"`); n != 1 ||
 			strings.Count(lines.String(), "\n") != 4 {
-			t.Errorf("JSON says\n%s", lines.String())
+			t.Errorf("JSON output:\n%s", lines.String())
 		}
 	})
 }

@@ -23,14 +23,15 @@ var update = flag.Bool("update", false, "regenerate the golden files")
 
 var began = time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC)
 
-// at makes an event some seconds after the beginning.
+// at sets an event's time to the given number of seconds after the start.
 func at(seconds float64, v event.Event) event.Event {
 	v.Time = began.Add(time.Duration(seconds * float64(time.Second)))
 	return v
 }
 
-// eventful is a run in which all happens that a picture shows: it waits for another run, m1 and m2 do what they are to
-// in two rounds, m2 after it was lost, m3 does not answer, m4 fails, m5 waits for a disruption slot and is interrupted.
+// eventful is a run that exercises everything a picture can show. It waits for another run; m1 and m2 complete their
+// steps over two rounds, m2 after a lost connection; m3 is unreachable; m4 fails; and m5 waits for a disruption slot
+// and is interrupted.
 var eventful = []event.Event{
 	at(0, event.Event{Kind: event.RunStarted, Message: "apply prod"}),
 	at(0.1, event.Event{Kind: event.HostConnecting, Host: "m1", Message: "connecting"}),
@@ -80,7 +81,7 @@ var eventful = []event.Event{
 	at(42, event.Event{Kind: event.RunDone, Error: "interrupted"}),
 }
 
-// drawn is a run as its page.
+// drawn renders a run as an HTML page.
 func drawn(t *testing.T, events []event.Event) string {
 	t.Helper()
 	var b bytes.Buffer
@@ -108,7 +109,7 @@ func TestPicture(t *testing.T) {
 	}
 }
 
-// TestHostile has what hosts, files and users said come out as text, and as nothing else.
+// TestHostile checks that text from hosts, files and users is escaped and never becomes markup.
 func TestHostile(t *testing.T) {
 	for _, hostile := range []string{
 		`<script>alert(1)</script>`, `]]></script><script>alert(1)</script>`, `"><img src=x onerror=alert(1)>`,
@@ -132,7 +133,7 @@ func TestHostile(t *testing.T) {
 		elements, text := parse(t, got)
 		want, _ := parse(t, drawn(t, eventful))
 		if !maps.Equal(kinds(elements), kinds(want)) {
-			t.Errorf("with %q there are %v, not %v", hostile, kinds(elements), kinds(want))
+			t.Errorf("with %q, the page has the elements %v, want %v", hostile, kinds(elements), kinds(want))
 		}
 		for _, part := range []string{"apply prod", "no space left on device",
 			"runtime-answers containerd: connection refused", "program containerd"} {
@@ -143,13 +144,13 @@ func TestHostile(t *testing.T) {
 	}
 }
 
-// shown is a text without what has no place in pages.
+// shown replaces the characters that a page must not contain, as Write does.
 func shown(text string) string {
 	return strings.NewReplacer("\x1b", "\ufffd", "\x00", "\ufffd", "\u202e", "\ufffd", "\xff\xfe",
 		"\ufffd").Replace(text)
 }
 
-// kinds are elements and attributes, however many there are of each.
+// kinds returns the set of element and attribute names, without their counts.
 func kinds(elements map[string]int) map[string]bool {
 	all := map[string]bool{}
 	for name := range elements {
@@ -158,7 +159,7 @@ func kinds(elements map[string]int) map[string]bool {
 	return all
 }
 
-// parse reads a page, says which elements with which attributes it has, and all its text. It fails if elements are not
+// parse returns the elements and attributes of a page, and its text. It fails the test if elements are not properly
 // nested.
 func parse(t *testing.T, page string) (elements map[string]int, text string) {
 	t.Helper()
@@ -184,7 +185,7 @@ func parse(t *testing.T, page string) (elements map[string]int, text string) {
 			}
 		case xml.EndElement:
 			if len(open) == 0 || open[len(open)-1] != token.Name.Local {
-				t.Fatalf("%s ends within %v", token.Name.Local, open)
+				t.Fatalf("unexpected end tag %s inside %v", token.Name.Local, open)
 			}
 			open = open[:len(open)-1]
 		case xml.CharData:
@@ -192,13 +193,13 @@ func parse(t *testing.T, page string) (elements map[string]int, text string) {
 		}
 	}
 	if len(open) > 0 {
-		t.Errorf("%v are not ended", open)
+		t.Errorf("unclosed elements %v", open)
 	}
 	return elements, all.String()
 }
 
-// fleet is a run on many hosts, ten steps each, the last of them at most 20 at once. One in a hundred fails at its
-// sixth, and one is 7 s slower.
+// fleet returns a run with ten steps on each of many hosts. The last step runs on at most 20 hosts at a time. One host
+// in a hundred fails at its sixth step, and one host is 7 s slower.
 func fleet(hosts int) []event.Event {
 	var events []event.Event
 	add := func(seconds float64, v event.Event) { events = append(events, at(seconds, v)) }
@@ -242,7 +243,7 @@ func fleet(hosts int) []event.Event {
 		Error: "not everything is as it shall be"})
 }
 
-// TestManyHosts has all of 500 in a page of a size that browsers are used to.
+// TestManyHosts checks that a page with 500 hosts shows all of them and stays small enough for browsers.
 func TestManyHosts(t *testing.T) {
 	events := fleet(500)
 	page := drawn(t, events)
@@ -251,12 +252,12 @@ func TestManyHosts(t *testing.T) {
 	}
 	if _, text := parse(t, page); !strings.Contains(text,
 		"worker99, worker199, worker299, worker399, worker499: step 5") {
-		t.Error("it does not say which failed alike")
+		t.Error("the page does not group hosts with the same failure")
 	}
 	c := draw(run.MakeTimeline(events))
 	if len(c.Rows) != 1+maxFull || len(c.Thin.Rows) != 500-maxFull ||
 		c.Thin.Name+": "+c.Thin.Tell != "476 more: one line each, the last to end first; half of them ended by 1m2s" {
-		t.Fatalf("%d are drawn in full, %d thinly as %s: %s", len(c.Rows), len(c.Thin.Rows), c.Thin.Name, c.Thin.Tell)
+		t.Fatalf("%d full rows and %d thin rows, titled %s: %s", len(c.Rows), len(c.Thin.Rows), c.Thin.Name, c.Thin.Tell)
 	}
 	below := 0
 	for _, r := range c.Rows {
@@ -271,12 +272,12 @@ func TestManyHosts(t *testing.T) {
 	}
 	for _, r := range c.Thin.Rows {
 		if r.Y < below || len(r.Segments) == 0 {
-			t.Errorf("a line is at %d, within what is above it, with %d segments", r.Y, len(r.Segments))
+			t.Errorf("a thin line at %d with %d segments is empty or overlaps the one above", r.Y, len(r.Segments))
 		}
 		below = r.Y + thinHeight
 	}
 	if below > c.Height {
-		t.Errorf("lines go to %d of %d", below, c.Height)
+		t.Errorf("the lines end at %d, below the chart's height of %d", below, c.Height)
 	}
 	many := &run.Timeline{Elapsed: 10 * time.Second}
 	for i := range maxFull + maxThin + 7 {
@@ -291,7 +292,7 @@ func TestManyHosts(t *testing.T) {
 		!strings.HasPrefix(c.Thin.Tell,
 			"one line each, those where something failed first, then the last to end; half of them ended by 1.0s") ||
 		!strings.Contains(c.Thin.Tell, "the 7 that ended first are left out") {
-		t.Errorf("of very many there are %d lines: %s", len(c.Thin.Rows), c.Thin.Tell)
+		t.Errorf("with more than maxThin hosts, got %d lines: %s", len(c.Thin.Rows), c.Thin.Tell)
 	}
 }
 
@@ -303,7 +304,7 @@ func TestFold(t *testing.T) {
 		names = append(names, h.Name)
 	}
 	if !slices.IsSortedFunc(names, compareNames) {
-		t.Errorf("in full there are %q", names)
+		t.Errorf("the full rows are not sorted: %q", names)
 	}
 	path := map[string]bool{}
 	for _, s := range timeline.Critical {
@@ -311,7 +312,7 @@ func TestFold(t *testing.T) {
 	}
 	if on := slices.DeleteFunc(slices.Clone(names), func(name string) bool { return !path[name] }); len(
 		on) < maxFull/3 || !slices.Contains(on, "worker250") {
-		t.Errorf("on the critical path are %d; in full there are %q of them", len(path), on)
+		t.Errorf("%d hosts are on the critical path, but only %q are drawn in full", len(path), on)
 	}
 	for _, name := range []string{"worker99", "worker199", "worker299", "worker399", "worker499"} {
 		if !slices.Contains(names, name) {
@@ -319,7 +320,7 @@ func TestFold(t *testing.T) {
 		}
 	}
 	if !slices.IsSortedFunc(thin, func(a, b *run.HostTimeline) int { return int(ended(b) - ended(a)) }) {
-		t.Error("the thin ones do not come as they ended")
+		t.Error("the thin rows are not sorted by end time")
 	}
 	few := run.MakeTimeline(fleet(maxFull))
 	if full, thin := fold(few); len(full) != maxFull || len(thin) != 0 {
@@ -327,10 +328,10 @@ func TestFold(t *testing.T) {
 	}
 }
 
-// TestLanes has no bar cover another, and what is critical in the first lane.
+// TestLanes checks that bars do not overlap, and that the critical path is in the first lane.
 func TestLanes(t *testing.T) {
 	var spans []*run.Span
-	for i := range 60 { // some at once, some of no length
+	for i := range 60 { // some overlap, and some have zero length
 		spans = append(spans, &run.Span{Spent: run.Spent{Begin: time.Duration(i*37%20) * time.Second,
 			Elapsed: time.Duration(i%4) * time.Second}})
 	}
@@ -343,10 +344,10 @@ func TestLanes(t *testing.T) {
 		for j, s := range lane {
 			placed++
 			if s.Critical > 0 && i > 0 {
-				t.Errorf("what is critical is in lane %d", i)
+				t.Errorf("a critical span is in lane %d", i)
 			}
 			if j > 0 && (lane[j-1].End() > s.Begin || lane[j-1].Begin == s.Begin) {
-				t.Errorf("in lane %d, what begins at %s covers what ends at %s", i, s.Begin, lane[j-1].End())
+				t.Errorf("in lane %d, the span that starts at %s overlaps the one that ends at %s", i, s.Begin, lane[j-1].End())
 			}
 		}
 	}
@@ -360,12 +361,12 @@ func TestPlace(t *testing.T) {
 		within, right, taken float64
 		want                 label
 	}{
-		"within":                 {0.4, 0.4, 0, label{"kubelet", false, "w300"}},
-		"outside":                {0.01, 0.5, 0, label{"kubelet", true, "w300"}},
-		"outside of what is cut": {0.04, 0.05, 0, label{"kubelet", true, "w1200"}},
-		"cut":                    {0.04, 0.01, 0, label{"kubelet", false, "w800"}},
-		"beside another":         {0.01, 0.5, 300, label{"kubelet", true, "w800"}},
-		"nowhere":                {0.0001, 0.0001, 0, label{"kubelet", false, ""}},
+		"within":                       {0.4, 0.4, 0, label{"kubelet", false, "w300"}},
+		"outside":                      {0.01, 0.5, 0, label{"kubelet", true, "w300"}},
+		"outside instead of truncated": {0.04, 0.05, 0, label{"kubelet", true, "w1200"}},
+		"cut":                          {0.04, 0.01, 0, label{"kubelet", false, "w800"}},
+		"next to another label":        {0.01, 0.5, 300, label{"kubelet", true, "w800"}},
+		"nowhere":                      {0.0001, 0.0001, 0, label{"kubelet", false, ""}},
 	} {
 		if got := place("kubelet", leastLabel, c.within, c.right, c.taken); got != c.want {
 			t.Errorf("%s: %+v, want %+v", name, got, c.want)
@@ -448,7 +449,7 @@ func TestNames(t *testing.T) {
 	}
 }
 
-// TestDamaged has records that tell little, or nonsense, drawn as far as they go.
+// TestDamaged checks that incomplete or nonsensical journals are drawn as far as possible.
 func TestDamaged(t *testing.T) {
 	backwards := slices.Clone(eventful)
 	slices.Reverse(backwards)

@@ -16,7 +16,7 @@ import (
 var update = flag.Bool("update", false, "regenerate the golden files")
 
 func TestPlay(t *testing.T) {
-	// As apply draws: lines that stay, then rows over rows.
+	// Draw as apply does: permanent lines first, then frames over each other.
 	frame := func(rows string, up string) string {
 		return "\x1b[?2026h\x1b[?25l\r \x1b[J\r" + "\x1b[?7l" + rows + "\x1b[?7h" + up + "\r\x1b7\x1b[?25h\x1b[?2026l"
 	}
@@ -39,12 +39,12 @@ func TestPlay(t *testing.T) {
 		{"a title", "\x1b]0;x\x07a\x1b]0;y\x1b\\b", Shown{Width: 20, Height: 2}, []string{"ab"}},
 		{"cut off", "a\x1b[3", Shown{Width: 20, Height: 2}, []string{"a"}},
 		{"not UTF-8", "a\xffb\x00", Shown{Width: 20, Height: 2}, []string{"a\ufffdb"}},
-		{"a run in the end", run, Shown{Width: 10, Height: 4}, []string{"a line tha", "t stays", "Done."}},
-		{"a run at first", run, Shown{Width: 10, Height: 4, Frame: 0.01}, []string{"a line tha", "t stays", "first",
+		{"a run at its end", run, Shown{Width: 10, Height: 4}, []string{"a line tha", "t stays", "Done."}},
+		{"first frame", run, Shown{Width: 10, Height: 4, Frame: 0.01}, []string{"a line tha", "t stays", "first",
 			"w1 a"}},
 		{"a run in the middle", run, Shown{Width: 10, Height: 4, Frame: 0.5}, []string{"a line tha", "t stays",
 			"second", "w1 too lot"}},
-		{"a run's screen in the end", run, Shown{Width: 10, Height: 4, Frame: 1}, []string{"a line tha", "t stays"}},
+		{"a run at its last frame", run, Shown{Width: 10, Height: 4, Frame: 1}, []string{"a line tha", "t stays"}},
 	} {
 		var got []string
 		for _, row := range play([]byte(c.written), c.shown) {
@@ -55,7 +55,7 @@ func TestPlay(t *testing.T) {
 			got = append(got, s.String())
 		}
 		if !slices.Equal(got, c.want) {
-			t.Errorf("%s: it shows %q, want %q", c.name, got, c.want)
+			t.Errorf("%s: got %q, want %q", c.name, got, c.want)
 		}
 	}
 }
@@ -67,11 +67,11 @@ func TestLooks(t *testing.T) {
 		{"e", style{color: "green"}}, {"f", style{color: "green"}},
 		{"g", style{color: "green"}}, {"h", style{faint: true}}, {"i", style{}}, {"j", style{}}}
 	if len(rows) != 1 || !slices.Equal(rows[0], want) {
-		t.Errorf("it shows %+v, want %+v", rows, want)
+		t.Errorf("got %+v, want %+v", rows, want)
 	}
 }
 
-// plan is what a terminal was given, as plans are written.
+// planned is sample terminal output of a plan.
 const planned = "\x1b[1m\nIn short\x1b[0m\r\n  service  m2  1 to change\r\n\r\n\x1b[1mm2\x1b[0m\r\n  control plane\r\n" +
 	"\x1b[33m    ~ file /etc/kubernetes/manifests/kube-scheduler.yaml\x1b[0m\r\n" +
 	"\x1b[33m        content\x1b[0m\r\n        @@ line 14 @@\r\n             - --leader-elect=true\r\n" +
@@ -110,7 +110,7 @@ func TestDraw(t *testing.T) {
 	}
 }
 
-// Whatever is written, it is drawn, within the terminal.
+// Any input must be drawn, and must stay within the terminal's width.
 func FuzzDraw(f *testing.F) {
 	f.Add(planned, 80, 24, 0.0)
 	f.Add("\x1b[9999999;99H\x1b[1A\x1b[2J\x1b[1Kab\x1b[48;2m\x1b]", 1, 1, 1.0)
@@ -126,7 +126,7 @@ func FuzzDraw(f *testing.F) {
 			}
 		}
 		if got := Draw([]byte(written), s); !bytes.HasSuffix(got, []byte("</svg>\n")) {
-			t.Errorf("it ends in %q", got[max(0, len(got)-20):])
+			t.Errorf("the SVG ends in %q", got[max(0, len(got)-20):])
 		}
 	})
 }
