@@ -15,7 +15,7 @@ const module = "github.com/kubewright/kubewright/"
 // below its own. A name stands for the package and those within it, which may import each other; with /* each package
 // within is a room of its own.
 var rows = [][]string{
-	{"test/e2e", "test/testserver"},
+	{"test/e2e", "test/long", "test/testserver"},
 	{"cmd/kubewright"},
 	{"internal/cli"},
 	{"internal/ui"},
@@ -34,6 +34,7 @@ var rows = [][]string{
 	{"internal/rotation"},
 	{"internal/pki"},
 	{"api/v1alpha1"},
+	{"internal/timing"},
 }
 
 // roomOf returns the room of a package (a path within the module) and its row, or -1.

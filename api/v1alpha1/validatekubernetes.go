@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"k8s.io/apimachinery/pkg/api/resource"
+
+	"github.com/kubewright/kubewright/internal/timing"
 )
 
 // mostPods of a node: far more than the kubelet is tested with.
@@ -380,7 +382,7 @@ const maxSoak = 366 * 24 * time.Hour
 
 func (v *validation) checkCertificates(c Certificates) {
 	oneOf(v, "certificates.algorithm", c.Algorithm, ECDSAP256, ECDSAP384, RSA2048, RSA3072, RSA4096)
-	validity, ok1 := v.duration("certificates.validity", c.Validity, time.Hour, maxValidity)
+	validity, ok1 := v.duration("certificates.validity", c.Validity, timing.MinCertificateValidity, maxValidity)
 	caValidity, ok2 := v.duration("certificates.authorityValidity", c.AuthorityValidity, time.Hour, maxValidity)
 	if ok1 && ok2 && validity > caValidity {
 		v.say("certificates.validity", "no longer than certificates.authorityValidity", "%s is longer than %s",

@@ -18,6 +18,7 @@ import (
 	"github.com/kubewright/kubewright/internal/event"
 	"github.com/kubewright/kubewright/internal/plan"
 	"github.com/kubewright/kubewright/internal/resource"
+	"github.com/kubewright/kubewright/internal/timing"
 )
 
 // Host is a machine that is worked on; agent.Client is one.
@@ -191,7 +192,7 @@ func Run(ctx context.Context, p *plan.Plan, o Options) (Result, error) {
 		o.HealthyWithin = 3 * time.Minute
 	}
 	if o.HealthyFor == 0 {
-		o.HealthyFor = 12 * time.Second
+		o.HealthyFor = timing.Hold
 	}
 	if o.RemediateAfter == 0 {
 		o.RemediateAfter = 75 * time.Second

@@ -1,0 +1,12 @@
+//go:build quick
+
+package timing
+
+import "time"
+
+const (
+	// Hold is too short to detect every crash loop.
+	Hold = 2 * time.Second
+	// MinCertificateValidity is the shortest lifetime that Kubernetes signs certificates for.
+	MinCertificateValidity = 10 * time.Minute
+)

@@ -1,0 +1,13 @@
+//go:build !quick
+
+package timing
+
+import "time"
+
+const (
+	// Hold is how long a restarted service must stay healthy before a rollout moves to the next host. Kubelets and
+	// systemd restart a crashed service after 10 seconds, so a shorter hold could mistake a crash loop for health.
+	Hold = 12 * time.Second
+	// MinCertificateValidity is the lowest value of certificates.validity.
+	MinCertificateValidity = time.Hour
+)
