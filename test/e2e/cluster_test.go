@@ -54,12 +54,7 @@ func (o operator) trusts(t testing.TB) {
 // of the time.
 func (o operator) hostsOnly(t testing.TB) operator {
 	t.Helper()
-	o.program = filepath.Join(t.TempDir(), "hosts")
-	build := exec.Command("go", "build", "-trimpath", "-ldflags=-s -w", "-o", o.program, "./hosts")
-	build.Env = append(os.Environ(), "CGO_ENABLED=0")
-	if out, err := build.CombinedOutput(); err != nil {
-		t.Fatalf("%v\n%s", err, out)
-	}
+	o.program = buildProgram(t, "./hosts")
 	return o
 }
 

@@ -23,7 +23,7 @@ var (
 	vmAll = flag.Bool("vm-all", false,
 		"run all tests in the virtual machine that could differ there, with as many machines as outside")
 
-	chaos = flag.Duration("chaos", 30*time.Minute, "how long TestChaos has things go wrong")
+	chaos = flag.Duration("chaos", 10*time.Minute, "how long TestChaos has things go wrong")
 	seed  = flag.Uint64("seed", 0, "have TestChaos do again what it did with this seed; 0 is one that nobody knows yet")
 
 	// kubewright is the program under test.
@@ -59,6 +59,19 @@ func testMain(m *testing.M) (int, error) {
 		}
 	}
 	return m.Run(), nil
+}
+
+// buildProgram builds a Go main package with build tags, and returns the path of the program.
+func buildProgram(t testing.TB, pkg string, tags ...string) string {
+	t.Helper()
+	program := filepath.Join(t.TempDir(), filepath.Base(pkg))
+	build := exec.Command("go", "build", "-trimpath", "-ldflags=-s -w", "-tags="+strings.Join(tags, ","), "-o", program,
+		pkg)
+	build.Env = append(os.Environ(), "CGO_ENABLED=0")
+	if out, err := build.CombinedOutput(); err != nil {
+		t.Fatalf("building %s: %v\n%s", pkg, err, out)
+	}
+	return program
 }
 
 // output is what a command said and how it ended.

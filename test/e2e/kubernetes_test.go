@@ -8,7 +8,6 @@ import (
 	"maps"
 	"net/http"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -62,12 +61,7 @@ const testImage = "kubewright.dev/testserver:1"
 // testserver puts the image of test/testserver on machines.
 func (o operator) testserver(t testing.TB, machines ...string) string {
 	t.Helper()
-	program, dir := filepath.Join(t.TempDir(), "testserver"), t.TempDir()
-	build := exec.Command("go", "build", "-trimpath", "-ldflags=-s -w", "-o", program, "../testserver")
-	build.Env = append(os.Environ(), "CGO_ENABLED=0")
-	if out, err := build.CombinedOutput(); err != nil {
-		t.Fatalf("building testserver: %v\n%s", err, out)
-	}
+	program, dir := buildProgram(t, "../testserver"), t.TempDir()
 	o.write(t, filepath.Join(dir, "testserver.tar"), must(t, program, "image"))
 	for _, m := range machines {
 		o.copyTo(t, m, dir, "/root/image")

@@ -20,7 +20,7 @@ import (
 	"github.com/kubewright/kubewright/internal/machines"
 )
 
-var untouched = flag.Duration("untouched", 4*time.Hour, "how long TestFourHours leaves its cluster alone")
+var untouched = flag.Duration("untouched", 24*time.Minute, "how long TestUntouched leaves its cluster alone")
 
 const (
 	renewNow     = "systemctl start kubewright-renewal.service"
@@ -66,18 +66,23 @@ func TestRenewal(t *testing.T) {
 	})
 }
 
-// TestFourHours leaves a cluster alone whose certificates last an hour.
-func TestFourHours(t *testing.T) {
-	o := renewalMachines(t, "hours", 2)
-	o.hourly(t, map[string]string{"control-plane": "m1", "etcd, worker": "m2"}, "")
+// TestUntouched checks that a cluster outlives its certificates several times without an apply or a restart. They last
+// 10 minutes, which only the quick program accepts.
+func TestUntouched(t *testing.T) {
+	o := renewalMachines(t, "untouched", 2)
+	o.program = buildProgram(t, "../../cmd/kubewright", "quick")
+	o.write(t, filepath.Join(o.dir, "cluster.yaml"),
+		o.fileWith(t, map[string]string{"control-plane": "m1", "etcd, worker": "m2"})+"certificates: {validity: 10m}\n")
+	o.must(t, "apply", "--yes")
+	o.nothing(t, "after the first apply")
 	o.eventually(t, "kubectl top", kubectl+"top nodes", "m1")
 	before := o.on(t, "m1", neverRestart)
-	tick := time.NewTicker(time.Minute)
+	tick := time.NewTicker(15 * time.Second)
 	defer tick.Stop()
 	for start := time.Now(); time.Since(start) < *untouched; <-tick.C {
 		for _, m := range o.names(t) {
 			o.validFor(t, m, ourLeaves+" "+kubeletsOwn, time.Minute)
-			// By way of etcd, of the kubelet and of the front proxy.
+			// These requests use the certificates of etcd, the kubelet and the front proxy.
 			for _, args := range []string{"get --raw /api/v1/nodes/" + m + "/proxy/healthz", "top nodes"} {
 				if r := o.try(t, "m1", kubectl+args); r.ExitCode != 0 {
 					t.Errorf("after %s, kubectl %s: %s", time.Since(start), args, r.Stderr)
