@@ -1,0 +1,379 @@
+# The long tests. `make test-status`, `make test-stale` and `make test-long` read this file, and record their results
+# in passed.tsv. See docs/development/long-tests.md.
+
+# Shell commands that prepare a test. Each runs at most once in a run, and does not count as the test's time.
+setups:
+  # Every end-to-end test needs the first of these, and one of the two programs.
+  e2e: make test-packages && CGO_ENABLED=0 go test -c -trimpath -vet=off -o bin/e2e.test ./test/e2e
+  program: make build
+  quick-program: make build-quick
+
+  bundles: make bundles
+  calico: make bundles WITH=calico
+  crio: make bundles WITH=cri-o
+  docker: make bundles WITH=docker
+  calico-crio: make bundles WITH=calico,cri-o
+  crio-docker: make bundles WITH=cri-o,docker
+  docker-registry: make bundles WITH=docker,registry
+  older: make bundles && bin/kubewright bundle build --kubernetes v1.36.8
+  oldest: make bundles && for v in v1.36.8 v1.35.12; do bin/kubewright bundle build --kubernetes $v; done
+  qemu: ./install-packages.sh musl-tools qemu-system-x86
+
+# Names for sets of paths, for use in covers.
+areas:
+  all: [api, cmd, internal, distro, go.mod]
+  engine: [internal/run, internal/plan, internal/agent, internal/converge]
+  bundle: [internal/bundle, distro]
+  hosts: [internal/component/hostprep, internal/component/timesync, internal/component/mounts, internal/resource/files,
+    internal/resource/kernel, internal/resource/systemd, internal/resource/ospackage, internal/agent]
+  nodes: [internal/component/kubelet, internal/component/node, internal/component/leave, internal/resource/kubeapi,
+    internal/kube]
+  etcd: [internal/component/etcd, internal/component/controlplane, internal/resource/etcdmember,
+    internal/resource/mount, internal/etcd, distro/etcd]
+  endpoint: [internal/component/loadbalancer]
+  network: [internal/component/network, internal/component/kubeproxy, internal/component/addon, distro/calico,
+    distro/flannel, distro/coredns]
+  runtime: [internal/component/runtime, internal/resource/container, distro/containerd, distro/cri-o, distro/docker]
+  registry: [internal/registry, internal/component/registry, internal/component/loadbalancer, distro/registry]
+  backup: [internal/backup, internal/component/backups, internal/converge]
+  renewal: [internal/renewal, internal/component/renewals, internal/pki, internal/resource/credential]
+  keys: [internal/rotation, internal/pki, internal/component/authority, internal/resource/credential, internal/converge]
+
+# name       a function in test/e2e, or any name if run is set
+# run        a shell command, for a test that is not in test/e2e
+# needs      setups
+# covers     files, directories and areas; the test is stale after a change to one of them
+# realTimes  use the released timings, because the test counts failed requests or depends on the 12-second hold
+# timeout    default: 1h
+tests:
+  # Without machines
+  - name: race
+    run: go test -race -count=3 -timeout 60m ./api/... ./cmd/... ./internal/... .
+    covers: [all]
+  - name: simulation
+    run: go test -count=1 -timeout 60m -run 'TestSimulation|TestUpgradeOfFleets' ./internal/converge -fleets=10000 -upgrades=10000
+    covers: [engine]
+  - name: failures
+    run: go test -count=1 -timeout 60m -run TestFailures ./internal/converge -exhaustive
+    covers: [engine, internal/component]
+  - name: fuzz
+    run: test/fuzz.sh 1m
+    covers: [all, test/fuzz.sh]
+  - name: calico-release
+    run: go test -count=1 -tags=programs ./internal/component/network -run TestBundledRelease
+    needs: [calico]
+    covers: [network]
+  - name: reencryption
+    run: test/with-programs.sh ./internal/resource/kubeapi -run TestRewritten
+    needs: [bundles]
+    covers: [internal/resource/kubeapi]
+  - name: registry-programs
+    run: test/with-programs.sh -race ./internal/registry
+    needs: [docker-registry]
+    covers: [registry]
+
+  # Local machines, SSH and packages
+  - name: TestMachines
+    covers: [internal/machines, test/e2e/machines_test.go]
+  - name: TestNothingLeaves
+    covers: [internal/machines, test/e2e/isolation_test.go]
+  - name: TestTwoSets
+    covers: [internal/machines, test/e2e/machines_test.go]
+  - name: TestDiskIsFull
+    covers: [internal/machines, test/e2e/machines_test.go]
+  - name: TestKilled
+    covers: [internal/machines, test/e2e/killed_test.go]
+  - name: TestKilledSupervisor
+    covers: [internal/machines, test/e2e/killed_test.go]
+  - name: TestKilledBuild
+    covers: [internal/machines, test/e2e/killed_test.go]
+  - name: TestRefusals
+    covers: [internal/machines, test/e2e/refusals_test.go]
+  - name: TestSSH
+    covers: [internal/ssh, test/e2e/ssh_test.go]
+  - name: TestLikeSSH
+    covers: [internal/ssh, test/e2e/sshconfig_test.go]
+  - name: TestAuthorize
+    covers: [internal/ssh, test/e2e/authorize_test.go]
+  - name: TestLaunch
+    covers: [internal/ssh, internal/agent, test/e2e/launch_test.go]
+  - name: TestPackagesReplace
+    needs: [bundles]
+    covers: [internal/resource/ospackage, internal/component/timesync, test/e2e/packages_test.go]
+  - name: TestPackageManagers
+    needs: [bundles]
+    covers: [internal/resource/ospackage, internal/component/timesync, test/e2e/packagemanagers_test.go]
+
+  # Bundles
+  - name: TestBundles
+    needs: [bundles]
+    covers: [bundle, test/e2e/bundle_test.go]
+  - name: TestBundleIsReadByOthers
+    needs: [bundles]
+    covers: [bundle, test/e2e/bundle_test.go]
+  - name: TestImagesRunAsUpstreams
+    needs: [bundles]
+    covers: [bundle, test/e2e/bundle_test.go]
+  - name: TestExportedBundle
+    needs: [bundles]
+    covers: [bundle, test/e2e/bundle_test.go]
+  - name: TestBuildFailsWell
+    needs: [bundles]
+    covers: [bundle, test/e2e/bundle_test.go]
+  - name: TestKilledBundle
+    needs: [bundles]
+    covers: [bundle, test/e2e/bundle_test.go]
+  - name: TestBuildIsReproducible
+    needs: [bundles]
+    covers: [bundle, test/e2e/bundle_test.go]
+  - name: TestProgramsOnAMachine
+    needs: [bundles]
+    covers: [bundle, test/e2e/bundle_machine_test.go]
+  - name: TestPauseOnAMachine
+    needs: [bundles]
+    covers: [bundle, test/e2e/bundle_machine_test.go]
+  - name: TestPackagesOnAMachine
+    needs: [bundles]
+    covers: [bundle, test/e2e/bundle_machine_test.go]
+  - name: TestControlPlaneAnswers
+    needs: [bundles]
+    covers: [bundle, test/e2e/bundle_machine_test.go]
+  - name: TestPulledBundle
+    needs: [bundles]
+    covers: [bundle, runtime, test/e2e/pull_test.go]
+
+  # Hosts
+  - name: TestDistributions
+    needs: [bundles]
+    covers: [hosts, endpoint, bundle, test/e2e/distributions_test.go]
+  - name: TestPackagesBecomeImages
+    needs: [bundles]
+    covers: [hosts, endpoint, bundle, test/e2e/distributions_test.go]
+  - name: TestPastIsTold
+    needs: [bundles]
+    covers: [hosts, runtime, test/e2e/past_test.go]
+  - name: TestHostsWithAPast
+    needs: [bundles]
+    covers: [hosts, runtime, test/e2e/past_test.go]
+
+  # Failures and changes of members
+  - name: TestSafety
+    needs: [bundles]
+    covers: [engine, etcd, internal/component/leave, test/e2e/safety_test.go]
+    realTimes: true
+  - name: TestMembersComeAndGo
+    needs: [bundles]
+    covers: [engine, etcd, internal/component/leave, test/e2e/members_test.go]
+    realTimes: true
+  - name: TestEtcdMoves
+    needs: [bundles]
+    covers: [engine, etcd, internal/component/leave, test/e2e/etcdmoves_test.go]
+    realTimes: true
+  - name: TestMembersKilled
+    needs: [bundles]
+    covers: [engine, etcd, internal/component/leave, test/e2e/memberskilled_test.go]
+  - name: TestUnlucky
+    needs: [bundles]
+    covers: [engine, etcd, test/e2e/unlucky_test.go]
+  - name: TestDisturbed
+    needs: [bundles]
+    covers: [engine, etcd, test/e2e/unlucky_test.go]
+  - name: TestChaos
+    needs: [bundles]
+    covers: [engine, etcd, test/e2e/chaos_test.go]
+  - name: TestFullEtcd
+    needs: [bundles]
+    covers: [etcd, test/e2e/fulletcd_test.go]
+  - name: TestEtcdElection
+    needs: [bundles]
+    covers: [etcd, test/e2e/etcd_test.go]
+  - name: TestEtcdRollback
+    needs: [bundles]
+    covers: [etcd, test/e2e/stale_test.go]
+  - name: TestEtcdWithUsers
+    needs: [bundles]
+    covers: [etcd, test/e2e/etcd_test.go]
+  - name: TestRenamedHost
+    needs: [bundles]
+    covers: [engine, nodes, test/e2e/renamed_test.go]
+  - name: TestNodesChangedByHand
+    needs: [bundles]
+    covers: [engine, nodes, test/e2e/nodeschanged_test.go]
+
+  # Topologies and networks
+  - name: TestEndpoint
+    needs: [bundles]
+    covers: [endpoint, test/e2e/endpoint_test.go]
+    realTimes: true
+  - name: TestEtcdClusters
+    needs: [bundles]
+    covers: [etcd, endpoint, test/e2e/shapes_test.go]
+  - name: TestExternal
+    needs: [bundles]
+    covers: [etcd, endpoint, test/e2e/external_test.go]
+  - name: TestFourthReference
+    needs: [bundles]
+    covers: [network, docs/examples/routed.yaml, test/e2e/shapes_test.go]
+  - name: TestSecondReference
+    needs: [calico]
+    covers: [network, endpoint, docs/examples/standalone.yaml, test/e2e/shapes_test.go]
+  - name: TestPodNetwork
+    needs: [bundles]
+    covers: [network, internal/converge, test/e2e/podnetwork_test.go]
+  - name: TestNodeServices
+    needs: [bundles]
+    covers: [network, internal/component/monitoring, docs/monitoring, test/e2e/nodeservices_test.go]
+  - name: TestCalico
+    needs: [calico]
+    covers: [network, test/e2e/calico_test.go]
+    realTimes: true
+  - name: TestCalicoIsKept
+    needs: [calico]
+    covers: [network, test/e2e/calico_test.go]
+  - name: TestCalicoManifest
+    needs: [calico]
+    covers: [network, test/e2e/calico_test.go]
+  - name: TestPolicy
+    needs: [calico]
+    covers: [network, test/e2e/calico_test.go]
+    realTimes: true
+  - name: TestOwnPlugin
+    needs: [calico]
+    covers: [network, test/e2e/ownplugin_test.go]
+  - name: TestUpstreamNetwork
+    needs: [calico]
+    covers: [network, test/e2e/upstream_test.go]
+
+  # Container runtimes and the registry
+  - name: TestRuntime
+    needs: [bundles]
+    covers: [runtime, test/e2e/runtime_test.go]
+  - name: TestDocker
+    needs: [docker]
+    covers: [runtime, test/e2e/docker_test.go]
+  - name: TestExternalDocker
+    needs: [docker]
+    covers: [runtime, test/e2e/dockerexternal_test.go]
+  - name: TestLeavingOwnDocker
+    needs: [docker]
+    covers: [runtime, test/e2e/dockerexternal_test.go]
+  - name: TestRuntimeChange
+    needs: [crio-docker]
+    covers: [runtime, nodes, test/e2e/runtimechange_test.go]
+    realTimes: true
+  - name: TestFirstReference
+    needs: [calico-crio]
+    covers: [runtime, docs/examples/large.yaml, test/e2e/crio_test.go]
+  - name: TestThirdReference
+    needs: [docker-registry]
+    covers: [registry, docs/examples/docker.yaml, test/e2e/registry_test.go]
+  - name: TestRegistryIsKept
+    needs: [docker-registry]
+    covers: [registry, test/e2e/registry_test.go]
+
+  # Settings
+  - name: TestSettings
+    needs: [bundles]
+    covers: [internal/component/controlplane, internal/staticpod, nodes, test/e2e/settings_test.go]
+  - name: TestSingleSignOn
+    needs: [bundles]
+    covers: [internal/component/controlplane, internal/staticpod, nodes, test/e2e/sso_test.go]
+  - name: TestBadSettings
+    needs: [bundles]
+    covers: [engine, internal/component, test/e2e/badsettings_test.go]
+    realTimes: true
+  - name: TestFifthReference
+    needs: [bundles]
+    covers: [nodes, docs/examples/reserved.yaml, test/e2e/reservations_test.go]
+  - name: TestCPUAndMemory
+    needs: [bundles]
+    covers: [nodes, internal/resource/checkpoint, test/e2e/resourcemanagers_test.go]
+
+  # Backups
+  - name: TestBackups
+    needs: [bundles]
+    covers: [backup, etcd, test/e2e/backup_test.go]
+  - name: TestBadBackups
+    needs: [bundles]
+    covers: [backup, etcd, test/e2e/backup_test.go]
+  - name: TestRestoreKilled
+    needs: [bundles]
+    covers: [backup, etcd, test/e2e/backup_test.go]
+  - name: TestRestoreOnto
+    needs: [bundles]
+    covers: [backup, etcd, test/e2e/backup_test.go]
+
+  # Certificates and keys
+  - name: TestRenewal
+    needs: [bundles]
+    covers: [renewal, test/e2e/renewal_test.go]
+  - name: TestUntouched
+    needs: [bundles]
+    covers: [renewal, test/e2e/renewal_test.go]
+  - name: TestRotation
+    needs: [bundles]
+    covers: [keys, test/e2e/rotation_test.go]
+    realTimes: true
+  - name: TestRotationKilled
+    needs: [bundles]
+    covers: [keys, test/e2e/rotation_test.go]
+  - name: TestOwnCAs
+    needs: [bundles]
+    covers: [keys, test/e2e/ownkeys_test.go]
+  - name: TestEncryptionChanges
+    needs: [bundles]
+    covers: [keys, test/e2e/ownkeys_test.go]
+  - name: TestTokensOfPods
+    needs: [bundles]
+    covers: [keys, test/e2e/ownkeys_test.go]
+  - name: TestExpiredCAs
+    needs: [bundles]
+    covers: [keys, test/e2e/ownkeys_test.go]
+  - name: TestRotationRestored
+    needs: [bundles]
+    covers: [keys, backup, test/e2e/rotation_test.go]
+
+  # Upgrades of Kubernetes and of Kubewright
+  - name: TestUpgrade
+    needs: [bundles]
+    covers: [all, test/e2e/upgrade_test.go]
+    realTimes: true
+  - name: TestUpgradeKilled
+    needs: [bundles]
+    covers: [all, test/e2e/upgrade_test.go]
+  - name: TestBrokenBundle
+    needs: [bundles]
+    covers: [all, test/e2e/brokenbundle_test.go]
+    realTimes: true
+  - name: TestReleased
+    needs: [bundles]
+    covers: [all, test/e2e/released_test.go]
+  - name: TestOlderKubernetes
+    needs: [older]
+    covers: [all, test/e2e/older_test.go]
+  - name: TestMinorUpgrade
+    needs: [older]
+    covers: [all, test/e2e/minor_test.go]
+    realTimes: true
+  - name: TestTwoMinors
+    needs: [oldest]
+    covers: [all, test/e2e/minor_test.go]
+    realTimes: true
+  - name: TestDemo
+    needs: [bundles]
+    covers: [all, demo.sh, test/e2e/demo_test.go]
+    realTimes: true
+
+  # Virtual machines
+  - name: TestOtherControlGroups
+    needs: [qemu]
+    covers: [internal/machines, test/e2e/vm-run.sh, test/e2e/vm_test.go]
+  - name: TestVirtualHost
+    needs: [bundles, qemu]
+    covers: [hosts, test/e2e/vm-run.sh, test/e2e/ownkernel_test.go, test/e2e/vm_test.go]
+  - name: TestVirtualNode
+    needs: [bundles, qemu]
+    covers: [hosts, nodes, test/e2e/vm-run.sh, test/e2e/virtualnode_test.go]
+  - name: TestVirtualCRIO
+    needs: [crio, qemu]
+    covers: [runtime, test/e2e/vm-run.sh, test/e2e/virtualcrio_test.go]

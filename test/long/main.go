@@ -1,0 +1,67 @@
+// Command long runs the long tests that test/long.yaml lists, and records the results in test/passed.tsv. The Makefile
+// calls it from the root of the repository. See docs/development/long-tests.md.
+//
+//	long status          print which tests are failed, stale and current
+//	long stale MINUTES   run the most urgent tests that fit into a time budget
+//	long run [TEST...]   run the named tests, or all
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"os/signal"
+	"strconv"
+	"syscall"
+	"time"
+)
+
+// maxMinutes limits the budget to one week.
+const maxMinutes = 7 * 24 * 60
+
+func main() {
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	err := execute(ctx, repository{dir: "."}, os.Args[1:], os.Stdout)
+	stop()
+	if err != nil {
+		fmt.Fprintln(os.Stderr, "Error:", err)
+		os.Exit(1)
+	}
+}
+
+func execute(ctx context.Context, repo repository, args []string, out io.Writer) error {
+	list, err := readCatalog(repo.path(catalogFile))
+	if err != nil {
+		return err
+	}
+	rows, err := readRecord(repo.path(recordFile))
+	if err != nil {
+		return err
+	}
+	changes, err := repo.changesSince(ctx, rows)
+	if err != nil {
+		return err
+	}
+	tests := byUrgency(assess(list.Tests, rows, changes))
+	r := runner{repo: repo, catalog: list, out: out}
+	switch {
+	case len(args) == 1 && args[0] == "status":
+		return printStatus(out, tests)
+	case len(args) == 2 && args[0] == "stale":
+		minutes, err := strconv.Atoi(args[1])
+		if err != nil || minutes < 1 || minutes > maxMinutes {
+			return fmt.Errorf("MINUTES is %q; use a number from 1 to %d", args[1], maxMinutes)
+		}
+		ctx, cancel := context.WithTimeout(ctx, time.Duration(minutes)*time.Minute)
+		defer cancel()
+		return r.run(ctx, tests)
+	case len(args) > 0 && args[0] == "run":
+		if tests, err = selectNamed(tests, args[1:]); err != nil {
+			return err
+		}
+		return r.run(ctx, tests)
+	}
+	return errors.New("usage: long status | long stale MINUTES | long run [TEST...]")
+}

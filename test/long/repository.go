@@ -1,0 +1,74 @@
+package main
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"time"
+)
+
+// repository is a Git work tree.
+type repository struct{ dir string }
+
+func (r repository) path(file string) string { return filepath.Join(r.dir, file) }
+
+func (r repository) git(ctx context.Context, args ...string) (string, error) {
+	cmd := exec.CommandContext(ctx, "git", args...)
+	var stderr bytes.Buffer
+	cmd.Dir, cmd.Stderr = r.dir, &stderr
+	out, err := cmd.Output()
+	if err != nil {
+		return "", fmt.Errorf("git %s: %w: %s", strings.Join(args, " "), err, bytes.TrimSpace(stderr.Bytes()))
+	}
+	return strings.TrimSpace(string(out)), nil
+}
+
+// changesSince returns what changed since each commit in rows. It omits commits that the repository does not contain,
+// such as those that a rebase replaced.
+func (r repository) changesSince(ctx context.Context, rows record) (map[string]change, error) {
+	changes := map[string]change{}
+	for _, row := range rows {
+		if _, done := changes[row.commit]; done || !row.passed() {
+			continue
+		}
+		date, err := r.git(ctx, "log", "-1", "--ignore-missing", "--format=%cI", row.commit)
+		if err != nil {
+			return nil, err
+		}
+		if date == "" {
+			continue
+		}
+		committed, err := time.Parse(time.RFC3339, date)
+		if err != nil {
+			return nil, fmt.Errorf("reading the date of commit %s: %w", row.commit, err)
+		}
+		files, err := r.git(ctx, "diff", "--name-only", "--no-renames", "-z", row.commit, "HEAD")
+		if err != nil {
+			return nil, err
+		}
+		changes[row.commit] = change{committed, strings.FieldsFunc(files, func(c rune) bool { return c == 0 })}
+	}
+	return changes, nil
+}
+
+// hasUncommittedChanges reports whether the work tree differs from HEAD, apart from the record.
+func (r repository) hasUncommittedChanges(ctx context.Context) (bool, error) {
+	out, err := r.git(ctx, "status", "--porcelain", "--", ".", ":!"+recordFile)
+	return out != "", err
+}
+
+// cloneHead checks out HEAD in dir, and returns the commit.
+func (r repository) cloneHead(ctx context.Context, dir string) (string, error) {
+	commit, err := r.git(ctx, "rev-parse", "--short=12", "HEAD")
+	if err != nil {
+		return "", err
+	}
+	if _, err := r.git(ctx, "clone", "--quiet", "--shared", "--no-checkout", ".", dir); err != nil {
+		return "", err
+	}
+	_, err = repository{dir}.git(ctx, "checkout", "--quiet", "--detach", commit)
+	return commit, err
+}

@@ -1,0 +1,115 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"strings"
+	"time"
+)
+
+const (
+	// logDir holds the output of the last run of each test.
+	logDir = "bin/long"
+	// failureLines is the number of lines that are printed from the log of a failed test.
+	failureLines = 30
+)
+
+// runner runs tests one at a time, because two clusters on one computer starve each other's etcd.
+type runner struct {
+	repo    repository
+	catalog catalog
+	out     io.Writer
+}
+
+// summary lists test names by result.
+type summary struct{ passed, failed, notRun []string }
+
+// run runs the tests that fit before the context's deadline, and continues after a failure. It tests a clone of HEAD,
+// so a recorded commit is exactly what passed, and the work tree can be edited meanwhile.
+func (r runner) run(ctx context.Context, tests []assessment) (err error) {
+	dirty, err := r.repo.hasUncommittedChanges(ctx)
+	if err != nil {
+		return err
+	}
+	if err := os.MkdirAll(r.repo.path(logDir), 0o755); err != nil {
+		return err
+	}
+	c, err := newCheckout(ctx, r.repo, r.catalog.Setups)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, c.remove()) }()
+	fmt.Fprintf(r.out, "Testing commit %s. Logs are in %s.\n", c.commit, logDir)
+	if dirty {
+		fmt.Fprintln(r.out, "Warning: uncommitted changes are not tested.")
+	}
+
+	var s summary
+	start := time.Now()
+	for _, t := range tests {
+		if deadline, limited := ctx.Deadline(); ctx.Err() != nil || limited && !t.fits(time.Until(deadline)) {
+			s.notRun = append(s.notRun, t.Name)
+			continue
+		}
+		if err := r.runAndRecord(ctx, c, t.test, &s); err != nil {
+			return err
+		}
+	}
+	fmt.Fprintf(r.out, "\n%d passed, %d failed, %d not run, in %s.\n", len(s.passed), len(s.failed), len(s.notRun),
+		time.Since(start).Round(time.Second))
+	switch {
+	case len(s.failed) > 0:
+		return fmt.Errorf("these tests failed: %s", strings.Join(s.failed, " "))
+	case errors.Is(ctx.Err(), context.Canceled):
+		return errors.New("interrupted")
+	}
+	return nil
+}
+
+// runAndRecord runs one test, and adds its result to the record and to the summary. A failed test is not an error.
+func (r runner) runAndRecord(ctx context.Context, c *checkout, t test, s *summary) error {
+	logFile := r.repo.path(filepath.Join(logDir, t.Name+".log"))
+	log, err := os.Create(logFile)
+	if err != nil {
+		return err
+	}
+	fmt.Fprintf(r.out, "%s RUN   %s\n", time.Now().Format(time.TimeOnly), t.Name)
+	took, failure := c.run(ctx, t, log)
+	if err := log.Close(); err != nil {
+		return err
+	}
+	now, result := time.Now().Format(time.TimeOnly), row{c.commit, max(took.Round(time.Second), time.Second)}
+	switch {
+	case failure == nil:
+		s.passed = append(s.passed, t.Name)
+		fmt.Fprintf(r.out, "%s PASS  %s (%s)\n", now, t.Name, result.duration)
+	case ctx.Err() != nil:
+		// The test was cut short, which proves neither success nor failure.
+		s.notRun = append(s.notRun, t.Name)
+		fmt.Fprintf(r.out, "%s STOP  %s (%v)\n", now, t.Name, ctx.Err())
+		return nil
+	default:
+		s.failed, result.commit = append(s.failed, t.Name), failedMark
+		fmt.Fprintf(r.out, "%s FAIL  %s (%s): %v\n", now, t.Name, result.duration, failure)
+		if err := printTail(r.out, logFile); err != nil {
+			return err
+		}
+	}
+	return updateRecord(r.repo.path(recordFile), r.catalog.Tests, t.Name, result)
+}
+
+func printTail(out io.Writer, file string) error {
+	data, err := os.ReadFile(file)
+	if err != nil {
+		return err
+	}
+	lines := strings.Split(strings.TrimSpace(string(data)), "\n")
+	for _, line := range lines[max(0, len(lines)-failureLines):] {
+		fmt.Fprintf(out, "    %.300s\n", line)
+	}
+	return nil
+}

@@ -1,0 +1,137 @@
+package main
+
+import (
+	"context"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+)
+
+// project is a real Git repository with a catalog of shell commands.
+type project struct {
+	repository
+	t *testing.T
+}
+
+func newProject(t *testing.T, catalog string) project {
+	p := project{repository{t.TempDir()}, t}
+	p.mustGit("init", "--quiet")
+	p.write(catalogFile, catalog)
+	p.write(".gitignore", "/bin/\n")
+	return p
+}
+
+func (p project) mustGit(args ...string) string {
+	p.t.Helper()
+	out, err := p.git(p.t.Context(), args...)
+	if err != nil {
+		p.t.Fatal(err)
+	}
+	return out
+}
+
+func (p project) write(file, content string) {
+	p.t.Helper()
+	if err := os.MkdirAll(filepath.Dir(p.path(file)), 0o755); err != nil {
+		p.t.Fatal(err)
+	}
+	if err := os.WriteFile(p.path(file), []byte(content), 0o644); err != nil {
+		p.t.Fatal(err)
+	}
+}
+
+func (p project) commit() string {
+	p.t.Helper()
+	p.mustGit("add", "--all")
+	p.mustGit("-c", "user.name=test", "-c", "user.email=test@example.com", "-c", "commit.gpgsign=false", "commit",
+		"--quiet", "--message=Change")
+	return p.mustGit("rev-parse", "--short=12", "HEAD")
+}
+
+// expect runs the command, and checks its success and that its output matches a pattern.
+func (p project) expect(args string, success bool, pattern string) {
+	p.t.Helper()
+	var out strings.Builder
+	err := execute(p.t.Context(), p.repository, strings.Fields(args), &out)
+	if err != nil {
+		out.WriteString(err.Error())
+	}
+	if (err == nil) != success || !regexp.MustCompile("(?s)"+pattern).MatchString(out.String()) {
+		p.t.Fatalf("long %s: want success %v and output %q, got:\n%s", args, success, pattern, &out)
+	}
+}
+
+func (p project) expectCommits(want map[string]string) {
+	p.t.Helper()
+	rows, err := readRecord(p.path(recordFile))
+	if err != nil {
+		p.t.Fatal(err)
+	}
+	for name, commit := range want {
+		if got := rows.row(name).commit; got != commit {
+			p.t.Errorf("the row of %s has %s, want %s", name, got, commit)
+		}
+	}
+}
+
+func TestRunsAreRecorded(t *testing.T) {
+	p := newProject(t, `
+setups: {once: mkdir made, broken: "false"}
+tests:
+- {name: a, run: "cat a; grep -q good a", needs: [once], covers: [a]}
+- {name: b, run: grep -q good b, needs: [once], covers: [b]}
+- {name: c, run: "true", needs: [broken], covers: [c]}`)
+	p.write("a", "this is bad\n")
+	p.write("b", "good")
+	first := p.commit()
+	p.expect("status", true, "has never run.*0 failed, 3 stale, 0 current")
+	p.expect("run", false, "FAIL  a.*this is bad.*PASS  b.*setup broken failed.*1 passed, 2 failed.*failed: a c")
+	p.expectCommits(map[string]string{"a": failedMark, "b": first, "c": failedMark})
+
+	// An uncommitted fix must not be recorded as a pass of the commit.
+	p.write("a", "good")
+	p.expect("run a", false, "uncommitted changes are not tested.*FAIL  a")
+	second := p.commit()
+	p.expect("run a", true, "PASS  a")
+	p.expectCommits(map[string]string{"a": second, "b": first})
+
+	p.write("b", "still good")
+	p.commit()
+	p.expect("status", true, `failed +c .*stale +b .* b changed since `+first+`.*current +a `)
+	p.expect("stale 60", false, "RUN   c.*RUN   b.*RUN   a")
+	p.expect("run d", false, `no test "d"`)
+	p.expect("stale 0", false, "use a number")
+}
+
+func TestBudgetSkipsLongTests(t *testing.T) {
+	p := newProject(t, `tests: [{name: slow, run: "false", covers: [a]}, {name: fast, run: "true", covers: [a]}]`)
+	p.write(recordFile, "slow\t0123456789ab\t601\nfast\t0123456789ab\t5\n")
+	commit := p.commit()
+	p.expect("status", true, "not in this repository")
+	p.expect("stale 10", true, "1 passed, 0 failed, 1 not run")
+	p.expectCommits(map[string]string{"slow": "0123456789ab", "fast": commit})
+}
+
+// cancelOnRun cancels a context when the runner announces a test.
+type cancelOnRun struct{ cancel context.CancelFunc }
+
+func (c cancelOnRun) Write(b []byte) (int, error) {
+	if strings.Contains(string(b), "RUN") {
+		c.cancel()
+	}
+	return len(b), nil
+}
+
+func TestInterruptedTestKeepsItsRow(t *testing.T) {
+	p := newProject(t, `tests: [{name: a, run: sleep 600, covers: [a]}]`)
+	p.write(recordFile, "a\t0123456789ab\t5\n")
+	p.commit()
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	if err := execute(ctx, p.repository, []string{"run"}, cancelOnRun{cancel}); err == nil {
+		t.Error("an interrupted run succeeded")
+	}
+	p.expectCommits(map[string]string{"a": "0123456789ab"})
+}

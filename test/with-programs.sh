@@ -1,0 +1,8 @@
+#!/bin/sh
+# Runs "go test" with the given arguments against the programs of the newest bundle.
+set -eu
+dir=$(mktemp -d)
+trap 'rm -r "$dir"' EXIT
+version=$(bin/kubewright bundle list | awk 'NR == 2 {print $1}')
+bin/kubewright bundle unpack "$version" programs "$dir"
+go test -count=1 -tags=programs "$@" -programs "$dir/usr/local/bin"
