@@ -13,11 +13,14 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/kubewright/kubewright/internal/backup"
 	"github.com/kubewright/kubewright/internal/bundle"
 	"github.com/kubewright/kubewright/internal/bundle/build"
 	"github.com/kubewright/kubewright/internal/converge"
 	"github.com/kubewright/kubewright/internal/event"
+	"github.com/kubewright/kubewright/internal/importer"
 	"github.com/kubewright/kubewright/internal/plan"
+	"github.com/kubewright/kubewright/internal/resource/kubeapi"
 	"github.com/kubewright/kubewright/internal/run"
 )
 
@@ -93,6 +96,10 @@ func printed() map[string]any {
 		"apply": event.Event{}, "plan": planJSON(&plan.Plan{}), "status": converge.Status{}, "check": converge.Checks{},
 		"doctor":    converge.Diagnosis{},
 		"runs show": run.Report{}, "bundle build": build.Result{}, "bundle show": bundle.Bundle{},
+		"authorize": authorization{}, "backup list": converge.KeptBackup{}, "bundle prune": bundle.Unneeded{},
+		"certificates": converge.CertificateList{}, "explain": explained{}, "import": importer.Report{},
+		"join-command": converge.Joining{}, "node add": edited{}, "node list": kubeapi.NodeFound{},
+		"backup now": backup.Info{}, "bundle verify": bundle.Verification{}, "version": programVersion{},
 	}
 }
 

@@ -9,69 +9,131 @@ import (
 	"testing"
 )
 
-// release is the first version that counts as released: what it made and stored, every later one keeps and reads.
-const release = "ff9a89e"
+// These commits count as released: every later version must operate their clusters and read what they stored.
+const (
+	firstRelease  = "ff9a89e"
+	secondRelease = "29dfc8f0"
+)
 
-// releasedProgram builds the program of the release from the history of this repository. source is what it is made of.
-func releasedProgram(t *testing.T) (program, source string) {
+// releasedProgram builds a release from the history of this repository. It returns the program and its source.
+func releasedProgram(t *testing.T, release string) (program, source string) {
 	t.Helper()
 	source, program = t.TempDir(), filepath.Join(t.TempDir(), "kubewright")
 	must(t, "sh", "-c", "git -C ../.. archive "+release+" | tar -x -C "+source)
 	build := exec.Command("go", "build", "-trimpath", "-o", program, "./cmd/kubewright")
 	build.Dir, build.Env = source, append(os.Environ(), "CGO_ENABLED=0")
 	if out, err := build.CombinedOutput(); err != nil {
-		t.Fatalf("building kubewright of %s: %v\n%s", release, err, out)
+		t.Fatalf("building kubewright at %s: %v\n%s", release, err, out)
 	}
 	return program, source
 }
 
-// TestReleased has a cluster made by the release, with a bundle that it built, and goes on with it: today's program
-// takes it over, restarts nothing but what it said before, adds a worker, and resets all.
-func TestReleased(t *testing.T) {
-	program, source := releasedProgram(t)
-	for _, name := range []string{"GOCACHE", "GOMODCACHE"} { // an operator has a home of his own
+// releasedOperators returns two operators with the same machines, files and bundle store. The first uses a release,
+// which has built the only bundle in the store, and the second uses the program under test.
+func releasedOperators(t *testing.T, release, machines string) (old, current operator) {
+	t.Helper()
+	program, source := releasedProgram(t, release)
+	for _, name := range []string{"GOCACHE", "GOMODCACHE"} { // Operators have a separate home directory.
 		t.Setenv(name, strings.TrimSpace(must(t, "go", "env", name)))
 	}
 	t.Setenv("XDG_DATA_HOME", t.TempDir())
 	f := newFixture(t, "released")
-	f.machines(t, "up", "--count", "5")
-	now := newOperator(t, f, "")
-	then, names, path := now, now.names(t), filepath.Join(now.dir, "cluster.yaml")
-	then.program = program
-	now.write(t, path, dropHost(now.file(t, ""), "m5"))
-	then.must(t, "bundle", "build", "--distro", filepath.Join(source, "distro"))
+	f.machines(t, "up", "--count", machines)
+	current = newOperator(t, f, "")
+	old = current
+	old.program = program
+	old.must(t, "bundle", "build", "--distro", filepath.Join(source, "distro"))
+	return old, current
+}
 
-	then.must(t, "plan", "-o", "then.plan")
-	if r := now.run(t, "apply", "--yes", "then.plan"); r.code != 1 || !strings.Contains(r.stderr, "plan again") {
-		t.Errorf("applying a plan that the release saved exits with %d and says:\n%s%s", r.code, r.stdout, r.stderr)
+// TestReleased takes over the cluster, the bundle store, the saved plans and the journals of each release.
+func TestReleased(t *testing.T) {
+	t.Run(firstRelease, takeOverFirstRelease)
+	t.Run(secondRelease, takeOverSecondRelease)
+}
+
+func takeOverFirstRelease(t *testing.T) {
+	old, o := releasedOperators(t, firstRelease, "5")
+	path := filepath.Join(o.dir, "cluster.yaml")
+	o.write(t, path, dropHost(o.file(t, ""), "m5"))
+	old.must(t, "plan", "-o", "old.plan")
+	if r := o.run(t, "apply", "--yes", "old.plan"); r.code != 1 || !strings.Contains(r.stderr, "plan again") {
+		t.Errorf("applying the release's saved plan exits with %d:\n%s%s", r.code, r.stdout, r.stderr)
 	}
-	then.must(t, "apply", "--yes")
-	now.kube(t, "create configmap kept")
+	old.must(t, "apply", "--yes")
+	o.kube(t, "create configmap kept")
+	o.takeOver(t, old, "m1", "m2", "m3", "m4")
 
+	o.write(t, path, o.file(t, ""))
+	o.must(t, "apply", "--yes")
+	o.ready(t)
+	o.kube(t, "get configmap kept")
+	o.must(t, "reset", "--all", "--yes")
+}
+
+// takeOverSecondRelease also covers what the first release did not have: rotated keys and backups.
+func takeOverSecondRelease(t *testing.T) {
+	old, o := releasedOperators(t, secondRelease, "3")
+	o.write(t, filepath.Join(o.dir, "cluster.yaml"), o.fileOf(t, "m1", "m2")+old.must(t, "backup", "key", "old.key"))
+	old.must(t, "apply", "--yes")
+	o.kube(t, "create secret generic kept --from-literal=is=old")
+	old.must(t, "certificates", "rotate", "--all", "--distrust-old", "--apply", "--yes")
+	old.finished(t, 2)
+	old.must(t, "backup", "now")
+	name := old.kept(t)[0].Name
+	old.must(t, "backup", "get", name, "--to", "old.backup")
+	o.takeOver(t, old, "m1", "m2")
+	o.finished(t, 2)
+
+	tested := o.run(t, "backup", "test", name)
+	if tested.code != 0 || !strings.Contains(tested.stdout+tested.stderr, "unsigned") {
+		t.Errorf("testing the release's backup: want success with a warning, got %+v", tested)
+	}
+	o.kube(t, "delete secret kept")
+	o.must(t, "restore", "old.backup", "--identity", "old.key", "--yes", "--cluster", "e2e")
+	if got := o.kube(t, "get secret kept -o jsonpath={.data.is}"); got != "b2xk" {
+		t.Errorf("the restored Secret holds %q", got)
+	}
+	o.finished(t, 2)
+
+	o.must(t, "node", "add", "m3", o.address(t, "m3"), "--apply", "--yes")
+	o.planEmpty(t)
+	o.eventually(t, "all nodes to be ready", kubectl+"get nodes --no-headers | grep -cw Ready", "3")
+	o.must(t, "reset", "--all", "--yes")
+}
+
+// takeOver applies the unchanged cluster file to a cluster that a release built. Only what the plan names may restart,
+// and no node may be drained.
+func (o operator) takeOver(t *testing.T, old operator, hosts ...string) {
+	t.Helper()
+	o.must(t, "bundle", "verify")
 	before := map[string]map[string]string{}
-	for _, m := range names[:4] {
-		before[m] = now.processes(t, m)
+	for _, m := range hosts {
+		before[m] = o.processes(t, m)
 	}
-	planned := now.plan(t)
-	now.must(t, "apply", "--yes")
-	for _, m := range names[:4] {
-		after := now.processes(t, m)
+	planned := o.plan(t)
+	for _, s := range planned.Steps {
+		if strings.HasPrefix(s.ID.Name, "drain ") && len(s.Changes) > 0 {
+			t.Errorf("the update would run the step %q", s.ID.Name)
+		}
+	}
+	old.must(t, "plan", "-o", "old.plan")
+	if r := o.run(t, "apply", "--yes", "old.plan"); r.code != 0 && !strings.Contains(r.stderr, "plan again") {
+		t.Errorf("the release's saved plan is neither applied nor refused with advice: %+v", r)
+	}
+	o.must(t, "apply", "--yes")
+	for _, m := range hosts {
+		after := o.processes(t, m)
 		for name, id := range before[m] {
 			if after[name] != id && !planned.names(m, name) {
-				t.Errorf("%s restarted on %s, and the plan did not say so", name, m)
+				t.Errorf("%s restarted on %s, and the plan did not announce it", name, m)
 			}
 		}
 	}
-	now.nothing(t, "after the cluster was taken over")
-	if got := now.must(t, "runs"); strings.Count(got, "apply") < 2 {
-		t.Errorf("of the runs of the release there is only:\n%s", got)
+	o.nothing(t, "after the cluster was taken over")
+	if got := o.must(t, "runs"); strings.Count(got, "apply") < 2 {
+		t.Errorf("the release's runs are missing from:\n%s", got)
 	}
-
-	now.write(t, path, now.file(t, ""))
-	now.must(t, "apply", "--yes")
-	now.ready(t)
-	now.kube(t, "get configmap kept")
-	now.must(t, "reset", "--all", "--yes")
 }
 
 // processes are the services and Pods that run on a machine, by name. Each has an ID, which is another one after it was
