@@ -111,6 +111,9 @@ func (o operator) run(t testing.TB, args ...string) output {
 	}
 	t.Logf("%5.1fs  kubewright %s: exit code %d", time.Since(start).Seconds(), strings.Join(args, " "),
 		cmd.ProcessState.ExitCode())
+	if cmd.ProcessState.Success() {
+		o.ran.add(args...)
+	}
 	return output{stdout.String(), stderr.String(), cmd.ProcessState.ExitCode()}
 }
 

@@ -54,6 +54,7 @@ func (o operator) fit(t *testing.T) {
 	if err := json.Unmarshal([]byte(r.stdout), &s); err != nil {
 		t.Fatalf("check says what cannot be read: %v\n%s%s", err, r.stdout, r.stderr)
 	}
+	o.ran.add("check") // A slow disk changes its exit code.
 	passed := map[string]bool{}
 	for _, c := range s.Checks {
 		// How fast the disk of this computer is, which others use at the same time, says nothing of the program.
@@ -80,6 +81,7 @@ func (o operator) diagnosed(t *testing.T, causes map[string]string) converge.Dia
 	if err := json.Unmarshal([]byte(r.stdout), &d); err != nil || r.code != 1 || d.Healthy {
 		t.Fatalf("doctor exits with %d: %v\n%s%s", r.code, err, r.stdout, r.stderr)
 	}
+	o.ran.add("doctor") // Its main path finds a cause, and exits with 1.
 	for cause, host := range causes {
 		if !slices.ContainsFunc(d.Causes, func(c converge.Cause) bool {
 			return c.Name == cause && slices.Contains(c.Hosts, host)

@@ -24,7 +24,7 @@ var (
 		"run all tests in the virtual machine that could differ there, with as many machines as outside")
 
 	chaos = flag.Duration("chaos", 10*time.Minute, "how long TestChaos has things go wrong")
-	seed  = flag.Uint64("seed", 0, "have TestChaos do again what it did with this seed; 0 is one that nobody knows yet")
+	seed  = flag.Uint64("seed", 0, "repeat the faults and kills of an earlier run; 0 picks a new seed")
 
 	// kubewright is the program under test.
 	kubewright string
@@ -125,6 +125,7 @@ const hangs = 10 * time.Minute
 // fixture is a set of machines of a test, used through the program and through the library.
 type fixture struct {
 	*machines.Set
+	ran *commandLog
 }
 
 // newFixture names a set of machines; it is removed at the end of the test. Machines that are made or reset by its
@@ -137,7 +138,7 @@ func newFixture(t testing.TB, name string, packages ...string) fixture {
 	if err != nil {
 		t.Fatal(err)
 	}
-	f := fixture{set}
+	f := fixture{set, &commandLog{}}
 	t.Cleanup(func() {
 		set.Close()
 		if t.Failed() && *keep {
@@ -161,6 +162,7 @@ func (f fixture) machines(t testing.TB, args ...string) string {
 	t.Helper()
 	start := time.Now()
 	out := must(t, kubewright, append([]string{"machines", "--set", f.Name()}, args...)...)
+	f.ran.add(append([]string{"machines"}, args...)...)
 	t.Logf("%5.1fs  machines %s", time.Since(start).Seconds(), strings.Join(args, " "))
 	return out
 }

@@ -88,6 +88,8 @@ func TestCluster(t *testing.T) {
 	}
 	o.must(t, "init", "--name", "e2e", "--from-machines", "--set", f.Name())
 	older, newer := patches(t)
+	o.runFileCommands(t)
+	o.runBundleCommands(t, newer)
 	o.wants(t, newer, older)
 	names := o.names(t)
 	before := map[string][]string{}
@@ -123,6 +125,8 @@ func TestCluster(t *testing.T) {
 	o.emptied(t)
 	o.seen(t)
 	o.backedUp(t)
+	o.runBackupCommands(t)
+	o.runClusterCommands(t)
 	o.judged(t)
 	o.clusterDrift(t)
 
@@ -142,6 +146,9 @@ func TestCluster(t *testing.T) {
 			}
 		}
 	}
+	o.runAuthorize(t, "m5")
+	o.runMachineCommands(t, "m5")
+	o.checkEveryCommandRan(t)
 }
 
 // backedUp has a backup be taken, and restored beside the cluster.

@@ -67,13 +67,12 @@ func repacked(t *testing.T, b bundle.Bundle) pulltest.Release {
 	return r
 }
 
-// pullInto pulls through a proxy, with no program in the PATH. The store gets what a build collected of Debian first,
-// so that only the test's servers are asked.
-func pullInto(t *testing.T, dir string) {
-	built := showJSON(t)
+// serveUpstream serves a built bundle as upstream's releases. The returned function makes a command that pulls them
+// into a store, through a proxy and with no program in the PATH.
+func serveUpstream(t *testing.T, built bundle.Bundle, dir string) (*pulltest.Upstream, func(...string) *exec.Cmd) {
 	u := pulltest.New(t, repacked(t, built))
 	proxy := u.Proxy(t)
-	pull := func(more ...string) *exec.Cmd {
+	return u, func(more ...string) *exec.Cmd {
 		cmd := exec.CommandContext(t.Context(), kubewright, append([]string{"bundle", "pull", "--store", dir,
 			"--kubernetes", built.Kubernetes, "--ca-file", u.CAFile, "--trusted-root", u.TrustedRoot,
 			"--keyring", u.Keyring}, more...)...)
@@ -83,6 +82,13 @@ func pullInto(t *testing.T, dir string) {
 		cmd.Env = []string{"PATH=" + t.TempDir(), "HTTPS_PROXY=" + proxy}
 		return cmd
 	}
+}
+
+// pullInto pulls a bundle into a new store, with an interruption. It first copies the Debian packages that a build
+// collected, so that only the test's servers are contacted.
+func pullInto(t *testing.T, dir string) {
+	built := showJSON(t)
+	u, pull := serveUpstream(t, built, dir)
 	says := func(cmd *exec.Cmd, code int, want string) {
 		t.Helper()
 		start := time.Now()
