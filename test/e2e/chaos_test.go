@@ -17,12 +17,7 @@ import (
 // the next comes; a client writes all along, by a worker that nothing happens to. What happened is printed. In the end
 // no write that was acknowledged is missing, and the plan is empty.
 func TestChaos(t *testing.T) {
-	from := *seed
-	if from == 0 {
-		from = uint64(time.Now().UnixNano())
-	}
-	t.Logf("seed %d; the same again: go test -count=1 -timeout 0 ./test/e2e -v -run TestChaos -chaos %s -seed %d", from,
-		*chaos, from)
+	random := seeded(t)
 	f := newFixture(t, "chaos")
 	f.machines(t, "up", "--count", "5")
 	o := newOperator(t, f, "")
@@ -30,7 +25,7 @@ func TestChaos(t *testing.T) {
 	o.ready(t)
 	writer := o.writes(t, "m5")
 
-	d := deck{random: rand.New(rand.NewPCG(from, 0)), faults: o.faults(t)}
+	d := deck{random: random, faults: o.faults(t)}
 	start, turns := time.Now(), 0
 	for well := true; well && time.Since(start) < *chaos; turns++ {
 		next := d.draw()
@@ -47,8 +42,7 @@ func TestChaos(t *testing.T) {
 		t.Errorf("%d of %d acknowledged writes are missing: %s", len(lost), writer.acknowledged,
 			strings.Join(lost, " "))
 	}
-	t.Logf("%d faults in %.0f s, seed %d; %d writes were acknowledged", turns, time.Since(start).Seconds(), from,
-		writer.acknowledged)
+	t.Logf("%d faults in %.0f s; %d writes were acknowledged", turns, time.Since(start).Seconds(), writer.acknowledged)
 }
 
 // fault is something that goes wrong on one machine.

@@ -11,7 +11,7 @@ import (
 	"github.com/kubewright/kubewright/internal/event"
 )
 
-// kills is at how many points spread over a run something is killed.
+// kills is the minimum number of agents, and of connections, that TestDisturbed kills.
 const kills = 20
 
 // TestUnlucky has the operator's program die over and over while a cluster is made on five hosts, of which a worker is
@@ -29,16 +29,12 @@ func TestUnlucky(t *testing.T) {
 		t.Fatalf("m4 never came to the CAs: apply exits with %d and says:\n%s", ended.code, ended.stderr)
 	}
 
-	// The operator's program dies at 20 points spread over the run, each further on than the one before. A worker is
-	// dead from the start.
-	killed := 0
-	for ; killed < kills; killed++ {
-		if !o.killedAfter(t, 12) {
-			break
+	random := seeded(t)
+	for killed := range seededKills {
+		// The four running hosts have more than 240 resources left.
+		if !o.killedAfter(t, 1+random.IntN(240/seededKills)) {
+			t.Fatalf("apply ended after only %d kills", killed)
 		}
-	}
-	if killed < kills {
-		t.Errorf("the run was over after %d kills; want %d", killed, kills)
 	}
 	r := o.run(t, "apply", "--yes")
 	left := r.lastError()

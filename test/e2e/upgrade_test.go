@@ -121,9 +121,7 @@ func TestUpgradeKilled(t *testing.T) {
 	}
 
 	o.wants(t, older, newer)
-	if kills := o.killedOverAndOver(t); kills < memberKills {
-		t.Errorf("the upgrade was over after %d kills; want %d", kills, memberKills)
-	}
+	o.applyWithKills(t, seeded(t), 130)
 	of(newer)
 	t.Logf("to %s, killed over and over: API: %s", newer, writer.end())
 
