@@ -193,12 +193,10 @@ tests:
   - name: TestEtcdWithUsers
     needs: [bundles]
     covers: [etcd, test/e2e/etcd_test.go]
-  - name: TestRenamedHost
+  - name: TestNodeTrouble
     needs: [bundles]
-    covers: [engine, nodes, test/e2e/renamed_test.go]
-  - name: TestNodesChangedByHand
-    needs: [bundles]
-    covers: [engine, nodes, test/e2e/nodeschanged_test.go]
+    covers: [engine, nodes, network, test/e2e/sequence_test.go, test/e2e/podnetwork_test.go,
+      test/e2e/nodeschanged_test.go, test/e2e/renamed_test.go]
 
   # Topologies and networks
   - name: TestEndpoint
@@ -217,9 +215,6 @@ tests:
   - name: TestSecondReference
     needs: [calico]
     covers: [network, endpoint, docs/examples/standalone.yaml, test/e2e/shapes_test.go]
-  - name: TestPodNetwork
-    needs: [bundles]
-    covers: [network, internal/converge, test/e2e/podnetwork_test.go]
   - name: TestNodeServices
     needs: [bundles]
     covers: [network, internal/component/monitoring, docs/monitoring, test/e2e/nodeservices_test.go]
@@ -293,13 +288,7 @@ tests:
   - name: TestBackups
     needs: [bundles]
     covers: [backup, etcd, test/e2e/backup_test.go]
-  - name: TestBadBackups
-    needs: [bundles]
-    covers: [backup, etcd, test/e2e/backup_test.go]
-  - name: TestRestoreKilled
-    needs: [bundles]
-    covers: [backup, etcd, test/e2e/backup_test.go]
-  - name: TestRestoreOnto
+  - name: TestRestore
     needs: [bundles]
     covers: [backup, etcd, test/e2e/backup_test.go]
 
@@ -323,10 +312,7 @@ tests:
   - name: TestEncryptionChanges
     needs: [bundles]
     covers: [keys, test/e2e/ownkeys_test.go]
-  - name: TestTokensOfPods
-    needs: [bundles]
-    covers: [keys, test/e2e/ownkeys_test.go]
-  - name: TestExpiredCAs
+  - name: TestSingleKeys
     needs: [bundles]
     covers: [keys, test/e2e/ownkeys_test.go]
   - name: TestRotationRestored

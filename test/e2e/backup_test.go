@@ -262,6 +262,15 @@ func TestBackups(t *testing.T) {
 	}
 }
 
+// TestRestore refuses bad backups, survives kills, and restores onto other topologies.
+func TestRestore(t *testing.T) {
+	f := newFixture(t, "restore")
+	f.machines(t, "up", "--count", "8")
+	r := newRestored(t, newOperator(t, f, ""))
+	r.inSequence(t, part{"bad backups", r.refuseBadBackups}, part{"killed", r.restoreWithKills},
+		part{"other topologies", r.restoreOntoOtherHosts})
+}
+
 // restored is a cluster with a backup, and what has to be true once it went back to that.
 type restored struct {
 	operator
@@ -292,11 +301,8 @@ func (r restored) isBack(t *testing.T) {
 	r.on(t, "m1", kubectl+"create configmap lost")
 }
 
-// TestRestoreKilled kills a restore whenever a step begins that was not begun before, and runs it again.
-func TestRestoreKilled(t *testing.T) {
-	f := newFixture(t, "restorekilled")
-	f.machines(t, "up", "--count", "2")
-	r := newRestored(t, newOperator(t, f, ""))
+// restoreWithKills kills a restore whenever a step begins that was not begun before, and runs it again.
+func (r restored) restoreWithKills(t *testing.T) {
 	begun := map[string]bool{}
 	for kills := 0; ; kills++ {
 		ended := r.killedWhen(t, func(v event.Event) bool {
@@ -316,11 +322,8 @@ func TestRestoreKilled(t *testing.T) {
 	r.isBack(t)
 }
 
-// TestRestoreOnto has a cluster go back to the same backup again and again, to another topology each time.
-func TestRestoreOnto(t *testing.T) {
-	f := newFixture(t, "restore")
-	f.machines(t, "up", "--count", "8")
-	r := newRestored(t, newOperator(t, f, ""))
+// restoreOntoOtherHosts has a cluster go back to the same backup again and again, to another topology each time.
+func (r restored) restoreOntoOtherHosts(t *testing.T) {
 	for _, c := range []struct {
 		what  string
 		roles map[string]string
@@ -339,15 +342,10 @@ func TestRestoreOnto(t *testing.T) {
 	}
 }
 
-// TestBadBackups has all be refused that cannot become the cluster, before anything stops.
-func TestBadBackups(t *testing.T) {
-	f := newFixture(t, "badbackups")
-	f.machines(t, "up", "--count", "2")
-	o := newOperator(t, f, "")
-	o.write(t, filepath.Join(o.dir, "cluster.yaml"), o.fileOf(t, "m1", "m2"))
-	o.must(t, "apply", "--yes")
+// refuseBadBackups has all be refused that cannot become the cluster, before anything stops.
+func (o operator) refuseBadBackups(t *testing.T) {
 	o.must(t, "backup", "now")
-	path := filepath.Join(o.dir, "saved.backup")
+	path := filepath.Join(o.dir, "good.backup")
 	o.must(t, "backup", "get", "--to", path)
 	whole, err := os.ReadFile(path)
 	if err != nil {

@@ -6,15 +6,10 @@ import (
 	"testing"
 )
 
-// TestNodesChangedByHand has users change nodes behind Kubewright's back: a node is deleted in the API, and registered
+// changeNodesByHand has users change nodes behind Kubewright's back: a node is deleted in the API, and registered
 // again or not; an earlier cluster has left a CNI configuration; a host gets another name. After each the node is back,
 // by "apply" where it takes one, and Pods on it reach those of another node.
-func TestNodesChangedByHand(t *testing.T) {
-	f := newFixture(t, "nodeschanged")
-	f.machines(t, "up", "--count", "3")
-	o := newOperator(t, f, "")
-	o.write(t, filepath.Join(o.dir, "cluster.yaml"), o.fileOf(t, "m1", "m2 m3"))
-	o.must(t, "apply", "--yes")
+func (o operator) changeNodesByHand(t *testing.T) {
 	image := o.testserver(t, "m2", "m3")
 	o.on(t, "m1", "cat <<'END' | "+kubectl+"apply -f -\n"+strings.ReplaceAll(eachNode, "IMAGE", image)+"END")
 	o.reached(t)

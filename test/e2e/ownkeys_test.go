@@ -106,10 +106,15 @@ func TestEncryptionChanges(t *testing.T) {
 	s.on(t, "m1", "test ! -e /etc/kubernetes/encryption.yaml")
 }
 
-// TestTokensOfPods rotates the service account key alone: it waits for kubelets to renew tokens, or has them do so.
-func TestTokensOfPods(t *testing.T) {
-	s := newSmall(t, "tokens")
+// TestSingleKeys rotates some keys of a cluster, and checks that the others stay.
+func TestSingleKeys(t *testing.T) {
+	s := newSmall(t, "keys")
 	s.becomes(t, "")
+	s.inSequence(t, part{"service account key", s.rotateTokenKey}, part{"expired CAs", s.recoverExpiredCAs})
+}
+
+// rotateTokenKey rotates the service account key alone: it waits for kubelets to renew tokens, or has them do so.
+func (s small) rotateTokenKey(t *testing.T) {
 	s.must(t, "certificates", "rotate", "--service-accounts")
 	mentions(t, s.rotates(t, 0), "Pods with old tokens: kube-flannel/")
 	s.must(t, "certificates", "distrust", "--service-accounts", "--apply", "--yes")
@@ -122,10 +127,8 @@ func TestTokensOfPods(t *testing.T) {
 	s.must(t, "status")
 }
 
-// TestExpiredCAs brings a cluster back whose CAs have ended.
-func TestExpiredCAs(t *testing.T) {
-	s := newSmall(t, "expiredcas")
-	s.becomes(t, "")
+// recoverExpiredCAs brings a cluster back whose CAs have ended.
+func (s small) recoverExpiredCAs(t *testing.T) {
 	for _, name := range pki.CAs() {
 		both := []byte(s.on(t, "m1", "cat "+pkiDir+name+".{crt,key}"))
 		pair, err := tls.X509KeyPair(both, both)
@@ -147,6 +150,6 @@ func TestExpiredCAs(t *testing.T) {
 	mentions(t, s.run(t, "status").stdout, "kubewright certificates rotate")
 	s.run(t, "certificates", "rotate", "--ca", "kubernetes", "--ca", "etcd", "--ca", "front-proxy")
 	s.rotates(t, 0)
-	s.finished(t, 2, "service-accounts 1 done", "encryption 1 done")
+	s.finished(t, 2, "encryption 1 done")
 	s.must(t, "status")
 }

@@ -2,7 +2,6 @@ package e2e
 
 import (
 	"encoding/json"
-	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -29,14 +28,8 @@ func (o operator) podNetwork(t *testing.T) converge.Status {
 	return s
 }
 
-// TestPodNetwork breaks the Pod network on one node, as users do, and has the program say so.
-func TestPodNetwork(t *testing.T) {
-	f := newFixture(t, "podnetwork")
-	f.machines(t, "up", "--count", "3")
-	o := newOperator(t, f, "")
-	o.write(t, filepath.Join(o.dir, "cluster.yaml"), o.fileOf(t, "m1", "m2 m3"))
-	o.must(t, "apply", "--yes")
-	o.nothing(t, "after apply")
+// breakPodNetwork breaks the Pod network on one node, as users do, and has the program say so.
+func (o operator) breakPodNetwork(t *testing.T) {
 	s := o.podNetwork(t)
 	i := slices.IndexFunc(s.PodNetwork.From, func(n converge.NodeReachStatus) bool {
 		return n.Node != "m1" && n.State == converge.Healthy

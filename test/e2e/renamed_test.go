@@ -7,13 +7,10 @@ import (
 	"time"
 )
 
-// TestRenamedHost has a cluster of one control plane and two workers suffer two things that users do: a backup lies
+// renameHosts has a cluster of one control plane and two workers suffer two things that users do: a backup lies
 // beside a manifest when a flag changes, and hosts get other names in the cluster file. A worker leaves under its old
 // name and joins under the new one by one apply; the only control plane is refused at once, and nothing changes.
-func TestRenamedHost(t *testing.T) {
-	f := newFixture(t, "renamed")
-	f.machines(t, "up", "--count", "3")
-	o := newOperator(t, f, "")
+func (o operator) renameHosts(t *testing.T) {
 	file := o.fileWith(t, map[string]string{"control-plane": "m1", "worker": "m2 m3"})
 	cluster := func(content string) {
 		t.Helper()
@@ -27,7 +24,7 @@ func TestRenamedHost(t *testing.T) {
 		o.planEmpty(t)
 	}
 	cluster(file)
-	apply("a new cluster")
+	apply("the original cluster file")
 
 	o.on(t, "m1",
 		"cd /etc/kubernetes/manifests && cp -p kube-scheduler.yaml kube-scheduler.yaml.bak && echo notes >todo.txt")

@@ -1,0 +1,36 @@
+package e2e
+
+import (
+	"path/filepath"
+	"testing"
+)
+
+// part is one of several tests that share a cluster.
+type part struct {
+	name string
+	run  func(*testing.T)
+}
+
+// inSequence runs tests on one cluster, which saves building a cluster for each. Each test must leave an empty plan.
+// The first failure ends the sequence, because the state of the cluster is then unknown.
+func (o operator) inSequence(t *testing.T, parts ...part) {
+	t.Helper()
+	for _, p := range parts {
+		if !t.Run(p.name, p.run) {
+			return
+		}
+		o.planEmpty(t)
+	}
+}
+
+// TestNodeTrouble breaks the nodes of a small cluster in the ways that users do.
+func TestNodeTrouble(t *testing.T) {
+	f := newFixture(t, "trouble")
+	f.machines(t, "up", "--count", "3")
+	o := newOperator(t, f, "")
+	o.write(t, filepath.Join(o.dir, "cluster.yaml"), o.fileOf(t, "m1", "m2 m3"))
+	o.must(t, "apply", "--yes")
+	o.nothing(t, "after apply")
+	o.inSequence(t, part{"Pod network", o.breakPodNetwork}, part{"changes by hand", o.changeNodesByHand},
+		part{"renamed hosts", o.renameHosts})
+}
