@@ -54,12 +54,7 @@ func (o operator) trusts(t testing.TB) {
 // of the time.
 func (o operator) hostsOnly(t testing.TB) operator {
 	t.Helper()
-	o.program = filepath.Join(t.TempDir(), "hosts")
-	build := exec.Command("go", "build", "-trimpath", "-ldflags=-s -w", "-o", o.program, "./hosts")
-	build.Env = append(os.Environ(), "CGO_ENABLED=0")
-	if out, err := build.CombinedOutput(); err != nil {
-		t.Fatalf("%v\n%s", err, out)
-	}
+	o.program = buildProgram(t, "./hosts")
 	return o
 }
 
@@ -116,6 +111,9 @@ func (o operator) run(t testing.TB, args ...string) output {
 	}
 	t.Logf("%5.1fs  kubewright %s: exit code %d", time.Since(start).Seconds(), strings.Join(args, " "),
 		cmd.ProcessState.ExitCode())
+	if cmd.ProcessState.Success() {
+		o.ran.add(args...)
+	}
 	return output{stdout.String(), stderr.String(), cmd.ProcessState.ExitCode()}
 }
 

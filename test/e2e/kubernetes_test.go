@@ -8,7 +8,6 @@ import (
 	"maps"
 	"net/http"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -62,12 +61,7 @@ const testImage = "kubewright.dev/testserver:1"
 // testserver puts the image of test/testserver on machines.
 func (o operator) testserver(t testing.TB, machines ...string) string {
 	t.Helper()
-	program, dir := filepath.Join(t.TempDir(), "testserver"), t.TempDir()
-	build := exec.Command("go", "build", "-trimpath", "-ldflags=-s -w", "-o", program, "../testserver")
-	build.Env = append(os.Environ(), "CGO_ENABLED=0")
-	if out, err := build.CombinedOutput(); err != nil {
-		t.Fatalf("building testserver: %v\n%s", err, out)
-	}
+	program, dir := buildProgram(t, "../testserver"), t.TempDir()
 	o.write(t, filepath.Join(dir, "testserver.tar"), must(t, program, "image"))
 	for _, m := range machines {
 		o.copyTo(t, m, dir, "/root/image")
@@ -94,6 +88,8 @@ func TestCluster(t *testing.T) {
 	}
 	o.must(t, "init", "--name", "e2e", "--from-machines", "--set", f.Name())
 	older, newer := patches(t)
+	o.runFileCommands(t)
+	o.runBundleCommands(t, newer)
 	o.wants(t, newer, older)
 	names := o.names(t)
 	before := map[string][]string{}
@@ -129,6 +125,8 @@ func TestCluster(t *testing.T) {
 	o.emptied(t)
 	o.seen(t)
 	o.backedUp(t)
+	o.runBackupCommands(t)
+	o.runClusterCommands(t)
 	o.judged(t)
 	o.clusterDrift(t)
 
@@ -148,6 +146,9 @@ func TestCluster(t *testing.T) {
 			}
 		}
 	}
+	o.runAuthorize(t, "m5")
+	o.runMachineCommands(t, "m5")
+	o.checkEveryCommandRan(t)
 }
 
 // backedUp has a backup be taken, and restored beside the cluster.
