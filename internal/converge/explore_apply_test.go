@@ -34,6 +34,14 @@ type round struct {
 func (w *clusterModel) apply() error {
 	var last run.Result
 	var announced plan.Announcement
+	ctx := w.t.Context()
+	for _, f := range w.faults {
+		if f.kind == applyIsKilled {
+			var cancel context.CancelFunc
+			ctx, cancel = context.WithDeadline(ctx, w.start.Add(f.at))
+			defer cancel()
+		}
+	}
 	for i := range maxRounds {
 		p := w.plan()
 		if i == 0 {
@@ -44,7 +52,10 @@ func (w *clusterModel) apply() error {
 		}
 		time.Sleep(time.Minute) // the user reads the plan
 		var err error
-		last, err = run.Run(w.t.Context(), p, run.Options{Host: w.connect, Events: w.record, Broken: last.Broken})
+		last, err = run.Run(ctx, p, run.Options{Host: w.connect, Events: w.record, Broken: last.Broken})
+		if ctx.Err() != nil {
+			return ctx.Err()
+		}
 		if err != nil || last.Interrupted {
 			w.violation("the engine left steps waiting: %v", err)
 		}

@@ -68,6 +68,7 @@ const (
 	changeBreaks                  // the step succeeds, and the services that it restarted stay down
 	hostIsLost
 	serviceIsDown
+	applyIsKilled // steps in progress finish on their hosts, and no other step starts
 )
 
 type injection struct {
@@ -83,6 +84,8 @@ func (f injection) String() string {
 		return fmt.Sprintf("%s %s fails", f.host, f.subject)
 	case changeBreaks:
 		return fmt.Sprintf("%s %s breaks its services", f.host, f.subject)
+	case applyIsKilled:
+		return fmt.Sprintf("apply is killed at %s", f.at)
 	case hostIsLost:
 		return fmt.Sprintf("%s is lost at %s", f.host, f.at)
 	}
@@ -130,6 +133,9 @@ func faultCases(baseline *clusterModel, random *rand.Rand) [][]injection {
 				singles = append(singles, injection{kind: serviceIsDown, host: host, subject: service, at: at})
 			}
 		}
+	}
+	for _, at := range baseline.moments(random, 4)[1:] {
+		singles = append(singles, injection{kind: applyIsKilled, at: at})
 	}
 	var cases [][]injection
 	for _, f := range singles {
