@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// What the user says of a flag takes the place of Kubewright's own, but lists keep what the cluster needs.
+// A user's flag replaces Kubewright's value, but list flags keep the entries that the cluster needs.
 func TestFlagsOfTheUser(t *testing.T) {
 	const cluster = "https://kubernetes.default.svc.cluster.local"
 	for _, c := range []struct {
@@ -15,7 +15,7 @@ func TestFlagsOfTheUser(t *testing.T) {
 		{"v", "2", "4", []string{"4"}},
 		{"v", "", "", []string{""}},
 		{"kubelet-preferred-address-types", "InternalIP,Hostname", "Hostname", []string{"Hostname"}},
-		// their order has a meaning
+		// The flag above is replaced instead of merged, because its order matters.
 		{"enable-admission-plugins", "NodeRestriction", "AlwaysPullImages",
 			[]string{"AlwaysPullImages,NodeRestriction"}},
 		{"enable-admission-plugins", "NodeRestriction", "NodeRestriction,AlwaysPullImages",
@@ -35,13 +35,13 @@ func TestFlagsOfTheUser(t *testing.T) {
 		{"service-account-issuer", cluster, cluster + ",https://a.example", []string{cluster, "https://a.example"}},
 	} {
 		if got := Values(c.name, c.own, c.users); !slices.Equal(got, c.want) {
-			t.Errorf("%s=%s with %s is %q; want %q", c.name, c.own, c.users, got, c.want)
+			t.Errorf("Values(%s, %s, %s) = %q; want %q", c.name, c.own, c.users, got, c.want)
 		}
 	}
 	got := Command("kube-apiserver", map[string]string{"service-account-issuer": cluster, "secure-port": "6443"},
 		map[string]string{"service-account-issuer": "https://a.example", "v": "4"})
 	if want := []string{"kube-apiserver", "--secure-port=6443", "--service-account-issuer=https://a.example",
 		"--service-account-issuer=" + cluster, "--v=4"}; !slices.Equal(got, want) {
-		t.Errorf("the command is %q; want %q", got, want)
+		t.Errorf("Command = %q; want %q", got, want)
 	}
 }

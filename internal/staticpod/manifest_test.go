@@ -10,7 +10,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
-// A plan shows a manifest, but no secret that the user says in flags.
+// A plan shows the manifest, but masks secrets in the user's flags.
 func TestManifestIsShownWithoutSecrets(t *testing.T) {
 	flags := Command("kube-apiserver", map[string]string{"tls-private-key-file": "/etc/kubernetes/pki/apiserver.key"},
 		map[string]string{"oidc-client-secret": "tiger"})
@@ -19,16 +19,16 @@ func TestManifestIsShownWithoutSecrets(t *testing.T) {
 		t.Fatal(err)
 	}
 	if f.Mode != 0o600 || !strings.Contains(string(f.Content), "tiger") {
-		t.Errorf("the manifest is %+v", f)
+		t.Errorf("unexpected manifest: %+v", f)
 	}
 	changes := f.Diff(resource.Observed{State: resource.Absent})
 	if len(changes) != 1 {
-		t.Fatalf("it comes as %+v", changes)
+		t.Fatalf("got changes %+v; want one", changes)
 	}
 	shown := strings.Join(changes[0].Lines, "\n")
 	if !strings.Contains(shown, "--tls-private-key-file=/etc/kubernetes/pki/apiserver.key") ||
 		!strings.Contains(shown, "--oidc-client-secret=(not shown)") {
-		t.Errorf("it is shown as\n%s", shown)
+		t.Errorf("the plan shows\n%s", shown)
 	}
 	if strings.Contains(fmt.Sprint(changes), "tiger") {
 		t.Error("the secret is shown")

@@ -60,6 +60,6 @@ func TestWithoutImage(t *testing.T) {
 	in.Bundle.Parts = nil
 	steps, problems := Steps(in)
 	if len(steps) != 0 || len(problems) != 1 || !problems[0].Blocks {
-		t.Errorf("there are %v, %v", steps, problems)
+		t.Errorf("got steps %v, findings %v; want only a blocking finding", steps, problems)
 	}
 }

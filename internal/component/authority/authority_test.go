@@ -29,7 +29,7 @@ hosts:
 endpoint: {kind: keepalived, address: 10.0.0.10}
 `
 
-// input is that of a cluster of which cp3 and w2 did not answer.
+// input returns the context for a cluster in which cp3 and w2 are unreachable.
 func input(t *testing.T) component.Context {
 	t.Helper()
 	spec, err := v1alpha1.Parse("cluster.yaml", []byte(file))
@@ -49,7 +49,7 @@ func TestSteps(t *testing.T) {
 		pki.FrontProxy: "certificate of the front proxy\n"}
 	known.Shared = map[string]string{credential.ServiceAccountKey: "sha256:aa",
 		credential.ServiceAccountPublic: "sha256:bb", credential.EncryptionConfig: "sha256:cc"}
-	// What is not known is left alone, and the rest is put there.
+	// Unknown CAs and files are left untouched, and the others are distributed.
 	part := input(t)
 	part.Certificates = map[string]string{pki.Etcd: "certificate of etcd\n"}
 	part.Shared = map[string]string{credential.ServiceAccountKey: "sha256:aa"}
@@ -64,7 +64,7 @@ func TestSteps(t *testing.T) {
 	}
 }
 
-// Keys are for control planes, whatever else hosts are.
+// Only control plane nodes get private keys, regardless of their other roles.
 func TestNoKeysElsewhere(t *testing.T) {
 	in := input(t)
 	in.Certificates = map[string]string{pki.Kubernetes: "a", pki.Etcd: "b", pki.FrontProxy: "c"}
@@ -79,12 +79,11 @@ func TestNoKeysElsewhere(t *testing.T) {
 		}
 	}
 	if has["cp1"] != 5 || has["cp2"] != 5 || has["w1"] != 0 || has["lb1"] != 0 {
-		t.Errorf("secrets are used by %v", has)
+		t.Errorf("secrets per host = %v; want 5 on control plane nodes and none elsewhere", has)
 	}
 }
 
-// A member of etcd on a host of its own is given what it knows others by, and no key; the control planes beside it stay
-// as they are.
+// A dedicated etcd host gets CA certificates but no keys. Control plane nodes are unaffected.
 func TestMembersOnHostsOfTheirOwn(t *testing.T) {
 	in := input(t)
 	in.Cluster.Hosts = append(in.Cluster.Hosts, v1alpha1.Host{Name: "e1", Roles: []v1alpha1.Role{v1alpha1.Etcd}})
@@ -109,6 +108,6 @@ func TestMembersOnHostsOfTheirOwn(t *testing.T) {
 		}
 	}
 	if len(has["cp1"]) != 5 {
-		t.Errorf("cp1 has %q", has["cp1"])
+		t.Errorf("cp1 has %q; want 5 files", has["cp1"])
 	}
 }

@@ -75,14 +75,14 @@ func TestSteps(t *testing.T) {
 		})
 	}
 	for what, in := range map[string]component.Context{
-		"their key is unknown": {Cluster: load(t, "")},
-		"etcd is somebody else's": {Shared: map[string]string{credential.BackupKey: "x"},
+		"the backup key is unknown": {Cluster: load(t, "")},
+		"etcd is external": {Shared: map[string]string{credential.BackupKey: "x"},
 			Cluster: load(t,
 				"etcd: {external: {endpoints: [\"https://10.0.0.1:2379\"], ca: a, certificate: b, key: c}}\n")},
 	} {
 		in.Bundle, in.Hosts = testBundle(), map[string]facts.Host{"cp1": {}}
 		if steps, problems := Steps(in); len(steps)+len(problems) > 0 {
-			t.Errorf("although %s: %v, %v", what, steps, problems)
+			t.Errorf("%s: got steps %v, findings %v; want none", what, steps, problems)
 		}
 	}
 }
@@ -102,7 +102,7 @@ func TestCalendar(t *testing.T) {
 	} {
 		got, longest, err := calendar(c.schedule)
 		if err != nil || got != c.want || longest != c.longest {
-			t.Errorf("%q is %q, every %v, %v; want %q, every %v", c.schedule, got, longest, err, c.want, c.longest)
+			t.Errorf("calendar(%q) = %q, %v, %v; want %q, %v", c.schedule, got, longest, err, c.want, c.longest)
 		}
 	}
 }

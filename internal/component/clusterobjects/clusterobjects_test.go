@@ -26,7 +26,7 @@ hosts:
 - {name: w2, address: 10.0.0.22, internalAddresses: [10.0.0.22, "fd00::22"], roles: [worker]}
 `
 
-// load is the cluster with more in its file, its hosts' addresses found out.
+// load returns the test cluster, with more appended to its cluster file.
 func load(t *testing.T, more string) *cluster.Cluster {
 	t.Helper()
 	spec, err := v1alpha1.Parse("cluster.yaml", []byte(file+more))
@@ -63,7 +63,7 @@ certificates: {algorithm: RSA-4096, validity: 4380h}
 kubeProxy: {disabled: true}
 addons: {coreDNS: {disabled: true}}
 `))
-	special.Hosts = nil // nobody joins
+	special.Hosts = nil // no host is joining
 	special.Programs = map[string]Program{"kube-apiserver": {
 		Args: map[string]string{"profiling": "true", "audit-log-maxage": "30"},
 		Volumes: []Volume{{Name: "audit", HostPath: "/var/log/kubernetes/audit", MountPath: "/var/log/kubernetes/audit",
@@ -74,7 +74,7 @@ addons: {coreDNS: {disabled: true}}
 		{Kind: bundle.Image, Name: "mirror.example/k8s/coredns:v1.14.7", KubeadmTag: "v1.14.6"},
 	}
 
-	// Control planes have no Node objects, and members of etcd are elsewhere: kubeadm has to know where.
+	// With standalone control plane hosts and dedicated etcd hosts, kubeadm needs the etcd endpoints.
 	apart := input(load(t, `- {name: e1, address: 10.0.0.31, internalAddresses: [10.0.0.31, "fd00::31"], roles: [etcd]}
 controlPlane: {standalone: true}
 etcd: {clientPort: 4001}
@@ -91,7 +91,7 @@ etcd: {clientPort: 4001}
 	}
 }
 
-// A host that comes costs one object: what all nodes read, or Pods restart by, stays.
+// Adding a host changes only the inventory, and no object that all nodes read or that restarts Pods.
 func TestAHostMoreChangesTheInventoryAlone(t *testing.T) {
 	objects := func(more string) map[string]string {
 		steps, problems := Steps(input(load(t, more)))
@@ -110,22 +110,22 @@ func TestAHostMoreChangesTheInventoryAlone(t *testing.T) {
 	}
 	before, after := objects(""), objects("- {name: a1, address: 10.0.0.24, roles: [worker]}\n")
 	if len(before) == 0 || len(before) != len(after) {
-		t.Fatalf("there are %d objects, then %d", len(before), len(after))
+		t.Fatalf("got %d objects before and %d after adding a host", len(before), len(after))
 	}
 	for name, object := range after {
 		if changed := object != before[name]; changed != (name == "ConfigMap kube-system/kubewright-inventory") {
-			t.Errorf("%s changes: %t", name, changed)
+			t.Errorf("%s changed: %t", name, changed)
 		}
 	}
 }
 
-// The first step needs no role that it makes itself: a run that ended before it was done, or an API server that learns
-// of roles a moment later, would stop it for ever.
+// The first step must not depend on the RBAC objects that it creates. Otherwise an interrupted run, or an API server
+// that sees the objects late, could block it permanently.
 func TestRolesNeedNoRoles(t *testing.T) {
 	steps, _ := Steps(input(load(t, "")))
 	for _, r := range steps[0].Resources {
 		if o, ok := r.(kubeapi.Object); !ok || o.API.Kubeconfig != superAdmin {
-			t.Errorf("%s is made by %+v", r.ID(), r)
+			t.Errorf("%s does not use super-admin.conf: %+v", r.ID(), r)
 		}
 	}
 }
@@ -139,9 +139,9 @@ func TestJoining(t *testing.T) {
 	}{
 		{"a new cluster", map[string]facts.Host{"cp1": {}, "w1": {}}, true},
 		{"all joined", map[string]facts.Host{"cp1": in, "w1": in, "w2": in}, false},
-		{"control planes have theirs signed", map[string]facts.Host{"cp1": {}, "w1": in}, false},
-		{"a silent one does not count", map[string]facts.Host{"cp1": in, "w1": in}, false},
-		{"one is new", map[string]facts.Host{"cp1": in, "w1": in, "w2": {}}, true},
+		{"control plane nodes need no TLS bootstrap", map[string]facts.Host{"cp1": {}, "w1": in}, false},
+		{"an unreachable host is ignored", map[string]facts.Host{"cp1": in, "w1": in}, false},
+		{"one new worker", map[string]facts.Host{"cp1": in, "w1": in, "w2": {}}, true},
 	} {
 		if got := joining(component.Context{Cluster: load(t, ""), Hosts: tt.hosts}); got != tt.want {
 			t.Errorf("%s: %t", tt.name, got)
@@ -154,6 +154,6 @@ func TestKubeletSANsAreOfOneHostEach(t *testing.T) {
    kubeletSANs: ["ip-[1-2].example", "192.0.2.[8-9]"]}`))
 	const want = `{"name":"a2","addresses":["10.0.3.2","192.0.2.9"],"dnsNames":["a2","ip-2.example"]}`
 	if err != nil || !strings.Contains(got, want) {
-		t.Errorf("the inventory is %s, %v; want %s in it", got, err, want)
+		t.Errorf("inventory = %s, %v; want it to contain %s", got, err, want)
 	}
 }

@@ -7,7 +7,7 @@ import (
 	"github.com/kubewright/kubewright/api/v1alpha1"
 )
 
-// Hosts behind one NAT have the address that users reach the API by.
+// A kubelet must not get SANs of the API or of other hosts, even if it shares the API's public address behind a NAT.
 func TestKubeletsPassForNobodyElse(t *testing.T) {
 	c := load(t, `- {name: a, address: 192.0.2.1, internalAddresses: [10.0.3.1], roles: [worker],
    kubeletSANs: [a.example, b, 10.0.3.2, kubernetes.default, 10.96.0.1, api.example]}
@@ -16,7 +16,7 @@ func TestKubeletsPassForNobodyElse(t *testing.T) {
 	got, err := inventory(c)
 	const want = `{"name":"a","addresses":["10.0.3.1"],"dnsNames":["a","a.example"]}`
 	if err != nil || !strings.Contains(got, want) || strings.Count(got, "192.0.2.1") != 1 {
-		t.Errorf("the inventory is %s, %v; want %s in it", got, err, want)
+		t.Errorf("inventory = %s, %v; want it to contain %s", got, err, want)
 	}
 }
 
@@ -31,7 +31,7 @@ func TestWorkersGetNoNameOrAddressOfTheAPI(t *testing.T) {
 	for name, want := range map[string]string{"kubernetes": "10.0.3.1", "b": "b b.example", "c": "c c.example",
 		plane.Name: plane.Name + " " + strings.Join(plane.InternalAddresses, " ")} {
 		if got := strings.Join(sans.Approved(*c.Host(name)), " "); got != want {
-			t.Errorf("the approver allows %s %q, want %q", name, got, want)
+			t.Errorf("approved SANs of %s = %q, want %q", name, got, want)
 		}
 	}
 }

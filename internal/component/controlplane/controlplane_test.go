@@ -107,27 +107,27 @@ func manifest(t *testing.T, c *cluster.Cluster, program string) string {
 			return string(f.Content)
 		}
 	}
-	t.Fatalf("there is no manifest of %s", program)
+	t.Fatalf("no manifest for %s", program)
 	return ""
 }
 
-// API servers beside which there is no kube-proxy find aggregated ones at the addresses of their Pods; others go by
+// Without a local kube-proxy, API servers reach aggregated API servers at their Pod addresses. Otherwise they use
 // Services.
 func TestAggregatedAPIsOfStandaloneControlPlanes(t *testing.T) {
 	const flag = "--enable-aggregator-routing=true"
 	alone := load(t, hosts, "controlPlane: {standalone: true}\n")
 	if got := manifest(t, alone, apiServer); !strings.Contains(got, flag) {
-		t.Errorf("there is no %s in\n%s", flag, got)
+		t.Errorf("missing %s in\n%s", flag, got)
 	}
 	if got := manifest(t, load(t, hosts, ""), apiServer); strings.Contains(got, flag) {
-		t.Errorf("there is %s in\n%s", flag, got)
+		t.Errorf("unexpected %s in\n%s", flag, got)
 	}
 	if Programs(alone)[apiServer].Flags["enable-aggregator-routing"] != "true" {
-		t.Error("kubeadm is not told of it")
+		t.Error("the flag is missing from the settings for kubeadm")
 	}
 }
 
-// Nothing that Kubewright itself writes into manifests is taken for a secret.
+// Nothing that Kubewright itself writes into manifests is masked as a secret.
 func TestManifestsAreShownWhole(t *testing.T) {
 	s, _ := steps(t, load(t, hosts, ""), facts.Host{Packages: "apt"})
 	seen := 0
@@ -143,29 +143,29 @@ func TestManifestsAreShownWhole(t *testing.T) {
 		}
 	}
 	if seen != 3 {
-		t.Errorf("there are %d manifests", seen)
+		t.Errorf("got %d manifests; want 3", seen)
 	}
 }
 
-// What API servers read only when they start is part of what they are; the others do not care.
+// Changing an API server setting replaces the API server's Pod, but no other Pod.
 func TestSettingsOfAPIServersRestartThem(t *testing.T) {
 	before, after := load(t, hosts, ""), load(t, hosts, "audit: {maxAge: 7}\n")
 	if manifest(t, before, apiServer) == manifest(t, after, apiServer) {
-		t.Error("another age of audit files changes nothing")
+		t.Error("changing audit.maxAge did not change the API server's manifest")
 	}
 	for _, other := range []string{controllerManager, scheduler} {
 		if manifest(t, before, other) != manifest(t, after, other) {
-			t.Errorf("%s is restarted by a setting of API servers", other)
+			t.Errorf("%s is restarted by an API server setting", other)
 		}
 	}
 }
 
-// The policy of the user's stands in the place of Kubewright's, and API servers read it when they start.
+// The user's audit policy replaces the default one and restarts the API servers, which read it at startup.
 func TestAuditPolicyOfTheUser(t *testing.T) {
 	ours, theirs := load(t, hosts, ""), load(t, hosts, "")
 	theirs.AuditPolicy = []byte("apiVersion: audit.k8s.io/v1\nkind: Policy\nrules: [{level: None}]\n")
 	if manifest(t, ours, apiServer) == manifest(t, theirs, apiServer) {
-		t.Error("API servers are not restarted by another policy")
+		t.Error("changing the audit policy does not restart API servers")
 	}
 	s, _ := steps(t, theirs, facts.Host{})
 	for _, r := range s[0].Resources {
@@ -173,18 +173,18 @@ func TestAuditPolicyOfTheUser(t *testing.T) {
 			return
 		}
 	}
-	t.Error("the user's policy is not there")
+	t.Error("the user's audit policy is not written")
 }
 
-// Programs says of each what kubeadm has to be told: all that TestLikeKubeadm (internal/converge) finds to be different
-// in manifests.
+// Programs must return every setting that kubeadm needs to know, that is, every manifest difference that
+// TestLikeKubeadm (internal/converge) finds.
 func TestPrograms(t *testing.T) {
 	const hardened = "profiling tls-cipher-suites +"
 	const always = "goaway-chance kubelet-certificate-authority profiling shutdown-delay-duration " +
 		"shutdown-send-retry-after shutdown-watch-termination-grace-period tls-cipher-suites"
 	for _, c := range []struct {
 		name, more string
-		want       map[string]string // flags and volumes, in order
+		want       map[string]string // flag names, then "+", then volume names
 	}{
 		{"standard", "", map[string]string{
 			apiServer: "admission-control-config-file audit-log-maxage audit-log-maxbackup audit-log-maxsize " +
@@ -199,8 +199,9 @@ func TestPrograms(t *testing.T) {
 					" + authentication admission",
 				controllerManager: "cloud-provider cluster-signing-duration kube-api-burst kube-api-qps " +
 					"node-cidr-mask-size " + hardened, scheduler: hardened}},
-		{"events apart", "audit: {disabled: true}\nencryption: {provider: none}\netcd: {events: {hosts: [cp1]}}\n" +
-			"scheduler: {extraArgs: {config: /etc/profiles.yaml}}\n",
+		{"separate events etcd",
+			"audit: {disabled: true}\nencryption: {provider: none}\netcd: {events: {hosts: [cp1]}}\n" +
+				"scheduler: {extraArgs: {config: /etc/profiles.yaml}}\n",
 			map[string]string{
 				apiServer: "admission-control-config-file authentication-config enable-admission-plugins " +
 					"etcd-servers-overrides " + always + " + authentication admission",
@@ -220,7 +221,7 @@ func TestPrograms(t *testing.T) {
 			for _, m := range p.Mounts {
 				words = append(words, m.Name)
 				if !strings.Contains(text, "mountPath: "+m.Path+"\n") {
-					t.Errorf("%s: %s does not see %s", c.name, name, m.Path)
+					t.Errorf("%s: %s does not mount %s", c.name, name, m.Path)
 				}
 			}
 			got[name] = strings.Join(words, " ")
@@ -231,7 +232,7 @@ func TestPrograms(t *testing.T) {
 	}
 }
 
-// One more control plane touches no other, nor does one more worker.
+// Adding a control plane node or a worker does not change existing control plane nodes.
 func TestOneMoreHostTouchesNoOther(t *testing.T) {
 	for _, more := range []string{"- {name: w2, address: 10.0.0.22, roles: [worker]}\n",
 		"- {name: cp2, address: 10.0.0.12, roles: [control-plane]}\n" +
@@ -239,12 +240,12 @@ func TestOneMoreHostTouchesNoOther(t *testing.T) {
 		before, _ := steps(t, load(t, hosts, ""), facts.Host{})
 		after, _ := steps(t, load(t, hosts+more, ""), facts.Host{})
 		if a, b := plantest.Render(t, before, nil), plantest.Render(t, after, nil); a != b {
-			t.Errorf("with %s it is\n%s", more, strings.Join(resource.DiffLines(a, b), "\n"))
+			t.Errorf("adding %s changes the steps:\n%s", more, strings.Join(resource.DiffLines(a, b), "\n"))
 		}
 	}
 }
 
-// A file of the user's about who may ask stands in the place of Kubewright's.
+// The user's authentication configuration replaces Kubewright's.
 func TestAuthenticationOfTheUser(t *testing.T) {
 	for _, c := range []struct {
 		name, args, path string
@@ -256,20 +257,20 @@ func TestAuthenticationOfTheUser(t *testing.T) {
 			model := load(t, hosts, "apiServer: {extraArgs: "+c.args+"}\n")
 			s, problems := steps(t, model, facts.Host{})
 			if len(problems) > 0 {
-				t.Errorf("problems are %v", problems)
+				t.Errorf("unexpected findings: %v", problems)
 			}
 			text := manifest(t, model, apiServer)
 			for _, want := range []string{"--authentication-config=" + c.path + "\n", "mountPath: " + c.path + "\n",
 				"path: " + c.path + "\n"} {
 				if !strings.Contains(text, want) {
-					t.Errorf("there is no %q in\n%s", want, text)
+					t.Errorf("missing %q in\n%s", want, text)
 				}
 			}
 			there := slices.ContainsFunc(s[0].Resources, func(r resource.Resource) bool {
 				return r.ID().Name == authenticationFile
 			})
 			if ours := c.path == authenticationFile; there != ours {
-				t.Errorf("Kubewright's file is there: %t; want %t", there, ours)
+				t.Errorf("Kubewright's file is written: %t; want %t", there, ours)
 			}
 		})
 	}
@@ -283,23 +284,23 @@ func TestBundleThatLacksImages(t *testing.T) {
 	var got []string
 	for _, p := range problems {
 		if !p.Blocks || p.Host != "" {
-			t.Errorf("%+v does not stop everything", p)
+			t.Errorf("%+v does not block the whole plan", p)
 		}
 		got = append(got, p.Message)
 	}
-	want := []string{"the bundle of Kubernetes v1.37.1 has no image kube-apiserver",
-		"the bundle of Kubernetes v1.37.1 has no image kube-scheduler"}
+	want := []string{"the bundle for Kubernetes v1.37.1 does not contain the kube-apiserver image",
+		"the bundle for Kubernetes v1.37.1 does not contain the kube-scheduler image"}
 	if len(s) > 0 || !slices.Equal(got, want) {
 		t.Errorf("%d steps, problems %q", len(s), got)
 	}
 }
 
-// issuedBy has API servers sign tokens as somebody.
+// issuedBy returns the cluster file section that sets the service account issuers.
 func issuedBy(issuers string) string {
 	return "apiServer: {extraArgs: {service-account-issuer: \"" + issuers + "\"}}\n"
 }
 
-// flagsOf are those of a program that begin with a name, in order.
+// flagsOf returns all values of the named flag in a manifest, separated by spaces.
 func flagsOf(manifest, name string) string {
 	var all []string
 	for line := range strings.Lines(manifest) {
@@ -310,7 +311,7 @@ func flagsOf(manifest, name string) string {
 	return strings.Join(all, " ")
 }
 
-// Lists of the user's keep what the cluster needs.
+// User-supplied list flags keep the entries that the cluster needs.
 func TestListsOfTheUser(t *testing.T) {
 	const ours = "https://kubernetes.default.svc.cluster.local"
 	for _, c := range []struct{ more, program, flag, want string }{
@@ -334,22 +335,22 @@ func TestListsOfTheUser(t *testing.T) {
 		if got := flagsOf(manifest(t, model, c.program), c.flag); got != c.want {
 			t.Errorf("%q: %s is %q; want %q", c.more, c.flag, got, c.want)
 		}
-		// kubeadm puts the user's in the place of its own, so it is told all.
+		// kubeadm replaces its own value with the user's, so it must be given the full list.
 		if _, given := model.Cluster.APIServer.ExtraArgs[c.flag]; given && c.program == apiServer &&
 			Programs(model)[apiServer].Flags[c.flag] == "" {
-			t.Errorf("%q: kubeadm is not told what %s has of Kubewright's", c.more, c.flag)
+			t.Errorf("%q: the settings for kubeadm lack Kubewright's entries in %s", c.more, c.flag)
 		}
 	}
 }
 
-// No API server signs tokens as somebody whom another does not accept yet.
+// No API server issues tokens with an issuer that another API server does not accept yet.
 func TestAnIssuerComesInTwoRounds(t *testing.T) {
 	const ours, own = "https://kubernetes.default.svc.cluster.local", "https://own.example"
 	model := load(t, hosts+"- {name: cp2, address: 10.0.0.12, roles: [control-plane]}\n- {name: cp3, address: "+
 		"10.0.0.13, roles: [control-plane]}\n", issuedBy(own))
 	for _, c := range []struct {
 		cp1, cp2    string
-		unreachable bool // cp3 does not answer; otherwise it is new
+		unreachable bool // cp3 is unreachable; otherwise it is new
 		want        string
 	}{
 		{"", "", false, own + " " + ours}, // a new cluster
@@ -357,8 +358,8 @@ func TestAnIssuerComesInTwoRounds(t *testing.T) {
 		{ours + "," + own, ours, false, ours + " " + own},
 		{ours + "," + own, ours + "," + own, false, own + " " + ours},
 		{own + "," + ours, ours + "," + own, false, own + " " + ours},
-		{own, own, false, own + " " + ours}, // as the first release had it
-		// Nobody knows whom cp3 accepts.
+		{own, own, false, own + " " + ours}, // as configured by the first release
+		// The issuers that cp3 accepts are unknown.
 		{ours + "," + own, ours + "," + own, true, ours + " " + own},
 		{ours + "," + own, own + "," + ours, true, ours + " " + own},
 		{own + "," + ours, ours + "," + own, true, own + " " + ours},
@@ -378,7 +379,7 @@ func TestAnIssuerComesInTwoRounds(t *testing.T) {
 		for _, r := range s[0].Resources {
 			if f, ok := r.(files.File); ok && strings.HasSuffix(f.Path, "/"+apiServer+".yaml") {
 				if got := flagsOf(string(f.Content), issuerFlag); got != c.want {
-					t.Errorf("where API servers have %q and %q (cp3 silent: %t), cp1 gets %s; want %s", c.cp1, c.cp2,
+					t.Errorf("with issuers %q and %q (cp3 unreachable: %t), cp1 gets %s; want %s", c.cp1, c.cp2,
 						c.unreachable, got, c.want)
 				}
 			}

@@ -15,7 +15,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/files"
 )
 
-// bringing is a cluster with files of the user's: path, content, path, content.
+// withUserFiles returns a cluster with user-supplied files, given as pairs of path and content.
 func bringing(t *testing.T, more string, list ...string) *cluster.Cluster {
 	t.Helper()
 	c := load(t, hosts, more)
@@ -26,7 +26,7 @@ func bringing(t *testing.T, more string, list ...string) *cluster.Cluster {
 	return c
 }
 
-// extraMounts are the paths that a program sees by its options, those that it may write to with a *.
+// extraMounts returns the paths that a component mounts because of its options. Writable paths end in *.
 func extraMounts(t *testing.T, c *cluster.Cluster, program string) string {
 	t.Helper()
 	var pod corev1.Pod
@@ -49,48 +49,51 @@ func TestFilesOfFlags(t *testing.T) {
 		files             []string
 		mounted, required string
 	}{
-		{"brought", "{extraArgs: {token-auth-file: /etc/t}}", []string{"/etc/t", "", "/etc/other", ""}, "/etc/t", ""},
-		{"of the host", "{extraArgs: {token-auth-file: /etc//t}}", nil, "/etc/t", "/etc/t"},
-		{"switched off", `{extraArgs: {token-auth-file: ""}}`, nil, "", ""},
-		{"a pair", "{extraArgs: {tls-sni-cert-key: '/a.crt,/a.key:x.example,y.example'}}", []string{"/a.crt", ""},
+		{"user-supplied file", "{extraArgs: {token-auth-file: /etc/t}}", []string{"/etc/t", "", "/etc/other", ""},
+			"/etc/t", ""},
+		{"file on the host", "{extraArgs: {token-auth-file: /etc//t}}", nil, "/etc/t", "/etc/t"},
+		{"empty value", `{extraArgs: {token-auth-file: ""}}`, nil, "", ""},
+		{"certificate and key", "{extraArgs: {tls-sni-cert-key: '/a.crt,/a.key:x.example,y.example'}}",
+			[]string{"/a.crt", ""},
 			"/a.crt /a.key", "/a.key"},
-		{"named in turn, and in a circle", "{extraArgs: {authorization-config: /etc/k/authz}}", []string{
+		{"nested and circular references", "{extraArgs: {authorization-config: /etc/k/authz}}", []string{
 			"/etc/k/authz", `{"kubeConfigFile":"/etc/hook/conf"}`,
 			"/etc/hook/conf", "certificate-authority: ca.pem\r\n",
 			"/etc/hook/ca.pem", "see ../k/authz", "/etc/hook/con", "", "/etc/k/ca.pem", ""},
 			"/etc/hook/ca.pem /etc/hook/conf /etc/k/authz", ""},
-		{"seen anyway", "{extraArgs: {token-auth-file: /etc/kubernetes/pki/t}}", nil, "", "/etc/kubernetes/pki/t"},
-		{"made by the run", "{extraArgs: {peer-ca-file: /etc/kubernetes/pki/ca.crt}}", nil, "", ""},
-		{"written by the run", "{extraArgs: {authentication-config: " + authenticationFile + "}}", nil, "", ""},
-		{"in a directory", "{extraArgs: {token-auth-file: /srv/t, tracing-config-file: /srvx}, extraMounts: " +
+		{"already mounted", "{extraArgs: {token-auth-file: /etc/kubernetes/pki/t}}", nil, "", "/etc/kubernetes/pki/t"},
+		{"CA created by apply", "{extraArgs: {peer-ca-file: /etc/kubernetes/pki/ca.crt}}", nil, "", ""},
+		{"file written by apply", "{extraArgs: {authentication-config: " + authenticationFile + "}}", nil, "", ""},
+		{"in a mounted directory", "{extraArgs: {token-auth-file: /srv/t, tracing-config-file: /srvx}, extraMounts: " +
 			"[{path: /srv}, {path: /srv}, {path: /srv/run, writable: true}]}", nil,
 			"/srv /srv/run* /srvx", "/srv/t /srvx"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			model := bringing(t, "apiServer: "+c.args+"\n", c.files...)
 			if got := extraMounts(t, model, apiServer); got != c.mounted {
-				t.Errorf("the API server sees %q; want %q", got, c.mounted)
+				t.Errorf("the API server mounts %q; want %q", got, c.mounted)
 			}
 			if got := extraMounts(t, model, scheduler) + extraMounts(t, model, controllerManager); got != "" {
-				t.Errorf("others see %q", got)
+				t.Errorf("other components mount %q", got)
 			}
 			var required []string
 			s, _ := steps(t, model, facts.Host{Kubernetes: facts.Kubernetes{API: true}})
 			for _, r := range s[0].Resources {
 				f, is := r.(files.Required)
-				if !is { // nothing is changed before them
+				if !is { // the checks must come before any change
 					break
 				}
 				required = append(required, f.Path)
 			}
 			if got := strings.Join(required, " "); got != c.required {
-				t.Errorf("the host has to have %q; want %q", got, c.required)
+				t.Errorf("required host files = %q; want %q", got, c.required)
 			}
 		})
 	}
 }
 
-// A file restarts its reader alone, and is written once, in the step that only one control plane is in at a time.
+// A changed file restarts only the component that reads it. It is written once, in the step that runs on one control
+// plane node at a time.
 func TestAChangedFileRestartsItsReader(t *testing.T) {
 	const more = "scheduler: {extraArgs: {config: /s, tls-cert-file: /crt}}\n" +
 		"controllerManager: {extraArgs: {tls-cert-file: /crt}}\n"
@@ -119,7 +122,7 @@ func TestAChangedFileRestartsItsReader(t *testing.T) {
 func TestAdmission(t *testing.T) {
 	for _, c := range []struct {
 		more, plugins string
-		file          []string // nil if there is none of ours
+		file          []string // nil if Kubewright writes no file
 	}{
 		{"{}", "NodeRestriction,EventRateLimit", []string{"{enforce: privileged, warn: baseline, audit: baseline}",
 			`["kube-flannel", "kube-system"]`, "qps: 200, burst: 2000"}},
@@ -137,7 +140,7 @@ func TestAdmission(t *testing.T) {
 		}
 		for _, want := range c.file {
 			if !strings.Contains(string(list[0].Content), want) {
-				t.Errorf("%s: there is no %s in\n%s", c.more, want, list[0].Content)
+				t.Errorf("%s: missing %s in\n%s", c.more, want, list[0].Content)
 			}
 		}
 	}

@@ -23,39 +23,40 @@ func TestGuard(t *testing.T) {
 		more string
 		cp1  facts.Host
 		cp2  facts.Host
-		says string // what blocks
+		says string // prefix of the blocking message
 	}{
-		"bare":                {"", facts.Host{}, facts.Host{}, ""},
-		"the same":            {"", same, same, ""},
-		"one changed by hand": {"", has(facts.ServiceRanges, "10.1.0.0/16"), same, ""},
-		"never whole":         {"", begun, begun, ""},
-		"other Services": {"network: {serviceRanges: [10.112.0.0/16]}\n", same, same,
-			"network.serviceRanges cannot be changed on an existing cluster: it has 10.96.0.0/16 (cp1), and the file " +
-				"says 10.112.0.0/16"},
-		"other Pods": {"network: {podRanges: [10.128.0.0/14]}\n", facts.Host{}, same,
-			"network.podRanges cannot be changed on an existing cluster: it has 10.244.0.0/16 (cp2)"},
+		"fresh":                    {"", facts.Host{}, facts.Host{}, ""},
+		"unchanged":                {"", same, same, ""},
+		"one host changed by hand": {"", has(facts.ServiceRanges, "10.1.0.0/16"), same, ""},
+		"never bootstrapped":       {"", begun, begun, ""},
+		"different Service CIDR": {"network: {serviceRanges: [10.112.0.0/16]}\n", same, same,
+			"network.serviceRanges cannot be changed on an existing cluster: the current value is 10.96.0.0/16 (on " +
+				"cp1), but the cluster file sets 10.112.0.0/16"},
+		"different Pod CIDR": {"network: {podRanges: [10.128.0.0/14]}\n", facts.Host{}, same,
+			"network.podRanges cannot be changed on an existing cluster: the current value is 10.244.0.0/16 (on cp2)"},
 		"another port": {"apiServer: {port: 8443}\n", same, same,
-			"endpoint.name, which comes of the cluster's name by default, or apiServer.port cannot be changed on an " +
-				"existing cluster: it has https://api.test.internal:6443 (cp1), and the file says " +
-				"https://api.test.internal:8443"},
+			"endpoint.name (derived from the cluster name by default) or apiServer.port cannot be changed on an " +
+				"existing cluster: the current value is https://api.test.internal:6443 (on cp1), but the cluster " +
+				"file sets https://api.test.internal:8443"},
 		"another domain": {"network: {dnsDomain: prod.internal}\n", same, same,
 			"network.dnsDomain cannot be changed"},
 		"other encryption": {"encryption: {provider: none}\n", same, same, ""},
-		"no API server can start": {"", has(facts.EncryptionProvider, ""), same,
-			"API servers cannot start by /etc/kubernetes/encryption.yaml"},
-		"an issuer of the user's": {issuedBy("https://own.example"), same, same, ""},
-		// The first release gave API servers that one alone.
-		"it alone": {issuedBy("https://own.example"), has(facts.TokenIssuer, "https://own.example"), same,
+		"invalid encryption configuration": {"", has(facts.EncryptionProvider, ""), same,
+			"API servers cannot start with /etc/kubernetes/encryption.yaml"},
+		"custom issuer added": {issuedBy("https://own.example"), same, same, ""},
+		// The first release configured only the custom issuer.
+		"custom issuer only": {issuedBy("https://own.example"), has(facts.TokenIssuer, "https://own.example"), same,
 			""},
-		"it comes back": {issuedBy("https://own.example"), has(facts.TokenIssuer,
+		"custom issuer kept": {issuedBy("https://own.example"), has(facts.TokenIssuer,
 			"https://own.example,https://kubernetes.default.svc.cluster.local"), same, ""},
-		"it and another domain": {"network: {dnsDomain: prod.internal}\n" + issuedBy("https://own.example"),
+		"custom issuer and another domain": {"network: {dnsDomain: prod.internal}\n" + issuedBy("https://own.example"),
 			has(facts.TokenIssuer, "https://own.example,https://kubernetes.default.svc.cluster.local"), facts.Host{},
 			"network.dnsDomain cannot be changed"},
-		"it goes while it signs": {"", has(facts.TokenIssuer,
+		"issuer removed while in use": {"", has(facts.TokenIssuer,
 			"https://own.example,https://kubernetes.default.svc.cluster.local"), facts.Host{},
-			"API servers sign tokens of service accounts as https://own.example (cp1)"},
-		"it goes later": {"", has(facts.TokenIssuer,
+			"all Pods would lose API access at once: service account tokens are issued by https://own.example " +
+				"(on cp1)"},
+		"unused issuer removed": {"", has(facts.TokenIssuer,
 			"https://kubernetes.default.svc.cluster.local,https://own.example"), facts.Host{}, ""},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -67,31 +68,31 @@ func TestGuard(t *testing.T) {
 			var said []string
 			for _, p := range problems {
 				if !p.Blocks || p.Remedy == "" {
-					t.Errorf("%+v does not block, or says not what to do", p)
+					t.Errorf("%+v does not block, or has no remedy", p)
 				}
 				said = append(said, p.Message)
 			}
 			if got := strings.Join(said, "\n"); !strings.HasPrefix(got, c.says) || c.says == "" && got != "" ||
 				len(said) > 1 {
-				t.Errorf("it says %q; want %q", got, c.says)
+				t.Errorf("got %q; want %q", got, c.says)
 			}
 		})
 	}
 }
 
-// What was written by hand is nobody's mistake, but is told.
+// A hand-written encryption configuration is reported, but does not block.
 func TestEncryptionByHand(t *testing.T) {
 	by := facts.Host{Kubernetes: facts.Kubernetes{Formed: true,
 		Settings: map[string]string{facts.EncryptionProvider: "kms", facts.EncryptedResources: "secrets"}}}
 	problems := Guard(load(t, hosts, ""), map[string]facts.Host{"cp1": by})
 	if len(problems) != 1 || problems[0].Blocks || !strings.Contains(problems[0].Message, "written by hand") {
-		t.Errorf("problems are %+v", problems)
+		t.Errorf("unexpected findings: %+v", problems)
 	}
 }
 
 func TestAESGCMIsWarnedOf(t *testing.T) {
 	problems := Guard(load(t, hosts, "encryption: {provider: aesgcm}\n"), nil)
 	if len(problems) != 1 || problems[0].Blocks || !strings.Contains(problems[0].Remedy, "secretbox") {
-		t.Errorf("problems are %+v", problems)
+		t.Errorf("unexpected findings: %+v", problems)
 	}
 }

@@ -9,7 +9,7 @@ import (
 	"github.com/kubewright/kubewright/api/v1alpha1"
 )
 
-// The page has the commands of a cluster by default; an end-to-end test runs them from there.
+// The troubleshooting page must show the commands for a default cluster. An end-to-end test runs them from that page.
 func TestFreeSpace(t *testing.T) {
 	page, err := os.ReadFile("../../../docs/troubleshooting.md")
 	if err != nil {
@@ -17,13 +17,13 @@ func TestFreeSpace(t *testing.T) {
 	}
 	c := load(t, three, "")
 	if want := FreeSpace(c.MainEtcd(), c.MainEtcd().Hosts[0]); !strings.Contains(string(page), "```sh\n"+want+"\n```") {
-		t.Errorf("docs/troubleshooting.md does not have the commands:\n%s", want)
+		t.Errorf("docs/troubleshooting.md does not contain the commands:\n%s", want)
 	}
 	c = load(t, three, "etcd: {clientPort: 4001, events: {hosts: [cp1]}}\n")
 	got := FreeSpace(c.EventsEtcd(), c.EventsEtcd().Hosts[0])
 	for _, want := range []string{"'^etcd-events$'", "/events-healthcheck-client.crt", ":2382"} {
 		if !strings.Contains(got, want) {
-			t.Errorf("for events, %s is not in\n%s", want, got)
+			t.Errorf("events etcd: missing %s in\n%s", want, got)
 		}
 	}
 }
@@ -41,11 +41,11 @@ func TestExternalRemedy(t *testing.T) {
 	out, err := exec.Command("sh", "-c", etcdctl+script).CombinedOutput()
 	if want := with + "compact --physical 7\n" + with + "defrag --cluster\n" + with + "alarm disarm\n"; err != nil ||
 		string(out) != want {
-		t.Errorf("the commands do\n%s%v\nwant\n%s", out, err, want)
+		t.Errorf("got commands\n%s%v\nwant\n%s", out, err, want)
 	}
 	for _, alarms := range [][]string{nil, {"CORRUPT", "NOSPACE"}} {
 		if got := ExternalRemedy(e, alarms); strings.Contains(got, "disarm") {
-			t.Errorf("for %q it says\n%s", alarms, got)
+			t.Errorf("the remedy for alarms %q must not disarm them:\n%s", alarms, got)
 		}
 	}
 }

@@ -91,8 +91,7 @@ certificates: {algorithm: RSA-3072, validity: 720h}
 	}
 }
 
-// What a member was begun with is never derived again while it has data, whatever becomes of the hosts: another byte
-// would restart it.
+// A member with data keeps its --initial-cluster flags when hosts change, because any change would restart it.
 func TestMembersStayAsTheyBegan(t *testing.T) {
 	manifestOf := func(hosts string, f facts.Host) files.File {
 		s, problems := steps(t, load(t, hosts, ""), map[string]facts.Host{"cp1": f})
@@ -104,26 +103,26 @@ func TestMembersStayAsTheyBegan(t *testing.T) {
 				return f
 			}
 		}
-		t.Fatal("there is no manifest")
+		t.Fatal("the step has no manifest")
 		return files.File{}
 	}
 	const one = "\n- {name: cp1, address: 10.0.0.11, roles: [control-plane]}\n"
 	first := manifestOf(one, facts.Host{})
 	const alone = "cp1=https://10.0.0.11:2380"
 	if !strings.Contains(string(first.Content), "--initial-cluster="+alone+"\n") {
-		t.Fatalf("the first member is\n%s", first.Content)
+		t.Fatalf("unexpected manifest for the first member:\n%s", first.Content)
 	}
 	runningHosts := facts.Host{Kubernetes: facts.Kubernetes{Etcd: facts.Etcd{Data: true, Log: true,
 		InitialCluster: alone}}}
 	if now := manifestOf(three, runningHosts); now.Digest != first.Digest {
-		t.Errorf("with more hosts it becomes\n%s",
+		t.Errorf("adding hosts changes the manifest:\n%s",
 			strings.Join(resource.DiffLines(string(first.Content), string(now.Content)), "\n"))
 	}
-	// Without data nothing began.
+	// A member without data gets the current member list.
 	runningHosts.Kubernetes.Etcd.Data, runningHosts.Kubernetes.Etcd.Log = false, false
 	if now := manifestOf(three, runningHosts); !strings.Contains(string(now.Content), "--initial-cluster="+alone+
 		",cp2=https://10.0.0.12:2380,cp3=https://10.0.0.13:2380\n") {
-		t.Errorf("a member that did not begin is\n%s", now.Content)
+		t.Errorf("unexpected manifest for a member without data:\n%s", now.Content)
 	}
 }
 
@@ -132,7 +131,7 @@ func TestBundleWithoutEtcd(t *testing.T) {
 	s, problems := stepsOf(Input{Context: component.Context{Cluster: c, Hosts: map[string]facts.Host{"cp1": {}},
 		Bundle: &bundle.Bundle{Kubernetes: "v1.37.1"}}, Etcd: c.MainEtcd()})
 	if len(s) > 0 || len(problems) != 1 || !problems[0].Blocks ||
-		problems[0].Message != "the bundle of Kubernetes v1.37.1 has no image etcd" {
+		problems[0].Message != "the bundle for Kubernetes v1.37.1 does not contain the etcd image" {
 		t.Errorf("%d steps, problems %v", len(s), problems)
 	}
 }

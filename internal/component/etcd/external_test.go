@@ -20,7 +20,7 @@ const (
 	secretKey        = "the key itself"
 )
 
-// usersEtcd is a cluster of two control planes and a worker with an etcd of the user's.
+// externalEtcdCluster returns a cluster with two control plane nodes, a worker and an external etcd.
 func usersEtcd() *cluster.Cluster {
 	return &cluster.Cluster{
 		Cluster: &v1alpha1.Cluster{
@@ -53,10 +53,10 @@ func TestExternalSteps(t *testing.T) {
 				got = append(got, fmt.Sprintf("%s %s: %s", s.Host, s.Name, r.ID()))
 				f, is := r.(files.File)
 				if is && string(f.Content) == secretKey && (f.Mode != 0o600 || !f.Secret) {
-					t.Errorf("%s: the key is %o, secret: %v", name, f.Mode, f.Secret)
+					t.Errorf("%s: the key has mode %o, secret: %v", name, f.Mode, f.Secret)
 				}
 				if is && f.Path == facts.ExternalFile && !strings.HasSuffix(string(f.Content), "\ncluster: 1\n") {
-					t.Errorf("%s: it remembers %q", name, f.Content)
+					t.Errorf("%s: unexpected cluster ID record %q", name, f.Content)
 				}
 			}
 			if want := name == "lives" && s.Name == Step; (s.Group != "") != want {
@@ -77,7 +77,7 @@ func TestExternalSteps(t *testing.T) {
 		}
 	}
 	if r := ExternalReport(c); r.Access != nil {
-		t.Error("who asks how it is on an existing cluster sends the key")
+		t.Error("the status report for an existing cluster sends the client key")
 	}
 }
 
@@ -88,20 +88,20 @@ func TestExternalGuard(t *testing.T) {
 		has     facts.Kubernetes
 		want    string
 	}{
-		"new":                     {usersEtcd(), facts.Kubernetes{}, ""},
-		"lives":                   {usersEtcd(), facts.Kubernetes{Formed: true, External: "1"}, ""},
-		"with members of its own": {usersEtcd(), facts.Kubernetes{Formed: true}, "cannot be added"},
-		"with members that began": {usersEtcd(), facts.Kubernetes{Etcd: facts.Etcd{Data: true},
+		"new":                        {usersEtcd(), facts.Kubernetes{}, ""},
+		"lives":                      {usersEtcd(), facts.Kubernetes{Formed: true, External: "1"}, ""},
+		"managed etcd, bootstrapped": {usersEtcd(), facts.Kubernetes{Formed: true}, "cannot be added"},
+		"managed etcd, partly bootstrapped": {usersEtcd(), facts.Kubernetes{Etcd: facts.Etcd{Data: true},
 			Manifests: map[string]string{"etcd.yaml": "image"}}, "cannot be added"},
-		"beside the user's member itself": {usersEtcd(), facts.Kubernetes{Etcd: facts.Etcd{Data: true}}, ""},
-		"own":                             {own, facts.Kubernetes{Formed: true}, ""},
-		"taken back":                      {own, facts.Kubernetes{Formed: true, External: "1"}, "cannot be removed"},
+		"external member on the same host": {usersEtcd(), facts.Kubernetes{Etcd: facts.Etcd{Data: true}}, ""},
+		"own":                              {own, facts.Kubernetes{Formed: true}, ""},
+		"etcd.external removed":            {own, facts.Kubernetes{Formed: true, External: "1"}, "cannot be removed"},
 	} {
 		got := ExternalGuard(c.cluster, map[string]facts.Host{"cp1": {Kubernetes: c.has}})
 		switch {
 		case c.want == "" && len(got) > 0, c.want != "" && (len(got) != 1 || !got[0].Blocks ||
 			!strings.Contains(got[0].Message, c.want)):
-			t.Errorf("%s: it says %v; want %q", name, got, c.want)
+			t.Errorf("%s: got %v; want %q", name, got, c.want)
 		}
 	}
 }
@@ -133,51 +133,54 @@ func TestExternalProblems(t *testing.T) {
 	for name, c := range map[string]struct {
 		has   facts.Kubernetes
 		found map[string]ExternalFound
-		want  []string // parts; what blocks has a ! before, and what --force overrides a ?
+		want  []string // substrings; ! marks a blocking finding, ? one that --force overrides
 	}{
 		"new, empty": {none, file(all("1", 0)...), nil},
-		"new, of another cluster": {none, file(all("1", 7)...),
-			[]string{"!it holds 7 objects below /registry, which are of another cluster"}},
-		"begun there": {began, file(all("1", 7)...), nil},
-		"begun elsewhere": {asks(urlC), file(append(all("1", 7), down(urlC))...),
-			[]string{"!it holds 7 objects"}},
-		"new, one does not answer": {none, file(healthy(urlA, "1", 0), down(urlB)),
-			[]string{"!an endpoint has to answer before API servers are told of it; from cp1: " + urlB}},
-		"new, none answers": {none, file(down(urlA), down(urlB)), []string{"!from cp1 no member answers"}},
-		"new, one does not get in": {none, map[string]ExternalFound{"cp1": {File: all("1", 0)},
-			"cp2": {File: []etcd.Server{down(urlA), down(urlB)}}}, []string{"!from cp2 no member answers"}},
+		"new, data of another cluster": {none, file(all("1", 7)...),
+			[]string{"!the 7 objects under /registry belong to another cluster"}},
+		"interrupted bootstrap on this etcd": {began, file(all("1", 7)...), nil},
+		"interrupted bootstrap on another etcd": {asks(urlC), file(append(all("1", 7), down(urlC))...),
+			[]string{"!the 7 objects under /registry belong to another cluster"}},
+		"new, one endpoint down": {none, file(healthy(urlA, "1", 0), down(urlB)),
+			[]string{"!a new endpoint must respond before API servers can use it; from cp1: " + urlB}},
+		"new, all endpoints down": {none, file(down(urlA), down(urlB)), []string{"!no member is reachable from cp1"}},
+		"new, one host cannot connect": {none, map[string]ExternalFound{"cp1": {File: all("1", 0)},
+			"cp2": {File: []etcd.Server{down(urlA), down(urlB)}}}, []string{"!no member is reachable from cp2"}},
 		"new, two clusters": {none, file(healthy(urlA, "1", 0), healthy(urlB, "2", 0)),
-			[]string{"!different clusters: " + urlA + " and " + urlB}},
-		"new, old": {none, file(healthy(urlB, "1", 0), etcd.Server{URL: urlA, Cluster: "1", ID: "1",
-			Version: "3.4.23"}), []string{"!of version 3.4.23"}},
+			[]string{"!different etcd clusters: " + urlA + " and " + urlB}},
+		"new, old version": {none, file(healthy(urlB, "1", 0), etcd.Server{URL: urlA, Cluster: "1", ID: "1",
+			Version: "3.4.23"}), []string{"!runs version 3.4.23"}},
 		"new, full": {none, file(healthy(urlB, "1", 0), etcd.Server{URL: urlA, Cluster: "1", ID: "1",
-			Version: "3.6.0", Alarms: []string{"NOSPACE"}}), []string{"!alarm NOSPACE"}},
+			Version: "3.6.0", Alarms: []string{"NOSPACE"}}), []string{"!the NOSPACE alarm"}},
 		"lives": {lives, file(all("1", 7)...), nil},
-		"lives, one is silent": {lives, file(healthy(urlA, "1", 7), down(urlB)),
-			[]string{"from cp1 not all members answer: " + urlB}},
-		"lives, none answers":        {lives, file(down(urlA), down(urlB)), []string{"from cp1 no member answers"}},
-		"lives, empty":               {lives, file(all("1", 0)...), []string{"!it holds nothing below /registry"}},
-		"lives, led to others of it": {livesOnC, file(append(all("1", 7), healthy(urlC, "1", 7))...), nil},
-		"lives, led to others of it when the first are gone": {livesOnC, file(append(all("1", 7), down(urlC))...),
+		"running, one endpoint down": {lives, file(healthy(urlA, "1", 7), down(urlB)),
+			[]string{"some members are unreachable from cp1: " + urlB}},
+		"running, all endpoints down": {lives, file(down(urlA), down(urlB)),
+			[]string{"no member is reachable from cp1"}},
+		"running, empty": {lives, file(all("1", 0)...),
+			[]string{"!there are no keys under /registry"}},
+		"running, other members of the same etcd": {livesOnC, file(append(all("1", 7), healthy(urlC, "1", 7))...), nil},
+		"running, other members of the same etcd, old endpoint down": {livesOnC, file(append(all("1", 7),
+			down(urlC))...),
 			nil},
-		"lives, led to another": {livesOnC,
-			file(append(all("2", 7), healthy(urlC, "1", 7))...), []string{"!different clusters"}},
-		"lives, led to another, of another CA": {livesOnC, file(append(all("2", 7), down(urlC))...),
-			[]string{"?is of the cluster 2 of etcd"}},
-		"lives, led to another, which the machine knows better": {livesOnC,
+		"running, different etcd": {livesOnC,
+			file(append(all("2", 7), healthy(urlC, "1", 7))...), []string{"!different etcd clusters"}},
+		"running, different etcd with a different CA": {livesOnC, file(append(all("2", 7), down(urlC))...),
+			[]string{"?belongs to etcd cluster 2"}},
+		"running, different etcd, old one reached with installed credentials": {livesOnC,
 			both([]etcd.Server{down(urlA), down(urlB), healthy(urlC, "1", 7)}, append(all("2", 7), down(urlC))...),
-			[]string{"!different clusters"}},
-		"lives, another at the same place": {lives, file(all("2", 7)...),
-			[]string{"?is of the cluster 2 of etcd"}},
-		"lives, led to another, which is empty": {livesOnC, file(append(all("2", 0), down(urlC))...),
-			[]string{"?is of the cluster 2", "!it holds nothing"}},
-		"lives, led to what does not answer": {livesOnC, file(down(urlA), down(urlB),
-			healthy(urlC, "1", 7)), []string{"!from cp1 no member answers"}},
-		"lives, one is added and does not answer": {livesOnA, file(healthy(urlA, "1", 7), down(urlB)),
-			[]string{"!an endpoint has to answer before"}},
-		"lives, the file has a certificate that is not let in": {lives, both(all("1", 7), down(urlA), down(urlB)),
-			[]string{"!cp1 is granted access with its own credentials, and not with those of the cluster file"}},
-		"nobody could ask": {lives, nil, nil},
+			[]string{"!different etcd clusters"}},
+		"running, different etcd at the same endpoints": {lives, file(all("2", 7)...),
+			[]string{"?belongs to etcd cluster 2"}},
+		"running, different and empty etcd": {livesOnC, file(append(all("2", 0), down(urlC))...),
+			[]string{"?belongs to etcd cluster 2", "!there are no keys"}},
+		"running, all new endpoints down": {livesOnC, file(down(urlA), down(urlB),
+			healthy(urlC, "1", 7)), []string{"!no member is reachable from cp1"}},
+		"running, added endpoint down": {livesOnA, file(healthy(urlA, "1", 7), down(urlB)),
+			[]string{"!a new endpoint must respond before"}},
+		"running, certificate in the cluster file is rejected": {lives, both(all("1", 7), down(urlA), down(urlB)),
+			[]string{"!cp1 can connect with its installed credentials, but not with those in the cluster file"}},
+		"no observations": {lives, nil, nil},
 	} {
 		x := External{Cluster: usersEtcd(), Hosts: map[string]facts.Host{"cp1": {Kubernetes: c.has}, "cp2": {}},
 			Found: c.found}
@@ -203,21 +206,21 @@ func TestExternalProblems(t *testing.T) {
 				!strings.ContainsAny(got[i][:1], "!?"))
 		}
 		if !same {
-			t.Errorf("%s: it says %q; want %q", name, got, c.want)
+			t.Errorf("%s: got %q; want %q", name, got, c.want)
 		}
 	}
 
-	// Who does not answer may know that it is this cluster's own.
+	// An unreachable control plane node may have the record that the data belongs to this cluster.
 	x := External{Cluster: usersEtcd(), Hosts: map[string]facts.Host{"cp2": {}}, Unreachable: []string{"cp1"},
 		Found: map[string]ExternalFound{"cp2": {File: all("1", 7)}}}
 	if got := x.Problems(); len(got) != 1 || !got[0].Blocks || strings.Contains(got[0].Remedy, "del") ||
-		!strings.Contains(got[0].Message, "may be this cluster's own: cp1 does not answer") {
-		t.Errorf("with a control plane that does not answer it says %+v", got)
+		!strings.Contains(got[0].Message, "belong to this cluster: cp1 is unreachable") {
+		t.Errorf("with an unreachable control plane node, got %+v", got)
 	}
 }
 
-// Where API servers have their data now is asked, too, with what the file says and with what a machine of a running
-// cluster has.
+// The endpoints that API servers currently use are queried too, with the credentials from the cluster file and with
+// those installed on the host.
 func TestExternalQuestions(t *testing.T) {
 	hosts := map[string]facts.Host{"cp1": {},
 		"cp2": {Kubernetes: facts.Kubernetes{External: "1", Settings: map[string]string{facts.EtcdServers: urlB + "," +
@@ -225,13 +228,13 @@ func TestExternalQuestions(t *testing.T) {
 	file, machine := ExternalQuestions(usersEtcd(), hosts, "cp2")
 	if want := []string{urlA, urlB, urlC}; !slices.Equal(file.Endpoints, want) || machine == nil ||
 		!slices.Equal(machine.Endpoints, want) {
-		t.Errorf("it asks %q and %+v; want %q", file.Endpoints, machine, want)
+		t.Errorf("got endpoints %q and host report %+v; want %q", file.Endpoints, machine, want)
 	}
 	if machine.Access != nil || file.Access == nil || string(file.Access.Key) != secretKey ||
 		file.ID() == machine.ID() {
-		t.Error("the questions are not told apart")
+		t.Error("the two reports must differ in credentials and ID")
 	}
 	if _, machine := ExternalQuestions(usersEtcd(), hosts, "cp1"); machine != nil {
-		t.Error("a control plane that comes has nothing to ask with")
+		t.Error("a new control plane node has no installed credentials, but got a report that uses them")
 	}
 }

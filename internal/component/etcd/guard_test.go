@@ -11,7 +11,7 @@ import (
 
 const allMembers = "cp1=https://10.0.0.11:2380,cp2=https://10.0.0.12:2380,cp3=https://10.0.0.13:2380"
 
-// host has what a word of each of these says: authority, data, formed, manifest.
+// host returns the facts of a host with the named items, such as authority, data, formed and manifest.
 func host(has ...string) facts.Host {
 	var k facts.Kubernetes
 	for _, what := range has {
@@ -42,59 +42,64 @@ func TestGuard(t *testing.T) {
 	elsewhere.Kubernetes.Etcd.DataDir = "/data/etcd"
 	for _, c := range []struct {
 		name          string
-		cp1, cp2, cp3 *facts.Host // nil did not answer
+		cp1, cp2, cp3 *facts.Host // nil if unreachable
 		worker        facts.Host
-		want          []string // "host: message" of what blocks; part of it
+		want          []string // prefixes of "host: message" of the blocking findings
 	}{
 		{name: "new", cp1: &bare, cp2: &bare, cp3: &bare},
-		{name: "new, one does not answer", cp1: &bare, cp3: &bare, want: []string{": cp2 does not answer"}},
-		{name: "new, two do not answer", cp3: &bare, want: []string{": cp1 and cp2 do not answer"}},
+		{name: "new, one host unreachable", cp1: &bare, cp3: &bare,
+			want: []string{": cannot bootstrap etcd: cp2 is unreachable"}},
+		{name: "new, two hosts unreachable", cp3: &bare,
+			want: []string{": cannot bootstrap etcd: cp1 and cp2 are unreachable"}},
 		{name: "foreign manifests", cp1: &bare, cp2: new(host("manifest")), cp3: &bare,
-			want: []string{": cp2 has manifests of static Pods (etcd.yaml, kube-apiserver.yaml)"}},
-		{name: "data of nobody", cp1: &bare, cp2: new(host("data", "manifest")), cp3: new(host("data")),
-			want: []string{": cp2 and cp3 have data of etcd"}},
-		{name: "data of nobody, one does not answer", cp1: &bare, cp2: new(host("data")),
-			want: []string{": cp3 does not answer"}},
+			want: []string{": cp2 has static Pod manifests (etcd.yaml, kube-apiserver.yaml)"}},
+		{name: "foreign data", cp1: &bare, cp2: new(host("data", "manifest")), cp3: new(host("data")),
+			want: []string{": cp2 and cp3 have etcd data"}},
+		{name: "foreign data, one host unreachable", cp1: &bare, cp2: new(host("data")),
+			want: []string{": cannot bootstrap etcd: cp3 is unreachable"}},
 
-		{name: "begun: CAs are there", cp1: new(host("authority")), cp2: &bare, cp3: &bare},
-		{name: "begun: manifests are there", cp1: new(host("authority", "manifest")), cp2: new(host("authority")),
+		{name: "interrupted: CAs exist", cp1: new(host("authority")), cp2: &bare, cp3: &bare},
+		{name: "interrupted: manifests exist", cp1: new(host("authority", "manifest")), cp2: new(host("authority")),
 			cp3: &bare},
-		{name: "begun, and one does not answer", cp1: new(host("authority")), cp2: &bare,
-			want: []string{": cp3 does not answer"}},
-		{name: "begun: a member runs", cp1: &began, cp2: new(host("authority", "manifest")),
+		{name: "interrupted, one host unreachable", cp1: new(host("authority")), cp2: &bare,
+			want: []string{": cannot bootstrap etcd: cp3 is unreachable"}},
+		{name: "interrupted: a member runs", cp1: &began, cp2: new(host("authority", "manifest")),
 			cp3: new(host("authority"))},
-		{name: "begun: a member runs, one does not answer", cp1: &began, cp2: new(host("authority")),
-			want: []string{": cp3 does not answer"}},
-		{name: "begun with other hosts", cp1: new(host("authority", "data of cp1 alone")), cp2: new(host("authority")),
+		{name: "interrupted: a member runs, one host unreachable", cp1: &began, cp2: new(host("authority")),
+			want: []string{": cannot bootstrap etcd: cp3 is unreachable"}},
+		{name: "interrupted with other hosts", cp1: new(host("authority", "data of cp1 alone")),
+			cp2: new(host("authority")),
 			cp3: new(host("authority")),
 			want: []string{
-				": bootstrapping began with etcd on cp1 and was never completed, and the cluster file has etcd on " +
-					"cp1, cp2 and cp3 now"}},
-		{name: "begun with a host that is not in the file", cp1: new(host("authority", "data with cp4")),
+				": an unfinished bootstrap started etcd on cp1, but the cluster file now puts etcd on cp1, " +
+					"cp2 and cp3"}},
+		{name: "interrupted with a host that is not in the file", cp1: new(host("authority", "data with cp4")),
 			cp2: new(host("authority")), cp3: new(host("authority")),
-			want: []string{": bootstrapping began with etcd on cp1, cp2, cp3 and cp4 and was never completed"}},
-		{name: "begun, the manifest is gone", cp1: new(host("authority", "data")), cp2: new(host("authority")),
+			want: []string{": an unfinished bootstrap started etcd on cp1, cp2, cp3 and cp4, but"}},
+		{name: "interrupted, manifest missing", cp1: new(host("authority", "data")), cp2: new(host("authority")),
 			cp3: new(host("authority"))},
 
-		{name: "living", cp1: &lives, cp2: &lives, cp3: &lives},
-		{name: "living, with the data elsewhere", cp1: &elsewhere, cp2: &lives, cp3: &lives,
-			want: []string{"cp1: its etcd member has its data in /data/etcd, and the file says /var/lib/etcd"}},
-		{name: "living, one does not answer", cp1: &lives, cp2: &lives},
-		{name: "living, most do not answer", cp1: &lives},
-		{name: "living, data is gone", cp1: &lives, cp2: new(host("authority", "manifest", "formed")), cp3: &lives,
-			want: []string{"cp2: the data of its etcd member is gone"}},
-		{name: "living, a machine was reinstalled", cp1: &lives, cp2: &bare, cp3: &lives,
-			want: []string{"cp2: the data of its etcd member is gone"}},
-		{name: "living, all data is gone", cp1: new(host("formed")), cp2: new(host("formed")), cp3: new(host("formed")),
-			want: []string{"cp1: the data", "cp2: the data", "cp3: the data"}},
-		{name: "living, most data is gone", cp1: &lives, cp2: new(host("formed")), cp3: new(host("formed")),
-			want: []string{"cp2: the data", "cp3: the data"}},
-		{name: "living, and hosts are added", cp1: new(host("authority", "formed", "data of cp1 alone")), cp2: &bare,
+		{name: "running", cp1: &lives, cp2: &lives, cp3: &lives},
+		{name: "running, different data directory", cp1: &elsewhere, cp2: &lives, cp3: &lives,
+			want: []string{"cp1: the etcd member has its data in /data/etcd, but the cluster file sets /var/lib/etcd"}},
+		{name: "running, one host unreachable", cp1: &lives, cp2: &lives},
+		{name: "running, most hosts unreachable", cp1: &lives},
+		{name: "running, data lost", cp1: &lives, cp2: new(host("authority", "manifest", "formed")), cp3: &lives,
+			want: []string{"cp2: the etcd member has lost its data"}},
+		{name: "running, a host was reinstalled", cp1: &lives, cp2: &bare, cp3: &lives,
+			want: []string{"cp2: the etcd member has lost its data"}},
+		{name: "running, all data lost", cp1: new(host("formed")), cp2: new(host("formed")), cp3: new(host("formed")),
+			want: []string{"cp1: the etcd member has lost", "cp2: the etcd member has lost",
+				"cp3: the etcd member has lost"}},
+		{name: "running, most data lost", cp1: &lives, cp2: new(host("formed")), cp3: new(host("formed")),
+			want: []string{"cp2: the etcd member has lost", "cp3: the etcd member has lost"}},
+		{name: "running, hosts added", cp1: new(host("authority", "formed", "data of cp1 alone")), cp2: &bare,
 			cp3: &bare,
-			want: []string{"cp2: cannot add its etcd member: no reachable member has quorum",
+			want: []string{"cp2: cannot add an etcd member: no reachable member has quorum",
 				"cp3: cannot add"}},
-		{name: "a host that carries no member remembers", cp1: &bare, cp2: &bare, cp3: &bare, worker: host("formed"),
-			want: []string{"cp1: cannot add", "cp2: cannot add", "cp3: cannot add"}},
+		{name: "only a host without a member has the bootstrap marker", cp1: &bare, cp2: &bare, cp3: &bare,
+			worker: host("formed"),
+			want:   []string{"cp1: cannot add", "cp2: cannot add", "cp3: cannot add"}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			hosts := map[string]facts.Host{"w1": c.worker}
@@ -106,18 +111,19 @@ func TestGuard(t *testing.T) {
 			cl := load(t, three, "")
 			problems := Guard(cl, cl.MainEtcd(), hosts)
 			if len(problems) != len(c.want) {
-				t.Fatalf("problems are\n%s\nwant %q", text(problems), c.want)
+				t.Fatalf("got findings\n%s\nwant %q", text(problems), c.want)
 			}
 			for i, p := range problems {
 				if !p.Blocks || p.Remedy == "" || p.Loss != "" || !strings.HasPrefix(p.Host+": "+p.Message, c.want[i]) {
-					t.Errorf("problem is\n%s\nwant %s", text(problems[i:i+1]), c.want[i])
+					t.Errorf("got finding\n%s\nwant %s", text(problems[i:i+1]), c.want[i])
 				}
 			}
 		})
 	}
 }
 
-// Members that live keep their ports, unless the file was not changed and somebody's hand was at one of them.
+// The cluster file cannot change the ports of running members. A port that was changed by hand on one member is
+// repaired.
 func TestGuardOfPorts(t *testing.T) {
 	at := func(client, peer string) facts.Host {
 		h := host("authority", "manifest", "data", "formed")
@@ -130,10 +136,12 @@ func TestGuardOfPorts(t *testing.T) {
 		file string
 		want []string
 	}{
-		{"as they are", at("2379", "2380"), "", nil},
+		{"unchanged", at("2379", "2380"), "", nil},
 		{"the file was changed", at("2379", "2380"), "etcd: {clientPort: 4001, peerPort: 7001}\n", []string{
-			"etcd.clientPort cannot be changed on an existing cluster: it has 2379 (cp1), and the file says 4001",
-			"etcd.peerPort cannot be changed on an existing cluster: it has 2380 (cp1), and the file says 7001"}},
+			"etcd.clientPort cannot be changed on an existing cluster: the current value is 2379 (on cp1), but the " +
+				"cluster file sets 4001",
+			"etcd.peerPort cannot be changed on an existing cluster: the current value is 2380 (on cp1), but the " +
+				"cluster file sets 7001"}},
 		{"one was changed by hand", at("4001", "2380"), "", nil},
 		{"a new cluster", host(), "etcd: {clientPort: 4001}\n", nil},
 	} {
@@ -159,8 +167,8 @@ func TestGuardOfPorts(t *testing.T) {
 	}
 }
 
-// Members that move to other hosts in the same edit have their ports and their data, too: new ones would look for them
-// elsewhere, and what ends there would be looked for elsewhere.
+// Ports and data directories are also checked for members that the same edit moves to other hosts. Otherwise new
+// members would use the wrong ports, and the cleanup would use the wrong directory.
 func TestGuardOfMembersThatMove(t *testing.T) {
 	const moved = `
 - {name: cp1, address: 10.0.0.11, roles: [control-plane]}
@@ -172,61 +180,63 @@ func TestGuardOfMembersThatMove(t *testing.T) {
 	is.Kubernetes.Etcd = facts.Etcd{Data: true, Log: true, DataDir: "/var/lib/etcd",
 		ClientURL: "https://10.0.0.11:2379", PeerURL: "https://10.0.0.11:2380", ID: "1", Quorum: true,
 		Members: []facts.EtcdMember{{ID: "1", Name: "cp1", PeerURLs: []string{"https://10.0.0.11:2380"}}}}
-	left := is // it is not in the file any more
+	left := is // removed from the cluster file
 	left.Kubernetes.Etcd.ID, left.Kubernetes.Etcd.Members = "", nil
 	for _, c := range []struct {
 		file string
-		want []string // "host: message" of what blocks; part of it
+		want []string // prefixes of "host: message" of the blocking findings
 	}{
 		{"", nil},
 		{"etcd: {clientPort: 4001}\n",
 			[]string{
-				": etcd.clientPort cannot be changed on an existing cluster: it has 2379 (cp1), and the file says 4001"}},
+				": etcd.clientPort cannot be changed on an existing cluster: the current value is 2379 (on cp1), " +
+					"but the cluster file sets 4001"}},
 		{"etcd: {peerPort: 7001}\n",
 			[]string{
-				": etcd.peerPort cannot be changed on an existing cluster: it has 2380 (cp1), and the file says 7001"}},
+				": etcd.peerPort cannot be changed on an existing cluster: the current value is 2380 (on cp1), but " +
+					"the cluster file sets 7001"}},
 		{"etcd: {dataDir: /data/etcd}\n",
-			[]string{"cp1: its etcd member has its data in /var/lib/etcd, and the file says /data/etcd",
-				"cp2: its etcd member has its data in /var/lib/etcd"}},
+			[]string{"cp1: the etcd member has its data in /var/lib/etcd, but the cluster file sets /data/etcd",
+				"cp2: the etcd member has its data in /var/lib/etcd"}},
 	} {
 		cl := load(t, moved, c.file)
 		problems := Guard(cl, cl.MainEtcd(), map[string]facts.Host{"cp1": is, "cp2": left, "e1": {}, "e2": {},
 			"e3": {}})
 		if len(problems) != len(c.want) {
-			t.Errorf("%q: problems are\n%s\nwant %q", c.file, text(problems), c.want)
+			t.Errorf("%q: got findings\n%s\nwant %q", c.file, text(problems), c.want)
 			continue
 		}
 		for i, p := range problems {
 			if !p.Blocks || !strings.HasPrefix(p.Host+": "+p.Message, c.want[i]) {
-				t.Errorf("%q: problem is\n%s\nwant %s", c.file, text(problems[i:i+1]), c.want[i])
+				t.Errorf("%q: got finding\n%s\nwant %s", c.file, text(problems[i:i+1]), c.want[i])
 			}
 		}
 	}
 }
 
-// Without a quorum it is said from which host the cluster can be made again, if there is one.
+// Without a quorum, the remedy names a host from which etcd can be recovered, if there is one.
 func TestGuardNamesRecovery(t *testing.T) {
 	lives, learner := host("authority", "data", "formed"), host("authority", "data", "formed")
 	learner.Kubernetes.Etcd.Learner = true
 	for _, c := range []struct {
 		name          string
 		cp1, cp2, cp3 facts.Host
-		want          string // how each remedy ends
+		want          string // suffix of each remedy
 	}{
 		{"one has its data", host("formed"), lives, host(),
-			`If they are gone for good, "kubewright etcd recover --from cp2" goes on with what cp2 has`},
+			`If they are permanently lost, "kubewright etcd recover --from cp2" rebuilds etcd from the data on cp2`},
 		{"one is a learner", learner, host("formed"), lives,
-			`If they are gone for good, "kubewright etcd recover --from cp3" goes on with what cp3 has`},
+			`If they are permanently lost, "kubewright etcd recover --from cp3" rebuilds etcd from the data on cp3`},
 		{"none has data", host("formed"), host("formed"), host(), "rejoins"},
 	} {
 		cl := load(t, three, "")
 		problems := Guard(cl, cl.MainEtcd(), map[string]facts.Host{"cp1": c.cp1, "cp2": c.cp2, "cp3": c.cp3})
 		if len(problems) == 0 {
-			t.Errorf("%s: nothing is refused", c.name)
+			t.Errorf("%s: no findings", c.name)
 		}
 		for _, p := range problems {
 			if !strings.HasSuffix(p.Remedy, c.want) &&
-				!(c.want == "rejoins" && p.Remedy == "Bring the others back first") {
+				!(c.want == "rejoins" && p.Remedy == "Restore the quorum of the other members first") {
 				t.Errorf("%s: %s", c.name, p)
 			}
 		}

@@ -10,7 +10,8 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/etcdmember"
 )
 
-// runningHosts is a cluster of members by name, each at the address of the name's last digit, and what its hosts say.
+// fakeCluster holds an etcd member list and the facts of the members' hosts. Each member's address ends in the last
+// digit of its name.
 type runningHosts struct {
 	members []facts.EtcdMember
 	hosts   map[string]facts.Host
@@ -32,7 +33,7 @@ func lives(names ...string) *runningHosts {
 	return l
 }
 
-// bare are hosts that have nothing yet.
+// fresh replaces the facts of the named hosts with those of fresh machines.
 func (l *runningHosts) bare(names ...string) *runningHosts {
 	for _, name := range names {
 		l.hosts[name] = facts.Host{}
@@ -40,7 +41,7 @@ func (l *runningHosts) bare(names ...string) *runningHosts {
 	return l
 }
 
-// unreachable are hosts that do not answer.
+// unreachable makes the named hosts unreachable.
 func (l *runningHosts) unreachable(names ...string) *runningHosts {
 	for _, name := range names {
 		delete(l.hosts, name)
@@ -48,7 +49,7 @@ func (l *runningHosts) unreachable(names ...string) *runningHosts {
 	return l
 }
 
-// member changes one that is listed.
+// member modifies an entry in the member list.
 func (l *runningHosts) member(name string, change func(*facts.EtcdMember)) *runningHosts {
 	for i := range l.members {
 		if l.members[i].Name == name {
@@ -58,7 +59,7 @@ func (l *runningHosts) member(name string, change func(*facts.EtcdMember)) *runn
 	return l
 }
 
-// host changes what one says.
+// host modifies the etcd facts of a host.
 func (l *runningHosts) host(name string, change func(*facts.Etcd)) *runningHosts {
 	h := l.hosts[name]
 	change(&h.Kubernetes.Etcd)
@@ -76,7 +77,7 @@ func (l *runningHosts) facts() map[string]facts.Host {
 	return l.hosts
 }
 
-// story is a membership in short: what is done, what waits for what, and what is to be known.
+// summarize formats a membership plan: its steps, their prerequisites, and its findings.
 func story(m Membership) string {
 	var b strings.Builder
 	for _, s := range m.Steps {
@@ -114,7 +115,7 @@ func story(m Membership) string {
 	for _, p := range m.Problems {
 		kind := "note"
 		if p.Careful {
-			kind = "second look"
+			kind = "warning"
 		}
 		if p.Blocks {
 			kind = "blocks"
@@ -138,13 +139,13 @@ func planes(names ...string) string {
 func TestMembers(t *testing.T) {
 	for _, c := range []struct {
 		name  string
-		hosts string // of the file
+		hosts string // hosts in the cluster file
 		is    *runningHosts
 		left  []string
 		want  string
 	}{
-		{"as it shall be", planes("cp1", "cp2", "cp3"), lives("cp1", "cp2", "cp3"), nil, ""},
-		{"one does not answer", planes("cp1", "cp2", "cp3"), lives("cp1", "cp2", "cp3").unreachable("cp3"), nil, ""},
+		{"no changes", planes("cp1", "cp2", "cp3"), lives("cp1", "cp2", "cp3"), nil, ""},
+		{"one host unreachable", planes("cp1", "cp2", "cp3"), lives("cp1", "cp2", "cp3").unreachable("cp3"), nil, ""},
 		{"three to five", planes("cp1", "cp2", "cp3", "cp4", "cp5"), lives("cp1", "cp2", "cp3").bare("cp4", "cp5"), nil,
 			`
 cp1 etcd member cp4 comes: listed at https://10.0.0.14:2380
@@ -162,9 +163,9 @@ cp1 etcd member cp5 comes: listed at https://10.0.0.15:2380 after cp1 etcd membe
 cp1 etcd member cp5 votes: votes at https://10.0.0.15:2380 after cp1 etcd member cp5 comes and cp5 etcd
 cp4 finds cp1=11,cp2=12,cp3=13,cp4=14
 cp5 finds cp1=11,cp2=12,cp3=13,cp4=14,cp5=15
-second look: cp3 is unreachable. If its member is down, etcd accepts no new member: should that not start, too few would be left. If so, bring back cp3 first, or take out of the cluster file what never comes back
+warning: cp3 is unreachable. If its member is down, etcd will refuse to add a member, because it would lose quorum if the new member failed to start. In that case, first bring cp3 back online, or remove permanently lost hosts from the cluster file
 `},
-		{"three to five while only one of them is reachable, and has a quorum", planes("cp1", "cp2", "cp3", "cp4",
+		{"three to five while only one host is reachable, and reports a quorum", planes("cp1", "cp2", "cp3", "cp4",
 			"cp5"),
 			lives("cp1", "cp2", "cp3").unreachable("cp2", "cp3").bare("cp4", "cp5"), nil, `
 cp1 etcd member cp4 comes: listed at https://10.0.0.14:2380
@@ -173,9 +174,9 @@ cp1 etcd member cp5 comes: listed at https://10.0.0.15:2380 after cp1 etcd membe
 cp1 etcd member cp5 votes: votes at https://10.0.0.15:2380 after cp1 etcd member cp5 comes and cp5 etcd
 cp4 finds cp1=11,cp2=12,cp3=13,cp4=14
 cp5 finds cp1=11,cp2=12,cp3=13,cp4=14,cp5=15
-second look: cp2 and cp3 are unreachable. If their members are down, etcd accepts no new member: should that not start, too few would be left. If so, bring back cp2 and cp3 first, or take out of the cluster file what never comes back
+warning: cp2 and cp3 are unreachable. If their members are down, etcd will refuse to add a member, because it would lose quorum if the new member failed to start. In that case, first bring cp2 and cp3 back online, or remove permanently lost hosts from the cluster file
 `},
-		{"three to five while one is unhealthy, whose host answers", planes("cp1", "cp2", "cp3", "cp4", "cp5"),
+		{"three to five while a member on a reachable host is unhealthy", planes("cp1", "cp2", "cp3", "cp4", "cp5"),
 			lives("cp1", "cp2", "cp3").host("cp3", func(e *facts.Etcd) { e.Quorum = false }).bare("cp4", "cp5"), nil, `
 cp1 etcd member cp4 comes: listed at https://10.0.0.14:2380 after cp3 etcd
 cp1 etcd member cp4 votes: votes at https://10.0.0.14:2380 after cp1 etcd member cp4 comes and cp4 etcd
@@ -203,7 +204,7 @@ cp1 etcd member cp5 votes: votes at https://10.0.0.15:2380 after cp1 etcd member
 cp4 finds cp1=11,cp2=12,cp3=13,cp4=14
 cp5 finds cp1=11,cp2=12,cp3=13,cp4=14,cp5=15
 `},
-		{"one was added and has not begun", planes("cp1", "cp2", "cp3"),
+		{"a learner was added and has not started", planes("cp1", "cp2", "cp3"),
 			(&runningHosts{hosts: lives("cp1", "cp2").hosts, members: []facts.EtcdMember{
 				{ID: "id-cp1", Name: "cp1", PeerURLs: []string{memberURL("cp1")}},
 				{ID: "id-cp2", Name: "cp2", PeerURLs: []string{memberURL("cp2")}},
@@ -212,14 +213,15 @@ cp1 etcd member cp3 comes: listed at https://10.0.0.13:2380
 cp1 etcd member cp3 votes: votes at https://10.0.0.13:2380 after cp1 etcd member cp3 comes and cp3 etcd
 cp3 finds cp1=11,cp2=12,cp3=13
 `},
-		{"one began and does not vote yet", planes("cp1", "cp2", "cp3"), lives("cp1", "cp2", "cp3").member("cp3",
+		{"a learner has started and is not promoted yet", planes("cp1", "cp2", "cp3"), lives("cp1", "cp2",
+			"cp3").member("cp3",
 			func(m *facts.EtcdMember) { m.Learner = true }).
 			host("cp3", func(e *facts.Etcd) { e.Learner, e.Quorum = true, false }), nil, `
 cp1 etcd member cp3 comes: listed at https://10.0.0.13:2380
 cp1 etcd member cp3 votes: votes at https://10.0.0.13:2380 after cp1 etcd member cp3 comes and cp3 etcd
 cp3 finds cp1=11,cp2=12,cp3=13
 `},
-		{"the leader, which is the first, leaves", planes("cp2", "cp3", "cp4"), lives("cp1", "cp2", "cp3").bare("cp4"),
+		{"the leader on the first host is removed", planes("cp2", "cp3", "cp4"), lives("cp1", "cp2", "cp3").bare("cp4"),
 			[]string{"cp1"}, `
 cp2 etcd member cp4 comes: listed at https://10.0.0.14:2380
 cp2 etcd member cp4 votes: votes at https://10.0.0.14:2380 after cp2 etcd member cp4 comes and cp4 etcd
@@ -230,14 +232,14 @@ cp4 finds cp1=11,cp2=12,cp3=13,cp4=14
 			[]string{"cp1", "cp2"}, `
 cp3 etcd member cp2 leaves: without id-cp2 (cp2 leaves) after API servers use the new etcd members and cp2 API server stopped
 cp3 etcd member cp1 leaves: without id-cp1 (cp1 leaves) after cp3 etcd member cp2 leaves and API servers use the new etcd members and cp1 API server stopped
-second look: of etcd's members, 1 may fail at the worst moment, when cp2 has left, without the API stopping
+warning: etcd fault tolerance drops after cp2 is removed: 1 member can fail without an API outage
 `},
 		{"three to one", planes("cp1"), lives("cp1", "cp2", "cp3"), []string{"cp2", "cp3"}, `
 cp1 etcd member cp2 leaves: without id-cp2 (cp2 leaves) after API servers use the new etcd members and cp2 API server stopped
 cp1 etcd member cp3 leaves: without id-cp3 (cp3 leaves) after cp1 etcd member cp2 leaves and API servers use the new etcd members and cp3 API server stopped
-second look: of etcd's members, none may fail at the worst moment, when cp2 has left, without the API stopping
+warning: etcd fault tolerance drops after cp2 is removed: no member can fail without an API outage
 `},
-		{"a dead one is replaced: it leaves first", planes("cp1", "cp2", "cp4"),
+		{"a dead member is removed before its replacement is added", planes("cp1", "cp2", "cp4"),
 			lives("cp1", "cp2", "cp3").unreachable("cp3").bare("cp4"), []string{"cp3"}, `
 cp1 etcd member cp3 leaves: without id-cp3 (cp3 leaves)
 cp1 etcd member cp4 comes: listed at https://10.0.0.14:2380 after cp1 etcd member cp3 leaves
@@ -261,7 +263,7 @@ cp3 finds cp1=11,cp2=12,cp3=19
 			lives("cp1", "cp2", "cp3").host("cp3", func(e *facts.Etcd) { e.Quorum = false }), nil, `
 cp1 etcd member cp3 moves: listed at https://10.0.0.19:2380
 `},
-		{"an address changed while another member is not well", strings.Replace(planes("cp1", "cp2", "cp3"),
+		{"an address changed while another member is unhealthy", strings.Replace(planes("cp1", "cp2", "cp3"),
 			"10.0.0.13", "10.0.0.19", 1), lives("cp1", "cp2", "cp3").host("cp2",
 			func(e *facts.Etcd) { e.Quorum = false }), nil, `
 cp1 etcd member cp3 moves: listed at https://10.0.0.19:2380 after cp2 etcd
@@ -280,9 +282,9 @@ cp1 etcd member cp3 comes: listed at https://10.0.0.19:2380
 cp1 etcd member cp3 votes: votes at https://10.0.0.19:2380 after cp1 etcd member cp3 comes and cp3 etcd
 cp3 finds cp1=11,cp2=12,cp3=19
 `},
-		{"an address changed while another member does not answer", strings.Replace(planes("cp1", "cp2", "cp3"),
+		{"an address changed while another host is unreachable", strings.Replace(planes("cp1", "cp2", "cp3"),
 			"10.0.0.13", "10.0.0.19", 1), lives("cp1", "cp2", "cp3").unreachable("cp2"), nil, `
-blocks: cp3: its etcd member is to get another peer URL, and etcd would have no quorum meanwhile: cp2 does not answer. Bring back the unreachable hosts or, if they are lost, take them out of the file first
+blocks: cp3: cannot change the etcd member's peer URL: etcd would lose quorum during the change, because cp2 is unreachable. Bring the unreachable hosts back online or, if they are permanently lost, first remove them from the cluster file
 `},
 		{"all addresses changed", strings.NewReplacer("10.0.0.11", "10.0.0.17", "10.0.0.12", "10.0.0.18", "10.0.0.13",
 			"10.0.0.19").Replace(planes("cp1", "cp2", "cp3")), lives("cp1", "cp2", "cp3"), nil, `
@@ -297,27 +299,27 @@ cp1 etcd member cp4 votes: votes at https://10.0.0.14:2380 after cp1 etcd member
 cp1 etcd member cp3 leaves: without id-cp3 after cp1 etcd member cp4 votes and API servers use the new etcd members and cp3 API server stopped
 cp4 finds cp1=11,cp2=12,cp3=13,cp4=14
 `},
-		{"members move to hosts of their own, and one that leaves speaks for them",
+		{"etcd moves to a dedicated host, and the old member runs the change",
 			"\n- {name: cp4, address: 10.0.0.14, roles: [etcd]}" + planes("cp1"), lives("cp1").bare("cp4"), nil, `
 cp1 etcd member cp4 comes: listed at https://10.0.0.14:2380
 cp1 etcd member cp4 votes: votes at https://10.0.0.14:2380 after cp1 etcd member cp4 comes and cp4 etcd
 cp1 etcd member cp1 leaves: without id-cp1 after cp1 etcd member cp4 votes and API servers use the new etcd members and cp1 API server stopped
 cp4 finds cp1=11,cp4=14
 `},
-		{"one more would be one too many", planes("cp1"), lives("cp1", "cp2", "cp3").unreachable("cp3"),
+		{"the removal would lose quorum", planes("cp1"), lives("cp1", "cp2", "cp3").unreachable("cp3"),
 			[]string{"cp2"}, `
 cp1 etcd member cp2 leaves: without id-cp2 (cp2 leaves) after API servers use the new etcd members and cp2 API server stopped
-note: etcd has a member that Kubewright did not add: cp3 (id-cp3, at https://10.0.0.13:2380). Whoever added it may remove it with "etcdctl member remove id-cp3"
-blocks: when cp2 has left, 1 of 2 members of etcd would answer, and 2 have to: the cluster would stop. Bring back the members that do not answer, or let their hosts leave first: take them out of the cluster file
+note: etcd has a member that Kubewright did not add: cp3 (id-cp3, at https://10.0.0.13:2380). If it is not needed, remove it with "etcdctl member remove id-cp3"
+blocks: etcd would lose quorum after cp2 is removed (1 of 2 members healthy, 2 required): the cluster would stop. Restart the unreachable members, or first remove permanently lost hosts from the cluster file
 `},
-		{"one that was taken out comes back with an unreadable log", planes("cp1", "cp2", "cp3"), func() *runningHosts {
+		{"a removed member comes back with an unreadable log", planes("cp1", "cp2", "cp3"), func() *runningHosts {
 			l := lives("cp1", "cp2", "cp3").host("cp3", func(e *facts.Etcd) { e.ID, e.Quorum = "", false })
 			l.members = slices.Delete(l.members, 2, 3)
 			return l
 		}(), nil, `
-blocks: cp3: its etcd data is stale: the cluster lists no member for this host; the member is not replaced, because its write-ahead log cannot be read. If the data is not needed, move /etc/kubernetes/manifests/etcd.yaml and then /var/lib/etcd/member to another directory on cp3, and run "kubewright apply"
+blocks: cp3: the etcd data is stale: the cluster lists no member for this host; the member is not replaced, because its write-ahead log cannot be read. If the data is not needed, move /etc/kubernetes/manifests/etcd.yaml and then /var/lib/etcd/member to another directory on cp3, and run "kubewright apply"
 `},
-		{"without a quorum nothing is known", planes("cp1", "cp2", "cp4"), lives("cp1", "cp2", "cp3").unreachable("cp2",
+		{"no changes without a quorum", planes("cp1", "cp2", "cp4"), lives("cp1", "cp2", "cp3").unreachable("cp2",
 			"cp3").host("cp1", func(e *facts.Etcd) { e.Quorum = false }).bare("cp4"), []string{"cp3"}, ""},
 	} {
 		t.Run(c.name, func(t *testing.T) {

@@ -17,7 +17,7 @@ import (
 
 const etcdImage = "registry.k8s.io/etcd:3.7.3-0"
 
-// left is a host with a member that has data and no quorum.
+// survivor returns the facts of a host whose member has data but no quorum.
 func left() facts.Host {
 	return facts.Host{Kubernetes: facts.Kubernetes{Formed: true, Manifests: map[string]string{"etcd.yaml": etcdImage},
 		Etcd: facts.Etcd{Data: true, Log: true, ID: "1", InitialCluster: "cp1=https://10.0.0.11:2380",
@@ -41,35 +41,37 @@ func TestMayRecover(t *testing.T) {
 		again      bool
 		want       string
 	}{
-		{"one is left", "cp1", map[string]facts.Host{"cp1": left()}, false, ""},
-		{"another is left, too", "cp1", map[string]facts.Host{"cp1": left(), "cp2": left()}, false, ""},
-		{"its manifest is gone", "cp1",
+		{"one survivor", "cp1", map[string]facts.Host{"cp1": left()}, false, ""},
+		{"two survivors", "cp1", map[string]facts.Host{"cp1": left(), "cp2": left()}, false, ""},
+		{"manifest missing", "cp1",
 			map[string]facts.Host{"cp1": change(func(k *facts.Kubernetes) { k.Manifests = nil })}, false, ""},
-		{"was cut off", "cp1", map[string]facts.Host{"cp1": quorum(facts.EtcdMember{ID: "1"}), "cp2": left()}, true,
+		{"interrupted recovery", "cp1", map[string]facts.Host{"cp1": quorum(facts.EtcdMember{ID: "1"}), "cp2": left()},
+			true,
 			""},
-		{"it has a quorum", "cp1", map[string]facts.Host{"cp1": quorum(facts.EtcdMember{ID: "1"},
+		{"the member has quorum", "cp1", map[string]facts.Host{"cp1": quorum(facts.EtcdMember{ID: "1"},
 			facts.EtcdMember{ID: "2"})}, false,
-			"etcd has a quorum, says its member on cp1: there is nothing to recover"},
-		{"another has", "cp1", map[string]facts.Host{"cp1": left(), "cp2": quorum(facts.EtcdMember{ID: "2"})}, false,
-			"etcd has a quorum, says its member on cp2"},
-		{"one that left the file has", "cp1", map[string]facts.Host{"cp1": left(),
-			"old": quorum(facts.EtcdMember{ID: "3"})}, false, "says its member on old"},
+			"nothing to recover: the etcd member on cp1 has quorum"},
+		{"another member has quorum", "cp1", map[string]facts.Host{"cp1": left(),
+			"cp2": quorum(facts.EtcdMember{ID: "2"})}, false,
+			"the etcd member on cp2 has quorum"},
+		{"a removed host has quorum", "cp1", map[string]facts.Host{"cp1": left(),
+			"old": quorum(facts.EtcdMember{ID: "3"})}, false, "the etcd member on old has quorum"},
 		{"both", "cp1", map[string]facts.Host{"cp1": quorum(facts.EtcdMember{ID: "1"}),
-			"cp2": quorum(facts.EtcdMember{ID: "2"})}, false, "says its member on cp2"},
+			"cp2": quorum(facts.EtcdMember{ID: "2"})}, false, "the etcd member on cp2 has quorum"},
 		{"no log", "cp1", map[string]facts.Host{"cp1": change(func(k *facts.Kubernetes) { k.Etcd.Log = false })}, false,
 			"there is no write-ahead log in /var/lib/etcd/member/wal"},
 		{"a learner", "cp1", map[string]facts.Host{"cp1": change(func(k *facts.Kubernetes) { k.Etcd.Learner = true })},
 			false, "is a learner"},
 		{"data elsewhere", "cp1",
 			map[string]facts.Host{"cp1": change(func(k *facts.Kubernetes) { k.Etcd.DataDir = "/data" })}, false,
-			"say etcd.dataDir: /data"},
+			"set etcd.dataDir: /data"},
 		{"another version", "cp1",
 			map[string]facts.Host{"cp1": change(func(k *facts.Kubernetes) {
 				k.Manifests["etcd.yaml"] = "registry.k8s.io/etcd:3.6.0-0"
-			})}, false, "a recovery is no upgrade"},
-		{"a worker", "w1", map[string]facts.Host{"w1": left()}, false, "the cluster file has no member of etcd on w1"},
-		{"nobody", "x", nil, false, "the cluster file has no member of etcd on x"},
-		{"silent", "cp1", map[string]facts.Host{"cp2": left()}, false, "cp1 does not answer"},
+			})}, false, "cannot change the etcd version during a recovery"},
+		{"a worker", "w1", map[string]facts.Host{"w1": left()}, false, "w1 is not an etcd host in the cluster file"},
+		{"unknown host", "x", nil, false, "x is not an etcd host in the cluster file"},
+		{"unreachable host", "cp1", map[string]facts.Host{"cp2": left()}, false, "cp1 is unreachable"},
 	} {
 		cl := load(t, three, "")
 		again, err := MayRecover(Input{Context: component.Context{Cluster: cl, Hosts: c.hosts, Bundle: testBundle()},
@@ -110,7 +112,7 @@ func TestRecovery(t *testing.T) {
 	}
 	if alone.Host != "cp1" || !maps.Equal(waits, map[string]bool{"cp2 etcd ends": true, "old etcd ends": true}) ||
 		len(alone.Ensures) != 2 {
-		t.Errorf("it waits for %v: %+v", waits, alone)
+		t.Errorf("the step waits for %v: %+v", waits, alone)
 	}
 	settles, err := in.Settling()
 	if err != nil {
@@ -118,9 +120,9 @@ func TestRecovery(t *testing.T) {
 	}
 	forced, usual := manifestOf(t, alone), manifestOf(t, settles)
 	if !strings.Contains(forced, "--force-new-cluster=true\n") || strings.Contains(usual, "force-new") {
-		t.Errorf("the member is alone with\n%s\nand settles with\n%s", forced, usual)
+		t.Errorf("want --force-new-cluster only in the first manifest:\n%s\nsecond manifest:\n%s", forced, usual)
 	}
-	// An apply that comes after finds what it would write itself.
+	// A later apply must not change the manifest.
 	all, _ := stepsOf(Input{Context: component.Context{Cluster: c, Hosts: in.Hosts, Bundle: testBundle()},
 		Etcd: c.MainEtcd()})
 	for _, s := range all {
@@ -130,7 +132,7 @@ func TestRecovery(t *testing.T) {
 	}
 	in.Bundle.Parts = nil
 	if _, err := Recovery(in); err == nil {
-		t.Error("without an image there is a recovery")
+		t.Error("Recovery succeeded without an etcd image")
 	}
 }
 
@@ -145,7 +147,7 @@ func manifestOf(t *testing.T, s plan.Step) string {
 	return ""
 }
 
-// A kubelet that calls itself unhealthy after hours without an API is no reason to leave its control plane as it is.
+// The control plane is restarted even if its kubelet reports itself unhealthy after hours without an API.
 func TestRelisting(t *testing.T) {
 	spec, err := v1alpha1.Parse("cluster.yaml", []byte("apiVersion: kubewright.dev/v1alpha1\nkind: Cluster\nname: a\n"+
 		`hosts: [{name: "cp[1-3]", address: "192.0.2.[1-3]", roles: [control-plane]}]`))

@@ -39,7 +39,7 @@ func (l *runningHosts) removed(name string) *runningHosts {
 	return l
 }
 
-// alone returns the facts after a host has become a cluster of its own, with its old IDs.
+// alone returns the facts after a host has bootstrapped a single-member cluster with its old IDs.
 func (l *runningHosts) alone(host string) map[string]facts.Host {
 	hosts := l.facts()
 	l.host(host, func(e *facts.Etcd) {
@@ -67,21 +67,21 @@ func TestStaleMembers(t *testing.T) {
 	for _, c := range []struct {
 		name  string
 		hosts map[string]facts.Host
-		steps string // the data of cp3 is set aside if there are any
+		steps string // membership steps; if there are any, cp3's data is set aside
 		says  string
 	}{
 		{"removed", identified().removed("cp3").downWith("cp3", "id-cp3", "c").facts(), joins,
-			"second look: cp3: its etcd data is stale: it belongs to member id-cp3, which was removed"},
+			"warning: cp3: the etcd data is stale: it belongs to member id-cp3, which was removed"},
 		{"removed, and a newer member is listed", identified().downWith("cp3", "old", "c").facts(), replaced,
-			"second look: cp3: its etcd data is stale: it belongs to member old"},
+			"warning: cp3: the etcd data is stale: it belongs to member old"},
 		{"interrupted after the learner was added", identified().downWith("cp3", "old", "c").member("cp3",
-			func(m *facts.EtcdMember) { m.Name, m.Learner = "", true }).facts(), joins, "second look: cp3"},
+			func(m *facts.EtcdMember) { m.Name, m.Learner = "", true }).facts(), joins, "warning: cp3"},
 		{"a voter was added by hand", identified().downWith("cp3", "old", "c").member("cp3",
-			func(m *facts.EtcdMember) { m.Name = "" }).facts(), replaced, "second look: cp3"},
+			func(m *facts.EtcdMember) { m.Name = "" }).facts(), replaced, "warning: cp3"},
 		{"rolled back", identified().rolledBack("cp3").facts(), replaced,
-			"second look: cp3: its etcd data is stale: its log"},
+			"warning: cp3: the etcd data is stale: its log"},
 		{"another cluster with the same member ID", identified().downWith("cp3", "id-cp3", "other").facts(),
-			replaced, "second look: cp3: its etcd data is stale: it belongs to etcd cluster other, not to c"},
+			replaced, "warning: cp3: the etcd data is stale: it belongs to etcd cluster other, not to c"},
 
 		{"down", identified().downWith("cp3", "id-cp3", "c").facts(), "", ""},
 		{"down with an unreadable log", identified().downWith("cp3", "", "").facts(), "", ""},
@@ -92,7 +92,7 @@ func TestStaleMembers(t *testing.T) {
 
 		{"no quorum", identified().downWith("cp3", "old", "c").downWith("cp2", "id-cp2", "c").host("cp1",
 			func(e *facts.Etcd) { e.Quorum = false }).facts(), "",
-			"note: cp3: its etcd data is stale: it belongs to member old, which cp1 does not list"},
+			"note: cp3: the etcd data is stale: it belongs to member old, which cp1 does not list"},
 		{"rolled back without a quorum", identified().rolledBack("cp3").unreachable("cp1", "cp2").facts(), "",
 			"not replaced, because no reachable member has quorum"},
 		{"another host is unreachable", identified().rolledBack("cp3").unreachable("cp2").facts(), "",
@@ -101,8 +101,9 @@ func TestStaleMembers(t *testing.T) {
 			identified().downWith("cp2", "id-cp2", "c").downWith("cp3", "id-cp3", "c").alone("cp1"), "",
 			"only 1 of 3 members are known to be healthy"},
 		{"the first host is a cluster of its own", identified().alone("cp1"), "",
-			"blocks: there are two etcd clusters"},
-		{"the last host is a cluster of its own", identified().alone("cp3"), "", "blocks: there are two etcd clusters"},
+			"blocks: split brain: there are two etcd clusters"},
+		{"the last host is a cluster of its own", identified().alone("cp3"), "",
+			"blocks: split brain: there are two etcd clusters"},
 		{"a clone of another member", identified().downWith("cp3", "id-cp2", "c").facts(), "", "ID is still in use"},
 		{"a new host with data", stranger, "", "has not joined this cluster"},
 	} {
@@ -127,7 +128,7 @@ func TestStaleMembers(t *testing.T) {
 	}
 }
 
-// The data goes before the manifest comes, and the manifest joins the existing cluster.
+// The data is set aside before the manifest is written, and the manifest joins the existing cluster.
 func TestStaleMemberStep(t *testing.T) {
 	cl := threePlanes(t, "etcd: {events: {hosts: [cp1, cp2, cp3]}}\n")
 	for _, e := range cl.EtcdClusters() {

@@ -30,7 +30,7 @@ hosts:
 - {name: w1, address: 10.0.0.21, roles: [worker]}
 `
 
-// load makes a model of a cluster file and more of it.
+// load returns the test cluster, with more appended to its cluster file.
 func load(t *testing.T, more string) *cluster.Cluster {
 	t.Helper()
 	spec, err := v1alpha1.Parse("cluster.yaml", []byte(file+more))
@@ -55,7 +55,7 @@ func testBundle() *bundle.Bundle {
 	}}}
 }
 
-// server is a plain Debian 12, as a virtual machine.
+// server returns the facts of a plain Debian 12 virtual machine.
 func server(address string) facts.Host {
 	return facts.Host{
 		BootID: "boot-" + address, Hostname: "debian", OS: facts.OS{ID: "debian", Version: "12",
@@ -67,7 +67,7 @@ func server(address string) facts.Host {
 	}
 }
 
-// container is a machine that shares its kernel, as local machines are.
+// container returns the facts of a host that shares its kernel, like the local test machines.
 func container(address string) facts.Host {
 	f := server(address)
 	f.BootID, f.Virtualization, f.Container, f.Cgroup, f.Kernel = "shared", "systemd-nspawn", true, 1, "6.18.44"
@@ -75,7 +75,7 @@ func container(address string) facts.Host {
 	return f
 }
 
-// rocky is a machine with enforcing SELinux and firewalld.
+// rocky returns the facts of a Rocky Linux host with enforcing SELinux and firewalld.
 func rocky(address string) facts.Host {
 	f := server(address)
 	f.OS = facts.OS{ID: "rocky", Like: []string{"rhel", "centos", "fedora"}, Version: "9.4", Name: "Rocky Linux 9.4"}
@@ -87,7 +87,7 @@ func both(f func(string) facts.Host) map[string]facts.Host {
 	return map[string]facts.Host{"cp1": f("10.0.0.11"), "w1": f("10.0.0.21")}
 }
 
-// others stands for the components that hosts are prepared for.
+// others returns a stand-in for the other components, whose packages and ports host preparation handles.
 func others() component.List {
 	return component.List{{
 		Packages: func(component.Context, v1alpha1.Host) []string { return []string{"chrony", "kmod"} },
@@ -148,18 +148,18 @@ func TestOnlyHostsThatAnsweredHaveSteps(t *testing.T) {
 	steps, _ := Steps(component.Context{Cluster: load(t, ""), Hosts: hosts, Bundle: testBundle(),
 		Begin: func(string) []plan.Condition { return []plan.Condition{first} }})
 	if len(steps) != 1 || steps[0].Host != "w1" || len(steps[0].Requires) != 1 || steps[0].Requires[0].Name != "first" {
-		t.Errorf("steps are %+v", steps)
+		t.Errorf("unexpected steps: %+v", steps)
 	}
 }
 
 func TestOnlyNodesLetInPods(t *testing.T) {
 	c := load(t, "controlPlane: {standalone: true}\n")
 	if len(podRanges(c, c.Hosts[0])) > 0 || len(podRanges(c, c.Hosts[1])) == 0 {
-		t.Error("a control plane lets in Pods, or a worker does not")
+		t.Error("want the Pod CIDR allowed on the worker, and not on the standalone control plane host")
 	}
 }
 
-// A host that comes must not touch those that are there.
+// Adding a worker must not change existing hosts.
 func TestOneMoreWorkerTouchesNoOther(t *testing.T) {
 	hosts := both(rocky)
 	steps := func(more string) []plan.Step {
@@ -182,14 +182,14 @@ func TestEveryParameterHasAReason(t *testing.T) {
 			t.Errorf("%+v", p)
 		}
 		if seen[p.name] {
-			t.Errorf("%s stands there twice", p.name)
+			t.Errorf("%s is listed twice", p.name)
 		}
 		seen[p.name] = true
 	}
 	for _, dangerous := range []string{"net.ipv4.tcp_timestamps", "net.ipv4.tcp_tw_recycle", "kernel.threads-max",
 		"fs.file-max", "fs.nr_open"} {
 		if seen[dangerous] {
-			t.Errorf("%s is set without being asked for", dangerous)
+			t.Errorf("%s is set by default", dangerous)
 		}
 	}
 	for _, required := range []string{"net.ipv4.ip_forward", "net.bridge.bridge-nf-call-iptables",
@@ -215,16 +215,17 @@ func indexOf(name string) int {
 	return -1
 }
 
-// What guides B and C set is set, or it is said why not.
+// Every parameter in guides B and C is either set or explained in sysctl.go.
 func TestNothingOfTheGuidesIsForgotten(t *testing.T) {
 	source, err := os.ReadFile("sysctl.go")
 	if err != nil {
 		t.Fatal(err)
 	}
 	for name := range strings.FieldsSeq(guideB + guideC) {
-		short := name[strings.LastIndex(name, ".")+1:] // "net.ipv4.tcp_rmem and tcp_wmem"
+		// the comment abbreviates, as in "net.ipv4.tcp_rmem and tcp_wmem"
+		short := name[strings.LastIndex(name, ".")+1:]
 		if !regexp.MustCompile(`\b` + regexp.QuoteMeta(short) + `\b`).Match(source) {
-			t.Errorf("nothing is said of %s", name)
+			t.Errorf("sysctl.go does not mention %s", name)
 		}
 	}
 }
@@ -241,7 +242,7 @@ net.ipv4.tcp_keepalive_intvl net.ipv4.tcp_max_tw_buckets net.ipv4.tcp_tw_reuse n
 net.ipv4.tcp_max_syn_backlog net.ipv4.ip_conntrack_max net.ipv4.tcp_timestamps net.core.somaxconn net.ipv4.ip_nonlocal_bind
 `
 
-// Packages have to be among those that bundles are made with.
+// Every required package must be in the list from which bundles are built.
 func TestBundlesHaveThePackages(t *testing.T) {
 	collected, err := os.ReadFile("../../../distro/debian-12.yaml")
 	if err != nil {
@@ -249,7 +250,7 @@ func TestBundlesHaveThePackages(t *testing.T) {
 	}
 	for _, name := range needed(component.Context{Cluster: load(t, "")}, v1alpha1.Host{}) {
 		if !regexp.MustCompile(`(?m)^- ` + regexp.QuoteMeta(name) + `\b`).Match(collected) {
-			t.Errorf("distro/debian-12.yaml collects no %s", name)
+			t.Errorf("distro/debian-12.yaml does not list %s", name)
 		}
 	}
 }
@@ -274,85 +275,92 @@ func TestProblems(t *testing.T) {
 	for _, c := range []struct {
 		name   string
 		more   string
-		change func(f *facts.Host) // of cp1
+		change func(f *facts.Host) // modifies cp1
 		blocks bool
 		says   string
 		none   bool
 	}{
 		{name: "nothing", change: func(*facts.Host) {}, none: true},
 		{name: "architecture", change: func(f *facts.Host) { f.Arch = "arm64" }, blocks: true,
-			says: "it is linux/arm64, and the bundle of Kubernetes v1.37.1 is for linux/amd64"},
-		{name: "no systemd", change: func(f *facts.Host) { f.Systemd = 0 }, blocks: true, says: "systemd does not run"},
+			says: "the host is linux/arm64, but the bundle for Kubernetes v1.37.1 is built for linux/amd64"},
+		{name: "no systemd", change: func(f *facts.Host) { f.Systemd = 0 }, blocks: true,
+			says: "systemd is not running"},
 		{name: "old systemd", change: func(f *facts.Host) { f.Systemd = 238 }, blocks: true,
-			says: "its systemd is version 238"},
+			says: "systemd 238 is too old"},
 		{name: "old systemd, cgroup 2", change: func(f *facts.Host) { f.Systemd = 243 }, blocks: true,
-			says: "takes 244"},
+			says: "version 244 or newer"},
 		{name: "old systemd, cgroup 1", change: func(f *facts.Host) { f.Systemd, f.Cgroup = 239, 1 }, none: true},
-		{name: "no control groups", change: func(f *facts.Host) { f.Cgroup = 0 }, blocks: true,
-			says: "no control groups"},
+		{name: "no cgroups", change: func(f *facts.Host) { f.Cgroup = 0 }, blocks: true,
+			says: "cgroups are not available"},
 		{name: "old kernel", change: func(f *facts.Host) { f.Kernel = "3.10.0-1160.el7.x86_64" }, blocks: true,
-			says: "4.18 is the oldest"},
-		{name: "odd kernel", change: func(f *facts.Host) { f.Kernel = "linux" }, blocks: true, says: "no version"},
+			says: "version 4.18 or newer"},
+		{name: "odd kernel", change: func(f *facts.Host) { f.Kernel = "linux" }, blocks: true,
+			says: "cannot parse the kernel version"},
 		{name: "kernel of RHEL 8", change: func(f *facts.Host) { f.Kernel = "4.18.0-553.el8.x86_64" },
 			says: "tested with 5.4"},
 		{name: "kernel 10", change: func(f *facts.Host) { f.Kernel = "10.0" }, none: true},
 		{name: "other distribution", change: func(f *facts.Host) {
 			f.OS = facts.OS{ID: "ubuntu", Version: "24.04", Name: "Ubuntu 24.04 LTS"}
 		},
-			says: "it is Ubuntu 24.04 LTS, and the bundle has packages for debian-12; these have to be there: " +
-				"conntrack,"},
+			says: "the host runs Ubuntu 24.04 LTS, but the bundle has packages for debian-12; these packages must " +
+				"already be installed: conntrack,"},
 		{name: "a package of the bundle", more: "hostPreparation: {packages: [xfsprogs]}\n",
 			change: func(*facts.Host) {}, none: true},
-		{name: "packages of nobody", more: "hostPreparation: {packages: [xfsprogs, htop, iotop]}\n",
+		{name: "packages missing from the bundle", more: "hostPreparation: {packages: [xfsprogs, htop, iotop]}\n",
 			change: func(*facts.Host) {}, blocks: true,
-			says: "asks for what the bundle does not have: htop, iotop"},
+			says: "lists packages that are not in the bundle: htop, iotop"},
 		{name: "little memory", change: func(f *facts.Host) { f.Memory = 1 << 30 },
-			says: "1GiB of memory, and a control plane needs 1.66GiB"},
-		{name: "one CPU", change: func(f *facts.Host) { f.CPUs = 1 }, says: "1 CPU, and a control plane needs 2"},
-		{name: "no room", change: func(f *facts.Host) {
+			says: "1GiB of memory, but a control plane node needs 1.66GiB"},
+		{name: "one CPU", change: func(f *facts.Host) { f.CPUs = 1 }, says: "1 CPU, but a control plane node needs 2"},
+		{name: "low disk space", change: func(f *facts.Host) {
 			f.Free, f.Identity.Machine = map[string]uint64{"/var/lib": 1 << 30}, "x"
-		}, blocks: true, says: "1GiB free in /var/lib"},
-		{name: "no room, prepared", change: func(f *facts.Host) {
+		}, blocks: true, says: "/var/lib has 1GiB free"},
+		{name: "low disk space, already prepared", change: func(f *facts.Host) {
 			f.Free, f.Identity.Cluster = map[string]uint64{"/var/lib": 1 << 30}, "x"
-		}, says: "1GiB free in /var/lib"},
+		}, says: "/var/lib has 1GiB free"},
 		{name: "other address", change: func(f *facts.Host) {
 			f.Addresses = []netip.Addr{netip.MustParseAddr("192.168.0.1")}
 		}, blocks: true,
-			says: "at 10.0.0.11, which is no address of it; it has 192.168.0.1"},
+			says: "10.0.0.11 is not assigned to the host, which has 192.168.0.1"},
 		{name: "other name", more: "hostPreparation: {hostname: false}\n", change: func(*facts.Host) {},
-			says: "it calls itself debian and stays so"},
+			says: "the hostname stays debian"},
 		{name: "same machine", change: func(f *facts.Host) { f.BootID = "boot-10.0.0.21" }, blocks: true,
-			says: "it is the same machine as w1"},
+			says: "the host is the same machine as w1"},
 		{name: "same identity", change: func(f *facts.Host) { f.Identity.Machine = "worker" }, blocks: true,
-			says: "it has the identity of w1"},
-		{name: "same computer", change: func(f *facts.Host) { f.BootID, f.Container = "boot-10.0.0.21", true },
+			says: "the host has the same machine identity as w1"},
+		{name: "containers on the same machine", change: func(f *facts.Host) {
+			f.BootID, f.Container = "boot-10.0.0.21",
+				true
+		},
 			none: true},
 		{name: "limits", change: func(f *facts.Host) { f.RaisePriority = false }, says: "limits cannot be raised"},
 		{name: "in use", change: func(f *facts.Host) {
 			f.Carries = []string{"docker.service", "/etc/kubernetes/manifests"}
 		}, blocks: true,
-			says: "it already runs docker.service, /etc/kubernetes/manifests; Kubewright would take it over"},
+			says: "the host already runs docker.service, /etc/kubernetes/manifests; Kubewright would take it over"},
 		{name: "in use by Kubewright", change: func(f *facts.Host) {
 			f.Carries, f.Identity.Cluster = []string{"containerd.service"}, "x"
 		}, none: true},
 		{name: "cloud-init", change: func(f *facts.Host) {
 			f.WritesHosts = "/etc/cloud/cloud.cfg: manage_etc_hosts: true"
 		},
-			says: "cloud-init writes /etc/hosts when it boots (/etc/cloud/cloud.cfg: manage_etc_hosts: true)"},
+			says: "cloud-init overwrites /etc/hosts at boot (/etc/cloud/cloud.cfg: manage_etc_hosts: true)"},
 		{name: "cloud-init with a template", change: func(f *facts.Host) {
 			f.WritesHosts, f.HostsTemplate = "/etc/cloud/cloud.cfg: manage_etc_hosts: true",
 				"/etc/cloud/templates/hosts.debian.tmpl"
 		}, none: true},
 		{name: "another firewall", change: func(f *facts.Host) { f.OtherFirewalls = []string{"nftables.service"} },
-			says: "its firewall is nftables.service"},
-		{name: "another firewall, left", more: "hostPreparation: {firewall: leave}\n", change: func(f *facts.Host) {
-			f.OtherFirewalls = []string{"nftables.service"}
-		}, none: true},
-		{name: "settings of SELinux", more: "files: [{source: motd, path: /etc/selinux/config}]\n",
+			says: "the host's firewall is nftables.service"},
+		{name: "another firewall, with firewall: leave", more: "hostPreparation: {firewall: leave}\n",
+			change: func(f *facts.Host) {
+				f.OtherFirewalls = []string{"nftables.service"}
+			}, none: true},
+		{name: "user file at the SELinux configuration", more: "files: [{source: motd, path: /etc/selinux/config}]\n",
 			change: func(f *facts.Host) { f.SELinux = "enforcing" }, blocks: true,
-			says: "the cluster file puts motd at /etc/selinux/config, which Kubewright writes itself"},
-		{name: "a file of ours", more: "files: [{source: motd, path: /etc/hosts}]\n", change: func(*facts.Host) {},
-			blocks: true, says: "which Kubewright writes itself"},
+			says: "the cluster file copies motd to /etc/selinux/config, a path that Kubewright manages"},
+		{name: "user file at a managed path", more: "files: [{source: motd, path: /etc/hosts}]\n",
+			change: func(*facts.Host) {},
+			blocks: true, says: "a path that Kubewright manages"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			w1 := server("10.0.0.21")
@@ -370,9 +378,9 @@ func TestProblems(t *testing.T) {
 			}
 			switch {
 			case c.none && len(of) > 0:
-				t.Errorf("problems are %v; want none", of)
+				t.Errorf("got findings %v; want none", of)
 			case !c.none && (len(of) != 1 || of[0].Blocks != c.blocks || !strings.Contains(of[0].Message, c.says)):
-				t.Errorf("problems are %+v; want one that says %q, blocking: %t", of, c.says, c.blocks)
+				t.Errorf("got findings %+v; want one that contains %q, blocking: %t", of, c.says, c.blocks)
 			}
 		})
 	}
@@ -392,7 +400,7 @@ func TestOtherFirewallsHaveToLetIn(t *testing.T) {
 		}
 	}
 	if len(problems) != 2 {
-		t.Errorf("problems are %v", problems)
+		t.Errorf("got findings %v; want 2", problems)
 	}
 }
 
@@ -402,12 +410,12 @@ func TestHostsWithoutInternalAddresses(t *testing.T) {
 	hosts["w2"] = server("10.0.0.22")
 	_, problems := Steps(component.Context{Cluster: c, Hosts: hosts, Bundle: testBundle()})
 	if len(problems) != 1 || !problems[0].Blocks || !strings.Contains(problems[0].String(),
-		"w2: it is not known by which address") {
-		t.Errorf("problems are %v", problems)
+		"w2: cannot determine the host's internal address") {
+		t.Errorf("unexpected findings: %v", problems)
 	}
 }
 
-// Where cloud-init writes /etc/hosts at each boot, its template has the same lines, and reset takes them out of both.
+// If cloud-init rewrites /etc/hosts at every boot, its template gets the same block, and a reset removes both.
 func TestHostsTemplate(t *testing.T) {
 	const template = "/etc/cloud/templates/hosts.debian.tmpl"
 	f := server("10.0.0.11")
@@ -421,16 +429,16 @@ func TestHostsTemplate(t *testing.T) {
 		}
 	}
 	if len(texts) != 2 || texts["/etc/hosts"] == "" || texts[template] != texts["/etc/hosts"] {
-		t.Errorf("the blocks are %q", texts)
+		t.Errorf("blocks by path = %q", texts)
 	}
 }
 
-// A limit of sessions is never more than what may be set by then.
+// Session limits are written only if they can be set, and only after fs.nr_open is raised.
 func TestLimitsOfSessionsCanBeSet(t *testing.T) {
 	for _, c := range []struct {
 		open  int
 		raise bool
-		limit bool // of sessions
+		limit bool // whether session limits are written
 	}{{1 << 20, true, true}, {1<<20 + 1, true, true}, {65536, false, false}} {
 		f := server("10.0.0.11")
 		f.RaisePriority = c.raise
@@ -452,7 +460,7 @@ func TestLimitsOfSessionsCanBeSet(t *testing.T) {
 			}
 		}
 		if limit >= 0 != c.limit || raised < 0 || c.limit && raised > limit {
-			t.Errorf("%+v: the limit comes at %d, fs.nr_open at %d", c, limit, raised)
+			t.Errorf("%+v: the limits file is at index %d, fs.nr_open at %d", c, limit, raised)
 		}
 	}
 }
@@ -464,7 +472,7 @@ func TestRunningClustersKeepSearchDomains(t *testing.T) {
 			"w1":  {DNS: facts.DNS{Wildcards: []string{"corp.example"}}},
 		}})
 		if hosts["w1"].DNS.Corrected() == c.keeps || len(warnings) > 0 != c.keeps {
-			t.Errorf("%+v: a new node has %+v, with %v", c, hosts["w1"].DNS, warnings)
+			t.Errorf("%+v: a new node has DNS facts %+v, warnings %v", c, hosts["w1"].DNS, warnings)
 		}
 	}
 }

@@ -23,12 +23,12 @@ func TestPackagesAndTheirSources(t *testing.T) {
 		file, want, says string
 		blocks           bool
 	}{
-		{"Debian's names on Rocky", rhel, "packages: [nfs-common]", "", "nfs-common", false},
+		{"Debian package names on Rocky", rhel, "packages: [nfs-common]", "", "nfs-common", false},
 		{"no source on Debian 13", trixie, "packages: [nfs-common]", "", "packageManagers.apt.source", false},
-		{"what came stays", upgraded, "packages: [xfsprogs]", "apt [xfsprogs] bundle", "", false},
-		{"mixed, Rocky", rhel, mixed, "dnf [nfs-utils xfsprogs] host", "there: chrony, conntrack", false},
+		{"installed packages are kept", upgraded, "packages: [xfsprogs]", "apt [xfsprogs] bundle", "", false},
+		{"mixed, Rocky", rhel, mixed, "dnf [nfs-utils xfsprogs] host", "installed: chrony, conntrack", false},
 		{"mixed, Debian 13", trixie, mixed, "apt [nfs-common xfsprogs] host", "", false},
-		{"mixed, Debian 12", debian, mixed, "apt [nfs-common xfsprogs] bundle", "not have: nfs-common", true},
+		{"mixed, Debian 12", debian, mixed, "apt [nfs-common xfsprogs] bundle", "not in the bundle: nfs-common", true},
 		{"a component's package", debian, "packages: [chrony, htop], packageManagers: {apt: {source: host}}",
 			"apt [htop] host", "", false},
 		{"only the bundle", trixie, "packageManagers: {apt: {packages: [htop], source: bundle}}", "", "htop", false},
@@ -46,7 +46,7 @@ func TestPackagesAndTheirSources(t *testing.T) {
 				says, blocks = says+f.Message+f.Remedy, blocks || f.Blocks
 			}
 			if got != c.want || !strings.Contains(says, c.says) || blocks != c.blocks {
-				t.Errorf("it gets %q; blocks: %t; %s", got, blocks, says)
+				t.Errorf("got packages %q; blocks: %t; findings: %s", got, blocks, says)
 			}
 		})
 	}

@@ -23,10 +23,10 @@ func TestGuard(t *testing.T) {
 			nil},
 		{"nodes stay nodes", "", map[string]facts.Host{"cp1": node, "e1": {}, "w1": node}, nil},
 		{"control planes become nodes", "", map[string]facts.Host{"cp1": {}, "e1": {}, "w1": node}, nil},
-		{"control planes shall be none any more", "controlPlane: {standalone: true}\n",
+		{"control plane nodes become standalone", "controlPlane: {standalone: true}\n",
 			map[string]facts.Host{"cp1": node, "e1": {}, "w1": node}, []string{"cp1"}},
-		{"a worker shall carry etcd alone", "", map[string]facts.Host{"cp1": node, "e1": node}, []string{"e1"}},
-		{"who does not answer says nothing", "controlPlane: {standalone: true}\n", nil, nil},
+		{"a worker becomes a dedicated etcd host", "", map[string]facts.Host{"cp1": node, "e1": node}, []string{"e1"}},
+		{"unreachable hosts are ignored", "controlPlane: {standalone: true}\n", nil, nil},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			var got []string
@@ -37,7 +37,7 @@ func TestGuard(t *testing.T) {
 				got = append(got, p.Host)
 			}
 			if !slices.Equal(got, c.want) {
-				t.Errorf("it refuses %q; want %q", got, c.want)
+				t.Errorf("blocked hosts = %q; want %q", got, c.want)
 			}
 		})
 	}

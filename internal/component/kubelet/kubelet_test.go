@@ -123,7 +123,7 @@ cloudProvider: external
 	}
 }
 
-// The unit is restarted by what changes in its own step: another program is another drop-in there.
+// Only changes in its own step restart the unit, so a new binary must change the drop-in.
 func TestAnotherBinaryRestartsTheKubelet(t *testing.T) {
 	digests := func(digit string) map[resource.ID]string {
 		steps, _ := Steps(input(load(t, hosts, ""), digit, map[string]facts.Host{"w1": server}))
@@ -150,7 +150,7 @@ func TestAnotherBinaryRestartsTheKubelet(t *testing.T) {
 		}
 	}
 	if changed != 1 {
-		t.Errorf("%d of %v changed with the program; want 1", changed, u.RestartOn)
+		t.Errorf("%d of %v changed with the binary; want 1", changed, u.RestartOn)
 	}
 }
 
@@ -161,7 +161,7 @@ func TestOneMoreHostTouchesNoOther(t *testing.T) {
 		return plantest.Render(t, steps, problems)
 	}
 	if before, after := text(""), text("- {name: w2, address: 10.0.0.22, roles: [worker]}\n"); before != after {
-		t.Errorf("it changes\n%s", strings.Join(resource.DiffLines(before, after), "\n"))
+		t.Errorf("adding a worker changes the steps:\n%s", strings.Join(resource.DiffLines(before, after), "\n"))
 	}
 }
 
@@ -184,13 +184,13 @@ func TestBundleWithoutKubernetes(t *testing.T) {
 	in.Bundle.Parts = nil
 	steps, problems := ProgramSteps(in)
 	if len(steps) > 0 || len(problems) != 1 || !problems[0].Blocks ||
-		problems[0].Message != "the bundle of Kubernetes v1.37.1 has no program kubernetes" {
+		problems[0].Message != "the bundle for Kubernetes v1.37.1 does not contain the kubernetes binary" {
 		t.Errorf("%d steps, problems %v", len(steps), problems)
 	}
 }
 
-// The example of RKE's guide: what is reserved of a node of 32 CPUs, 64 GiB and 100 GiB. Of the rest, 60.5 GiB and 88
-// GiB, TestAllocatable of package sizing is.
+// These are the reservations from RKE's guide, for a node with 32 CPUs, 64 GiB of memory and 100 GiB of disk.
+// TestAllocatable in package sizing checks the remaining 60.5 GiB and 88 GiB.
 func TestReservations(t *testing.T) {
 	model := load(t, hosts, `
 kubelet:
@@ -210,14 +210,14 @@ kubelet:
 		"kubeReserved":   map[string]any{"cpu": "1", "memory": "2Gi", "ephemeral-storage": "1Gi"},
 		"systemReserved": map[string]any{"cpu": "1", "memory": "1Gi", "ephemeral-storage": "1Gi"},
 		"evictionHard":   map[string]any{"memory.available": "500Mi", "nodefs.available": "10%"},
-		// Signals that are not named keep their thresholds.
+		// Unlisted eviction signals keep their default thresholds.
 		"mergeDefaultEvictionSettings": true,
-		// Pods are held to what is left, as kubelets do by themselves. The control groups of the system's own programs
-		// are not held to what is reserved: that would end some of them.
+		// Pods are limited to the allocatable resources, which is the kubelet's default. System daemons are not limited
+		// to their reservation, because that could kill them.
 		"enforceNodeAllocatable": nil, "kubeReservedCgroup": nil, "systemReservedCgroup": nil,
 	} {
 		if !reflect.DeepEqual(config[name], want) {
-			t.Errorf("%s is %v, not %v", name, config[name], want)
+			t.Errorf("%s = %v, want %v", name, config[name], want)
 		}
 	}
 }
@@ -231,12 +231,12 @@ func TestRestartAfterRestore(t *testing.T) {
 			return slices.ContainsFunc(u.RestartOn, func(id resource.ID) bool { return id.Kind == "noticed" })
 		})
 		if restarts != (in.Restored != nil) {
-			t.Errorf("after %v, that the kubelet restarts is %t", in.Restored, restarts)
+			t.Errorf("restore %v: the kubelet restarts: %t", in.Restored, restarts)
 		}
 	}
 }
 
-// If the two differed, checkpoints would be stale at every apply.
+// If Managers differed from the written configuration, checkpoints would be stale on every apply.
 func TestManagersAreThoseOfTheConfiguration(t *testing.T) {
 	for _, more := range []string{"", `
 kubelet:
@@ -255,12 +255,12 @@ kubelet:
 			t.Fatal(err)
 		}
 		if got := checkpoint.ManagersOf(fields); got != in.Managers() || (got.ReservedCount == 2) != (more != "") {
-			t.Errorf("the configuration says %+v; want %+v", got, in.Managers())
+			t.Errorf("the configuration has %+v; want %+v", got, in.Managers())
 		}
 	}
 }
 
-// Files that only root reads are masked in plans. Nothing that Kubewright writes into them is taken for a secret.
+// Plans mask secrets in root-only files. Nothing that Kubewright writes into them may be mistaken for a secret.
 func TestPlansShowPrivateFiles(t *testing.T) {
 	steps, _ := Steps(input(load(t, hosts, "controlPlane: {standalone: true}\n"), "a",
 		map[string]facts.Host{"cp1": server, "w1": server}))

@@ -9,8 +9,8 @@ import (
 	"github.com/kubewright/kubewright/internal/facts"
 )
 
-// Kubelets read what is written for them, without a word on it: with the user's fields, on plain machines, and on those
-// that need most.
+// The generated configuration, including the user's fields, passes strict decoding into the upstream type, both for
+// plain hosts and for hosts that need extra settings.
 func TestKubeletsReadTheirConfiguration(t *testing.T) {
 	model := load(t, hosts, "hostPreparation: {swap: true}\nkubelet: {systemReserved: {memory: 1Gi}, evictionHard: "+
 		"{memory.available: 1Gi}, config: {maxOpenFiles: 1e6, podPidsLimit: 4096.0, logging: {flushFrequency: 5}}}\n")
@@ -25,7 +25,7 @@ func TestKubeletsReadTheirConfiguration(t *testing.T) {
 		}
 		if c.MaxOpenFiles != 1_000_000 || c.PodPidsLimit == nil || *c.PodPidsLimit != 4096 || c.MaxPods != 110 ||
 			c.SystemReserved["memory"] != "1Gi" {
-			t.Errorf("they read %+v", c)
+			t.Errorf("decoded configuration: %+v", c)
 		}
 	}
 }

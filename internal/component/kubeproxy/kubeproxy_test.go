@@ -26,11 +26,11 @@ hosts:
 - {name: w2, address: 10.0.0.22, internalAddresses: [10.0.0.22, "fd00::22"], roles: [worker]}
 `
 
-// input is of the cluster with more in its file, whose hosts are of one kind.
+// input returns the context for the test cluster, with more appended to its cluster file. All hosts have the facts f.
 func input(t *testing.T, more string, f facts.Host) component.Context {
 	t.Helper()
 	text := file + more
-	if strings.Contains(more, "podRanges: [\"fd00") { // nodes have addresses in the order of the ranges
+	if strings.Contains(more, "podRanges: [\"fd00") { // node addresses must be in the order of the Pod CIDRs
 		text = regexp.MustCompile(`internalAddresses: \[(\S+), (\S+)\]`).ReplaceAllString(text,
 			"internalAddresses: [$2, $1]")
 	}
@@ -88,11 +88,11 @@ func TestWithoutImage(t *testing.T) {
 	in.Bundle.Parts = nil
 	steps, problems := Steps(in)
 	if len(steps) != 0 || len(problems) != 1 || !problems[0].Blocks {
-		t.Errorf("there are %v, %v", steps, problems)
+		t.Errorf("got steps %v, findings %v; want only a blocking finding", steps, problems)
 	}
 }
 
-// A Pod reads its configuration when it starts, so a change has to restart it; and a new host must change nothing.
+// kube-proxy reads its configuration at startup, so a change must restart its Pods. Adding a host must not.
 func TestPodsRestartWhenTheConfigurationChanges(t *testing.T) {
 	daemonSet := func(in component.Context) string {
 		steps, _ := Steps(in)
@@ -101,16 +101,16 @@ func TestPodsRestartWhenTheConfigurationChanges(t *testing.T) {
 				return string(o.Object)
 			}
 		}
-		t.Fatal("there is no DaemonSet")
+		t.Fatal("the step has no DaemonSet")
 		return ""
 	}
 	before := daemonSet(input(t, "", server))
 	in := input(t, "", server)
 	in.Cluster.KubeProxy.Config = map[string]any{"conntrack": map[string]any{"min": 4096}}
 	if daemonSet(in) == before {
-		t.Error("Pods stay when the configuration changes")
+		t.Error("Pods do not restart when the configuration changes")
 	}
 	if daemonSet(input(t, "- {name: w3, address: 10.0.0.23, roles: [worker]}\n", server)) != before {
-		t.Error("Pods restart when a host comes")
+		t.Error("Pods restart when a host is added")
 	}
 }

@@ -7,7 +7,7 @@ import (
 	"sigs.k8s.io/yaml"
 )
 
-// kube-proxy reads what is written for it, without a word on it.
+// The generated configuration passes strict decoding into the upstream type.
 func TestKubeProxyReadsItsConfiguration(t *testing.T) {
 	content, err := configuration(input(t, "kubeProxy: {config: {clientConnection: {qps: 20.5}, nodePortAddresses: "+
 		"[primary]}}\n", container))
@@ -19,6 +19,6 @@ func TestKubeProxyReadsItsConfiguration(t *testing.T) {
 		t.Fatalf("%v:\n%s", err, content)
 	}
 	if c.ClientConnection.QPS != 20.5 || c.Mode != "nftables" || len(c.NodePortAddresses) != 1 {
-		t.Errorf("it reads %+v", c)
+		t.Errorf("decoded configuration: %+v", c)
 	}
 }

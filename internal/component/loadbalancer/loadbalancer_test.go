@@ -63,7 +63,7 @@ var all = map[string]facts.Host{"cp1": on("10.0.0.11/24"), "cp2": on("10.0.0.12/
 	"w1": on("10.0.0.21/24"), "w2": on("10.0.0.22/24"),
 	"lb1": on("10.0.0.5/24"), "lb2": on("10.0.0.6/24")}
 
-// on is a host with addresses on one interface.
+// withAddresses returns the facts of a host with the given addresses on one interface.
 func on(addresses ...string) facts.Host {
 	i := facts.Interface{Name: "eth0"}
 	for _, a := range addresses {
@@ -72,7 +72,7 @@ func on(addresses ...string) facts.Host {
 	return facts.Host{Interfaces: []facts.Interface{i}}
 }
 
-// holding is a host with a keepalived of ours.
+// holding marks a host as running Kubewright's keepalived and HAProxy.
 func holding(f facts.Host) facts.Host {
 	f.Ways = facts.Ways{Balancer: true, Address: true}
 	return f
@@ -140,7 +140,7 @@ func TestNoBalancerOfOursWithAnExternalEndpoint(t *testing.T) {
 			"10.0.0.10 api.test.internal ",
 		"{kind: external, address: 10.0.0.10, port: 443, local: true}": "w1: unit w1: 127.0.0.1 api.test.internal " +
 			"w2: unit w2: 127.0.0.1 api.test.internal ",
-		"{kind: external, address: api.example.org}": "w1:  w2:  ", // what was there goes
+		"{kind: external, address: api.example.org}": "w1:  w2:  ", // existing entries are removed
 	} {
 		steps, _ := Steps(component.Context{Cluster: load(t, hosts+"endpoint: "+endpoint+"\n"), Hosts: all})
 		got := ""
@@ -168,9 +168,9 @@ func TestNobodyIsLedWhereNothingAnswers(t *testing.T) {
 			i := slices.IndexFunc(steps, func(s plan.Step) bool { return s.Host == "w1" })
 			n := len(steps[i].Resources)
 			last := steps[i].Resources[n-2].(files.Block)
-			pods := steps[i].Resources[n-1].(container.HostsCopies) // they are told after
+			pods := steps[i].Resources[n-1].(container.HostsCopies) // Pods are updated after the host
 			if at := pods.Addresses["api.test.internal"]; at == "" || !strings.HasPrefix(want, "https://"+at+":") {
-				t.Errorf("Pods of w1 are led to %q, want %s", at, want)
+				t.Errorf("Pods on w1 use the endpoint address %q, want %s", at, want)
 			}
 			switch {
 			case !runningHosts && last.Once != nil:
@@ -180,7 +180,7 @@ func TestNobodyIsLedWhereNothingAnswers(t *testing.T) {
 				t.Errorf("w1 waits for %v, want %s", last.Once, want)
 			}
 			if !slices.Contains(steps[i].Replaces, resource.ID{Kind: "unit", Name: AddressUnit}) {
-				t.Errorf("what holds the address may go before w1 is led elsewhere")
+				t.Errorf("keepalived may be removed before w1 switches to the new address")
 			}
 		}
 	}
@@ -202,7 +202,7 @@ func TestPackages(t *testing.T) {
 	}
 }
 
-// What a host has stays until it has gone: others are led to it until they are led elsewhere.
+// Packages stay installed while their units exist, because other hosts use them until they switch.
 func TestPackagesStayForWhatIsThere(t *testing.T) {
 	c := load(t, hosts+"endpoint: {kind: external, address: 10.0.0.10}\n")
 	for want, ways := range map[string]facts.Ways{"": {}, "haproxy": {Balancer: true},
@@ -214,41 +214,46 @@ func TestPackagesStayForWhatIsThere(t *testing.T) {
 	}
 }
 
-// What hosts are can be in the way of a virtual IP.
+// Host addresses and subnets can conflict with the virtual IP.
 func TestProblems(t *testing.T) {
 	for _, c := range []struct {
 		name, file string
 		hosts      map[string]facts.Host
 		want       []string
 	}{
-		{"of another kind", hosts, map[string]facts.Host{"w1": on("10.0.0.10/24")}, nil},
-		{"well", onControlPlanes, all, nil},
-		{"held by one", onControlPlanes, map[string]facts.Host{"cp1": on("10.0.0.11/24"),
+		{"no virtual IP", hosts, map[string]facts.Host{"w1": on("10.0.0.10/24")}, nil},
+		{"no conflict", onControlPlanes, all, nil},
+		{"held by a VRRP host", onControlPlanes, map[string]facts.Host{"cp1": on("10.0.0.11/24"),
 			"cp2": on("10.0.0.12/24", "10.0.0.10/32")}, nil},
-		{"another network", hosts + "endpoint: {kind: keepalived, address: 10.0.1.10}\n",
+		{"different subnet", hosts + "endpoint: {kind: keepalived, address: 10.0.1.10}\n",
 			map[string]facts.Host{"cp1": on("10.0.0.11/24"), "cp2": on("10.0.0.12/16")},
-			[]string{"cp1: it cannot hold the address 10.0.1.10: that is not in its network, 10.0.0.0/24 on eth0"}},
-		{"no network", onControlPlanes, map[string]facts.Host{"cp1": on("10.0.0.11/32")},
-			[]string{"cp1: it cannot hold the address 10.0.0.10: that is not in its network, 10.0.0.11/32 on eth0"}},
-		{"a host's own", onControlPlanes, map[string]facts.Host{"cp1": on("10.0.0.11/24", "10.0.0.10/24")},
-			[]string{"cp1: it has the address 10.0.0.10 as one of its own (10.0.0.10/24 on eth0)"}},
-		{"another host's", onControlPlanes, map[string]facts.Host{"w2": on("10.0.0.22/24", "10.0.0.10/32")},
+			[]string{"cp1: the host cannot hold the virtual IP 10.0.1.10: the address is outside its subnet " +
+				"10.0.0.0/24 on eth0"}},
+		{"host without a subnet", onControlPlanes, map[string]facts.Host{"cp1": on("10.0.0.11/32")},
+			[]string{"cp1: the host cannot hold the virtual IP 10.0.0.10: the address is outside its subnet " +
+				"10.0.0.11/32 on eth0"}},
+		{"a VRRP host's own address", onControlPlanes, map[string]facts.Host{"cp1": on("10.0.0.11/24", "10.0.0.10/24")},
+			[]string{"cp1: endpoint.address must be an unused virtual IP, but 10.0.0.10 is one of the host's own " +
+				"addresses (10.0.0.10/24 on eth0)"}},
+		{"another host's address", onControlPlanes, map[string]facts.Host{"w2": on("10.0.0.22/24", "10.0.0.10/32")},
 			[]string{
-				"w2: it has the address 10.0.0.10 on eth0, which the file gives to hosts with the role control-plane"}},
-		{"held by one that held it before", onBalancers,
+				"w2: the host has the virtual IP 10.0.0.10 on eth0, but only hosts with the role control-plane " +
+					"may hold it"}},
+		{"held by a former VRRP host", onBalancers,
 			map[string]facts.Host{"cp1": holding(on("10.0.0.11/24", "10.0.0.10/32"))}, nil},
-		{"a host's own that held it before", onBalancers,
+		{"a former VRRP host's own address", onBalancers,
 			map[string]facts.Host{"cp1": holding(on("10.0.0.11/24", "10.0.0.10/24"))},
 			[]string{
-				"cp1: it has the address 10.0.0.10 on eth0, which the file gives to hosts with the role loadbalancer"}},
-		{"no address of its family", hosts + "endpoint: {kind: keepalived, address: \"fd00::10\"}\n",
+				"cp1: the host has the virtual IP 10.0.0.10 on eth0, but only hosts with the role loadbalancer " +
+					"may hold it"}},
+		{"no address in the same IP family", hosts + "endpoint: {kind: keepalived, address: \"fd00::10\"}\n",
 			map[string]facts.Host{"cp1": on("10.0.0.11/24")},
-			[]string{"cp1: it has no address of the family of fd00::10"}},
+			[]string{"cp1: the host has no internal address in the IP family of the virtual IP fd00::10"}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			_, got := Steps(component.Context{Cluster: load(t, c.file), Hosts: c.hosts})
 			if len(got) != len(c.want) {
-				t.Fatalf("they are %v", got)
+				t.Fatalf("unexpected findings: %v", got)
 			}
 			for i := range got {
 				if !got[i].Blocks || got[i].Remedy == "" || !strings.HasPrefix(got[i].String(), c.want[i]) {
@@ -292,7 +297,7 @@ func TestProbes(t *testing.T) {
 	}
 }
 
-// What API servers are asked does not grow with the cluster, and a new worker seldom changes it.
+// The health check load on API servers does not grow with the cluster, and adding a worker rarely changes the interval.
 func TestCheckEvery(t *testing.T) {
 	for _, c := range []struct {
 		balancers int

@@ -25,7 +25,7 @@ etcd: {events: {hosts: [cp1]}}
 
 const on = "monitoring: {credentials: {username: prometheus, passwordFile: p}}\n"
 
-// input is of a cluster of which only the control plane answered.
+// input returns the context for a cluster in which only the control plane node is reachable.
 func input(t *testing.T, more string) component.Context {
 	t.Helper()
 	spec, err := v1alpha1.Parse("cluster.yaml", []byte(file+more))
@@ -50,7 +50,7 @@ func TestOlderBundle(t *testing.T) {
 		in := input(t, more)
 		in.Bundle.Parts = nil
 		if steps, problems := Steps(in); len(steps) > 0 || len(problems) != want {
-			t.Errorf("with %q there are %d steps, and %v", more, len(steps), problems)
+			t.Errorf("with %q: got %d steps, findings %v", more, len(steps), problems)
 		}
 	}
 }
@@ -59,7 +59,7 @@ func TestPortIsOpenOnlyWhereThereAreMetrics(t *testing.T) {
 	for more, want := range map[string]int{"": 0, on: 1, on + "kubeProxy: {disabled: true}": 0} {
 		in := input(t, more)
 		if got := ports(in, *in.Cluster.Host("w1")); len(got) != want {
-			t.Errorf("with %q a worker has %v", more, got)
+			t.Errorf("with %q: the worker has ports %v", more, got)
 		}
 	}
 }

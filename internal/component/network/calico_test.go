@@ -16,7 +16,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource"
 )
 
-// withCalico is a running cluster with Calico in its bundle, whose node cp1 remembers something of it.
+// withCalico returns the context for a running cluster with Calico in its bundle. had is the Calico record on cp1.
 func withCalico(t *testing.T, network string, had *facts.Calico) component.Context {
 	t.Helper()
 	in := input(t, "network: {"+network+"}\n")
@@ -72,15 +72,15 @@ func TestCalicoGuard(t *testing.T) {
 		{"policy: true", &facts.Calico{}, "", false},
 		{"plugin: calico, calico: {encapsulation: none}", pool26(), "from vxlan to none", false},
 		{"plugin: calico, calico: {encapsulation: vxlan-cross-subnet}", pool26(), "", false},
-		{"policy: true", nil, "take effect", false},
-		{"", &facts.Calico{}, "lose their effect", false},
+		{"policy: true", nil, "will be enforced", false},
+		{"", &facts.Calico{}, "will no longer be enforced", false},
 		{"plugin: none", &facts.Calico{}, "re-create all Pods", false},
-		{"plugin: calico", nil, "cannot become calico", true},
-		{"plugin: calico", &facts.Calico{}, "cannot become calico", true},
-		{"policy: true", pool26(), "cannot become flannel", true},
-		{"plugin: none", pool26(), "cannot become none", true},
-		{"plugin: calico, calico: {blockSize: 25}", pool26(), "blocks of /26", true},
-		{"plugin: calico, podRanges: [10.244.0.0/15]", pool26(), "blocks of /26", true},
+		{"plugin: calico", nil, "cannot be changed to calico", true},
+		{"plugin: calico", &facts.Calico{}, "cannot be changed to calico", true},
+		{"policy: true", pool26(), "cannot be changed to flannel", true},
+		{"plugin: none", pool26(), "cannot be changed to none", true},
+		{"plugin: calico, calico: {blockSize: 25}", pool26(), "in /26 blocks", true},
+		{"plugin: calico, podRanges: [10.244.0.0/15]", pool26(), "in /26 blocks", true},
 	} {
 		got := append(calicoGuard(withCalico(t, c.network, c.had)), plan.Finding{})[0]
 		if (got.Message == "") != (c.says == "") || !strings.Contains(got.Message, c.says) || got.Blocks != c.blocks {
@@ -96,7 +96,7 @@ func TestOtherRelease(t *testing.T) {
 	whole := string(bundledRelease) + newer
 	for manifest, says := range map[string]string{
 		whole: "", "\ufeff" + strings.ReplaceAll(whole, "\n", "\r\n"): "",
-		strings.ReplaceAll(whole, "name: calico-typha", "name: x"): "it has no container calico-typha",
+		strings.ReplaceAll(whole, "name: calico-typha", "name: x"): "the manifest has no container named calico-typha",
 		newer: "lacks Calico's CRDs", "404: Not Found": "lacks Calico's CRDs", "<html>": "document 1",
 	} {
 		in := input(t, "network: {plugin: calico, calico: {manifest: m.yaml}}\n")
@@ -109,6 +109,6 @@ func TestOtherRelease(t *testing.T) {
 	}
 	_, problems := Steps(input(t, "network: {policy: true}\n"))
 	if len(problems) != 1 || !problems[0].Blocks || !strings.Contains(problems[0].Remedy, "--with calico") {
-		t.Errorf("of a bundle without Calico: %v", problems)
+		t.Errorf("bundle without Calico: got findings %v", problems)
 	}
 }

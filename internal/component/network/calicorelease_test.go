@@ -16,7 +16,7 @@ import (
 	"sigs.k8s.io/yaml"
 )
 
-// withoutDescriptions makes a schema a fifth of its size.
+// withoutDescriptions removes the descriptions from a schema, which shrinks it to a fifth of its size.
 func withoutDescriptions(value any) {
 	switch v := value.(type) {
 	case map[string]any:
@@ -33,7 +33,8 @@ func withoutDescriptions(value any) {
 	}
 }
 
-// TestBundledRelease holds calico-release.yaml to the module that bundles are built of; -update rewrites it.
+// TestBundledRelease checks that calico-release.yaml matches the Calico module that bundles are built from. -update
+// regenerates the file.
 func TestBundledRelease(t *testing.T) {
 	out, err := exec.Command("go", "mod", "download", "-C", "../../../distro/calico", "-json",
 		"github.com/projectcalico/calico").Output()
@@ -63,6 +64,6 @@ func TestBundledRelease(t *testing.T) {
 			t.Fatal(err)
 		}
 	} else if !bytes.Equal(bundledRelease, want) {
-		t.Errorf("calico-release.yaml is not that of Calico %s; -update rewrites it", version)
+		t.Errorf("calico-release.yaml does not match Calico %s; regenerate it with -update", version)
 	}
 }

@@ -29,11 +29,11 @@ hosts:
 
 const both = "podRanges: [10.244.0.0/16, \"fd00:1::/56\"], serviceRanges: [10.96.0.0/16, \"fd00:2::/112\"]"
 
-// input is of the cluster with more in its file, of whose hosts all but w2 answered.
+// input returns the context for the test cluster, with more appended to its cluster file. Only w2 is unreachable.
 func input(t *testing.T, more string) component.Context {
 	t.Helper()
 	text := file + more
-	if strings.Contains(more, "podRanges: [\"fd00") { // nodes have addresses in the order of the ranges
+	if strings.Contains(more, "podRanges: [\"fd00") { // node addresses must be in the order of the Pod CIDRs
 		text = regexp.MustCompile(`internalAddresses: \[(\S+), (\S+)\]`).ReplaceAllString(text,
 			"internalAddresses: [$2, $1]")
 	}
@@ -89,6 +89,6 @@ func TestWithoutImage(t *testing.T) {
 	in.Bundle.Parts = nil
 	steps, problems := Steps(in)
 	if len(steps) != 0 || len(problems) != 1 || !problems[0].Blocks {
-		t.Errorf("there are %v, %v", steps, problems)
+		t.Errorf("got steps %v, findings %v; want only a blocking finding", steps, problems)
 	}
 }

@@ -15,9 +15,9 @@ func TestRoutes(t *testing.T) {
 		{Name: "w1", PodRanges: []string{"10.244.2.0/24", "fd00:1:0:2::/64"}, Addresses: []string{"10.0.0.21"}},
 		{Name: "w3", Addresses: []string{"10.0.0.23"}},
 	})
-	if want := []string{"w1 has no address of the family of its Pod CIDR fd00:1:0:2::/64",
+	if want := []string{"w1 has no address in the IP family of its Pod CIDR fd00:1:0:2::/64",
 		"w3 has no Pod CIDR yet"}; !slices.Equal(without, want) {
-		t.Errorf("without one there are %q, not %q", without, want)
+		t.Errorf("missing routes = %q, want %q", without, want)
 	}
 	for format, want := range map[string]string{
 		"text": `PODS              VIA         NODE
@@ -46,16 +46,16 @@ protocol static kubernetes_pods_ipv6 {
 	} {
 		var out strings.Builder
 		if err := RouteFormats()[format](&out, routes); err != nil || out.String() != want {
-			t.Errorf("as %s it is\n%s%v; want\n%s", format, &out, err, want)
+			t.Errorf("format %s: got\n%s%v; want\n%s", format, &out, err, want)
 		}
 	}
 	var out strings.Builder
 	if err := RouteFormats()["json"](&out, nil); err != nil || out.String() != "[]\n" {
-		t.Errorf("none are %q, %v", &out, err)
+		t.Errorf("JSON for no routes = %q, %v", &out, err)
 	}
 	out.Reset()
 	if err := RouteFormats()["json"](&out, routes[:1]); err != nil ||
 		!strings.Contains(out.String(), `"to": "10.244.2.0/24",`) {
-		t.Errorf("one is %q, %v", &out, err)
+		t.Errorf("JSON for one route = %q, %v", &out, err)
 	}
 }

@@ -30,7 +30,7 @@ hosts:
 func TestSteps(t *testing.T) {
 	for _, c := range []struct{ name, more string }{
 		{"flannel", ""},
-		{"no-plugin", "network: {plugin: none}\n"}, // readiness is not promised
+		{"no-plugin", "network: {plugin: none}\n"}, // the steps do not wait for Ready
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			spec, err := v1alpha1.Parse("cluster.yaml", []byte(file+c.more))
@@ -42,7 +42,7 @@ func TestSteps(t *testing.T) {
 				t.Fatal(err)
 			}
 			steps, _ := Steps(component.Context{
-				// cp3 and w2 did not answer
+				// cp3 and w2 are unreachable.
 				Cluster: model, Hosts: map[string]facts.Host{"cp1": {}, "cp4": {}, "cp2": {}, "w1": {}, "lb1": {}},
 				API: kubeapi.API{Servers: model.APIServers("cp2")}, Executor: "cp2",
 			})

@@ -43,7 +43,7 @@ func TestCRIORoot(t *testing.T) {
 		{"", "", "/data/crio", ""},
 		{"cri-o", "/data/crio", "/data/crio", ""},
 		{"containerd", "/var/lib/containerd", "/data/crio", ""},
-		{"cri-o", "/var/lib/crio", "/data/crio", "cannot move"},
+		{"cri-o", "/var/lib/crio", "/data/crio", "cannot be moved"},
 		{"", "", "/var/lib/containers/storage", "podman"},
 		{"", "", "/var/lib/containers", "podman"},
 		{"", "", "/var/lib/containers/crio", ""},

@@ -52,7 +52,7 @@ func TestUnfitDocker(t *testing.T) {
 		{"1.24 to 1.41", "", true, func(d *facts.Docker) { d.API = "1.41" }},
 		{"1.47 to 1.100", "", true, func(d *facts.Docker) { d.OldestAPI, d.API = "1.47", "1.100" }},
 		{"log driver local", "", false, func(d *facts.Docker) { d.LogDriver = "local" }},
-		{"does not answer", "docker", false, func(d *facts.Docker) { d.Unreachable = "stopped" }},
+		{"is not responding", "docker", false, func(d *facts.Docker) { d.Unreachable = "stopped" }},
 		{"from the bundle", "docker", true, func(d *facts.Docker) { *d = facts.Docker{Bundled: true} }},
 		{"from the bundle", "cri-o", true, func(*facts.Docker) {}},
 	} {

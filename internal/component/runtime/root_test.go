@@ -13,7 +13,8 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/systemd"
 )
 
-// A host that moves its root is done when its etcd answers again, by whichever manifest: a new one comes later.
+// Moving the root is complete when the host's etcd responds again, regardless of the manifest version, because a new
+// manifest is written later.
 func TestMoveWaitsForEtcd(t *testing.T) {
 	c, f := load(t, settings), server
 	f.Kubernetes.Manifests = map[string]string{"etcd.yaml": "etcd:3"}
@@ -27,7 +28,7 @@ func TestMoveWaitsForEtcd(t *testing.T) {
 		got := plan.Wire(append(steps, member))[0].Restores
 		same := slices.EqualFunc(got, want, func(a, b resource.Probe) bool { return a.ID() == b.ID() })
 		if !same || len(warnings) != len(want) {
-			t.Errorf("from %q it waits for %v and warns of %v", f.Kubernetes.RuntimeRoot, got, warnings)
+			t.Errorf("from %q: the step waits for %v, with warnings %v", f.Kubernetes.RuntimeRoot, got, warnings)
 		}
 	}
 }

@@ -132,7 +132,7 @@ func TestOneMoreWorkerTouchesNoOther(t *testing.T) {
 	}
 }
 
-// Passwords are in no plan and in no resource on its way, and files with them are for root only.
+// Files with passwords are marked secret, so that plans and encoded resources omit them, and only root can read them.
 func TestPasswordsAreSecret(t *testing.T) {
 	steps, _ := Steps(component.Context{Cluster: load(t, settings), Hosts: map[string]facts.Host{"w1": server},
 		Bundle: testBundle()})
@@ -151,23 +151,24 @@ func TestPasswordsAreSecret(t *testing.T) {
 	}
 	want := []string{"/etc/containerd/certs.d/docker.io/hosts.toml",
 		"/etc/containerd/certs.d/harbor.example/hosts.toml",
-		// Without a password now; there may have been one.
+		// This file has no password now, but its old content may have had one.
 		"/etc/containerd/certs.d/mirror.example:5000/hosts.toml", "/etc/containerd/certs.d/10.0.0.9:5000/hosts.toml"}
 	if !slices.Equal(secret, want) {
-		t.Errorf("secret are %q; want %q", secret, want)
+		t.Errorf("secret files = %q; want %q", secret, want)
 	}
 }
 
-// What users put beside the settings is read; without being named it is not. A table takes in all that comes after it.
+// containerd reads conf.d only if config.toml imports it. The import must precede the first table, or it would belong
+// to that table.
 func TestSettingsOfUsersAreRead(t *testing.T) {
 	config := containerdConfig(load(t, "").Runtime, server, "pause")
 	imports, table := strings.Index(config, `imports = ["/etc/containerd/conf.d/*.toml"]`), strings.Index(config, "\n[")
 	if imports < 0 || table < imports {
-		t.Errorf("the settings are\n%s", config)
+		t.Errorf("unexpected config.toml:\n%s", config)
 	}
 }
 
-// What bundles are built with is known here: each program has its place.
+// Each runtime binary is installed at the path that distro/ builds it for.
 func TestBundlesAreKnown(t *testing.T) {
 	components, err := filepath.Glob("../../../distro/*/component.yaml")
 	if err != nil || len(components) == 0 {
@@ -201,7 +202,7 @@ func TestBundlesAreKnown(t *testing.T) {
 		}
 	}
 	if placed != len(containerdEngine(v1alpha1.Runtime{}).programs) {
-		t.Errorf("found the places of %d programs of %d", placed, len(containerdEngine(v1alpha1.Runtime{}).programs))
+		t.Errorf("found the paths of %d of %d binaries", placed, len(containerdEngine(v1alpha1.Runtime{}).programs))
 	}
 }
 
@@ -213,11 +214,11 @@ func TestBundlesHaveThePackages(t *testing.T) {
 	in := component.Context{Cluster: load(t, ""), Hosts: map[string]facts.Host{"cp1": {AppArmor: true}}}
 	for _, name := range packages(in, *in.Cluster.Host("cp1")) {
 		if !regexp.MustCompile(`(?m)^- ` + regexp.QuoteMeta(name) + `\b`).Match(collected) {
-			t.Errorf("distro/debian-12.yaml collects no %s", name)
+			t.Errorf("distro/debian-12.yaml does not list %s", name)
 		}
 	}
 	if !slices.Contains(packages(in, *in.Cluster.Host("cp1")), "apparmor") {
-		t.Errorf("a host that confines programs by AppArmor gets %q", packages(in, *in.Cluster.Host("cp1")))
+		t.Errorf("a host with AppArmor gets %q", packages(in, *in.Cluster.Host("cp1")))
 	}
 	if got := packages(in, *in.Cluster.Host("w1")); slices.Contains(got, "apparmor") {
 		t.Errorf("a host without AppArmor gets %q", got)
@@ -236,14 +237,14 @@ func TestBundlesThatLackSomething(t *testing.T) {
 	var got []string
 	for _, p := range problems {
 		if !p.Blocks || p.Host != "" {
-			t.Errorf("%+v does not stop everything", p)
+			t.Errorf("%+v does not block the whole plan", p)
 		}
 		got = append(got, p.Message)
 	}
-	want := []string{"the bundle of Kubernetes v1.37.1 has no program runc",
-		"the bundle of Kubernetes v1.37.1 has no image pause"}
+	want := []string{"the bundle for Kubernetes v1.37.1 does not contain the binary runc",
+		"the bundle for Kubernetes v1.37.1 does not contain the pause image"}
 	if len(steps) > 0 || !reflect.DeepEqual(got, want) {
-		t.Errorf("problems are %q and there are %d steps", got, len(steps))
+		t.Errorf("got findings %q and %d steps", got, len(steps))
 	}
 }
 

@@ -35,7 +35,7 @@ func load(t *testing.T, more string) *cluster.Cluster {
 	return &cluster.Cluster{Cluster: spec}
 }
 
-// mode has control planes serve time.
+// mode makes the control plane nodes the time servers.
 const mode = "timeSync: {mode: chrony}\n"
 
 var (
@@ -44,7 +44,7 @@ var (
 	container = facts.Host{Packages: "apt"}
 )
 
-// fleet is what hosts are like, by the beginning of their names.
+// fleet returns the facts of each host, looked up by its name or by its name without trailing digits.
 func fleet(c *cluster.Cluster, byRole map[string]facts.Host) map[string]facts.Host {
 	hosts := map[string]facts.Host{}
 	for _, h := range c.Hosts {
@@ -111,7 +111,7 @@ func TestOneMoreWorkerTouchesNoOther(t *testing.T) {
 
 func TestClocks(t *testing.T) {
 	const outside = "timeSync: {servers: [10.9.9.9]}\n"
-	const worker = "timeSync: {mode: chrony, serverHosts: [w1]}\n" // cp1 follows it
+	const worker = "timeSync: {mode: chrony, serverHosts: [w1]}\n" // cp1 syncs from w1
 	unkept, installed := server, server
 	unkept.Clocks, installed.Chrony = nil, true
 	for _, c := range []struct {
@@ -120,47 +120,49 @@ func TestClocks(t *testing.T) {
 		cp1            facts.Host
 		offset, answer time.Duration
 		others         time.Duration // offset of the other hosts
-		w1             time.Duration // and of w1, if it is another
+		w1             time.Duration // additional offset of w1
 		lacks          bool          // the bundle has no packages for the hosts
 		blocks         bool
-		right          bool   // what is said is of a clock that is right
-		says           string // of cp1, or of the cluster; empty if there is no problem
+		right          bool   // the finding is about a clock that is currently correct
+		says           string // expected message about cp1 or the cluster; empty for none
 	}{
-		{name: "right", more: mode, cp1: server, offset: time.Second},
-		{name: "not certainly off", more: mode, cp1: server, offset: 3 * time.Second, answer: 2 * time.Second},
+		{name: "correct", more: mode, cp1: server, offset: time.Second},
+		{name: "skew within measurement error", more: mode, cp1: server, offset: 3 * time.Second,
+			answer: 2 * time.Second},
 		{name: "serves", more: mode, cp1: server, offset: 3 * time.Second, blocks: true,
-			says: "its clock is 3s ahead of this workstation's, and it would serve time"},
-		{name: "slow answer", more: mode, cp1: server, offset: 3 * time.Second, answer: time.Second, blocks: true,
-			says: "it would serve time"},
+			says: "the host's clock is 3s ahead of this workstation's, and the host would serve this time"},
+		{name: "slow response", more: mode, cp1: server, offset: 3 * time.Second, answer: time.Second, blocks: true,
+			says: "the host would serve this time"},
 		{name: "behind", more: mode, cp1: server, offset: -time.Hour, blocks: true,
-			says: "its clock is 1h0m0s behind this workstation's, and it would serve time"},
-		{name: "servers outside", more: outside, cp1: server, offset: -time.Hour,
-			says: "its clock is 1h0m0s behind this workstation's; chrony will set it"},
+			says: "the host's clock is 1h0m0s behind this workstation's, and the host would serve this time"},
+		{name: "external servers", more: outside, cp1: server, offset: -time.Hour,
+			says: "the host's clock is 1h0m0s behind this workstation's; chrony will correct it"},
 		{name: "follows", more: worker, cp1: server, offset: time.Hour,
-			says: "its clock is 1h0m0s ahead of this workstation's; chrony will set it"},
-		{name: "follows one that is wrong", more: worker, cp1: server, offset: time.Hour, w1: time.Minute, blocks: true,
-			says: "no host that serves time is known to be right"},
-		{name: "left", cp1: server, offset: 3 * time.Second, blocks: true, says: "timeSync does not manage it"},
-		{name: "left and right", cp1: server},
-		{name: "left in a container", cp1: container},
-		{name: "left to nobody", cp1: unkept, right: true, says: "nothing keeps its clock"},
-		{name: "kept from now on", more: outside, cp1: unkept},
+			says: "the host's clock is 1h0m0s ahead of this workstation's; chrony will correct it"},
+		{name: "the time server is skewed", more: worker, cp1: server, offset: time.Hour, w1: time.Minute, blocks: true,
+			says: "no time server in the cluster is known to have the correct time"},
+		{name: "unmanaged", cp1: server, offset: 3 * time.Second, blocks: true, says: "timeSync does not manage it"},
+		{name: "unmanaged and correct", cp1: server},
+		{name: "unmanaged container", cp1: container},
+		{name: "unmanaged without a time daemon", cp1: unkept, right: true,
+			says: "no time synchronization service is running"},
+		{name: "newly managed", more: outside, cp1: unkept},
 		{name: "container", more: mode, cp1: container, right: true,
-			says: "its clock belongs to the computer that it runs on"},
-		{name: "container, off", more: mode, cp1: container, offset: -3 * time.Second, blocks: true,
-			says: "3s behind this workstation's, and may not be set from inside"},
-		{name: "container, servers outside", more: outside, cp1: container, right: true,
-			says: "its clock belongs to the computer"},
-		{name: "ours is off", more: mode, cp1: server, offset: 61 * time.Second, others: time.Minute,
-			says: "the clocks of all hosts agree, and are 1m0s ahead of this workstation's"},
-		{name: "ours is off, left", cp1: server, offset: 61 * time.Second, others: time.Minute,
+			says: "the clock belongs to the machine that runs this host"},
+		{name: "skewed container", more: mode, cp1: container, offset: -3 * time.Second, blocks: true,
+			says: "3s behind this workstation's, and cannot be set from inside"},
+		{name: "container with external servers", more: outside, cp1: container, right: true,
+			says: "the clock belongs to the machine"},
+		{name: "skewed workstation", more: mode, cp1: server, offset: 61 * time.Second, others: time.Minute,
+			says: "the clocks of all hosts agree with each other, but are 1m0s ahead of this workstation's"},
+		{name: "skewed workstation, unmanaged", cp1: server, offset: 61 * time.Second, others: time.Minute,
 			says: "the clocks of all hosts agree"},
 		{name: "all differ", cp1: server, offset: -time.Minute, others: time.Minute, blocks: true,
 			says: "timeSync does not manage it"},
 		{name: "no chrony", more: outside, cp1: server, lacks: true, blocks: true,
-			says: "it shall have chrony, which is not there"},
-		{name: "no chrony, which is not wanted", cp1: server, lacks: true},
-		{name: "chrony by its own means", more: outside, cp1: installed, lacks: true},
+			says: "chrony is required but not installed"},
+		{name: "no chrony, and none needed", cp1: server, lacks: true},
+		{name: "chrony already installed", more: outside, cp1: installed, lacks: true},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			model := load(t, c.more)
@@ -183,17 +185,17 @@ func TestClocks(t *testing.T) {
 			}
 			kind := plan.KindClock
 			if c.lacks {
-				kind = "" // of packages
+				kind = "" // the finding is about packages
 			} else if c.right {
 				kind = plan.KindClockSync
 			}
 			switch {
 			case c.says == "" && len(of) > 0:
-				t.Errorf("problems are %v; want none", of)
+				t.Errorf("got findings %v; want none", of)
 			case c.says != "" && len(of) == 1 && of[0].Kind != kind:
-				t.Errorf("%q is of the kind %q; want %q", of[0].Message, of[0].Kind, kind)
+				t.Errorf("%q has kind %q; want %q", of[0].Message, of[0].Kind, kind)
 			case c.says != "" && (len(of) != 1 || of[0].Blocks != c.blocks || !strings.Contains(of[0].Message, c.says)):
-				t.Errorf("problems are %+v; want one that says %q, blocking: %t", of, c.says, c.blocks)
+				t.Errorf("got findings %+v; want one that contains %q, blocking: %t", of, c.says, c.blocks)
 			}
 		})
 	}

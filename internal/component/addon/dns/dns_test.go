@@ -24,7 +24,8 @@ hosts:
 - {name: w2, address: 10.0.0.22, internalAddresses: [10.0.0.22, "fd00::22"], roles: [worker]}
 `
 
-// input is of the cluster with more in its file; name servers are those that hosts know.
+// input returns the context for the test cluster, with more appended to its cluster file. servers holds each host's
+// name servers.
 func input(t *testing.T, more string, servers map[string][]string) component.Context {
 	t.Helper()
 	spec, err := v1alpha1.Parse("cluster.yaml", []byte(file+more))
@@ -71,7 +72,7 @@ func TestTheUsersCorefileIsTakenAsItIs(t *testing.T) {
 	in := input(t, "", map[string][]string{"cp1": nil})
 	in.Cluster.Corefile = []byte(".:53 {\n    forward . 10.0.0.2\n}\n")
 	if text, problems := corefile(in); text != string(in.Cluster.Corefile) || len(problems) > 0 {
-		t.Errorf("it is %q, with %v", text, problems)
+		t.Errorf("corefile = %q, findings %v; want the user's Corefile and no findings", text, problems)
 	}
 }
 
@@ -80,7 +81,7 @@ func TestWithoutImage(t *testing.T) {
 	in.Bundle.Parts = nil
 	steps, problems := Steps(in)
 	if len(steps) != 0 || len(problems) != 1 || !problems[0].Blocks {
-		t.Errorf("there are %v, %v", steps, problems)
+		t.Errorf("got steps %v, findings %v; want only a blocking finding", steps, problems)
 	}
 }
 
@@ -101,7 +102,7 @@ func TestCoreDNSNeverAsksItself(t *testing.T) {
 		in := input(t, c.more, nil)
 		in.Hosts["w1"] = facts.Host{NameServers: stub, DNS: c.dns}
 		if got, notes := upstream(in); got != c.want || (len(notes) > 0) != (got == "") {
-			t.Errorf("%s: it asks %q, with %v; want %q", c.name, got, notes, c.want)
+			t.Errorf("%s: upstream = %q, findings %v; want %q", c.name, got, notes, c.want)
 		}
 	}
 }
@@ -111,7 +112,7 @@ func TestOddNodeAddsNoServer(t *testing.T) {
 	in.Hosts["cp1"] = facts.Host{DNS: facts.DNS{Servers: []string{"10.0.0.2"}}}
 	in.Hosts["w1"] = facts.Host{DNS: facts.DNS{Servers: []string{"127.0.0.1"}, Forwarders: []string{"1.2.3.4"}}}
 	if got, _ := upstream(in); got != "10.0.0.2" {
-		t.Errorf("it asks %q", got)
+		t.Errorf("upstream = %q; want 10.0.0.2", got)
 	}
 }
 

@@ -8,8 +8,10 @@ import (
 
 func TestCorefileWithAPluginThatWasLeftOut(t *testing.T) {
 	for corefile, want := range map[string]string{
-		".:53 {\r\n\terrors\r\n\tdnstap /tmp/sock full\r\n}\r\n":       "line 3: the CoreDNS of this bundle lacks",
-		". {\n cache {\n  prefetch 1\n }\n route53 a.:Z {\n }\n}":      "line 5: the CoreDNS of this bundle lacks",
+		".:53 {\r\n\terrors\r\n\tdnstap /tmp/sock full\r\n}\r\n": "line 3: CoreDNS in this bundle does " +
+			"not include",
+		". {\n cache {\n  prefetch 1\n }\n route53 a.:Z {\n }\n}": "line 5: CoreDNS in this bundle does " +
+			"not include",
 		". {\n # trace\n forward . a {\n  grpc\n }\n log . trace\n}\n": "",
 		"quic {\n whoami\n}\n": "",
 	} {

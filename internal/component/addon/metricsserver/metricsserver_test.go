@@ -43,7 +43,7 @@ func TestSteps(t *testing.T) {
 	for _, c := range []struct{ name, text string }{
 		{"standard", file},
 		{"no-workers", alone + "addons: {metricsServer: {replicas: 2}}\n"},
-		// only one fits on a host
+		// Only one Pod fits on each host.
 		{"standalone", file + "controlPlane: {standalone: true}\naddons: {metricsServer: {replicas: 3}}\n"},
 		{"disabled", file + "addons: {metricsServer: {disabled: true}}\n"},
 	} {
@@ -62,6 +62,6 @@ func TestWithoutImage(t *testing.T) {
 	in.Bundle.Parts = nil
 	steps, problems := Steps(in)
 	if len(steps) != 0 || len(problems) != 1 || !problems[0].Blocks {
-		t.Errorf("there are %v, %v", steps, problems)
+		t.Errorf("got steps %v, findings %v; want only a blocking finding", steps, problems)
 	}
 }

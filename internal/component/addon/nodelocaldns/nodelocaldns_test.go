@@ -26,7 +26,7 @@ hosts:
 
 const on = "addons: {nodeLocalDNS: {enabled: true}}\n"
 
-// input is of a running cluster whose node has the default address.
+// input returns the context for a running cluster whose node has the default cache address.
 func input(t *testing.T, more string, inUse bool) component.Context {
 	t.Helper()
 	spec, err := v1alpha1.Parse("cluster.yaml", []byte(file+more))
@@ -47,9 +47,9 @@ func TestChangeOver(t *testing.T) {
 		steps            int
 	}{
 		{name: "off"},
-		{name: "turned on", more: on, note: "change over", awaited: true, steps: 2},
+		{name: "turned on", more: on, note: "switch to it", awaited: true, steps: 2},
 		{name: "on", more: on, inUse: true, steps: 2},
-		{name: "turned off", inUse: true, note: "nodes keep 169.254.20.10", steps: 1},
+		{name: "turned off", inUse: true, note: "nodes keep the previous DNS cache address 169.254.20.10", steps: 1},
 	} {
 		steps, notes := Steps(input(t, c.more, c.inUse))
 		awaited := len(steps) > 0 && slices.Contains(steps[0].Provides, component.DNSCacheAddress("cp1"))
@@ -73,6 +73,6 @@ kubelet: {clusterDNS: ["fd00:2::53"]}`, true))
 func TestTheUsersMaskStays(t *testing.T) {
 	steps, _ := Steps(input(t, on+"hostPreparation: {sysctls: {net.ipv4.icmp_ratemask: '0'}}", false))
 	if strings.Contains(fmt.Sprint(steps[0].Resources), "icmp_ratemask") {
-		t.Error("two steps set it")
+		t.Error("the step sets icmp_ratemask, which host preparation already sets")
 	}
 }
