@@ -1,12 +1,12 @@
 #!/bin/sh
-# Shows what there is: a highly available cluster on five local machines by plan and apply; a server on it that can be asked; a control plane that loses its
-# power. The cluster is left running, and DIR with what is needed to go on.
+# Builds a highly available cluster on five local test machines, deploys a web server, and simulates a power failure of
+# a control plane node. The cluster is left running. Its cluster file, kubeconfig and kubectl are in $DEMO_DIR.
 set -eu
 dir=${DEMO_DIR:-$HOME/kubewright-demo}
 mkdir -p "$dir/home/.ssh"
 set="--set ${DEMO_SET:-demo}"
 say() { if [ -t 2 ]; then printf '\n\033[1m%s\033[0m\n' "$*" >&2; else printf '\n%s\n' "$*" >&2; fi; }
-# end N COMMAND... shows the last N lines of what it says, or all where it fails; a pipe would hide that.
+# end N COMMAND... prints the last N lines of the output, or all of it on failure. A pipe would hide the exit code.
 end() {
 	lines=$1
 	shift
@@ -28,7 +28,7 @@ machines() {
 on() { bin/kubewright machines $set ssh "$@"; }
 machines up --count 5
 
-# The machines' host keys are known from the start, so nobody is asked about them.
+# Trust the machines' host keys in advance, to avoid prompts.
 cp "$(bin/kubewright machines list $set -o json | sed -n 's/^ *"knownHosts": "\(.*\)",*$/\1/p')" "$dir/home/.ssh/known_hosts"
 rm -f "$dir/cluster.yaml"
 kw init "$dir/cluster.yaml" --name demo --from-machines $set
@@ -76,7 +76,7 @@ say "\$ curl http://$(address m4):30080/hostname"
 curl --silent --show-error --max-time 10 --retry 5 --retry-all-errors "http://$(address m4):30080/hostname"
 echo
 
-machines kill m3 # a control plane loses its power
+machines kill m3 # simulate a power failure of a control plane node
 say "\$ curl http://$(address m5):30080/hostname"
 curl --silent --show-error --max-time 10 --retry 5 --retry-all-errors "http://$(address m5):30080/hostname"
 echo
@@ -101,8 +101,8 @@ The cluster is up. Try:
   curl http://$(address m4):30080/hostname
   HOME=$dir/home XDG_DATA_HOME=$data bin/kubewright status $dir/cluster.yaml
   bin/kubewright machines ssh m1 $set
-  bin/kubewright machines cut m1 m2 $set        # these two no longer reach each other
+  bin/kubewright machines cut m1 m2 $set        # block traffic between m1 and m2
   bin/kubewright machines heal m1 m2 $set
   HOME=$dir/home XDG_DATA_HOME=$data bin/kubewright reset --all --file $dir/cluster.yaml
-  bin/kubewright machines down --all $set       # nothing is left
+  bin/kubewright machines down --all $set       # remove the machines
 END

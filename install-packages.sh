@@ -1,5 +1,5 @@
 #!/bin/sh
-# install-packages.sh PACKAGE… installs those Debian packages that are missing.
+# install-packages.sh PACKAGE… installs the listed Debian packages that are not installed yet.
 set -eu
 missing=
 for p in "$@"; do

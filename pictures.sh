@@ -1,14 +1,15 @@
 #!/bin/sh
-# Draws what plan, apply and status show of a running cluster as docs/pictures/{plan,apply,status}.svg: real output, of a terminal of 100 columns.
+# Records the real output of plan, apply and status on a 100-column terminal as docs/pictures/{plan,apply,status}.svg.
 #
 #   ./pictures.sh DIR/cluster.yaml
 #
-# It applies the file. So that there is something to see, change something in it before, such as apiServer: {extraArgs: {v: "2"}}. Where DIR has a home, as that of "make demo"
-# has, host keys are looked up there. APPLY_FRAME is the moment of apply to show, as a share of all frames drawn: 0.5 is the middle. If something fails, no picture is
-# replaced, and what was said is shown.
+# The script applies the file to its running cluster. To get a plan with changes, edit the file first: for example, add
+# apiServer: {extraArgs: {v: "2"}}. If DIR/home exists, as it does after "make demo", host keys are read from there.
+# APPLY_FRAME selects the frame of apply to show, as a fraction of all frames: 0.5 is the middle. If a command fails,
+# its output is printed and no picture is replaced.
 set -eu
-file=${1:?say which cluster file: pictures.sh DIR/cluster.yaml}
-[ -f "$file" ] || { echo "there is no file $file" >&2; exit 1; }
+file=${1:?usage: pictures.sh DIR/cluster.yaml}
+[ -f "$file" ] || { echo "file not found: $file" >&2; exit 1; }
 top=$(cd "$(dirname "$0")" && pwd)
 dir=$(cd "$(dirname "$file")" && pwd)
 tmp=$(mktemp -d)
@@ -23,7 +24,7 @@ export XDG_DATA_HOME="${XDG_DATA_HOME:-$HOME/.local/share}" PATH="$top/bin:$PATH
 unset NO_COLOR
 [ ! -d "$dir/home" ] || export HOME="$dir/home"
 
-# picture NAME COMMAND FLAGS…: runs it on a terminal, and draws what that shows. Nobody types on it.
+# picture NAME COMMAND FLAGS… runs a command on a terminal without input, and renders the screen as SVG.
 picture() {
 	name=$1 command=$2
 	shift 2
@@ -35,7 +36,7 @@ picture() {
 	fi
 	"$tmp/draw" -title "$command" -width $columns -height $rows "$@" <"$tmp/$name" >"$tmp/$name.svg"
 }
-# A keyboard that is there for as long as this runs: at the end of one, a terminal would show that.
+# Keep standard input open for the whole run, because the terminal would show an end-of-file character.
 mkfifo "$tmp/keys"
 exec 3<>"$tmp/keys"
 
@@ -46,4 +47,4 @@ mkdir -p "$top/docs/pictures"
 for name in plan apply status; do
 	mv "$tmp/$name.svg" "$top/docs/pictures/$name.svg"
 done
-echo "drawn: docs/pictures/plan.svg, apply.svg and status.svg"
+echo "wrote docs/pictures/plan.svg, apply.svg and status.svg"

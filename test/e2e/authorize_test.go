@@ -7,7 +7,7 @@ import (
 	"github.com/kubewright/kubewright/api/v1alpha1"
 )
 
-// TestAuthorize installs a key by password: on m1 by the method "password", on m2 by "keyboard-interactive".
+// TestAuthorize installs a key using a password, with the SSH method "password" on m1 and "keyboard-interactive" on m2.
 func TestAuthorize(t *testing.T) {
 	h := newSSHHome(t, "authorize")
 	h.sshd(t, "m1", "PasswordAuthentication yes\nKbdInteractiveAuthentication no")
@@ -35,7 +35,7 @@ func TestAuthorize(t *testing.T) {
 	const keys = "/home/ops/.ssh/authorized_keys"
 
 	hosts(", ssh: {bastion: ops@$M1}}")
-	says(1, "there is no key to install", "authorize", right, "--accept-new-host-keys")
+	says(1, "no key to install", "authorize", right, "--accept-new-host-keys")
 	key := h.sh(t, "rm known_hosts; ssh-keygen -qt ed25519 -N '' -C kubewright -f id_ed25519; cat id_ed25519.pub")
 	says(1, "host key unknown", "authorize", right)
 	h.write(t, "known_hosts", "$M1 "+key)
@@ -44,14 +44,14 @@ func TestAuthorize(t *testing.T) {
 	says(1, `"kubewright authorize"`, "status", "--accept-new-host-keys")
 	says(1, "use --password-command", "authorize")
 	says(1, "printed nothing", "authorize", "--password-command=true")
-	says(1, "the password was refused", "authorize", "--password-command=echo wrong")
+	says(1, "the password was rejected", "authorize", "--password-command=echo wrong")
 
-	// One has no ~/.ssh, the other a file that all can write to, whose last line is a comment without its end.
+	// m1 has no ~/.ssh. m2 has a world-writable authorized_keys whose last line is a comment without a newline.
 	h.on(t, "m1", "rm -r ~ops/.ssh")
 	h.on(t, "m2", "printf '# "+key+"' >"+keys+"; chmod -R 777 ~ops/.ssh; cd /usr/sbin; "+
 		`printf '#!/bin/sh\necho "$@" >/tmp/labelled' >restorecon; chmod 755 restorecon`)
-	says(0, "m2: installed the key SHA256:", "authorize", right, "--accept-new-host-keys")
-	says(0, "m2: accepts a key already", "authorize", right)
+	says(0, "m2: installed key SHA256:", "authorize", right, "--accept-new-host-keys")
+	says(0, "m2: already accepts a key", "authorize", right)
 	is(h.sh(t, "cat asked"), h.sh(t, "echo ops@$M1; echo ops@m2"))
 	const look = "stat -c '%a %U' ~ops/.ssh " + keys + "; cat " + keys
 	is(h.on(t, "m1", look), "700 ops\n600 ops\n"+key)
@@ -60,29 +60,29 @@ func TestAuthorize(t *testing.T) {
 	is(h.sh(t, "ssh -F config -i id_ed25519 -oBatchMode=yes ops@db_1 hostname"), "m2")
 	says(0, "address: db_1", "init", "-", "--look", "--hosts=db_1", "--user=ops", "--sudo-password-command=echo ops")
 
-	// On a terminal, a password is asked for once for both, and again after a typing error.
+	// On a terminal, there is one password prompt for both hosts, and another after a typo.
 	hosts("}\n- {name: m1, address: $M1, roles: [worker]}")
 	h.on(t, "m1", "rm "+keys)
 	h.on(t, "m2", "rm "+keys)
 	o := runWith(t, "typo\nops\n", "env", h.command("TERM=xterm", "script", "-qec",
 		"stty cols 120 rows 40; "+kubewright+" authorize", "/dev/null")...)
 	t.Logf("%q", o.stdout)
-	if o.code != 0 || strings.Count(o.stdout, "Password of") != 2 || strings.Count(o.stdout, "installed the") != 2 {
+	if o.code != 0 || strings.Count(o.stdout, "Password for") != 2 || strings.Count(o.stdout, "installed key") != 2 {
 		t.Errorf("on a terminal: exit code %d", o.code)
 	}
 
-	// A key that somebody has restricted stays so.
+	// A key with restrictions in authorized_keys keeps them.
 	restricted := `from="192.0.2.1" ` + key
 	h.on(t, "m2", "echo '"+restricted+"' >"+keys)
-	says(1, "the key is in ~ops/.ssh/authorized_keys, but", "authorize", right, "-ojson")
+	says(1, "the key was added to ~ops/.ssh/authorized_keys, but", "authorize", right, "-ojson")
 	is(h.on(t, "m2", "cat "+keys), restricted)
 
 	h.sshd(t, "m2", "PasswordAuthentication yes\nKbdInteractiveAuthentication yes")
-	says(1, "the password was refused", "authorize", "--password-command=echo wrong")
+	says(1, "the password was rejected", "authorize", "--password-command=echo wrong")
 	is(h.on(t, "m2", "journalctl --sync; journalctl _SYSTEMD_INVOCATION_ID=$(systemctl show -P InvocationID ssh) | "+
 		"grep -cE 'PAM: Authentication failure|Failed password' || true"), "1")
 	h.on(t, "m2", "chage -d 0 ops")
 	says(1, "for more than a password", "authorize", right)
 	h.sshd(t, "m2", "PasswordAuthentication no\nKbdInteractiveAuthentication no")
-	says(1, "takes no passwords", "authorize", right)
+	says(1, "does not accept passwords", "authorize", right)
 }

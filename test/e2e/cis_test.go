@@ -10,11 +10,11 @@ import (
 	"testing"
 )
 
-// cisPage is what docs/security.md says of the benchmark.
+// cisPage holds the CIS benchmark results and settings that docs/concepts/security.md documents.
 type cisPage struct {
-	// excused are the checks that a default cluster does not pass, with whether a hardened one does.
+	// excused maps each check that a default cluster fails to whether a hardened cluster passes it.
 	excused map[string]bool
-	// hardened is the part of a cluster file that hardens it.
+	// hardened is the cluster file fragment that hardens a cluster.
 	hardened string
 }
 
@@ -53,8 +53,8 @@ func buildKubeBench(t *testing.T) string {
 	return dir
 }
 
-// benchmarked has kube-bench, in /root/bench, judge the control plane m1 and the worker m2: exactly those checks do not
-// pass that the page names.
+// checkBenchmark runs kube-bench from /root/bench on the control plane node m1 and the worker m2. Exactly the checks
+// that the page lists must fail.
 func (o operator) benchmarked(t *testing.T, page cisPage, hardened bool) {
 	t.Helper()
 	seen := map[string]bool{}
@@ -84,8 +84,8 @@ func (o operator) benchmarked(t *testing.T, page cisPage, hardened bool) {
 					count[map[bool]string{true: "automated ", false: "manual "}[r.Scored]+r.Status]++
 					healed, excused := page.excused[r.ID]
 					if want := !excused || hardened && healed; want != (r.Status == "PASS") {
-						t.Errorf("%s: %s %s is %s; by docs/security.md it passes: %t\n%.300s", machine, r.ID, r.What,
-							r.Status, want, r.Actual)
+						t.Errorf("%s: %s %s is %s; documented as passing: %t\n%.300s",
+							machine, r.ID, r.What, r.Status, want, r.Actual)
 					}
 				}
 			}

@@ -47,11 +47,11 @@ func (o operator) runFileCommands(t *testing.T) {
 	}
 }
 
-// runBundleCommands carries a bundle to another store and to a registry, and pulls one from local servers.
+// runBundleCommands copies a bundle to another store and to a registry, and pulls one from local servers.
 func (o operator) runBundleCommands(t *testing.T, version string) {
 	t.Helper()
 	o.dir = t.TempDir()
-	// This one uses the real home directory, which has Go's caches.
+	// Use the real home directory for this command, because it has Go's caches.
 	mentions(t, must(t, kubewright, "bundle", "build", "--kubernetes", version), version)
 	o.ran.add("bundle", "build")
 	o.must(t, "bundle", "export", version, "--file", "bundle.tar.zst")

@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// runBackupCommands brings a deleted object back from a new backup.
+// runBackupCommands takes a backup and restores a deleted object from it.
 func (o operator) runBackupCommands(t *testing.T) {
 	t.Helper()
 	o.kube(t, "create configmap precious --from-literal=word=unchanged")

@@ -7,8 +7,7 @@ import (
 	"testing"
 )
 
-// TestDemo runs the first command of the README, and then every hint that it prints, as a user would: in one shell, at
-// a terminal.
+// TestDemo runs "make demo", and then every command that it suggests, as a user would: in one shell, on a terminal.
 func TestDemo(t *testing.T) {
 	f := newFixture(t, "demo")
 	cmd := exec.Command("make", "-C", "../..", "demo")
@@ -23,7 +22,7 @@ func TestDemo(t *testing.T) {
 	for hint := range strings.Lines(hints) {
 		hint = strings.TrimSpace(hint)
 		switch {
-		case strings.HasPrefix(hint, "make"): // it says that it leaves the directory
+		case strings.HasPrefix(hint, "make"): // make's "Leaving directory" message
 			continue
 		case strings.HasPrefix(hint, "export "):
 			exports = hint + "; "
@@ -36,17 +35,17 @@ func TestDemo(t *testing.T) {
 		case strings.Contains(hint, " reset "):
 			answer = "y\n"
 		}
-		// script(1) makes the terminal.
+		// script(1) provides the terminal.
 		shell := exec.Command("script", "--quiet", "--return", "--command", exports+hint, "/dev/null")
 		shell.Dir, shell.Stdin = "../..", strings.NewReader(answer)
 		out, err := shell.CombinedOutput()
 		if err != nil {
-			t.Errorf("the hint %q: %v\n%s", hint, err, out)
+			t.Errorf("suggested command %q: %v\n%s", hint, err, out)
 		}
 		t.Logf("%s\n%s", hint, out)
 		ran++
 	}
 	if exports == "" || ran < 8 {
-		t.Errorf("%d hints were run, after %q:\n%s", ran, exports, hints)
+		t.Errorf("ran only %d suggested commands, with exports %q:\n%s", ran, exports, hints)
 	}
 }

@@ -8,8 +8,8 @@ import (
 	"testing"
 )
 
-// kubeletUnits are the kubelet's as kubeadm's packages have it (release/cmd/krel/templates/latest of kubernetes/release
-// v0.18), with the program where the bundle puts it.
+// kubeletUnits is a script that writes the kubelet units from kubeadm's packages (release/cmd/krel/templates/latest in
+// kubernetes/release v0.18), with the bundle's path for the binary.
 const kubeletUnits = `mkdir -p /etc/systemd/system/kubelet.service.d
 cat >/etc/systemd/system/kubelet.service <<'END'
 [Unit]
@@ -36,12 +36,12 @@ END
 systemctl daemon-reload
 `
 
-// passedOver are kubeadm's complaints of local machines: they are containers, whose kernel keeps its configuration to
-// itself, and they lack packages that images bring.
+// ignorePreflight skips the kubeadm preflight checks that fail on local test machines. They are containers that do not
+// expose the kernel configuration, and they lack programs that come with images instead.
 const passedOver = " --ignore-preflight-errors=SystemVerification,FileExisting-conntrack,FileExisting-ip,FileExisting-iptables,FileExisting-mount,FileExisting-nsenter"
 
-// judged has kubeadm judge the cluster: it knows its certificates, would upgrade it, and has a machine join that
-// Kubewright knows nothing of.
+// checkKubeadm checks that kubeadm can work with the cluster: it finds the certificates, can plan an upgrade, and can
+// join a machine that Kubewright does not manage.
 func (o operator) judged(t *testing.T) {
 	t.Helper()
 	v := versions(t)[0]
@@ -50,41 +50,41 @@ func (o operator) judged(t *testing.T) {
 		"controller-manager.conf", "etcd-healthcheck-client", "etcd-peer", "etcd-server", "front-proxy-client",
 		"scheduler.conf", "super-admin.conf", "ca", "etcd-ca", "front-proxy-ca"} {
 		if !strings.Contains(expiration, "\n"+name+" ") {
-			t.Errorf("kubeadm knows no certificate %s:\n%s", name, expiration)
+			t.Errorf("kubeadm does not list certificate %s:\n%s", name, expiration)
 		}
 	}
 	if strings.Contains(expiration, "MISSING") || strings.Contains(expiration, "invalid") {
-		t.Errorf("kubeadm misses certificates:\n%s", expiration)
+		t.Errorf("kubeadm reports missing or invalid certificates:\n%s", expiration)
 	}
 	if plan := o.on(t, "m1", "kubeadm upgrade plan "+next(t, v)+" 2>&1"); !strings.Contains(plan, "kube-apiserver") ||
 		!strings.Contains(plan, "kubeadm upgrade apply "+next(t, v)) {
-		t.Errorf("kubeadm would upgrade by this plan:\n%s", plan)
+		t.Errorf("unexpected kubeadm upgrade plan:\n%s", plan)
 	}
 
 	o.machines(t, "up", "--count", "6")
 	o.install(t, "m6", v)
-	// Local machines may not let the runtime lower OOM scores: it is told so.
+	// Copy containerd's configuration, because local test machines may not allow it to lower OOM scores.
 	o.on(t, "m6", "mkdir -p /etc/containerd && cat >/etc/containerd/config.toml <<'END'\n"+
 		o.on(t, "m5", "cat /etc/containerd/config.toml")+"\nEND")
 	o.runtime(t, "m6", "k8s.io", v)
-	// local machines may have these
+	// Local test machines may use cgroup v1.
 	o.on(t, "m6", kubeletUnits+
 		"sysctl -qw net.ipv4.ip_forward=1; mkdir -p /etc/cni/net.d /root/patches; echo 'failCgroupV1: false' "+
 		">/root/patches/kubeletconfiguration.yaml")
-	// What docs/nodes.md names: a line in /etc/hosts, and what the Pod network wants.
+	// Provide what docs/operate/nodes.md requires: a line in /etc/hosts, and the CNI configuration.
 	var join struct {
 		Command string `json:"command"`
 		Hosts   string `json:"hosts"`
 	}
 	if out := o.must(t, "join-command", "--ttl", "10m", "--output", "json"); json.Unmarshal([]byte(out),
 		&join) != nil || !strings.HasPrefix(join.Command, "kubeadm join api.e2e.internal:6443 --token ") {
-		t.Fatalf("join-command says %s", out)
+		t.Fatalf("join-command printed %s", out)
 	}
-	// kubeadm makes such a line itself, with another token.
+	// kubeadm must print the same command, apart from the token.
 	own := strings.Fields(o.on(t, "m1", "kubeadm token create --ttl 10m --print-join-command 2>/dev/null"))
 	if ours := strings.Fields(join.Command); len(own) != len(ours) || len(own) < 6 ||
 		!slices.Equal(slices.Delete(own, 4, 5), slices.Delete(slices.Clone(ours), 4, 5)) {
-		t.Errorf("but for the token, kubeadm has machines join by %q, and Kubewright by %q", own, ours)
+		t.Errorf("the join commands differ in more than the token: kubeadm %q, Kubewright %q", own, ours)
 	}
 	o.on(t, "m6", "echo '"+join.Hosts+"' >>/etc/hosts")
 	o.on(t, "m6", "cat >/etc/cni/net.d/10-flannel.conflist <<'END'\n"+
@@ -95,22 +95,22 @@ func (o operator) judged(t *testing.T) {
 	o.kube(t, "-n kube-flannel rollout status daemonset/kube-flannel-ds --timeout=10m")
 	if got := o.on(t, "m1", "kubeadm token list 2>/dev/null"); !strings.Contains(got,
 		`Asked for by "kubewright join-command"`) {
-		t.Errorf("kubeadm knows these tokens:\n%s", got)
+		t.Errorf("kubeadm lists these tokens:\n%s", got)
 	}
 	if r := run(t, "grep", "--recursive", "--fixed-strings", "--files-with-matches", "--devices=skip",
 		strings.Fields(join.Command)[4], o.home, o.dir); r.code != 1 {
-		t.Errorf("the token to join with is on the workstation's disk:\n%s%s", r.stdout, r.stderr)
+		t.Errorf("the bootstrap token was written to the workstation's disk:\n%s%s", r.stdout, r.stderr)
 	}
 	if got := o.must(t, "status"); !strings.Contains(got,
-		"m6: the cluster has this node, and the cluster file has no host of that name") {
-		t.Errorf("status says nothing of m6:\n%s", got)
+		"m6: this node is in the cluster but not in the cluster file") {
+		t.Errorf("status does not report m6:\n%s", got)
 	}
 	o.kube(t, "delete node m6")
 	o.machines(t, "down", "m6")
-	o.nothing(t, "after m6 has come and gone")
+	o.nothing(t, "after m6 joined and was removed")
 }
 
-// next is the patch release after a version.
+// nextPatch returns the patch release that follows a version.
 func next(t *testing.T, version string) string {
 	t.Helper()
 	var major, minor, patch int

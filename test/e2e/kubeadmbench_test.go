@@ -16,15 +16,17 @@ import (
 	"github.com/kubewright/kubewright/internal/bundle"
 )
 
-// BenchmarkKubeadm measures Kubewright against kubeadm as a good script drives it: from booted fresh machines to all
-// nodes ready and names answered, three control planes and two workers, one after the other in each round, and the
-// ratio of the medians. The script has the same binaries and images from the same bundle, compressed, by SSH to all
-// machines at once; images only where they are needed; the same runtime and its settings, the same Pod network;
-// workers join at once, control planes one after the other, as etcd's members have to. It installs no packages, keeps
-// no clock, encrypts nothing, and makes no load balancer: what Kubewright does besides counts against Kubewright.
+// BenchmarkKubeadm compares Kubewright with a well-written kubeadm script. Each round builds a cluster of three control
+// plane nodes and two workers with each tool in turn, and measures the time from freshly booted machines until all
+// nodes are ready and DNS works. It reports the ratio of the medians.
 //
-// Machines that share all CPUs of this computer hide what waits for what: while one waits, others have its share. So
-// both are measured a second time where each machine has a fifth of two CPUs for itself, and no more.
+// The script uses the same binaries, images, container runtime, runtime settings and Pod network. It copies them
+// compressed over SSH to all machines in parallel, and sends images only where they are needed. Workers join in
+// parallel, and control plane nodes one at a time, as etcd requires. The script does not install packages or set up
+// time synchronization, encryption or a load balancer, so that extra work counts against Kubewright.
+//
+// When machines share all CPUs, waiting is hidden, because other machines use the idle time. So both tools are measured
+// a second time with each machine limited to 0.4 CPUs, a fifth of two.
 func BenchmarkKubeadm(b *testing.B) {
 	b.Run("shared", func(b *testing.B) { againstKubeadm(b, "0") })
 	b.Run("own", func(b *testing.B) { againstKubeadm(b, "0.4") })
@@ -40,7 +42,7 @@ func againstKubeadm(b *testing.B, cpus string) {
 		f.machines(b, "reset", "--all")
 		ready, done := o.built(b)
 		ours = append(ours, ready)
-		b.Logf("kubewright: %.1f s, and %.1f s until nothing was left to wait for\n%s", ready.Seconds(), done.Seconds(),
+		b.Logf("kubewright: %.1f s until ready, %.1f s until apply finished\n%s", ready.Seconds(), done.Seconds(),
 			o.must(b, "runs", "show"))
 		k.learn(b)
 		f.machines(b, "reset", "--all")
@@ -48,7 +50,7 @@ func againstKubeadm(b *testing.B, cpus string) {
 		k.run(b)
 		o.answers(b)
 		theirs = append(theirs, time.Since(start))
-		k.mark("all nodes ready, names answered")
+		k.mark("all nodes ready, DNS works")
 		b.Logf("kubeadm: %.1f s\n%s", time.Since(start).Seconds(), strings.Join(k.marks, "\n"))
 	}
 	slices.Sort(ours)
@@ -59,15 +61,15 @@ func againstKubeadm(b *testing.B, cpus string) {
 	b.ReportMetric(mine/other, "kubewright/kubeadm")
 }
 
-// kubeadmScript is what somebody who knows kubeadm well would have written.
+// kubeadmScript installs a cluster as an experienced kubeadm user would script it.
 type kubeadmScript struct {
 	o             operator
 	version       string
-	etcd, coredns string            // tags
-	programs      string            // an archive of binaries
-	images        map[string]string // archives of images, by role
-	settings      string            // an archive of what Kubewright set: runtime, Pod network
-	network       string            // objects of the Pod network
+	etcd, coredns string            // image tags
+	programs      string            // archive of binaries
+	images        map[string]string // image archives, by role
+	settings      string            // archive of Kubewright's runtime and CNI configuration
+	network       string            // manifest of the Pod network
 	begun         time.Time
 	marks         []string
 }
@@ -77,7 +79,7 @@ const (
 	benchKey   = "0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef"
 )
 
-// newKubeadmScript packs what is packed once, of a bundle by its version.
+// newKubeadmScript creates the archives for a bundle version. This one-time work is not measured.
 func newKubeadmScript(b *testing.B, o operator, version string) *kubeadmScript {
 	b.Helper()
 	of := showJSON(b, version)
@@ -112,7 +114,8 @@ func newKubeadmScript(b *testing.B, o operator, version string) *kubeadmScript {
 	return k
 }
 
-// learn takes from a cluster of Kubewright's what both are to have alike.
+// copySettings saves the runtime and Pod network configuration of a Kubewright cluster, so that the script uses the
+// same.
 func (k *kubeadmScript) learn(b *testing.B) {
 	b.Helper()
 	must(b, "sh", "-c",
@@ -130,7 +133,7 @@ func (k *kubeadmScript) mark(what string) {
 	k.marks = append(k.marks, fmt.Sprintf("%6.1f s  %s", time.Since(k.begun).Seconds(), what))
 }
 
-// run makes the cluster.
+// run builds the cluster.
 func (k *kubeadmScript) run(b *testing.B) {
 	b.Helper()
 	k.begun, k.marks = time.Now(), nil
@@ -179,7 +182,7 @@ kubeadm init --config /root/kubeadm.yaml --upload-certs --skip-token-print --ign
 		r, err := k.o.Run(ctx, m, "kubeadm join api.e2e.internal:6443 --token "+benchToken+
 			" --discovery-token-unsafe-skip-ca-verification --ignore-preflight-errors=all "+more+" 2>&1")
 		if err == nil && r.ExitCode != 0 {
-			err = fmt.Errorf("%s joins with exit code %d: %s", m, r.ExitCode, r.Stdout)
+			err = fmt.Errorf("joining %s failed with exit code %d: %s", m, r.ExitCode, r.Stdout)
 		}
 		return err
 	}
@@ -202,7 +205,7 @@ kubeadm init --config /root/kubeadm.yaml --upload-certs --skip-token-print --ign
 	k.mark("workers joined")
 }
 
-// pipe has a machine read a file.
+// pipe runs a command on a machine with a local file as its standard input.
 func (k *kubeadmScript) pipe(ctx context.Context, m, file, command string) error {
 	c := exec.CommandContext(ctx, "ssh", "-F", k.o.SSHConfig(), "root@"+m, command)
 	in, err := os.Open(file)
@@ -226,8 +229,8 @@ func (k *kubeadmScript) prepare(ctx context.Context, m, role, endpoint string) e
 		return err
 	}
 	for _, command := range []string{
-		// CoreDNS as kubeadm has it does not start where resolv.conf names nobody; that one answers to nobody (RFC
-		// 5737) is no matter.
+		// kubeadm's CoreDNS does not start if resolv.conf lists no name server. An unreachable documentation address
+		// (RFC 5737) is enough.
 		kubeletUnits + "echo nameserver 192.0.2.1 >/etc/resolv.conf; sysctl -qw net.ipv4.ip_forward=1; echo '" +
 			endpoint +
 			"' >>/etc/hosts; mkdir -p /run/flannel; systemctl enable --now containerd kubelet 2>/dev/null; " +
@@ -240,7 +243,7 @@ func (k *kubeadmScript) prepare(ctx context.Context, m, role, endpoint string) e
 	return k.pipe(ctx, m, k.images[role], "ctr --namespace k8s.io images import - >/dev/null")
 }
 
-// do runs a command that has to succeed.
+// do runs a command that must succeed.
 func (k *kubeadmScript) do(b *testing.B, m, command string) {
 	b.Helper()
 	if err := k.try(b.Context(), m, command); err != nil {
@@ -259,8 +262,8 @@ func (k *kubeadmScript) try(ctx context.Context, m, command string) error {
 	return nil
 }
 
-// config is what the cluster is to be, with what local machines need: their control groups may be of version 1, and
-// they share their kernel.
+// config returns the kubeadm configuration. It includes settings for local test machines, which may use cgroup v1 and
+// share one kernel.
 func (k *kubeadmScript) config(b *testing.B) string {
 	b.Helper()
 	return `apiVersion: kubeadm.k8s.io/v1beta4

@@ -13,10 +13,10 @@ import (
 	"time"
 )
 
-// metricsPassword has what shells, systemd and HAProxy would take for syntax.
+// metricsPassword contains characters that are special to shells, systemd and HAProxy.
 const metricsPassword = `a "b" $c,#\d:e`
 
-// monitored gives the files of docs/monitoring to Debian's Prometheus, in a Pod.
+// checkMonitoring runs Debian's Prometheus in a Pod, with the files from docs/monitoring.
 func (o operator) monitored(t *testing.T) {
 	dir := t.TempDir()
 	// Installing the package would start a service on this computer.
@@ -34,7 +34,8 @@ func (o operator) monitored(t *testing.T) {
 			url.QueryEscape(q)
 	}
 	const some = `"value"`
-	// Two etcds, the scheduler, the controller manager, and kube-proxy and the DNS cache of two nodes.
+	// The targets are two etcd clusters, the scheduler, the controller manager, and kube-proxy and the DNS cache on two
+	// nodes.
 	o.eventually(t, "all targets to be up", query("sum(up) == 8 and count(up) == 8"), some)
 	alerts, err := os.ReadFile(filepath.Join(dir, "alerts.yml"))
 	if err != nil {
@@ -42,28 +43,28 @@ func (o operator) monitored(t *testing.T) {
 	}
 	selectors := regexp.MustCompile(`\b(up|[a-z]+_\w+)(\{.*?\})?`).FindAllString(string(alerts), -1)
 	if len(selectors) < strings.Count(string(alerts), "expr:") {
-		t.Errorf("of the alerts, only %q are understood", selectors)
+		t.Errorf("found only these selectors in the alerts: %q", selectors)
 	}
 	for _, s := range selectors {
 		if s != "histogram_quantile" && !strings.Contains(o.on(t, "m1", query(s)), some) {
-			t.Errorf("an alert names %s, and there is no such series", s)
+			t.Errorf("an alert uses %s, which matches no series", s)
 		}
 	}
 
 	o.on(t, "m3", "systemctl stop kubewright-metrics")
 	if r := o.run(t, "status"); r.code == 0 || !strings.Contains(r.stdout, "kubewright-metrics.service") {
-		t.Errorf("without a metrics proxy, status exits with %d and says:\n%s", r.code, r.stdout)
+		t.Errorf("with the metrics proxy stopped, status exited with %d:\n%s", r.code, r.stdout)
 	}
 	o.eventually(t, "an alert", query(`ALERTS{alertstate="firing",job="etcd",instance="m3"}`), "ComponentDown")
-	// The disk of a test machine may well be slow.
+	// Ignore EtcdSlowDisk, because a test machine's disk can really be slow.
 	if got := o.on(t, "m1", query(`ALERTS{instance!="m3",alertname!="EtcdSlowDisk"}`)); strings.Contains(got, some) {
-		t.Errorf("there are false alerts: %s", got)
+		t.Errorf("unexpected alerts: %s", got)
 	}
 	o.kube(t, "delete pod prometheus")
 	o.must(t, "apply", "--yes")
 }
 
-// refusesOutsiders finds nothing readable without the password, and nothing but metrics with it.
+// refusesOutsiders checks that nothing is readable without the password, and only metrics are readable with it.
 func (o operator) refusesOutsiders(t *testing.T) {
 	t.Helper()
 	for _, c := range []struct {
@@ -92,7 +93,7 @@ func (o operator) refusesOutsiders(t *testing.T) {
 	}
 }
 
-// scrape asks the metrics proxy of a machine from outside of the cluster.
+// scrape sends a request to a machine's metrics proxy from outside the cluster.
 func (o operator) scrape(t *testing.T, method, machine, path, password string) (status int, body string) {
 	t.Helper()
 	request, err := http.NewRequestWithContext(t.Context(), method, "http://"+o.address(t, machine)+":10271"+path, nil)

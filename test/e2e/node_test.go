@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// kept are Pods on each worker, of which a budget lets none go.
+// protectedPods is a manifest with one Pod on each worker, and a PodDisruptionBudget that allows no evictions.
 const kept = `
 apiVersion: apps/v1
 kind: Deployment
@@ -29,14 +29,14 @@ metadata: {name: kept}
 spec: {minAvailable: 2, selector: {matchLabels: {app: kept}}}
 `
 
-// emptied drains a worker, for somebody to work on it, and uncordons it.
+// checkDrain cordons, drains and uncordons a worker, as for maintenance.
 func (o operator) emptied(t *testing.T) {
 	t.Helper()
 	image := o.on(t, "m4", `crictl images | awk '$1 ~ /\/pause$/ {print $1 ":" $2; exit}'`)
 	o.on(t, "m1", "cat >/root/kept.yaml <<'END'\n"+strings.ReplaceAll(kept, "IMAGE", image)+"END\n"+kubectl+
 		"apply -f /root/kept.yaml")
 	o.kube(t, "rollout status deployment/kept --timeout=10m")
-	o.eventually(t, "the budget to know its Pods",
+	o.eventually(t, "the PodDisruptionBudget to count its Pods",
 		kubectl+"get poddisruptionbudget kept -o jsonpath={.status.currentHealthy}", "2")
 
 	cordoned := func() bool {
@@ -47,7 +47,7 @@ func (o operator) emptied(t *testing.T) {
 		}
 		out := o.must(t, "node", "list", "--output", "json")
 		if err := json.Unmarshal([]byte(out), &nodes); err != nil || len(nodes) != len(o.names(t)) {
-			t.Fatalf("node list says %s, %v", out, err)
+			t.Fatalf("node list printed %s, %v", out, err)
 		}
 		for _, n := range nodes {
 			if n.Cordoned && n.Name != "m4" {
@@ -56,41 +56,41 @@ func (o operator) emptied(t *testing.T) {
 		}
 		return strings.Contains(o.must(t, "node", "list"), "m4") && nodes[3].Cordoned
 	}
-	// Whatever carries Pods, each node has a range of them, which a router could hold a route to.
+	// Even with an overlay network, each node has a Pod CIDR that a router could route to.
 	if out := o.must(t, "network", "routes", "--format", "ip"); strings.Count(out,
 		"ip route replace ") != len(o.names(t)) {
-		t.Errorf("network routes says\n%s", out)
+		t.Errorf("network routes printed\n%s", out)
 	}
 	o.must(t, "node", "cordon", "m4")
 	if !cordoned() {
 		t.Error("m4 is not cordoned")
 	}
-	o.nothing(t, "after somebody cordoned m4") // that is theirs to undo
+	o.nothing(t, "after the user cordoned m4") // apply must not uncordon it
 	o.must(t, "node", "uncordon", "m4")
 	if cordoned() {
 		t.Error("m4 is still cordoned")
 	}
 
 	if r := o.run(t, "node", "drain", "m9", "--yes"); r.code != 2 || !strings.Contains(r.stderr, "m1, m2, m3, m4, m5") {
-		t.Errorf("a node that is not there: exit code %d\n%s%s", r.code, r.stdout, r.stderr)
+		t.Errorf("draining an unknown node: exit code %d\n%s%s", r.code, r.stdout, r.stderr)
 	}
 	r := o.run(t, "node", "drain", "m4", "--yes", "--timeout", "10s")
 	if r.code != 1 || !strings.Contains(r.stderr,
-		"the PodDisruptionBudget default/kept needs 2 healthy Pods and has 2") ||
-		!strings.Contains(r.stdout, "PodDisruptionBudget default/kept: lets no Pod go now") {
-		t.Errorf("a drain that a budget blocks exits with %d and says:\n%s%s", r.code, r.stdout, r.stderr)
+		"PodDisruptionBudget default/kept needs 2 healthy Pods and has 2") ||
+		!strings.Contains(r.stdout, "PodDisruptionBudget default/kept: blocks eviction") {
+		t.Errorf("a drain blocked by a PodDisruptionBudget exited with %d:\n%s%s", r.code, r.stdout, r.stderr)
 	}
 	if !cordoned() {
-		t.Error("m4 is not cordoned after a drain that failed")
+		t.Error("m4 is not cordoned after a failed drain")
 	}
 	o.kube(t, "delete poddisruptionbudget kept")
 	o.must(t, "node", "drain", "m4", "--yes")
 	if got := o.kube(t,
 		`get pods --all-namespaces --field-selector spec.nodeName=m4,status.phase=Running -o jsonpath='{range .items[*]}{.metadata.ownerReferences[0].kind}{"\n"}{end}' | sort -u`); got != "DaemonSet" {
-		t.Errorf("on m4, which is drained, there are Pods of %q", got)
+		t.Errorf("the drained node m4 still runs Pods owned by %q", got)
 	}
-	if got := o.must(t, "node", "drain", "m4", "--yes"); !strings.Contains(got, "nothing on it that has to leave") {
-		t.Errorf("drained again, it says:\n%s", got)
+	if got := o.must(t, "node", "drain", "m4", "--yes"); !strings.Contains(got, "has no Pods to evict") {
+		t.Errorf("a second drain printed:\n%s", got)
 	}
 	o.must(t, "node", "uncordon", "m4")
 	o.kube(t, "delete -f /root/kept.yaml --ignore-not-found --wait=false")

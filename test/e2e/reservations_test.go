@@ -7,8 +7,8 @@ import (
 	"testing"
 )
 
-// TestFifthReference builds the cluster of docs/examples/reserved.yaml, with one control plane and one worker. Then it
-// enforces the reservations, and lifts them again. No container is restarted for it.
+// TestFifthReference builds the cluster of docs/examples/reserved.yaml, with one control plane node and one worker. It
+// then enforces the reservations and lifts them again, without restarting any container.
 func TestFifthReference(t *testing.T) {
 	f := newFixture(t, "reserved")
 	f.machines(t, "up", "--count", "2")
@@ -20,7 +20,8 @@ func TestFifthReference(t *testing.T) {
 			`cpu: "1"`, "cpu: 250m", "[pods]", "["+enforced+"]"))
 		o.must(t, "apply", "--yes")
 	}
-	// The slices of kubelet and runtime, and those with a memory limit, in GiB, by either version of cgroups.
+	// This script prints the slices of the kubelet and the runtime, and the memory limits of slices in GiB. It works
+	// with cgroup v1 and v2.
 	const found = `for p in kubelet containerd; do grep -om1 '[a-z]*\.slice' /proc/$(pgrep -xo $p)/cgroup; done
 for s in runtime system; do
 	cat /sys/fs/cgroup/{$s.slice/memory.max,memory/$s.slice/memory.limit_in_bytes} 2>/dev/null |
@@ -28,14 +29,14 @@ for s in runtime system; do
 done; true`
 	has := func(when, want string) {
 		if got := strings.Join(strings.Fields(o.on(t, "m1", found)), " "); got != want {
-			t.Errorf("%s there is %q, not %q", when, got, want)
+			t.Errorf("%s: got %q, want %q", when, got, want)
 		}
 	}
 	const both = "runtime.slice runtime.slice runtime=2 system=1"
 	apply("pods")
 	o.allocatable(t, "m2", 500, 3<<10+500)
 	mentions(t, o.on(t, "m2", "kubectl --kubeconfig=/etc/kubernetes/kubelet.conf --server=https://127.0.0.1:6443 "+
-		"--tls-server-name=k8s.example.com get --raw /readyz"), "ok") // by the worker's own load balancer
+		"--tls-server-name=k8s.example.com get --raw /readyz"), "ok") // through the worker's local load balancer
 	o.must(t, "backup", "now")
 	mentions(t, o.on(t, "m1", "ls /srv/snapshots"), "-m1.backup")
 	before := o.containers(t, "m1")
@@ -48,15 +49,15 @@ done; true`
 	f.machines(t, "start", "m1")
 	o.eventually(t, "the API", kubectl+"get --raw /readyz", "ok")
 	o.planEmpty(t)
-	has("after a boot", both)
+	has("after a reboot", both)
 	apply("pods, kube-reserved-compressible, system-reserved")
-	has("with only the CPU of kube-reserved", "runtime.slice runtime.slice system=1")
+	has("with only the CPU of kube-reserved enforced", "runtime.slice runtime.slice system=1")
 	apply("pods")
-	has("with neither", "system.slice runtime.slice") // its shims keep containerd there until a boot
+	has("with neither", "system.slice runtime.slice") // its shims keep containerd there until a reboot
 	o.nothing(t, "with neither")
 }
 
-// allocatable holds that Pods of a node get all of it but so many thousandths of a CPU, and MiB of memory.
+// checkAllocatable checks that a node's allocatable resources are its capacity minus milliCPU and minus memory MiB.
 func (o operator) allocatable(t *testing.T, node string, milliCPU, memory int) {
 	t.Helper()
 	got := o.kube(t, "get node "+node+" -o jsonpath='{.status.capacity.cpu} {.status.allocatable.cpu} "+
@@ -66,6 +67,6 @@ func (o operator) allocatable(t *testing.T, node string, milliCPU, memory int) {
 		t.Fatalf("%s has %q: %v", node, got, err)
 	}
 	if cpu*1000-milli != milliCPU || capacity-allocatable != memory<<10 {
-		t.Errorf("%s has %q", node, got)
+		t.Errorf("%s has unexpected capacity and allocatable resources: %q", node, got)
 	}
 }

@@ -7,8 +7,9 @@ import (
 	"testing"
 )
 
-// flagsWithFiles go into the hardened cluster file, whose apiServer ends with extraArgs. The audit webhook leads to a
-// closed port of the machine itself: what counts is that the API server starts, for which it must read the CA.
+// flagsWithFiles is inserted into the hardened cluster file, whose apiServer section ends with extraArgs. The audit
+// webhook points to a closed local port: the test checks only that the API server starts, which requires it to read the
+// CA.
 const flagsWithFiles = `    authentication-config: /etc/mine/authentication.yaml
     audit-webhook-config-file: /etc/mine/webhook.conf
     audit-webhook-initial-backoff: 1ms
@@ -22,7 +23,7 @@ files:
 - {source: profiles.yaml, path: /etc/mine/profiles.yaml}
 `
 
-// anonymousPaths is open for one more.
+// anonymousPaths is an authentication configuration. The test later appends one more path to it.
 const anonymousPaths = `apiVersion: apiserver.config.k8s.io/v1
 kind: AuthenticationConfiguration
 anonymous:
@@ -46,14 +47,14 @@ enableProfiling: false
 profiles: [{schedulerName: default-scheduler}, {schedulerName: mine}]
 `
 
-// TestSettings has kube-bench judge a default and a hardened cluster, and sees that settings take effect: admission,
-// the audit log, and files that flags name, when they come, change and go.
+// TestSettings runs kube-bench on a default and a hardened cluster, and checks that settings take effect: admission,
+// the audit log, and adding, changing and removing files that flags refer to.
 func TestSettings(t *testing.T) {
 	bench, page := buildKubeBench(t), readCISPage(t)
 	f := newFixture(t, "settings")
 	f.machines(t, "up", "--count", "2")
 	o := newOperator(t, f, "")
-	// keepalived checks its configuration before it starts, and has rules of its own for one without peers.
+	// keepalived validates its configuration before it starts, and has special rules for one without peers.
 	base := o.fileWith(t, map[string]string{"control-plane": "m1", "worker": "m2"}) +
 		fmt.Sprintf("endpoint: {kind: keepalived, address: %s}\n", o.virtualIP(t))
 	write := func(name, content string) { o.write(t, filepath.Join(o.dir, name), content) }
@@ -67,14 +68,14 @@ func TestSettings(t *testing.T) {
 	o.execIsAudited(t)
 	const privileged = "run p --image=none --privileged --dry-run=server"
 	if r := o.try(t, "m1", kubectl+privileged); r.ExitCode != 0 || !strings.Contains(r.Stderr, "violate PodSecurity") {
-		t.Errorf("a privileged Pod is not admitted with a warning: %+v", r)
+		t.Errorf("a privileged Pod was not admitted with a warning: %+v", r)
 	}
 
 	write("cluster.yaml", base+"scheduler: {extraArgs: {config: /etc/nowhere.yaml}}\n")
 	before := o.containers(t, "m1")
 	if r := o.run(t, "apply", "--yes"); r.code != 1 || !strings.Contains(r.stdout+r.stderr, "neither on the host") ||
 		o.containers(t, "m1") != before {
-		t.Errorf("with a file that is nowhere, apply exits with %d or restarts something:\n%s%s", r.code,
+		t.Errorf("with a missing file, apply exited with %d or restarted something:\n%s%s", r.code,
 			r.stdout, r.stderr)
 	}
 
@@ -94,9 +95,10 @@ func TestSettings(t *testing.T) {
 	o.eventsAreLimited(t)
 	o.on(t, "m1", "grep -q ' /run/mine rw' /proc/$(pidof kube-apiserver)/mountinfo")
 	o.kube(t, `run placed --image=none --image-pull-policy=Never --overrides='{"spec":{"schedulerName":"mine"}}'`)
-	o.eventually(t, "the profile to schedule", kubectl+"get pod placed -o jsonpath={.spec.nodeName}", "m2")
+	o.eventually(t, "the custom scheduler profile to place the Pod",
+		kubectl+"get pod placed -o jsonpath={.spec.nodeName}", "m2")
 
-	// API servers ignore passwords, and kubectl would ask for one.
+	// API servers ignore basic authentication, so this request is anonymous. Without it, kubectl would prompt.
 	anonymous := o.kubectlWith(t, "--username=a --password=b") + "get --raw /version"
 	if r := o.try(t, "m1", anonymous); !strings.Contains(r.Stderr, "must be logged in") {
 		t.Errorf("an anonymous request is not refused: %+v", r)
@@ -105,7 +107,7 @@ func TestSettings(t *testing.T) {
 	said += o.must(t, "apply", "--yes")
 	o.on(t, "m1", anonymous)
 	if strings.Contains(said, "s3cret") {
-		t.Errorf("a file that only root may read was shown:\n%s", said)
+		t.Errorf("the content of a file that only root can read was shown:\n%s", said)
 	}
 
 	write("cluster.yaml", base)
@@ -114,28 +116,31 @@ func TestSettings(t *testing.T) {
 	o.on(t, "m1", "! ls /etc/mine/*")
 }
 
-// kubectlWith is kubectl on m1 with no credentials but those of some flags.
+// kubectlWith returns a kubectl command line for m1's API server that has only the credentials in flags.
 func (o operator) kubectlWith(t *testing.T, flags string) string {
 	t.Helper()
 	return "kubectl --kubeconfig=/dev/null --certificate-authority=/etc/kubernetes/pki/ca.crt --server=https://" +
 		o.address(t, "m1") + ":6443 " + flags + " "
 }
 
-// execIsAudited has an account of kube-system, whose reads are not recorded, try to enter a Pod by a GET.
+// execIsAudited checks that a Pod exec request sent as GET is audited, even from a kube-system service account, whose
+// reads are otherwise not logged.
 func (o operator) execIsAudited(t *testing.T) {
 	t.Helper()
 	o.try(t, "m1", o.kubectlWith(t, "--token=$("+kubectl+"create token coredns -n kube-system)")+
 		"get --raw /api/v1/namespaces/default/pods/entered/exec")
-	o.eventually(t, "the audit log to have it", "grep pods/entered/exec /var/log/kubernetes/audit/audit.log",
+	o.eventually(t, "the request to appear in the audit log",
+		"grep pods/entered/exec /var/log/kubernetes/audit/audit.log",
 		`"verb":"get","user":{"username":"system:serviceaccount:kube-system:coredns"`)
 }
 
-// eventsAreLimited sends more events at once than the burst of a limit of one a second.
+// eventsAreLimited sends more events than the burst allows when the limit is one per second, and checks that some are
+// rejected.
 func (o operator) eventsAreLimited(t *testing.T) {
 	t.Helper()
 	r := o.try(t, "m1", `for i in $(seq 60); do echo "{apiVersion: v1, kind: Event, metadata: {name: e$i},`+
 		` involvedObject: {namespace: kube-public}}" | sed '1i ---'; done | `+kubectl+"create -n kube-public -f -")
 	if !strings.Contains(r.Stdout, "event/e10 created") || !strings.Contains(r.Stderr, "limit reached") {
-		t.Errorf("of 60 events, the first are not taken or none is refused:\n%s%s", r.Stdout, r.Stderr)
+		t.Errorf("of 60 events, want the first ten accepted and some rejected:\n%s%s", r.Stdout, r.Stderr)
 	}
 }

@@ -18,7 +18,7 @@ import (
 	"time"
 )
 
-// TestSingleSignOn gives a running cluster the two files of docs/access.md, with an issuer of the test's.
+// TestSingleSignOn adds the two files from docs/operate/access.md to a running cluster, using a test OIDC issuer.
 func TestSingleSignOn(t *testing.T) {
 	f := newFixture(t, "sso")
 	f.machines(t, "up", "--count", "1")
@@ -34,7 +34,7 @@ func TestSingleSignOn(t *testing.T) {
 	recipe := regexp.MustCompile("(?s)```yaml\n(.*?)```").FindAllStringSubmatch(
 		must(t, "cat", "../../docs/operate/access.md"), -1)
 	if len(recipe) != 2 {
-		t.Fatalf("the page has %d files", len(recipe))
+		t.Fatalf("the page has %d YAML blocks, want 2", len(recipe))
 	}
 	o.write(t, filepath.Join(o.dir, "authentication.yaml"), strings.Replace(recipe[0][1],
 		"url: https://login.example.com", fmt.Sprintf("url: %s\n    certificateAuthority: %q", i.url, i.ca), 1))
@@ -48,7 +48,7 @@ func TestSingleSignOn(t *testing.T) {
 	}
 	o.eventually(t, "the token to be accepted", as("kubernetes", "get nodes"), `"oidc:jane" cannot list`)
 	o.kube(t, "create clusterrolebinding sso-admins --clusterrole=cluster-admin --group=oidc:admins")
-	o.eventually(t, "the group to count", as("kubernetes", "get nodes -o name"), "node/m1")
+	o.eventually(t, "the group binding to take effect", as("kubernetes", "get nodes -o name"), "node/m1")
 	mentions(t, o.on(t, "m1", as("another", "get --raw /api")), "Unauthorized")
 	mentions(t, o.must(t, "status"), " is healthy")
 }
@@ -70,7 +70,7 @@ func newIssuer(t *testing.T, address string) issuer {
 		t.Fatal(err)
 	}
 	url := fmt.Sprint("https://login.example.com:", l.Addr().(*net.TCPAddr).Port)
-	// One document serves as discovery and as key set.
+	// One document serves as both the discovery document and the key set.
 	document := fmt.Sprintf(`{"issuer": %q, "jwks_uri": "%[1]s/keys", "keys": [{"kty": "RSA", "e": "AQAB", "n": %q}]}`,
 		url, base64.RawURLEncoding.EncodeToString(key.N.Bytes()))
 	s := &httptest.Server{Listener: l, Config: &http.Server{Handler: http.HandlerFunc(
@@ -80,7 +80,7 @@ func newIssuer(t *testing.T, address string) issuer {
 	return issuer{url, string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: s.Certificate().Raw})), key}
 }
 
-// token is one of jane, who is in the group admins.
+// token returns an ID token for the user jane in the group admins.
 func (i issuer) token(t *testing.T, audience string) string {
 	t.Helper()
 	text := base64.RawURLEncoding.EncodeToString
