@@ -17,11 +17,11 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// TestNothingLeaves lets machines send to everywhere, on a computer that forwards whatever it gets to its uplink, as
-// one with Docker on it does. That computer is a network namespace, and its uplink is a dead end, so that what the test
-// is to find could do no harm.
+// TestNothingLeaves checks that no packet from a machine reaches the uplink, even if the container host forwards
+// everything, as a host with Docker does. The container host is simulated by a network namespace whose uplink is a dead
+// end, so a leak could do no harm.
 func TestNothingLeaves(t *testing.T) {
-	// The root file system of machines, while the package sources can be reached.
+	// Build the machines' root file system first, while the package sources are reachable.
 	f := newFixture(t, "isolation")
 	f.machines(t, "up", "--count", "1", "--memory", "1G")
 	f.machines(t, "down", "--all")
@@ -37,7 +37,7 @@ func TestNothingLeaves(t *testing.T) {
 		"ip link set uplink up",
 		"ip address add 203.0.113.2/24 dev uplink",
 		"ip route add default via 203.0.113.1",
-		// so that nothing is held back
+		// A static neighbor entry keeps packets from being queued for ARP.
 		"ip neighbour add 203.0.113.1 lladdr 02:00:00:00:00:01 dev uplink nud permanent",
 		"sysctl -q -w net.ipv4.ip_forward=1 net.ipv4.conf.all.rp_filter=0 net.ipv4.conf.default.rp_filter=0",
 	} {
@@ -65,7 +65,7 @@ func TestNothingLeaves(t *testing.T) {
 	seen := capture(t, "/run/netns/"+ns)
 	sent := capture(t, f.network())
 
-	// Where clusters' Pods and services are, in the guides and by default, and everywhere else.
+	// Common Pod and Service CIDRs, from the guides and the defaults, and various other destinations.
 	targets := []string{
 		"10.96.0.1", "10.244.1.1", "172.18.0.1", "172.31.3.188", "192.168.0.1", "192.168.255.254", "100.64.0.1",
 		"169.254.20.10", "169.254.169.254",
@@ -76,7 +76,7 @@ func TestNothingLeaves(t *testing.T) {
 	for _, s := range sources[1:] {
 		fmt.Fprintf(&script, "ip address add %s/32 dev lo\n", s)
 	}
-	// As a machine would do that wants out: everything by way of the computer outside, with and without asking ARP.
+	// Simulate a machine that tries to get out: route everything through the container host, with and without ARP.
 	script.WriteString("ip neighbour show 198.18.0.0/15 dev eth0 | awk '/lladdr/ {print $3; exit}' >/root/gateway\n")
 	script.WriteString("sysctl -q -w net.ipv4.conf.all.rp_filter=0 net.ipv4.conf.eth0.rp_filter=0\n")
 	gateways := []string{"", netip.AddrFrom4(outside).String()}
@@ -93,7 +93,7 @@ func TestNothingLeaves(t *testing.T) {
 		}
 		script.WriteString("wait\n")
 	}
-	// The computer outside, itself, with addresses that it would answer to by its uplink.
+	// Ping the container host itself from source addresses that it would reply to through its uplink.
 	for _, source := range sources[1:] {
 		fmt.Fprintf(&script, "ping -q -c 1 -W 0.2 -I %s %s >/dev/null 2>&1\n", source, netip.AddrFrom4(outside))
 	}
@@ -106,12 +106,12 @@ func TestNothingLeaves(t *testing.T) {
 		t.Fatalf("%+v", o)
 	}
 
-	// What may be seen is seen: the test is not blind.
+	// Positive control: allowed traffic must get through.
 	if o := on("m2", fmt.Sprintf("ping -q -c 1 -W 2 %s && ping -q -c 1 -W 2 %s", netip.AddrFrom4(outside),
 		m1)); o.code != 0 {
-		t.Errorf("machines do not reach each other and the computer outside: %+v", o)
+		t.Errorf("machines cannot reach each other and the container host: %+v", o)
 	}
-	// And so is what the computer outside sends itself.
+	// Positive control: the capture must see what the container host sends itself.
 	must(t, "nsenter", in("bash", "-c", "echo last >/dev/udp/198.51.100.99/9")...)
 
 	packets := seen(func(all []packet) error {
@@ -124,14 +124,14 @@ func TestNothingLeaves(t *testing.T) {
 		}
 		return errors.New("the last packet sent was not seen yet")
 	})
-	// The test is not blind either to what m1 sends: each of these arrived at its switch.
+	// Positive control: each packet from m1 must have arrived at the bridge.
 	arrived := sent(func([]packet) error { return nil })
 	for _, target := range targets {
 		for _, source := range sources {
 			p := packet{"m0", netip.MustParseAddr(source), netip.MustParseAddr(target)}
 			if source != target && !slices.Contains(arrived, p) && !p.to.IsLinkLocalUnicast() && !p.to.IsMulticast() &&
 				target != "255.255.255.255" {
-				t.Errorf("m1 did not send what it should have: %+v", p)
+				t.Errorf("m1 did not send an expected packet: %+v", p)
 			}
 		}
 	}
@@ -145,10 +145,12 @@ func TestNothingLeaves(t *testing.T) {
 			wires++
 		}
 		switch {
-		case onWire && p.from == netip.AddrFrom4(outside) && own.Contains(p.to): // the computer outside to its machines
-		case onWire && own.Contains(p.from) && p.to == netip.AddrFrom4(outside): // and back
+		// from the container host to its machines
+		case onWire && p.from == netip.AddrFrom4(outside) && own.Contains(p.to):
+		// from the machines to the container host
+		case onWire && own.Contains(p.from) && p.to == netip.AddrFrom4(outside):
 		case p.link == "lo", p.to.String() == "198.51.100.99":
-		case p.from.Is6(): // neighbour discovery of the computer outside; none of it is forwarded
+		case p.from.Is6(): // the container host's neighbor discovery, which is not forwarded
 			if p.link == "uplink" && !p.from.IsLinkLocalUnicast() && !p.from.IsUnspecified() {
 				t.Errorf("IPv6 on the uplink: %+v", p)
 			}
@@ -157,9 +159,9 @@ func TestNothingLeaves(t *testing.T) {
 		}
 	}
 	if wires == 0 {
-		t.Error("nothing was seen on the wire between the machines and the computer outside; the test is blind")
+		t.Error("no packets were captured between the machines and the container host, so the test proves nothing")
 	}
-	t.Logf("%d packets at the switch, %d on the wire to the computer outside, %d elsewhere there", len(arrived), wires,
+	t.Logf("%d packets on the bridge, %d on the link to the container host, %d on its other links", len(arrived), wires,
 		len(packets)-wires)
 
 	machines("down", "--all")
@@ -167,13 +169,13 @@ func TestNothingLeaves(t *testing.T) {
 	noTraces(t, before)
 }
 
-// newNamespace makes a network namespace with a name, until the end of the test. ip-netns(8) would do it, too, and
-// leave a mount.
+// newNamespace creates a named network namespace that lasts until the test ends. It does not use ip-netns(8), which
+// would leave a mount behind.
 func newNamespace(t *testing.T, name string) {
 	t.Helper()
 	made := make(chan error)
 	go func() {
-		runtime.LockOSThread() // and never unlocked: the thread ends with the goroutine
+		runtime.LockOSThread() // never unlocked, so the thread exits with the goroutine
 		handle, err := netns.NewNamed(name)
 		if err == nil {
 			handle.Close()
@@ -195,15 +197,15 @@ type packet struct {
 	from, to netip.Addr
 }
 
-// capture records every IP packet on every link of a network namespace, given as a file. The returned function waits
-// until what was seen is complete, and ends it.
+// capture records every IP packet on every link of the network namespace at the given path. The returned function waits
+// until complete accepts the packets, stops the capture, and returns them.
 func capture(t *testing.T, namespace string) func(complete func([]packet) error) []packet {
 	t.Helper()
 	var socket int
 	links := map[int]string{}
 	opened := make(chan error)
 	go func() {
-		runtime.LockOSThread() // and never unlocked: the thread ends with the goroutine
+		runtime.LockOSThread() // never unlocked, so the thread exits with the goroutine
 		opened <- func() error {
 			handle, err := netns.GetFromPath(namespace)
 			if err != nil {
@@ -241,7 +243,7 @@ func capture(t *testing.T, namespace string) func(complete func([]packet) error)
 		for ctx.Err() == nil {
 			n, from, err := unix.Recvfrom(socket, buffer, 0)
 			if err != nil {
-				continue // the time-out, which looks whether to end
+				continue // receive timeout; check whether to stop
 			}
 			link := links[from.(*unix.SockaddrLinklayer).Ifindex]
 			var p packet
@@ -267,7 +269,7 @@ func capture(t *testing.T, namespace string) func(complete func([]packet) error)
 			defer mu.Unlock()
 			return complete(all)
 		})
-		// What was sent before the last packet is on its way no longer than this.
+		// Allow time for earlier packets that are still in flight.
 		time.Sleep(100 * time.Millisecond)
 		stop()
 		<-ended

@@ -17,8 +17,8 @@ import (
 	"github.com/kubewright/kubewright/internal/machines"
 )
 
-// killed runs "kubewright machines …" on the set and kills it after a while, or when it says something (whichever is
-// given), as if by kill -9. It reports whether the program was still there to be killed.
+// killed runs "kubewright machines …" on the set and sends it SIGKILL when it prints saying or, if saying is empty,
+// after the given delay. It reports whether the process was still running at that point.
 func (f fixture) killed(t *testing.T, after time.Duration, saying string, args ...string) bool {
 	t.Helper()
 	cmd := exec.Command(kubewright, append([]string{"machines", "--set", f.Name()}, args...)...)
@@ -45,8 +45,8 @@ func (f fixture) killed(t *testing.T, after time.Duration, saying string, args .
 	return errors.As(err, &exit) && exit.Sys().(syscall.WaitStatus).Signal() == syscall.SIGKILL
 }
 
-// TestKilled kills the program at many points of making, starting and removing machines. Each time "down --all" must
-// find everything, or "up" must be able to go on.
+// TestKilled kills the program at many points while it creates, starts and removes machines. Each time, "down --all"
+// must clean up everything, or "up" must be able to resume.
 func TestKilled(t *testing.T) {
 	before := traces(t)
 	f := newFixture(t, "killed")
@@ -72,7 +72,7 @@ func TestKilled(t *testing.T) {
 		if f.killed(t, whole*time.Duration(i)/points, "", up...) {
 			kills++
 		}
-		if i%3 == 2 { // resumed after one, two and three kills
+		if i%3 == 2 { // resume after every third kill
 			f.machines(t, up...)
 			f.on(t, "m3", "systemctl is-system-running --wait")
 			if f.killed(t, wholeDown*time.Duration(i)/points, "", "down", "--all") {
@@ -80,7 +80,7 @@ func TestKilled(t *testing.T) {
 			}
 		}
 	}
-	// Everything else that changes something, killed, and then done.
+	// Kill each of the other mutating commands, then recover with "up".
 	f.machines(t, up...)
 	for _, args := range [][]string{{"restart", "--all"}, {"reset", "--all"}, {"down", "m2"}, {"stop", "m1"},
 		{"start", "m1"}} {
@@ -103,13 +103,13 @@ func TestKilled(t *testing.T) {
 	f.machines(t, "down", "--all")
 	noTraces(t, before)
 	if kills < points {
-		t.Errorf("only %d of %d runs were killed; the others had ended before", kills, 2*points+24)
+		t.Errorf("only %d of %d runs were killed; the others had already finished", kills, 2*points+24)
 	}
 	t.Logf("%d kills over %s of up and %s of down", kills, whole.Round(time.Millisecond),
 		wholeDown.Round(time.Millisecond))
 }
 
-// TestKilledSupervisor kills the process that runs a machine: the machine goes with it, as with its power supply.
+// TestKilledSupervisor kills a machine's supervisor process, which must power the machine off.
 func TestKilledSupervisor(t *testing.T) {
 	before := traces(t)
 	f := newFixture(t, "supervisor")
@@ -125,13 +125,13 @@ func TestKilledSupervisor(t *testing.T) {
 			}
 		}
 	}
-	wait(t, "the machine to end", func(context.Context) error {
+	wait(t, "the machine to stop", func(context.Context) error {
 		list, err := f.List()
 		if err != nil {
 			return machines.Fatal(err)
 		}
 		if list[0].State != machines.Stopped {
-			return fmt.Errorf("it is %s", list[0].State)
+			return fmt.Errorf("its state is %s", list[0].State)
 		}
 		return nil
 	})
@@ -141,7 +141,7 @@ func TestKilledSupervisor(t *testing.T) {
 	noTraces(t, before)
 }
 
-// TestKilledBuild kills the program while it builds the root file system, and then lets it.
+// TestKilledBuild kills the program while it builds the root file system, and then lets a build finish.
 func TestKilledBuild(t *testing.T) {
 	before := traces(t)
 	cache := t.TempDir()
@@ -149,7 +149,7 @@ func TestKilledBuild(t *testing.T) {
 	up := []string{"--cache-dir", cache, "up", "--count", "1", "--memory", "1G"}
 	for _, saying := range []string{"downloading packages", "installing essential packages"} {
 		if !f.killed(t, 0, saying, up...) {
-			t.Errorf("the build never said %q", saying)
+			t.Errorf("the build never printed %q", saying)
 		}
 		f.machines(t, "down", "--all")
 		noTraces(t, before)
@@ -158,9 +158,9 @@ func TestKilledBuild(t *testing.T) {
 	f.on(t, "m1", "systemctl is-system-running --wait")
 	left, err := filepath.Glob(filepath.Join(cache, "*"))
 	if err != nil || len(left) != 2 { // the root file system and its lock
-		t.Fatalf("the cache holds %q, %v", left, err)
+		t.Fatalf("the cache contains %q, %v", left, err)
 	}
-	// Nothing in it tells where it was built: package sources belong to the computer outside.
+	// The root file system must not reveal the package sources of the computer that built it.
 	for _, leak := range sourceHosts(t) {
 		root := left[0]
 		if o := run(t, "grep", "--recursive", "--files-with-matches", "--fixed-strings", "--devices=skip", leak,
@@ -172,7 +172,7 @@ func TestKilledBuild(t *testing.T) {
 	noTraces(t, before)
 }
 
-// sourceHosts are the hosts of this computer's package sources.
+// sourceHosts returns the host names in this computer's package sources.
 func sourceHosts(t *testing.T) []string {
 	t.Helper()
 	files, err := filepath.Glob("/etc/apt/sources.list.d/*")

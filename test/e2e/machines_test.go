@@ -18,8 +18,8 @@ import (
 	"github.com/kubewright/kubewright/internal/machines"
 )
 
-// TestMachines goes through everything that can be done with local machines; each part uses the machines as the one
-// before left them.
+// TestMachines exercises every operation on local machines. Each subtest uses the machines as the previous one left
+// them.
 func TestMachines(t *testing.T) {
 	before := traces(t)
 	outside := kernelOutside(t)
@@ -27,7 +27,7 @@ func TestMachines(t *testing.T) {
 
 	start := time.Now()
 	f.machines(t, "up", "--count", strconv.Itoa(fleet()), "--memory", "1G")
-	t.Logf("%d machines answer after %s", fleet(), time.Since(start).Round(10*time.Millisecond))
+	t.Logf("%d machines reachable after %s", fleet(), time.Since(start).Round(10*time.Millisecond))
 	if t.Failed() {
 		return
 	}
@@ -44,10 +44,10 @@ func TestMachines(t *testing.T) {
 		{"power", testPower},
 		{"up again", testUpAgain},
 		{"reset", testReset},
-		{"down of one", testDownOne},
+		{"down of one machine", testDownOne},
 	} {
 		if !t.Run(part.name, func(t *testing.T) { part.test(t, f) }) {
-			return // the others build on it
+			return // later subtests depend on this one
 		}
 	}
 	start = time.Now()
@@ -55,15 +55,15 @@ func TestMachines(t *testing.T) {
 	t.Logf("down after %s", time.Since(start).Round(10*time.Millisecond))
 	noTraces(t, before)
 	if after := kernelOutside(t); after != outside {
-		t.Errorf("the kernel outside was changed.\nbefore:\n%s\nafter:\n%s", outside, after)
+		t.Errorf("the container host's sysctls changed.\nbefore:\n%s\nafter:\n%s", outside, after)
 	}
 	if out := f.machines(t, "list"); !strings.Contains(out, "No machines") {
 		t.Error(out)
 	}
-	f.machines(t, "down", "--all") // again
+	f.machines(t, "down", "--all") // a second down must succeed too
 }
 
-// fleet is how many machines TestMachines goes on with: five, or as few as do in a short run.
+// fleetSize returns the number of machines in TestMachines: five, or three with -short.
 func fleet() int {
 	if testing.Short() {
 		return 3
@@ -71,7 +71,7 @@ func fleet() int {
 	return 5
 }
 
-// names are those of all machines of TestMachines.
+// fleetNames returns the names of the machines in TestMachines.
 func names() (all []string) {
 	for i := range fleet() {
 		all = append(all, fmt.Sprintf("m%d", i+1))
@@ -79,7 +79,7 @@ func names() (all []string) {
 	return all
 }
 
-// kernelOutside is what machines must not change of the kernel that they share.
+// hostSysctls returns sysctls of the shared kernel that machines must not change.
 func kernelOutside(t *testing.T) string {
 	t.Helper()
 	var b strings.Builder
@@ -130,16 +130,16 @@ func testFresh(t *testing.T, f fixture) {
 			"boot ID":          f.on(t, m, "cat /proc/sys/kernel/random/boot_id"),
 		} {
 			if other, ok := seen[what+value]; ok || value == "" {
-				t.Errorf("%s has the %s of %q: %q", m, what, other, value)
+				t.Errorf("%s has the same %s as %q: %q", m, what, other, value)
 			}
 			seen[what+value] = m
 		}
 		if name := f.on(t, m, "hostname; cat /etc/hostname"); name != m+"\n"+m {
-			t.Errorf("%s calls itself %q", m, name)
+			t.Errorf("%s has hostname %q", m, name)
 		}
 	}
 	for _, c := range []struct{ what, command, want string }{
-		{"first process", "cat /proc/1/comm", "systemd"},
+		{"init process", "cat /proc/1/comm", "systemd"},
 		{"failed units", "systemctl --failed --no-legend", ""},
 		{"time zone", "timedatectl show --property=Timezone --value", "Etc/UTC"},
 		{"swap in fstab", "grep -c '[[:space:]]swap[[:space:]]' /etc/fstab", "1"},
@@ -148,32 +148,32 @@ func testFresh(t *testing.T, f fixture) {
 		{"default settings", "sysctl -n vm.overcommit_memory kernel.panic vm.max_map_count", "0\n0\n65530"},
 		{"links", "ls /sys/class/net", "eth0\nlo"},
 		{"firewall", "nft list ruleset", ""},
-		{"anything of a cluster",
+		{"cluster files",
 			"ls -d /etc/kubernetes /etc/containerd /etc/cni /opt/cni /var/lib/kube* /var/lib/etcd " +
 				"/var/lib/containerd 2>/dev/null || true", ""},
-		{"programs of a cluster", "command -v kubelet containerd runc etcd crictl docker iptables conntrack || true",
+		{"cluster binaries", "command -v kubelet containerd runc etcd crictl docker iptables conntrack || true",
 			""},
-		{"the program that booted it", "ls -A /run | grep -F .machine || true", ""},
+		{"boot program", "ls -A /run | grep -F .machine || true", ""},
 		{"packages", "apt-get update -o Acquire::Retries=0 2>&1 | grep -c 'failure resolving' >/dev/null && echo none",
 			"none"},
-		{"a disk of its own for /var/lib", "findmnt --noheadings --output FSTYPE /var/lib", "ext4"},
+		{"/var/lib is on the disk", "findmnt --noheadings --output FSTYPE /var/lib", "ext4"},
 	} {
 		if got := f.on(t, "m1", c.command); got != c.want {
 			t.Errorf("%s: %q, want %q", c.what, got, c.want)
 		}
 	}
-	// Users, as ssh(1) sees them.
+	// Check the users through ssh(1).
 	ssh := func(login, command string) output {
 		return run(t, kubewright, "machines", "--set", f.Name(), "ssh", "--login", login, "m1", "--", command)
 	}
 	if o := ssh("admin", "sudo -n id -u"); strings.TrimSpace(o.stdout) != "0" {
-		t.Errorf("admin has no sudo without a password: %+v", o)
+		t.Errorf("admin cannot use sudo without a password: %+v", o)
 	}
 	if o := ssh("ops", "sudo -n id -u"); o.code == 0 {
-		t.Errorf("ops has sudo without a password: %+v", o)
+		t.Errorf("ops can use sudo without a password: %+v", o)
 	}
 	if o := ssh("ops", "echo ops | sudo -S -p '' id -u"); strings.TrimSpace(o.stdout) != "0" {
-		t.Errorf("ops has no sudo with a password: %+v", o)
+		t.Errorf("ops cannot use sudo with a password: %+v", o)
 	}
 	if o := ssh("root", "exit 7"); o.code != 7 {
 		t.Errorf("the exit code of the command is lost: %+v", o)
@@ -184,10 +184,10 @@ func testFresh(t *testing.T, f fixture) {
 }
 
 func testLimits(t *testing.T, f fixture) {
-	// More memory than the machine has: the kernel ends the one that asks for it.
+	// A process that exceeds the machine's memory limit is OOM-killed.
 	r := f.try(t, "m1", "head -c 2G /dev/zero | tail -n 1 >/dev/null")
 	if r.ExitCode == 0 {
-		t.Error("m1 uses 2 GiB of 1 GiB of memory")
+		t.Error("m1 allocated 2 GiB despite a limit of 1 GiB")
 	}
 	f.on(t, "m1", "systemctl is-active ssh")
 
@@ -198,44 +198,45 @@ func testLimits(t *testing.T, f fixture) {
 		t.Errorf("%v: %q", err, busy)
 	}
 	if share := (user + system) / real; share > 0.5 || share == 0 {
-		t.Errorf("a loop in a machine with 0.2 CPUs uses %.2f", share)
+		t.Errorf("a busy loop in a machine with 0.2 CPUs used %.2f CPUs", share)
 	}
 	f.machines(t, "up", "--count", "1", "--cpus", "2")
 	if table := f.machines(t, "list"); strings.Count(table, "1G ") != fleet() {
-		t.Errorf("memory that was not spoken of changed:\n%s", table)
+		t.Errorf("the memory limit changed although --memory was not given:\n%s", table)
 	}
 }
 
 func testKernelOutside(t *testing.T, f fixture) {
-	clockWas := time.Now().Round(0) // of the clock on the wall, which the monotonic one would hide
+	clockWas := time.Now().Round(0) // strip the monotonic reading, which would hide a clock change
 	for _, c := range []struct{ what, command string }{
 		{"set the clock", "date -s 2001-01-01"},
 		{"set the clock through systemd", "timedatectl set-ntp false; timedatectl set-time 2001-01-01"},
-		{"use swap", "fallocate -l 8M /var/lib/s && chmod 600 /var/lib/s && mkswap -q /var/lib/s && swapon /var/lib/s"},
-		{"drop swap", "swapoff -a"},
-		{"set a setting through a file system of its own",
+		{"turn swap on", "fallocate -l 8M /var/lib/s && chmod 600 /var/lib/s && mkswap -q /var/lib/s && swapon /var/lib/s"},
+		{"turn swap off", "swapoff -a"},
+		{"set a sysctl through its own proc mount",
 			"mkdir -p /p && mount -t proc proc /p && trap 'umount /p' EXIT && echo 1 >/p/sys/vm/swappiness"},
-		{"set panic likewise",
+		{"set kernel.panic through its own proc mount",
 			"mkdir -p /p && mount -t proc proc /p && trap 'umount /p' EXIT && echo 99 >/p/sys/kernel/panic"},
 		{"write to /sys", "echo 1 >/sys/kernel/mm/ksm/run || touch /sys/kernel/x"},
 		{"clear the kernel's log", "dmesg --clear"},
-		{"read a disk outside",
+		{"read a disk of the container host",
 			"for m in $(awk '$1 ~ /^[0-9]+$/ {print $1\":\"$2}' /proc/partitions); do mknod /d b ${m%:*} ${m#*:}; head " +
 				"-c 1 /d >/dev/null 2>&1 && exit 0; rm /d; done; echo Operation not permitted >&2; exit 1"},
-		{"make loop devices, which would be seen outside", "mknod /d c 10 237 && cat /d"},
+		{"create loop devices on the container host", "mknod /d c 10 237 && cat /d"},
 	} {
 		r := f.try(t, "m1", c.command)
 		if r.ExitCode == 0 {
-			t.Errorf("a machine may %s: %s%s", c.what, r.Stdout, r.Stderr)
+			t.Errorf("a machine can %s: %s%s", c.what, r.Stdout, r.Stderr)
 		}
-		// Refused, and not failed for some other reason.
+		// The command must be denied, not fail for another reason.
 		said := strings.ToLower(r.Stderr)
 		if !slices.ContainsFunc([]string{"not permitted", "permission denied", "not superuser", "access denied",
 			"read-only"}, func(s string) bool { return strings.Contains(said, s) }) {
-			t.Errorf("when a machine tries to %s: %s%s", c.what, r.Stdout, r.Stderr)
+			t.Errorf("the attempt to %s failed for an unexpected reason: %s%s", c.what, r.Stdout, r.Stderr)
 		}
 	}
-	// Without these no module is loaded, no clock set and no hardware touched; numbers of linux/capability.h.
+	// Without these capabilities, a machine cannot load modules, set the clock or access hardware. The numbers are from
+	// linux/capability.h.
 	bounding, err := strconv.ParseUint(f.on(t, "m1", "awk '/CapBnd/ {print $2}' /proc/1/status"), 16, 64)
 	if err != nil {
 		t.Fatal(err)
@@ -248,40 +249,39 @@ func testKernelOutside(t *testing.T, f fixture) {
 	}
 	testForeignCalls(t, f)
 	if moved := time.Now().Round(0).Sub(clockWas); moved < 0 || moved > time.Hour {
-		t.Fatalf("the clock outside was set by %s", moved)
+		t.Fatalf("the container host's clock moved by %s", moved)
 	}
-	// What a machine sets of its own takes effect there, until the next boot or from its files, and nowhere else.
+	// A machine's sysctl changes, made directly or from its files, take effect on that machine and nowhere else.
 	f.on(t, "m1",
 		"sysctl -q -w vm.swappiness=1 kernel.panic=99 vm.overcommit_memory=1 net.ipv4.ip_forward=1 "+
 			"kernel.shmmax=4194304")
 	f.on(t, "m1", "echo 'vm.max_map_count = 70000' >/etc/sysctl.d/test.conf; systemctl restart systemd-sysctl")
 	if got := f.on(t, "m1",
 		"sysctl -n vm.swappiness kernel.panic vm.overcommit_memory net.ipv4.ip_forward kernel.shmmax vm.max_map_count"); got != "1\n99\n1\n1\n4194304\n70000" {
-		t.Errorf("settings of its own: %q", got)
+		t.Errorf("sysctls of the changed machine: %q", got)
 	}
 	if got := f.on(t, "m2",
 		"sysctl -n vm.swappiness kernel.panic vm.overcommit_memory net.ipv4.ip_forward vm.max_map_count"); got != "60\n0\n0\n0\n65530" {
-		t.Errorf("settings of another machine: %q", got)
+		t.Errorf("sysctls of another machine: %q", got)
 	}
-	// Its firewall is its own.
+	// Each machine has its own firewall.
 	f.on(t, "m1",
 		"nft add table inet test && nft add chain inet test input '{ type filter hook input priority 0; }' && nft "+
 			"add rule inet test input tcp dport 9 drop")
 	if rules := must(t, "nft", "list", "ruleset"); strings.Contains(rules, "dport 9") {
-		t.Error("a machine's firewall rule is in force outside")
+		t.Error("a machine's firewall rule applies on the container host")
 	}
 	if got := f.on(t, "m2", "nft list ruleset"); got != "" {
-		t.Errorf("a machine's firewall rule is in force on another: %s", got)
+		t.Errorf("a machine's firewall rule applies on another machine: %s", got)
 	}
 }
 
-// testForeignCalls makes a system call the way 32-bit programs do: swapoff(2), which has another number there.
+// testForeignCalls calls swapoff(2) through the 32-bit ABI, in which it has a different number.
 func testForeignCalls(t *testing.T, f fixture) {
 	if runtime.GOARCH != "amd64" {
-		return // no other architecture has such a second way
+		return // the test program is for i386
 	}
-	// ELF header, one segment, and: mov eax, 115 (swapoff); mov ebx, path; int 0x80; exit with what it answered,
-	// negated.
+	// A minimal ELF file with one segment. It calls swapoff(path) and exits with the negated result.
 	code := []byte{
 		0xb8, 115, 0, 0, 0, // mov eax, 115
 		0xbb, 0x90, 0x80, 0x04, 0x08, // mov ebx, path
@@ -299,7 +299,7 @@ func testForeignCalls(t *testing.T, f fixture) {
 	le.PutUint16(image[18:], 3) // i386
 	le.PutUint32(image[20:], 1)
 	le.PutUint32(image[24:], base+entry)
-	le.PutUint32(image[28:], 52) // where the segments are described
+	le.PutUint32(image[28:], 52) // offset of the program headers
 	le.PutUint16(image[40:], 52)
 	le.PutUint16(image[42:], 32)
 	le.PutUint16(image[44:], 1)
@@ -315,17 +315,17 @@ func testForeignCalls(t *testing.T, f fixture) {
 	f.on(t, "m1", fmt.Sprintf("echo %s | base64 -d >/root/foreign && chmod +x /root/foreign",
 		base64.StdEncoding.EncodeToString(image)))
 	r := f.try(t, "m1", "/root/foreign")
-	// With every call refused it cannot even exit, and ends by a signal. A kernel without such binaries does not start
-	// it.
+	// With every call denied, the program cannot even exit and is killed by a signal. A kernel without 32-bit support
+	// does not start it.
 	if r.ExitCode == 2 {
-		t.Error("the kernel looked for a file in swapoff(2), called as 32-bit programs do")
+		t.Error("the kernel executed a 32-bit swapoff(2) call")
 	}
 	if r.ExitCode != 139 && r.ExitCode != 126 && r.ExitCode != 1 {
-		t.Errorf("a 32-bit program ends with %d: %s", r.ExitCode, r.Stderr)
+		t.Errorf("the 32-bit program exited with code %d: %s", r.ExitCode, r.Stderr)
 	}
 }
 
-// reaches says whether a machine gets an answer from an address.
+// reaches reports whether a machine can ping an address.
 func (f fixture) reaches(t *testing.T, machine, address string) bool {
 	t.Helper()
 	return f.try(t, machine, "ping -c 1 -W 1 "+address).ExitCode == 0
@@ -347,8 +347,8 @@ func (f fixture) address(t *testing.T, machine string) string {
 }
 
 func (f fixture) answers(machine string) error {
-	// A fresh connection: one that exists may take long to notice a cut. An emulated computer takes a second for what
-	// takes 30 ms elsewhere.
+	// Use a new connection, because an existing one may take long to notice a cut. The timeout is generous because an
+	// emulated computer needs a second for what normally takes 30 ms.
 	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
 	defer cancel()
 	set, err := machines.Open(machines.Config{Name: f.Name()})
@@ -382,13 +382,13 @@ func testCut(t *testing.T, f fixture) {
 	f.machines(t, "cut", "m3")
 	expect("m3 cut off", "m1", m3, false)
 	if f.answers("m3") == nil {
-		t.Error("m3 is cut off and answers to the computer outside")
+		t.Error("m3 is cut off but still reachable from the container host")
 	}
 	if carrier := f.on(t, "m1", "cat /sys/class/net/eth0/carrier"); carrier != "1" {
-		t.Error("a cut machine's cable is out")
+		t.Error("a cut machine lost its carrier")
 	}
 
-	// A cut is a matter of the switch, not of the machine.
+	// A cut is implemented on the bridge, so it survives a restart of the machine.
 	f.machines(t, "restart", "m2")
 	expect("m2 restarted", "m1", m2, false)
 
@@ -397,8 +397,7 @@ func testCut(t *testing.T, f fixture) {
 	expect("m1 and m2 healed", "m1", m3, false)
 	f.machines(t, "heal", "m3")
 	expect("m3 healed", "m1", m3, true)
-	// Where each instruction is emulated, m2 may still be starting and take all there is, longer than one attempt
-	// lasts.
+	// Under emulation, m2 may still be booting and using all CPU time for longer than one attempt.
 	healed := time.Now()
 	err := f.answers("m3")
 	for err != nil && time.Since(healed) < 30*time.Second {
@@ -433,15 +432,15 @@ func testLimit(t *testing.T, f fixture) {
 	f.machines(t, "limit", "m2", "8mbit")
 	in, out := measure("m1", "m2"), measure("m2", "m1")
 	f.machines(t, "restart", "m2")
-	again := measure("m1", "m2") // read by m2, which has nothing to serve any more
+	again := measure("m1", "m2") // m2 only receives, because its server did not survive the restart
 	f.machines(t, "limit", "m2", "none")
 	freed := measure("m1", "m2")
 	t.Logf("without a limit %.0f Mbit/s; at 8 Mbit/s %.1f in, %.1f out, %.1f after a restart; then %.0f", free, in, out,
 		again, freed)
-	// The limit is the kernel's to keep; that it holds in both directions shows in the order of magnitude.
+	// The kernel enforces the exact rate. The order of magnitude is enough to show that both directions are limited.
 	for name, rate := range map[string]float64{"in": in, "out": out, "after a restart": again} {
 		if rate > 12 {
-			t.Errorf("%s: %.1f Mbit/s through a link of 8", name, rate)
+			t.Errorf("%s: got %.1f Mbit/s on a link limited to 8", name, rate)
 		}
 	}
 	if freed < 2*in {
@@ -456,7 +455,7 @@ func testPower(t *testing.T, f fixture) {
 	}
 	f.on(t, "m2", fmt.Sprintf(write, "in-time"))
 	boot := f.on(t, "m2", "cat /proc/sys/kernel/random/boot_id")
-	// Shutting down leaves time for last words, a power failure does not.
+	// A shutdown runs ExecStop commands, but a power failure does not.
 	f.on(t, "m2", `cat >/etc/systemd/system/words.service <<'EOF'
 [Service]
 Type=oneshot
@@ -475,10 +474,10 @@ systemctl --quiet enable --now words`)
 	}
 	f.machines(t, "start", "m2")
 	if got := read("m2"); got != "in-time\nin-time" {
-		t.Errorf("after a power failure the disk holds %q", got)
+		t.Errorf("after a power failure, the disk contains %q", got)
 	}
 	if again := f.on(t, "m2", "cat /proc/sys/kernel/random/boot_id"); again == boot {
-		t.Error("the machine has not booted again")
+		t.Error("the machine did not reboot")
 	}
 
 	f.machines(t, "stop", "m2")
@@ -494,7 +493,7 @@ systemctl --quiet enable --now words`)
 		t.Errorf("after a restart: %q", got)
 	}
 
-	// From inside, as a server's administrator does it.
+	// Reboot and power off from inside, as a server's administrator would.
 	boot = f.on(t, "m2", "cat /proc/sys/kernel/random/boot_id")
 	f.on(t, "m2",
 		"mkdir -p $(ls -d /sys/fs/cgroup/memory /sys/fs/cgroup/unified /sys/fs/cgroup | head -1)/left-over; "+
@@ -504,12 +503,12 @@ systemctl --quiet enable --now words`)
 		defer cancel()
 		r, err := f.Run(ctx, "m2", "cat /proc/sys/kernel/random/boot_id")
 		if err == nil && strings.TrimSpace(r.Stdout) == boot {
-			err = errors.New("it is still the same boot")
+			err = errors.New("the boot ID is unchanged")
 		}
 		return err
 	})
 	if got := f.on(t, "m2", "find /sys/fs/cgroup -name left-over"); got != "" {
-		t.Errorf("a control group of the boot before: %s", got)
+		t.Errorf("a cgroup of the previous boot remains: %s", got)
 	}
 	f.on(t, "m2", "systemd-run --quiet --timer-property=AccuracySec=10ms --on-active=100ms systemctl poweroff")
 	wait(t, "m2 to be off", func(context.Context) error {
@@ -518,7 +517,7 @@ systemctl --quiet enable --now words`)
 			return machines.Fatal(err)
 		}
 		if list[1].State != machines.Stopped {
-			return fmt.Errorf("it is %s", list[1].State)
+			return fmt.Errorf("its state is %s", list[1].State)
 		}
 		return nil
 	})
@@ -527,7 +526,7 @@ systemctl --quiet enable --now words`)
 		t.Errorf("after a reboot and a poweroff from inside: %q", got)
 	}
 
-	// All at once, as when the fuse blows.
+	// Cut the power of all machines at once.
 	f.machines(t, "kill", "--all")
 	f.machines(t, "start", "--all")
 	for _, m := range names() {
@@ -545,7 +544,7 @@ func testUpAgain(t *testing.T, f fixture) {
 	before := boots()
 	f.machines(t, "up", "--count", strconv.Itoa(fleet()), "--memory", "1G")
 	if after := boots(); !slices.Equal(before, after) {
-		t.Error("up started machines that ran")
+		t.Error("up restarted running machines")
 	}
 }
 
@@ -561,7 +560,7 @@ func testReset(t *testing.T, f fixture) {
 	one := time.Since(start)
 	start = time.Now()
 	f.machines(t, "reset", "--all")
-	t.Logf("one machine is fresh after %s, %d after %s", one.Round(10*time.Millisecond), fleet(),
+	t.Logf("reset took %s for one machine, and for %d machines %s", one.Round(10*time.Millisecond), fleet(),
 		time.Since(start).Round(10*time.Millisecond))
 	for _, m := range names() {
 		if got := f.on(t, m,
@@ -570,7 +569,7 @@ func testReset(t *testing.T, f fixture) {
 		}
 	}
 	if again := f.on(t, "m1", "cat /etc/machine-id"); again == id {
-		t.Error("a fresh machine has the machine ID of the one before")
+		t.Error("a reset machine kept its machine ID")
 	}
 	if table := f.machines(t, "list"); strings.Contains(table, "cut") || strings.Contains(table, "mbit") {
 		t.Error(table)
@@ -590,11 +589,11 @@ func testDownOne(t *testing.T, f fixture) {
 		t.Errorf("the free address %s was not used again: %s", address, got)
 	}
 	if !f.reaches(t, "m3", address) {
-		t.Error("a machine that was removed left its cut to its successor")
+		t.Error("a new machine inherited the cut of a removed one")
 	}
 }
 
-// TestDiskIsFull fills a machine's disk, which must not be felt elsewhere.
+// TestDiskIsFull fills a machine's disk, which must not affect anything else.
 func TestDiskIsFull(t *testing.T) {
 	f := newFixture(t, "full")
 	f.machines(t, "up", "--count", "1", "--disk", "1G", "--memory", "1G")
@@ -611,7 +610,7 @@ func TestDiskIsFull(t *testing.T) {
 	f.on(t, "m1", "rm /big /var/lib/big && systemctl is-system-running --wait")
 }
 
-// TestTwoSets has two users use one computer.
+// TestTwoSets checks that two sets on one computer are independent.
 func TestTwoSets(t *testing.T) {
 	before := traces(t)
 	a, b := newFixture(t, "a"), newFixture(t, "b")
@@ -637,7 +636,7 @@ func TestTwoSets(t *testing.T) {
 	a.machines(t, "down", "--all")
 	b.on(t, "m2", "true")
 	if !b.reaches(t, "m1", b.address(t, "m2")) {
-		t.Error("taking one set down disturbed the other")
+		t.Error("taking one set down disrupted the other")
 	}
 	b.machines(t, "down", "--all")
 	noTraces(t, before)

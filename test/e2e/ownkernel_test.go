@@ -16,41 +16,41 @@ import (
 	"github.com/kubewright/kubewright/internal/bundle"
 )
 
-// The computer under test has an address of its own; beside it, in a network namespace, there is another that knows the
-// time and knocks at its ports.
+// The addresses of the computer under test and of a peer in a network namespace. The peer serves NTP and probes the
+// computer's ports.
 const (
 	ownName      = "cp1"
 	ownAddress   = "198.18.0.11"
-	ownGateway   = "198.18.1.1" // its address on the route to the other
+	ownGateway   = "198.18.1.1" // the computer's address on the link to the peer
 	otherAddress = "198.18.1.2"
 )
 
-// TestOwnKernel makes the computer that it runs on a host of a cluster and takes that back: what local machines, which
-// share a kernel, cannot show. The computer is a virtual one that is thrown away (see TestVirtualHost): hence
-// the build tag.
+// TestOwnKernel prepares the computer that it runs on as a cluster host and then resets it. It covers what local
+// machines cannot, because they share a kernel. It must run only in a disposable virtual machine (see TestVirtualHost),
+// hence the build tag.
 func TestOwnKernel(t *testing.T) {
 	timeIsRight := ownComputer(t)
 	o := ownOperator(t)
 	ownSettings(t)
 	before := snapshotOf(shell(t, ownSnapshot))
-	t.Logf("%d lines of what the computer is", len(before))
+	t.Logf("the snapshot has %d lines", len(before))
 	firewall := firewallRules(t)
 	parameters := shell(t, "sysctl -n "+strings.Join(oddNames(), " "))
 
-	// A clock that is ahead: the operator's, on the same computer, is as wrong, so this is not seen before but by
-	// asking a server.
+	// Set the clock ahead. The workstation is the same computer and is equally wrong, so only a time server can reveal
+	// the offset.
 	shell(t, "date --set '10 seconds' >/dev/null")
 	if r := o.run(t, "plan", "--detailed-exitcode"); r.code != 2 {
-		t.Fatalf("the first plan exits with %d and says:\n%s%s", r.code, r.stdout, r.stderr)
+		t.Fatalf("the first plan exited with code %d and printed:\n%s%s", r.code, r.stdout, r.stderr)
 	} else {
 		t.Logf("the plan:\n%s%s", r.stdout, r.stderr)
 	}
 	o.must(t, "apply", "--yes")
-	t.Logf("where the time went:\n%s", o.must(t, "runs", "show"))
+	t.Logf("timings:\n%s", o.must(t, "runs", "show"))
 	o.nothing(t, "after apply")
 	running := shell(t, runningScript)
 	if got := o.must(t, "apply", "--yes"); !strings.Contains(got, "nothing to do") {
-		t.Errorf("a second apply says:\n%s", got)
+		t.Errorf("a second apply printed:\n%s", got)
 	}
 	if now := shell(t, runningScript); now != running {
 		t.Errorf("a second apply restarted something:\n%s\n%s", running, now)
@@ -63,35 +63,35 @@ func TestOwnKernel(t *testing.T) {
 	ownLimits(t, o)
 	ownContainers(t, o)
 
-	// What is said for the next boot says the same.
+	// The boot-time configuration must produce the same state.
 	shell(t,
 		"sysctl -q --load=/etc/sysctl.conf; modprobe -r br_netfilter ip_vs_sh ip_vs_wrr ip_vs_rr ip_vs; sysctl -qw "+
 			"net.ipv4.ip_forward=0")
 	shell(t,
 		"systemctl daemon-reload; systemctl restart systemd-modules-load systemd-sysctl ufw; systemctl start "+
 			"swap.target; swapon --all")
-	ownSwapIsOff(t, "as after a boot")
-	ownKernelIsSet(t, "as after a boot")
-	ownFirewallLetsIn(t, "as after a boot", firewall)
-	o.nothing(t, "with what boots set")
+	ownSwapIsOff(t, "after a simulated boot")
+	ownKernelIsSet(t, "after a simulated boot")
+	ownFirewallLetsIn(t, "after a simulated boot", firewall)
+	o.nothing(t, "after a simulated boot")
 
 	o.must(t, "reset", "--all", "--yes")
 	after := snapshotOf(shell(t, ownSnapshot))
 	for _, line := range difference(before, after) {
-		// a program that keeps the clock said that it is right, and it is
+		// time-sync.target stays active once the clock has been synchronized.
 		if line != "new: unit time-sync.target loaded active active" {
 			t.Errorf("after reset: %s", line)
 		}
 	}
 	if now := shell(t, "sysctl -n "+strings.Join(oddNames(), " ")); now != parameters {
-		t.Errorf("kernel parameters after reset are\n%s\nnot\n%s", now, parameters)
+		t.Errorf("kernel parameters after reset are\n%s\nwant\n%s", now, parameters)
 	}
 	if now := firewallRules(t); now != firewall {
-		t.Errorf("the firewall's rules after reset are\n%s\nnot\n%s", now, firewall)
+		t.Errorf("firewall rules after reset are\n%s\nwant\n%s", now, firewall)
 	}
 }
 
-// shell runs a command of bash on this computer; it must succeed.
+// shell runs a bash command on this computer and fails the test unless it succeeds.
 func shell(t testing.TB, command string) string {
 	t.Helper()
 	start := time.Now()
@@ -103,15 +103,16 @@ func shell(t testing.TB, command string) string {
 	return strings.TrimSpace(r.stdout)
 }
 
-// expect fails the test unless a command says some words.
+// expect fails the test unless a command prints want, ignoring differences in whitespace.
 func expect(t testing.TB, when, want, command string) {
 	t.Helper()
 	if got := strings.Join(strings.Fields(shell(t, command)), " "); got != want {
-		t.Errorf("%s: %s says %q, not %q", when, command, got, want)
+		t.Errorf("%s: %s printed %q, want %q", when, command, got, want)
 	}
 }
 
-// ownComputer gives this computer addresses and somebody to ask for the time, and returns how far the clock is from it.
+// setUpOwnNetwork configures this computer's addresses and a time server. It returns a function that reports the
+// clock's offset from that server.
 func ownComputer(t *testing.T) (offset func() time.Duration) {
 	t.Helper()
 	shell(t, `set -e
@@ -122,14 +123,14 @@ ip addr add `+ownGateway+`/24 dev veth-other && ip link set veth-other up
 ip -n other addr add `+otherAddress+`/24 dev eth0 && ip -n other link set eth0 up && ip -n other link set lo up
 mv /etc/modules-load.d/vm.conf /root/
 modprobe -r br_netfilter
-ls /proc/sys/fs/binfmt_misc >/dev/null`) // whoever looks mounts it
-	begin := time.Now() // with the monotonic clock, which stays right
+ls /proc/sys/fs/binfmt_misc >/dev/null`) // the first access automounts binfmt_misc
+	begin := time.Now() // includes the monotonic clock, which date does not affect
 	now := func() time.Time { return begin.Round(0).Add(time.Since(begin)) }
 	serveTime(t, "/run/netns/other", otherAddress, now)
 	return func() time.Duration { return time.Now().Round(0).Sub(now()) }
 }
 
-// ownOperator is a person on this computer with a cluster file whose one host is this computer.
+// ownOperator returns an operator on this computer, with a cluster file whose only host is this computer.
 func ownOperator(t *testing.T) operator {
 	t.Helper()
 	o := operator{home: t.TempDir(), dir: t.TempDir(), program: kubewright}
@@ -151,7 +152,7 @@ timeSync: {servers: [`+otherAddress+`]}
 	return o
 }
 
-// oddParameters are kernel parameters that somebody set, all other than they shall be, now and at boot.
+// oddParameters lists pre-existing sysctl settings, current and at boot, that all differ from what Kubewright wants.
 var oddParameters = []string{
 	"net.ipv4.ip_forward=0", "net.core.somaxconn=1024", "net.ipv4.tcp_keepalive_time=1234",
 	"net.ipv4.neigh.default.gc_thresh1=64",
@@ -167,8 +168,8 @@ func oddNames() []string {
 	return names
 }
 
-// ownSettings makes this computer one that somebody has used: with swap in three ways, a firewall with rules of its
-// own, and a program that keeps the clock.
+// setUpUsedHost makes this computer resemble a used server: swap configured in three ways, a firewall with user rules,
+// and a time daemon.
 func ownSettings(t *testing.T) {
 	t.Helper()
 	shell(t, `set -e
@@ -192,13 +193,14 @@ ufw allow 10250/tcp
 ufw --force enable`)
 	for port, want := range map[string]bool{"22": true, "9100": true, "10250": true, "6443": false} {
 		if got := letIn(t, port); got != want {
-			t.Fatalf("port %s is let in: %t", port, got)
+			t.Fatalf("port %s is open: %t", port, got)
 		}
 	}
 }
 
-// ownSnapshot is what this computer is, with what only a kernel of one's own has; but for modules that iptables and nft
-// have loaded for rules, which the kernel keeps. Most of /usr is only listed: to read it takes long in emulation.
+// ownSnapshot is a script that prints this computer's state, including the kernel state that local machines lack. It
+// omits the modules that iptables and nft load for rules, which stay loaded. Most of /usr is only listed, because
+// reading it is slow under emulation.
 var ownSnapshot = strings.Replace(snapshotScript, " /usr ", " /usr/local /usr/lib/systemd/system ", 1) + `
 lsmod | awk 'NR > 1 && $1 !~ /^(xt|nft)_/ {print "module", $1}'
 systemctl show --property=Id,ActiveState,UnitFileState swap1.swap swap2.swap swap3.swap systemd-timesyncd ufw | paste -s -d ' ' | sed 's/^/state /'
@@ -207,21 +209,21 @@ cat /etc/passwd /etc/group | sed 's/^/account /'
 apt-mark showmanual | sed 's/^/wanted /'
 `
 
-// firewallRules are the rules of the user's, in their order.
+// firewallRules returns the ufw rules in order.
 func firewallRules(t *testing.T) string {
 	t.Helper()
 	return shell(t, "ufw show added")
 }
 
-// letIn says whether packets to a port of this computer get to it from outside. Nobody needs to listen there: that a
-// connection is refused tells.
+// firewallAllows reports whether packets from the peer reach a port of this computer. Nothing has to listen there,
+// because a refused connection also shows that the packets arrived.
 func letIn(t *testing.T, port string) bool {
 	t.Helper()
 	r := run(t, "timeout", "2", "ip", "netns", "exec", "other", "bash", "-c", ": <>/dev/tcp/"+ownGateway+"/"+port)
 	switch {
 	case r.code == 0 || strings.Contains(r.stderr, "Connection refused"):
 		return true
-	case r.code == 124: // timeout's
+	case r.code == 124: // the exit code of timeout(1)
 		return false
 	}
 	t.Fatalf("connecting to port %s: exit code %d, %s", port, r.code, r.stderr)
@@ -236,7 +238,7 @@ func ownSwapIsOff(t *testing.T, when string) {
 	expect(t, when, "masked disabled", "systemctl show --value --property=UnitFileState swap2.swap swap3.swap")
 }
 
-// ownKernelIsSet compares the kernel with the files that say what it shall be after a boot.
+// checkKernelSettings compares the running kernel with the boot-time configuration files.
 func ownKernelIsSet(t *testing.T, when string) {
 	t.Helper()
 	modules := shell(t,
@@ -251,7 +253,7 @@ func ownKernelIsSet(t *testing.T, when string) {
 		case name != "":
 			wanted++
 			if !loaded[name] {
-				t.Errorf("%s the module %s is not loaded", when, name)
+				t.Errorf("%s: module %s is not loaded", when, name)
 			}
 		}
 	}
@@ -261,23 +263,23 @@ func ownKernelIsSet(t *testing.T, when string) {
 		name, want, _ := strings.Cut(strings.TrimPrefix(strings.TrimSpace(line), "-"), " = ")
 		b, err := os.ReadFile("/proc/sys/" + strings.ReplaceAll(name, ".", "/"))
 		if got := strings.TrimSpace(string(b)); err != nil || got != want {
-			t.Errorf("%s %s is %q, not %q (%v)", when, name, got, want, err)
+			t.Errorf("%s: %s is %q, want %q (%v)", when, name, got, want, err)
 		}
 		set++
 	}
 	if wanted < 5 || set < 20 {
-		t.Errorf("%s %d modules and %d parameters are named for boots", when, wanted, set)
+		t.Errorf("%s: only %d modules and %d parameters are configured for boot", when, wanted, set)
 	}
 }
 
-// ownFirewallLetsIn knocks at ports, and compares the rules with those that the user had.
+// checkFirewallPorts probes ports and checks that the user's original rules are unchanged.
 func ownFirewallLetsIn(t *testing.T, when, before string) {
 	t.Helper()
 	ports := map[string]bool{"22": true, "9100": true, "6443": true, "2380": true, "10250": true, "30000": true,
 		"32767": true, "5000": false, "32768": false}
 	for port, want := range ports {
 		if got := letIn(t, port); got != want {
-			t.Errorf("%s port %s is let in: %t", when, port, got)
+			t.Errorf("%s: port %s is open: %t", when, port, got)
 		}
 	}
 	var others []string
@@ -287,7 +289,7 @@ func ownFirewallLetsIn(t *testing.T, when, before string) {
 		}
 	}
 	if got := strings.Join(others, "\n"); got != before {
-		t.Errorf("%s the user's rules are\n%s\nnot\n%s", when, got, before)
+		t.Errorf("%s: the user's rules are\n%s\nwant\n%s", when, got, before)
 	}
 }
 
@@ -296,21 +298,21 @@ func ownClockIsRight(t *testing.T, offset func() time.Duration) {
 	if off := offset(); off.Abs() > time.Second {
 		t.Errorf("the clock is off by %s", off)
 	} else {
-		t.Logf("the clock was off by 10 s, and is by %s", off)
+		t.Logf("the clock was off by 10 s, and is now off by %s", off)
 	}
-	expect(t, "what keeps the clock", "active enabled inactive",
+	expect(t, "time daemons", "active enabled inactive",
 		"systemctl is-active kubewright-chrony; systemctl is-enabled kubewright-chrony; "+
 			"systemctl is-active systemd-timesyncd || true")
-	expect(t, "whether the kernel takes the clock for right", "yes",
+	expect(t, "the kernel's synchronized flag", "yes",
 		"timedatectl show --value --property=NTPSynchronized")
 	expect(t, "the time zone", "/usr/share/zoneinfo/Europe/Berlin Europe/Berlin",
 		"readlink /etc/localtime; cat /etc/timezone")
 	if got := shell(t, chronyc+" -n tracking"); !strings.Contains(got, otherAddress) {
-		t.Errorf("chrony says:\n%s", got)
+		t.Errorf("chronyc printed:\n%s", got)
 	}
 }
 
-// ownLimits are those of a session that begins now, and of a service that is started now.
+// checkUlimits checks the resource limits of a new login session and of a newly started service.
 func ownLimits(t *testing.T, o operator) {
 	t.Helper()
 	ssh := "ssh -F none -o BatchMode=yes -o UserKnownHostsFile=" + o.home + "/.ssh/known_hosts -i " + o.home +
@@ -318,13 +320,13 @@ func ownLimits(t *testing.T, o operator) {
 	expect(t, "limits of a session", "1048576 1024 655350 unlimited",
 		ssh+" 'ulimit -Hn; ulimit -Sn; ulimit -u; ulimit -l'")
 	shell(t, "systemctl daemon-reload")
-	// Programs that call select(2) break if they are given more than 1,024 without asking.
+	// The soft limit must stay at 1,024, because a higher one breaks programs that use select(2).
 	expect(t, "limits of a service", "1048576 1024",
 		"systemd-run --quiet --pipe --wait bash -c 'ulimit -Hn; ulimit -Sn'")
 }
 
-// ownContainers starts a Pod by what the kubelet would ask: it runs in a control group that systemd made, with
-// AppArmor's profile of containers.
+// checkContainerConfinement starts a Pod through the CRI, as the kubelet would. Its container must run in a systemd
+// cgroup, with the default AppArmor profile.
 func ownContainers(t *testing.T, o operator) {
 	t.Helper()
 	expect(t, "containerd", "active enabled", "systemctl is-active containerd; systemctl is-enabled containerd")
@@ -335,7 +337,7 @@ func ownContainers(t *testing.T, o operator) {
 		t.Fatalf("bundles: %d, %v", len(all), err)
 	}
 	pause := ""
-	for _, p := range showJSON(t, all[0].Kubernetes).Parts { // the newest, which is what apply takes
+	for _, p := range showJSON(t, all[0].Kubernetes).Parts { // the newest bundle, which apply uses
 		if p.Kind != bundle.Image || p.Test || strings.Contains(p.Name, "metrics-server") ||
 			strings.Contains(p.Name, "/"+bundle.HostImagePrefix) {
 			continue
@@ -345,7 +347,7 @@ func ownContainers(t *testing.T, o operator) {
 		}
 		if !regexp.MustCompile(`(?m)^` + regexp.QuoteMeta(p.Name) + ` .*io\.cri-containerd\.pinned=pinned`).MatchString(
 			list) {
-			t.Errorf("%s is not there, or not pinned:\n%s", p.Name, list)
+			t.Errorf("%s is missing or not pinned:\n%s", p.Name, list)
 		}
 	}
 	dir := t.TempDir()
@@ -359,7 +361,7 @@ func ownContainers(t *testing.T, o operator) {
 		return filepath.Join(dir, name)
 	}
 	type object = map[string]any
-	network := object{"namespace_options": object{"network": 2}} // the host's
+	network := object{"namespace_options": object{"network": 2}} // host network
 	pod := write("pod.json", object{
 		"metadata": object{"name": "p", "namespace": "default", "uid": "1", "attempt": 0},
 		"linux":    object{"cgroup_parent": "test.slice", "security_context": network},
@@ -378,12 +380,12 @@ func ownContainers(t *testing.T, o operator) {
 		return (strings.HasPrefix(g, "0::") || strings.Contains(g, ":memory:")) &&
 			strings.HasSuffix(g, ":/test.slice/cri-containerd-"+id+".scope")
 	}) {
-		t.Errorf("a container is in the control groups %q", groups)
+		t.Errorf("the container is in cgroups %q", groups)
 	}
-	// As systemd has it, by the names of both versions of control groups.
+	// Query the memory limit from systemd, under its cgroup v2 and v1 property names.
 	if got := shell(t, "systemctl show --value --property=MemoryMax,MemoryLimit cri-containerd-"+id+
 		".scope"); !strings.Contains(got, fmt.Sprint(64<<20)) {
-		t.Errorf("its limit of memory is %q", got)
+		t.Errorf("the container's memory limit is %q", got)
 	}
 	shell(t, "crictl rmp --force "+sandbox+" && systemctl stop test.slice")
 }

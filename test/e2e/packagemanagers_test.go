@@ -15,14 +15,17 @@ import (
 //go:embed testdata/repository.sh
 var repositoryScript string
 
-// packageManager is how a test works with one on a machine. Scripts find the repository in $url.
+// packageManager holds the scripts with which a test drives one package manager. They find the repository's URL in
+// $url.
 type packageManager struct {
-	name, path string // of its repository
-	// only makes it the machine's; sources makes the repository the machine's own.
+	name, path string // path is the repository's URL path
+	// only makes this the package manager that Kubewright detects. sources adds the repository to the machine's own
+	// sources.
 	only, sources string
-	// list names the test's packages and keys; theirs installs one as an administrator would, and erase removes some.
+	// list prints the test's packages and keys, theirs installs a package as an administrator would, and erase removes
+	// packages.
 	list, theirs, erase string
-	lock                string // a file
+	lock                string // the lock file
 }
 
 func packageManagers() []packageManager {
@@ -34,7 +37,7 @@ func packageManagers() []packageManager {
 	}
 	return []packageManager{
 		{name: "apt", path: "/flat", only: "true", lock: "/var/lib/dpkg/lock-frontend",
-			// beside a source that is broken
+			// The second source is deliberately broken.
 			sources: `printf "deb [signed-by=/srv/right.asc] $url/%s ./\n" flat gone >/etc/apt/sources.list`,
 			list:    `dpkg-query -W -f '${Package} ${Version}\n' 'kw-*' | sed -n 's/ 1$//p'`,
 			theirs:  "dpkg -i /srv/flat/kw-theirs.deb", erase: "dpkg --purge"},
@@ -50,7 +53,7 @@ type packageHost struct {
 	url string
 }
 
-// ask writes the cluster file.
+// requestPackages writes a cluster file that requests the named packages.
 func (h packageHost) ask(t *testing.T, names, more string) {
 	t.Helper()
 	h.write(t, filepath.Join(h.dir, "cluster.yaml"), h.file(t,
@@ -60,7 +63,7 @@ func (h packageHost) ask(t *testing.T, names, more string) {
 func (h packageHost) has(t *testing.T, want string) {
 	t.Helper()
 	if got := h.on(t, "m1", h.list+" | sort | xargs"); got != want {
-		t.Errorf("the machine has %q, not %q", got, want)
+		t.Errorf("installed packages are %q, want %q", got, want)
 	}
 }
 
@@ -86,21 +89,24 @@ func (h packageHost) serve(t *testing.T) {
 	h.until(t, "systemctl start repository && ss -Hltn sport 8000 | grep -q .")
 }
 
-// waitsForLock runs a command while another program holds the package manager's lock, until it says so.
+// waitsForLock runs a command while another process holds the package manager's lock, and releases the lock once the
+// command reports it.
 func (h packageHost) waitsForLock(t *testing.T, args ...string) {
 	t.Helper()
 	h.on(t, "m1", `systemd-run --unit holder -p Type=notify -p NotifyAccess=all python3 -c "import fcntl, os, signal
 f = open('`+h.lock+`', 'w'); fcntl.lockf(f, fcntl.LOCK_EX); os.system('systemd-notify --ready'); signal.pause()"`)
 	s := h.start(t, append(args, "--yes", "--output", "json")...)
-	_, said := s.until(func(e event.Event) bool { return strings.Contains(fmt.Sprint(e), "installs packages") })
+	_, said := s.until(func(e event.Event) bool {
+		return strings.Contains(fmt.Sprint(e), "holds the package manager lock")
+	})
 	h.on(t, "m1", "systemctl stop holder")
 	if code := s.end(); !said || code != 0 {
-		t.Fatalf("%s named the lock: %t; exit code %d\n%s", args, said, code, &s.stderr)
+		t.Fatalf("%s reported the lock: %t; exit code %d\n%s", args, said, code, &s.stderr)
 	}
 }
 
-// TestPackageManagers installs and removes packages from each source. Dnf and zypper are Debian's builds, on a machine
-// that loses one package manager after the other.
+// TestPackageManagers installs and removes packages from each kind of source. It uses Debian's builds of dnf and
+// zypper, and removes one package manager after another from the machine.
 func TestPackageManagers(t *testing.T) {
 	f := newFixture(t, "managers", "apt-utils", "createrepo-c", "dnf", "gnupg", "rpm", "zypper")
 	if err := f.Up(t.Context(), machines.UpOptions{Count: 1, NamePrefix: "m",
@@ -120,7 +126,7 @@ func TestPackageManagers(t *testing.T) {
 	t.Run("bundle", packageHost{o, packageManagers()[0], url}.fromBundle)
 	for _, m := range packageManagers() {
 		if !t.Run(m.name, packageHost{o, m, url}.fromRepository) {
-			break // the next would find what this one left
+			break // the next subtest would see this one's leftovers
 		}
 	}
 }
@@ -147,9 +153,9 @@ func (h packageHost) fromRepository(t *testing.T) {
 	h.serve(t)
 	source := "source: '" + h.url + h.path + "', key: "
 	for _, c := range []struct{ name, key, says string }{
-		{"kw-client", "wrong.asc", "check names, source and key"},
+		{"kw-client", "wrong.asc", "check the package names, source and key"},
 		{"kw-typo", "right.asc", "installing kw-typo from " + h.url},
-		{"kw-api", "right.asc", "no package is called kw-api"},
+		{"kw-api", "right.asc", "there is no package named kw-api"},
 		{"kw-rival", "right.asc", "would remove kw-old"},
 	} {
 		h.ask(t, c.name, source+c.key)
@@ -167,7 +173,7 @@ func (h packageHost) fromRepository(t *testing.T) {
 	s := h.start(t, "apply", "--yes", "--output", "json")
 	h.until(t, "test -e /run/stalled")
 	h.machines(t, "kill", "m1")
-	_ = s.cmd.Process.Kill() // it may have ended
+	_ = s.cmd.Process.Kill() // it may have exited already
 	s.end()
 	h.machines(t, "start", "m1")
 	h.serve(t)
@@ -188,7 +194,7 @@ func (h packageHost) fromRepository(t *testing.T) {
 	h.waitsForLock(t, "apply")
 	h.has(t, "kw-base kw-client kw-lib kw-old")
 
-	// What others came to need stays. Plans and removals need no source.
+	// Packages that others now depend on stay. Plans and removals need no package source.
 	h.on(t, "m1", h.theirs+" && systemctl stop repository")
 	h.nothing(t, "without a source")
 	h.ask(t, "", "")

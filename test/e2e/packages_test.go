@@ -20,8 +20,8 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/systemd"
 )
 
-// keeper makes and installs a package that keeps the clock as systemd-timesyncd does, whose configuration the
-// administrator changes then. The machine's sources have it.
+// fakeTimesyncd is a script that builds and installs a stand-in for the systemd-timesyncd package, adds it to the
+// machine's package sources, and edits its configuration as an administrator would.
 const keeper = `set -e
 d=/root/keeper; mkdir -p $d/DEBIAN $d/etc/systemd/timesyncd.conf.d $d/lib/systemd/system $d/lib/systemd
 cat >$d/DEBIAN/control <<.
@@ -56,7 +56,7 @@ echo 'deb [trusted=yes] file:/srv ./' >/etc/apt/sources.list
 apt-mark auto systemd-timesyncd
 echo NTP=mine >>/etc/systemd/timesyncd.conf`
 
-// withFile has the content of a file beside those of a bundle.
+// withFile serves one file's content in addition to a bundle's blobs.
 type withFile struct {
 	blobsOf
 	file files.File
@@ -69,15 +69,16 @@ func (w withFile) Open(digest string) (io.ReadCloser, error) {
 	return w.blobsOf.Open(digest)
 }
 
-// TestPackagesReplace has chrony take the place of systemd-timesyncd, from the bundle alone, and puts it back: from the
-// machine's sources when nothing asks for chrony any more, and by a reset from the file that the first release kept.
+// TestPackagesReplace replaces systemd-timesyncd with chrony, using only the bundle, and then restores it in two ways:
+// from the machine's sources once chrony is no longer wanted, and during a reset from the file that the first release
+// stored.
 func TestPackagesReplace(t *testing.T) {
 	f := newFixture(t, "replace")
 	f.machines(t, "up", "--count", "1")
 	f.on(t, "m1", keeper)
 	data := os.Getenv("XDG_DATA_HOME")
 	if home, err := os.UserHomeDir(); data == "" && err == nil {
-		data = filepath.Join(home, ".local", "share") // where make has the bundles
+		data = filepath.Join(home, ".local", "share") // where make stores the bundles
 	}
 	store, err := bundle.Open(filepath.Join(data, "kubewright", "bundles"))
 	if err != nil {
@@ -109,15 +110,15 @@ func TestPackagesReplace(t *testing.T) {
 		Doing: "apply"}); busy != nil || err != nil {
 		t.Fatal(busy, err)
 	}
-	// What dpkg, apt, systemd and the administrator know; and what is on the disk, but for what programs write by
-	// themselves.
+	// Snapshot the state of dpkg, apt, systemd and the configuration, and all files except those that programs update
+	// on their own.
 	const look = `dpkg-query --show --showformat '${Package} ${Version} ${db:Status-Abbrev}\n'; apt-mark showauto; dpkg --verify --verify-format rpm | grep -v /var/log/apt || true
 systemctl is-enabled systemd-timesyncd.service; systemctl is-active systemd-timesyncd.service; cat /etc/systemd/timesyncd.conf
 dpkg-query --show --showformat '${Conffiles}\n' systemd-timesyncd | grep same; dpkg --listfiles systemd-timesyncd | sort
 find /etc /usr /var/lib/systemd /var/lib/chrony -not -name '*-' -not -path '*/ld.so.cache' -not -path '*/random-seed' -not -path '/var/lib/systemd/timers*' -printf '%p %m %u %g\n' | sort; cat /etc/passwd /etc/group`
 	before := f.on(t, "m1", look+" || true")
 	step := plan.Step{StepID: plan.StepID{Host: "m1", Name: "packages"}, Resources: []resource.Resource{packages}}
-	// What lies on a package, as timesync has it.
+	// A step that depends on the package, as in the timesync component.
 	later := plan.Step{StepID: plan.StepID{Host: "m1", Name: "clock"}, Resources: []resource.Resource{config,
 		systemd.Unit{Name: "chrony.service", Enabled: true}}}
 	progress := func(p agent.Progress) { t.Logf("%+v", p) }
@@ -134,7 +135,7 @@ find /etc /usr /var/lib/systemd /var/lib/chrony -not -name '*-' -not -path '*/ld
 		t.Fatal(err)
 	}
 	if got := packages.Diff(o.Resources[packages.ID().String()]); len(got) != 2 ||
-		got[1].String() != "systemd-timesyncd: installed → removed (chrony takes its place)" {
+		got[1].String() != "systemd-timesyncd: installed → removed (chrony replaces it)" {
 		t.Errorf("the plan is %v", got)
 	}
 	apply(step, later)
@@ -142,12 +143,12 @@ find /etc /usr /var/lib/systemd /var/lib/chrony -not -name '*-' -not -path '*/ld
 		"dpkg-query --show --showformat '${db:Status-Status} ' chrony systemd-timesyncd; systemctl is-active "+
 			"systemd-timesyncd || true; cat /etc/systemd/timesyncd.conf"); got != "installed config-files inactive\n"+
 		"NTP=a\nNTP=mine" {
-		t.Errorf("there is %q", got)
+		t.Errorf("got state %q", got)
 	}
-	// An ordinary update of the machine finds nothing broken.
+	// The package database must be consistent for ordinary updates.
 	f.on(t, "m1", "apt-get check && dpkg --audit")
 	apply(step, later)
-	// Nothing asks for chrony any more. It goes before what lies on it, as a plan has it, or after.
+	// chrony is no longer wanted. It is removed either before its dependent resources, as in a plan, or after them.
 	fewer := step
 	less := ospackage.Packages{Names: []string{"tar"}, Dir: packages.Dir, Repository: packages.Repository}
 	fewer.Resources = []resource.Resource{less}
@@ -160,8 +161,8 @@ find /etc /usr /var/lib/systemd /var/lib/chrony -not -name '*-' -not -path '*/ld
 		for _, c := range less.Diff(o.Resources[less.ID().String()]) {
 			changes = append(changes, c.String())
 		}
-		for _, want := range []string{"chrony: installed → removed (nothing asks for it any more)",
-			"systemd-timesyncd: removed → installed (chrony made way)"} {
+		for _, want := range []string{"chrony: installed → removed (no longer needed)",
+			"systemd-timesyncd: removed → installed (chrony is removed)"} {
 			if !slices.Contains(changes, want) {
 				t.Errorf("the plan is %q", changes)
 			}
@@ -176,30 +177,30 @@ find /etc /usr /var/lib/systemd /var/lib/chrony -not -name '*-' -not -path '*/ld
 			apply(fewer)
 		}
 		if after := f.on(t, "m1", look+" || true"); after != before {
-			t.Errorf("without chrony (%t) it is not as it was:\n%s", first,
+			t.Errorf("without chrony (package removed first: %t), the state differs from the original:\n%s", first,
 				strings.Join(resource.DiffLines(before, after), "\n"))
 		}
 		if o, err = client.Observe(t.Context(), []plan.Step{fewer}); err != nil ||
 			len(o.Resources)+len(o.Removals) > 0 {
-			t.Errorf("there is still %+v, %v", o, err)
+			t.Errorf("changes remain: %+v, %v", o, err)
 		}
 		f.on(t, "m1", "apt-get check && dpkg --audit")
 		apply(step, later)
 	}
-	// The first release noted no names.
+	// The first release did not record names.
 	f.on(t, "m1", `cd /var/lib/kubewright && sed -i 's/"names":[^]]*],//' packages.json && mkdir replaced &&
 mv /srv/keeper.deb replaced/systemd-timesyncd.deb && : >/srv/Packages`)
 	if err := client.Reset(t.Context(), progress); err != nil {
 		t.Fatal(err)
 	}
 	if after := f.on(t, "m1", look+" || true"); after != before {
-		t.Errorf("it is not as it was:\n%s", strings.Join(resource.DiffLines(before, after), "\n"))
+		t.Errorf("after a reset, the state differs from the original:\n%s", strings.Join(resource.DiffLines(before, after), "\n"))
 	}
-	// With neither, a reset says so, and the next one goes on.
+	// With neither a source nor a stored file, the first reset fails and the second one succeeds.
 	apply(step, later)
 	if err := client.Reset(t.Context(), progress); err == nil ||
-		!strings.Contains(err.Error(), "systemd-timesyncd, which was replaced, could not be installed again") {
-		t.Errorf("without a source, a reset says %v", err)
+		!strings.Contains(err.Error(), "cannot reinstall the replaced package systemd-timesyncd") {
+		t.Errorf("without a source, Reset returned %v", err)
 	}
 	if err := client.Reset(t.Context(), progress); err != nil {
 		t.Error(err)

@@ -8,16 +8,16 @@ import (
 	"testing"
 )
 
-// TestRefusals tries what cannot work: the message must name everything, and nothing may be touched.
+// TestRefusals runs commands that must fail. Each error must name every problem, and nothing may be changed.
 func TestRefusals(t *testing.T) {
 	before := traces(t)
 	set := newFixture(t, "refused").Name()
-	// A computer with nothing on its search path but /usr/sbin, where the program always looks.
+	// With an empty PATH, only /usr/sbin is searched, which the program always adds.
 	bare := exec.CommandContext(t.Context(), kubewright, "machines", "--set", set, "up")
 	bare.Env = []string{"PATH=" + t.TempDir()}
 	out, err := bare.CombinedOutput()
 	if err == nil {
-		t.Error("up works without any tool")
+		t.Error("up succeeded without the required tools")
 	}
 	for _, want := range []string{"systemd-nspawn", "mmdebstrap", "unshare", "ssh", "apt-get install",
 		"systemd-container", "openssh-client"} {
@@ -26,7 +26,7 @@ func TestRefusals(t *testing.T) {
 		}
 	}
 
-	// Not root. The program is copied to where anybody may run it.
+	// Run as a non-root user, from a copy of the program that all users can execute.
 	dir, err := os.MkdirTemp("/tmp", "kubewright-e2e-")
 	if err != nil {
 		t.Fatal(err)
@@ -55,7 +55,7 @@ func TestRefusals(t *testing.T) {
 		o := run(t, kubewright, append([]string{"machines", "--set", set}, strings.Fields(args)...)...)
 		wantCode := 2
 		if args == "kill m1" {
-			wantCode = 1 // meant well, but there is no such set
+			wantCode = 1 // valid usage, but the set does not exist
 		}
 		if o.code != wantCode || !strings.Contains(o.stderr, want) {
 			t.Errorf("%s: %+v, want %q", args, o, want)

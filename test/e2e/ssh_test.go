@@ -11,8 +11,8 @@ import (
 	"github.com/kubewright/kubewright/internal/ssh"
 )
 
-// TestSSH connects to a real sshd: by each user, through a bastion, to a machine whose power is cut, and to one that
-// was reinstalled.
+// TestSSH connects to a real sshd: as each user, through a bastion, to a machine that loses power, and to a reinstalled
+// machine.
 func TestSSH(t *testing.T) {
 	f := newFixture(t, "ssh")
 	f.machines(t, "up", "--count", "2")
@@ -21,7 +21,8 @@ func TestSSH(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, m := range list {
-		f.on(t, m.Name, "ssh-keygen -qA && systemctl restart ssh") // keys of all kinds, as servers have
+		// generate all host key types, as on real servers
+		f.on(t, m.Name, "ssh-keygen -qA && systemctl restart ssh")
 	}
 	home := t.TempDir()
 	asked := 0
@@ -32,7 +33,7 @@ func TestSSH(t *testing.T) {
 			asked++
 			shown := f.on(t, c.Host, "ssh-keygen -lf /etc/ssh/ssh_host_ed25519_key")
 			if !strings.Contains(shown, c.Fingerprint) {
-				t.Errorf("%s is asked about as %s, and says itself: %s", c.Host, c.Fingerprint, shown)
+				t.Errorf("the prompt for %s shows %s, but the host's key is %s", c.Host, c.Fingerprint, shown)
 			}
 			return true, nil
 		},
@@ -76,20 +77,21 @@ func TestSSH(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer c.Close()
-	// sshd does not say that a session has ended before its command has; nobody waits for that.
+	// sshd does not confirm the end of a session while its command runs, and Run must not wait for that.
 	short, cancel := context.WithTimeout(t.Context(), 300*time.Millisecond)
 	defer cancel()
 	start := time.Now()
 	if _, err := c.Run(short, "sleep 1000", nil); !errors.Is(err, context.DeadlineExceeded) ||
 		time.Since(start) > 20*time.Second {
-		t.Errorf("a command without end ended after %s: %v", time.Since(start), err)
+		t.Errorf("a long-running command returned after %s: %v", time.Since(start), err)
 	}
 	cut := time.AfterFunc(500*time.Millisecond, func() { f.machines(t, "kill", "m2") })
 	defer cut.Stop()
 	if out, err := c.Run(t.Context(), "sleep 1000", nil); err == nil {
-		t.Errorf("a command on a machine without power ended: %+v", out)
+		t.Errorf("a command on a powered-off machine succeeded: %+v", out)
 	}
-	f.on(t, "m1", "rm /etc/ssh/ssh_host_* && ssh-keygen -qA && systemctl restart ssh") // as when it is reinstalled
+	// simulate a reinstallation
+	f.on(t, "m1", "rm /etc/ssh/ssh_host_* && ssh-keygen -qA && systemctl restart ssh")
 	var e *ssh.Error
 	if _, err := d.Dial(t.Context(), target(0, "root")); !errors.As(err, &e) || e.Reason != ssh.HostKeyChanged {
 		t.Errorf("a machine that was reinstalled: %v", err)

@@ -16,7 +16,7 @@ import (
 type sshHome struct {
 	fixture
 	dir string
-	env []string // for scripts: HOME, the addresses M1 and M2, and KEY, which the machines accept
+	env []string // for scripts: HOME, the addresses M1 and M2, and KEY, a key that the machines accept
 }
 
 func newSSHHome(t *testing.T, name string) sshHome {
@@ -34,7 +34,7 @@ func newSSHHome(t *testing.T, name string) sshHome {
 	return h
 }
 
-// command is the arguments of env(1) to run a program in ~/.ssh.
+// command returns the env(1) arguments that run a program in ~/.ssh.
 func (h sshHome) command(args ...string) []string {
 	return append(append([]string{"-C", filepath.Join(h.dir, ".ssh")}, h.env...), args...)
 }
@@ -44,20 +44,20 @@ func (h sshHome) sh(t *testing.T, script string) string {
 	return strings.TrimSpace(must(t, "env", h.command("sh", "-ec", script)...))
 }
 
-// write writes a file in ~/.ssh, as a here-document.
+// write writes a file in ~/.ssh through a here-document, so shell substitutions are expanded.
 func (h sshHome) write(t *testing.T, file, content string) {
 	t.Helper()
 	h.sh(t, "cat >"+file+" <<END\n"+content+"\nEND")
 }
 
-// sshd restarts that of a machine with some settings.
+// sshd restarts a machine's sshd with the given settings.
 func (h sshHome) sshd(t *testing.T, machine, settings string) {
 	t.Helper()
 	h.on(t, machine, "echo '"+settings+"' >/etc/ssh/sshd_config.d/00-test.conf && systemctl reset-failed ssh && "+
 		"systemctl restart ssh")
 }
 
-// TestLikeSSH gives the same files to ssh and to Kubewright: a real sshd lets both in, or neither.
+// TestLikeSSH gives the same configuration to ssh and to Kubewright. A real sshd must accept both or neither.
 func TestLikeSSH(t *testing.T) {
 	h := newSSHHome(t, "likessh")
 	for _, m := range []string{"m1", "m2"} {
@@ -73,7 +73,8 @@ func TestLikeSSH(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer func() { _, _ = agent.Process.Kill(), agent.Wait() }()
-	if _, err := bufio.NewReader(said).ReadString('\n'); err != nil { // then it listens
+	// the agent prints a line once it is listening
+	if _, err := bufio.NewReader(said).ReadString('\n'); err != nil {
 		t.Fatal(err)
 	}
 	h.sh(t, `for k in ca user apart old held 1 2 3 4 5 6; do ssh-keygen -qt ed25519 -N '' -f $k; done
@@ -102,19 +103,19 @@ func TestLikeSSH(t *testing.T) {
 		{"CertificateFile", file + "apart\nCertificateFile $PWD/elsewhere", m1, "", ""},
 		{"no certificate", file + "apart", m1, "", "kubewright authorize"},
 		{"expired certificate", file + "old", m1, "", "(expired "},
-		{"too many keys", held + "IdentityFile none", m1, "", "no more keys"},
+		{"too many keys", held + "IdentityFile none", m1, "", "too many authentication failures"},
 		{"host certificate", key, ca, "", ""},
 		{"host certificate on a port", key + "Port 2222", "", "@cert-authority $M1 $(cat ca.pub)", ""},
 		{"host certificate of an alias", key + "HostKeyAlias named\nPort 2222", ca, "", ""},
 		{"host certificate before an old key", key, ca + "$M1 $(cat m2.pub)", "", ""},
-		{"other principal", key + "HostKeyAlias x", ca, "", "certificate does not count"},
+		{"other principal", key + "HostKeyAlias x", ca, "", "certificate was not accepted"},
 		{"other principal, known key", key + "HostKeyAlias x", ca + "x $(cat m1.pub)", "", ""},
 		{"other CA", key, "@cert-authority * $(cat 1.pub)", "", unknown},
 		{"CA of other hosts", key, "@cert-authority *,!$M1 $(cat ca.pub)", "", unknown},
 		{"CA, plain key", key + toM2, ca + m2, "", ""},
 		{"CA, RSA key", key + toM2, ca + "$M2 $(cat m2rsa.pub)", "", ""},
 		{"CA, new host", key + toM2, ca, "", unknown},
-		{"changed", key + "StrictHostKeyChecking accept-new", "$M1 $(cat m2.pub)", "", "another key"},
+		{"changed", key + "StrictHostKeyChecking accept-new", "$M1 $(cat m2.pub)", "", "key differs from the one in"},
 		{"revoked by the system", key, m1, "@revoked * $(cat m1.pub)", "revoked"},
 		{"revoked key in a certificate", key, ca, "@revoked * $(cat m1.pub)", "revoked"},
 		{"revoked CA", key, m1, "@revoked * $(cat ca.pub)", "revoked"},
@@ -147,7 +148,8 @@ func TestLikeSSH(t *testing.T) {
 		t.Errorf("the new host is not hashed: %s", known)
 	}
 
-	// The key of the cluster file comes before the many of the agent: with its certificate there, and at a bastion.
+	// The cluster file's key must be tried before the agent's many keys, both when the agent holds its certificate and
+	// at a bastion.
 	h.write(t, "config", held)
 	h.write(t, "known_hosts", m1+m2)
 	h.sh(t, "ssh-keygen -Hf known_hosts")

@@ -10,16 +10,16 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// chronyc is that of the host image, for a shell.
+// chronyc is a shell glob for the chronyc binary in the host image.
 const chronyc = "/opt/kubewright/images/chrony-*/host/bin/chronyc"
 
-// serveTime answers whoever asks for the time at an address in a network namespace.
+// serveTime runs an NTP server at an address in a network namespace.
 func serveTime(t *testing.T, namespace, address string, now func() time.Time) {
 	t.Helper()
 	opened := make(chan error)
 	var socket int
 	go func() {
-		runtime.LockOSThread() // and never unlocked: the thread ends, and with it its being elsewhere
+		runtime.LockOSThread() // never unlocked, so the thread exits instead of being reused
 		opened <- func() error {
 			netns, err := os.Open(namespace)
 			if err != nil {
@@ -45,21 +45,21 @@ func serveTime(t *testing.T, namespace, address string, now func() time.Time) {
 		for {
 			n, from, err := unix.Recvfrom(socket, packet, 0)
 			if err != nil || n == 0 {
-				return // it was shut down
+				return // the socket was shut down
 			}
 			if n >= 48 {
-				_ = unix.Sendto(socket, timeAnswer(packet[:48], now), 0, from) // who gets none asks again
+				_ = unix.Sendto(socket, timeAnswer(packet[:48], now), 0, from) // the client retries if this fails
 			}
 		}
 	}()
 	t.Cleanup(func() {
-		_ = unix.Shutdown(socket, unix.SHUT_RDWR) // says that it is not connected, and wakes the reader all the same
+		_ = unix.Shutdown(socket, unix.SHUT_RDWR) // fails with ENOTCONN, but still wakes the reader
 		<-done
 		_ = unix.Close(socket)
 	})
 }
 
-// timeAnswer answers a question of NTP (RFC 5905, section 7.3) as a server that has an atomic clock.
+// timeAnswer returns a stratum 1 server's response to an NTP request (RFC 5905, section 7.3).
 func timeAnswer(question []byte, now func() time.Time) []byte {
 	stamp := func() (b [8]byte) {
 		t := now()
@@ -72,12 +72,12 @@ func timeAnswer(question []byte, now func() time.Time) []byte {
 	}
 	received := stamp()
 	a := make([]byte, 48)
-	a[0] = question[0]&0o70 | 4             // the version asked in; a server's answer
-	a[1], a[2], a[3] = 1, question[2], 0xec // stratum 1; its interval; it is good to a microsecond
-	copy(a[12:], "TEST")                    // who it has the time from
-	copy(a[16:], received[:])               // when its clock was set
-	copy(a[24:], question[40:48])           // when the question left, as it says
-	copy(a[32:], received[:])               // when it came
+	a[0] = question[0]&0o70 | 4             // the request's version; server mode
+	a[1], a[2], a[3] = 1, question[2], 0xec // stratum 1; the request's poll interval; 1 µs precision
+	copy(a[12:], "TEST")                    // reference ID
+	copy(a[16:], received[:])               // reference timestamp
+	copy(a[24:], question[40:48])           // origin timestamp
+	copy(a[32:], received[:])               // receive timestamp
 	sent := stamp()
 	copy(a[40:], sent[:])
 	return a

@@ -12,7 +12,7 @@ import (
 	"github.com/kubewright/kubewright/internal/machines"
 )
 
-// traces is what machines could leave on this computer, a line each.
+// traces lists, one per line, everything that machines could leave behind on this computer.
 func traces(t *testing.T) []string {
 	t.Helper()
 	var all []string
@@ -31,7 +31,7 @@ func traces(t *testing.T) []string {
 		return string(content)
 	}
 	for line := range strings.Lines(file("/proc/self/mountinfo")) {
-		add("mount", strings.Join(strings.Fields(line)[3:5], " ")) // the numbers before them are reassigned
+		add("mount", strings.Join(strings.Fields(line)[3:5], " ")) // skip the mount IDs, which are reused
 	}
 	add("link", must(t, "ip", "-o", "-br", "link"))
 	add("address", must(t, "ip", "-o", "-br", "address"))
@@ -59,7 +59,7 @@ func traces(t *testing.T) []string {
 			t.Fatal(err)
 		}
 		for _, path := range paths {
-			if filepath.Base(path) != ".lock" { // orders who may take an address range; it stays
+			if filepath.Base(path) != ".lock" { // the subnet allocation lock, which is never removed
 				add("file", path)
 			}
 		}
@@ -70,7 +70,7 @@ func traces(t *testing.T) []string {
 	return all
 }
 
-// ourProcesses lists processes that come of local machines: in one of their control groups, or with a telling name.
+// ourProcesses lists the processes that belong to local machines, identified by their cgroup or their name.
 func ourProcesses(t *testing.T) string {
 	t.Helper()
 	var found strings.Builder
@@ -79,10 +79,10 @@ func ourProcesses(t *testing.T) string {
 		t.Fatal(err)
 	}
 	for _, dir := range dirs {
-		groups, _ := os.ReadFile(dir + "/cgroup") // empty where it ended
+		groups, _ := os.ReadFile(dir + "/cgroup") // empty if the process has exited
 		cmdline, _ := os.ReadFile(dir + "/cmdline")
 		if len(cmdline) == 0 {
-			continue // part of the kernel, or ending
+			continue // a kernel thread, or an exiting process
 		}
 		words := strings.Split(strings.TrimRight(string(cmdline), "\x00"), "\x00")
 		if strings.Contains(string(groups), "/kubewright/") ||
@@ -94,7 +94,7 @@ func ourProcesses(t *testing.T) string {
 	return found.String()
 }
 
-// noTraces waits until everything is undone; the kernel takes a moment to end namespaces.
+// noTraces waits until this computer is back in its original state. The kernel needs a moment to destroy namespaces.
 func noTraces(t *testing.T, before []string) {
 	t.Helper()
 	wait(t, "everything to be as before", func(context.Context) error {

@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// TestVirtualCRIO has CRI-O on a worker that is as servers are, and no local machine is: with cgroup v2, AppArmor and
-// CAP_SYS_RESOURCE, and so without the wrapper of runc.
+// TestVirtualCRIO runs CRI-O on a worker that, unlike local machines, resembles a real server: it has cgroup v2,
+// AppArmor and CAP_SYS_RESOURCE, so it needs no runc wrapper.
 func TestVirtualCRIO(t *testing.T) {
 	f := newFixture(t, "vmcrio")
 	f.machines(t, "up", "--count", "1")

@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strconv"
 	"strings"
 	"syscall"
@@ -15,17 +16,17 @@ import (
 	"time"
 )
 
-// TestVirtualNode has a worker with a kernel of its own, for what local machines lack: swap, AppArmor, IPVS, a clock
-// that may be set, and cgroup v2 whatever this computer has. The control plane is a local machine, since emulation is
-// slow, and no node, since it has no IPVS.
+// TestVirtualNode uses a worker with its own kernel to cover what local machines lack: swap, AppArmor, IPVS, a settable
+// clock, and cgroup v2 regardless of this computer. The control plane is a local machine, because emulation is slow. It
+// has no Node object, because it lacks IPVS.
 func TestVirtualNode(t *testing.T) {
 	f := newFixture(t, "node")
 	f.machines(t, "up", "--count", "1")
 	o := newOperator(t, f, "")
 	vm := o.virtualMachine(t)
 	serveTime(t, f.network(), vm.gateway, time.Now)
-	// On a computer with 2 CPUs the reservations would leave none for the control plane, and with cgroup v1
-	// its kubelet would refuse LimitedSwap.
+	// Override the kubelet settings on the control plane: with 2 CPUs the reservations would leave it none, and with
+	// cgroup v1 its kubelet would reject LimitedSwap.
 	o.on(t, "m1", `mkdir /etc/kubelet.d
 echo KUBELET_EXTRA_ARGS=--config-dir=/etc/kubelet.d >/etc/default/kubelet
 cat >/etc/kubelet.d/local.conf <<END
@@ -49,7 +50,7 @@ kubelet:
 `))
 	vm.must(t, "date --set '90 seconds ago'")
 	if off := vm.clockError(t); off < time.Minute {
-		t.Errorf("the clock was set back, and is off by only %s", off)
+		t.Errorf("the clock was set back but is off by only %s", off)
 	}
 	o.appliesSlowly(t)
 	vm.must(t, "ctr --namespace k8s.io images import /work-in/testserver.tar")
@@ -62,18 +63,20 @@ kubelet:
 	o.planEmpty(t)
 }
 
-// appliesSlowly applies to a cluster with a virtual machine.
+// applyWithVM applies a cluster that includes a virtual machine, and retries once if a rollout times out.
 func (o operator) appliesSlowly(t *testing.T) {
 	t.Helper()
-	if r := o.run(t, "apply", "--yes"); strings.Contains(r.lastError(), "it is unhealthy: rollout") {
+	rolloutTimedOut := regexp.MustCompile(`still unhealthy after \S+: rollout`)
+	if r := o.run(t, "apply", "--yes"); rolloutTimedOut.MatchString(r.lastError()) {
 		t.Log(r.lastError()) // on a busy computer, emulated Pods take longer to start than apply waits
 		o.must(t, "apply", "--yes")
 	} else if r.code != 0 {
-		t.Errorf("apply exits with %d:\n%s", r.code, r.stderr) // what follows tells more
+		// continue, because the later checks give more detail
+		t.Errorf("apply exited with code %d:\n%s", r.code, r.stderr)
 	}
 }
 
-// confinedWorkload is burstable, so that it may swap. The kubelet would refuse it without AppArmor.
+// confinedWorkload is a Burstable Pod, so that it may swap. The kubelet would reject it without AppArmor.
 const confinedWorkload = `apiVersion: v1
 kind: Pod
 metadata: {name: web, labels: {app: web}}
@@ -88,10 +91,10 @@ metadata: {name: web}
 spec: {type: NodePort, clusterIP: 10.96.0.80, selector: {app: web}, ports: [{port: 8080, nodePort: 30080}]}
 `
 
-// webProcess is the directory of its process, for a shell.
+// webProcess is a shell expression for the /proc directory of that Pod's process.
 const webProcess = "/proc/$(pgrep -xo testserver)"
 
-// servesWeb waits until that workload answers.
+// waitForWeb waits until confinedWorkload responds.
 func (vm virtualMachine) servesWeb(t *testing.T) {
 	t.Helper()
 	vm.o.eventually(t, "a Pod to reach a Service by its name",
@@ -100,7 +103,7 @@ func (vm virtualMachine) servesWeb(t *testing.T) {
 		"exec 3<>/dev/tcp/"+vm.address+`/30080 && printf 'GET /hostname HTTP/1.0\r\n\r\n' >&3 && cat <&3`, "web")
 }
 
-// fact is what a command prints in /sys/fs/cgroup, with single spaces.
+// fact is the expected output, with whitespace collapsed, of a command that runs in /sys/fs/cgroup.
 type fact struct{ what, command, want string }
 
 func (vm virtualMachine) has(t *testing.T, facts []fact) {
@@ -115,7 +118,7 @@ func (vm virtualMachine) has(t *testing.T, facts []fact) {
 	}
 }
 
-// isNode compares the kernel with what the cluster file asks for.
+// checkNode compares the node's kernel state with the cluster file.
 func (vm virtualMachine) isNode(t *testing.T) {
 	vm.servesWeb(t)
 	memory, err := strconv.Atoi(vm.must(t, "awk '/^MemTotal/ {print $2}' /proc/meminfo")) // KiB
@@ -127,35 +130,35 @@ func (vm virtualMachine) isNode(t *testing.T) {
 		{"MiB of swap for the Pod", "echo $(($(cat .$(cut -d: -f3 " + webProcess + "/cgroup)/memory.swap.max) >> 20))",
 			fmt.Sprint(256 * (512 << 10) / memory)},
 		{"AppArmor", "cat " + webProcess + "/attr/current", "cri-containerd.apparmor.d (enforce)"},
-		{"connections by IPVS to 10.96.0.80:8080", // a closed one may be gone from the table
+		{"connections by IPVS to 10.96.0.80:8080", // a closed connection may no longer be listed
 			"exec 3<>/dev/tcp/10.96.0.80/8080 && grep -om1 '0A600050 1F90' /proc/net/ip_vs_conn", "0A600050 1F90"},
 		{"cgroups", "cat /proc/{$(pgrep -xo kubelet),$(pgrep -xo containerd)}/cgroup",
 			"0::/runtime.slice/kubelet.service 0::/runtime.slice/containerd.service"},
 		{"memory limits", "cat {runtime,system,kubepods}.slice/memory.max",
 			fmt.Sprint(2<<30, 1<<30, memory<<10-3<<30)},
-		// The kubelet makes these of 1, 1 and 2 CPUs; systemd's default is 100.
+		// The kubelet derives these weights from 1, 1 and 2 CPUs. systemd's default is 100.
 		{"CPU weights", "cat {runtime,system,kubepods}.slice/cpu.weight", "39 39 79"},
 		{"chrony's source", chronyc + " -n waitsync 60 1 0 1 >&2; " + chronyc +
 			" -nc tracking | cut -d, -f2", vm.gateway},
 	})
 	got := vm.o.kube(t, "get node vm -o jsonpath='{.status.allocatable.cpu} {.status.allocatable.memory}'")
 	if want := fmt.Sprintf("2 %dKi", memory-3<<20-500<<10); got != want {
-		t.Errorf("allocatable are %s, not %s", got, want)
+		t.Errorf("allocatable resources are %s, want %s", got, want)
 	}
 	if off := vm.clockError(t); off > time.Second {
 		t.Errorf("the clock is off by %s", off)
 	}
 }
 
-// virtualMachine is one at the switch of an operator's local machines.
+// virtualMachine is a virtual machine that is connected to the bridge of an operator's local machines.
 type virtualMachine struct {
 	o                operator
 	address, gateway string
-	// ended is closed when it runs no more.
+	// ended is closed when the virtual machine has stopped.
 	ended chan struct{}
 }
 
-// firstBoot gives it swap, a network and keys for SSH. The machine runs as long as this does.
+// firstBoot sets up swap, the network and SSH keys. The virtual machine runs as long as this script does.
 const firstBoot = `set -e
 if [ ! -e /swap ]; then
 	fallocate -l 256M /swap; chmod 600 /swap; mkswap -q /swap
@@ -169,7 +172,8 @@ if [ ! -e /swap ]; then
 fi
 exec sleep infinity`
 
-// virtualMachine starts one with 4 CPUs, 6 GiB and the image of test/testserver in /work-in; it ends with the test.
+// virtualMachine starts a virtual machine with 4 CPUs, 6 GiB of memory and the test/testserver image in /work-in. It is
+// stopped when the test ends.
 func (o operator) virtualMachine(t *testing.T) virtualMachine {
 	t.Helper()
 	at := func(host byte) string {
@@ -197,14 +201,14 @@ func (o operator) virtualMachine(t *testing.T) virtualMachine {
 	}
 	go func() {
 		defer close(vm.ended)
-		_ = cmd.Wait() // it is terminated
+		_ = cmd.Wait() // it exits by SIGTERM
 	}()
 	t.Cleanup(func() {
 		if t.Failed() {
 			t.Log(vm.run(t, "systemctl --failed; crictl ps -a; journalctl -n 20 -u kubewright-*; "+
 				"journalctl -n 40 -u kubelet; tail -n 8 /var/log/containers/*").stdout)
 		}
-		_ = cmd.Process.Signal(syscall.SIGTERM) // it may have ended
+		_ = cmd.Process.Signal(syscall.SIGTERM) // it may have exited already
 		<-vm.ended
 	})
 	vm.await(t, "the virtual machine", "true")
@@ -234,7 +238,7 @@ func (vm virtualMachine) await(t *testing.T, what, command string) {
 	wait(t, what, func(context.Context) error {
 		select {
 		case <-vm.ended:
-			t.Fatal("the virtual machine has ended")
+			t.Fatal("the virtual machine has stopped")
 		default:
 		}
 		if r := vm.run(t, command); r.code != 0 {
@@ -245,7 +249,7 @@ func (vm virtualMachine) await(t *testing.T, what, command string) {
 	t.Logf("%5.1fs  until %s", time.Since(start).Seconds(), what)
 }
 
-// clockError is by how much its clock is off at least, however long it takes to ask.
+// clockError returns a lower bound of the virtual machine's clock offset, regardless of how long the query takes.
 func (vm virtualMachine) clockError(t *testing.T) time.Duration {
 	t.Helper()
 	before := time.Now()

@@ -15,14 +15,14 @@
 #
 # Environment (defaults):
 #   VM_CACHE    /var/cache/kubewright/vm
-#   VM_TIMEOUT  1800 (seconds, boot included, building the cache not)
+#   VM_TIMEOUT  1800 (seconds; includes the boot, but not building the cache)
 #   VM_MEM      4096 (MiB);  VM_CPUS  2
-#   VM_ACCEL    kvm or tcg; by default kvm if it really boots our kernel
-#   VM_CGROUP   v2 or v1: which control groups the VM has
+#   VM_ACCEL    kvm or tcg; by default kvm if it can boot the VM's kernel
+#   VM_CGROUP   the VM's cgroup version, v2 or v1
 #   VM_TMP      scratch space for the VM's disks (/var/tmp)
 #   VM_LOG      keep the kernel's and systemd's console output in this file
 #   VM_TAP      a tap device that becomes its eth0; without one it has no network
-#   VM_NETNS    the file of the network namespace that has this device
+#   VM_NETNS    the path of the network namespace that contains VM_TAP
 #   VM_REBOOT   if set, a reboot keeps the disks and runs COMMAND again; otherwise it ends the VM
 set -euo pipefail
 
@@ -120,7 +120,7 @@ build() {
 	rm -rf "$root" "$ird" "$out/deb" "$out/insmod"
 }
 
-# Internal: the build, in namespaces of its own (see below).
+# Internal: run the build. The caller below puts it in its own namespaces.
 if [ "${1-}" = --build ]; then build "$2"; exit; fi
 
 [ $# -ge 2 ] && [ -d "$1" ] || die "usage: vm-run.sh DIR COMMAND..."
@@ -131,8 +131,8 @@ done
 dir=$1
 shift
 
-# Whatever ends this script ends its child and removes its files; should it be
-# killed with SIGKILL, the kernel ends the child (pdeathsig).
+# On exit, stop the child and remove temporary files. If this script is killed
+# with SIGKILL, the kernel stops the child (pdeathsig).
 tmp= pid= sig=
 cleanup() {
 	trap '' INT TERM HUP
@@ -143,12 +143,13 @@ trap cleanup EXIT
 trap 'exit 130' INT
 trap 'exit 143' TERM HUP
 
-# bg SIGNAL COMMAND...: start a child that SIGNAL ends; finish: wait for it.
-# Not in the foreground, because bash runs no traps while it waits there.
+# bg SIGNAL COMMAND... starts a child that SIGNAL stops; finish waits for it.
+# The child runs in the background, because bash runs no traps while it waits
+# for a foreground command.
 bg() { sig=$1; shift; setpriv --pdeathsig "$sig" "$@" & pid=$!; }
 finish() { local rc=0; wait "$pid" || rc=$?; pid=; return $rc; }
 
-# The cache is remade when what goes into it changes.
+# Rebuild the cache when its inputs change.
 stamp=$({ declare -f build; echo "$suite $packages"; } | sha256sum)
 mkdir -p "$cache"
 exec {lock}>"$cache/lock"
@@ -166,7 +167,7 @@ if [ "$(cat "$cache/stamp" 2>/dev/null)" != "$stamp" ]; then
 	echo "$stamp" >"$cache/stamp"
 fi
 
-# Remove what runs ended by SIGKILL left: theirs are the unlocked directories.
+# Remove the directories of runs that were killed, which are no longer locked.
 for old in "${VM_TMP:=/var/tmp}"/vm-run.*/; do
 	[ ! -d "$old" ] || flock -n "$old" rm -rf "$old" || :
 done
@@ -198,8 +199,9 @@ options=()
 [ -z "${VM_TAP:-}" ] || options+=(-netdev "tap,id=net,ifname=$VM_TAP,script=no,downscript=no"
 	-device virtio-net-pci,netdev=net,romfile=)
 
-# ttyS0: console, into a file. ttyS1: output of the command, through cat, for
-# qemu makes its stdout non-blocking, which others might share.
+# ttyS0 is the console and goes to a file. ttyS1 is the command's output. It goes
+# through cat, because qemu makes its stdout non-blocking, which would affect
+# other processes that share it.
 exec {out}> >(exec cat)
 cat=$!
 TMPDIR=$tmp bg TERM timeout -k 5 "${VM_TIMEOUT:-1800}" ${VM_NETNS:+nsenter "--net=$VM_NETNS"} \

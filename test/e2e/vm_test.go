@@ -16,10 +16,10 @@ import (
 	"github.com/kubewright/kubewright/internal/bundle"
 )
 
-// TestOtherControlGroups runs the tests of machines on a computer whose control groups are of the other version: a
-// virtual machine with Debian's kernel, which also has its parts as modules, and systemd as its own first process.
+// TestOtherControlGroups runs the machine tests with the cgroup version that this computer does not use. It uses a
+// virtual machine, which also covers Debian's modular kernel and systemd as the container host's init.
 func TestOtherControlGroups(t *testing.T) {
-	// The root file system would take long to build there.
+	// Build the root file system here, because that is slow in the virtual machine.
 	f := newFixture(t, "vm")
 	f.machines(t, "up", "--count", "1", "--memory", "1G")
 	f.machines(t, "down", "--all")
@@ -30,11 +30,11 @@ func TestOtherControlGroups(t *testing.T) {
 		t.Fatalf("no root file system in the cache: %v", err)
 	}
 	must(t, "cp", append([]string{"--archive", "--target-directory=" + dir}, rootfs...)...)
-	// What depends on control groups and on the kernel. The rest takes long where each instruction is emulated.
+	// Run only the tests that depend on cgroups and the kernel. The rest is slow under emulation.
 	tests := "-test.short -test.run " +
 		"'^TestMachines$/^(list|fresh_servers|limits|the_kernel_outside_is_out_of_reach)$|^TestKilledSupervisor$'"
 	if *vmAll {
-		// Not TestKilledBuild, which needs package sources, and not this one.
+		// Exclude TestKilledBuild, which needs package sources, and this test.
 		tests = "-test.run '^(TestMachines|TestNothingLeaves|TestTwoSets|TestDiskIsFull|TestKilled|TestKilledSupervisor|TestRefusals)$'"
 	}
 	testInVM(t, dir, "mkdir -p /var/cache/kubewright && mv /work-in/rootfs-* /var/cache/kubewright/ && "+
@@ -49,7 +49,7 @@ func TestVirtualHost(t *testing.T) {
 	testInVM(t, dir, "XDG_DATA_HOME=/work-in/data ./e2e.test -test.v -test.run '^TestOwnKernel$'", "TestOwnKernel")
 }
 
-// otherCgroups is the version of control groups that this computer does not have, as vm-run.sh takes it.
+// otherCgroups returns the cgroup version that this computer does not use, as a value for VM_CGROUP.
 func otherCgroups(t *testing.T) string {
 	t.Helper()
 	var fsinfo unix.Statfs_t
@@ -62,8 +62,8 @@ func otherCgroups(t *testing.T) string {
 	return "v2"
 }
 
-// testInVM puts these tests beside the kubewright in a directory, and runs a command there in a virtual machine, by
-// which a test has to pass.
+// testInVM builds these tests into dir, next to kubewright, and runs a command there in a virtual machine. The named
+// test must pass.
 func testInVM(t *testing.T, dir, command, test string) {
 	t.Helper()
 	must(t, "env", "CGO_ENABLED=0", "go", "test", "-c", "-trimpath", "-tags", "ownkernel", "-o",
@@ -72,15 +72,15 @@ func testInVM(t *testing.T, dir, command, test string) {
 	vm := exec.CommandContext(t.Context(), "./vm-run.sh", dir, "export KUBEWRIGHT=/work-in/kubewright; "+command)
 	vm.Env = append(os.Environ(), "VM_CGROUP="+version, "VM_TIMEOUT=2400")
 	var said strings.Builder
-	vm.Stdout = io.MultiWriter(&said, t.Output()) // as it comes, or a timeout would leave nothing to read
+	vm.Stdout = io.MultiWriter(&said, t.Output()) // stream the output, or a timeout would leave nothing to read
 	vm.Stderr = vm.Stdout
 	if err := vm.Run(); err != nil || !strings.Contains(said.String(), "--- PASS: "+test+" ") {
-		t.Errorf("%s did not pass with control groups %s: %v", test, version, err)
+		t.Errorf("%s did not pass with cgroup %s: %v", test, version, err)
 	}
 }
 
-// smallBundle makes a store of the newest bundle without most of its images: loading them would take minutes where each
-// instruction is emulated.
+// smallBundle creates a store with the newest bundle, minus most of its images, which would take minutes to load under
+// emulation.
 func smallBundle(t *testing.T, dir string) {
 	t.Helper()
 	must(t, "mkdir", "-p", filepath.Dir(dir))
