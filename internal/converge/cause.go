@@ -104,7 +104,7 @@ func rules() []rule {
 				"external etcd, \"kubewright status\" shows the commands",
 		}, {
 			name: "the kernel ran out of memory, or stalls", title: "out of memory (OOM), or kernel stalls",
-			tells:    re(`MemoryPressure|OOMKilled|ended with code 137`),
+			tells:    re(`MemoryPressure|OOMKilled|exited with code 137`),
 			evidence: anyOf(complained(kernel.OutOfMemory), complained(kernel.Stalls)),
 			remedy: "Find out what uses the memory (\"kubectl top\", \"systemd-cgtop\"), then set limits for Pods " +
 				"or give the host more memory. A virtual machine also stalls when its CPUs are overcommitted " +

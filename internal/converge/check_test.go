@@ -460,7 +460,7 @@ func TestDiagnosis(t *testing.T) {
 	}{
 		{"well", func(*world, *measured) {}},
 		{"one-cause", func(w *world, m *measured) {
-			w.pods["cp2"][2].Unhealthy = "the container kube-scheduler of kube-scheduler ended with code 1: unknown " +
+			w.pods["cp2"][2].Unhealthy = "container kube-scheduler of kube-scheduler exited with code 1: unknown " +
 				"flag: --broken"
 			m.change("cp2", "control plane", manifest)
 		}},
@@ -479,7 +479,7 @@ func TestDiagnosis(t *testing.T) {
 		}},
 		{"many", func(w *world, m *measured) {
 			w.quiet("cp3")
-			w.pods["cp2"][2].Unhealthy = "the container kube-scheduler of kube-scheduler ended with code 1: unknown " +
+			w.pods["cp2"][2].Unhealthy = "container kube-scheduler of kube-scheduler exited with code 1: unknown " +
 				"flag: --broken"
 			w.members["cp2"] = etcd.Status{Unhealthy: "no space left on device"}
 			w.unhealthy["w1"]["unit-active kubelet.service"] = "kubelet.service is activating: running with swap on " +

@@ -11,7 +11,7 @@ import (
 	"github.com/kubewright/kubewright/internal/resource/files"
 )
 
-// oldestSystemd is the version in RHEL 8, the oldest distribution in docs/hosts.md.
+// oldestSystemd is the version in RHEL 8, the oldest distribution in docs/install/hosts.md.
 const oldestSystemd = 239
 
 // directives lists the directives that Kubewright writes, by the systemd version that introduced them. The source is

@@ -4,7 +4,7 @@ package converge
 const flexVolume = "only kubeadm 1.35 mounts the drivers for FlexVolume, which is deprecated"
 
 // deliberate returns the table of differences from a kubeadm cluster, each with its reason. The page
-// docs/kubeadm-differences.md is generated from it, in this order.
+// docs/reference/kubeadm-differences.md is generated from it, in this order.
 func deliberate() []difference {
 	const (
 		etcd, apiServer, manager = "/etc/kubernetes/manifests/etcd.yaml",

@@ -13,8 +13,8 @@ import (
 	"github.com/kubewright/kubewright/internal/facts"
 )
 
-// docs/ports.md lists exactly the ports that components declare: open ports in its first table, and the rest in its
-// second.
+// docs/reference/ports.md lists exactly the ports that components declare: open ports in its first table, the rest in
+// its second.
 func TestPortsPage(t *testing.T) {
 	const credentials = "{username: a, passwordFile: b}"
 	want := map[bool]map[string]bool{true: {}, false: {}} // keyed by whether the port is open

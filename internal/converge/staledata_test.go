@@ -24,8 +24,8 @@ func (w *world) withStaleData(member string) {
 		w.hosts[m.Name] = f
 	}
 	w.members["cp3"] = etcd.Status{Unhealthy: "connection refused"}
-	w.pods["cp3"][3].Unhealthy = "the container etcd of etcd ended with code 0: no leader"
-	w.pods["cp3"][0].Unhealthy = "the container kube-apiserver of kube-apiserver ended with code 1"
+	w.pods["cp3"][3].Unhealthy = "container etcd of etcd exited with code 0: no leader"
+	w.pods["cp3"][0].Unhealthy = "container kube-apiserver of kube-apiserver exited with code 1"
 }
 
 func TestDoctorNamesStaleData(t *testing.T) {

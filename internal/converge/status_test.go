@@ -185,10 +185,10 @@ func TestStatus(t *testing.T) {
 			m.Leader, m.Unhealthy = "", "the health of etcd is not known"
 			w.members["cp1"] = m
 			w.members["cp2"] = etcd.Status{Unhealthy: "dial tcp 127.0.0.1:2379: connect: connection refused"}
-			w.pods["cp2"][3].Unhealthy = "the container etcd of etcd ended with code 1, for the 7. time: no space " +
+			w.pods["cp2"][3].Unhealthy = "container etcd of etcd exited with code 1 on attempt 7: no space " +
 				"left on device"
 			for _, cp := range []string{"cp1", "cp2"} {
-				w.pods[cp][0].Unhealthy = "the container kube-apiserver of kube-apiserver ended with code 1"
+				w.pods[cp][0].Unhealthy = "container kube-apiserver of kube-apiserver exited with code 1"
 			}
 			for _, worker := range []string{"w1", "w2"} {
 				w.unhealthy[worker]["http-answers endpoint"] = "endpoint: EOF"
