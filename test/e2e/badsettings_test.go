@@ -8,21 +8,21 @@ import (
 	"testing"
 )
 
-// badSetting ends a program at its start, or soon after it.
+// badSetting is a setting that makes a program exit at startup, or soon after.
 type badSetting struct {
 	program string
-	file    string // what the cluster file says
-	// says is part of what the program says, and the message of apply has to have.
+	file    string // the lines to add to the cluster file
+	// says is a substring of the program's error, which apply's message must include.
 	says string
-	// has is a command that succeeds on a host that has it; empty of what runs in Pods that the API has.
+	// has is a command that succeeds on a host with the bad setting. It is empty for add-ons.
 	has string
-	// others is a command that says how many of its Pods are ready, and ready how many have to be at least; of what the
-	// API has.
+	// For add-ons, others is a kubectl command that prints the number of ready Pods, and ready lists the acceptable
+	// values.
 	others string
 	ready  []string
 }
 
-// badSettings are one for each program of a cluster.
+// badSettings has one setting for each program of a cluster.
 var badSettings = []badSetting{
 	{program: "kube-scheduler", file: "scheduler: {extraArgs: {kube-api-qps: many}}\n",
 		says: `invalid argument "many" for "--kube-api-qps" flag`,
@@ -44,9 +44,9 @@ var badSettings = []badSetting{
 		others: "get deploy coredns -n kube-system -o jsonpath={.status.readyReplicas}", ready: []string{"1", "2"}},
 }
 
-// TestBadSettings gives each program of a cluster a setting that ends it. One host is hit, however often it is applied;
-// the API, names and scheduling go on; the message says which program, where, and what it said; and the cluster file by
-// which all was healthy leads back.
+// TestBadSettings gives each program of a cluster a setting that makes it exit. Only one host is affected, and the API,
+// DNS and scheduling keep working. The message names the program, the host and the program's error. Applying the last
+// healthy cluster file rolls the change back.
 func TestBadSettings(t *testing.T) {
 	f := newFixture(t, "bad")
 	f.machines(t, "up", "--count", "5")
@@ -57,8 +57,8 @@ func TestBadSettings(t *testing.T) {
 		t.Fatal(err)
 	}
 	o.write(t, filepath.Join(o.dir, "Corefile"), ".:53 {\n    errors\n    nosuch\n}\n")
-	if r := o.run(t, "apply", "--yes"); r.code != 0 || strings.Contains(r.stdout+r.stderr, "it has to stay so") {
-		t.Fatalf("of a new cluster, apply exits with %d, or waits for what nothing was disrupted by:\n%s%s", r.code,
+	if r := o.run(t, "apply", "--yes"); r.code != 0 || strings.Contains(r.stdout+r.stderr, "checking that it stays healthy") {
+		t.Fatalf("for a new cluster, apply exits with %d, or waits for stability although nothing was disrupted:\n%s%s", r.code,
 			r.stdout, r.stderr)
 	}
 	image := o.testserver(t, "m4", "m5")
@@ -81,18 +81,19 @@ func TestBadSettings(t *testing.T) {
 
 			back := o.must(t, "recover-config", "--last-healthy")
 			if back != string(good) {
-				t.Fatalf("the way back is\n%s\nwant\n%s", back, good)
+				t.Fatalf("the last healthy cluster file is\n%s\nwant\n%s", back, good)
 			}
 			o.write(t, file, back)
 			o.must(t, "apply", "--yes")
 			if r := o.run(t, "plan", "--detailed-exitcode"); r.code != 0 {
-				t.Errorf("on the way back, the plan exits with %d:\n%s%s", r.code, r.stdout, r.stderr)
+				t.Errorf("after the rollback, plan exits with %d:\n%s%s", r.code, r.stdout, r.stderr)
 			}
 		})
 	}
 }
 
-// hitBy are the hosts that have a bad setting: there may be one. What the API has goes on elsewhere.
+// hitBy returns the hosts that have a bad setting, and expects exactly one. For an add-on it checks instead that the
+// other Pods are still ready.
 func (o operator) hitBy(t *testing.T, bad badSetting) []string {
 	t.Helper()
 	if bad.others != "" {
@@ -113,7 +114,7 @@ func (o operator) hitBy(t *testing.T, bad badSetting) []string {
 	return hit
 }
 
-// serves has a new Pod reach the API by its name: it is scheduled, finds names, and reaches a Service.
+// serves checks that a new Pod reaches the API by name, which requires scheduling, DNS and Services to work.
 func (o operator) serves(t *testing.T, by, image string) {
 	t.Helper()
 	o.on(t, by, kubectl+"run asks --image="+image+

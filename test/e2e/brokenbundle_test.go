@@ -13,14 +13,15 @@ import (
 	"github.com/kubewright/kubewright/internal/bundle"
 )
 
-// brokenVersion is that of a bundle whose API server does not start: its image has no such program.
+// brokenVersion is the version of a bundle whose API server does not start, because its image lacks the binary.
 const brokenVersion = "v1.37.99"
 
-// copyOfStore has all bundles that there are, for a test to add its own.
+// copyOfStore returns a copy of the bundle store, to which a test can add its own bundles.
 func copyOfStore(t *testing.T) string {
 	t.Helper()
 	all := store(t)
-	dir, err := os.MkdirTemp(filepath.Dir(all), "copy-") // blobs are linked, so it has to be on the same file system
+	// blobs are hard-linked, so the copy must be on the same file system
+	dir, err := os.MkdirTemp(filepath.Dir(all), "copy-")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -33,7 +34,7 @@ func copyOfStore(t *testing.T) string {
 	return dir
 }
 
-// brokenBundle is a store that has that of brokenVersion, too.
+// brokenBundle returns a store that also has the bundle of brokenVersion.
 func brokenBundle(t *testing.T, of string) string {
 	t.Helper()
 	dir := copyOfStore(t)
@@ -88,8 +89,9 @@ func brokenBundle(t *testing.T, of string) string {
 	return dir
 }
 
-// TestBrokenBundle upgrades a cluster by a bundle whose API server does not start. It ends at the first control plane:
-// the others serve, and nobody loses a write. The program says which version leads back, and that does.
+// TestBrokenBundle upgrades a cluster with a bundle whose API server does not start. The upgrade stops at the first
+// control plane, the others keep serving, and no write is lost. Kubewright names the version to roll back to, and the
+// rollback works.
 func TestBrokenBundle(t *testing.T) {
 	f := newFixture(t, "broken")
 	f.machines(t, "up", "--count", "4")
@@ -107,11 +109,11 @@ func TestBrokenBundle(t *testing.T) {
 		if r.code == 0 || !strings.Contains(said, "kube-apiserver") {
 			t.Errorf("%s exits with %d", what, r.code)
 		}
-		mentions(t, said, "With "+good+" in the cluster file", "recover-config --last-healthy")
+		mentions(t, said, "To roll back, set kubernetesVersion: "+good, "recover-config --last-healthy")
 		images := o.kube(t,
 			"get pods -n kube-system -l component=kube-apiserver -o jsonpath={.items[*].spec.containers[0].image}")
 		if n := strings.Count(images, good); n < 2 {
-			t.Errorf("after %s, API servers are of %s", what, images)
+			t.Errorf("after %s, the API server images are %s", what, images)
 		}
 	}
 	if r := o.run(t, "status"); r.code == 0 || !strings.Contains(r.stdout, "kube-apiserver") {

@@ -23,15 +23,15 @@ import (
 	"github.com/kubewright/kubewright/internal/plan"
 )
 
-// looked has a file written of machines that are looked at: they are called what they call themselves, and above each
-// stands what it is, or why that is not known.
+// checkInitLook runs "init --look". Each host in the resulting file must be named after its hostname, and preceded by a
+// comment that describes the machine or says why it is unreachable.
 func (o operator) looked(t *testing.T) {
 	t.Helper()
 	key := filepath.Join(filepath.Dir(o.SSHConfig()), "id_ed25519")
 	r := o.run(t, "init", "-", "--look", "--user", "root", "--key", key, "--hosts", o.address(t, "m2")+","+
 		o.address(t, "m4")+",localhost")
-	// nobody knows its key, if it listens at all
-	if r.code != 1 || !strings.Contains(r.stderr, "localhost did not answer") {
+	// the host key of localhost is unknown, if it runs sshd at all
+	if r.code != 1 || !strings.Contains(r.stderr, "unreachable hosts: localhost;") {
 		t.Errorf("init exits with %d and says:\n%s", r.code, r.stderr)
 	}
 	for _, want := range []string{
@@ -41,25 +41,25 @@ func (o operator) looked(t *testing.T) {
 		"\n# Unreachable: ", "\n- {name: cp3, address: localhost, roles: [control-plane, worker]}\n",
 	} {
 		if !strings.Contains(r.stdout, want) {
-			t.Errorf("of machines that were looked at, init does not say %q:\n%s", want, r.stdout)
+			t.Errorf("the output of init --look lacks %q:\n%s", want, r.stdout)
 		}
 	}
 }
 
-// fit has machines checked before anything is done: they are fit, and figures say so.
+// checkPreflight runs "check" on fresh machines, and expects every check to pass or to warn with a measurement.
 func (o operator) fit(t *testing.T) {
 	t.Helper()
 	r := o.run(t, "check", "--output", "json")
 	var s converge.Checks
 	if err := json.Unmarshal([]byte(r.stdout), &s); err != nil {
-		t.Fatalf("check says what cannot be read: %v\n%s%s", err, r.stdout, r.stderr)
+		t.Fatalf("cannot parse the output of check: %v\n%s%s", err, r.stdout, r.stderr)
 	}
 	o.ran.add("check") // A slow disk changes its exit code.
 	passed := map[string]bool{}
 	for _, c := range s.Checks {
-		// How fast the disk of this computer is, which others use at the same time, says nothing of the program.
+		// The test machine's disk is shared with other work, so its latency says nothing about Kubewright.
 		if c.Outcome != converge.Pass && c.Outcome != converge.Warn && c.Name != "disk latency" {
-			t.Errorf("of fresh machines, check says %+v", c)
+			t.Errorf("on fresh machines, check reports %+v", c)
 		}
 		if c.Outcome == converge.Pass || c.Outcome == converge.Warn && c.Value != "" {
 			passed[c.Name] = true
@@ -68,12 +68,12 @@ func (o operator) fit(t *testing.T) {
 	for _, name := range []string{"reached", "system", "processors", "memory", "disk size", "room", "clock",
 		"name servers", "address", "packet size", "ports", "possible"} {
 		if !passed[name] {
-			t.Errorf("check says nothing of %s:\n%s", name, r.stdout)
+			t.Errorf("check has no result for %s:\n%s", name, r.stdout)
 		}
 	}
 }
 
-// diagnosed has a doctor find causes, each with a host that it is named for.
+// diagnosed runs doctor and expects each of the causes, which maps a cause to an affected host.
 func (o operator) diagnosed(t *testing.T, causes map[string]string) converge.Diagnosis {
 	t.Helper()
 	r := o.run(t, "doctor", "--output", "json")
@@ -81,18 +81,18 @@ func (o operator) diagnosed(t *testing.T, causes map[string]string) converge.Dia
 	if err := json.Unmarshal([]byte(r.stdout), &d); err != nil || r.code != 1 || d.Healthy {
 		t.Fatalf("doctor exits with %d: %v\n%s%s", r.code, err, r.stdout, r.stderr)
 	}
-	o.ran.add("doctor") // Its main path finds a cause, and exits with 1.
+	o.ran.add("doctor") // Its main use is to find a cause, which exits with 1.
 	for cause, host := range causes {
 		if !slices.ContainsFunc(d.Causes, func(c converge.Cause) bool {
 			return c.Name == cause && slices.Contains(c.Hosts, host)
 		}) {
-			t.Errorf("doctor does not say of %s that %s:\n%s", host, cause, r.stdout)
+			t.Errorf("doctor does not report for %s the cause %s:\n%s", host, cause, r.stdout)
 		}
 	}
 	return d
 }
 
-// squatted has somebody else have a port on a machine that the cluster needs.
+// checkPortConflict occupies a port that the cluster needs, and expects doctor to report it.
 func (o operator) squatted(t *testing.T) {
 	t.Helper()
 	o.on(t, "m3", "systemd-run --quiet --unit=squatter systemd-socket-activate --listen=10250 true")
@@ -100,7 +100,7 @@ func (o operator) squatted(t *testing.T) {
 	o.on(t, "m3", "systemctl stop squatter; systemctl reset-failed squatter 2>/dev/null || true")
 }
 
-// expired is a certificate that expired yesterday.
+// expired returns a certificate that expired yesterday.
 func expired(t *testing.T) string {
 	t.Helper()
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
@@ -116,12 +116,12 @@ func expired(t *testing.T) string {
 	return string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: c}))
 }
 
-// sick has a doctor look at a cluster that was changed by hand (clusterDrift) and suffers from more: m4 has lost an
-// image, long packets, and its address to m5, which asks a name server that is not there; a certificate of m3 expired.
-// It reads what the component says that crashes.
+// checkDoctor runs doctor on a cluster with the manual changes of clusterDrift and with further faults. m4 lacks an
+// image and has a smaller MTU. m5 has m4's address and a dead DNS server. A certificate on m3 has expired. It then
+// reads the log of the crashing component.
 func (o operator) sick(t *testing.T) {
 	t.Helper()
-	const certificate = "/etc/kubernetes/pki/etcd/left.crt" // which nothing uses, and no timer renews
+	const certificate = "/etc/kubernetes/pki/etcd/left.crt" // unused, and not renewed by any timer
 	address := o.address(t, "m4")
 	o.on(t, "m3", "cat >"+certificate+" <<'END'\n"+expired(t)+"END")
 	o.on(t, "m4",
@@ -143,28 +143,28 @@ func (o operator) sick(t *testing.T) {
 			return f.Host == "m2" && strings.HasPrefix(f.Message, "kube-apiserver")
 		})
 	}) {
-		t.Errorf("doctor does not know what the API server of m2 suffers from: %+v", d)
+		t.Errorf("doctor does not attribute the failure of the API server on m2 to drift: %+v", d)
 	}
-	// The one that ran before may still be ending.
-	wait(t, "the API server of m2 to say why it does not start", func(context.Context) error {
+	// The previous container may still be shutting down.
+	wait(t, "the API server on m2 to log why it does not start", func(context.Context) error {
 		if r := o.run(t, "logs", "m2", "kube-apiserver"); !strings.Contains(r.stdout, "unknown flag: --no-such-flag") {
-			return fmt.Errorf("it says:\n%s%s", r.stdout, r.stderr)
+			return fmt.Errorf("got:\n%s%s", r.stdout, r.stderr)
 		}
 		return nil
 	})
 	if got := o.must(t, "logs", "m2", "kube-apiserver", "--previous"); got == "" {
-		t.Error("the API server of m2 said nothing the time before")
+		t.Error("the previous log of the API server on m2 is empty")
 	}
 	if got := o.must(t, "logs", "m4", "endpoint", "--lines", "50"); !strings.Contains(got, "haproxy") {
-		t.Errorf("the load balancer of m4 says:\n%s", got)
+		t.Errorf("the log of the load balancer on m4 is:\n%s", got)
 	}
 	if r := o.run(t, "logs", "m4", "etcd"); r.code != 1 ||
-		!strings.Contains(r.stderr, "there is no container etcd; there are ") {
-		t.Errorf("of etcd on a worker, logs says %+v", r)
+		!strings.Contains(r.stderr, "container etcd not found; available containers: ") {
+		t.Errorf("logs for etcd on a worker returns %+v", r)
 	}
 }
 
-// followed has a log followed until somebody interrupts that.
+// checkLogsFollow follows a log and then interrupts the command.
 func (o operator) followed(t *testing.T) {
 	t.Helper()
 	cmd := o.command("logs", "m1", "kubelet", "--lines", "1", "--follow")
@@ -177,20 +177,21 @@ func (o operator) followed(t *testing.T) {
 	}
 	line, err := bufio.NewReader(out).ReadString('\n')
 	if err != nil || line == "" {
-		t.Errorf("the kubelet of m1 says %q, %v", line, err)
+		t.Errorf("the kubelet log of m1 starts with %q, %v", line, err)
 	}
 	if err := errors.Join(cmd.Process.Signal(os.Interrupt), cmd.Wait()); err != nil {
-		t.Errorf("following its log ends with %v", err)
+		t.Errorf("logs --follow ends with %v", err)
 	}
 }
 
-// told has everything put into one file for others, and unpacks it where secrets are looked for.
+// unpackSupportBundle creates a support bundle, checks its contents, and unpacks it into the directory that is searched
+// for secrets.
 func (o operator) told(t *testing.T) {
 	t.Helper()
 	file := filepath.Join(t.TempDir(), "told.tar.gz")
 	o.must(t, "support-bundle", "--out", file)
 	if i, err := os.Stat(file); err != nil || i.Mode().Perm() != 0o600 {
-		t.Errorf("the file is %v, %v", i, err)
+		t.Errorf("the support bundle is %v, %v", i, err)
 	}
 	dir := filepath.Join(o.dir, "told")
 	if err := os.Mkdir(dir, 0o700); err != nil {
@@ -201,10 +202,10 @@ func (o operator) told(t *testing.T) {
 		"hosts/m1/facts.json", "hosts/m1/logs/etcd.log", "hosts/m1/logs/kube-apiserver.log",
 		"hosts/m4/logs/kubelet.service.log", "hosts/m5/logs/kubewright-endpoint.service.log"} {
 		if i, err := os.Stat(filepath.Join(dir, name)); err != nil || i.Size() < 50 {
-			t.Errorf("%s in it is %v, %v", name, i, err)
+			t.Errorf("%s in the support bundle is %v, %v", name, i, err)
 		}
 	}
 	if runs, err := filepath.Glob(dir + "/runs/*.jsonl"); err != nil || len(runs) == 0 {
-		t.Errorf("no run is in it: %v", err)
+		t.Errorf("the support bundle has no run journal: %v", err)
 	}
 }

@@ -7,8 +7,8 @@ import (
 	"testing"
 )
 
-// example is a cluster file of docs/examples for the machines. changes are pairs: a text of the file, and what takes
-// its place.
+// example returns a cluster file from docs/examples, adapted to the test machines. changes holds pairs of old and new
+// text.
 func (o operator) example(t *testing.T, name string, changes ...string) string {
 	t.Helper()
 	content, err := os.ReadFile(filepath.Join("../../docs/examples", name))
@@ -23,12 +23,12 @@ func (o operator) example(t *testing.T, name string, changes ...string) string {
 	}
 	file := strings.NewReplacer(changes...).Replace(string(content))
 	if strings.Contains(file, "192.0.2.") {
-		t.Fatalf("%s has hosts that no machine stands for:\n%s", name, file)
+		t.Fatalf("%s has hosts without a corresponding machine:\n%s", name, file)
 	}
 	return file
 }
 
-// addresses are those from one machine to another, as a range of a cluster file.
+// addresses returns the address range from machine first to machine last, in the syntax of the cluster file.
 func (o operator) addresses(t *testing.T, first, last string) string {
 	t.Helper()
 	return o.address(t, first) + "-" + o.address(t, last)

@@ -17,22 +17,22 @@ import (
 	"github.com/kubewright/kubewright/internal/machines"
 )
 
-// kubectl runs on m1, with the credentials that lie there.
+// kubectl is the command prefix that runs kubectl on a control plane with its admin.conf.
 const kubectl = "KUBECONFIG=/etc/kubernetes/admin.conf kubectl --request-timeout=20s "
 
-// kube runs kubectl on m1; it must succeed.
+// kube runs kubectl on m1, and fails the test if it fails.
 func (o operator) kube(t testing.TB, args string) string {
 	t.Helper()
 	return o.on(t, "m1", kubectl+args)
 }
 
-// eventually waits until a command on m1 succeeds and says something.
+// eventually waits until a command on m1 succeeds and its output contains want.
 func (o operator) eventually(t testing.TB, what, command, want string) {
 	t.Helper()
 	o.eventuallyOn(t, "m1", what, command, want)
 }
 
-// eventuallyOn waits until a command on a machine succeeds and says something.
+// eventuallyOn waits until a command on a machine succeeds and its output contains want.
 func (o operator) eventuallyOn(t testing.TB, machine, what, command, want string) {
 	t.Helper()
 	start := time.Now()
@@ -49,16 +49,16 @@ func (o operator) eventuallyOn(t testing.TB, machine, what, command, want string
 	t.Logf("%5.1fs  until %s", time.Since(start).Seconds(), what)
 }
 
-// containers are the IDs of all containers that run on a machine, which are others after a restart, and of their Pods.
+// containers returns the IDs of the running containers and Pods on a machine. The IDs change on a restart.
 func (o operator) containers(t testing.TB, machine string) string {
 	t.Helper()
 	return o.on(t, machine, "crictl ps -q --no-trunc | sort; crictl pods -q --no-trunc --state ready | sort")
 }
 
-// testImage is that of test/testserver.
+// testImage is the image of test/testserver.
 const testImage = "kubewright.dev/testserver:1"
 
-// testserver puts the image of test/testserver on machines.
+// testserver loads the image of test/testserver on the machines, and returns its name.
 func (o operator) testserver(t testing.TB, machines ...string) string {
 	t.Helper()
 	program, dir := buildProgram(t, "../testserver"), t.TempDir()
@@ -70,15 +70,15 @@ func (o operator) testserver(t testing.TB, machines ...string) string {
 			load = "docker load --input"
 		}
 		o.on(t, m, load+" /root/image/testserver.tar >/dev/null && rm -r /root/image")
-		// The part of containerd that speaks CRI hears of it by an event.
+		// containerd's CRI plugin learns of the image asynchronously.
 		o.eventuallyOn(t, m, "the image to be known",
 			"crictl inspecti -q "+testImage+" >/dev/null && echo known", "known")
 	}
 	return testImage
 }
 
-// TestCluster is the life of a cluster: made of five fresh machines, used, left alone, hit by a power failure, changed
-// by hand, reset.
+// TestCluster covers the life cycle of a cluster on five fresh machines: creation, use, a no-op apply, manual changes,
+// a power failure, and reset.
 func TestCluster(t *testing.T) {
 	f := newFixture(t, "cluster")
 	f.machines(t, "up", "--count", "5")
@@ -120,7 +120,7 @@ func TestCluster(t *testing.T) {
 	}
 	o.secrets(t, said+made.stdout+made.stderr)
 	o.workloads(t, "m4", "m5")
-	o.upgraded(t, older, newer) // with the workloads
+	o.upgraded(t, older, newer) // while the workloads are running
 	o.kube(t, "delete -f /root/workload.yaml --wait=false")
 	o.emptied(t)
 	o.seen(t)
@@ -130,17 +130,17 @@ func TestCluster(t *testing.T) {
 	o.judged(t)
 	o.clusterDrift(t)
 
-	// A power failure of all at once: the cluster comes back by itself.
+	// After a power failure of all machines, the cluster recovers by itself.
 	f.machines(t, "kill", "--all")
 	f.machines(t, "start", "--all")
 	o.ready(t)
 
 	o.must(t, "reset", "--all", "--yes")
-	o.on(t, "m1", "rm -r /root/.kube /root/workload.yaml") // the test's own
+	o.on(t, "m1", "rm -r /root/.kube /root/workload.yaml") // created by the test
 	for _, m := range names {
 		after := o.snapshot(t, m)
 		for _, line := range difference(before[m], after) {
-			// the kubelet's unit wanted it, and the network is there
+			// the kubelet's unit activated this target, and it stays active
 			if line != "new: unit network-online.target loaded active active" {
 				t.Errorf("%s after reset: %s", m, line)
 			}
@@ -151,16 +151,16 @@ func TestCluster(t *testing.T) {
 	o.checkEveryCommandRan(t)
 }
 
-// backedUp has a backup be taken, and restored beside the cluster.
+// checkBackup takes a backup and runs a restore test on it.
 func (o operator) backedUp(t *testing.T) {
 	t.Helper()
 	o.must(t, "backup", "now")
-	if got := o.must(t, "backup", "test"); !strings.Contains(got, "It can be restored") {
+	if got := o.must(t, "backup", "test"); !strings.Contains(got, "Restore test passed") {
 		t.Errorf("backup test says %s", got)
 	}
 }
 
-// seen has a person look at the cluster from outside.
+// checkUserAccess uses the cluster as a user would: status, logs and kubeconfigs.
 func (o operator) seen(t *testing.T) {
 	t.Helper()
 	if got := o.must(t, "status"); !strings.Contains(got, "3 of 3 members are healthy; 1 may fail") {
@@ -171,7 +171,7 @@ func (o operator) seen(t *testing.T) {
 	o.copyTo(t, "m5", filepath.Join(o.home, ".kube"), "/root/merged")
 	if got := o.on(t, "m5",
 		"kubectl --kubeconfig=/root/merged/config get nodes --output name && rm -r /root/merged /root/.kube"); strings.Count(got, "node/") != 5 {
-		t.Errorf("by the kubeconfig that was merged, the nodes are %s", got)
+		t.Errorf("with the merged kubeconfig, the nodes are %s", got)
 	}
 	config := o.must(t, "kubeconfig", "--user", "jane", "--ttl", "1h")
 	dir := t.TempDir()
@@ -181,12 +181,11 @@ func (o operator) seen(t *testing.T) {
 		"kubectl --kubeconfig=/root/jane/jane auth whoami -o jsonpath='{.status.userInfo.username} "+
 			"{.status.userInfo.groups}' && rm -r /root/jane"); !strings.HasPrefix(got, "jane ") ||
 		!strings.Contains(got, "kubeadm:cluster-admins") {
-		t.Errorf("the cluster knows who has the kubeconfig as %s", got)
+		t.Errorf("the user's kubeconfig authenticates as %s", got)
 	}
 }
 
-// workload is what a user would try first: servers on different nodes, one of them behind a Service, and Pods that keep
-// their names.
+// workload is what a user would try first: a Deployment on different nodes behind a Service, and a StatefulSet.
 const workload = `
 apiVersion: apps/v1
 kind: Deployment
@@ -235,8 +234,8 @@ spec:
         readinessProbe: {httpGet: {path: /healthz, port: 8080}, periodSeconds: 1}
 `
 
-// connected puts two Pods and a Service on two workers, and looks that these reach each other by all that Kubernetes
-// knows them as. Of each Pod, it returns name, address and node.
+// connected deploys the workload on two workers, and checks that a Pod reaches the others by Pod address, Service
+// address and DNS name. It returns the name, address and node of each Pod of the Deployment.
 func (o operator) connected(t *testing.T, workers ...string) (pods []string) {
 	t.Helper()
 	image := o.testserver(t, workers...)
@@ -266,8 +265,8 @@ func (o operator) connected(t *testing.T, workers ...string) (pods []string) {
 	return pods
 }
 
-// workloads proves that the cluster carries what users run: Pods that reach each other, Services, names, logs, exec,
-// port-forward, metrics, rollouts.
+// workloads checks the features that users rely on: Pod connectivity, Services, DNS, logs, exec, port-forward, metrics
+// and rollouts.
 func (o operator) workloads(t *testing.T, workers ...string) {
 	t.Helper()
 	pods := o.connected(t, workers...)
@@ -284,7 +283,7 @@ func (o operator) workloads(t *testing.T, workers ...string) {
 			}
 			defer func() { _ = reply.Body.Close() }()
 			if said, err := io.ReadAll(reply.Body); err != nil || !strings.HasPrefix(string(said), "web-") {
-				return fmt.Errorf("it says %q, %v", said, err)
+				return fmt.Errorf("got %q, %v", said, err)
 			}
 			return nil
 		})
@@ -299,13 +298,13 @@ func (o operator) workloads(t *testing.T, workers ...string) {
 	o.eventually(t, "kubectl top", kubectl+"top nodes", "m1")
 	o.eventually(t, "kubectl top of Pods", kubectl+"top pods -n kube-system", "coredns")
 
-	// etcd has the first say at the disk, and whatever starts it again.
+	// etcd has the highest I/O priority, however it was started.
 	if got := o.on(t, "m1",
 		`for t in /proc/$(pgrep -xo etcd)/task/*; do ionice -p "${t##*/}"; done | sort -u`); got != "best-effort: prio 0" {
-		t.Errorf("etcd's threads have at the disk: %s", got)
+		t.Errorf("the I/O priority of etcd's threads is %s", got)
 	}
 
-	// A Deployment rolls, and a numbered Pod comes back under its name.
+	// A Deployment rolls out, and a StatefulSet Pod is re-created under its name.
 	before := o.kube(t, "get pods -l app=web -o name")
 	o.kube(t, "rollout restart deployment/web")
 	o.kube(t, "rollout status deployment/web --timeout=10m")
@@ -320,7 +319,7 @@ func (o operator) workloads(t *testing.T, workers ...string) {
 	}
 }
 
-// address of a machine.
+// address returns the IP address of a machine.
 func (o operator) address(t testing.TB, machine string) string {
 	t.Helper()
 	list, err := o.List()
@@ -336,10 +335,11 @@ func (o operator) address(t testing.TB, machine string) string {
 	return ""
 }
 
-// clusterDrift changes by hand what makes up the cluster: it is named exactly, and repaired exactly.
+// clusterDrift changes parts of the cluster manually. The plan must list exactly those changes, and apply must repair
+// nothing else.
 func (o operator) clusterDrift(t *testing.T) {
 	t.Helper()
-	// it crashes, over and over
+	// makes the API server crash-loop
 	o.on(t, "m2", `sed -i 's/--audit-log-maxage=30/--no-such-flag=1/' /etc/kubernetes/manifests/kube-apiserver.yaml`)
 	o.on(t, "m3", "rm /etc/kubernetes/scheduler.conf")
 	o.kube(t, "-n kube-system delete deployment coredns --wait=false")
@@ -351,47 +351,47 @@ func (o operator) clusterDrift(t *testing.T) {
 		"m3 pod-restart kube-scheduler",
 	}
 	if got := p.changes(); !slices.Equal(got, want) {
-		t.Errorf("after changes by hand, the plan names\n%s\nnot\n%s", strings.Join(got, "\n"),
+		t.Errorf("after manual changes, the plan lists\n%s\nwant\n%s", strings.Join(got, "\n"),
 			strings.Join(want, "\n"))
 	}
 	o.sick(t)
-	// CoreDNS, which was deleted, may have been there, too
+	// Leave out CoreDNS: it was deleted, and may have run on m1.
 	const unhurt = "crictl ps -q --no-trunc --name '^(kube-|etcd)' | sort"
 	m1 := o.on(t, "m1", unhurt)
 	o.must(t, "apply", "--yes")
 	o.nothing(t, "after repairing the cluster")
 	if now := o.on(t, "m1", unhurt); now != m1 {
-		t.Errorf("repairing others restarted something on m1:\n%s\n%s", m1, now)
+		t.Errorf("repairing other hosts restarted something on m1:\n%s\n%s", m1, now)
 	}
 	o.eventually(t, "the API server of m2", kubectl+"--server=https://"+o.address(t, "m2")+":6443 get --raw /readyz",
 		"ok")
 }
 
-// keysScript says which private keys and which key for Secrets lie on the machine that it runs on, as "FILE TEXT": a
-// line of each is enough to find it.
+// keysScript lists the private keys and the encryption key on a machine, as "FILE TEXT". One line of each key is enough
+// to search for it.
 const keysScript = `
 find /etc/kubernetes /var/lib/kubelet -type f \( -name '*.key' -o -name '*.pem' \) -exec awk '/BEGIN.* PRIVATE KEY/ {getline; print FILENAME, $1}' {} \;
 find /etc/kubernetes /var/lib/kubelet -type f -name '*.conf' -exec awk '/client-key-data:/ {print FILENAME, substr($2, 100, 64)}' {} \;
 [ ! -e /etc/kubernetes/encryption.yaml ] || awk '/secret:/ {print FILENAME, $2}' /etc/kubernetes/encryption.yaml`
 
-// sharedKeys are those that control planes share: CAs', the one that tokens of service accounts are signed with, the
-// one that Secrets are encrypted with.
+// sharedKeys lists the keys that control planes share: the CA keys, the service account signing key, and the encryption
+// key.
 var sharedKeys = []string{
 	"/etc/kubernetes/pki/ca.key", "/etc/kubernetes/pki/etcd/ca.key", "/etc/kubernetes/pki/front-proxy-ca.key",
 	"/etc/kubernetes/pki/sa.key", "/etc/kubernetes/encryption.yaml",
 }
 
-// secrets searches for each private key, each token and the key that Secrets are encrypted with where they must not be:
-// on other hosts, in journals, in the arguments and environments of processes, on the workstation's disk, and in what
-// was said.
+// secrets searches for every private key, every token and the encryption key in places where they must not be: on other
+// hosts, in journals, in the arguments and environments of processes, on the workstation's disk, and in the output
+// said.
 func (o operator) secrets(t *testing.T, said string) {
 	t.Helper()
-	where := map[string][]string{} // by secret: the files, as MACHINE FILE
+	where := map[string][]string{} // the locations of each secret, as "MACHINE FILE"
 	for _, m := range o.names(t) {
 		for line := range strings.Lines(o.on(t, m, keysScript)) {
 			file, secret, _ := strings.Cut(strings.TrimSpace(line), " ")
 			if len(secret) < 32 {
-				t.Fatalf("%s: a key in %s was not understood", m, file)
+				t.Fatalf("%s: cannot parse a key in %s", m, file)
 			}
 			where[secret] = append(where[secret], m+" "+file)
 		}
@@ -403,7 +403,7 @@ func (o operator) secrets(t *testing.T, said string) {
 		case shared && len(files) != 3:
 			t.Errorf("a key that control planes share is in %q", files)
 		case !shared && len(files) != 1:
-			t.Errorf("a key that is to stay on its host is in %q", files)
+			t.Errorf("a key that must stay on its host is in %q", files)
 		case !shared:
 			leaves++
 		}
@@ -412,14 +412,13 @@ func (o operator) secrets(t *testing.T, said string) {
 		`-n kube-system get secrets -o jsonpath='{range .items[?(@.type=="bootstrap.kubernetes.io/token")]}{.data.token-secret}{"\n"}{end}' | base64 -d`)
 	if len(where)-leaves != len(sharedKeys) || leaves < 3*10+2 || len(tokens) < 16 {
 		t.Fatalf(
-			"%d keys that are shared, %d that are not and %d characters of tokens were found to look for; want %d, "+
-				"32 or more, 16 or more", len(where)-leaves, leaves, len(tokens), len(sharedKeys))
+			"found %d shared keys, %d other keys and %d characters of tokens to search for; want %d, 32 or more, 16 or more", len(where)-leaves, leaves, len(tokens), len(sharedKeys))
 	}
 	for _, token := range strings.Fields(tokens) {
 		where[token] = nil
 	}
 	o.told(t)
-	patterns := t.TempDir() // they must not be in the arguments of what looks for them
+	patterns := t.TempDir() // use a file, so that the secrets do not appear in grep's arguments
 	o.write(t, filepath.Join(patterns, "patterns"), strings.Join(slices.Sorted(maps.Keys(where)), "\n")+"\n")
 	o.write(t, filepath.Join(o.dir, "said"), said)
 	if r := run(t, "grep", "--recursive", "--fixed-strings", "--files-with-matches", "--devices=skip",
@@ -437,26 +436,26 @@ func (o operator) secrets(t *testing.T, said string) {
 			line = strings.TrimSpace(line)
 			known := slices.ContainsFunc(slices.Collect(maps.Values(where)),
 				func(files []string) bool { return slices.Contains(files, m+" "+line) })
-			// The record of rotated keys is on control planes alone.
+			// The key record is allowed on control planes only.
 			record := line == "/etc/kubernetes/keys.json" && slices.Contains([]string{"m1", "m2", "m3"}, m)
 			if line != "0" && !known && !record {
 				t.Errorf("%s has a secret where it must not be: %s", m, line)
 			}
 		}
 	}
-	// Secrets of users are unreadable in etcd.
+	// Users' Secrets are encrypted in etcd.
 	o.kube(t, "create secret generic hidden --from-literal=word=xyzzyplugh")
 	o.on(t, "m1", `! grep -rqF xyzzyplugh /var/lib/etcd && `+kubectl+`delete secret hidden`)
 }
 
-// ready waits until the cluster is healthy, as after a power failure, without anybody's doing: all API servers are
-// ready, then all nodes, and the plan is empty.
+// ready waits until the cluster is healthy without any intervention, for example after a power failure: all API servers
+// are ready, then all nodes, and the plan is empty.
 func (o operator) ready(t *testing.T) {
 	t.Helper()
 	o.readyWith(t, len(o.names(t)))
 }
 
-// readyWith is the same where not all machines are nodes.
+// readyWith is like ready, for a cluster in which not every machine is a node.
 func (o operator) readyWith(t *testing.T, nodes int) {
 	t.Helper()
 	start := time.Now()
@@ -466,7 +465,7 @@ func (o operator) readyWith(t *testing.T, nodes int) {
 	}
 	o.eventually(t, "all nodes to be ready", kubectl+"get nodes --no-headers | grep -cw Ready", fmt.Sprint(nodes))
 	o.planEmpty(t)
-	t.Logf("%5.1fs  until the cluster is whole", time.Since(start).Seconds())
+	t.Logf("%5.1fs  until the cluster is healthy", time.Since(start).Seconds())
 }
 
 // planEmpty waits until the plan is empty.

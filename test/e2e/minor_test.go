@@ -13,7 +13,8 @@ import (
 	"github.com/kubewright/kubewright/internal/event"
 )
 
-// minors are the newest version of Kubernetes that there is a bundle of, and the newest of some minor versions before.
+// minors returns the newest Kubernetes version with a bundle as newer, and as older the newest patch of the minor
+// version that is apart versions before it.
 func minors(t testing.TB, apart int) (older, newer string) {
 	t.Helper()
 	all := slices.CompactFunc(versions(t),
@@ -25,9 +26,9 @@ func minors(t testing.TB, apart int) (older, newer string) {
 	return all[apart], all[0]
 }
 
-// TestMinorUpgrade upgrades a cluster under load to the next minor version. The first time it waits when control planes
-// have the new binaries, and goes back. No request fails, and no write is missing. Then only the backup of before leads
-// back, and the program says so.
+// TestMinorUpgrade upgrades a cluster under load to the next minor version. The first attempt pauses once the control
+// planes have the new binaries, and is rolled back. No request fails and no write is lost. After the full upgrade,
+// Kubewright refuses a downgrade, and a rollback requires restoring the earlier backup.
 func TestMinorUpgrade(t *testing.T) {
 	f := newFixture(t, "minor")
 	f.machines(t, "up", "--count", "5")
@@ -36,14 +37,15 @@ func TestMinorUpgrade(t *testing.T) {
 	o.write(t, filepath.Join(o.dir, "cluster.yaml"), o.file(t, "kubernetesVersion: "+older+"\n"))
 	o.must(t, "apply", "--yes")
 	o.ready(t)
-	if said := o.must(t, "plan", "--to", newer); !strings.Contains(said, older+" becomes "+newer+" in two stages") {
+	if said := o.must(t, "plan", "--to", newer); !strings.Contains(said,
+		older+" will be upgraded to "+newer+" in two stages") {
 		t.Errorf("plan --to %s says:\n%s", newer, said)
 	}
 	l := o.loaded(t)
 
 	o.wants(t, older, newer+"\nupgrade: {soak: 1h}")
 	o.staged(t)
-	if r := o.run(t, "plan", "--detailed-exitcode"); r.code != 0 || !strings.Contains(r.stdout, "waits for another") {
+	if r := o.run(t, "plan", "--detailed-exitcode"); r.code != 0 || !strings.Contains(r.stdout, "waiting for another") {
 		t.Errorf("while it waits, plan exits with %d and says:\n%s%s", r.code, r.stdout, r.stderr)
 	}
 	if said := o.must(t, "status"); !strings.Contains(said, "an upgrade is in progress") {
@@ -66,7 +68,7 @@ func TestMinorUpgrade(t *testing.T) {
 	o.judged(t)
 	l.end(t)
 	if r := o.run(t, "plan", "--to", older); r.code == 0 ||
-		!strings.Contains(r.stdout+r.stderr, "may not be able to read") {
+		!strings.Contains(r.stdout+r.stderr, "may be unable to read") {
 		t.Errorf("plan --to %s exits with %d and says:\n%s%s", older, r.code, r.stdout, r.stderr)
 	}
 
@@ -85,9 +87,9 @@ func TestMinorUpgrade(t *testing.T) {
 	o.planEmpty(t)
 }
 
-// TestTwoMinors upgrades a cluster under load by two minor versions in one request. In the first of them apply is
-// killed at each boundary between stages, and in the middle of each; the last run goes on from there to the end. No
-// request fails, and no write is missing.
+// TestTwoMinors upgrades a cluster under load by two minor versions in one request. During the first upgrade, apply is
+// killed at each boundary between stages and in the middle of each stage; the last run finishes both upgrades. No
+// request fails and no write is lost.
 func TestTwoMinors(t *testing.T) {
 	f := newFixture(t, "twominors")
 	f.machines(t, "up", "--count", "5")
@@ -105,7 +107,7 @@ func TestTwoMinors(t *testing.T) {
 	o.wants(t, oldest, newest)
 	for _, at := range []struct {
 		kind event.Kind
-		what string // is in "step: resource"
+		what string // substring of "step: resource"
 	}{
 		{event.ResourceDone, "control plane: file /etc/kubernetes/manifests/kube-apiserver.yaml"},
 		{event.StepStarted, "backup before the upgrade"},
@@ -113,7 +115,8 @@ func TestTwoMinors(t *testing.T) {
 		{event.ResourceDone, "control plane: file /etc/kubernetes/manifests/kube-apiserver.yaml"},
 		{event.StepStarted, "kube-proxy"},
 		{event.StepDone, "drain "},
-		{event.ResourceProgress, "kubelet: unit kubelet.service"}, // it is stopped, and static Pods are ending
+		// the kubelet is stopped, and static Pods are shutting down
+		{event.ResourceProgress, "kubelet: unit kubelet.service"},
 		{event.ResourceProgress, "drain m4"},
 	} {
 		if ended := o.killedAt(t, func(v event.Event) bool {
@@ -125,7 +128,7 @@ func TestTwoMinors(t *testing.T) {
 		l.unnoticed(t, "killed at "+at.what)
 	}
 	if said := o.kube(t, "get --raw /version"); !strings.Contains(said, between) {
-		t.Errorf("workers are of %s still, and the API server says %s", oldest, said)
+		t.Errorf("the workers are still at %s, but the API server reports %s", oldest, said)
 	}
 	o.staged(t)
 	l.unnoticed(t, "on to "+newest)

@@ -6,9 +6,9 @@ import (
 	"testing"
 )
 
-// changeNodesByHand has users change nodes behind Kubewright's back: a node is deleted in the API, and registered
-// again or not; an earlier cluster has left a CNI configuration; a host gets another name. After each the node is back,
-// by "apply" where it takes one, and Pods on it reach those of another node.
+// changeNodesByHand changes nodes outside of Kubewright: a Node is deleted, and registers again or not; an earlier
+// cluster has left a CNI configuration; a host gets another hostname or address. After each change the node must
+// recover, with apply where needed, and its Pods must reach those on another node.
 func (o operator) changeNodesByHand(t *testing.T) {
 	image := o.testserver(t, "m2", "m3")
 	o.on(t, "m1", "cat <<'END' | "+kubectl+"apply -f -\n"+strings.ReplaceAll(eachNode, "IMAGE", image)+"END")
@@ -18,7 +18,7 @@ func (o operator) changeNodesByHand(t *testing.T) {
 	t.Run("deleted", func(t *testing.T) {
 		o.kube(t, "delete node m3")
 		if p := strings.Join(o.plan(t).changes(), "\n"); !strings.Contains(p, "m3 node-registered m3") {
-			t.Errorf("the plan names only\n%s", p)
+			t.Errorf("the plan lists only\n%s", p)
 		}
 		o.must(t, "apply", "--yes")
 		o.planEmpty(t)
@@ -27,13 +27,13 @@ func (o operator) changeNodesByHand(t *testing.T) {
 
 	t.Run("deleted and registered again", func(t *testing.T) {
 		was := ofNode()
-		// Pods of a node that is back within 40 s live on.
+		// The Pods of a node survive if it registers again within 40 s.
 		o.kube(t, "delete node m3")
 		o.on(t, "m3", "systemctl restart kubelet")
 		o.eventually(t, "m3 to have a Pod CIDR", kubectl+"get node m3 -o jsonpath={.spec.podCIDR}", "/")
 		now := ofNode()
 		if now == was {
-			t.Fatalf("the node has the Pod CIDR %s again, so nothing is shown", now)
+			t.Fatalf("the node got the Pod CIDR %s again, so the test proves nothing", now)
 		}
 		o.must(t, "apply", "--yes")
 		o.planEmpty(t)
@@ -85,7 +85,7 @@ func (o operator) changeNodesByHand(t *testing.T) {
 	}
 }
 
-// reached waits until each worker has its Pod, and the one on m2 reaches the one on m3.
+// reached waits until the Pod of eachNode on m2 reaches the one on m3.
 func (o operator) reached(t *testing.T) {
 	t.Helper()
 	const of = kubectl + "get pod -l app=each --field-selector status.phase=Running,spec.nodeName="
@@ -94,7 +94,7 @@ func (o operator) reached(t *testing.T) {
 		kubectl+"exec $from -- /testserver connect $to:8080 && echo reached", "reached")
 }
 
-// eachNode has a Pod on each worker.
+// eachNode is a DaemonSet with a Pod on each worker.
 const eachNode = `apiVersion: apps/v1
 kind: DaemonSet
 metadata: {name: each, namespace: default}
@@ -111,7 +111,8 @@ spec:
         args: [serve, "8080"]
 `
 
-// calico is what Calico leaves: its plugin is not there any more, nor is the cluster that it asks.
+// calico is the CNI configuration that Calico leaves behind. Neither its plugin nor the cluster that it queries exists
+// any more.
 const calico = `{"name": "k8s-pod-network", "cniVersion": "0.3.1", "plugins": [
   {"type": "calico", "datastore_type": "kubernetes", "ipam": {"type": "calico-ipam"},
    "kubernetes": {"kubeconfig": "/etc/cni/net.d/calico-kubeconfig"}},

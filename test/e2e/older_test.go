@@ -7,8 +7,7 @@ import (
 	"golang.org/x/mod/semver"
 )
 
-// TestOlderKubernetes builds a cluster of each older minor version that there is a bundle of: all other tests use the
-// newest.
+// TestOlderKubernetes builds a cluster of each older minor version that has a bundle. All other tests use the newest.
 func TestOlderKubernetes(t *testing.T) {
 	all := versions(t)
 	for _, v := range all[1:] {
@@ -25,7 +24,7 @@ func TestOlderKubernetes(t *testing.T) {
 			o.ready(t)
 			if got := o.kube(t, "get nodes -o jsonpath={.items[*].status.nodeInfo.kubeletVersion}"); got != v+" "+v+" "+
 				v+" "+v+" "+v {
-				t.Errorf("the nodes are of %s", got)
+				t.Errorf("the nodes are at %s", got)
 			}
 			o.workloads(t, "m4", "m5")
 		})

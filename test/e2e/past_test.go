@@ -14,7 +14,8 @@ import (
 	"github.com/kubewright/kubewright/internal/machines"
 )
 
-// aptInstall installs packages on a machine from the sources of this computer; machines reach none.
+// aptInstall installs packages on a machine. It downloads them on the workstation, because the machines cannot reach
+// any package repository.
 func (f fixture) aptInstall(t *testing.T, machine string, packages ...string) {
 	t.Helper()
 	dir := t.TempDir()
@@ -30,7 +31,7 @@ func (f fixture) aptInstall(t *testing.T, machine string, packages ...string) {
 		"-o Dpkg::Options::=--force-confnew /var/tmp/debs/*.deb && rm -r /var/tmp/debs")
 }
 
-// mentions fails the test, which goes on, for each part that a text lacks, however its lines are wrapped.
+// mentions reports an error for each part that text lacks, ignoring line wrapping. The test continues.
 func mentions(t *testing.T, text string, parts ...string) {
 	t.Helper()
 	for _, part := range parts {
@@ -40,7 +41,7 @@ func mentions(t *testing.T, text string, parts ...string) {
 	}
 }
 
-// succeedsSoon fails the test, which goes on, unless a command succeeds on a machine within two minutes.
+// succeedsSoon reports an error unless a command succeeds on a machine within two minutes. The test continues.
 func (f fixture) succeedsSoon(t *testing.T, machine, command string) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
@@ -55,7 +56,8 @@ func (f fixture) succeedsSoon(t *testing.T, machine, command string) {
 	}
 }
 
-// TestPastIsTold has the plan name what Kubewright must not take away from a host, with fixes that work.
+// TestPastIsTold checks that the plan reports conflicts with software on a host that Kubewright must not remove, and
+// that the suggested fixes work.
 func TestPastIsTold(t *testing.T) {
 	f := newFixture(t, "told")
 	f.machines(t, "up", "--count", "2")
@@ -74,7 +76,7 @@ echo `+o.on(t, "m1", "cat /etc/machine-id")+" | tee /etc/machine-id /var/lib/dbu
 	told := []string{"6443/tcp by systemd", "docker.socket, k0sworker.service, snap.docker.dockerd.service",
 		"the same /etc/machine-id", "network.mtu: 1250"}
 	said := o.run(t, "plan").stdout
-	mentions(t, said, append(told, "Name servers in addons.coreDNS.upstream")...)
+	mentions(t, said, append(told, "List name servers with non-loopback addresses in addons.coreDNS.upstream")...)
 	if r := o.run(t, "apply", "--yes"); r.code == 0 {
 		t.Errorf("apply succeeds:\n%s", r.stdout)
 	}
@@ -94,7 +96,8 @@ echo `+o.on(t, "m1", "cat /etc/machine-id")+" | tee /etc/machine-id /var/lib/dbu
 		}
 	}
 
-	// As with Vagrant: hosts are known by names, and the default route leaves by the same address on all.
+	// As with Vagrant: hosts are addressed by name, and all have the same address on the interface of the default
+	// route.
 	config := ""
 	for _, m := range o.names(t) {
 		o.on(t, m, "ip link add nat0 type bridge && ip address add 10.0.2.15/24 dev nat0 && ip link set nat0 up && "+
@@ -108,8 +111,8 @@ echo `+o.on(t, "m1", "cat /etc/machine-id")+" | tee /etc/machine-id /var/lib/dbu
 	mentions(t, o.must(t, "plan", "--output", "json"), "--node-ip="+o.address(t, "m1"), "--node-ip="+o.address(t, "m2"))
 }
 
-// hardenedPast is a host that was hardened, ran Docker, and sees swap that it cannot turn off. At boot it is renamed
-// and gets /etc/hosts from a template, as by cloud-init.
+// hardenedPast sets up a host that was hardened, ran Docker, and has swap that it cannot turn off. At boot it is
+// renamed and gets /etc/hosts from a template, as with cloud-init.
 const hardenedPast = `set -e
 for dir in /opt /usr/local /var/lib; do echo "$dir $dir none bind,noexec,nosuid" >>/etc/fstab; mount $dir; done
 echo 'net.ipv4.ip_forward = 0' >>/etc/sysctl.conf
@@ -136,16 +139,17 @@ WantedBy=multi-user.target
 END
 systemctl enable --now past`
 
-// TestHostsWithAPast makes a cluster of hosts that had other lives, has more happen to them, and resets them.
+// TestHostsWithAPast builds a cluster on hosts that were previously used for other purposes, makes further changes to
+// them, and resets them.
 func TestHostsWithAPast(t *testing.T) {
 	f := newFixture(t, "past")
 	f.machines(t, "up", "--count", "3")
 	o := newOperator(t, f, "")
 	o.write(t, filepath.Join(o.dir, "cluster.yaml"), o.fileOf(t, "m1", "m2 m3")+
 		"kubelet: {evictionHard: {memory.available: 50Mi}}\n")
-	site := o.address(t, "m1") // has the name server of the site
+	site := o.address(t, "m1") // runs the site's DNS server
 
-	// Without forwarding within a zone, as firewalld was before 1.0.
+	// Disable forwarding within a zone, as in firewalld before 1.0.
 	o.aptInstall(t, "m1", "firewalld", "netbase", "systemd-resolved", "dnsmasq-base")
 	o.on(t, "m1", `set -e
 firewall-offline-cmd --zone=internal --add-interface=eth0
@@ -168,7 +172,8 @@ systemd-run dnsmasq -k --bind-interfaces --listen-address=127.0.0.1`)
 	}
 	before := traces()
 
-	mentions(t, o.must(t, "plan", "--full"), "search domain wild.test (", "/opt/cni is on a file system", "emptyDir")
+	mentions(t, o.must(t, "plan", "--full"), "search domain wild.test resolves every name",
+		"/opt/cni is on a file system", "emptyDir")
 	o.must(t, "apply", "--yes")
 	o.nothing(t, "after apply")
 	image := o.testserver(t, "m2", "m3")
@@ -193,11 +198,11 @@ systemd-run dnsmasq -k --bind-interfaces --listen-address=127.0.0.1`)
 	t.Run("VXLAN is lost", func(t *testing.T) {
 		o.on(t, "m3", "nft 'add table inet lossy; add chain inet lossy in { type filter hook input priority -300; }; "+
 			"add rule inet lossy in udp dport 8472 drop'")
-		mentions(t, o.run(t, "status").stdout, "its Pods do not reach Pods on", "UDP port 8472")
+		mentions(t, o.run(t, "status").stdout, "Pods on this node cannot reach Pods on", "UDP port 8472")
 		o.on(t, "m3", "nft delete table inet lossy")
 	})
 	t.Run("rules are flushed", func(t *testing.T) {
-		// Those that have just started are given time to write their rules.
+		// Processes that have just started get a grace period to write their rules, so wait until it is over.
 		o.succeedsSoon(t, "m3", "pgrep --older 31 kube-proxy && pgrep --older 31 flanneld")
 		answers := o.hostPort(t, "m3", image)
 		o.on(t, "m3", "systemctl start nftables && echo 'net.ipv4.ip_forward = 0' >>/etc/sysctl.conf")
@@ -216,7 +221,7 @@ systemd-run dnsmasq -k --bind-interfaces --listen-address=127.0.0.1`)
 		o.aptInstall(t, "m2", "containerd")
 		o.must(t, "apply", "--yes")
 		if got := o.on(t, "m2", "ps -C containerd -o args="); got != "/usr/local/bin/containerd" {
-			t.Errorf("these run: %s", got)
+			t.Errorf("the running containerd processes are %s", got)
 		}
 		o.on(t, "m2", "dpkg --purge containerd runc")
 		o.must(t, "apply", "--yes")

@@ -10,50 +10,50 @@ import (
 	"github.com/kubewright/kubewright/internal/plan"
 )
 
-// podNetwork is the Pod network as status has it, with its findings; what it prints for humans goes to the log.
+// podNetwork runs status and returns the result. It logs the Pod network summary and the findings.
 func (o operator) podNetwork(t *testing.T) converge.Status {
 	t.Helper()
 	r := o.run(t, "status", "--output", "json")
 	var s converge.Status
 	if err := json.Unmarshal([]byte(r.stdout), &s); err != nil {
-		t.Fatalf("status says what cannot be read: %v\n%s%s", err, r.stdout, r.stderr)
+		t.Fatalf("cannot parse the output of status: %v\n%s%s", err, r.stdout, r.stderr)
 	}
 	t.Logf("Pod network: %s", s.PodNetwork.Text())
 	for _, f := range s.Findings {
 		t.Logf("%s %s: %s\n%s", f.Kind, f.Host, f.Message, f.Remedy)
 	}
 	if s.Healthy != (r.code == 0) {
-		t.Errorf("status exits with %d, and well is %t", r.code, s.Healthy)
+		t.Errorf("status exits with %d, but Healthy is %t", r.code, s.Healthy)
 	}
 	return s
 }
 
-// breakPodNetwork breaks the Pod network on one node, as users do, and has the program say so.
+// breakPodNetwork breaks the Pod network on one node in ways that users do, and checks that Kubewright reports it.
 func (o operator) breakPodNetwork(t *testing.T) {
 	s := o.podNetwork(t)
 	i := slices.IndexFunc(s.PodNetwork.From, func(n converge.NodeReachStatus) bool {
 		return n.Node != "m1" && n.State == converge.Healthy
 	})
 	if !s.Healthy || i < 0 || s.PodNetwork.Asked < 2 || s.PodNetwork.Pods.Reached != s.PodNetwork.Asked {
-		t.Fatalf("of a new cluster, status says %+v, %+v", s.PodNetwork, s.Findings)
+		t.Fatalf("for a new cluster, status reports %+v, %+v", s.PodNetwork, s.Findings)
 	}
 	node := s.PodNetwork.From[i].Node
 	said := func(s converge.Status, kind plan.Kind) {
 		t.Helper()
 		is := func(f plan.Finding) bool { return f.Host == node && f.Kind == kind }
 		if s.Healthy || !slices.ContainsFunc(s.Findings, is) {
-			t.Errorf("status does not say of %s that it has %s: %+v", node, kind, s.Findings)
+			t.Errorf("status has no finding for %s of kind %s: %+v", node, kind, s.Findings)
 		}
 	}
 
-	// Somebody's firewall lets nothing pass that Pods send to other nodes.
+	// A site firewall drops all traffic from Pods to other nodes.
 	o.on(t, node, "nft add table inet site && "+
 		"nft 'add chain inet site forward { type filter hook forward priority 10; }' && "+
 		`nft 'add rule inet site forward ip saddr 10.244.0.0/16 oifname "flannel.1" drop'`)
 	said(o.podNetwork(t), plan.KindPodFirewall)
 	o.diagnosed(t, map[string]string{"a firewall keeps Pods from other nodes": node})
 	if r := o.run(t, "apply", "--yes"); r.code != 1 ||
-		!strings.Contains(r.lastError(), node+": its Pods do not reach Pods on ") {
+		!strings.Contains(r.lastError(), node+": Pods on this node cannot reach Pods on ") {
 		t.Errorf("apply exits with %d and says:\n%s", r.code, r.stderr)
 	} else {
 		t.Log(r.lastError())
@@ -63,7 +63,7 @@ func (o operator) breakPodNetwork(t *testing.T) {
 		t.Errorf("without the firewall, status says %+v", s.Findings)
 	}
 
-	// kube-proxy runs nowhere any more, and its rules are gone on one node.
+	// Stop kube-proxy everywhere, and delete its rules on one node.
 	o.kube(t, "-n kube-system patch daemonset kube-proxy --patch "+
 		`'{"spec": {"template": {"spec": {"nodeSelector": {"nowhere": "true"}}}}}'`)
 	o.kube(t, "-n kube-system wait pod --for=delete --selector=k8s-app=kube-proxy --timeout=60s")
@@ -72,7 +72,7 @@ func (o operator) breakPodNetwork(t *testing.T) {
 	said(o.podNetwork(t), plan.KindServices)
 	o.diagnosed(t, map[string]string{"Services do not work on some nodes": node})
 
-	// What was changed by hand is put right, and apply ends when Services work again.
+	// apply reverts the manual change, and returns once Services work again.
 	o.must(t, "apply", "--yes")
 	if s := o.podNetwork(t); !s.Healthy {
 		t.Errorf("after apply, status says %+v", s.Findings)

@@ -15,6 +15,9 @@ const (
 	secondRelease = "29dfc8f0"
 )
 
+// replanAdvice is part of the error for a saved plan that can no longer be applied.
+const replanAdvice = `run "kubewright plan" again`
+
 // releasedProgram builds a release from the history of this repository. It returns the program and its source.
 func releasedProgram(t *testing.T, release string) (program, source string) {
 	t.Helper()
@@ -57,7 +60,7 @@ func takeOverFirstRelease(t *testing.T) {
 	path := filepath.Join(o.dir, "cluster.yaml")
 	o.write(t, path, dropHost(o.file(t, ""), "m5"))
 	old.must(t, "plan", "-o", "old.plan")
-	if r := o.run(t, "apply", "--yes", "old.plan"); r.code != 1 || !strings.Contains(r.stderr, "plan again") {
+	if r := o.run(t, "apply", "--yes", "old.plan"); r.code != 1 || !strings.Contains(r.stderr, replanAdvice) {
 		t.Errorf("applying the release's saved plan exits with %d:\n%s%s", r.code, r.stdout, r.stderr)
 	}
 	old.must(t, "apply", "--yes")
@@ -118,7 +121,7 @@ func (o operator) takeOver(t *testing.T, old operator, hosts ...string) {
 		}
 	}
 	old.must(t, "plan", "-o", "old.plan")
-	if r := o.run(t, "apply", "--yes", "old.plan"); r.code != 0 && !strings.Contains(r.stderr, "plan again") {
+	if r := o.run(t, "apply", "--yes", "old.plan"); r.code != 0 && !strings.Contains(r.stderr, replanAdvice) {
 		t.Errorf("the release's saved plan is neither applied nor refused with advice: %+v", r)
 	}
 	o.must(t, "apply", "--yes")
@@ -136,9 +139,9 @@ func (o operator) takeOver(t *testing.T, old operator, hosts ...string) {
 	}
 }
 
-// processes are the services and Pods that run on a machine, by name. Each has an ID, which is another one after it was
-// restarted; a container that ends by itself, as one does that loses its lease while its API server restarts, keeps its
-// Pod.
+// processes returns the IDs of the services and Pods that run on a machine, by name. An ID changes on a restart. A
+// container that exits by itself, for example after losing its lease while its API server restarts, keeps its Pod and
+// thus its ID.
 func (o operator) processes(t *testing.T, machine string) map[string]string {
 	t.Helper()
 	all := map[string]string{}
@@ -152,8 +155,8 @@ func (o operator) processes(t *testing.T, machine string) map[string]string {
 	return all
 }
 
-// names says whether a plan changes what a process is of: a unit, the manifest of a static Pod, or an object that has
-// Pods on all hosts.
+// names reports whether a plan changes the source of a process: its unit, its static Pod manifest, or the API object
+// that owns its Pod.
 func (p planned) names(host, process string) bool {
 	names := []string{process, strings.TrimSuffix(process, "-"+host)} // "containerd.service", "etcd-m1"
 	for pod := process; strings.Contains(pod, "-"); {

@@ -7,9 +7,10 @@ import (
 	"time"
 )
 
-// renameHosts has a cluster of one control plane and two workers suffer two things that users do: a backup lies
-// beside a manifest when a flag changes, and hosts get other names in the cluster file. A worker leaves under its old
-// name and joins under the new one by one apply; the only control plane is refused at once, and nothing changes.
+// renameHosts tests two things that users do, on a cluster of one control plane and two workers. First, a flag changes
+// while a backup copy of the manifest is in the manifest directory. Second, hosts are renamed in the cluster file. One
+// apply removes a worker under its old name and joins it under the new one. Renaming the only control plane is refused
+// immediately, and nothing changes.
 func (o operator) renameHosts(t *testing.T) {
 	file := o.fileWith(t, map[string]string{"control-plane": "m1", "worker": "m2 m3"})
 	cluster := func(content string) {
@@ -31,11 +32,11 @@ func (o operator) renameHosts(t *testing.T) {
 	file += "scheduler: {extraArgs: {v: \"3\"}}\n"
 	cluster(file)
 	if got := o.must(t, "plan"); !strings.Contains(got, "kube-scheduler.yaml.bak") ||
-		!strings.Contains(got, "second manifest of kube-scheduler") {
+		!strings.Contains(got, "duplicate manifest of kube-scheduler") {
 		t.Errorf("with a backup beside the manifest, the plan says:\n%s", got)
 	}
 	if got := o.run(t, "doctor").stdout; !strings.Contains(got, "a static Pod has a second manifest") ||
-		!strings.Contains(got, "todo.txt holds no Pod") {
+		!strings.Contains(got, "todo.txt is not a valid Pod manifest") {
 		t.Errorf("with a backup beside the manifest, doctor says:\n%s", got)
 	}
 	apply("a changed flag, with a backup beside the manifest")
@@ -45,11 +46,11 @@ func (o operator) renameHosts(t *testing.T) {
 	got := o.on(t, "m1", "cd /etc/kubernetes && ls manifests manifests.aside-*")
 	if !strings.Contains(got, "todo.txt") ||
 		strings.Count(got, "kube-scheduler.yaml.bak") != 1 || !strings.HasSuffix(got, "kube-scheduler.yaml.bak") {
-		t.Errorf("there are %s", got)
+		t.Errorf("the directories contain %s", got)
 	}
 
 	cluster(strings.Replace(file, "name: m3,", "name: w9,", 1))
-	if got := o.must(t, "plan"); !strings.Contains(got, "m3 is called w9 from now on") {
+	if got := o.must(t, "plan"); !strings.Contains(got, "m3 is renamed to w9") {
 		t.Errorf("with another name for m3, the plan says:\n%s", got)
 	}
 	apply("a worker with another name")
@@ -58,7 +59,7 @@ func (o operator) renameHosts(t *testing.T) {
 	}
 	o.eventually(t, "all nodes to be ready", kubectl+"get nodes --no-headers | grep -cw Ready", "3")
 	if got := o.on(t, "m3", "hostname"); strings.TrimSpace(got) != "w9" {
-		t.Errorf("it calls itself %s", got)
+		t.Errorf("the hostname is %s", got)
 	}
 	if got := o.kube(t, "get pods --all-namespaces --field-selector spec.nodeName=m3 --no-headers"); got != "" {
 		t.Errorf("Pods of the old node are left:\n%s", got)
@@ -67,7 +68,7 @@ func (o operator) renameHosts(t *testing.T) {
 	cluster(strings.NewReplacer("name: m3,", "name: w9,", "name: m1,", "name: c9,").Replace(file))
 	start := time.Now()
 	if got := o.run(t, "apply", "--yes"); got.code == 0 ||
-		!strings.Contains(got.stdout+got.stderr, "m1 cannot be called c9 from now on") ||
+		!strings.Contains(got.stdout+got.stderr, "cannot rename m1 to c9") ||
 		time.Since(start) > time.Minute {
 		t.Errorf("with another name for the only control plane, apply exits with %d after %s:\n%s%s", got.code,
 			time.Since(start), got.stdout, got.stderr)

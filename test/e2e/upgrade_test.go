@@ -12,7 +12,7 @@ import (
 	"github.com/kubewright/kubewright/internal/event"
 )
 
-// patches are the newest version of Kubernetes that there is a bundle of, and another patch of the same minor version.
+// patches returns the newest Kubernetes version with a bundle, and an older patch of the same minor version.
 func patches(t testing.TB) (older, newer string) {
 	t.Helper()
 	all := versions(t)
@@ -21,12 +21,12 @@ func patches(t testing.TB) (older, newer string) {
 			return v, all[0]
 		}
 	}
-	t.Fatalf("there are bundles of %q, and no two patches of the newest minor version; \"make bundles\" builds them",
+	t.Fatalf("there are bundles of %q, but the test needs two patches of the newest minor version; \"make bundles\" builds them",
 		all)
 	return "", ""
 }
 
-// wants has the cluster file name another version of Kubernetes.
+// setVersion changes kubernetesVersion in the cluster file.
 func (o operator) wants(t testing.TB, from, to string) {
 	t.Helper()
 	file := filepath.Join(o.dir, "cluster.yaml")
@@ -41,7 +41,7 @@ func (o operator) wants(t testing.TB, from, to string) {
 	o.write(t, file, text)
 }
 
-// upgraded has a cluster go on with another patch of Kubernetes: what runs in it goes on.
+// changePatch moves a cluster to another patch version, and checks that its Pods keep running.
 func (o operator) upgraded(t *testing.T, from, to string) {
 	t.Helper()
 	pods := func() string {
@@ -52,7 +52,7 @@ func (o operator) upgraded(t *testing.T, from, to string) {
 	o.must(t, "apply", "--yes")
 	if got := o.kube(t, "get nodes -o jsonpath='{.items[*].status.nodeInfo.kubeletVersion}'"); strings.Trim(got,
 		" \n") != strings.TrimSpace(strings.Repeat(to+" ", len(strings.Fields(got)))) {
-		t.Errorf("kubelets are of %s; want %s", got, to)
+		t.Errorf("kubelets are at %s; want %s", got, to)
 	}
 	o.ready(t)
 	o.planEmpty(t)
@@ -61,8 +61,8 @@ func (o operator) upgraded(t *testing.T, from, to string) {
 	}
 }
 
-// TestUpgrade upgrades a cluster under load to another patch, and back, and then etcd alone. No Pod is moved, no
-// request fails, and no write is missing.
+// TestUpgrade upgrades a cluster under load to another patch, rolls it back, and then upgrades only etcd. No Pod is
+// moved, no request fails, and no write is lost.
 func TestUpgrade(t *testing.T) {
 	f := newFixture(t, "upgrade")
 	f.machines(t, "up", "--count", "5")
@@ -75,7 +75,7 @@ func TestUpgrade(t *testing.T) {
 	l := o.loaded(t)
 	for _, way := range [][2]string{{older, newer}, {newer, older}} {
 		from, to := way[0], way[1]
-		if said := o.must(t, "plan", "--to", to); !strings.Contains(said, from+" becomes "+to) {
+		if said := o.must(t, "plan", "--to", to); !strings.Contains(said, from+" will be changed to "+to) {
 			t.Errorf("plan --to %s says:\n%s", to, said)
 		}
 		o.upgraded(t, from, to)
@@ -89,7 +89,7 @@ func TestUpgrade(t *testing.T) {
 	l.end(t)
 }
 
-// withEtcdOf is a store whose bundle of an older patch has the etcd of the newest.
+// withEtcdOf returns a store in which the bundle of an older patch has the etcd of the newest version.
 func withEtcdOf(t *testing.T, older, newest string) string {
 	t.Helper()
 	store, distro := copyOfStore(t), t.TempDir()
@@ -103,9 +103,9 @@ func withEtcdOf(t *testing.T, older, newest string) string {
 	return store
 }
 
-// TestUpgradeKilled upgrades a cluster while the operator's program is killed over and over, each run going on where
-// the one before was killed. On the way back a control plane loses its power when its turn comes: the others serve, and
-// go on when it is there again. No write that was acknowledged is missing.
+// TestUpgradeKilled upgrades a cluster while Kubewright is killed repeatedly; each run resumes where the previous one
+// stopped. During the rollback, a control plane loses power as it is being changed. The others keep serving, and the
+// rollback continues when it is back. No acknowledged write is lost.
 func TestUpgradeKilled(t *testing.T) {
 	f := newFixture(t, "upgradekilled")
 	f.machines(t, "up", "--count", "5")
@@ -131,7 +131,7 @@ func TestUpgradeKilled(t *testing.T) {
 	if _, more := s.until(func(v event.Event) bool {
 		return v.Kind == event.StepStarted && v.Host == "m2" && v.Step == "control plane"
 	}); !more {
-		t.Fatal("m2 never had its turn")
+		t.Fatal("the control plane step on m2 never started")
 	}
 	f.machines(t, "kill", "m2")
 	if code := s.end(); code != 1 {

@@ -9,11 +9,11 @@ import (
 	"golang.org/x/sync/errgroup"
 )
 
-// BenchmarkUpgrade measures an upgrade to another patch of Kubernetes against one by kubeadm, as a good script drives
-// it: three control planes and two workers, from the same bundles, programs and images included, until all nodes are
-// ready with the new version. The script has all machines get programs and images at once, and workers be upgraded at
-// once; it drains no node, waits for nothing to stay healthy, and leaves etcd and the container runtime as they are,
-// which Kubewright upgrades besides.
+// BenchmarkUpgrade compares a patch upgrade with one by a well-written kubeadm script. Both upgrade three control
+// planes and two workers from the same bundles, including the transfer of binaries and images, until all nodes are
+// ready at the new version. The script copies binaries and images to all machines in parallel, and upgrades the workers
+// in parallel. It drains no node, does not wait for components to stay healthy, and leaves etcd and the container
+// runtime unchanged, which Kubewright also upgrades.
 func BenchmarkUpgrade(b *testing.B) {
 	f := newFixture(b, "upgrade-bench")
 	f.machines(b, "up", "--count", "5")
@@ -50,9 +50,9 @@ func BenchmarkUpgrade(b *testing.B) {
 	b.ReportMetric(mine/other, "kubewright/kubeadm")
 }
 
-// BenchmarkMinorUpgrade counts the requests that fail while a cluster under load goes to the next minor version, by
-// Kubewright and by kubeadm as its documentation has it. Kubewright makes the cluster for both, so kubeadm has the same
-// load balancers, and the same flags for API servers to end gracefully.
+// BenchmarkMinorUpgrade counts the failed requests while a cluster under load is upgraded to the next minor version, by
+// Kubewright and by kubeadm following its documentation. Kubewright builds the cluster in both cases, so kubeadm has
+// the same load balancers and the same flags for graceful API server shutdown.
 func BenchmarkMinorUpgrade(b *testing.B) {
 	f := newFixture(b, "minor-bench")
 	f.machines(b, "up", "--count", "5")
@@ -84,7 +84,7 @@ func BenchmarkMinorUpgrade(b *testing.B) {
 	}
 }
 
-// upgradeMinor goes on from a cluster of the minor version before, a node at a time.
+// upgradeMinor upgrades a cluster from the previous minor version, one node at a time.
 func (k *kubeadmScript) upgradeMinor(b *testing.B) {
 	b.Helper()
 	k.carry(b)
@@ -93,7 +93,7 @@ func (k *kubeadmScript) upgradeMinor(b *testing.B) {
 		kubectl+"replace -f -")
 	command := "apply " + k.version + " --yes"
 	for _, m := range []string{"m1", "m2", "m3", "m4", "m5"} {
-		// Each kubelet keeps its configuration, which has what local machines need.
+		// Keep each kubelet's configuration, which has the settings that local test machines need.
 		k.do(b, m, "kubeadm upgrade "+command+" --skip-phases=kubelet-config --ignore-preflight-errors=all 2>&1")
 		k.do(b, "m1", kubectl+"drain "+m+" --ignore-daemonsets --delete-emptydir-data --timeout=10m")
 		k.do(b, m, "systemctl restart kubelet")
@@ -104,7 +104,7 @@ func (k *kubeadmScript) upgradeMinor(b *testing.B) {
 	}
 }
 
-// carry brings binaries and images to all machines at once.
+// distribute copies binaries and images to all machines in parallel.
 func (k *kubeadmScript) carry(b *testing.B) {
 	b.Helper()
 	k.begun, k.marks = time.Now(), nil
@@ -121,10 +121,10 @@ func (k *kubeadmScript) carry(b *testing.B) {
 	if err := all.Wait(); err != nil {
 		b.Fatal(err)
 	}
-	k.mark("programs and images are there")
+	k.mark("binaries and images copied")
 }
 
-// upgrade goes on from a cluster of an older patch.
+// upgrade upgrades a cluster from an older patch.
 func (k *kubeadmScript) upgrade(b *testing.B) {
 	b.Helper()
 	k.carry(b)
