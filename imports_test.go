@@ -11,9 +11,9 @@ import (
 
 const module = "github.com/kubewright/kubewright/"
 
-// rows are the floors of the house, top floor first, as CONTRIBUTING describes them: a package imports only from rows
-// below its own. A name stands for the package and those within it, which may import each other; with /* each package
-// within is a room of its own.
+// layers lists the package layers from top to bottom, as CONTRIBUTING describes them. A package may import only from
+// layers below its own. An entry covers a package and its subpackages, which may import each other. With the suffix /*,
+// each subpackage is a separate entry.
 var rows = [][]string{
 	{"test/e2e", "test/long", "test/testserver"},
 	{"cmd/kubewright"},
@@ -37,27 +37,28 @@ var rows = [][]string{
 	{"internal/timing"},
 }
 
-// roomOf returns the room of a package (a path within the module) and its row, or -1.
+// layerOf returns the entry that covers a package, given by its path in the module, and the index of its layer, or -1.
 func roomOf(pkg string) (string, int) {
-	for row, rooms := range rows {
-		for _, room := range rooms {
-			if within, ok := strings.CutSuffix(room, "/*"); ok {
-				// internal/component/addon holds rooms and is none.
+	for row, entries := range rows {
+		for _, entry := range entries {
+			if within, ok := strings.CutSuffix(entry, "/*"); ok {
+				// internal/component/addon only groups packages, and is not an entry itself.
 				if rest, ok := strings.CutPrefix(pkg, within+"/"); ok && rest != "addon" &&
 					!strings.HasPrefix(rest, "addon/") {
 					return within + "/" + strings.Split(rest, "/")[0], row
 				}
 				continue
 			}
-			if pkg == room || strings.HasPrefix(pkg, room+"/") {
-				return room, row
+			if pkg == entry || strings.HasPrefix(pkg, entry+"/") {
+				return entry, row
 			}
 		}
 	}
 	return "", -1
 }
 
-// upward lists what is wrong with imports, given as package and imported package, both within the module.
+// upward returns the layering violations among imports. Each import is a pair of package paths in the module: the
+// importer and the imported.
 func upward(imports [][2]string) []string {
 	var wrong []string
 	for _, i := range imports {
@@ -65,11 +66,11 @@ func upward(imports [][2]string) []string {
 		to, toRow := roomOf(i[1])
 		switch {
 		case fromRow < 0:
-			wrong = append(wrong, fmt.Sprintf("package %s has no room in the house: give it one in the table", i[0]))
+			wrong = append(wrong, fmt.Sprintf("package %s is not in any layer: add it to the table in imports_test.go", i[0]))
 		case toRow < 0:
-			wrong = append(wrong, fmt.Sprintf("package %s has no room in the house: give it one in the table", i[1]))
+			wrong = append(wrong, fmt.Sprintf("package %s is not in any layer: add it to the table in imports_test.go", i[1]))
 		case from != to && toRow <= fromRow:
-			wrong = append(wrong, fmt.Sprintf("%s imports %s, which is not below it", i[0], i[1]))
+			wrong = append(wrong, fmt.Sprintf("%s imports %s, which is not in a lower layer", i[0], i[1]))
 		}
 	}
 	return slices.Compact(wrong)
@@ -105,13 +106,13 @@ func TestUpwardSeesEveryWrongArrow(t *testing.T) {
 		{"internal/cli", "internal/machines", false},
 		{"internal/machines", "internal/cli", true},
 		{"internal/machines", "internal/machines/inside", false},
-		{"internal/machines", "internal/ssh", true}, // same row
+		{"internal/machines", "internal/ssh", true}, // same layer
 		{"internal/component/etcd", "internal/plan", false},
 		{"internal/component/etcd", "internal/component/kubelet", true},
 		{"internal/component/etcd", "internal/component/addon/metrics", true},
 		{"internal/component/addon/metrics", "internal/component/addon/dashboard", true},
 		{"internal/agent", "internal/run", true},
-		{"internal/helpers", "api/v1alpha1", true}, // no such room
+		{"internal/helpers", "api/v1alpha1", true}, // not in the table
 		{"internal/cli", "internal/util", true},
 	} {
 		if got := upward([][2]string{{c.from, c.to}}); (len(got) > 0) != c.wrong {

@@ -9,11 +9,10 @@ import (
 	"testing"
 )
 
-// columns is where lines of code and comments end; a tab counts as four.
+// columns is the maximum line length for code and comments. A tab counts as four columns.
 const columns = 120
 
-// TestLinesEnd holds code to lines that are read without scrolling. A string may go beyond: what people see or search
-// for stays in one piece.
+// TestLinesEnd checks the length of lines. Lines with a long string are exempt, so that messages stay searchable.
 func TestLinesEnd(t *testing.T) {
 	out, err := exec.Command("git", "ls-files", "*.go", ":!distro", ":!*/testdata/*",
 		":!internal/bundle/own/*/*").Output()
@@ -38,7 +37,7 @@ func TestLinesEnd(t *testing.T) {
 	}
 }
 
-// linesOfStrings are those with a string that is long itself.
+// linesOfStrings returns the numbers of the lines that contain a long string literal.
 func linesOfStrings(file []byte) map[int]bool {
 	var s scanner.Scanner
 	f := token.NewFileSet().AddFile("", -1, len(file))

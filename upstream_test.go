@@ -7,8 +7,8 @@ import (
 	"golang.org/x/mod/modfile"
 )
 
-// TestUpstreamVersions holds that upstream's cases are those of the bundle's Kubernetes. With another version of any
-// module, most of Kubernetes would also be compiled a second time.
+// TestUpstreamVersions checks that the upstream tests use the same module versions as the bundle's Kubernetes. Any
+// difference would also cause most of Kubernetes to be compiled a second time.
 func TestUpstreamVersions(t *testing.T) {
 	bundle, suite := moduleVersions(t, "distro/kubernetes/go.mod"), moduleVersions(t, "test/upstream/go.mod")
 	if bundle["k8s.io/kubernetes"] == "" || suite["k8s.io/kubernetes"] == "" {
@@ -16,12 +16,12 @@ func TestUpstreamVersions(t *testing.T) {
 	}
 	for module, got := range suite {
 		if want, shared := bundle[module]; shared && got != want {
-			t.Errorf("test/upstream has %s %s, distro/kubernetes has %s: see docs/upstream-tests.md", module, got, want)
+			t.Errorf("test/upstream has %s %s, distro/kubernetes has %s: see docs/development/upstream-tests.md", module, got, want)
 		}
 	}
 }
 
-// moduleVersions are the versions that a go.mod builds with, by module.
+// moduleVersions returns the version of each module that a go.mod builds with.
 func moduleVersions(t *testing.T, path string) map[string]string {
 	t.Helper()
 	b, err := os.ReadFile(path)

@@ -35,13 +35,13 @@ import (
 	"github.com/kubewright/kubewright/internal/ui"
 )
 
-// BenchmarkAgainstAnsible prepares five hosts by Kubewright and by a playbook that does the same (testdata/ansible),
-// and both again where nothing is left to do. Each begins with fresh machines that have what it is not about: the
-// packages, and what Ansible needs of a host. They take turns, and in beginning, too. What is reported are medians of
-// all rounds.
+// BenchmarkAgainstAnsible prepares five hosts with Kubewright and with an equivalent playbook (testdata/ansible), and
+// then repeats each as a no-op. Each side starts with fresh machines that already have the packages and Ansible's
+// prerequisites, which are not being measured. The sides alternate in going first. The results are medians over all
+// rounds.
 func BenchmarkAgainstAnsible(b *testing.B) {
 	if _, err := exec.LookPath("ansible-playbook"); err != nil {
-		b.Skip("there is no ansible-playbook: make bench installs it")
+		b.Skip("ansible-playbook is not installed; make bench installs it")
 	}
 	f := newFixture(b, "ansible", "python3", "python3-apt", "conntrack", "e2fsprogs", "ethtool", "iptables")
 	if err := f.Up(b.Context(), machines.UpOptions{Count: 5, NamePrefix: "m", Hardware: machines.Hardware{CPUs: 2,
@@ -66,24 +66,25 @@ func BenchmarkAgainstAnsible(b *testing.B) {
 	for round := 0; b.Loop(); round++ {
 		var outcomes [2]map[string]string
 		for i := range sides {
-			i = (i + round) % 2 // Kubewright begins, since the playbook's files are taken from what it made
+			// Kubewright goes first in round 0, because the playbook uses the files that it writes
+			i = (i + round) % 2
 			if err := f.Reset(b.Context()); err != nil {
 				b.Fatal(err)
 			}
 			o.settled(b)
-			unix.Sync() // what was written before is not to be waited for
+			unix.Sync() // keep earlier writes out of the measurement
 			sides[i]()
 			outcomes[i] = o.outcome(b)
 			switch {
 			case round == 0 && i == 0:
 				playbook.takeFiles(b)
 			case round == 0:
-				b.Logf("what Kubewright would still do after the playbook:\n%s", o.remains(b))
+				b.Logf("Kubewright's plan after the playbook:\n%s", o.remains(b))
 			}
 		}
 		for m, kubewright := range outcomes[0] {
 			if ansible := outcomes[1][m]; kubewright != ansible {
-				b.Errorf("%s is not the same after both:\n%s", m,
+				b.Errorf("%s differs between Kubewright and Ansible:\n%s", m,
 					strings.Join(difference(sortedLines(kubewright), sortedLines(ansible)), "\n"))
 			}
 		}
@@ -91,7 +92,7 @@ func BenchmarkAgainstAnsible(b *testing.B) {
 	report(b, took)
 }
 
-// report prints medians, and how many times as long Ansible takes.
+// report prints the medians, and the ratio of Ansible's time to Kubewright's.
 func report(b *testing.B, took map[string][]cost) {
 	var table strings.Builder
 	fmt.Fprintf(&table, "%-17s %9s   %s\n%-17s %9s %9s %9s %9s\n", "five hosts,", "wall", "CPU of", "medians", "",
@@ -118,17 +119,18 @@ func report(b *testing.B, took map[string][]cost) {
 		b.ReportMetric(times, run+"-times")
 		fmt.Fprintf(&table, "%s: Ansible takes %.1f times as long\n", run, times)
 	}
-	fmt.Printf("\n%s\n", table.String()) // of what a benchmark logs, ten lines are shown
+	fmt.Printf("\n%s\n", table.String()) // b.Log would show only ten lines
 }
 
-// cost is what a command took.
+// cost holds the wall and CPU times of a command.
 type cost struct {
 	wall time.Duration
-	// CPU of the command and what it waited for; connections that ssh keeps for later are not among it.
+	// operator is the CPU time of the command and the children that it waited for. It excludes persistent ssh
+	// connections.
 	operator time.Duration
-	machines time.Duration // CPU of all machines meanwhile
-	// CPU of this computer besides, the kernel's own work for the machines among it. If it is much, somebody else is at
-	// work, and the times are worth little.
+	machines time.Duration // CPU time of all machines during the command
+	// others is the remaining CPU time on this computer, including the kernel's work for the machines. A high value
+	// means that other processes were busy and the results are unreliable.
 	others time.Duration
 }
 
@@ -149,7 +151,7 @@ func (o operator) cost(b *testing.B, cmd *exec.Cmd) cost {
 	return c
 }
 
-// busyCPU is what this computer's CPUs have done so far, by proc_stat(5).
+// busyCPU returns the total CPU time used on this computer so far, from proc_stat(5).
 func busyCPU(b *testing.B) time.Duration {
 	b.Helper()
 	text, err := os.ReadFile("/proc/stat")
@@ -165,15 +167,16 @@ func busyCPU(b *testing.B) time.Duration {
 	return time.Duration(user+nice+system+irq+softirq) * tick
 }
 
-// machinesCPU is what the processes of all machines have used so far.
+// machinesCPU returns the CPU time that all machines have used so far.
 func (o operator) machinesCPU(b *testing.B) time.Duration {
 	b.Helper()
-	groups, err := filepath.Glob("/sys/fs/cgroup/cpuacct/kubewright/" + o.Name() + "/*/cpuacct.usage") // version 1
+	// cgroup v1
+	groups, err := filepath.Glob("/sys/fs/cgroup/cpuacct/kubewright/" + o.Name() + "/*/cpuacct.usage")
 	if err == nil && len(groups) == 0 {
 		groups, err = filepath.Glob("/sys/fs/cgroup/kubewright/" + o.Name() + "/*/cpu.stat")
 	}
 	if err != nil || len(groups) == 0 {
-		b.Fatalf("no control groups of %s that count CPU (%v)", o.Name(), err)
+		b.Fatalf("no cgroups with CPU accounting found for %s (%v)", o.Name(), err)
 	}
 	var sum time.Duration
 	for _, g := range groups {
@@ -195,7 +198,7 @@ func (o operator) machinesCPU(b *testing.B) time.Duration {
 	return sum
 }
 
-// outcome is what both sides are to make of the machines, by machine.
+// outcome returns, by machine, the state that both sides must produce.
 func (o operator) outcome(b *testing.B) map[string]string {
 	b.Helper()
 	all := map[string]string{}
@@ -222,7 +225,7 @@ func sortedLines(s string) []string {
 	return lines
 }
 
-// remains is the plan.
+// remains returns the plan for the remaining changes.
 func (o operator) remains(b *testing.B) string {
 	b.Helper()
 	out, err := o.prepare("plan").CombinedOutput()
@@ -264,7 +267,7 @@ func newPlaybook(b *testing.B, o operator) playbook {
 	return p
 }
 
-// takeFiles takes those files that Kubewright wrote on a machine, for the playbook to write.
+// takeFiles copies the files that Kubewright wrote on a machine, so that the playbook writes the same.
 func (p playbook) takeFiles(b *testing.B) {
 	b.Helper()
 	for from, to := range map[string]string{
@@ -287,12 +290,12 @@ func (p playbook) command() *exec.Cmd {
 	return cmd
 }
 
-// Environment of a process that is TestPrepareHosts.
+// The environment variable that makes TestPrepareHosts run a command.
 const (
 	prepareDoing = "KUBEWRIGHT_E2E_PREPARE"
 )
 
-// prepare is kubewright as it would be if clusters were only prepared hosts.
+// prepare returns a command that acts like kubewright but only prepares hosts.
 func (o operator) prepare(doing string) *exec.Cmd {
 	like := o.command()
 	cmd := exec.Command(os.Args[0], "-test.run=^TestPrepareHosts$", "-test.v=false")
@@ -301,12 +304,12 @@ func (o operator) prepare(doing string) *exec.Cmd {
 	return cmd
 }
 
-// TestPrepareHosts is no test, but the process that prepares hosts: what internal/cli does for plan and apply, with
-// these components only.
+// TestPrepareHosts is not a test but a helper process. It runs plan or apply as internal/cli does, with only the host
+// preparation components.
 func TestPrepareHosts(t *testing.T) {
 	doing := os.Getenv(prepareDoing)
 	if doing == "" {
-		t.Skip("a part of BenchmarkAgainstAnsible")
+		t.Skip("helper process of BenchmarkAgainstAnsible")
 	}
 	if err := prepareHosts(t.Context(), doing, os.Stdout); err != nil {
 		t.Fatal(err)
@@ -335,7 +338,7 @@ func prepareHosts(ctx context.Context, doing string, w io.Writer) error {
 		return err
 	}
 	if len(all) == 0 {
-		return fmt.Errorf("there is no bundle: make bundles")
+		return fmt.Errorf("no bundle found; run make bundles")
 	}
 	binary, err := agent.OpenBinary(kubewright)
 	if err != nil {
@@ -378,7 +381,7 @@ func prepareHosts(ctx context.Context, doing string, w io.Writer) error {
 	return p.Text(w, plan.TextOptions{Lines: 20})
 }
 
-// hostPreparation are the components that prepare hosts, without packages that others need.
+// hostPreparation returns the components that prepare hosts, without the packages that other components need.
 func hostPreparation(b *bundle.Bundle) converge.Components {
 	return func(w converge.Input) ([]plan.Step, []plan.Finding) {
 		c := component.Context{Cluster: w.Cluster, Hosts: w.Hosts, Bundle: b, Begin: w.After}

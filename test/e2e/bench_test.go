@@ -5,14 +5,14 @@ import (
 	"time"
 )
 
-// BenchmarkMachines measures what whoever tries something waits for: five machines until they answer over SSH, all of
-// them back to fresh, one of them back to fresh, and all gone. The root file system exists.
+// BenchmarkMachines measures the waits of a user who experiments with local machines: starting five until SSH answers,
+// resetting all, resetting one, and removing all. The root file system is built beforehand.
 func BenchmarkMachines(b *testing.B) {
 	var up, resetAll, resetOne, down time.Duration
 	f := newFixture(b, "bench")
 	measure := func(sum *time.Duration, args ...string) {
 		start := time.Now()
-		// which, unlike f.machines, logs nothing
+		// Unlike f.machines, this logs nothing.
 		must(b, kubewright, append([]string{"machines", "--set", f.Name()}, args...)...)
 		*sum += time.Since(start)
 	}

@@ -13,7 +13,8 @@ import (
 	"github.com/kubewright/kubewright/internal/pki"
 )
 
-// castWebhook is all but the clients. It takes the webhook's certificate, its key, and the CA.
+// castWebhook holds the manifests of the cast except its clients. Its format arguments are the webhook's certificate,
+// its key and the CA.
 const castWebhook = `apiVersion: v1
 kind: ServiceAccount
 metadata: {name: cast, namespace: default}
@@ -69,7 +70,7 @@ webhooks:
   clientConfig: {service: {name: cast, namespace: default}, caBundle: "%s"}
 `
 
-// castClient takes the name of a Pod, and its arguments.
+// castClient is the manifest of a client Pod. Its format arguments are the Pod's name and its arguments.
 const castClient = `apiVersion: v1
 kind: Pod
 metadata: {name: %s, namespace: default}
@@ -81,11 +82,12 @@ spec:
   - {name: client, image: "` + testImage + `", imagePullPolicy: Never, args: [%s]}
 `
 
-// cast are those who notice a careless rotation, all on m4: the Pods old-client, webhook and asker.
+// cast is a set of Pods that would notice a faulty key rotation: old-client, webhook and asker, all on m4.
 type cast struct {
 	o    operator
-	read map[string]int // lines, by log file
-	// by kind of request: how many were made and which failed since the last report; how many succeeded in a row
+	read map[string]int // number of lines read, by log file
+	// By kind of request: the number made and the failures since the last report, and the number of consecutive
+	// successes.
 	made   map[string]int
 	failed map[string][]string
 	streak map[string]int
@@ -93,17 +95,18 @@ type cast struct {
 
 func castRequests() []string { return []string{"old-client", "webhook", "aggregated", "logs"} }
 
-// cast starts them, and waits until all their requests succeed. m4 has the image from loaded.
+// cast starts the Pods and waits until all their requests succeed. It requires the test image on m4, which loaded
+// imports.
 func (o operator) cast(t testing.TB) *cast {
 	t.Helper()
 	c := &cast{o, map[string]int{}, map[string]int{}, map[string][]string{}, map[string]int{}}
 	c.startWebhook(t)
 	c.startClient(t, "old-client", "old-client")
-	c.startClient(t, "asker", "asker, asker") // it reads its own log
+	c.startClient(t, "asker", "asker, asker") // asker reads its own log
 	wait(t, "the requests of the cast to succeed", func(ctx context.Context) error {
-		return c.counted(ctx, c.streak, 10, castRequests()...) // enough to meet each API server, most likely
+		return c.counted(ctx, c.streak, 10, castRequests()...) // probably enough to reach every API server
 	})
-	c.failures(t) // those of the start do not count
+	c.failures(t) // discard the failures during startup
 	return c
 }
 
@@ -124,8 +127,8 @@ func (c *cast) startWebhook(t testing.TB) {
 		fmt.Sprintf(castWebhook, text(certificate), text(key), text(ca.Certificate)))
 	c.o.copyTo(t, "m1", dir, "/root/cast")
 	c.o.kube(t, "create -f /root/cast/cast.yaml && rm -r /root/cast")
-	// A request succeeds without a webhook, too: only its warning proves that it is asked.
-	c.o.eventually(t, "the webhook to be asked", kubectl+"create --dry-run=server -f - 2>&1 <<'EOF'\n"+
+	// A request also succeeds if the webhook is not called, so check for the webhook's warning.
+	c.o.eventually(t, "the webhook to be called", kubectl+"create --dry-run=server -f - 2>&1 <<'EOF'\n"+
 		"apiVersion: v1\nkind: ConfigMap\nmetadata: {name: cast, namespace: default, labels: {cast: asked}}\nEOF",
 		"admitted by the test")
 }
@@ -135,26 +138,28 @@ func (c *cast) startClient(t testing.TB, name, args string) {
 	c.o.kube(t, "create -f - <<'EOF'\n"+fmt.Sprintf(castClient, name, args)+"EOF")
 }
 
-// restartOldClient re-creates its Pod, and waits for its first request. Failures of the former one stay to be reported.
+// restartOldClient re-creates the old-client Pod and waits for its first request. The previous Pod's failures are kept
+// for the next report.
 func (c *cast) restartOldClient(t testing.TB) {
 	t.Helper()
-	wait(t, "the logs of the cast", c.collect) // they go with the Pod
+	wait(t, "the logs of the cast", c.collect) // the logs are deleted with the Pod
 	c.o.kube(t, "delete pod old-client --timeout=5m")
 	wait(t, "the logs of the cast", c.collect)
 	before := c.made["old-client"]
 	c.startClient(t, "old-client", "old-client")
-	wait(t, "old-client to ask again", func(ctx context.Context) error {
+	wait(t, "old-client to make a request", func(ctx context.Context) error {
 		return c.counted(ctx, c.made, before+1, "old-client")
 	})
 }
 
-// failures are those since the last call, with time and text, by kind of request. A kind without any has no entry.
+// failures returns the failures since the last call, with time and message, by kind of request. Kinds without failures
+// have no entry.
 func (c *cast) failures(t testing.TB) map[string][]string {
 	t.Helper()
-	// The last call may have been a moment ago.
+	// Wait for new requests, because the last call may have been only a moment ago.
 	ctx, cancel := context.WithTimeout(t.Context(), 45*time.Second)
 	defer cancel()
-	if err := machines.Wait(ctx, "a request of each of the cast", func(ctx context.Context) error {
+	if err := machines.Wait(ctx, "a request of each kind", func(ctx context.Context) error {
 		return c.counted(ctx, c.made, 1, castRequests()...)
 	}); err != nil {
 		t.Error(err)
@@ -165,7 +170,7 @@ func (c *cast) failures(t testing.TB) map[string][]string {
 	return failed
 }
 
-// counted collects, and says which kind of request has not come to a number in one of the counts.
+// counted collects the logs, and returns an error if the count of any of the kinds is below least.
 func (c *cast) counted(ctx context.Context, counts map[string]int, least int, kinds ...string) error {
 	if err := c.collect(ctx); err != nil {
 		return err
@@ -179,9 +184,9 @@ func (c *cast) counted(ctx context.Context, counts map[string]int, least int, ki
 	return nil
 }
 
-// collect takes what is new in the logs on the node, since the way through the API is under test.
+// collect reads new log lines directly on the node, because access through the API is what is being tested.
 func (c *cast) collect(ctx context.Context) error {
-	// The exit code says only that a Pod has no log at the moment.
+	// Ignore the exit code, which only indicates that a Pod currently has no log.
 	r, err := c.o.Run(ctx, "m4", "cd /var/log/pods && grep -aH '' default_old-client_*/*/*.log default_asker_*/*/*.log")
 	if err != nil {
 		return err

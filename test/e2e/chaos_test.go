@@ -11,11 +11,11 @@ import (
 	"github.com/kubewright/kubewright/internal/event"
 )
 
-// TestChaos has one thing after the other go wrong on a cluster of three control planes and two workers, for as long as
-// -chaos says: power failures, networks that are cut, in one direction, too, lost data, changes by hand, and an
-// operator's program that is killed. After each all is healed, and an apply makes the cluster what it shall be, before
-// the next comes; a client writes all along, by a worker that nothing happens to. What happened is printed. In the end
-// no write that was acknowledged is missing, and the plan is empty.
+// TestChaos injects one fault after another into a cluster of three control plane nodes and two workers, for the
+// duration given by -chaos: power failures, network partitions (including one-way ones), data loss, manual changes and
+// a killed apply. Each fault is healed and the cluster converged by apply before the next. A client writes throughout,
+// through a worker that is never affected. The test prints its history. In the end, no acknowledged write may be
+// missing and the plan must be empty.
 func TestChaos(t *testing.T) {
 	random := seeded(t)
 	f := newFixture(t, "chaos")
@@ -45,22 +45,22 @@ func TestChaos(t *testing.T) {
 	t.Logf("%d faults in %.0f s; %d writes were acknowledged", turns, time.Since(start).Seconds(), writer.acknowledged)
 }
 
-// fault is something that goes wrong on one machine.
+// fault is a failure that can be injected on one machine.
 type fault struct {
 	name  string
-	hosts []string // that it may befall
+	hosts []string // hosts that it can affect
 	do    func(host string)
-	heal  func(host string) // nil where that is apply's to do
+	heal  func(host string) // nil if apply must repair it
 }
 
-// faults are all there are, but for kills of the operator's program. The last machine is spared: what writes does so by
+// faults returns all faults except the killing of apply. The last machine is spared, because the client writes through
 // it.
 func (o operator) faults(t *testing.T) []fault {
 	planes, worker := []string{"m1", "m2", "m3"}, []string{"m4"}
 	all := slices.Concat(planes, worker)
 	machines := func(verb string) func(string) { return func(host string) { o.machines(t, verb, host) } }
 	hand := func(command string) func(string) { return func(host string) { o.on(t, host, command) } }
-	// What the switch drops in one direction only: to or from other machines, and the computer outside.
+	// drop makes the switch drop traffic in one direction only, to or from the other machines and the outside host.
 	drop := func(way, hook string) func(string) {
 		return func(host string) {
 			port := fmt.Sprintf("%s \"m%d\" drop", way, slices.Index(o.names(t), host))
@@ -73,13 +73,13 @@ func (o operator) faults(t *testing.T) []fault {
 	}
 	pass := func(string) { o.switched(t, "delete table bridge chaos\n") }
 	return []fault{
-		{"no power", planes, machines("kill"), machines("start")},
-		{"no power", worker, machines("kill"), machines("start")},
-		{"cut off from everybody", all, machines("cut"), machines("heal")},
-		{"nothing reaches it", all, drop("oifname", "output"), pass},
-		{"nothing comes from it", all, drop("iifname", "input"), pass},
-		// Moved first, at once: etcd would write again to what is being removed.
-		{"the data of its member of etcd is lost", planes,
+		{"power failure", planes, machines("kill"), machines("start")},
+		{"power failure", worker, machines("kill"), machines("start")},
+		{"network partition", all, machines("cut"), machines("heal")},
+		{"incoming traffic is dropped", all, drop("oifname", "output"), pass},
+		{"outgoing traffic is dropped", all, drop("iifname", "input"), pass},
+		// Move the directory atomically first, or etcd would write to it while it is being deleted.
+		{"the etcd member's data is lost", planes,
 			hand(
 				"mv /var/lib/etcd/member /root/lost && { crictl ps -q --name '^etcd$' | xargs -r crictl stop; rm -r " +
 					"/root/lost; }"), nil},
@@ -88,40 +88,40 @@ func (o operator) faults(t *testing.T) []fault {
 			hand("sed -i 's/--audit-log-maxage=30/--no-such-flag=1/' /etc/kubernetes/manifests/kube-apiserver.yaml"),
 			nil},
 		{"a manifest is removed", planes, hand("rm /etc/kubernetes/manifests/kube-controller-manager.yaml"), nil},
-		{"a program is removed", all, hand("rm /usr/local/bin/runc"), nil},
+		{"a binary is removed", all, hand("rm /usr/local/bin/runc"), nil},
 		{"containerd is stopped", all, hand("systemctl stop containerd"), nil},
 		{"the kubelet is stopped", all, hand("systemctl stop kubelet"), nil},
 		{"the load balancer is stopped", worker, hand("systemctl stop kubewright-endpoint"), nil},
 		{"packets are not forwarded", all, hand("sysctl -qw net.ipv4.ip_forward=0"), nil},
-		{"the Deployment of CoreDNS is deleted", planes,
+		{"the CoreDNS Deployment is deleted", planes,
 			hand(kubectl + "-n kube-system delete deployment coredns --wait=false"), nil},
-		{"the ConfigMap of kube-proxy is changed", planes,
+		{"the kube-proxy ConfigMap is changed", planes,
 			hand(kubectl +
 				`-n kube-system patch configmap kube-proxy --type merge -p '{"data":{"config.conf":"broken"}}'`), nil},
 	}
 }
 
-// switched gives rules to the switch that the machines are plugged into.
+// switched loads nftables rules into the switch that connects the machines.
 func (o operator) switched(t *testing.T, rules string) {
 	t.Helper()
 	if r := runWith(t, rules, "nsenter", "--net="+o.network(), "nft", "-f", "-"); r.code != 0 {
-		t.Fatalf("the switch does not take\n%s\n%s", rules, r.stderr)
+		t.Fatalf("the switch rejected the rules\n%s\n%s", rules, r.stderr)
 	}
 }
 
-// turn is a fault that befalls a machine.
+// turn is one injection of a fault on a machine.
 type turn struct {
 	fault
 	host  string
 	lasts time.Duration
-	// apply says that there is an apply before all is healed: while the fault lasts or, of what apply heals, one that
-	// is killed after some events.
+	// apply adds an apply before the fault is healed. For a fault that apply itself repairs, that apply is killed after
+	// the given number of events.
 	apply  bool
 	events int
 }
 
-// deck gives faults in random order, each once before any comes again. What it gives depends on the seed alone, not on
-// what became of it.
+// deck deals faults in random order, each once before any repeats. The sequence depends only on the seed, not on the
+// outcomes.
 type deck struct {
 	random *rand.Rand
 	faults []fault
@@ -141,13 +141,13 @@ func (d *deck) draw() turn {
 	return next
 }
 
-// befallen has a fault befall a machine, heals it, and applies. It says what happened, and whether all is healthy
-// again.
+// inject injects a fault, heals it and applies. It returns a description of what happened, and whether the cluster is
+// healthy again.
 func (o operator) befallen(t *testing.T, x turn) (said string, well bool) {
 	t.Helper()
 	x.do(x.host)
 	said = fmt.Sprintf("%s: %s, left alone for %.0f s", x.host, x.name, x.lasts.Seconds())
-	time.Sleep(x.lasts) // nothing is waited for: that is how long it lasts
+	time.Sleep(x.lasts) // this is the fault's duration, not a wait for a condition
 	start := time.Now()
 	switch {
 	case !x.apply:
@@ -156,14 +156,14 @@ func (o operator) befallen(t *testing.T, x turn) (said string, well bool) {
 		if ended := o.killedAt(t, func(event.Event) bool { events--; return events <= 0 }); ended == nil {
 			said += fmt.Sprintf("; an apply killed after %d events, %.0f s", x.events, time.Since(start).Seconds())
 		} else {
-			said += fmt.Sprintf("; an apply that ended before %d events, with %d, %.0f s", x.events, ended.code,
+			said += fmt.Sprintf("; an apply that exited before %d events, with code %d, %.0f s", x.events, ended.code,
 				time.Since(start).Seconds())
 		}
 	default:
 		r := o.run(t, "apply", "--yes")
 		said += fmt.Sprintf("; apply meanwhile: exit code %d, %.0f s", r.code, time.Since(start).Seconds())
 		if r.code != 1 || !strings.Contains(r.lastError(), x.host) {
-			t.Errorf("%s: %s; apply exits with %d and says:\n%s", x.host, x.name, r.code, r.stderr)
+			t.Errorf("%s: %s; apply exited with %d:\n%s", x.host, x.name, r.code, r.stderr)
 		}
 	}
 	if x.heal != nil {

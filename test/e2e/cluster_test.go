@@ -19,16 +19,16 @@ import (
 	"github.com/kubewright/kubewright/internal/plan"
 )
 
-// operator is a person with a cluster file and a home directory of his own, who works on the machines of a fixture.
+// operator simulates a user, with a cluster file and a separate home directory, who manages a fixture's machines.
 type operator struct {
 	fixture
 	home, dir string
-	// program is kubewright, or what makes hosts fit to carry a cluster and stops there.
+	// program is the path of kubewright, or of a variant that only prepares hosts.
 	program string
 }
 
-// newOperator makes a cluster file of all machines, the first three of which are control planes. What is appended to it
-// goes below.
+// newOperator writes a cluster file for all machines, the first three of which are control plane nodes. The text in
+// more is appended to the file.
 func newOperator(t testing.TB, f fixture, more string) operator {
 	t.Helper()
 	o := operator{f, t.TempDir(), t.TempDir(), kubewright}
@@ -40,7 +40,7 @@ func newOperator(t testing.TB, f fixture, more string) operator {
 	return o
 }
 
-// trusts has the keys of all machines as they are now.
+// trustKeys writes the current host keys of all machines to the operator's known_hosts file.
 func (o operator) trusts(t testing.TB) {
 	t.Helper()
 	known, err := os.ReadFile(filepath.Join(filepath.Dir(o.SSHConfig()), "known_hosts"))
@@ -50,8 +50,7 @@ func (o operator) trusts(t testing.TB) {
 	o.write(t, filepath.Join(o.home, ".ssh", "known_hosts"), string(known))
 }
 
-// hostsOnly is somebody who prepares hosts, and no more: what can be proven without a cluster is proven in a fraction
-// of the time.
+// hostsOnly returns an operator whose program only prepares hosts. Tests that need no cluster run much faster with it.
 func (o operator) hostsOnly(t testing.TB) operator {
 	t.Helper()
 	o.program = buildProgram(t, "./hosts")
@@ -65,7 +64,7 @@ func (o operator) write(t testing.TB, path, content string) {
 	}
 }
 
-// file is a cluster file of all machines.
+// file returns a cluster file for all machines.
 func (o operator) file(t testing.TB, more string) string {
 	t.Helper()
 	list, err := o.List()
@@ -92,14 +91,14 @@ func (o operator) command(args ...string) *exec.Cmd {
 	cmd.Dir = o.dir
 	data := os.Getenv("XDG_DATA_HOME")
 	if home, err := os.UserHomeDir(); data == "" && err == nil {
-		data = filepath.Join(home, ".local", "share") // where make has the bundles
+		data = filepath.Join(home, ".local", "share") // where make stores the bundles
 	}
 	cmd.Env = append(os.Environ(), "HOME="+o.home, "XDG_DATA_HOME="+data, "XDG_STATE_HOME="+filepath.Join(o.home,
 		"state"), "SSH_AUTH_SOCK=", "KUBECONFIG=")
 	return cmd
 }
 
-// try runs kubewright.
+// run runs kubewright and returns its output and exit code.
 func (o operator) run(t testing.TB, args ...string) output {
 	t.Helper()
 	start := time.Now()
@@ -117,7 +116,7 @@ func (o operator) run(t testing.TB, args ...string) output {
 	return output{stdout.String(), stderr.String(), cmd.ProcessState.ExitCode()}
 }
 
-// must is run where everything but success fails the test.
+// must is like run, but fails the test unless the command succeeds. It returns the standard output.
 func (o operator) must(t testing.TB, args ...string) string {
 	t.Helper()
 	r := o.run(t, args...)
@@ -127,7 +126,7 @@ func (o operator) must(t testing.TB, args ...string) string {
 	return r.stdout
 }
 
-// planned is what a plan says for programs.
+// planned is the JSON output of "kubewright plan".
 type planned struct {
 	Steps  []plan.StepChange `json:"steps"`
 	Counts plan.Counts       `json:"counts"`
@@ -139,20 +138,20 @@ func (o operator) plan(t testing.TB) planned {
 	var p planned
 	out := o.must(t, "plan", "--output", "json")
 	if err := json.Unmarshal([]byte(out), &p); err != nil {
-		t.Fatalf("the plan is no JSON: %v\n%s", err, out)
+		t.Fatalf("the plan is not valid JSON: %v\n%s", err, out)
 	}
 	return p
 }
 
-// nothing fails the test unless nothing is left to do.
+// nothing fails the test unless the plan is empty.
 func (o operator) nothing(t testing.TB, when string) {
 	t.Helper()
 	if r := o.run(t, "plan", "--detailed-exitcode"); r.code != 0 {
-		t.Fatalf("%s there is something to do:\n%s%s", when, r.stdout, r.stderr)
+		t.Fatalf("the plan is not empty %s:\n%s%s", when, r.stdout, r.stderr)
 	}
 }
 
-// changes are "host kind name" of all resources that a plan changes, sorted.
+// changes returns "host kind name" for each resource that the plan changes, sorted.
 func (p planned) changes() []string {
 	var all []string
 	for _, s := range p.Steps {
@@ -164,7 +163,7 @@ func (p planned) changes() []string {
 	return all
 }
 
-// names are those of the machines.
+// names returns the names of the machines.
 func (o operator) names(t testing.TB) []string {
 	t.Helper()
 	list, err := o.List()
@@ -178,16 +177,16 @@ func (o operator) names(t testing.TB) []string {
 	return names
 }
 
-// running is which units run on a machine and since when; an apply that does nothing leaves it as it is.
+// running lists a machine's running services with their invocation IDs, which change when a service restarts.
 func (o operator) running(t testing.TB, machine string) string {
 	t.Helper()
 	return o.on(t, machine, runningScript)
 }
 
-// runningScript says what runs on the machine that it runs on.
+// runningScript prints the running services and their invocation IDs.
 const runningScript = `systemctl show --property=Id,InvocationID --type=service --state=running '*' | grep -v '^$' | paste - - | grep -v -e 'user@' -e session- | sort`
 
-// started is an apply that runs, with its events.
+// started is a running kubewright command whose JSON events can be read.
 type started struct {
 	cmd    *exec.Cmd
 	events *json.Decoder
@@ -209,7 +208,7 @@ func (o operator) start(t testing.TB, args ...string) *started {
 	return s
 }
 
-// until reads events until one is wanted; false if the run ended before.
+// until reads events until one matches wanted. It returns false if the run ends first.
 func (s *started) until(wanted func(event.Event) bool) (event.Event, bool) {
 	for {
 		var v event.Event
@@ -222,14 +221,15 @@ func (s *started) until(wanted func(event.Event) bool) (event.Event, bool) {
 	}
 }
 
-// end waits for the end, and returns the exit code.
+// end waits for the command to exit, and returns its exit code.
 func (s *started) end() int {
 	s.until(func(event.Event) bool { return false })
-	_ = s.cmd.Wait() // its code says it
+	_ = s.cmd.Wait() // the exit code carries the result
 	return s.cmd.ProcessState.ExitCode()
 }
 
-// TestApply is the life of five hosts: made, left alone, restarted, hit by a power failure, changed by hand, reset.
+// TestApply follows five hosts through their life cycle: preparation, a no-op apply, reboots, a power failure, manual
+// changes and a reset.
 func TestApply(t *testing.T) {
 	f := newFixture(t, "apply")
 	f.machines(t, "up", "--count", "5")
@@ -245,13 +245,13 @@ func TestApply(t *testing.T) {
 
 	if r := o.run(t, "plan", "--full", "--detailed-exitcode"); r.code != 2 ||
 		!strings.Contains(r.stdout, "+net.ipv4.ip_forward = 1") {
-		t.Fatalf("the first plan exits with %d and says:\n%s%s", r.code, r.stdout, r.stderr)
+		t.Fatalf("the first plan exited with %d:\n%s%s", r.code, r.stdout, r.stderr)
 	}
 	if got := o.on(t, "m1", "ls /var/lib/kubewright"); got != "agent" {
-		t.Errorf("a plan left %q", got)
+		t.Errorf("plan left %q on the host, want only the agent", got)
 	}
 	if r := o.run(t, "apply"); r.code != 2 || !strings.Contains(r.stderr, "--yes") {
-		t.Errorf("an apply that can ask nobody exits with %d and says:\n%s", r.code, r.stderr)
+		t.Errorf("apply without a terminal or --yes exited with %d:\n%s", r.code, r.stderr)
 	}
 	o.must(t, "apply", "--yes")
 	o.nothing(t, "after apply")
@@ -260,7 +260,7 @@ func TestApply(t *testing.T) {
 		running[m] = o.running(t, m)
 	}
 	if got := o.must(t, "apply", "--yes"); !strings.Contains(got, "nothing to do") {
-		t.Errorf("a second apply says:\n%s", got)
+		t.Errorf("the second apply was not a no-op:\n%s", got)
 	}
 	for _, m := range names {
 		if now := o.running(t, m); now != running[m] {
@@ -268,7 +268,7 @@ func TestApply(t *testing.T) {
 		}
 	}
 
-	// All is back without Kubewright.
+	// Everything must come back after a reboot without Kubewright's help.
 	f.machines(t, "restart", "--all")
 	o.settled(t)
 	o.nothing(t, "after restarts")
@@ -284,10 +284,10 @@ func TestApply(t *testing.T) {
 	o.twoOperators(t)
 	o.interrupted(t)
 
-	// A host that left the file is remembered, and can be reset.
+	// A host that was removed from the cluster file stays on record and can be reset.
 	o.write(t, filepath.Join(o.dir, "cluster.yaml"), dropHost(file, "m5"))
-	if got := o.must(t, "apply", "--yes"); !strings.Contains(got, "m5 is not in the cluster file any more") {
-		t.Errorf("without m5 in the file, apply says:\n%s", got)
+	if got := o.must(t, "apply", "--yes"); !strings.Contains(got, "m5 is no longer in the cluster file") {
+		t.Errorf("apply did not report the removed host m5:\n%s", got)
 	}
 	o.must(t, "reset", "m5", "--yes")
 	o.nothing(t, "after m5 was reset")
@@ -301,14 +301,14 @@ func TestApply(t *testing.T) {
 		}
 	}
 	if got := o.must(t, "runs"); !strings.Contains(got, "reset e2e") || !strings.Contains(got, "apply e2e") {
-		t.Errorf("runs says:\n%s", got)
+		t.Errorf("unexpected output of runs:\n%s", got)
 	}
 	if got := o.must(t, "runs", "show"); !strings.Contains(got, "Critical path") {
-		t.Errorf("runs show says:\n%s", got)
+		t.Errorf("unexpected output of runs show:\n%s", got)
 	}
 }
 
-// dropHost takes a host out of a cluster file.
+// dropHost removes a host from a cluster file.
 func dropHost(file, name string) string {
 	var kept strings.Builder
 	for line := range strings.Lines(file) {
@@ -319,21 +319,21 @@ func dropHost(file, name string) string {
 	return kept.String()
 }
 
-// settled waits until systemd on all machines has started what it wants to.
+// settled waits until systemd has finished booting on all machines.
 func (o operator) settled(t testing.TB) {
 	t.Helper()
 	for _, m := range o.names(t) {
-		wait(t, m+" to have started", func(ctx context.Context) error {
+		wait(t, m+" to finish booting", func(ctx context.Context) error {
 			r, err := o.Run(ctx, m, "systemctl is-system-running")
 			if state := strings.TrimSpace(r.Stdout); err == nil && state != "running" && state != "degraded" {
-				err = fmt.Errorf("it is %s", state)
+				err = fmt.Errorf("the system state is %s", state)
 			}
 			return err
 		})
 	}
 }
 
-// drift changes different things on different hosts by hand: they and nothing else are named and repaired.
+// drift makes different manual changes on each host, and checks that exactly these are planned and repaired.
 func (o operator) drift(t *testing.T) {
 	t.Helper()
 	hands := map[string]string{
@@ -359,12 +359,12 @@ func (o operator) drift(t *testing.T) {
 		"m5 file /etc/containerd/config.toml", "m5 unit containerd.service",
 	}
 	if got := p.changes(); !slices.Equal(got, want) {
-		t.Errorf("after changes by hand, the plan names\n%s\nnot\n%s", strings.Join(got, "\n"),
+		t.Errorf("after manual changes, the plan lists\n%s\nwant\n%s", strings.Join(got, "\n"),
 			strings.Join(want, "\n"))
 	}
 	o.must(t, "apply", "--yes")
-	o.nothing(t, "after repairing what was changed by hand")
-	o.on(t, "m3", "sed -i /sdz1/d /etc/fstab") // nobody but whoever wrote it can take it back
+	o.nothing(t, "after repairing manual changes")
+	o.on(t, "m3", "sed -i /sdz1/d /etc/fstab") // apply does not remove a line that the user added
 	for m, before := range running {
 		if now := o.running(t, m); now != before {
 			t.Errorf("repairing files and kernel parameters restarted something on %s:\n%s\n%s", m, before, now)
@@ -375,45 +375,46 @@ func (o operator) drift(t *testing.T) {
 	}
 }
 
-// imagesAgain reloads an image that is gone, and what a load left that was interrupted by a power failure goes: its
-// files may never have come to the disk.
+// imagesAgain checks that apply reloads a missing image. It must also discard the lease of an import that a power
+// failure interrupted, because that import's files may never have reached the disk.
 func (o operator) imagesAgain(t *testing.T) {
 	t.Helper()
 	const ctr = "ctr --namespace k8s.io "
 	o.on(t, "m4", ctr+"leases create --id kubewright-of-another-boot && "+ctr+"images rm --sync $("+ctr+
 		"images ls --quiet | grep flannel)")
 	if got := o.plan(t).changes(); !slices.Equal(got, []string{"m4 images containerd"}) {
-		t.Errorf("without an image, the plan names %q", got)
+		t.Errorf("with an image missing, the plan lists %q", got)
 	}
 	o.must(t, "apply", "--yes")
 	o.nothing(t, "after reloading an image")
 	if got := o.on(t, "m4", ctr+"leases ls --quiet"); strings.Contains(got, "kubewright") {
 		t.Errorf("loading images leaves leases: %s", got)
 	}
-	// the last column is UNPACKED
+	// The last column is UNPACKED.
 	if got := o.on(t, "m4", ctr+"images check | awk 'NR > 1 && $NF != \"true\"; END {exit NR < 2}'"); got != "" {
 		t.Errorf("these images are not unpacked:\n%s", got)
 	}
 }
 
-// saved executes a saved plan, but not a stale one.
+// saved checks that apply executes a saved plan, and refuses a stale one.
 func (o operator) saved(t *testing.T) {
 	t.Helper()
 	o.on(t, "m1", "rm /etc/welcome")
 	o.must(t, "plan", "-o", "motd.plan")
 	o.on(t, "m2", "rm /etc/welcome")
 	if r := o.run(t, "apply", "motd.plan"); r.code != 1 || !strings.Contains(r.stderr, "the plan is stale") {
-		t.Errorf("applying a plan to a changed world exits with %d and says:\n%s%s", r.code, r.stdout, r.stderr)
+		t.Errorf("applying a stale plan exited with %d:\n%s%s", r.code, r.stdout, r.stderr)
 	}
 	if got := o.on(t, "m1", "ls /etc/welcome 2>/dev/null || echo none"); got != "none" {
-		t.Errorf("a plan was executed although the world had changed")
+		t.Errorf("a stale plan was executed")
 	}
 	o.must(t, "plan", "-o", "motd.plan")
 	o.must(t, "apply", "motd.plan")
 	o.nothing(t, "after a saved plan")
 }
 
-// fullDisk has a host without disk space: it says so, the others go on, and all is healthy when there is space again.
+// fullDisk fills one host's disk. Apply must report that, continue on the other hosts, and succeed once there is space
+// again.
 func (o operator) fullDisk(t *testing.T) {
 	t.Helper()
 	o.on(t, "m4",
@@ -423,21 +424,21 @@ func (o operator) fullDisk(t *testing.T) {
 	r := o.run(t, "apply", "--yes")
 	if r.code != 1 || !strings.Contains(r.stderr, "m4") || !strings.Contains(r.stderr, "no space left") ||
 		!strings.Contains(r.stderr, "Free up disk space on the host") {
-		t.Errorf("an apply on a full disk exits with %d and says:\n%s%s", r.code, r.stdout, r.stderr)
+		t.Errorf("apply with a full disk exited with %d:\n%s%s", r.code, r.stdout, r.stderr)
 	}
 	o.diagnosed(t, map[string]string{"a disk is full, or takes nothing": "m4"})
 	if got := o.on(t, "m5", "cat /etc/welcome"); got != "Welcome." {
-		t.Errorf("the disk of m4 is full, so m5 has %q", got)
+		t.Errorf("the full disk on m4 kept m5 from being repaired: its file contains %q", got)
 	}
 	if got := o.try(t, "m4", "ls -A /etc/.motd* /etc/welcome?* 2>/dev/null").Stdout; got != "" {
-		t.Errorf("on the full disk there is left %q", got)
+		t.Errorf("temporary files remain on the full disk: %q", got)
 	}
 	o.on(t, "m4", "rm /fill /fill2")
 	o.must(t, "apply", "--yes")
-	o.nothing(t, "after there was room again")
+	o.nothing(t, "after freeing disk space")
 }
 
-// twoOperators have two users apply at once: one waits and is told for whom, and both end well.
+// twoOperators runs two applies at once. The second must wait and name the lock's holder, and both must succeed.
 func (o operator) twoOperators(t *testing.T) {
 	t.Helper()
 	o.on(t, "m5", "rm /usr/local/bin/containerd /etc/welcome")
@@ -446,7 +447,7 @@ func (o operator) twoOperators(t *testing.T) {
 	if _, ok := first.until(func(v event.Event) bool { return v.Kind == event.LockTaken }); !ok {
 		t.Fatalf("the first operator got no lock:\n%s", first.stderr.String())
 	}
-	// Stopped, it holds its locks: its agents hear nothing for less than they wait.
+	// A stopped process keeps its locks, provided that it resumes before its agents' heartbeat timeout.
 	if err := first.cmd.Process.Signal(syscall.SIGSTOP); err != nil {
 		t.Fatal(err)
 	}
@@ -454,11 +455,11 @@ func (o operator) twoOperators(t *testing.T) {
 	defer func() { _ = second.cmd.Process.Kill() }()
 	v, ok := second.until(func(v event.Event) bool { return v.Kind == event.LockWaiting })
 	if !ok || !strings.Contains(v.Message, "apply e2e") || !strings.Contains(v.Message, "root on ") {
-		t.Errorf("the second operator is told %q\n%s", v.Message, second.stderr.String())
+		t.Errorf("the second operator's lock message is %q\n%s", v.Message, second.stderr.String())
 	}
 	if r := o.run(t, "apply", "--yes", "--lock-timeout", "1s"); r.code != 1 ||
 		!strings.Contains(r.stderr, "--lock-timeout") {
-		t.Errorf("a third operator in a hurry exits with %d and is told:\n%s", r.code, r.stderr)
+		t.Errorf("a third operator with a short --lock-timeout exited with %d:\n%s", r.code, r.stderr)
 	}
 	o.must(t, "plan", "--output", "json") // takes no lock
 	if err := first.cmd.Process.Signal(syscall.SIGCONT); err != nil {
@@ -473,7 +474,7 @@ func (o operator) twoOperators(t *testing.T) {
 	o.nothing(t, "after two operators")
 }
 
-// interrupted has an apply be interrupted: it finishes what is in progress, and says what to do.
+// interrupted interrupts an apply, which must finish its current work and explain how to continue.
 func (o operator) interrupted(t *testing.T) {
 	t.Helper()
 	o.on(t, "m5", "rm /usr/local/bin/containerd /usr/local/bin/runc /etc/welcome")
@@ -482,30 +483,30 @@ func (o operator) interrupted(t *testing.T) {
 		return v.Kind == event.ResourceStarted && strings.HasPrefix(v.Resource, "program ")
 	})
 	if !ok {
-		t.Fatalf("no program was put in place:\n%s", s.stderr.String())
+		t.Fatalf("apply did not install any binary:\n%s", s.stderr.String())
 	}
 	if err := s.cmd.Process.Signal(os.Interrupt); err != nil {
 		t.Fatal(err)
 	}
-	if code := s.end(); code != 130 || !strings.Contains(s.stderr.String(), "run it again") {
-		t.Errorf("an interrupted apply exits with %d and says:\n%s", code, s.stderr.String())
+	if code := s.end(); code != 130 || !strings.Contains(s.stderr.String(), "run the command again") {
+		t.Errorf("the interrupted apply exited with %d:\n%s", code, s.stderr.String())
 	}
 	program := strings.TrimPrefix(v.Resource, "program ")
 	if got := o.on(t, "m5", "ls /usr/local/bin/"+program); !strings.Contains(got, program) {
-		t.Errorf("%s was in progress when apply was interrupted, and is not there", program)
+		t.Errorf("%s was being installed when apply was interrupted, and is missing", program)
 	}
 	o.must(t, "apply", "--yes")
 	o.nothing(t, "after an interrupt")
 }
 
-// snapshot is what a machine is, a line each: all that a reset has to restore.
+// snapshot describes, one item per line, all the state of a machine that a reset must restore.
 func (o operator) snapshot(t testing.TB, machine string) []string {
 	t.Helper()
 	return snapshotOf(o.on(t, machine, snapshotScript))
 }
 
-// snapshotScript says what the machine is that it runs on. In an emulated one, systemd may need longer to list its unit
-// files than systemctl waits by default.
+// snapshotScript prints the state of a machine. On an emulated machine, listing unit files can exceed systemctl's
+// default timeout.
 const snapshotScript = `
 export LC_ALL=C SYSTEMD_BUS_TIMEOUT=300
 find / -xdev \( -path /proc -o -path /sys -o -path /dev -o -path /tmp -o -path /run/systemd -o -path /var/log -o -path /var/tmp \) -prune -o -printf 'path %p %y %m %u:%g %l\n'
@@ -522,7 +523,7 @@ nft --stateless list ruleset | sed 's/^/firewall /'
 ip -br addr | sed 's/^/address /; s/@[^ ]*//; s/  */ /g'
 `
 
-// snapshotOf are the lines that the script said which tell something, sorted.
+// snapshotOf returns the sorted lines of snapshotScript's output, without volatile ones.
 func snapshotOf(out string) []string {
 	var lines []string
 	for line := range strings.Lines(out) {
@@ -535,7 +536,7 @@ func snapshotOf(out string) []string {
 	return slices.Compact(lines)
 }
 
-// volatile is what changes by itself, or that a package manager keeps of what it did.
+// volatile reports whether a snapshot line describes state that changes by itself, or a package manager's own records.
 func volatile(line string) bool {
 	for _, part := range []string{
 		"/var/lib/systemd/", "/var/lib/dpkg/", "/var/cache/", "/var/lib/apt/", "/etc/ld.so.cache", "/run/user",
@@ -554,7 +555,7 @@ func volatile(line string) bool {
 	return false
 }
 
-// difference are lines of one list that the other has not.
+// difference returns the lines that are in only one of two sorted lists.
 func difference(before, after []string) []string {
 	var lines []string
 	for _, l := range before {

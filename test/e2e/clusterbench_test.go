@@ -11,18 +11,19 @@ import (
 	"github.com/kubewright/kubewright/internal/event"
 )
 
-// lookUp asks the name server at $dns for the API's name, by TCP, as RFC 1035 has it: a length, a header, and the
-// question for an address. CoreDNS repeats the name in its answer, of 108 bytes with the length, where that fits.
+// lookUp queries the name server at $dns over TCP for the kubernetes Service. The query is a length, a header and a
+// question for an A record, as in RFC 1035. CoreDNS repeats the name in its answer if there is room, which makes it 108
+// bytes including the length.
 const lookUp = `exec 3<>/dev/tcp/$dns/53 && printf '\0\66\0\1\1\0\0\1\0\0\0\0\0\0\12kubernetes\7default\3svc\7cluster\5local\0\0\1\0\1' >&3 &&
 	timeout 1 head -c 108 <&3 | od -An -tx1 | tr -d ' \n' | grep -q 0a600001 && echo answered`
 
-// built has a cluster be made, and says after how long all nodes were ready and names answered, and after how long the
-// apply ended: it waits until metrics-server has measured twice, which that does every 15 s.
+// built builds a cluster. It returns the time until all nodes were ready and DNS answered, and the time until apply
+// exited. The latter includes waiting for two samples from metrics-server, which scrapes every 15 s.
 func (o operator) built(t testing.TB) (ready, done time.Duration) {
 	t.Helper()
 	start := time.Now()
 	s := o.start(t, "apply", "--yes", "--output", "json")
-	// To ask costs the machines work, so that begins when there may be an answer.
+	// Polling loads the machines, so start only when it can succeed.
 	if _, ok := s.until(func(v event.Event) bool {
 		return v.Kind == event.StepDone && (v.Step == network.Step || v.Step == dns.Step)
 	}); ok {
@@ -35,17 +36,17 @@ func (o operator) built(t testing.TB) (ready, done time.Duration) {
 	return ready, time.Since(start)
 }
 
-// answers waits until all nodes are ready and names are answered.
+// answers waits until all nodes are ready and the cluster DNS answers.
 func (o operator) answers(t testing.TB) {
 	t.Helper()
 	o.eventually(t, "all nodes to be ready", kubectl+"get nodes --no-headers | grep -cw Ready", "5")
-	o.eventually(t, "names to be answered", `dns=$(`+kubectl+
+	o.eventually(t, "the cluster DNS to answer", `dns=$(`+kubectl+
 		`-n kube-system get service kube-dns -o jsonpath={.spec.clusterIP}) && `+lookUp, "answered")
 }
 
-// BenchmarkCluster measures what whoever builds a cluster waits for: five fresh machines until all nodes are ready and
-// names are answered, packages, binaries and images included, and until apply ends; and a plan and an apply that find
-// nothing to do: the median of each. Where the time went is printed for each.
+// BenchmarkCluster measures the median time from five fresh machines until all nodes are ready and DNS answers,
+// including the installation of packages, binaries and images, and until apply exits. It also measures a no-op plan and
+// a no-op apply, and prints each installation's critical path.
 func BenchmarkCluster(b *testing.B) {
 	f := newFixture(b, "cluster-bench")
 	f.machines(b, "up", "--count", "5")
@@ -64,7 +65,7 @@ func BenchmarkCluster(b *testing.B) {
 		plan = append(plan, time.Since(start))
 		start = time.Now()
 		if got := o.must(b, "apply", "--yes"); !strings.Contains(got, "nothing to do") {
-			b.Errorf("a second apply says:\n%s", got)
+			b.Errorf("the second apply was not a no-op:\n%s", got)
 		}
 		again = append(again, time.Since(start))
 		b.StartTimer()

@@ -1,5 +1,5 @@
-// Package e2e tests what users do, on local machines, with the real program. It needs root and the Debian packages that
-// `make test` installs. CONTRIBUTING says how to look inside a test.
+// Package e2e tests user workflows with the real program on local machines. It needs root and the Debian packages that
+// `make test` installs. CONTRIBUTING explains how to debug a test.
 package e2e
 
 import (
@@ -19,11 +19,11 @@ import (
 )
 
 var (
-	keep  = flag.Bool("keep", false, "leave the machines of a failed test as they are, and say how to reach them")
+	keep  = flag.Bool("keep", false, "keep the machines of a failed test, and print how to reach them")
 	vmAll = flag.Bool("vm-all", false,
-		"run all tests in the virtual machine that could differ there, with as many machines as outside")
+		"in the virtual machine, run every test whose result could differ there, with the usual number of machines")
 
-	chaos = flag.Duration("chaos", 10*time.Minute, "how long TestChaos has things go wrong")
+	chaos = flag.Duration("chaos", 10*time.Minute, "how long TestChaos injects faults")
 	seed  = flag.Uint64("seed", 0, "repeat the faults and kills of an earlier run; 0 picks a new seed")
 
 	// kubewright is the program under test.
@@ -42,9 +42,9 @@ func TestMain(m *testing.M) {
 
 func testMain(m *testing.M) (int, error) {
 	if os.Geteuid() != 0 {
-		return 1, errors.New("the end-to-end tests make machines and need root: sudo make test")
+		return 1, errors.New("the end-to-end tests create machines and need root: sudo make test")
 	}
-	// Set where the tests run on a computer without Go.
+	// KUBEWRIGHT is set when the tests run on a computer without Go.
 	if kubewright = os.Getenv("KUBEWRIGHT"); kubewright == "" {
 		dir, err := os.MkdirTemp("", "kubewright-e2e-")
 		if err != nil {
@@ -74,13 +74,13 @@ func buildProgram(t testing.TB, pkg string, tags ...string) string {
 	return program
 }
 
-// output is what a command said and how it ended.
+// output holds the output and exit code of a command.
 type output struct {
 	stdout, stderr string
 	code           int
 }
 
-// lastError is what the program ended with. What it said before may quote the errors of others.
+// lastError returns the program's final error. Earlier output is excluded, because it may quote other errors.
 func (o output) lastError() string {
 	i := strings.LastIndex("\n"+o.stderr, "\nError: ")
 	if i < 0 {
@@ -89,7 +89,7 @@ func (o output) lastError() string {
 	return o.stderr[i:]
 }
 
-// run runs a program to its end.
+// run runs a program and waits for it to exit.
 func run(t testing.TB, name string, args ...string) output {
 	t.Helper()
 	return runWith(t, "", name, args...)
@@ -109,7 +109,7 @@ func runWith(t testing.TB, stdin, name string, args ...string) output {
 	return output{stdout.String(), stderr.String(), cmd.ProcessState.ExitCode()}
 }
 
-// must is run where everything but success fails the test.
+// must is like run, but fails the test unless the program succeeds. It returns the standard output.
 func must(t testing.TB, name string, args ...string) string {
 	t.Helper()
 	o := run(t, name, args...)
@@ -119,17 +119,17 @@ func must(t testing.TB, name string, args ...string) string {
 	return o.stdout
 }
 
-// hangs is how long something may take that only a hang makes take so long, however slow and busy the computer is.
+// hangs is a timeout so long that only a hang can exceed it, even on a slow or busy computer.
 const hangs = 10 * time.Minute
 
-// fixture is a set of machines of a test, used through the program and through the library.
+// fixture is a test's set of machines, controlled both through the program and through the library.
 type fixture struct {
 	*machines.Set
 	ran *commandLog
 }
 
-// newFixture names a set of machines; it is removed at the end of the test. Machines that are made or reset by its
-// methods, not those of the program, have the packages.
+// newFixture creates an empty set of machines that is removed when the test ends. The packages are installed on
+// machines that the fixture's methods create or reset, but not on those that the program does.
 func newFixture(t testing.TB, name string, packages ...string) fixture {
 	t.Helper()
 	name = fmt.Sprintf("e2e-%s-%d", name, os.Getpid())
@@ -142,7 +142,7 @@ func newFixture(t testing.TB, name string, packages ...string) fixture {
 	t.Cleanup(func() {
 		set.Close()
 		if t.Failed() && *keep {
-			t.Logf("the machines are left: kubewright machines list --set %s", name)
+			t.Logf("the machines were kept: kubewright machines list --set %s", name)
 			return
 		}
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(t.Context()), hangs)
@@ -154,7 +154,7 @@ func newFixture(t testing.TB, name string, packages ...string) fixture {
 	return f
 }
 
-// network is the file that holds the network namespace of the set.
+// network returns the path of the file that holds the set's network namespace.
 func (f fixture) network() string { return filepath.Join(filepath.Dir(f.SSHConfig()), "network") }
 
 // machines runs "kubewright machines …" on the set.
@@ -179,7 +179,7 @@ func (f fixture) on(t testing.TB, machine, command string) string {
 	return strings.TrimSpace(r.Stdout)
 }
 
-// try runs a shell command as root on a machine, whatever becomes of it.
+// try runs a shell command as root on a machine, and returns its result even if it fails.
 func (f fixture) try(t testing.TB, machine, command string) machines.Result {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), hangs)

@@ -13,7 +13,7 @@ import (
 // internal/converge tries every point against a model.
 const seededKills = 3
 
-// seeded returns random numbers that -seed reproduces, and logs the seed.
+// seeded returns a random number generator that -seed reproduces, and logs the seed.
 func seeded(t *testing.T) *rand.Rand {
 	t.Helper()
 	n := *seed

@@ -26,12 +26,12 @@ type launcher struct {
 	binary  *agent.Binary
 }
 
-// launched is what came of a launch.
+// launched is the result of a launch.
 type launched struct {
 	stream   *agent.Stream
 	err      error
 	progress []string
-	asked    int // for a password
+	asked    int // number of password prompts
 	took     time.Duration
 }
 
@@ -71,7 +71,7 @@ func (l *launcher) dial(user string) *ssh.Client {
 	return c
 }
 
-// launch starts an agent; no password is none to give.
+// launch starts an agent. An empty password means that none is available.
 func (l *launcher) launch(user, password string) launched {
 	l.t.Helper()
 	c := l.dial(user)
@@ -90,7 +90,7 @@ func (l *launcher) launch(user, password string) launched {
 	return r
 }
 
-// ends closes the stream, and waits for the agent and what it was uploaded to to be gone.
+// stop closes the stream, and waits until the agent and its upload directory are gone.
 func (l *launcher) ends(r launched) {
 	l.t.Helper()
 	if r.err != nil {
@@ -99,18 +99,18 @@ func (l *launcher) ends(r launched) {
 	if err := r.stream.Close(); err != nil {
 		l.t.Error(err)
 	}
-	wait(l.t, "the agent to end", func(context.Context) error {
+	wait(l.t, "the agent to exit", func(context.Context) error {
 		select {
 		case <-r.stream.Ended():
 			return nil
 		default:
-			return errors.New("it runs")
+			return errors.New("the agent is still running")
 		}
 	})
 	l.leavesNothing()
 }
 
-// works starts an agent that must start, as root, and ends it.
+// works checks that an agent starts and runs as root, and then stops it.
 func (l *launcher) works(user, password string) launched {
 	l.t.Helper()
 	r := l.launch(user, password)
@@ -127,7 +127,7 @@ func (l *launcher) works(user, password string) launched {
 		l.t.Fatal(err)
 	}
 	if host, err := client.Hello(l.t.Context()); err != nil || host.Hostname != l.machine {
-		l.t.Errorf("it is the agent of %+v, %v", host, err)
+		l.t.Errorf("Hello = %+v, %v", host, err)
 	}
 	client.Close()
 	l.ends(r)
@@ -136,7 +136,7 @@ func (l *launcher) works(user, password string) launched {
 
 func (l *launcher) leavesNothing() {
 	l.t.Helper()
-	wait(l.t, "nothing to be left", func(context.Context) error {
+	wait(l.t, "the agent and its upload to be gone", func(context.Context) error {
 		left := l.f.try(l.t, l.machine,
 			"find / -xdev -name '.kubewright-agent-*' -o -name '.new-*'; pgrep -fa 'agent [0-9a-f]{24}$'; for d in "+
 				"/tmp /var/tmp /dev/shm /run /var/lib /home; do ls -d $d/.kubewright-agent-*; done 2>/dev/null")
@@ -147,14 +147,14 @@ func (l *launcher) leavesNothing() {
 	})
 }
 
-// fails starts an agent that cannot be started, for a reason.
+// fails checks that starting an agent fails for the given reason, with an error that contains each string in says.
 func (l *launcher) fails(user, password string, reason agent.Reason, says ...string) launched {
 	l.t.Helper()
 	r := l.launch(user, password)
 	var e *agent.LaunchError
 	switch {
 	case r.err == nil:
-		l.t.Errorf("as %s it started; want %s", user, reason)
+		l.t.Errorf("as %s, the agent started; want %s", user, reason)
 		l.ends(r)
 		return r
 	case !errors.As(r.err, &e) || e.Reason != reason:
@@ -162,7 +162,7 @@ func (l *launcher) fails(user, password string, reason agent.Reason, says ...str
 	}
 	for _, s := range says {
 		if !strings.Contains(r.err.Error(), s) {
-			l.t.Errorf("as %s: %v; want it to say %q", user, r.err, s)
+			l.t.Errorf("as %s: %v; want it to contain %q", user, r.err, s)
 		}
 	}
 	l.leavesNothing()
@@ -174,10 +174,10 @@ func (r launched) uploaded() bool {
 		func(m string) bool { return strings.HasPrefix(m, "uploading the agent to ") })
 }
 
-// forget removes the program that is in place.
+// uncache removes the cached agent binary.
 func (l *launcher) forget() { l.f.on(l.t, l.machine, "rm -rf "+agent.Home) }
 
-// TestLaunch starts agents on a machine as all kinds of users, and where something is in the way.
+// TestLaunch starts agents on a machine as different kinds of users, and with various obstacles.
 func TestLaunch(t *testing.T) {
 	f := newFixture(t, "launch")
 	f.machines(t, "up", "--count", "1")
@@ -195,7 +195,7 @@ func TestLaunch(t *testing.T) {
 				"stat -c '%U %a %n' /var/lib/kubewright /var/lib/kubewright/agent /var/lib/kubewright/agent/*"); seen !=
 				"root 755 /var/lib/kubewright\nroot 755 /var/lib/kubewright/agent\nroot 755 /var/lib/kubewright/agent/"+
 					l.binary.Digest {
-				t.Errorf("%s: in place is %s", u.name, seen)
+				t.Errorf("%s: the agent cache contains %s", u.name, seen)
 			}
 			second := l.works(u.name, u.password)
 			if second.uploaded() || second.took > 10*time.Second {
@@ -250,9 +250,9 @@ func TestLaunch(t *testing.T) {
 			}
 		}
 		on("echo yes >/home/admin/.bashrc")
-		l.fails("admin", "", agent.NoShell, "more than anybody would read")
+		l.fails("admin", "", agent.NoShell, "the host printed too much output")
 		on("echo 'sleep 1000' >/home/admin/.bashrc")
-		l.fails("admin", "", agent.NoShell, "nothing came for 5s")
+		l.fails("admin", "", agent.NoShell, "there was no output for 5s")
 		on("pkill -x sleep; cp /root/admin.bashrc /home/admin/.bashrc; cp /root/admin.bashrc /home/ops/.bashrc")
 		on("usermod --shell /usr/sbin/nologin admin")
 		l.fails("admin", "", agent.NoShell, "exit code 1", "This account is currently not available")
@@ -270,10 +270,11 @@ func TestLaunch(t *testing.T) {
 			on("usermod --shell /usr/local/bin/odd admin")
 			r := l.launch("admin", "")
 			if r.err == nil {
-				t.Error("a terminal is between, and it started")
+				t.Error("the agent started although the session has a terminal")
 			}
 		}
-		on("usermod --shell /bin/bash admin; pkill -u admin || true") // script spins when nobody listens
+		// script busy-loops once the connection is gone
+		on("usermod --shell /bin/bash admin; pkill -u admin || true")
 	})
 	t.Run("few sessions at a time", func(t *testing.T) {
 		l, on := l.with(t)
@@ -290,7 +291,7 @@ func TestLaunch(t *testing.T) {
 			t.Helper()
 			var there []string
 			for _, p := range places {
-				// Bind mounts where there is something to keep.
+				// Use bind mounts where the contents must be kept.
 				if p == "/home" || p == "/var/lib" || p == "/run" || p == "/root" {
 					on(fmt.Sprintf("mount --bind %s %s && mount -o remount,bind,%s %s", p, p, options, p))
 				} else {
@@ -305,7 +306,7 @@ func TestLaunch(t *testing.T) {
 		undo := mount("noexec", "/var/tmp", "/tmp")
 		if r := l.works("admin", ""); !slices.ContainsFunc(r.progress,
 			func(m string) bool { return strings.Contains(m, "uploading the agent to /home/admin ") }) {
-			t.Errorf("from elsewhere: %q", r.progress)
+			t.Errorf("the agent was not uploaded to the home directory: %q", r.progress)
 		}
 		undo()
 		l.forget()
@@ -314,16 +315,16 @@ func TestLaunch(t *testing.T) {
 		if r := l.works("root", ""); !r.uploaded() {
 			t.Error("nothing uploaded")
 		}
-		l.works("admin", "") // it is in place now
+		l.works("admin", "") // the binary is now cached
 		undo()
 		undo = mount("noexec", "/var/lib")
 		if r := l.works("admin", ""); !r.uploaded() {
-			t.Error("what is in place cannot be executed, and is used")
+			t.Error("the cached binary was used although its file system is noexec")
 		}
 		l.forget()
 		for range 2 {
 			if r := l.works("ops", "ops"); !r.uploaded() {
-				t.Error("nothing can be in place")
+				t.Error("no upload, although nothing can be cached on a noexec file system")
 			}
 		}
 		undo()
@@ -333,10 +334,10 @@ func TestLaunch(t *testing.T) {
 		l.fails("admin", "", agent.NoRoom, "not enough disk space: /var/tmp (3.1 MB)", "needs", "noexec?): /home/admin")
 		l.fails("root", "", agent.NoRoom)
 		more()
-		l.works("admin", "") // from its home
+		l.works("admin", "") // runs from the user's home directory
 		undo()
 	})
-	t.Run("what is in place", func(t *testing.T) {
+	t.Run("cached binary", func(t *testing.T) {
 		l, on := l.with(t)
 		l.works("root", "")
 		file := agent.Home + "/" + l.binary.Digest
@@ -350,22 +351,22 @@ func TestLaunch(t *testing.T) {
 		} {
 			on(strings.ReplaceAll(command, "FILE", file))
 			if r := l.works("admin", ""); !r.uploaded() {
-				t.Errorf("%s: it is used: %q", what, r.progress)
+				t.Errorf("%s: the cached binary was used: %q", what, r.progress)
 			}
 			on("chmod 755 " + agent.Home)
 			if r := l.works("admin", ""); r.uploaded() {
-				t.Errorf("%s: it was not repaired", what)
+				t.Errorf("%s: the cached binary was not repaired", what)
 			}
 		}
 		on("mv /var/lib/kubewright /opt/ && ln -s /opt/kubewright /var/lib/")
 		if r := l.works("admin", ""); r.uploaded() {
-			t.Error("the directory is a link, and what is in place is not used")
+			t.Error("the cached binary was not used through a symbolic link to its directory")
 		}
 		on("rm /var/lib/kubewright && mv /opt/kubewright /var/lib/")
 		on("touch " + agent.Home + "/" + strings.Repeat("0", 64) + " " + agent.Home + "/.new-123")
 		l.works("ops", "ops")
 		if there := on("ls -A " + agent.Home); there != l.binary.Digest {
-			t.Errorf("of other versions is left: %s", there)
+			t.Errorf("the cache contains other versions: %s", there)
 		}
 	})
 	t.Run("cut", func(t *testing.T) {
@@ -388,20 +389,20 @@ func TestLaunch(t *testing.T) {
 			})
 			return done, c
 		}
-		// By whoever ends the connection: the shell there sees the end.
+		// The client closes the connection, and the remote shell sees the end of its input.
 		done, c := start("10mbit")
 		c.Close()
 		cut := func(err error) {
 			t.Helper()
 			var e *agent.LaunchError
 			if !errors.As(err, &e) || e.Reason != agent.UploadCut || strings.Contains(err.Error(), "ready") {
-				t.Errorf("an upload was cut: %v", err)
+				t.Errorf("an interrupted upload failed with %v", err)
 			}
 			t.Log(err)
 		}
 		cut(<-done)
 		l.leavesNothing()
-		// By a shell there that cannot clean up: the next one does.
+		// The remote shell is killed and cannot clean up, so the next one must.
 		done, _ = start("10mbit")
 		on("pkill -KILL -u ops")
 		cut(<-done)
@@ -415,17 +416,17 @@ func TestLaunch(t *testing.T) {
 		if r.err != nil {
 			t.Fatal(r.err)
 		}
-		on("pkill -ABRT -f 'agent [0-9a-f]{24}$'") // Go says where it was
+		on("pkill -ABRT -f 'agent [0-9a-f]{24}$'") // Go prints a stack trace
 		rest, err := io.ReadAll(r.stream)
 		if err != nil || !strings.Contains(r.stream.Stderr(), "goroutine") &&
 			!strings.Contains(r.stream.Stderr(), "rip ") {
-			t.Errorf("after a crash: %q, %v; it said %q", bytes.TrimSpace(rest), err, r.stream.Stderr())
+			t.Errorf("after a crash: %q, %v; stderr: %q", bytes.TrimSpace(rest), err, r.stream.Stderr())
 		}
 		l.leavesNothing()
 	})
 }
 
-// with is the launcher for a subtest, and what runs commands as root on its machine.
+// with returns a launcher for a subtest, and a function that runs commands as root on its machine.
 func (l *launcher) with(t *testing.T) (*launcher, func(command string) string) {
 	c := *l
 	c.t = t

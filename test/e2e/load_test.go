@@ -8,7 +8,7 @@ import (
 	"github.com/kubewright/kubewright/internal/event"
 )
 
-// guarded is a budget that lets one Pod of the Service go at a time, and a StatefulSet.
+// guarded holds a PodDisruptionBudget that allows one of the Service's Pods to be unavailable, and a StatefulSet.
 const guarded = `apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata: {name: served, namespace: default}
@@ -28,8 +28,8 @@ spec:
       - {name: web, image: "` + testImage + `", imagePullPolicy: Never, args: [serve, "8080"]}
 `
 
-// load is what a cluster of 3 + 2 machines carries during an upgrade: a client that writes and reads twice a second by
-// a worker's load balancer, one that asks a Service five times a second, and guarded.
+// load is the workload of a cluster of 3 + 2 machines during an upgrade: a client that writes and reads twice a second
+// through a worker's load balancer, a client that queries a Service five times a second, and the objects in guarded.
 type load struct {
 	o       operator
 	api     *writer
@@ -45,7 +45,7 @@ func (o operator) loaded(t testing.TB) *load {
 	return &load{o, o.writes(t, "m4"), o.asks(t, "m4"), time.Now()}
 }
 
-// failed prints what the clients saw since the last time, and says how many of their requests failed.
+// failed logs the clients' results since the last call, and returns the number of failed requests.
 func (l *load) failed(t testing.TB, what string) int {
 	t.Helper()
 	t.Logf("%s: %.0f s; API: %s; Service: %s", what, time.Since(l.since).Seconds(), l.api.end(), l.service.end())
@@ -57,7 +57,7 @@ func (l *load) failed(t testing.TB, what string) int {
 	return api + service
 }
 
-// unnoticed holds that none did.
+// unnoticed checks that no request failed.
 func (l *load) unnoticed(t testing.TB, what string) {
 	t.Helper()
 	if n := l.failed(t, what); n > 0 {
@@ -65,7 +65,7 @@ func (l *load) unnoticed(t testing.TB, what string) {
 	}
 }
 
-// end stops the clients, and holds that no acknowledged write is missing and the StatefulSet is whole.
+// end stops the clients, and checks that no acknowledged write is missing and that the StatefulSet is ready.
 func (l *load) end(t testing.TB) {
 	t.Helper()
 	l.api.stop()
@@ -73,26 +73,26 @@ func (l *load) end(t testing.TB) {
 	lost := l.api.missing(t)
 	t.Logf("%d of %d acknowledged writes are missing", len(lost), l.api.acknowledged)
 	if len(lost) > 0 {
-		t.Errorf("these are: %s", strings.Join(lost, " "))
+		t.Errorf("missing writes: %s", strings.Join(lost, " "))
 	}
 	l.o.kube(t, "rollout status statefulset/stateful --timeout=5m")
 }
 
-// timeline prints when the stages of a run begin, and when its longer steps end.
+// timeline logs the start of each round of a run, and the end of steps that fail or are slow.
 func timeline(t testing.TB, v event.Event) {
 	t.Helper()
 	switch at := v.Time.Local().Format(clock); {
 	case v.Kind == event.RoundStarted:
-		t.Logf("%s a stage of %d steps begins", at, v.Total)
+		t.Logf("%s a round of %d steps starts", at, v.Total)
 	case v.Error != "", v.Kind == event.StepDone && v.Elapsed > 3*time.Second:
 		t.Logf("%s %5.1fs %s %s %s", at, v.Elapsed.Seconds(), v.Host, v.Step, v.Error)
 	}
 }
 
-// clock is the format in which failed requests and steps can be compared with logs of hosts.
+// clock is the time format for failed requests and steps, which allows comparing them with the hosts' logs.
 const clock = "15:04:05.0"
 
-// staged applies, and prints the timeline.
+// staged runs apply and logs its timeline.
 func (o operator) staged(t testing.TB) {
 	t.Helper()
 	s := o.start(t, "apply", "--yes", "--output", "json")
@@ -102,9 +102,9 @@ func (o operator) staged(t testing.TB) {
 	}
 }
 
-// upgradedTo waits until five nodes are ready and uncordoned, with kubelets of a version.
+// upgradedTo waits until five nodes are ready, uncordoned and running the given kubelet version.
 func (o operator) upgradedTo(t testing.TB, version string) {
 	t.Helper()
-	o.eventually(t, "all nodes to be of "+version,
+	o.eventually(t, "all nodes to run "+version,
 		kubectl+"get nodes --no-headers | awk '$2 == \"Ready\" {print $5}' | sort | uniq -c", "5 "+version)
 }

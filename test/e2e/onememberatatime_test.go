@@ -9,7 +9,7 @@ import (
 	"github.com/kubewright/kubewright/internal/event"
 )
 
-// oneMemberAtATime changes a setting of etcd while other services of the control planes are down, and while a member
+// oneMemberAtATime changes an etcd setting while other control plane components are down, and again while a member
 // fails after the plan was made. etcd must keep its quorum.
 func (o operator) oneMemberAtATime(t *testing.T, file string) {
 	set := func(snapshotCount string) {
@@ -18,7 +18,7 @@ func (o operator) oneMemberAtATime(t *testing.T, file string) {
 	}
 	writes := o.writes(t, "m4")
 	writes.more(t, 3)
-	// A rule keeps a health check failing, whereas the kubelet would replace a stopped process.
+	// Use a firewall rule to keep a health check failing, because the kubelet would replace a stopped process.
 	block := func(host, port string) {
 		o.on(t, host, "nft 'add table inet test; add chain inet test in { type filter hook input "+
 			"priority -10; }; add rule inet test in tcp dport "+port+" reject with tcp reset'")
@@ -27,7 +27,7 @@ func (o operator) oneMemberAtATime(t *testing.T, file string) {
 	etcdOf := func(host string) string { return o.on(t, host, "pgrep -x etcd") }
 
 	t.Run("two schedulers are down", func(t *testing.T) {
-		leader := o.leader(t, "m1", "m2", "m3") // its turn comes last
+		leader := o.leader(t, "m1", "m2", "m3") // the leader restarts last
 		followers := slices.DeleteFunc([]string{"m1", "m2", "m3"}, func(host string) bool { return host == leader })
 		block(followers[0], "10259")
 		block(followers[1], "10259")
@@ -44,7 +44,7 @@ func (o operator) oneMemberAtATime(t *testing.T, file string) {
 				restarting = v.Host
 			case v.Kind == event.StepDone:
 				if restarting, restarted = "", restarted+1; restarted == 2 {
-					unblock(followers[0]) // or apply would wait three minutes for each scheduler
+					unblock(followers[0]) // otherwise apply would wait three minutes for each scheduler
 					unblock(followers[1])
 				}
 			}
@@ -61,20 +61,20 @@ func (o operator) oneMemberAtATime(t *testing.T, file string) {
 
 	t.Run("a member fails after the plan", func(t *testing.T) {
 		before := map[string]string{"m1": etcdOf("m1"), "m2": etcdOf("m2"), "m3": etcdOf("m3")}
-		failing := o.leader(t, "m1", "m2", "m3") // its turn comes last
+		failing := o.leader(t, "m1", "m2", "m3") // the leader restarts last
 		set("10003")
 		s := o.start(t, "apply", "--yes", "--output", "json")
 		s.until(func(v event.Event) bool { return v.Kind == event.StepStarted && v.Step == "etcd" })
 		s.until(func(v event.Event) bool { return v.Kind == event.ResourceDone && v.Step == "etcd" })
-		block(failing, "2381") // its health check
+		block(failing, "2381") // the port of its health check
 		refusal, refused := s.until(func(v event.Event) bool {
 			return v.Kind == event.StepFailed ||
-				v.Kind == event.StepWaiting && strings.Contains(v.Message, "to stop on")
+				v.Kind == event.StepWaiting && strings.Contains(v.Message, "stopping it on")
 		})
 		t.Logf("%s: %s%s", refusal.Host, refusal.Message, refusal.Error)
 		if !refused || !strings.Contains(refusal.Message, failing+": ") ||
 			etcdOf(refusal.Host) != before[refusal.Host] {
-			t.Errorf("the member of %s does not wait for that of %s", refusal.Host, failing)
+			t.Errorf("the member on %s did not wait for the one on %s", refusal.Host, failing)
 		}
 		unblock(failing)
 		if code := s.end(); code != 0 {

@@ -23,7 +23,7 @@ func (o operator) inSequence(t *testing.T, parts ...part) {
 	}
 }
 
-// TestNodeTrouble breaks the nodes of a small cluster in the ways that users do.
+// TestNodeTrouble breaks the nodes of a small cluster in ways that users commonly do.
 func TestNodeTrouble(t *testing.T) {
 	f := newFixture(t, "trouble")
 	f.machines(t, "up", "--count", "3")

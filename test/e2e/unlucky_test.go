@@ -14,19 +14,19 @@ import (
 // kills is the minimum number of agents, and of connections, that TestDisturbed kills.
 const kills = 20
 
-// TestUnlucky has the operator's program die over and over while a cluster is made on five hosts, of which a worker is
-// dead. What is said is true, and in the end all is as it shall be.
+// TestUnlucky kills kubewright repeatedly while it builds a cluster on five hosts, one of which is a worker that is
+// down. Its reports must be accurate, and the cluster must converge in the end.
 func TestUnlucky(t *testing.T) {
 	f := newFixture(t, "unlucky")
 	f.machines(t, "up", "--count", "5")
 	o := newOperator(t, f, "")
 	f.machines(t, "stop", "m5")
 
-	// It dies first when a worker knows the CA: its key has to be somewhere by then.
+	// The first kill comes once a worker trusts the CA, whose key must have been stored by then.
 	if ended := o.killedAt(t, func(v event.Event) bool {
 		return v.Kind == event.ResourceDone && v.Host == "m4" && v.Step == authority.Step
 	}); ended != nil {
-		t.Fatalf("m4 never came to the CAs: apply exits with %d and says:\n%s", ended.code, ended.stderr)
+		t.Fatalf("m4 never received the CA certificates; apply exited with %d:\n%s", ended.code, ended.stderr)
 	}
 
 	random := seeded(t)
@@ -40,21 +40,21 @@ func TestUnlucky(t *testing.T) {
 	left := r.lastError()
 	if r.code != 1 || !strings.Contains(left, "m5 (") || !strings.Contains(left, "unreachable") ||
 		strings.Contains(left, "m4") {
-		t.Errorf("with m5 dead, apply exits with %d and says:\n%s", r.code, r.stderr)
+		t.Errorf("with m5 down, apply exited with %d:\n%s", r.code, r.stderr)
 	}
 	if r := o.run(t, "plan"); r.code != 1 || !strings.Contains(r.stdout, "m5 is unreachable: ") ||
 		strings.Contains(r.stdout, "to create") &&
 			!strings.Contains(r.stdout, "Plan: 0 to create, 0 to change, 0 to remove") {
-		t.Errorf("with m5 dead, and all others done, plan exits with %d and says:\n%s", r.code, r.stdout)
+		t.Errorf("with m5 down and all other hosts done, plan exited with %d:\n%s", r.code, r.stdout)
 	}
 	f.machines(t, "start", "m5")
 	o.must(t, "apply", "--yes")
-	o.nothing(t, "after kills of the operator's program")
+	o.nothing(t, "after killing kubewright")
 	o.ready(t)
 }
 
-// TestDisturbed has agents and connections die at 20 points each while a cluster is made, which the run repairs by
-// itself; and a control plane loses its power while its member of etcd is made: the other two make the cluster without
+// TestDisturbed kills agents and connections 20 times each while a cluster is built, which the run must recover from. A
+// control plane host also loses power while its etcd member is created, and the other two must form the cluster without
 // it.
 func TestDisturbed(t *testing.T) {
 	f := newFixture(t, "disturbed")
@@ -64,11 +64,11 @@ func TestDisturbed(t *testing.T) {
 	o.eventually(t, "the API without m3", kubectl+"get --raw /readyz", "ok")
 	f.machines(t, "start", "m3")
 	o.must(t, "apply", "--yes")
-	o.nothing(t, "after m3 died while the cluster was made")
+	o.nothing(t, "after m3 failed during the installation")
 	o.ready(t)
 }
 
-// killedAfter begins an apply and kills it when some resources are done; false if it ended before.
+// killedAfter starts an apply and kills it after the given number of resources. It returns false if apply exits first.
 func (o operator) killedAfter(t *testing.T, resources int) bool {
 	t.Helper()
 	return o.killedAt(t, func(v event.Event) bool {
@@ -79,13 +79,14 @@ func (o operator) killedAfter(t *testing.T, resources int) bool {
 	}) == nil
 }
 
-// killedAt begins an apply and kills it at the first event that is wanted. If it ended before, it says how.
+// killedAt starts an apply and kills it at the first event that matches wanted. If apply exits first, it returns the
+// result.
 func (o operator) killedAt(t *testing.T, wanted func(event.Event) bool) (ended *output) {
 	t.Helper()
 	return o.killedWhen(t, wanted, "apply", "--yes", "--output", "json")
 }
 
-// killedWhen is killedAt of any run that says events.
+// killedWhen is like killedAt for any command that prints JSON events.
 func (o operator) killedWhen(t *testing.T, wanted func(event.Event) bool, args ...string) (ended *output) {
 	t.Helper()
 	s := o.start(t, args...)
@@ -103,8 +104,8 @@ func (o operator) killedWhen(t *testing.T, wanted func(event.Event) bool, args .
 	return nil
 }
 
-// killAgent and killConnection are commands that kill an agent, or the sshd that it was started by. What has ended in
-// between has no parent, and is not looked for further.
+// killAgent kills an agent, and killConnection kills the sshd that started it. The search for the sshd stops if a
+// process exits in the meantime, because it then has no parent.
 const (
 	findAgent      = `p=$(pgrep -f '^/[^ ]* agent [0-9a-f]+$' | head -n 1); [ -n "$p" ] || exit 3; `
 	killAgent      = findAgent + `kill -9 $p`
@@ -112,9 +113,10 @@ const (
 		`while [ -n "$p" ] && [ "$(cat /proc/$p/comm)" != sshd ]; do p=$(awk '{print $4}' /proc/$p/stat); done; [ -n "$p" ] && kill -9 $p`
 )
 
-// disrupted runs an apply to its end while agents and connections are killed, by turns, after resources that are done,
-// 20 of each: at most three times a step, and three times in a row for any that gets nowhere meanwhile, since that is
-// given up. One host loses its power when a step begins there; apply says so.
+// disturbed runs an apply to completion while it kills agents and connections in turn after finished resources, at
+// least 20 of each. It kills at most three times per step, and at most three times in a row while any step on the host
+// makes no progress, because the run would give up that host. The host dying loses power when the given step starts
+// there, which apply must report.
 func (o operator) disturbed(t *testing.T, dying, step string) {
 	t.Helper()
 	s := o.start(t, "apply", "--yes", "--output", "json")
@@ -122,7 +124,7 @@ func (o operator) disturbed(t *testing.T, dying, step string) {
 	start := time.Now()
 	agents, connections, dead := 0, 0, false
 	done, tries := map[string]int{}, map[string]int{}
-	stuck := map[string]map[string]int{} // kills since they got anywhere, of the steps in progress of each host
+	stuck := map[string]map[string]int{} // by host and running step: kills since the step last made progress
 	for _, m := range o.names(t) {
 		stuck[m] = map[string]int{}
 	}
@@ -170,16 +172,16 @@ func (o operator) disturbed(t *testing.T, dying, step string) {
 		t.Errorf("%d agents and %d connections were killed; want %d of each", agents, connections, kills)
 	}
 	if !dead {
-		t.Fatalf("%s never came to %s:\n%s", dying, step, s.stderr.String())
+		t.Fatalf("%s never reached the step %s:\n%s", dying, step, s.stderr.String())
 	}
 	left := output{stderr: s.stderr.String()}.lastError()
 	if code != 1 || !strings.Contains(left, dying+" (") {
-		t.Errorf("with agents and connections killed and %s dead, apply exits with %d and says:\n%s", dying, code,
+		t.Errorf("with agents and connections killed and %s down, apply exited with %d:\n%s", dying, code,
 			s.stderr.String())
 	}
 	for _, m := range o.names(t) {
 		if m != dying && strings.Contains(left, "  "+m+" (") {
-			t.Errorf("%s is said to be unhealthy, though it runs:\n%s", m, left)
+			t.Errorf("apply reports %s as unhealthy although it is running:\n%s", m, left)
 		}
 	}
 }
