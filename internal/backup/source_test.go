@@ -17,9 +17,9 @@ func TestSource(t *testing.T) {
 		want    string
 	}{
 		{"alone", []etcd.Standing{member("a", 10)}, "a"},
-		{"the local member is a follower", []etcd.Standing{member("b", 9000), member("a", 9100), member("c", 9100)}, "b"},
-		{"the local member is the leader", []etcd.Standing{member("a", 9100), member("b", 9000), member("c", 9100)}, "b"},
-		{"the local member lags behind", []etcd.Standing{member("b", 10), member("a", 9100), member("c", 9100)}, "c"},
+		{"local follower", []etcd.Standing{member("b", 9000), member("a", 9100), member("c", 9100)}, "b"},
+		{"local leader", []etcd.Standing{member("a", 9100), member("b", 9000), member("c", 9100)}, "b"},
+		{"lagging local follower", []etcd.Standing{member("b", 10), member("a", 9100), member("c", 9100)}, "c"},
 		{"all followers lag behind", []etcd.Standing{member("b", 10), member("a", 9100), member("c", 20)}, "a"},
 	} {
 		if got, err := source(c.members); err != nil || got.ID != c.want {

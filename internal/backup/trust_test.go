@@ -300,11 +300,11 @@ func TestForgedMetadataDeletesNoBackup(t *testing.T) {
 		stored  []Info
 		deleted []int // identified by their infoAt hour
 	}{
-		"signed backups expire":                {false, []Info{sign(ours, 0), sign(ours, 1), sign(ours, 2)}, []int{0}},
-		"newer unsigned backups":               {false, []Info{infoAt(0), sign(ours, 1), infoAt(7), infoAt(8), infoAt(9)}, nil},
-		"newer invalid backups":                {true, []Info{sign(ours, 0), sign(other, 7), sign(other, 8), sign(other, 9)}, nil},
-		"signed backups replace unsigned ones": {false, []Info{infoAt(0), sign(ours, 1), sign(ours, 2)}, []int{0}},
-		"unsigned backups on the host":         {true, []Info{sign(ours, 0), infoAt(1), infoAt(2), infoAt(3)}, []int{1}},
+		"signed backups expire":    {false, []Info{sign(ours, 0), sign(ours, 1), sign(ours, 2)}, []int{0}},
+		"newer unsigned backups":   {false, []Info{infoAt(0), sign(ours, 1), infoAt(7), infoAt(8), infoAt(9)}, nil},
+		"newer invalid backups":    {true, []Info{sign(ours, 0), sign(other, 7), sign(other, 8), sign(other, 9)}, nil},
+		"signed replaces unsigned": {false, []Info{infoAt(0), sign(ours, 1), sign(ours, 2)}, []int{0}},
+		"unsigned, on the host":    {true, []Info{sign(ours, 0), infoAt(1), infoAt(2), infoAt(3)}, []int{1}},
 	} {
 		h := ours.host(t)
 		h.Retention = Retention{Hourly: 2}

@@ -101,7 +101,7 @@ func TestEdits(t *testing.T) {
 		{name: "add after ranges", before: ranges, edit: add([]v1alpha1.Role{v1alpha1.Worker}, "lb1", "10.0.3.1"),
 			old:  "---\n",
 			made: "- name: lb1\n  address: 10.0.3.1\n  roles: [worker]\n---\n"},
-		{name: "Windows line endings", before: strings.ReplaceAll(flow, "\n", "\r\n"), edit: add(worker, "m6", "10.0.0.16"),
+		{name: "CRLF endings", before: strings.ReplaceAll(flow, "\n", "\r\n"), edit: add(worker, "m6", "10.0.0.16"),
 			old: "'10.0.0.15'}\r\n", made: "'10.0.0.15'}\r\n- {name: m6, address: 10.0.0.16, roles: [worker]}\r\n"},
 		{name: "add with an IPv6 address", before: six, edit: add(worker, "m2", "fd00::12"),
 			old:  "[control-plane]\n",

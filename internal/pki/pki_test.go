@@ -304,7 +304,7 @@ func TestProblem(t *testing.T) {
 			r.DNSNames = []string{"kubernetes", "cp1", "old.internal"}
 			r.Addresses = r.Addresses[:1]
 		}), key, ca.Certificate, now, "it lacks api.prod.internal, fd00::1, and it also says old.internal"},
-		"groups and usages": {with(func(r *Request) { r.Organizations, r.Client, r.Server = []string{"g"}, true, false }),
+		"group, usages": {with(func(r *Request) { r.Organizations, r.Client, r.Server = []string{"g"}, true, false }),
 			key, ca.Certificate, now,
 			"it is also in the group g, and it is not for servers, and it is also for clients"},
 		"a CA": {ca.Certificate, ca.Key, ca.Certificate, now, "it is for kubernetes, not for kube-apiserver"},

@@ -79,7 +79,8 @@ func imitate(t *testing.T, original string, key []byte, kind imitation, dir stri
 	return i, path
 }
 
-// refusesForgeries puts imitations of the backup in a file among the backups of m1. No command may use the forged ones.
+// refusesForgeries adds imitations of the backup file original to the backups on m1. No command may use the forged
+// ones.
 func (o operator) refusesForgeries(t *testing.T, original string) {
 	t.Helper()
 	key, dir := []byte(o.on(t, "m1", "cat "+backup.ClusterKeyPath)), t.TempDir()
@@ -97,7 +98,7 @@ func (o operator) refusesForgeries(t *testing.T, original string) {
 			{"restore", name, "--yes", "--cluster", "e2e"},
 			{"restore", file, "--yes", "--cluster", "e2e"},
 		} {
-			if r := o.run(t, args...); r.code == 0 || !strings.Contains(r.stderr, "backup "+name+" is refused") {
+			if r := o.run(t, args...); r.code == 0 || !strings.Contains(r.stderr, "backup "+name+" rejected") {
 				t.Errorf("%v exits with %d; want it to refuse the backup:\n%s%s", args, r.code, r.stdout, r.stderr)
 			}
 		}

@@ -29,7 +29,8 @@ import (
 	"github.com/kubewright/kubewright/internal/event"
 )
 
-// s3 is a store that speaks S3 on a machine, with a bucket "backups". It returns what a cluster file says of it.
+// s3 starts an S3-compatible store with the bucket "backups" on a machine. It returns the cluster file entry for the
+// store.
 func (o operator) s3(t *testing.T, machine string) string {
 	t.Helper()
 	root := t.TempDir()
@@ -50,7 +51,7 @@ func (o operator) s3(t *testing.T, machine string) string {
 			"key, passwordFile: s3.secret}}]\n", o.address(t, machine))
 }
 
-// kept are the backups that there are, the newest first.
+// listBackups returns the existing backups, newest first.
 func (o operator) kept(t *testing.T) (all []converge.KeptBackup) {
 	t.Helper()
 	if err := json.Unmarshal([]byte(o.run(t, "backup", "list", "--output", "json").stdout), &all); err != nil {
@@ -59,16 +60,16 @@ func (o operator) kept(t *testing.T) (all []converge.KeptBackup) {
 	return all
 }
 
-// watcher is somebody's controller, which remembers the ConfigMaps of a namespace.
+// watcher simulates a user's controller that caches the ConfigMaps of a namespace.
 type watcher struct {
-	api    atomic.Pointer[string] // where its connections are led to
+	api    atomic.Pointer[string] // address that new connections go to
 	client *dynamic.DynamicClient
 	knows  func() []string
 }
 
 var configMaps = schema.GroupVersionResource{Version: "v1", Resource: "configmaps"}
 
-// watches begins to watch by the API server of a machine.
+// watchConfigMaps starts a watcher that uses the API server on a machine.
 func (o operator) watches(t *testing.T, machine, namespace string) *watcher {
 	t.Helper()
 	file := filepath.Join(t.TempDir(), "kubeconfig")
@@ -108,11 +109,11 @@ func (w *watcher) to(address string) {
 	w.api.Store(&address)
 }
 
-// isRight waits until it remembers what there is.
+// waitForSync waits until the watcher's cache matches the API server, and returns the cached keys.
 func (w *watcher) isRight(t *testing.T, namespace string) []string {
 	t.Helper()
 	var there []string
-	wait(t, "a controller that watched before to know what there is", func(ctx context.Context) error {
+	wait(t, "the cache of a running controller to match the API server", func(ctx context.Context) error {
 		list, err := w.client.Resource(configMaps).Namespace(namespace).List(ctx, metav1.ListOptions{})
 		if err != nil {
 			return err
@@ -123,14 +124,14 @@ func (w *watcher) isRight(t *testing.T, namespace string) []string {
 		}
 		slices.Sort(there)
 		if known := w.knows(); !slices.Equal(known, there) {
-			return fmt.Errorf("it knows %v, and there are %v", known, there)
+			return fmt.Errorf("the cache has %v, but the API server has %v", known, there)
 		}
 		return nil
 	})
 	return there
 }
 
-// serving is after which time an API server of some machines is ready.
+// timeUntilAPIReady returns a channel that receives the time until the API server on any of the machines is ready.
 func (o operator) serving(t *testing.T, machines ...string) <-chan time.Duration {
 	start, ready := time.Now(), make(chan time.Duration, 1)
 	client := http.Client{Timeout: time.Second,
@@ -162,12 +163,12 @@ func (o operator) serving(t *testing.T, machines ...string) <-chan time.Duration
 	return ready
 }
 
-// TestBackups loses all control planes of a cluster with their disks, while somebody watches its API, and has it come
-// back on other machines from a store that speaks S3. Before that, backups are taken, tested, opened, and an object
-// comes back from one; after it, one of the old control planes comes back.
+// TestBackups destroys all control plane nodes of a cluster, including their disks, while a client watches the API. It
+// then restores the cluster onto other machines from an S3 store. Before that, it takes, tests and opens backups and
+// recovers objects from one. Afterwards, one of the old control plane nodes returns.
 func TestBackups(t *testing.T) {
 	f := newFixture(t, "backups")
-	f.machines(t, "up", "--count", "8") // m1 to m3, and m6 to m8 after them; a worker; the store
+	f.machines(t, "up", "--count", "8") // m1-m3 and later m6-m8: control plane; m4: worker; m5: store
 	o := newOperator(t, f, "")
 	key := filepath.Join(o.dir, "backup.key")
 	more := o.must(t, "backup", "key", key) + o.s3(t, "m5") + "apiServer: {extraArgs: {etcd-compaction-interval: 5s}}\n"
@@ -187,7 +188,7 @@ func TestBackups(t *testing.T) {
 		t.Fatalf("the backups are %+v", all)
 	}
 	saved := all[0].Name
-	if got := o.must(t, "backup", "test"); !strings.Contains(got, "It can be restored") {
+	if got := o.must(t, "backup", "test"); !strings.Contains(got, "Restore test passed") {
 		t.Errorf("backup test says %s", got)
 	}
 	if got := o.must(t, "backup", "show"); !strings.Contains(got, "objects") || strings.Contains(got, "FAILED") {
@@ -196,25 +197,23 @@ func TestBackups(t *testing.T) {
 	o.must(t, "backup", "key", key, "--record-signer")
 	o.must(t, "backup", "test", saved, "--identity", key)
 	o.must(t, "backup", "get", saved, "--to", filepath.Join(o.dir, "saved.backup"))
-	if got := o.must(t, "status"); !strings.Contains(got, "the newest tested one") {
-		t.Errorf("status says of backups:\n%s", got)
-	}
-	// Members are compared by what they remember of the last times that API servers had them forget old revisions.
+	mentions(t, o.must(t, "status"), "the newest tested backup is")
+	// Members can be compared only after etcd has compacted its history, which the API servers trigger periodically.
 	o.eventuallyOn(t, "m1", "all members of etcd to be compared before a backup",
-		"systemctl start kubewright-backup; journalctl -u kubewright-backup | grep -q 'compared 3 members' && echo "+
-			"yes || echo no", "yes")
-	// One object, and a namespace, come back while all goes on.
+		"systemctl start kubewright-backup; journalctl -u kubewright-backup | grep -q 'compared 3 etcd members' && "+
+			"echo yes || echo no", "yes")
+	// Recover a namespace and its Secret while the cluster keeps running.
 	kube("m1", "delete namespace shop")
 	if got := o.must(t, "backup", "recover", "namespace/shop", "--from", saved); !strings.Contains(got,
 		"Secret shop/password") {
 		t.Errorf("backup recover says %s", got)
 	}
 	if got := kube("m1", "get secret password --namespace shop -o jsonpath={.data.is}"); got != "b2xk" {
-		t.Errorf("the Secret that came back holds %q", got)
+		t.Errorf("the recovered Secret contains %q", got)
 	}
 	if got := o.must(t, "backup", "open", saved, "--", "sh", "-c",
 		"sed -n 's/.*server: //p' $KUBECONFIG"); !strings.Contains(got, "https://127.0.0.1:") {
-		t.Errorf("in a backup that is open, the API is at %q", got)
+		t.Errorf("the API server of the opened backup is at %q", got)
 	}
 	o.checkOpenedBackup(t, saved, all[0].Hosts[0])
 
@@ -235,10 +234,10 @@ func TestBackups(t *testing.T) {
 	w.to(o.address(t, "m6"))
 	start := time.Now()
 	if said := o.must(t, "restore", "newest", "--identity", key, "--yes", "--cluster", "e2e"); !strings.Contains(said,
-		"m1 ("+o.address(t, "m1")+") was a control-plane or etcd host then") {
-		t.Errorf("restore says nothing of the control planes of before:\n%s", said)
+		"m1 ("+o.address(t, "m1")+") was a control plane or etcd host") {
+		t.Errorf("restore does not mention the former control plane nodes:\n%s", said)
 	}
-	t.Logf("onto fresh machines, from the store: the API serves after %.0f s, all of it is there after %.0f s",
+	t.Logf("restore from the store onto fresh machines: API ready after %.0f s, complete after %.0f s",
 		(<-ready).Seconds(), time.Since(start).Seconds())
 	if there := w.isRight(t, "shop"); !slices.Contains(there, "shop/before") ||
 		!slices.Contains(there, "shop/changed") || slices.Contains(there, "shop/after") {
@@ -250,9 +249,9 @@ func TestBackups(t *testing.T) {
 		t.Errorf("the Secret holds %q", got)
 	}
 
-	// One of the old ones comes back, with what it had: it finds nobody, and nobody hears of it.
+	// An old control plane node returns with its old data. It must stay isolated from the restored cluster.
 	f.machines(t, "start", "m1")
-	o.eventuallyOn(t, "m1", "its member of etcd to run", "crictl ps -q --name '^etcd$' | wc -l", "1")
+	o.eventuallyOn(t, "m1", "its etcd member to run", "crictl ps -q --name '^etcd$' | wc -l", "1")
 	o.planEmpty(t)
 	if got := kube("m6", "get nodes -o name"); strings.Contains(got, "m1") {
 		t.Errorf("the nodes are %s", got)
@@ -262,7 +261,7 @@ func TestBackups(t *testing.T) {
 	}
 }
 
-// TestRestore refuses bad backups, survives kills, and restores onto other topologies.
+// TestRestore checks that a restore rejects bad backups, survives being killed and works onto other topologies.
 func TestRestore(t *testing.T) {
 	f := newFixture(t, "restore")
 	f.machines(t, "up", "--count", "8")
@@ -271,13 +270,13 @@ func TestRestore(t *testing.T) {
 		part{"other topologies", r.restoreOntoOtherHosts})
 }
 
-// restored is a cluster with a backup, and what has to be true once it went back to that.
+// restored is a cluster with a backup, used to check the state after restoring that backup.
 type restored struct {
 	operator
-	saved string // the file of the backup
+	saved string // path of the backup file
 }
 
-// newRestored makes one of a control plane and a worker.
+// newRestored creates a cluster with one control plane node and one worker, and takes a backup.
 func newRestored(t *testing.T, o operator) restored {
 	t.Helper()
 	o.write(t, filepath.Join(o.dir, "cluster.yaml"), o.fileOf(t, "m1", "m2"))
@@ -290,18 +289,18 @@ func newRestored(t *testing.T, o operator) restored {
 	return r
 }
 
-// isBack looks whether it is what it was, and changes it again.
+// checkRestored verifies that the cluster has the backup's state, then changes it again for the next restore.
 func (r restored) isBack(t *testing.T) {
 	t.Helper()
 	if got := r.on(t, "m1", kubectl+"get configmaps -o name"); !strings.Contains(got, "/kept") ||
 		strings.Contains(got, "/lost") {
-		t.Errorf("there are %s", got)
+		t.Errorf("unexpected ConfigMaps after the restore: %s", got)
 	}
 	r.planEmpty(t)
 	r.on(t, "m1", kubectl+"create configmap lost")
 }
 
-// restoreWithKills kills a restore whenever a step begins that was not begun before, and runs it again.
+// restoreWithKills kills the restore each time a step starts for the first time, and reruns it.
 func (r restored) restoreWithKills(t *testing.T) {
 	begun := map[string]bool{}
 	for kills := 0; ; kills++ {
@@ -322,27 +321,27 @@ func (r restored) restoreWithKills(t *testing.T) {
 	r.isBack(t)
 }
 
-// restoreOntoOtherHosts has a cluster go back to the same backup again and again, to another topology each time.
+// restoreOntoOtherHosts restores the same backup repeatedly, onto a different topology each time.
 func (r restored) restoreOntoOtherHosts(t *testing.T) {
 	for _, c := range []struct {
 		what  string
 		roles map[string]string
 		more  string
 	}{
-		{"onto etcd hosts of their own, with another etcd for events", map[string]string{"control-plane": "m1",
+		{"onto dedicated etcd hosts, with a separate etcd for events", map[string]string{"control-plane": "m1",
 			"etcd": "m3 m4 m5", "worker": "m2"}, "etcd: {events: {hosts: [m1]}}\n"},
 		{"onto five members", map[string]string{"control-plane, worker": "m1 m2 m6 m7 m8"}, ""},
 		{"onto one member", map[string]string{"control-plane": "m1", "worker": "m2"}, ""},
 	} {
 		r.write(t, filepath.Join(r.dir, "cluster.yaml"), r.fileWith(t, c.roles)+c.more)
 		start := time.Now()
-		r.must(t, "restore", r.saved, "--yes", "--cluster", "e2e", "--force") // most of the hosts leave
+		r.must(t, "restore", r.saved, "--yes", "--cluster", "e2e", "--force") // most of the hosts are removed
 		t.Logf("%s: %.0f s", c.what, time.Since(start).Seconds())
 		r.isBack(t)
 	}
 }
 
-// refuseBadBackups has all be refused that cannot become the cluster, before anything stops.
+// refuseBadBackups checks that a restore rejects unusable backups before it stops anything.
 func (o operator) refuseBadBackups(t *testing.T) {
 	o.must(t, "backup", "now")
 	path := filepath.Join(o.dir, "good.backup")
@@ -356,25 +355,25 @@ func (o operator) refuseBadBackups(t *testing.T) {
 	refused := func(what, want string, args ...string) {
 		t.Helper()
 		r := o.run(t, append([]string{"restore", "--yes", "--cluster", "e2e"}, args...)...)
-		if r.code == 0 || !strings.Contains(r.stderr, want) {
+		if r.code == 0 || !strings.Contains(strings.Join(strings.Fields(r.stderr), " "), want) {
 			t.Errorf("%s: restore exits with %d; want it to say %q:\n%s", what, r.code, want, r.stderr)
 		}
 		if now := o.containers(t, "m1"); now != running {
-			t.Fatalf("%s: containers ended:\n%s\nbefore:\n%s", what, now, running)
+			t.Fatalf("%s: containers were stopped:\n%s\nbefore:\n%s", what, now, running)
 		}
 	}
 	o.write(t, filepath.Join(o.dir, "half.backup"), string(whole[:len(whole)/2]))
 	refused("half a backup", "truncated", filepath.Join(o.dir, "half.backup"))
-	refused("another key", "none of the keys given opens it", path, "--identity", filepath.Join(o.dir, "other.key"))
-	refused("a name that there is not", "there is no backup e2e-0", "e2e-0")
+	refused("another key", "none of the given keys can decrypt", path, "--identity", filepath.Join(o.dir, "other.key"))
+	refused("an unknown name", "backup e2e-0 not found", "e2e-0")
 	o.refusesForgeries(t, path)
 	o.on(t, "m1", "fallocate -l $(($(df --output=avail -B1 /var/lib/etcd | tail -1) - 1000000)) /var/lib/etcd/full")
-	refused("a full disk", "restoring etcd's state needs", path)
-	if r := o.run(t, "backup", "now"); r.code == 0 || !strings.Contains(r.stderr, "make room") {
+	refused("a full disk", "restoring the etcd snapshot needs", path)
+	if r := o.run(t, "backup", "now"); r.code == 0 || !strings.Contains(r.stderr, "not enough disk space") {
 		t.Errorf("on a full disk, backup now exits with %d:\n%s", r.code, r.stderr)
 	}
-	if got := o.run(t, "status").stdout; !strings.Contains(got, "its last backup failed") {
-		t.Errorf("status says nothing of it:\n%s", got)
+	if got := o.run(t, "status").stdout; !strings.Contains(got, "the last backup failed") {
+		t.Errorf("status does not report the failed backup:\n%s", got)
 	}
 	o.on(t, "m1", "rm /var/lib/etcd/full")
 	o.must(t, "backup", "now")

@@ -12,7 +12,7 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 )
 
-// checkOpenedBackup opens a backup that only the given control plane holds. The live API server must reject the
+// checkOpenedBackup opens a backup that only the given control plane node holds. The live API server must reject the
 // credentials of the opened backup, and the journal must record the access.
 func (o operator) checkOpenedBackup(t *testing.T, name, machine string) {
 	t.Helper()

@@ -12,7 +12,7 @@ import (
 	"github.com/kubewright/kubewright/internal/bundle"
 )
 
-// copyTo copies what is in a directory of this computer to one of a machine.
+// copyTo copies the contents of a local directory to a directory on a test machine.
 func (f fixture) copyTo(t testing.TB, machine, from, to string) {
 	t.Helper()
 	must(t, "sh", "-c", `tar -C "$2" -c . | ssh -F "$1" root@"$3" "mkdir -p '$4' && tar -C '$4' -x --no-same-owner"`,
@@ -27,8 +27,8 @@ func (f fixture) install(t *testing.T, machine, v string) {
 	f.copyTo(t, machine, root, "/")
 }
 
-// runtime starts containerd of the bundle and loads images of it into a namespace of containerd's, from the file that
-// an export writes.
+// runtime starts the bundle's containerd and imports the bundle's images into a containerd namespace, from an exported
+// bundle file.
 func (f fixture) runtime(t *testing.T, machine, namespace, v string) {
 	t.Helper()
 	dir := t.TempDir()
@@ -47,8 +47,8 @@ func (f fixture) runtime(t *testing.T, machine, namespace, v string) {
 	f.on(t, machine, "ctr --namespace "+namespace+" image import /root/bundle/bundle.tar.zst")
 }
 
-// TestProgramsOnAMachine makes every program of every bundle say its version on a machine, in images those that are
-// nowhere else.
+// TestProgramsOnAMachine runs every binary of every bundle on a machine and checks the version that it prints. Binaries
+// that exist only in images are run in containers.
 func TestProgramsOnAMachine(t *testing.T) {
 	f := newFixture(t, "programs")
 	all := versions(t)
@@ -60,7 +60,7 @@ func TestProgramsOnAMachine(t *testing.T) {
 		says := func(command, want string) {
 			t.Helper()
 			if got := f.on(t, m, command+" 2>&1 </dev/null"); !strings.Contains(got, want) {
-				t.Errorf("%s says %q, not %q", command, got, want)
+				t.Errorf("%s printed %q, want %q", command, got, want)
 			}
 		}
 		b := showJSON(t, v)
@@ -85,7 +85,8 @@ func TestProgramsOnAMachine(t *testing.T) {
 							argument = "--version"
 						}
 						says("/usr/local/bin/"+c+" "+argument, strings.TrimPrefix(p.Version, "v"))
-						if p.Revision != "" && (c == "kubeadm" || c == "runc") { // the binaries of hosts that say it
+						// the host binaries that print their commit
+						if p.Revision != "" && (c == "kubeadm" || c == "runc") {
 							says("/usr/local/bin/"+c+" "+argument, p.Revision)
 						}
 					}
@@ -125,8 +126,8 @@ func TestProgramsOnAMachine(t *testing.T) {
 	}
 }
 
-// TestPauseOnAMachine starts pause with containerd and runc of the bundle, and CoreDNS, which binds port 53 without
-// being root.
+// TestPauseOnAMachine uses the bundle's containerd and runc to start pause and CoreDNS, which binds port 53 as a
+// non-root user.
 func TestPauseOnAMachine(t *testing.T) {
 	f := newFixture(t, "pause")
 	f.machines(t, "up", "--count", "1")
@@ -152,7 +153,7 @@ func TestPauseOnAMachine(t *testing.T) {
 		t.Errorf("pause runs as %q", got)
 	}
 	if got := f.on(t, "m1", "runc --root /run/containerd/runc/default list"); !strings.Contains(got, "running") {
-		t.Errorf("runc does not know it:\n%s", got)
+		t.Errorf("runc does not list the container:\n%s", got)
 	}
 	f.on(t, "m1", "ctr task kill --signal TERM pause && ctr task wait pause 2>/dev/null; ctr container rm pause")
 
@@ -168,7 +169,7 @@ func TestPauseOnAMachine(t *testing.T) {
 		r, err := f.Run(ctx, "m1", "getent ahostsv4 thing.example")
 		if err == nil && !strings.Contains(r.Stdout, "192.0.2.7") {
 			log, _ := f.Run(ctx, "m1", "ctr task ls")
-			err = fmt.Errorf("it says %q; %s", r.Stdout, log.Stdout)
+			err = fmt.Errorf("getent printed %q; %s", r.Stdout, log.Stdout)
 		}
 		return err
 	})
@@ -178,8 +179,8 @@ func TestPauseOnAMachine(t *testing.T) {
 	}
 }
 
-// TestPackagesOnAMachine installs all packages of the bundle on a fresh machine by its own apt, from nothing but the
-// bundle.
+// TestPackagesOnAMachine installs all of the bundle's packages on a fresh machine with its own apt, using the bundle as
+// the only source.
 func TestPackagesOnAMachine(t *testing.T) {
 	f := newFixture(t, "packages")
 	f.machines(t, "up", "--count", "1")
@@ -187,7 +188,7 @@ func TestPackagesOnAMachine(t *testing.T) {
 	must(t, kubewright, "bundle", "unpack", versions(t)[0], "packages", root)
 	f.copyTo(t, "m1", filepath.Join(root, bundle.PackagesDir), bundle.PackagesDir)
 	const apt = "export APT_CONFIG=" + bundle.PackagesDir + "/apt.conf DEBIAN_FRONTEND=noninteractive; "
-	// A host whose administrator has ideas of his own.
+	// Simulate a host with conflicting local apt configuration.
 	f.on(t, "m1",
 		`printf 'APT::Install-Recommends "true";\nDPkg::Path "/usr/sbin:/usr/bin:/sbin:/bin";\nDPkg::Pre-Invoke { "exit 1"; };\n' >/etc/apt/apt.conf.d/99own; printf 'Package: *\nPin: origin ""\nPin-Priority: -1\n' >/etc/apt/preferences.d/own`)
 	own := f.on(t, "m1", "cat /etc/apt/sources.list; ls -A /etc/apt/sources.list.d /var/lib/apt/lists")
@@ -212,7 +213,7 @@ func TestPackagesOnAMachine(t *testing.T) {
 		"systemctl list-units --plain --no-legend --state=active,activating --type=service,socket,timer | awk "+
 			"'{print $1}' | sort")
 	for unit := range strings.FieldsSeq(after) {
-		// What systemd starts by itself for a session, and the programs that the test runs, aside.
+		// Ignore the units that systemd starts for login sessions and for the test's own commands.
 		if !strings.Contains(before+"\n", unit+"\n") && !strings.HasPrefix(unit, "user") &&
 			!strings.HasPrefix(unit, "session") {
 			t.Errorf("installing packages started %s", unit)
@@ -223,7 +224,7 @@ func TestPackagesOnAMachine(t *testing.T) {
 	}
 	if got := f.try(t, "m1", "systemctl is-enabled haproxy keepalived chrony").Stdout; strings.Contains(got,
 		"enabled") {
-		t.Errorf("installing packages had services started at the next boot:\n%s", got)
+		t.Errorf("installing packages enabled services:\n%s", got)
 	}
 	f.machines(t, "restart", "m1")
 	if got := f.try(t, "m1", "pgrep -l 'haproxy|keepalived|chronyd'"); got.Stdout != "" {
@@ -246,8 +247,8 @@ func TestPackagesOnAMachine(t *testing.T) {
 	}
 }
 
-// TestControlPlaneAnswers starts etcd, the API server, the scheduler and the controller manager of each bundle from its
-// images, with what kubeadm of the bundle writes for them, and asks each whether it is healthy.
+// TestControlPlaneAnswers starts etcd, the API server, the scheduler and the controller manager from each bundle's
+// images, with credentials generated by the bundle's kubeadm, and checks their health.
 func TestControlPlaneAnswers(t *testing.T) {
 	f := newFixture(t, "smoke")
 	for i, v := range versions(t) {

@@ -14,8 +14,8 @@ import (
 	"github.com/kubewright/kubewright/internal/bundle"
 )
 
-// The tests here use the bundles of the default store, which "make bundles" builds: compiling them is the longest part
-// of all tests, and done once. bundles are those that there are, the newest first.
+// bundles returns the bundles in the default store, newest first. The tests in this file use those bundles, which "make
+// bundles" builds once, because compiling them takes longer than any test.
 func bundles(t testing.TB) []bundle.Bundle {
 	t.Helper()
 	var list []bundle.Bundle
@@ -28,7 +28,7 @@ func bundles(t testing.TB) []bundle.Bundle {
 	return list
 }
 
-// versions are those of Kubernetes that there are bundles for, the newest first.
+// versions returns the Kubernetes versions of the stored bundles, newest first.
 func versions(t testing.TB) []string {
 	t.Helper()
 	var v []string
@@ -48,10 +48,10 @@ func showJSON(t testing.TB, args ...string) bundle.Bundle {
 	return b
 }
 
-// store is the directory of the default store.
+// store returns the directory of the default store.
 func store(t testing.TB) string {
 	t.Helper()
-	// Help is broken into lines.
+	// Undo the line wrapping of the help text.
 	help := strings.Join(strings.Fields(must(t, kubewright, "bundle", "list", "--help")), " ")
 	m := regexp.MustCompile(`--store string .*?\(default "(.*?)"\)`).FindStringSubmatch(help)
 	if m == nil {
@@ -60,7 +60,7 @@ func store(t testing.TB) string {
 	return m[1]
 }
 
-// TestBundles looks at the bundles as a user does.
+// TestBundles inspects the bundles with the commands that a user would run.
 func TestBundles(t *testing.T) {
 	list := must(t, kubewright, "bundle", "list")
 	t.Log("\n" + list)
@@ -83,15 +83,16 @@ func TestBundles(t *testing.T) {
 			}
 			if p.Licences == "" || p.Source == "" || p.Choice == "" || p.Platform != "linux/amd64" ||
 				len(p.Blobs) == 0 {
-				t.Errorf("part %s does not say what it is: %+v", p.Name, p)
+				t.Errorf("part %s has incomplete metadata: %+v", p.Name, p)
 			}
 			for _, blob := range p.Blobs {
 				if blob.Title == "" || p.Kind == bundle.Packages && blob.Licences == "" {
-					t.Errorf("a blob of %s does not say what it is: %+v", p.Name, blob)
+					t.Errorf("a blob of %s has incomplete metadata: %+v", p.Name, blob)
 				}
 			}
 		}
-		// The names that kubeadm of this version lists, but for the tags that the bundle says.
+		// The bundle has every image that kubeadm of this version lists. If the tag differs, the bundle records
+		// kubeadm's tag.
 		root := t.TempDir()
 		must(t, kubewright, "bundle", "unpack", v, "programs", root)
 		for image := range strings.Lines(must(t, filepath.Join(root, "usr/local/bin/kubeadm"), "config", "images",
@@ -99,19 +100,19 @@ func TestBundles(t *testing.T) {
 			name, tag, _ := strings.Cut(strings.TrimSpace(image), ":")
 			found := slices.IndexFunc(b.Parts, func(p bundle.Part) bool { return strings.HasPrefix(p.Name, name+":") })
 			if found < 0 {
-				t.Errorf("kubeadm of %s names %s, which the bundle lacks", v, image)
+				t.Errorf("kubeadm %s lists %s, which the bundle lacks", v, image)
 				continue
 			}
 			p := b.Parts[found]
 			if p.Name != name+":"+tag && p.KubeadmTag != tag {
-				t.Errorf("kubeadm of %s names %s; the bundle has %s and says that kubeadm names %q", v,
+				t.Errorf("kubeadm %s lists %s; the bundle has %s and records kubeadm's tag as %q", v,
 					strings.TrimSpace(image), p.Name, p.KubeadmTag)
 			}
 		}
 	}
 }
 
-// TestBundleIsReadByOthers reads the store with a program that knows nothing of Kubewright.
+// TestBundleIsReadByOthers reads the store with skopeo, a generic OCI tool.
 func TestBundleIsReadByOthers(t *testing.T) {
 	from := store(t)
 	for i, v := range versions(t) {
@@ -133,13 +134,13 @@ func TestBundleIsReadByOthers(t *testing.T) {
 			if got.Labels["org.opencontainers.image.version"] != p.Version || !strings.Contains(says, made) {
 				t.Errorf("%s: labels are %v", p.Name, got.Labels)
 			}
-			// It compares every blob with its digest.
+			// skopeo verifies the digest of every blob that it copies.
 			must(t, "skopeo", "copy", "--quiet", "oci:"+from+":"+p.Name, "dir:"+t.TempDir())
 		}
 	}
 }
 
-// user and entrypoint of images, as upstream has them.
+// Images have the same user as upstream's, and an entrypoint where upstream's have one.
 func TestImagesRunAsUpstreams(t *testing.T) {
 	from := store(t)
 	for _, p := range showJSON(t).Parts {
@@ -161,19 +162,20 @@ func TestImagesRunAsUpstreams(t *testing.T) {
 			"kubewright-approver": "65532:65532", "metrics-server": "65534",
 			"calico/typha": "999", "calico/kube-controllers": "999"}[name]
 		entrypoints := 1
-		// Units name what they run, and these have a command instead.
+		// Host images are started by systemd units, and these Calico images have a command instead.
 		if strings.HasPrefix(name, bundle.HostImagePrefix) ||
 			slices.Contains([]string{"calico/node", "calico/cni", "calico/typha"}, name) {
 			entrypoints = 0
 		}
 		if got.Config.User != want || len(got.Config.Entrypoint) != entrypoints {
-			t.Errorf("%s runs %q as %q, not as %q", p.Name, got.Config.Entrypoint, got.Config.User, want)
+			t.Errorf("%s has entrypoint %q and user %q, want user %q", p.Name, got.Config.Entrypoint,
+				got.Config.User, want)
 		}
 	}
 }
 
-// smallDistro is a copy of distro whose only release has few components, quick to build from nothing; packages only if
-// "distributions" is one.
+// smallDistro returns a copy of distro/ whose only release has just the given components, so that it builds quickly. It
+// includes packages only if "distributions" is among them.
 func smallDistro(t *testing.T, components ...string) string {
 	t.Helper()
 	dir := filepath.Join(t.TempDir(), "distro")
@@ -205,9 +207,9 @@ func smallDistro(t *testing.T, components ...string) string {
 	return dir
 }
 
-// TestBuildIsReproducible builds real components twice, the second time with nothing compiled yet and from another
-// directory: of Go alone, of Go and C linked with the computer's libraries, and an image with layers of packages, which
-// are collected again for both.
+// TestBuildIsReproducible builds real components twice, the second time from another directory and with an empty build
+// cache. It covers pure Go, Go with C linked against local libraries, and an image with package layers, which both
+// builds collect again.
 func TestBuildIsReproducible(t *testing.T) {
 	var digests []string
 	for _, cache := range []string{"", t.TempDir()} {
@@ -223,10 +225,10 @@ func TestBuildIsReproducible(t *testing.T) {
 		}
 		b := showJSON(t, "--store", to)
 		if len(b.Parts) != 8 {
-			t.Fatalf("built were %+v", b.Parts)
+			t.Fatalf("unexpected parts: %+v", b.Parts)
 		}
 		digests = append(digests, b.Digest)
-		// The same as when all was built.
+		// The binaries are identical to those of the full build.
 		whole := map[string]string{}
 		for _, p := range showJSON(t).Parts {
 			whole[p.Name] = p.Digest
@@ -242,7 +244,7 @@ func TestBuildIsReproducible(t *testing.T) {
 	}
 }
 
-// TestExportedBundle carries a bundle through a file, and through a pipe that breaks.
+// TestExportedBundle transfers a bundle through a file, and through a pipe that ends early.
 func TestExportedBundle(t *testing.T) {
 	dir := t.TempDir()
 	file := filepath.Join(dir, "bundle.tar.zst")
@@ -250,27 +252,27 @@ func TestExportedBundle(t *testing.T) {
 	t.Log(must(t, kubewright, "bundle", "export", v, "--file", file))
 	to := filepath.Join(dir, "store")
 	if o := run(t, "sh", "-c", `head -c 100000000 "$1" | "$2" bundle import - --store "$3"`, "sh", file, kubewright,
-		to); o.code != 1 || !strings.Contains(o.stderr, "ends too early") {
+		to); o.code != 1 || !strings.Contains(o.stderr, "corrupt or truncated") {
 		t.Errorf("importing part of a file: %+v", o)
 	}
 	must(t, kubewright, "bundle", "verify", "--store", to)
 	if o := run(t, kubewright, "bundle", "show", v, "--store", to); o.code != 1 ||
-		!strings.Contains(o.stderr, "does not hold a bundle") {
-		t.Errorf("a part of a bundle is shown: %+v", o)
+		!strings.Contains(o.stderr, "does not contain a bundle") {
+		t.Errorf("a partly imported bundle is shown: %+v", o)
 	}
 	t.Log(must(t, kubewright, "bundle", "import", file, "--store", to))
 	if got := must(t, kubewright, "bundle", "verify", "--store", to); !strings.Contains(got, "1 bundle, ") {
 		t.Errorf("after the import: %s", got)
 	}
 	if showJSON(t, v, "--store", to).Digest != showJSON(t, v).Digest {
-		t.Error("the bundle is another after the import")
+		t.Error("the import changed the bundle's digest")
 	}
 	if o := run(t, kubewright, "bundle", "prune", "--store", to); o.code != 0 ||
-		!strings.Contains(o.stdout, "is needed") {
-		t.Errorf("something of the interrupted import is left: %+v", o)
+		!strings.Contains(o.stdout, "Nothing to remove") {
+		t.Errorf("the interrupted import left files behind: %+v", o)
 	}
 
-	// Damage is named, with what it breaks, and repaired by importing again.
+	// Corrupt blobs are reported with the parts that they affect, and importing again repairs them.
 	b := showJSON(t, v, "--store", to)
 	broken := b.Parts[slices.IndexFunc(b.Parts,
 		func(p bundle.Part) bool { return strings.Contains(p.Name, "kube-proxy") })]
@@ -287,15 +289,15 @@ func TestExportedBundle(t *testing.T) {
 
 	if o := run(t, kubewright, "bundle", "prune", v, "--store", to); o.code != 2 ||
 		!strings.Contains(o.stderr, "--yes") {
-		t.Errorf("pruning a bundle without being asked: %+v", o)
+		t.Errorf("pruning a bundle without confirmation: %+v", o)
 	}
 	must(t, kubewright, "bundle", "prune", v, "--store", to, "--yes")
 	if left := must(t, "find", filepath.Join(to, "blobs"), "-type", "f"); left != "" {
-		t.Errorf("left after all bundles went:\n%s", left)
+		t.Errorf("files left after pruning all bundles:\n%s", left)
 	}
 }
 
-// TestBuildFailsWell takes away, one by one, what a build needs.
+// TestBuildFailsWell removes each build requirement in turn and checks the error message.
 func TestBuildFailsWell(t *testing.T) {
 	distro := smallDistro(t, "cni", "runc")
 	fails := func(store string, env []string, path string, want ...string) {
@@ -311,27 +313,27 @@ func TestBuildFailsWell(t *testing.T) {
 		}
 		for _, w := range want {
 			if !strings.Contains(string(out), w) {
-				t.Errorf("with %q the build does not say %q:\n%s", env, w, out)
+				t.Errorf("with %q the output of the build lacks %q:\n%s", env, w, out)
 			}
 		}
 		if _, err := os.Stat(store); err == nil {
 			must(t, kubewright, "bundle", "verify", "--store", store)
 		}
 	}
-	// A computer with Go and nothing else.
+	// A machine that has only Go installed.
 	bare := t.TempDir()
 	goroot := strings.TrimSpace(must(t, "go", "env", "GOROOT"))
 	must(t, "ln", "-s", filepath.Join(goroot, "bin", "go"), bare)
-	fails(filepath.Join(t.TempDir(), "store"), nil, bare, "the program gcc, for runc\n",
-		"the program pkg-config, for runc\n",
+	fails(filepath.Join(t.TempDir(), "store"), nil, bare, "the program gcc, needed for runc\n",
+		"the program pkg-config, needed for runc\n",
 		"apt-get install --no-install-recommends gcc libc6-dev libseccomp-dev pkg-config")
 	fails(filepath.Join(t.TempDir(), "store"), nil, t.TempDir(), "install Go 1.26")
 
-	// A proxy that is not there, and no modules yet.
+	// An unreachable module proxy and an empty module cache.
 	fails(filepath.Join(t.TempDir(), "store"), []string{"GOPROXY=http://127.0.0.1:1", "GOMODCACHE=" + t.TempDir(),
-		"GOFLAGS="}, "", "cni: ", "127.0.0.1:1", "What to do: a module cannot be had")
+		"GOFLAGS="}, "", "cni: ", "127.0.0.1:1", "What to do: a module could not be downloaded")
 
-	// Full disks: of the store, and of the compiler's cache.
+	// A full disk, for the store and for the Go build cache.
 	for what, size := range map[string]string{"store": "2m", "cache": "8m"} {
 		small := t.TempDir()
 		must(t, "mount", "-t", "tmpfs", "-o", "size="+size, "kubewright-e2e", small)
@@ -341,13 +343,13 @@ func TestBuildFailsWell(t *testing.T) {
 				"the store ("+small, "kubewright bundle prune")
 		} else {
 			fails(filepath.Join(t.TempDir(), "store"), []string{"GOCACHE=" + small}, "", "not enough disk space",
-				"GOCACHE ("+small)
+				"the Go build cache ("+small)
 		}
 	}
 }
 
-// TestKilledBundle kills commands that change a store at many points. The store must verify after each, and the next
-// run must go on.
+// TestKilledBundle kills commands that modify a store at many points. The store must pass verification after each kill,
+// and the next run must resume.
 func TestKilledBundle(t *testing.T) {
 	distro := smallDistro(t, "cni", "crictl")
 	dir := t.TempDir()
@@ -360,7 +362,7 @@ func TestKilledBundle(t *testing.T) {
 	kill := func(store string, after string, args ...string) {
 		t.Helper()
 		o := run(t, "timeout", append([]string{"--signal=KILL", after, kubewright}, args...)...)
-		if o.code == -1 || o.code == 137 { // timeout ends by its own signal, or says so
+		if o.code == -1 || o.code == 137 { // timeout is killed by its own signal, or exits with 137
 			killed++
 		}
 		if _, err := os.Stat(store); err == nil {
@@ -382,7 +384,7 @@ func TestKilledBundle(t *testing.T) {
 	for i := range 6 {
 		kill(to, fmt.Sprintf("%.2f", 0.05+float64(i)*0.1), "bundle", "export", v, "--file", file)
 		if _, err := os.Stat(file); err == nil {
-			break // it was quicker than the kill
+			break // the export finished before the kill
 		}
 	}
 	must(t, kubewright, "bundle", "export", v, "--file", file)
@@ -394,10 +396,10 @@ func TestKilledBundle(t *testing.T) {
 	must(t, kubewright, "bundle", "verify", "--store", other)
 	must(t, kubewright, "bundle", "prune", "--yes", "--store", other)
 	if showJSON(t, v, "--store", other).Digest != showJSON(t, v).Digest {
-		t.Error("the bundle is another after the kills")
+		t.Error("the bundle's digest changed after the kills")
 	}
 	if killed < 10 {
-		t.Errorf("only %d commands were killed; the others were quicker", killed)
+		t.Errorf("only %d commands were killed; the others finished first", killed)
 	}
 	t.Logf("%d commands were killed", killed)
 }

@@ -10,19 +10,20 @@ import (
 	"github.com/kubewright/kubewright/internal/machines"
 )
 
-// virtualIP is an address in the network of the machines that none of them has.
+// virtualIP returns an unused address in the network of the test machines.
 func (o operator) virtualIP(t testing.TB) string {
 	t.Helper()
 	m1 := o.address(t, "m1")
 	return m1[:strings.LastIndex(m1, ".")] + ".100"
 }
 
-// TestDistributions makes one cluster of Debian 12 (m1), Debian 13 (m2, m4) and strangers (m3, m5), by sudo. Each kind
-// is a control plane and holds the virtual IP for a while. No package comes, and a reset leaves nothing.
+// TestDistributions creates one cluster from Debian 12 (m1), Debian 13 (m2, m4) and simulated unknown distributions
+// (m3, m5), logging in with sudo. Each kind runs a control plane node and holds the virtual IP for a while. No package
+// may be installed, and a reset must leave nothing behind.
 func TestDistributions(t *testing.T) {
 	f := newFixture(t, "distributions", "firewalld", "netbase")
 	f.machines(t, "up", "--count", "1")
-	for _, count := range []int{2, 4} { // only those that the fixture makes have its packages
+	for _, count := range []int{2, 4} { // only machines created by f.Up get the fixture's packages
 		f.machines(t, "up", "--count", fmt.Sprint(count), "--debian", "13")
 		more := machines.UpOptions{Count: count + 1, NamePrefix: "m", Hardware: machines.DefaultHardware()}
 		if err := f.Up(t.Context(), more); err != nil {
@@ -36,7 +37,7 @@ func TestDistributions(t *testing.T) {
 	for _, m := range o.names(t) {
 		o.on(t, m, "sync")
 	}
-	f.machines(t, "kill", "--all") // a first boot runs units that no other does
+	f.machines(t, "kill", "--all") // the first boot runs units that later boots do not
 	f.machines(t, "start", "--all")
 	for _, m := range []string{"m3", "m5"} {
 		o.eventuallyOn(t, m, "firewalld to run", "firewall-cmd --state && echo runs", "runs")
@@ -50,7 +51,7 @@ func TestDistributions(t *testing.T) {
 	const packages = "cat /var/lib/dpkg/status 2>&1 | md5sum"
 	before, had := map[string][]string{}, map[string]string{}
 	for _, m := range o.names(t) {
-		o.on(t, m, "sudo -u admin sudo true") // which makes its directories
+		o.on(t, m, "sudo -u admin sudo true") // creates sudo's state directories
 		before[m], had[m] = o.snapshot(t, m), o.on(t, m, packages)
 	}
 	cluster(50)
@@ -64,25 +65,23 @@ func TestDistributions(t *testing.T) {
 		}
 	}
 	o.connected(t, "m4", "m5")
-	for _, m := range []string{"m4", "m5"} { // the CNI plugin calls iptables, which neither has
+	for _, m := range []string{"m4", "m5"} { // the CNI plugin calls iptables, which neither host has
 		o.hostPort(t, m, testImage)
 	}
 	o.reloadedWithinImages(t, func() { cluster(51) })
 	o.heldByEach(t)
 
 	o.on(t, "m3", "rm /opt/kubewright/images/haproxy-*/usr/sbin/haproxy")
-	if got := o.must(t, "apply", "--yes"); !strings.Contains(got, "usr/sbin/haproxy in it is not") {
-		t.Errorf("of a damaged image, apply says:\n%s", got)
-	}
+	mentions(t, o.must(t, "apply", "--yes"), "usr/sbin/haproxy has changed since Kubewright unpacked")
 	f.machines(t, "kill", "--all")
 	f.machines(t, "start", "--all")
 	o.ready(t)
 
 	o.must(t, "reset", "--all", "--yes")
-	o.on(t, "m1", "rm -r /root/.kube /root/workload.yaml") // the test's own
+	o.on(t, "m1", "rm -r /root/.kube /root/workload.yaml") // created by the test
 	for m, was := range before {
 		for _, line := range difference(was, o.snapshot(t, m)) {
-			// a unit wanted the first; firewalld keeps a copy of each zone that was ever changed
+			// Ignore network-online.target, which a unit pulled in, and firewalld's copies of changed zones.
 			if !strings.Contains(line, "network-online.target") && !strings.Contains(line, "/etc/firewalld/zones/") {
 				t.Errorf("%s after reset: %s", m, line)
 			}
@@ -90,8 +89,8 @@ func TestDistributions(t *testing.T) {
 	}
 }
 
-// reloadedWithinImages holds that programs with a root directory of their own see files that were replaced, and are
-// not restarted for them.
+// reloadedWithinImages checks that services with their own root directory pick up replaced files on a reload, without a
+// restart.
 func (o operator) reloadedWithinImages(t *testing.T, edit func()) {
 	t.Helper()
 	const main = "systemctl show -p MainPID kubewright-endpoint kubewright-endpoint-address"
@@ -109,8 +108,8 @@ func (o operator) reloadedWithinImages(t *testing.T, edit func()) {
 	}
 }
 
-// heldByEach stops the load balancer of whoever has the virtual IP until the last one has it, and kills the keepalived
-// of that one, which must not leave the address behind.
+// heldByEach moves the virtual IP to each host in turn by stopping the other load balancers. It then kills keepalived
+// on the last holder, which must not leave the address assigned.
 func (o operator) heldByEach(t *testing.T) {
 	t.Helper()
 	holders := []string{"m1", "m2", "m3"}
@@ -125,9 +124,10 @@ func (o operator) heldByEach(t *testing.T) {
 		o.eventuallyOn(t, "m5", "the API to answer by "+m,
 			"kubectl --kubeconfig /etc/kubernetes/kubelet.conf --request-timeout 3s get --raw /readyz", "ok")
 	}
-	o.on(t, "m3", "ip address del "+o.virtualIP(t)+"/32 dev eth0") // as a network manager does that restarts
+	o.on(t, "m3", "ip address del "+o.virtualIP(t)+"/32 dev eth0") // as a restarting network manager would
 	o.holds(t, "m3")
-	// Advertisements for another virtual router, from a host that is no peer of ours, reach a keepalived of the user's.
+	// VRRP advertisements for another virtual router, from a host that is not a peer, must still reach a user's own
+	// keepalived.
 	const raw = `perl -MSocket -e 'socket(S, AF_INET, SOCK_RAW, 112) or die; `
 	o.on(t, "m5", "systemd-run -p RuntimeMaxSec=30 "+raw+`while (1) { send(S, pack("C8", 49, 77, 100), 0, `+
 		`sockaddr_in(0, inet_aton("`+o.address(t, "m3")+`"))); sleep 1 }'`)
@@ -135,12 +135,12 @@ func (o operator) heldByEach(t *testing.T) {
 	left := o.on(t, "m3", "systemctl kill -s KILL kubewright-endpoint-address; "+
 		"systemctl stop kubewright-endpoint-address; ip -brief address")
 	if strings.Contains(left, o.virtualIP(t)) {
-		t.Errorf("a keepalived that was killed left its address:\n%s", left)
+		t.Errorf("a killed keepalived left its address assigned:\n%s", left)
 	}
 }
 
-// TestPackagesBecomeImages has a cluster whose HAProxy and keepalived are packages, as bundles without host images
-// bring them, and gives it today's bundle while a client writes by the virtual IP.
+// TestPackagesBecomeImages creates a cluster that runs HAProxy and keepalived from packages, as with bundles that lack
+// host images. It then applies the current bundle while a client writes through the virtual IP.
 func TestPackagesBecomeImages(t *testing.T) {
 	store, distro := copyOfStore(t), t.TempDir()
 	f := newFixture(t, "images")
@@ -162,7 +162,7 @@ func TestPackagesBecomeImages(t *testing.T) {
 	writer.more(t, 6)
 	t.Logf("API: %s", writer.end())
 	writer.stop()
-	// The request that is in flight when a load balancer restarts cannot be saved, and there are two of them.
+	// A request that is in flight when a load balancer restarts is lost, and there are two load balancers.
 	if _, failed := writer.counts(); failed > 2 || len(writer.missing(t)) > 0 {
 		t.Errorf("%d requests failed; missing writes: %q", failed, writer.missing(t))
 	}
@@ -181,7 +181,8 @@ func TestPackagesBecomeImages(t *testing.T) {
 	}
 }
 
-// hostPort runs a Pod with a host port on a machine, and waits until that answers. What it returns does so again.
+// hostPort runs a Pod with a host port on a machine and waits until the port responds. The returned function repeats
+// that check.
 func (o operator) hostPort(t *testing.T, m, image string) (answers func()) {
 	t.Helper()
 	o.kube(t, fmt.Sprintf(`run port-%s --image=%s --override-type=strategic --overrides='{"spec": {"nodeName": `+

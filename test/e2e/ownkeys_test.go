@@ -15,7 +15,7 @@ import (
 	"github.com/kubewright/kubewright/internal/pki"
 )
 
-// small is a cluster of a control plane and a worker whose file changes.
+// small is a cluster with one control plane node and one worker, for tests that change its cluster file.
 type small struct{ operator }
 
 func newSmall(t *testing.T, name string) small {
@@ -35,15 +35,15 @@ func (s small) becomes(t *testing.T, more string) {
 	s.planEmpty(t)
 }
 
-// verifies says whether OpenSSL accepts the API server by a CA alone.
+// verifies reports whether OpenSSL accepts the API server's certificate when it trusts only the given CA.
 func (s small) verifies(t *testing.T, ca, name string) bool {
 	t.Helper()
 	return run(t, "openssl", "s_client", "-verify_return_error", "-no-CApath", "-no-CAstore", "-CAfile",
 		filepath.Join(s.dir, ca), "-verify_hostname", name, "-connect", s.address(t, "m1")+":6443").code == 0
 }
 
-// TestOwnCAs begins with an intermediate CA as companies issue them, changes to that of another root, and gives
-// kubelets a CA of their own.
+// TestOwnCAs starts with a typical corporate intermediate CA, switches to one under another root, and adds a dedicated
+// kubelet CA.
 func TestOwnCAs(t *testing.T) {
 	s := newSmall(t, "owncas")
 	must(t, "sh", "-ec", "cd "+s.dir+`; for n in 1 2; do
@@ -53,14 +53,14 @@ func TestOwnCAs(t *testing.T) {
 		cat root$n.crt >>own$n.crt; done`)
 	s.becomes(t, "certificates: {authorities: {kubernetes: {certificate: own1.crt, key: own1.key}}}")
 	if !s.verifies(t, "root1.crt", "m1") || s.verifies(t, "root1.crt", "api.example.com") {
-		t.Error("the company's root does not verify the API server, or any name")
+		t.Error("the corporate root does not verify the API server, or verifies a name that it should not")
 	}
 
 	const names = "apiServer: {extraSANs: [api.example.com]}\n"
 	before := s.containers(t, "m1") + s.running(t, "m1")
 	s.becomes(t, names+"certificates: {authorities: {kubernetes: {certificate: own1.crt}}}")
 	if !s.verifies(t, "root1.crt", "api.example.com") || s.containers(t, "m1")+s.running(t, "m1") != before {
-		t.Error("a new name is not served, or restarted something")
+		t.Error("the new name is not served, or adding it caused a restart")
 	}
 
 	s.write(t, filepath.Join(s.dir, "old.crt"), s.on(t, "m1", "cat "+pkiDir+"ca.crt"))
@@ -83,7 +83,7 @@ func TestOwnCAs(t *testing.T) {
 	s.on(t, "m1", "test ! -e /etc/kubernetes")
 }
 
-// TestEncryptionChanges turns encryption on, changes provider and resources, and turns it off.
+// TestEncryptionChanges turns encryption at rest on, changes the provider and the resources, and turns it off.
 func TestEncryptionChanges(t *testing.T) {
 	s := newSmall(t, "encryption")
 	s.becomes(t, "encryption: {provider: none}")
@@ -106,14 +106,15 @@ func TestEncryptionChanges(t *testing.T) {
 	s.on(t, "m1", "test ! -e /etc/kubernetes/encryption.yaml")
 }
 
-// TestSingleKeys rotates some keys of a cluster, and checks that the others stay.
+// TestSingleKeys rotates some keys of a cluster and checks that the others are unchanged.
 func TestSingleKeys(t *testing.T) {
 	s := newSmall(t, "keys")
 	s.becomes(t, "")
 	s.inSequence(t, part{"service account key", s.rotateTokenKey}, part{"expired CAs", s.recoverExpiredCAs})
 }
 
-// rotateTokenKey rotates the service account key alone: it waits for kubelets to renew tokens, or has them do so.
+// rotateTokenKey rotates only the service account key. The rotation waits for kubelets to renew their tokens, until
+// distrust forces them to.
 func (s small) rotateTokenKey(t *testing.T) {
 	s.must(t, "certificates", "rotate", "--service-accounts")
 	mentions(t, s.rotates(t, 0), "Pods with old tokens: kube-flannel/")
@@ -127,7 +128,7 @@ func (s small) rotateTokenKey(t *testing.T) {
 	s.must(t, "status")
 }
 
-// recoverExpiredCAs brings a cluster back whose CAs have ended.
+// recoverExpiredCAs recovers a cluster whose CAs have expired.
 func (s small) recoverExpiredCAs(t *testing.T) {
 	for _, name := range pki.CAs() {
 		both := []byte(s.on(t, "m1", "cat "+pkiDir+name+".{crt,key}"))

@@ -23,7 +23,8 @@ import (
 	"github.com/kubewright/kubewright/internal/bundle/pull/pulltest"
 )
 
-// repacked is a built bundle in upstream's forms: a binary for each command, also in images.
+// repacked converts a built bundle to upstream's release format, with a separate binary for each command, also in
+// images.
 func repacked(t *testing.T, b bundle.Bundle) pulltest.Release {
 	root, blobs := t.TempDir(), store(t)+"/blobs/sha256/"
 	must(t, kubewright, "bundle", "unpack", b.Kubernetes, "programs", root)
@@ -41,7 +42,7 @@ func repacked(t *testing.T, b bundle.Bundle) pulltest.Release {
 	}
 	r.Binary = func(name string) []byte {
 		files, _ := filepath.Glob(root + "/*/*/bin/" + name)
-		return append(got(os.ReadFile(files[0])), name...) // each has a digest of its own
+		return append(got(os.ReadFile(files[0])), name...) // give each binary a distinct digest
 	}
 	r.Image = func(name string) (any, [][]byte) {
 		part, _ := b.Image(path.Base(name))
@@ -50,7 +51,7 @@ func repacked(t *testing.T, b bundle.Bundle) pulltest.Release {
 		got(nil, json.Unmarshal(got(os.ReadFile(blobs+strings.TrimPrefix(part.Digest, "sha256:"))), &m))
 		got(nil, json.Unmarshal(got(os.ReadFile(blobs+m.Config.Digest.Hex)), &c))
 		if c.Config.Labels = nil; part.Component == "kubernetes" || part.Component == "etcd" {
-			c.Config.Entrypoint = nil // upstream's do not start the binary
+			c.Config.Entrypoint = nil // upstream's images do not start the binary
 		}
 		var layers [][]byte
 		for _, l := range part.Blobs {
@@ -67,8 +68,8 @@ func repacked(t *testing.T, b bundle.Bundle) pulltest.Release {
 	return r
 }
 
-// serveUpstream serves a built bundle as upstream's releases. The returned function makes a command that pulls them
-// into a store, through a proxy and with no program in the PATH.
+// serveUpstream serves a built bundle as fake upstream releases. The returned function creates a command that pulls
+// them into a store, through a proxy and with an empty PATH.
 func serveUpstream(t *testing.T, built bundle.Bundle, dir string) (*pulltest.Upstream, func(...string) *exec.Cmd) {
 	u := pulltest.New(t, repacked(t, built))
 	proxy := u.Proxy(t)
@@ -104,7 +105,7 @@ func pullInto(t *testing.T, dir string) {
 	must(t, "sh", "-ec", `cd "$0"; cp --parents -t "$1" builds/debian-12-*.json $(grep -h '"digest"' \
 		builds/debian-12-*.json | grep -oE '[0-9a-f]{64}' | sort -u | sed s,^,blobs/sha256/,)`, store(t), dir)
 
-	// It is killed within its first download, so the time of the next is nearly that of a whole pull.
+	// Kill the pull during its first download, so that the next one takes nearly as long as a complete pull.
 	const first = 1234567
 	var resumed atomic.Bool
 	u.Set(func(w http.ResponseWriter, r *http.Request, content []byte) []byte {
@@ -126,7 +127,7 @@ func pullInto(t *testing.T, dir string) {
 	}
 	wait(t, "a part of the download", func(context.Context) error {
 		if run(t, "find", dir+"/unfinished", "-size", fmt.Sprint(first, "c")).stdout == "" {
-			return errors.New("it is not there")
+			return errors.New("the partial file does not exist yet")
 		}
 		return nil
 	})
@@ -144,7 +145,7 @@ func pullInto(t *testing.T, dir string) {
 	}
 }
 
-// TestPulledBundle makes a cluster of a pulled bundle, changes it to the built one and back, and resets it.
+// TestPulledBundle creates a cluster from a pulled bundle, switches it to the built bundle and back, and resets it.
 func TestPulledBundle(t *testing.T) {
 	built, pulled := filepath.Dir(filepath.Dir(store(t))), t.TempDir()
 	if !t.Run("pull", func(t *testing.T) { pullInto(t, pulled+"/kubewright/bundles") }) {
@@ -166,7 +167,7 @@ func TestPulledBundle(t *testing.T) {
 		runs(pulled, "/usr/local/bin/kubernetes.d/kubelet")
 		t.Log(s.must(t, "status"))
 
-		// No apply runs, so only the approver can approve this.
+		// No apply is running, so only the approver can approve the new CSR.
 		s.kube(t, "delete csr --all")
 		s.on(t, "m2", "rm /var/lib/kubelet/pki/kubelet-server-* && systemctl restart kubelet")
 		s.eventually(t, "the approver approves", kubectl+"get csr -o jsonpath={..reason}", "InInventory")
@@ -177,7 +178,7 @@ func TestPulledBundle(t *testing.T) {
 
 		runs(built, "/usr/local/bin/kubernetes")
 		if left := s.try(t, "m2", "find /usr/local/bin/*.d /opt/cni/bin/*.d -type f").Stdout; left != "" {
-			t.Errorf("upstream's binaries stay:\n%s", left)
+			t.Errorf("upstream binaries were not removed:\n%s", left)
 		}
 		runs(pulled, "/usr/local/bin/kubernetes.d/kubelet")
 		s.must(t, "reset", "--all", "--yes")

@@ -27,7 +27,7 @@ const registryPassword = "correct horse: battery"
 // registryUser pushes to and pulls from the repository team/app.
 type registryUser struct{ options []remote.Option }
 
-// pushesBundle has the bundle pushed, and is a user who trusts the CA that this saves.
+// pushBundle pushes the bundle to the cluster's registry and returns a user that trusts the CA saved by that command.
 func (o operator) pushesBundle(t *testing.T) registryUser {
 	t.Helper()
 	mentions(t, o.must(t, "bundle", "push", "--save-ca", "ca.crt"), "docker login --username admin")
@@ -39,7 +39,7 @@ func (o operator) pushesBundle(t *testing.T) registryUser {
 			DialContext:         (&net.Dialer{Timeout: 3 * time.Second, KeepAlive: 2 * time.Second}).DialContext})}}
 }
 
-// push makes up an index of two images.
+// push pushes a random index of two images.
 func (u registryUser) push(address, tag string) (v1.Hash, error) {
 	ref, err := name.NewTag(address + ":5000/team/app:" + tag)
 	if err != nil {
@@ -55,7 +55,7 @@ func (u registryUser) push(address, tag string) (v1.Hash, error) {
 	return index.Digest()
 }
 
-// pull reads and verifies every byte.
+// pull downloads an image index completely and verifies it.
 func (u registryUser) pull(address, tag string, want v1.Hash) error {
 	ref, err := name.NewTag(address + ":5000/team/app:" + tag)
 	if err != nil {
@@ -89,7 +89,7 @@ func (u registryUser) finds(t *testing.T, address string, tags map[string]v1.Has
 	}
 }
 
-// during pushes and pulls before, while and after something happens, and returns the acknowledged tags.
+// during pushes and pulls continuously before, during and after a call to happen. It returns the acknowledged tags.
 func (u registryUser) during(t *testing.T, address string, happen func()) map[string]v1.Hash {
 	t.Helper()
 	tags := map[string]v1.Hash{}
@@ -131,11 +131,11 @@ func (u registryUser) during(t *testing.T, address string, happen func()) map[st
 	return tags
 }
 
-// registryIs waits until a registry says that it is ready, or replicated.
+// waitForRegistry waits until the named health check of a registry succeeds.
 func (o operator) registryIs(t *testing.T, machine, health string) {
 	t.Helper()
 	client := http.Client{Timeout: 3 * time.Second, Transport: &http.Transport{DisableKeepAlives: true,
-		TLSClientConfig: &tls.Config{InsecureSkipVerify: true}}} // pulls verify it
+		TLSClientConfig: &tls.Config{InsecureSkipVerify: true}}} // pulls verify the certificate
 	wait(t, machine+" to answer /healthz/"+health, func(context.Context) error {
 		answer, err := client.Get("https://" + o.address(t, machine) + ":5000/healthz/" + health)
 		if err != nil {
@@ -143,7 +143,7 @@ func (o operator) registryIs(t *testing.T, machine, health string) {
 		}
 		defer func() { _ = answer.Body.Close() }()
 		if answer.StatusCode != http.StatusOK {
-			return fmt.Errorf("it says %s", answer.Status)
+			return fmt.Errorf("got %s", answer.Status)
 		}
 		return nil
 	})
@@ -157,7 +157,7 @@ func registryMachines(t *testing.T, set, count string) operator {
 	return o
 }
 
-// registryLogs are for a test that failed.
+// registryLogs prints the registry logs if the test has failed.
 func (o operator) registryLogs(t *testing.T) {
 	for _, m := range o.names(t) {
 		if t.Failed() {
@@ -167,7 +167,7 @@ func (o operator) registryLogs(t *testing.T) {
 	}
 }
 
-// runsFromMirror has a Pod pull an image of Docker Hub that only the cluster's registry has.
+// runsFromMirror runs a Pod with a docker.io image that only the cluster's registry has.
 func (o operator) runsFromMirror(t *testing.T, pod string) {
 	t.Helper()
 	image := o.kube(t, "-n kube-system get deployment coredns -o jsonpath={..image}")
@@ -176,7 +176,7 @@ func (o operator) runsFromMirror(t *testing.T, pod string) {
 	o.succeedsSoon(t, "m1", kubectl+"logs "+pod+" | grep CoreDNS || { "+kubectl+"describe pod "+pod+" | tail; false; }")
 }
 
-// dockerPushes needs a login, and pulls without one.
+// dockerPushes checks that Docker needs a login to push, but not to pull.
 func (o operator) dockerPushes(t *testing.T, registry string) {
 	t.Helper()
 	image := registry + "/team/docker:1"
@@ -189,8 +189,9 @@ func (o operator) dockerPushes(t *testing.T, registry string) {
 		"Downloaded newer image")
 }
 
-// TestThirdReference builds the cluster of docs/examples/docker.yaml. The registry that holds the virtual IP loses its
-// power while images are pushed and pulled; later each registry takes a push of one tag while the other is off.
+// TestThirdReference builds the cluster in docs/examples/docker.yaml. The registry that holds the virtual IP loses
+// power while images are pushed and pulled. Later, each registry receives a push of the same tag while the other is
+// off.
 func TestThirdReference(t *testing.T) {
 	o := registryMachines(t, "registry", "3")
 	defer o.registryLogs(t)
@@ -223,7 +224,7 @@ func TestThirdReference(t *testing.T) {
 	o.registryIs(t, first, "replicated")
 	t.Logf("%s has all images %s after it was switched on", first, time.Since(back))
 	if time.Since(back) > time.Minute {
-		t.Error("that is more than a minute")
+		t.Error("replication took more than a minute")
 	}
 	o.machines(t, "kill", second)
 	u.finds(t, o.address(t, first), tags)
@@ -255,8 +256,8 @@ func TestThirdReference(t *testing.T) {
 	}
 }
 
-// TestRegistryIsKept has a private registry without a load balancer, one host of which has no other role. It goes
-// through a renewal, a garbage collection, a move to another directory and a CA rotation.
+// TestRegistryIsKept runs a private registry without a load balancer, with one host that has no other role. The images
+// must survive a certificate renewal, a garbage collection, a move to another directory and a CA rotation.
 func TestRegistryIsKept(t *testing.T) {
 	o := registryMachines(t, "registrykept", "2")
 	defer o.registryLogs(t)
@@ -277,7 +278,7 @@ func TestRegistryIsKept(t *testing.T) {
 	o.runsFromMirror(t, "before")
 	tags := map[string]v1.Hash{"kept": u.mustPush(t, at, "kept")}
 
-	// The same registry stands in for one of the user's.
+	// Use the same registry as if it were an external one.
 	other := []string{"bundle", "push", at + ":5000/project", "--ca", "ca.crt"}
 	mentions(t, o.run(t, other[:3]...).stderr, "with --ca")
 	mentions(t, o.run(t, other...).stderr, "docker login")
@@ -306,7 +307,7 @@ func TestRegistryIsKept(t *testing.T) {
 	o.on(t, "m2", "systemctl start kubewright-registry-gc")
 	o.succeedsSoon(t, "m2", "systemctl is-active kubewright-registry")
 
-	wants("/srv/moved") // only hosts that restart in turn keep the images
+	wants("/srv/moved") // the images survive only if the hosts restart one at a time
 	o.must(t, "apply", "--yes")
 	u.finds(t, at, tags)
 

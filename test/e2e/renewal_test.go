@@ -30,7 +30,8 @@ const (
 	neverRestart = "crictl ps -q --name '^(kube-apiserver|etcd)' | sort; systemctl show -p MainPID kubelet"
 )
 
-// TestRenewal has certificates grow old on running clusters, and expire while all machines are off.
+// TestRenewal checks renewal of certificates that approach expiry on a running cluster, and of certificates that expire
+// while all machines are off.
 func TestRenewal(t *testing.T) {
 	t.Run("stacked etcd", func(t *testing.T) {
 		planes := []string{"m1", "m2", "m3"}
@@ -48,8 +49,8 @@ func TestRenewal(t *testing.T) {
 		o.hourly(t, map[string]string{"control-plane": "m1", "etcd": "m2", "worker": "m3"},
 			"backup: {disabled: true}\netcd: {events: {hosts: [m2]}}\n")
 		o.renewedInTime(t, "m1", "m2")
-		o.healthyAgain(t) // a timer that is off is only a warning
-		o.statusSays(t, "kubewright-renewal.timer is off")
+		o.healthyAgain(t) // a stopped timer is only a warning
+		o.statusSays(t, "kubewright-renewal.timer is not active")
 		o.offTooLong(t)
 		o.eventuallyOn(t, "m2", "renewal to fail", "systemctl is-failed kubewright-renewal.service", "failed")
 		o.statusSays(t, "the last run of kubewright-renewal.service failed")
@@ -66,8 +67,8 @@ func TestRenewal(t *testing.T) {
 	})
 }
 
-// TestUntouched checks that a cluster outlives its certificates several times without an apply or a restart. They last
-// 10 minutes, which only the quick program accepts.
+// TestUntouched checks that a cluster outlives its certificates several times without an apply or a restart. The
+// certificates last 10 minutes, which only the binary built with the tag "quick" accepts.
 func TestUntouched(t *testing.T) {
 	o := renewalMachines(t, "untouched", 2)
 	o.program = buildProgram(t, "../../cmd/kubewright", "quick")
@@ -104,7 +105,7 @@ func renewalMachines(t *testing.T, name string, count int) operator {
 	return newOperator(t, f, "")
 }
 
-// hourly makes a cluster whose certificates last an hour.
+// applyHourlyCerts creates a cluster whose certificates are valid for one hour.
 func (o operator) hourly(t *testing.T, roles map[string]string, more string) {
 	t.Helper()
 	o.write(t, filepath.Join(o.dir, "cluster.yaml"), o.fileWith(t, roles)+"certificates: {validity: 1h}\n"+more)
@@ -119,7 +120,8 @@ func (o operator) statusSays(t *testing.T, want string) {
 	}
 }
 
-// renewedInTime has hosts find at the same moment that their certificates are due. It leaves their timers stopped.
+// renewedInTime makes the certificates of all given hosts due and triggers their renewal simultaneously. It leaves the
+// renewal timers stopped.
 func (o operator) renewedInTime(t *testing.T, hosts ...string) {
 	t.Helper()
 	before := map[string]string{}
@@ -143,7 +145,7 @@ func (o operator) renewedInTime(t *testing.T, hosts ...string) {
 	}
 }
 
-// tookTurns holds that each control plane was healthy again before the next began.
+// tookTurns checks that each control plane node was healthy again before the next one began its renewal.
 func (o operator) tookTurns(t *testing.T, planes ...string) {
 	t.Helper()
 	var lines, order []string
@@ -158,11 +160,11 @@ func (o operator) tookTurns(t *testing.T, planes ...string) {
 	}
 	if !slices.Equal(order, slices.Repeat([]string{"kube-controller-manager", "kube-scheduler", "healthy"},
 		len(planes))) {
-		t.Errorf("control planes did not take turns: %q", lines)
+		t.Errorf("control plane nodes did not renew one at a time: %q", lines)
 	}
 }
 
-// offTooLong has all machines boot with expired certificates.
+// bootWithExpiredCerts reboots all machines with expired certificates.
 func (o operator) offTooLong(t *testing.T) {
 	t.Helper()
 	for _, m := range o.names(t) {
@@ -173,7 +175,7 @@ func (o operator) offTooLong(t *testing.T) {
 	o.machines(t, "start", "--all")
 }
 
-// healthyAgain waits until status is content, and the API server reaches every kubelet.
+// healthyAgain waits until status succeeds and the API server reaches every kubelet.
 func (o operator) healthyAgain(t *testing.T) {
 	t.Helper()
 	start := time.Now()
@@ -194,11 +196,11 @@ func (o operator) healthyAgain(t *testing.T) {
 	t.Logf("%5.1fs  until the cluster is healthy", time.Since(start).Seconds())
 }
 
-// leafFile is a file with a certificate that is no CA's.
+// leafFile is a file that contains a leaf certificate.
 type leafFile struct {
 	*x509.Certificate
 	path string
-	// with is the content of the file with another certificate.
+	// with returns the content of the file with the certificate replaced.
 	with func(der []byte) string
 }
 
@@ -242,7 +244,7 @@ func (o operator) validFor(t *testing.T, machine, patterns string, least time.Du
 	}
 }
 
-// age signs certificates again, so that some time is left of their hour.
+// age re-signs the matching certificates with a one-hour lifetime, of which the duration left remains.
 func (o operator) age(t *testing.T, machine, patterns string, left time.Duration) {
 	t.Helper()
 	cas := map[string]tls.Certificate{}

@@ -13,12 +13,12 @@ import (
 	"github.com/kubewright/kubewright/internal/event"
 )
 
-// rotates applies, prints the timeline, and gives for whom rotations wait in the end.
+// applyRotation runs apply and logs its timeline. It returns the messages about what the rotations are waiting for.
 func (o operator) rotates(t *testing.T, code int) (waits string) {
 	t.Helper()
 	s := o.start(t, "apply", "--yes", "--output", "json")
 	s.until(func(v event.Event) bool {
-		if timeline(t, v); v.Kind == event.Note && strings.Contains(v.Message, "waits for") {
+		if timeline(t, v); v.Kind == event.Note && strings.Contains(v.Message, "is waiting for") {
 			t.Log(v.Message)
 			waits += v.Message + "\n"
 		}
@@ -30,7 +30,7 @@ func (o operator) rotates(t *testing.T, code int) (waits string) {
 	return waits
 }
 
-// unfinished are the keys that are not at the end of a generation, with their stages.
+// unfinished returns the keys that have not completed the rotation to generation, with their stages.
 func (o operator) unfinished(t *testing.T, generation int) (list []string) {
 	t.Helper()
 	var found struct{ Keys []converge.KeyStatus }
@@ -49,12 +49,12 @@ func (o operator) unfinished(t *testing.T, generation int) (list []string) {
 func (o operator) finished(t *testing.T, generation int, but ...string) {
 	t.Helper()
 	if got := o.unfinished(t, generation); !slices.Equal(got, but) {
-		t.Fatalf("not at the end of generation %d are %q; want %q", generation, got, but)
+		t.Fatalf("keys that have not completed generation %d: %q; want %q", generation, got, but)
 	}
 }
 
-// TestRotation rotates all keys at once under load, while a worker is off. It waits for those who would be shut out,
-// nobody sees an error, and the old keys open nothing.
+// TestRotation rotates all keys at once under load, while a worker is off. The rotation must wait for clients that
+// would lose access, no client may see an error, and the old keys must grant no access afterwards.
 func TestRotation(t *testing.T) {
 	f := newFixture(t, "rotation")
 	f.machines(t, "up", "--count", "5")
@@ -70,7 +70,7 @@ func TestRotation(t *testing.T) {
 		t.Helper()
 		l.unnoticed(t, what)
 		for who, failed := range c.failures(t) {
-			if who == "logs" { // a kubelet that restarts serves none
+			if who == "logs" { // a restarting kubelet cannot serve logs
 				t.Logf("%s: %d requests for logs failed", what, len(failed))
 				failed = slices.DeleteFunc(failed,
 					regexp.MustCompile(`connection re|closed network connection|EOF|404 Not Found`).MatchString)
@@ -84,13 +84,13 @@ func TestRotation(t *testing.T) {
 	f.machines(t, "stop", "m5")
 
 	t.Log(o.run(t, "certificates", "rotate", "--all").stdout)
-	mentions(t, o.rotates(t, 1), "hosts that do not answer: m5", "old kubeconfigs: writer (", "default/old-client",
+	mentions(t, o.rotates(t, 1), "unreachable hosts: m5", "old kubeconfigs: writer (", "default/old-client",
 		"Secrets with old tokens: default/legacy")
 	o.finished(t, 2, "kubernetes 2 issued", "service-accounts 2 issued")
-	unnoticed("until it waits")
+	unnoticed("until the rotation waits")
 	stolen.opens(t, "API by certificate", "API by token", "kubelet", "aggregated API servers")
 
-	// The worker comes back with what it had, and the writer takes a new kubeconfig.
+	// The worker returns with its old credentials, and the writer gets a new kubeconfig.
 	f.machines(t, "start", "m5")
 	o.eventually(t, "m5 to be ready", kubectl+"get nodes --no-headers | grep -cw Ready", "5")
 	l.api.stop()
@@ -101,16 +101,17 @@ func TestRotation(t *testing.T) {
 	l.api.more(t, 2)
 	o.rotates(t, 0)
 	o.finished(t, 2, "service-accounts 2 issued")
-	unnoticed("the old CA is shut out")
+	unnoticed("the old CA is retired")
 	stolen.opens(t, "API by token")
 
 	o.must(t, "certificates", "forget", "--ca", "kubernetes")
-	mentions(t, o.rotates(t, 0), "older than the new CA: ", "copies of the old CA: ValidatingWebhookConfiguration cast")
+	mentions(t, o.rotates(t, 0), "before the new CA was trusted: ",
+		"a copy of the old CA: ValidatingWebhookConfiguration cast")
 	c.restartOldClient(t)
 	o.must(t, "certificates", "distrust", "--service-accounts")
 	o.rotates(t, 0)
 	o.finished(t, 2)
-	unnoticed("old tokens are shut out")
+	unnoticed("old tokens are rejected")
 	stolen.opens(t)
 	stolen.destroyed(t, "m1", "m2", "m3")
 	l.end(t)
@@ -123,8 +124,9 @@ func TestRotation(t *testing.T) {
 	o.secrets(t, o.must(t, "certificates")+o.must(t, "plan", "--full", "--detailed-exitcode"))
 }
 
-// TestRotationKilled shuts out stolen keys while apply is killed at each boundary: when one control plane has the next
-// stage, and when one file of it is written. A control plane loses its power on the way, and a worker misses it all.
+// TestRotationKilled revokes stolen keys while apply is killed at each boundary: after one control plane node has
+// recorded the next stage, and after one file of that stage is written. A control plane node loses power during the
+// rotation, and a worker is off throughout.
 func TestRotationKilled(t *testing.T) {
 	f := newFixture(t, "rotationkilled")
 	f.machines(t, "up", "--count", "5")
@@ -150,14 +152,14 @@ func TestRotationKilled(t *testing.T) {
 		if !died && step == "" && slices.Contains(o.unfinished(t, 2), "etcd 2 issuing") {
 			died = true
 			f.machines(t, "kill", "m2")
-			mentions(t, o.run(t, "plan").stdout, "waits for hosts that do not answer: m2")
+			mentions(t, o.run(t, "plan").stdout, "is waiting for unreachable hosts: m2")
 			o.rotates(t, 1)
 			o.kube(t, "create secret generic meanwhile")
 			f.machines(t, "start", "m2")
 		}
 	}
 	if t.Logf("killed %d times", kills); kills < 12 || !died {
-		t.Errorf("too little happened to it")
+		t.Errorf("too few kills, or the control plane node was never powered off")
 	}
 	o.finished(t, 2)
 	stolen.opens(t)
@@ -169,7 +171,8 @@ func TestRotationKilled(t *testing.T) {
 	o.must(t, "status")
 }
 
-// TestRotationRestored takes a backup at each stage, and restores each after the old keys are gone.
+// TestRotationRestored takes a backup in each rotation stage, and restores each one after the old keys have been
+// retired.
 func TestRotationRestored(t *testing.T) {
 	f := newFixture(t, "rotationrestored")
 	f.machines(t, "up", "--count", "2")
@@ -203,7 +206,7 @@ func TestRotationRestored(t *testing.T) {
 	for i := range saved {
 		restore(i)
 	}
-	// Hosts that have lost all go on with the rotation where the backup was.
+	// Hosts that have lost all their state resume the rotation from the stage in the backup.
 	o.write(t, filepath.Join(o.dir, "key"), o.on(t, "m1", "cat /etc/kubernetes/backup.key"))
 	o.must(t, "reset", "--all", "--yes")
 	restore(len(saved)/2, "--identity", "key")

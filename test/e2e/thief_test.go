@@ -8,16 +8,16 @@ import (
 	"testing"
 )
 
-// thief has copied all that a control plane had.
+// thief simulates an attacker who has copied all keys of a control plane node.
 type thief struct {
 	o operator
-	// doors are commands on m1 that succeed if a stolen key opens something.
+	// doors maps each way of access to a command on m1 that succeeds if a stolen key is still accepted.
 	doors map[string]string
 }
 
 const pkiDir = "/etc/kubernetes/pki/"
 
-// etcdctl asks the member on a machine, with the client certificate that lies below a directory.
+// etcdctl returns the start of an etcdctl command for the local member, using the client certificate in dir.
 func etcdctl(dir string) string {
 	return "crictl exec $(crictl ps -q --name '^etcd$') etcdctl --cacert=" + pkiDir + "etcd/ca.crt --cert=" + dir +
 		"/healthcheck-client.crt --key=" + dir + "/healthcheck-client.key "
@@ -49,16 +49,16 @@ func (o operator) robbed(t *testing.T) thief {
 	return h
 }
 
-// opens holds that these doors are open to the thief, and no others.
+// checkAccess checks that the stolen keys grant exactly the given kinds of access.
 func (h thief) opens(t *testing.T, want ...string) {
 	t.Helper()
 	for door, command := range h.doors {
 		if r := h.o.try(t, "m1", command); (r.ExitCode == 0) != slices.Contains(want, door) {
-			t.Errorf("the thief at the %s: %+v", door, r)
+			t.Errorf("unexpected result of access with stolen keys (%s): %+v", door, r)
 		}
 	}
 	if code := h.asFrontProxy(t); (code == http.StatusOK) != slices.Contains(want, "API by front proxy") {
-		t.Errorf("the thief as a front proxy gets %d", code)
+		t.Errorf("the stolen front proxy certificate got status %d", code)
 	}
 }
 
@@ -85,7 +85,7 @@ func (h thief) asFrontProxy(t *testing.T) int {
 	return reply.StatusCode
 }
 
-// destroyed holds that no control plane keeps a stolen key.
+// checkKeysDeleted checks that no control plane node still stores a stolen key.
 func (h thief) destroyed(t *testing.T, planes ...string) {
 	t.Helper()
 	keys := h.o.on(t, "m1", "cd /root/stolen; sed -sn 2p pki/{ca,etcd/ca,front-proxy-ca,sa}.key; "+
