@@ -8,8 +8,8 @@ import (
 	"testing"
 )
 
-// TestFirstReference makes the cluster of docs/examples/large.yaml, with one machine for each range of hosts: m1 is the
-// control plane, m2 etcd, m3 etcd for events, m4 the worker.
+// TestFirstReference builds the cluster in docs/examples/large.yaml with one machine per host range: m1 is the control
+// plane node, m2 runs etcd, m3 runs the events etcd, and m4 is the worker.
 func TestFirstReference(t *testing.T) {
 	f := newFixture(t, "first")
 	f.machines(t, "up", "--count", "4")
@@ -64,7 +64,7 @@ func TestFirstReference(t *testing.T) {
 	t.Run("another root", func(t *testing.T) {
 		defer wants(t, file)
 		wants(t, strings.Replace(file, "name: cri-o", "name: cri-o, root: /var/lib/images", 1))
-		mentions(t, o.run(t, "plan").stdout, "cannot move")
+		mentions(t, o.run(t, "plan").stdout, "cannot be moved")
 	})
 	t.Run("a power failure without a registry", func(t *testing.T) {
 		o.must(t, "plan", "--detailed-exitcode")
@@ -82,25 +82,27 @@ func TestFirstReference(t *testing.T) {
 	o.must(t, "reset", "--all", "--yes")
 	for m, was := range before {
 		for _, line := range difference(was, o.snapshot(t, m)) {
-			if !strings.Contains(line, "unit network-online.target") { // the kubelet wanted it; targets stay reached
+			// the kubelet pulled it in, and targets stay active
+			if !strings.Contains(line, "unit network-online.target") {
 				t.Errorf("%s after reset: %s", m, line)
 			}
 		}
 	}
 }
 
-// largeExample is the example for the machines. It writes the files that this names, and has m1 serve its registry.
+// largeExample returns the example adapted to the test machines. It writes the files that the example refers to, and
+// starts its registry on m1.
 func (o operator) largeExample(t *testing.T) string {
 	t.Helper()
-	o.machines(t, "kill", "m4") // a first boot runs units that no other does
+	o.machines(t, "kill", "m4") // reboot, because the first boot runs units that later boots do not
 	o.machines(t, "start", "m4")
 	o.servesRegistry(t)
-	same := httptest.NewTLSServer(nil) // all have one certificate, which is for *.example.com
+	same := httptest.NewTLSServer(nil) // all httptest servers share one certificate for *.example.com
 	same.Close()
 	o.write(t, filepath.Join(o.dir, "registry-ca.pem"),
 		string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: same.Certificate().Raw})))
 	o.write(t, filepath.Join(o.dir, "registry-password"), loginPassword)
-	for _, m := range o.names(t) { // no pull leaves the machines
+	for _, m := range o.names(t) { // keep all pulls on the test machines
 		o.on(t, m, "echo "+o.address(t, "m1")+
 			" registry.example.com far.test docker.io registry-1.docker.io registry.k8s.io kubewright.dev >>/etc/hosts")
 	}
@@ -111,7 +113,8 @@ func (o operator) largeExample(t *testing.T) string {
 		"worker[1-200]", "m4", "192.0.2.[51-250]", o.address(t, "m4"))
 }
 
-// crioPods leaves two Pods: web on m4, pulled by a short name from the mirror, and team on m1, by its own secret.
+// crioPods starts two Pods and leaves them running: web on m4, pulled by short name from the mirror, and team on m1,
+// pulled with its own secret.
 func (o operator) crioPods(t *testing.T) {
 	const private = "registry.example.com:5000/team/token:1"
 	o.on(t, "m1", "! crictl pull "+private)

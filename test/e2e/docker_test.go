@@ -10,7 +10,7 @@ import (
 	"github.com/kubewright/kubewright/internal/converge"
 )
 
-// dockerSettings are for a registry on m1, whose certificate is for *.example.com.
+// dockerSettings configures a registry on m1, whose certificate is for *.example.com.
 const dockerSettings = `runtime: {name: docker}
 kubelet: {config: {containerLogMaxSize: 300M, containerLogMaxFiles: 2}}
 registries:
@@ -23,7 +23,7 @@ registries:
   credentials: {username: node, passwordFile: password}
 `
 
-// TestDocker is the life of a cluster on the bundle's Docker.
+// TestDocker covers the life cycle of a cluster that uses the bundle's Docker.
 func TestDocker(t *testing.T) {
 	o := newSmall(t, "docker").operator
 	o.servesRegistry(t)
@@ -37,7 +37,7 @@ func TestDocker(t *testing.T) {
 	}
 	wants("")
 	before := o.snapshot(t, "m2")
-	mentions(t, o.must(t, "plan"), "Docker ignores mirrors of ignored.test", "cannot pin images")
+	mentions(t, o.must(t, "plan"), "Docker ignores mirrors for ignored.test", "cannot pin images")
 	o.must(t, "apply", "--yes")
 	o.nothing(t, "after the first apply")
 
@@ -78,14 +78,14 @@ func TestDocker(t *testing.T) {
 		was := o.on(t, "m1", "rm /etc/kubernetes/scheduler.conf && "+scheduler)
 		o.must(t, "apply", "--yes")
 		if o.on(t, "m1", scheduler) == was {
-			t.Error("the scheduler runs on with its old kubeconfig")
+			t.Error("the scheduler still runs with its old kubeconfig")
 		}
 	})
 	t.Run("another root", func(t *testing.T) {
 		wants(", root: /var/lib/images")
 		r := o.run(t, "apply", "--yes")
 		wants(", maxConcurrentDownloads: 10")
-		mentions(t, r.stdout+r.stderr, "Docker has its data in /var/lib/docker and cannot move")
+		mentions(t, r.stdout+r.stderr, "Docker's data is in /var/lib/docker and cannot be moved")
 	})
 	t.Run("power failure", func(t *testing.T) {
 		o.machines(t, "kill", "--all")
@@ -104,7 +104,7 @@ func TestDocker(t *testing.T) {
 	}
 }
 
-// dockerRunsPods tries what goes through cri-dockerd. It leaves the Pod web.
+// dockerRunsPods tests the Pod features that go through cri-dockerd. It leaves the Pod web running.
 func (o operator) dockerRunsPods(t *testing.T, node string) {
 	o.testserver(t, node)
 	o.kube(t, `apply -f - <<'END'

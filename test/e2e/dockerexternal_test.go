@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// TestExternalDocker makes a cluster of a machine with Debian's Docker, and leaves that as it was.
+// TestExternalDocker builds a cluster on a machine with Debian's Docker, and checks that this Docker stays unchanged.
 func TestExternalDocker(t *testing.T) {
 	f := newFixture(t, "owndocker")
 	f.machines(t, "up", "--count", "1", "--debian", "13")
@@ -19,7 +19,7 @@ func TestExternalDocker(t *testing.T) {
 		o.write(t, filepath.Join(o.dir, "cluster.yaml"), hosts+settings)
 		r := o.run(t, "apply", "--yes")
 		if r.code == 0 {
-			t.Fatalf("%s is applied:\n%s", settings, r.stdout)
+			t.Fatalf("apply accepted %s:\n%s", settings, r.stdout)
 		}
 		mentions(t, r.stdout+r.stderr, why...)
 	}
@@ -29,8 +29,8 @@ func TestExternalDocker(t *testing.T) {
 	}
 	const external = "runtime: {name: docker, docker: {external: true}, maxConcurrentDownloads: 9}"
 	o.on(t, "m1", "systemctl stop docker.service")
-	refused("runtime: {name: docker}", "it has a Docker of its own")
-	refused(external, "its Docker does not answer")
+	refused("runtime: {name: docker}", "the host already has its own Docker")
+	refused(external, "the host's Docker is not responding")
 	configures(`"bip": "10.244.7.1/24", "exec-opts": ["native.cgroupdriver=cgroupfs"]`)
 	refused(external, "the cgroup driver cgroupfs", "overlaps the cluster's CIDR 10.244.0.0/16",
 		"no effect on the host's own Docker: runtime.maxConcurrentDownloads")
@@ -38,7 +38,7 @@ func TestExternalDocker(t *testing.T) {
 
 	const pause = "registry.k8s.io/pause:3.10.2"
 	o.on(t, "m1", startsMine+" && docker tag mine "+pause)
-	refused(external, "Docker has an image "+pause)
+	refused(external, "Docker already has an image "+pause)
 	o.on(t, "m1", "docker rmi "+pause)
 
 	const own = "cat /etc/docker/daemon.json; which docker containerd containerd-shim-runc-v2 runc; " +
@@ -49,18 +49,18 @@ func TestExternalDocker(t *testing.T) {
 	o.nothing(t, "after the first apply")
 	t.Run("Pods", func(t *testing.T) { o.dockerRunsPods(t, "m1") })
 	if now := o.on(t, "m1", own); now != wasOwn {
-		t.Errorf("its Docker was\n%s\nand is\n%s", wasOwn, now)
+		t.Errorf("the host's Docker changed from\n%s\nto\n%s", wasOwn, now)
 	}
-	refused("runtime: {root: /srv/containerd}", "would lose what its containerd has in /var/lib/containerd")
+	refused("runtime: {root: /srv/containerd}", "would lose its containerd data in /var/lib/containerd")
 	o.must(t, "reset", "--all", "--yes")
 	if now := o.on(t, "m1", "docker rmi "+testImage+" >/dev/null; "+all); now != wasAll {
-		t.Errorf("its Docker was\n%s\nand after reset is\n%s", wasAll, now)
+		t.Errorf("after reset, the host's Docker changed from\n%s\nto\n%s", wasAll, now)
 	}
 }
 
-// TestLeavingOwnDocker moves Pods from Debian's Docker to containerd, back, and there again. Docker keeps running a
-// container of the user's all the while. At last the user uninstalls it on one host, and reset gives the other its own
-// containerd back.
+// TestLeavingOwnDocker moves Pods from Debian's Docker to containerd, back to Docker, and to containerd again. Docker
+// keeps running a user's container throughout. Finally, the user uninstalls Docker on one host, and reset restores the
+// other host's own containerd.
 func TestLeavingOwnDocker(t *testing.T) {
 	f := newFixture(t, "leavedocker")
 	f.machines(t, "up", "--count", "2", "--debian", "13")
@@ -93,7 +93,7 @@ func TestLeavingOwnDocker(t *testing.T) {
 		o.succeedsSoon(t, "m1", kubectl+"exec deployment/web -- /testserver connect web:8080")
 	}
 	becomes("docker", "cri-dockerd")
-	o.testserver(t, "m2") // no registry has it
+	o.testserver(t, "m2") // this image is in no registry
 	o.kube(t, "create deployment web --image "+testImage+" --port 8080 -- /testserver serve 8080")
 	o.kube(t, "expose deployment web")
 	serves()
@@ -114,7 +114,7 @@ func TestLeavingOwnDocker(t *testing.T) {
 
 	o.must(t, "reset", "--all", "--yes")
 	if now := o.on(t, "m1", containerd); now != own {
-		t.Errorf("its containerd was\n%s\nand after reset is\n%s", own, now)
+		t.Errorf("after reset, the host's containerd changed from\n%s\nto\n%s", own, now)
 	}
 	o.on(t, "m1", "docker run --rm --network host mine sleep 0")
 	if now := o.on(t, "m1", processOfMine); now != mine {
@@ -123,14 +123,15 @@ func TestLeavingOwnDocker(t *testing.T) {
 	o.on(t, "m2", "! pgrep containerd && ! pgrep -x pause")
 }
 
-// startsMine runs a container of the user's, and processOfMine prints its PID if Docker can still enter it.
+// startsMine starts a user's container. processOfMine prints its PID if docker exec still works in it.
 const (
 	startsMine = "tar -C / -ch bin/sleep $(ldd /bin/sleep | grep -o '/[^ ]*') | docker import - mine && " +
 		"docker run --detach --name mine mine sleep infinity"
 	processOfMine = "docker exec mine sleep 0 && docker inspect -f {{.State.Pid}} mine"
 )
 
-// installsDocker brings the packages to machines, which reach no mirror, and a runc that needs no CAP_SYS_RESOURCE.
+// installsDocker copies Debian's Docker packages to the machines, which cannot reach a mirror, and installs them. It
+// adds a runc wrapper that does not need CAP_SYS_RESOURCE.
 func (o operator) installsDocker(t *testing.T, machines ...string) {
 	t.Helper()
 	dir := t.TempDir()

@@ -19,7 +19,7 @@ import (
 	"github.com/kubewright/kubewright/internal/pki"
 )
 
-// documented are the first commands of a page after some words.
+// documented returns the first shell block that follows some text in a documentation page.
 func documented(t *testing.T, page, after string) string {
 	t.Helper()
 	content, err := os.ReadFile(filepath.Join("../../docs", page))
@@ -35,10 +35,10 @@ func documented(t *testing.T, page, after string) string {
 	return script
 }
 
-// localEtcd is a cluster of etcd of three members on loopback, for what the fake one only claims.
+// localEtcd is a real three-member etcd cluster on loopback, for behavior that the fake only simulates.
 type localEtcd struct {
 	dir      string
-	urls     []string // of clients, then of peers
+	urls     []string // client URLs, then peer URLs
 	programs []*exec.Cmd
 	ca       pki.KeyPair
 }
@@ -68,7 +68,7 @@ func newLocalEtcd(t *testing.T) *localEtcd {
 	return e
 }
 
-// start starts a member, or starts it again.
+// start starts or restarts a member.
 func (e *localEtcd) start(t *testing.T, i int) {
 	t.Helper()
 	file := func(name string) string { return filepath.Join(e.dir, name) }
@@ -95,12 +95,12 @@ func (e *localEtcd) start(t *testing.T, i int) {
 
 func (e *localEtcd) kill(i int) {
 	if c := e.programs[i]; c.ProcessState == nil {
-		_ = c.Process.Kill() // it may have ended by itself
+		_ = c.Process.Kill() // the process may have exited already
 		_ = c.Wait()
 	}
 }
 
-// as are the credentials of somebody.
+// as returns client credentials for a user.
 func (e *localEtcd) as(t *testing.T, name string) *tls.Config {
 	t.Helper()
 	path := filepath.Join(e.dir, name)
@@ -114,7 +114,7 @@ func (e *localEtcd) as(t *testing.T, name string) *tls.Config {
 	return &tls.Config{RootCAs: pool, Certificates: []tls.Certificate{pair}, MinVersion: tls.VersionTLS12}
 }
 
-// TestEtcdElection kills the leader of a real etcd again and again: the others are never said to be unhealthy.
+// TestEtcdElection repeatedly kills the leader of a real etcd. The other members must never be reported as unhealthy.
 func TestEtcdElection(t *testing.T) {
 	e := newLocalEtcd(t)
 	for i := range 3 {
@@ -149,17 +149,17 @@ func TestEtcdElection(t *testing.T) {
 			for asked, elected := 0, false; !elected; asked++ {
 				s, err := ask(i)
 				if err != nil || s.Unhealthy != "" {
-					t.Fatalf("round %d, %v after the leader's end: %+v, %v", round, time.Since(start), s, err)
+					t.Fatalf("round %d, %v after the leader was killed: %+v, %v", round, time.Since(start), s, err)
 				}
 				elected = s.Leader != led.ID
 			}
 		}
-		t.Logf("round %d: another member led within %v", round, time.Since(start).Round(time.Millisecond))
+		t.Logf("round %d: a new leader was elected within %v", round, time.Since(start).Round(time.Millisecond))
 		e.start(t, leader)
 	}
 }
 
-// TestEtcdWithUsers asks a real etcd that lets API servers do what they need, and nothing else.
+// TestEtcdWithUsers queries a real etcd that grants only the permissions that API servers need.
 func TestEtcdWithUsers(t *testing.T) {
 	e := newLocalEtcd(t)
 	for i := range 3 {
@@ -184,14 +184,14 @@ func TestEtcdWithUsers(t *testing.T) {
 	}
 	if s := etcd.AskServer(t.Context(), e.as(t, "api"), e.urls[0], "/registry"); s.Unhealthy != "" || s.Cluster == "" ||
 		s.ID == "" || s.Holds != 1 {
-		t.Errorf("to API servers it says %+v", s)
+		t.Errorf("with an API server's permissions: got %+v", s)
 	}
 	if s := etcd.AskServer(t.Context(), e.as(t, "other"), e.urls[0], "/registry"); s.Unhealthy != "permission denied" {
-		t.Errorf("to who has no rights it says %+v", s)
+		t.Errorf("without permissions: got %+v", s)
 	}
 }
 
-// etcdPrograms puts etcd and etcdctl into a directory, which are in an image of the bundle.
+// etcdPrograms extracts etcd and etcdctl from the bundle's image into a directory.
 func etcdPrograms(t *testing.T, dir string) {
 	t.Helper()
 	image := ""
@@ -207,7 +207,7 @@ func etcdPrograms(t *testing.T, dir string) {
 		"etcd -o -name etcdctl) "+dir)
 }
 
-// signed writes a certificate of a CA, and its key, beside each other.
+// signed writes a certificate issued by ca and its key to path.crt and path.key.
 func signed(t *testing.T, ca pki.KeyPair, path string, r pki.Request) {
 	t.Helper()
 	r.Algorithm, r.Validity = pki.ECDSAP256, time.Hour

@@ -10,10 +10,10 @@ import (
 	"time"
 )
 
-// TestEtcdMoves changes where a running cluster has its etcd, while a client writes to its API by a worker's load
-// balancer: certificates get another name; events get an etcd of their own, and lose it again; members move from
-// control planes to other hosts; two of three of those are lost for good, and the cluster is recovered from the third;
-// members move back. No write that was acknowledged is missing, and the plan is empty after each.
+// TestEtcdMoves changes the etcd topology of a running cluster while a client writes to the API through a worker's load
+// balancer. It adds a SAN to the certificates; adds and removes a separate etcd for events; moves members from control
+// plane nodes to dedicated hosts; loses two of three members permanently and recovers from the third; and moves the
+// members back. After each change the plan must be empty, and no acknowledged write may be missing.
 func TestEtcdMoves(t *testing.T) {
 	f := newFixture(t, "moves")
 	f.machines(t, "up", "--count", "6")
@@ -47,9 +47,9 @@ func TestEtcdMoves(t *testing.T) {
 
 	before := o.runs(t, "m1", "kube-apiserver")
 	cluster(stacked, "apiServer: {extraSANs: [api.example.org]}\n")
-	change("certificates get another name")
+	change("certificates get another SAN")
 	if now := o.runs(t, "m1", "kube-apiserver"); now != before {
-		t.Error("the API server of m1 was restarted for a name in its certificate")
+		t.Error("the API server of m1 was restarted for a new SAN")
 	}
 	conn, err := tls.Dial("tcp", o.tunnel(t, "m1", o.address(t, "m1")+":6443"), &tls.Config{InsecureSkipVerify: true})
 	if err != nil {
@@ -60,7 +60,7 @@ func TestEtcdMoves(t *testing.T) {
 	}
 	_ = conn.Close()
 	cluster(stacked, events)
-	change("events get an etcd of their own")
+	change("events get a separate etcd")
 	o.event(t, "apart")
 	if o.stored(t, "m1", "etcd", "/registry/events/default/apart") ||
 		!o.stored(t, "m1", "etcd-events", "/registry/events/default/apart") {
@@ -74,17 +74,17 @@ func TestEtcdMoves(t *testing.T) {
 	}
 	if got := o.on(t, "m1",
 		"ls -d /var/lib/etcd-events /etc/kubernetes/manifests/etcd-events.yaml 2>/dev/null; true"); got != "" {
-		t.Errorf("of the etcd for events there is still: %s", got)
+		t.Errorf("left of the events etcd: %s", got)
 	}
 
 	cluster(apart, "")
-	change("members move to hosts of their own")
+	change("members move to dedicated hosts")
 	if got := o.members(t, "m3"); !slices.Equal(got, []string{"m3", "m4", "m5"}) {
 		t.Errorf("the members are %q", got)
 	}
 	if got := o.on(t, "m1",
 		"ls -d /var/lib/etcd/member /etc/kubernetes/manifests/etcd.yaml 2>/dev/null; true"); got != "" {
-		t.Errorf("m1 has still: %s", got)
+		t.Errorf("left on m1: %s", got)
 	}
 
 	// Two of three members are lost with their disks.
@@ -120,13 +120,13 @@ func TestEtcdMoves(t *testing.T) {
 	}
 }
 
-// runs is which container of a static Pod runs.
+// runningContainerID returns the ID of a static Pod's running container.
 func (o operator) runs(t *testing.T, machine, pod string) string {
 	t.Helper()
 	return o.on(t, machine, "crictl ps -q --no-trunc --name '^"+pod+"$'")
 }
 
-// etcdctl is what it says on a machine, in a member of the etcd of a name.
+// etcdctl runs etcdctl in the named etcd container on a machine and returns its output.
 func (o operator) etcdctl(t *testing.T, machine, etcd, args string) string {
 	t.Helper()
 	port, client := "2379", "healthcheck-client"
@@ -140,7 +140,7 @@ func (o operator) etcdctl(t *testing.T, machine, etcd, args string) string {
 				"--cert=%[3]s%[4]s.crt --key=%[3]s%[4]s.key %[5]s", etcd, port, dir, client, args))
 }
 
-// event makes an event of a name.
+// event creates an Event with the given name.
 func (o operator) event(t *testing.T, name string) {
 	t.Helper()
 	o.on(t, "m1", "cat <<'END' | "+kubectl+"create -f -\n{apiVersion: v1, kind: Event, metadata: {name: "+name+
@@ -148,13 +148,13 @@ func (o operator) event(t *testing.T, name string) {
 		"type: Normal}\nEND")
 }
 
-// stored says whether an etcd has something of a name.
+// stored reports whether an etcd contains a key.
 func (o operator) stored(t *testing.T, machine, etcd, name string) bool {
 	t.Helper()
 	return strings.Contains(o.etcdctl(t, machine, etcd, "get --keys-only "+name), name)
 }
 
-// members are the names of those of the main etcd, sorted, by what the one on a machine knows.
+// members returns the sorted member names of the main etcd, as seen by the member on a machine.
 func (o operator) members(t *testing.T, machine string) []string {
 	t.Helper()
 	var names []string

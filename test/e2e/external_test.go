@@ -13,10 +13,10 @@ import (
 	"github.com/kubewright/kubewright/internal/pki"
 )
 
-// TestExternal builds a cluster whose API has its data in an etcd of the user's, and is reached by a load balancer of
-// the user's: three members of the one and an HAProxy run on a machine that is not in the cluster file. Whatever could
-// write over the data of another cluster, or lose that of this one, is refused; members may fail, and come to be known
-// or not, while a client writes.
+// TestExternal builds a cluster with an external etcd and an external load balancer. Three etcd members and HAProxy run
+// on a machine that is not in the cluster file. Any change that could overwrite another cluster's data or lose this
+// cluster's data must be refused. Members fail, and are removed from and added to the endpoint list, while a client
+// writes.
 func TestExternal(t *testing.T) {
 	f := newFixture(t, "external")
 	f.machines(t, "up", "--count", "4")
@@ -47,10 +47,10 @@ func TestExternal(t *testing.T) {
 	}
 	all := []int{2379, 2479, 2579}
 	cluster(file("", all...))
-	refused("without an etcd", "external etcd: from m1 no member answers")
+	refused("without an etcd", "external etcd: no member is reachable from m1")
 	e.start(t, all...)
 	e.ctl(t, "put /registry/namespaces/default theirs")
-	refused("with data of another cluster", "which are of another cluster")
+	refused("with data of another cluster", "belong to another cluster")
 	e.ctl(t, "del /registry/namespaces/default")
 	o.balances(t, "m4")
 
@@ -72,11 +72,11 @@ func TestExternal(t *testing.T) {
 		t.Errorf("the worker has %s", got)
 	}
 	if got := e.ctl(t, "get --prefix --keys-only /registry/minions/"); strings.Count(got, "/registry/minions/m") != 3 {
-		t.Errorf("the etcd has of nodes: %s", got)
+		t.Errorf("node keys in etcd: %s", got)
 	}
 
 	o.on(t, "m4", "systemctl stop haproxy")
-	if got := o.must(t, "plan"); !strings.Contains(got, "no API server of the cluster answers at the endpoint") {
+	if got := o.must(t, "plan"); !strings.Contains(got, "none of the cluster's API servers responds at the endpoint") {
 		t.Errorf("without the load balancer, plan says:\n%s", got)
 	}
 	o.on(t, "m4", "systemctl start haproxy")
@@ -95,12 +95,12 @@ func TestExternal(t *testing.T) {
 			t.Errorf("status exits with %d, and says:\n%s", r.code, r.stdout)
 		}
 	})
-	change("it is named no more", func() {
+	change("its endpoint is removed from the cluster file", func() {
 		cluster(file("", 2379, 2479))
 		o.oneAfterTheOther(t, "control plane", 2)
 	})
 	o.on(t, "m4", "systemctl start etcd-2579")
-	change("it is named again", func() {
+	change("its endpoint is added again", func() {
 		cluster(file("", all...))
 		o.oneAfterTheOther(t, "control plane", 2)
 	})
@@ -109,13 +109,13 @@ func TestExternal(t *testing.T) {
 	cluster(file(", prefix: /other", all...))
 	refused("with another prefix", "etcd.external.prefix cannot be changed")
 	o.write(t, filepath.Join(o.dir, "cluster.yaml"), o.fileOf(t, "m1", "m3"))
-	refused("without it", "etcd.external cannot be removed")
+	refused("without etcd.external", "etcd.external cannot be removed")
 	e.start(t, 2679)
 	cluster(file("", 2379, 2679))
-	refused("with a member of another etcd", "different clusters")
+	refused("with a member of another etcd", "different etcd clusters")
 	o.on(t, "m4", "systemctl stop etcd-2679")
 
-	// Who renews the certificate restarts nothing.
+	// Renewing the client certificate restarts nothing.
 	cluster(file("", all...))
 	before := o.containers(t, "m1")
 	e.client(t)
@@ -124,10 +124,10 @@ func TestExternal(t *testing.T) {
 	}
 	o.planEmpty(t)
 	if now := o.containers(t, "m1"); now != before {
-		t.Errorf("on m1 other containers run:\n%s\nbefore:\n%s", now, before)
+		t.Errorf("containers on m1 were restarted:\n%s\nbefore:\n%s", now, before)
 	}
 	if r := o.run(t, "etcd", "recover", "--from", "m1", "--yes", "--cluster", "e2e"); r.code == 0 ||
-		!strings.Contains(r.stderr, "the etcd is your own") {
+		!strings.Contains(r.stderr, "cannot recover an external etcd") {
 		t.Errorf("etcd recover exits with %d:\n%s", r.code, r.stderr)
 	}
 	if lost := w.missing(t); len(lost) > 0 {
@@ -139,10 +139,10 @@ func TestExternal(t *testing.T) {
 			t.Errorf("reset left on %s:\n%s", m, got)
 		}
 	}
-	refused("with what the cluster left there", "which are of another cluster")
+	refused("with the old cluster's data in etcd", "belong to another cluster")
 }
 
-// balances has a machine be the user's own load balancer, with the configuration that is printed for it.
+// installHAProxy makes a machine an external load balancer, with the configuration that kubewright prints.
 func (o operator) balances(t *testing.T, machine string) {
 	t.Helper()
 	root := t.TempDir()
@@ -155,7 +155,7 @@ func (o operator) balances(t *testing.T, machine string) {
 		"END\nhaproxy -c -f /etc/haproxy/haproxy.cfg && systemctl restart haproxy")
 }
 
-// userEtcd is an etcd that is not Kubewright's: units of systemd on a machine, with certificates of a CA of its own.
+// userEtcd is an external etcd: systemd units on one machine, with certificates from a separate CA.
 type userEtcd struct {
 	o       operator
 	machine string
@@ -188,7 +188,7 @@ func newUserEtcd(t *testing.T, o operator, machine string) userEtcd {
 	return e
 }
 
-// client makes the certificate, or another one, that API servers show to it.
+// client issues a new client certificate for the API servers.
 func (e userEtcd) client(t *testing.T) {
 	t.Helper()
 	signed(t, e.ca, filepath.Join(e.o.dir, "etcd", "client"), pki.Request{CommonName: "api", Client: true})
@@ -201,10 +201,10 @@ func (e userEtcd) write(t *testing.T, path string, content []byte) {
 	}
 }
 
-// url is where the member of a port answers.
+// url returns the client URL of the member with a port.
 func (e userEtcd) url(port int) string { return fmt.Sprintf("https://%s:%d", e.address, port) }
 
-// start starts a cluster of members, which have peer ports beside those of clients.
+// start starts a cluster with one member per client port. Each peer port is the client port plus one.
 func (e userEtcd) start(t *testing.T, ports ...int) {
 	t.Helper()
 	var all []string
@@ -232,7 +232,7 @@ func (e userEtcd) start(t *testing.T, ports ...int) {
 	}
 }
 
-// ctl is what etcdctl says.
+// ctl runs etcdctl and returns its output.
 func (e userEtcd) ctl(t *testing.T, args string) string {
 	t.Helper()
 	return e.o.on(t, e.machine, "/opt/etcd/etcdctl --endpoints "+e.url(2379)+

@@ -13,8 +13,8 @@ import (
 	"github.com/kubewright/kubewright/internal/event"
 )
 
-// TestFullEtcd fills the database of etcd until it refuses writes. It frees it by the commands of
-// docs/troubleshooting.md, word by word; by apply; and, when live data fill it, by a larger quota.
+// TestFullEtcd fills the etcd database until it rejects writes, and frees it in three ways: with the exact commands in
+// docs/troubleshooting.md, with apply, and, when live data fills it, with a larger quota.
 func TestFullEtcd(t *testing.T) {
 	f := newFixture(t, "full")
 	f.machines(t, "up", "--count", "3")
@@ -34,7 +34,7 @@ func TestFullEtcd(t *testing.T) {
 		t.Errorf("status exits with %d, and says:\n%s", r.code, r.stdout)
 	}
 	if r := o.try(t, "m1", create); r.ExitCode == 0 {
-		t.Error("the API stores something although etcd is full")
+		t.Error("a write succeeded although etcd is full")
 	}
 	o.on(t, "m1", documented(t, "troubleshooting.md", "etcd is full and rejects writes"))
 	o.on(t, "m1", create)
@@ -48,18 +48,18 @@ func TestFullEtcd(t *testing.T) {
 	o.kube(t, "create configmap deleted")
 	o.fillEtcd(t, "etcd", "/live/$((n++))")
 	r := o.run(t, "apply", "--yes")
-	if t.Log(r.lastError()); r.code != 1 || !strings.Contains(r.lastError(), "live data alone take") {
+	if t.Log(r.lastError()); r.code != 1 || !strings.Contains(r.lastError(), "live data alone takes") {
 		t.Errorf("with live data, apply exits with %d:\n%s", r.code, r.stdout)
 	}
-	o.kube(t, "delete configmap deleted") // as that message says
+	o.kube(t, "delete configmap deleted") // the error message promises that deletions still work
 	t.Log(o.kube(t, "get --raw /metrics | grep ^apiserver_resource_ | grep configmaps"))
 	quota("256Mi")
 	start := time.Now()
 	o.oneAfterTheOther(t, "etcd", 3)
 	t.Logf("a larger quota took %s", time.Since(start).Round(time.Second))
 	o.on(t, "m1", create)
-	// The scheduler and the controller manager ended when they could not write, and take a while to be back.
-	wait(t, "status to find nothing wrong", func(context.Context) error {
+	// The scheduler and the controller manager exited when they could not write, and take a while to restart.
+	wait(t, "status to report a healthy cluster", func(context.Context) error {
 		if r := o.run(t, "status"); r.code != 0 || strings.Contains(r.stdout, "etcd is full") {
 			return fmt.Errorf("status exits with %d, and says:\n%s", r.code, r.stdout)
 		}
@@ -68,7 +68,7 @@ func TestFullEtcd(t *testing.T) {
 	o.planEmpty(t)
 }
 
-// fillEtcd writes to a key, which the shell expands, until the etcd of a name refuses.
+// fillEtcd writes to a key, which the shell expands, until the named etcd rejects writes.
 func (o operator) fillEtcd(t *testing.T, etcd, key string) {
 	t.Helper()
 	port, client := "2379", "healthcheck-client"
@@ -81,12 +81,13 @@ put="crictl exec -i $(crictl ps -q --name '^%s$') etcdctl --endpoints=https://12
 until key=%s; $put $key </root/filler 2>&1 | grep -q 'database space exceeded'; do :; done`, etcd, port, client, key))
 }
 
-// freedByApply has a first apply be killed after one member, and the next do the others, the leader last.
+// freedByApply kills a first apply after it has defragmented one member. The next apply must defragment the others,
+// with the leader last.
 func (o operator) freedByApply(t *testing.T) {
 	t.Helper()
 	shown := o.must(t, "plan")
 	if t.Log(shown); !strings.Contains(shown, "compacted and defragmented") || !strings.Contains(shown, "disarmed") {
-		t.Error("the plan does not show it")
+		t.Error("the plan does not show the defragmentation and the disarming")
 	}
 	members := o.podNetwork(t).Etcd.Members
 	leader := members[slices.IndexFunc(members, func(m converge.MemberStatus) bool { return m.Leader })].Host
@@ -101,11 +102,11 @@ func (o operator) freedByApply(t *testing.T) {
 	})
 	t.Logf("the next apply defragmented %q in %s", order, time.Since(start).Round(time.Second))
 	if len(order) == 0 || len(order) > 2 || order[len(order)-1] != leader {
-		t.Errorf("%q were defragmented; %s leads", order, leader)
+		t.Errorf("defragmented %q; the leader is %s", order, leader)
 	}
 }
 
-// inTurn applies, and gives the hosts in the order of their turns, no two of which may overlap.
+// inTurn runs apply and returns the hosts in the order in which turn reports their start. Their work must not overlap.
 func (o operator) inTurn(t *testing.T, turn func(event.Event) (host string, begins, ends bool)) (order []string) {
 	t.Helper()
 	s := o.start(t, "apply", "--yes", "--output", "json")
@@ -114,7 +115,7 @@ func (o operator) inTurn(t *testing.T, turn func(event.Event) (host string, begi
 	s.until(func(v event.Event) bool {
 		switch host, begins, ends := turn(v); {
 		case begins && at != "":
-			t.Errorf("the turn of %s begins during that of %s", host, at)
+			t.Errorf("%s started before %s had finished", host, at)
 		case begins:
 			order, at = append(order, host), host
 		case ends && host == at:

@@ -28,12 +28,19 @@ import (
 	"github.com/kubewright/kubewright/internal/plan"
 )
 
-// TestMembersComeAndGo changes which hosts a cluster of three control planes and two workers is made of, while a client
-// writes to its API by a worker's load balancer and another asks a Service of two replicas: a flag of API servers
-// changes; the first control plane leaves and another comes, in one go; the one whose member leads loses its power and
-// is replaced; the data of a member is lost; a worker loses its power. What the clients saw is printed. There are five
-// control planes for a while, and two hosts change roles. No write that was acknowledged is missing, and the plan is
-// empty at the end. Then most members are lost for good, and the cluster is recovered from the one that is left.
+// TestMembersComeAndGo changes the hosts of a cluster with three control plane nodes and two workers. Meanwhile, one
+// client writes to the API through a worker's load balancer, and another queries a Service with two replicas. The test
+// logs what the clients observed during each change:
+//   - an API server flag changes;
+//   - the first control plane node is replaced in one apply;
+//   - the etcd leader's host loses power and is replaced;
+//   - a member loses its data;
+//   - a worker loses power;
+//   - the control plane grows to five nodes and shrinks again;
+//   - two hosts swap roles.
+//
+// No acknowledged write may be missing, and the plan must be empty afterwards. Finally, a majority of the members is
+// lost permanently, and the cluster is recovered from the remaining member.
 func TestMembersComeAndGo(t *testing.T) {
 	f := newFixture(t, "members")
 	f.machines(t, "up", "--count", "6")
@@ -61,26 +68,26 @@ func TestMembersComeAndGo(t *testing.T) {
 		o.oneAfterTheOther(t, "control plane", 3)
 	})
 	if _, failed := writer.counts(); failed > 0 {
-		t.Errorf("%d requests failed while API servers were restarted one after the other", failed)
+		t.Errorf("%d requests failed during the rolling restart of the API servers", failed)
 	}
 	kube := func(on, args string) string { t.Helper(); return o.on(t, on, kubectl+args) }
 
-	// All machines share the CPUs of this computer: what an API server does meanwhile that nothing happens to is what
-	// could be had at all.
+	// All machines share this computer's CPUs, so an API server that the change does not touch serves as the baseline.
 	untouched := o.writesTo(t, "m3", o.address(t, "m3")+":6443")
-	change("the first control plane leaves, another comes", func() {
+	change("the first control plane node is replaced", func() {
 		cluster("m2 m3 m6", "m4 m5")
 		untouched.begin()
-		if said := apply(); !strings.Contains(said, "m1: left the cluster file: it is drained and reset") {
-			t.Errorf("apply says nothing of m1:\n%s", said)
+		if said := apply(); !strings.Contains(said,
+			"m1: was removed from the cluster file: it will be drained and reset") {
+			t.Errorf("apply does not mention the removal of m1:\n%s", said)
 		}
 		o.planEmpty(t)
-		t.Logf("an API server that nothing happens to, asked directly: %s", untouched.end())
+		t.Logf("baseline from an untouched API server, queried directly: %s", untouched.end())
 	})
 	untouched.stop()
 	if got := o.on(t, "m1",
 		"ls /etc/kubernetes /var/lib/etcd /var/lib/kubewright 2>&1; systemctl is-active kubelet containerd; true"); strings.Contains(got, "manifests") || strings.Contains(got, "\nactive") {
-		t.Errorf("m1 has still: %s", got)
+		t.Errorf("left on m1: %s", got)
 	}
 	if nodes := kube("m2", "get nodes -o name"); strings.Contains(nodes, "m1") || !strings.Contains(nodes, "m6") {
 		t.Errorf("the nodes are %s", nodes)
@@ -88,15 +95,15 @@ func TestMembersComeAndGo(t *testing.T) {
 
 	var dead, spare = o.leader(t, "m2", "m3", "m6"), "m1"
 	stay := slices.DeleteFunc([]string{"m2", "m3", "m6"}, func(m string) bool { return m == dead })
-	change("the one that leads, "+dead+", loses its power, and "+spare+" takes its place", func() {
+	change("the etcd leader, "+dead+", loses power and is replaced by "+spare+" in one apply", func() {
 		f.machines(t, "kill", dead)
 		cluster(strings.Join(append(slices.Clone(stay), spare), " "), "m4 m5")
-		if said := apply(); !strings.Contains(said, dead+": left the cluster file and does not answer") {
-			t.Errorf("apply says nothing of %s:\n%s", dead, said)
+		if said := apply(); !strings.Contains(said, dead+": was removed from the cluster file and is unreachable") {
+			t.Errorf("apply does not mention the removal of %s:\n%s", dead, said)
 		}
 		o.planEmpty(t)
 	})
-	// It comes back, and belongs to no cluster: nobody hears of it.
+	// The removed host boots again and must not rejoin the cluster.
 	f.machines(t, "start", dead)
 	o.planEmpty(t)
 	if nodes := kube(stay[0], "get nodes -o name"); strings.Contains(nodes, dead) {
@@ -105,8 +112,8 @@ func TestMembersComeAndGo(t *testing.T) {
 	o.must(t, "reset", dead, "--yes")
 
 	fresh := stay[0]
-	// Its data is gone, and the member is begun again and again with nothing: no second cluster comes of it, but
-	// another member of the existing one.
+	// The member restarts repeatedly with an empty data directory. It must rejoin the existing cluster as a new member,
+	// not bootstrap a second cluster.
 	was, before := o.member(t, fresh)
 	change("the data of the member on "+fresh+" is lost", func() {
 		o.on(t, fresh, "mv /var/lib/etcd/member /root/member && crictl stop $(crictl ps -q --name '^etcd$')")
@@ -119,16 +126,16 @@ func TestMembersComeAndGo(t *testing.T) {
 	o.on(t, fresh, "rm -r /root/member")
 	planes := append(slices.Clone(stay), spare)
 	o.remembered(t, spare)
-	change("a worker loses its power and leaves", func() {
+	change("a worker loses power and is removed", func() {
 		f.machines(t, "kill", "m5")
 		cluster(strings.Join(planes, " "), "m4")
 		apply()
 		o.planEmpty(t)
 	})
-	// It comes back, too. Its credentials are good, and it reaches the API by its load balancer; it has no Node object
-	// all the same.
+	// The removed worker also boots again. It has valid credentials and reaches the API through its load balancer, but
+	// must not get a Node object.
 	f.machines(t, "start", "m5")
-	o.eventuallyOn(t, "m5", "the kubelet of m5 to be told that it left",
+	o.eventuallyOn(t, "m5", "the kubelet of m5 to be rejected as removed",
 		"journalctl -u kubelet --since -10min --no-pager | grep -m1 'this host left the cluster'", "left the cluster")
 	if nodes := kube(stay[0], "get nodes -o name"); strings.Contains(nodes, "m5") {
 		t.Errorf("m5 is a node again: %s", nodes)
@@ -173,7 +180,7 @@ func TestMembersComeAndGo(t *testing.T) {
 	}
 	t.Logf("%d writes were acknowledged, and all are there", writer.acknowledged)
 
-	// Two of three members are lost with their disks: the third has all there was.
+	// Two of three members are lost with their disks. The third has all the data.
 	for _, m := range planes[1:] {
 		f.machines(t, "kill", m)
 	}
@@ -199,8 +206,7 @@ func TestMembersComeAndGo(t *testing.T) {
 	}
 }
 
-// oneAfterTheOther applies, and looks that a step is done on so many hosts, and on none while it is being done on
-// another.
+// applyOneAtATime runs apply and checks that a step runs on the given number of hosts, never on two at once.
 func (o operator) oneAfterTheOther(t *testing.T, step string, hosts int) {
 	t.Helper()
 	s := o.start(t, "apply", "--yes", "--output", "json")
@@ -216,7 +222,7 @@ func (o operator) oneAfterTheOther(t *testing.T, step string, hosts int) {
 		switch v.Kind {
 		case event.StepStarted:
 			if at != "" {
-				t.Errorf("%s begins on %s while it is being done on %s", step, v.Host, at)
+				t.Errorf("%s started on %s while it was still running on %s", step, v.Host, at)
 			}
 			at = v.Host
 		case event.StepDone:
@@ -231,8 +237,8 @@ func (o operator) oneAfterTheOther(t *testing.T, step string, hosts int) {
 	}
 }
 
-// costsOthers prints what a new host changes on the others, by the plan: a few things on control planes, and nothing
-// elsewhere.
+// checkNewWorkerPlan logs what adding a host changes on the other hosts, and checks that only control plane nodes are
+// affected.
 func (o operator) costsOthers(t *testing.T, newcomer string, planes []string) {
 	t.Helper()
 	var p plan.Plan
@@ -243,9 +249,9 @@ func (o operator) costsOthers(t *testing.T, newcomer string, planes []string) {
 	for _, s := range p.Steps {
 		changes[s.ID.Host] += len(s.Changes)
 	}
-	t.Logf("a new worker changes so many resources of each host: %v", changes)
+	t.Logf("changes per host for a new worker: %v", changes)
 	if changes[newcomer] == 0 {
-		t.Errorf("%s is new, and nothing changes there", newcomer)
+		t.Errorf("the plan has no changes for the new host %s", newcomer)
 	}
 	for host, n := range changes {
 		if n > 0 && host != newcomer && !slices.Contains(planes, host) {
@@ -254,7 +260,7 @@ func (o operator) costsOthers(t *testing.T, newcomer string, planes []string) {
 	}
 }
 
-// remembered has the cluster file be lost, and given back by a control plane.
+// checkRecoverConfig deletes the cluster file and recovers it from a control plane node.
 func (o operator) remembered(t *testing.T, plane string) {
 	t.Helper()
 	file := filepath.Join(o.dir, "cluster.yaml")
@@ -268,14 +274,14 @@ func (o operator) remembered(t *testing.T, plane string) {
 	o.must(t, "recover-config", "--from", "root@"+o.address(t, plane), "--key",
 		filepath.Join(filepath.Dir(o.SSHConfig()), "id_ed25519"))
 	if is, err := os.ReadFile(file); err != nil || string(is) != string(was) {
-		t.Errorf("the cluster file that is given back is\n%s\nit was\n%s\n%v", is, was, err)
+		t.Errorf("the recovered cluster file is\n%s\nwant\n%s\n%v", is, was, err)
 	}
 	if r := o.run(t, "plan", "--detailed-exitcode"); r.code != 0 {
-		t.Errorf("with it the plan exits with %d:\n%s%s", r.code, r.stdout, r.stderr)
+		t.Errorf("with the recovered file, plan exits with %d:\n%s%s", r.code, r.stdout, r.stderr)
 	}
 }
 
-// member are the IDs of a machine's member of etcd, and of its cluster.
+// member returns the etcd cluster ID and member ID on a machine.
 func (o operator) member(t *testing.T, machine string) (cluster, id string) {
 	t.Helper()
 	said := o.etcdctl(t, machine, "etcd", "endpoint status --write-out=json")
@@ -289,18 +295,18 @@ func (o operator) member(t *testing.T, machine string) (cluster, id string) {
 	}
 	if err := json.Unmarshal([]byte(said), &status); err != nil || len(status) != 1 ||
 		status[0].Status.Header.Cluster == "" {
-		t.Fatalf("%s's member says %s: %v", machine, said, err)
+		t.Fatalf("invalid endpoint status on %s: %s: %v", machine, said, err)
 	}
 	return status[0].Status.Header.Cluster.String(), status[0].Status.Header.Member.String()
 }
 
-// fileOf is a cluster file of some machines.
+// fileOf returns a cluster file with the given control plane nodes and workers.
 func (o operator) fileOf(t *testing.T, planes, workers string) string {
 	t.Helper()
 	return o.fileWith(t, map[string]string{"control-plane": planes, "worker": workers})
 }
 
-// fileWith is a cluster file of some machines, by role.
+// fileWith returns a cluster file with the given machines by role.
 func (o operator) fileWith(t *testing.T, roles map[string]string) string {
 	t.Helper()
 	var b strings.Builder
@@ -315,7 +321,7 @@ func (o operator) fileWith(t *testing.T, roles map[string]string) string {
 	return b.String()
 }
 
-// leader is the machine whose member of etcd leads.
+// leader returns the machine that runs the etcd leader.
 func (o operator) leader(t *testing.T, planes ...string) string {
 	t.Helper()
 	for _, m := range planes {
@@ -334,11 +340,12 @@ func (o operator) leader(t *testing.T, planes ...string) string {
 			return m
 		}
 	}
-	t.Fatal("no member of etcd leads")
+	t.Fatal("etcd has no leader")
 	return ""
 }
 
-// served puts a Service of two replicas on the workers, which end only when nobody is sent to them any more.
+// deployService deploys a Service with two replicas on the workers. Its Pods terminate only after they have stopped
+// receiving traffic.
 func (o operator) served(t testing.TB, on string) {
 	t.Helper()
 	image := o.testserver(t, "m4", "m5")
@@ -374,25 +381,26 @@ spec:
   ports: [{port: 80, targetPort: 8080, nodePort: 30080}]
 `
 
-// client does something again and again, and notes how it went. It does not wait for what it did before: one that hangs
-// is one that hangs, and says nothing of those who come after it.
+// client repeats a request and records the results. It does not wait for earlier requests, so a request that hangs does
+// not affect later ones.
 type client struct {
 	do     func(ctx context.Context, n int) error
-	name   func(n int) string // of what it makes; nil if it makes nothing
+	name   func(n int) string // name of the created object; nil if requests create nothing
 	cancel context.CancelFunc
 	owned  sync.WaitGroup
 
 	mu           sync.Mutex
 	acknowledged int
-	names        []string // of what was acknowledged
+	names        []string // names of the acknowledged objects
 	last         time.Time
-	gap          time.Duration // the longest time in which nothing was acknowledged
-	slowest      time.Duration // that was acknowledged
+	gap          time.Duration // longest time without an acknowledged request
+	slowest      time.Duration // duration of the slowest acknowledged request
 	done, failed int
 	why          string
 }
 
-// run does it every so often until it is stopped. What fails is tried again with another number.
+// run sends a request at each interval until the client is stopped. Each request gets a new number, even after a
+// failure.
 func (c *client) run(ctx context.Context, every, within time.Duration) {
 	ctx, c.cancel = context.WithCancel(ctx)
 	c.last = time.Now()
@@ -442,14 +450,14 @@ func (c *client) begin() {
 	c.gap, c.slowest, c.done, c.failed, c.why, c.last = 0, 0, 0, 0, "", time.Now()
 }
 
-// counts are what went well and what failed since begin.
+// counts returns the numbers of successful and failed requests since begin.
 func (c *client) counts() (done, failed int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.done, c.failed
 }
 
-// end says how it went since begin.
+// end summarizes the requests since begin.
 func (c *client) end() string {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -462,7 +470,7 @@ func (c *client) stop() {
 	c.owned.Wait()
 }
 
-// writer writes ConfigMaps by the load balancer of a worker, each one only once, and reads them.
+// writer creates uniquely named ConfigMaps through a worker's load balancer and reads them back.
 type writer struct {
 	client
 	maps dynamic.ResourceInterface
@@ -473,7 +481,7 @@ func (o operator) writes(t testing.TB, by string) *writer {
 	return o.writesTo(t, by, "127.0.0.1:6443")
 }
 
-// writesTo writes by what a machine knows the API as.
+// writesTo starts a writer that connects to an API address as seen from a machine.
 func (o operator) writesTo(t testing.TB, by, api string) *writer {
 	t.Helper()
 	config, err := clientcmd.RESTConfigFromKubeConfig([]byte(o.must(t, "kubeconfig", "--user", "writer", "--ttl",
@@ -504,11 +512,11 @@ func (o operator) writesTo(t testing.TB, by, api string) *writer {
 	return w
 }
 
-// missing are the writes that were acknowledged and are not there.
+// missing returns the acknowledged writes that do not exist.
 func (w *writer) missing(t testing.TB) []string {
 	t.Helper()
 	w.mu.Lock()
-	names := slices.Clone(w.names) // before it is asked what is there: the writer may go on
+	names := slices.Clone(w.names) // copy before listing, because the writer may still be running
 	w.mu.Unlock()
 	list, err := w.maps.List(t.Context(), metav1.ListOptions{LabelSelector: "written=yes"})
 	if err != nil {
@@ -521,7 +529,7 @@ func (w *writer) missing(t testing.TB) []string {
 	return slices.DeleteFunc(names, func(name string) bool { return there[name] })
 }
 
-// more waits until so many more writes were acknowledged.
+// more waits until n more writes have been acknowledged.
 func (w *writer) more(t *testing.T, n int) {
 	t.Helper()
 	before, _ := w.counts()
@@ -533,7 +541,7 @@ func (w *writer) more(t *testing.T, n int) {
 	})
 }
 
-// asks asks the Service by a node, with a new connection each time.
+// queriesService starts a client that queries the Service through a node, with a new connection for each request.
 func (o operator) asks(t testing.TB, by string) *client {
 	t.Helper()
 	at := "http://" + net.JoinHostPort(o.address(t, by), "30080") + "/hostname"
@@ -558,7 +566,7 @@ func (o operator) asks(t testing.TB, by string) *client {
 	return c
 }
 
-// tunnel is a port of this computer behind which an address is as a machine sees it.
+// tunnel returns a local address that forwards to an address as seen from a machine.
 func (o operator) tunnel(t testing.TB, machine, to string) string {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -574,7 +582,7 @@ func (o operator) tunnel(t testing.TB, machine, to string) string {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() {
-		_ = cmd.Process.Kill() // it forwards until then
+		_ = cmd.Process.Kill() // ssh forwards until it is killed
 		_ = cmd.Wait()
 	})
 	wait(t, "the tunnel to "+machine, func(ctx context.Context) error {

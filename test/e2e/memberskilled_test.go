@@ -8,10 +8,10 @@ import (
 	"time"
 )
 
-// TestMembersKilled kills the operator's program at points spread over changes of which hosts a cluster is made of,
-// each run going on where the one before was killed, until one comes to its end: two control planes come, two leave,
-// the first one among them, and the one whose member leads loses its power and is replaced. A client writes all along.
-// In the end of each change the plan is empty and all nodes are ready, and no write that was acknowledged is missing.
+// TestMembersKilled repeatedly kills kubewright during membership changes, and lets each run resume where the previous
+// one was killed until one completes. Two control plane nodes are added; the first two are removed; then the etcd
+// leader's host loses power and is replaced. A client writes throughout. After each change the plan must be empty and
+// all nodes Ready, and no acknowledged write may be missing.
 func TestMembersKilled(t *testing.T) {
 	f := newFixture(t, "memberskilled")
 	f.machines(t, "up", "--count", "6")
@@ -38,13 +38,13 @@ func TestMembersKilled(t *testing.T) {
 		t.Logf("%s: %.0f s; API: %s", what, took.Seconds(), writer.end())
 	}
 
-	change("two control planes come", "m1 m2 m3 m4 m5", 130)
-	change("the first two control planes leave", "m3 m4 m5", 70)
+	change("two control plane nodes are added", "m1 m2 m3 m4 m5", 130)
+	change("the first two control plane nodes are removed", "m3 m4 m5", 70)
 	stay := []string{"m3", "m4", "m5"}
 	dead := o.leader(t, stay...)
 	f.machines(t, "kill", dead)
 	stay = slices.DeleteFunc(stay, func(m string) bool { return m == dead })
-	change("the one that leads, "+dead+", loses its power, and m1 takes its place", "m1 "+strings.Join(stay, " "), 80)
+	change("the etcd leader, "+dead+", loses power and is replaced by m1", "m1 "+strings.Join(stay, " "), 80)
 
 	writer.stop()
 	if lost := writer.missing(t); len(lost) > 0 {

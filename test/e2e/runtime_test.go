@@ -15,11 +15,12 @@ import (
 	"testing"
 )
 
-// loginPassword is that of all users of the test's registry and proxy. URLs and systemd each trip over a part of it.
+// loginPassword is the password of all users of the test registry and proxy. It contains characters that need escaping
+// in URLs and in systemd units.
 const loginPassword = `hunter2 $a%b@c:/"#\d`
 
-// TestRuntime changes what the container runtime and the kubelet of a running cluster work with. m1 serves a registry
-// and a proxy; names below .test lead nowhere, except through that proxy.
+// TestRuntime changes the container runtime and kubelet settings of a running cluster. m1 serves a registry and a
+// proxy. Names below .test are reachable only through that proxy.
 func TestRuntime(t *testing.T) {
 	f := newFixture(t, "runtime")
 	f.machines(t, "up", "--count", "2")
@@ -51,12 +52,12 @@ func TestRuntime(t *testing.T) {
 	t.Run("CNI delegation", o.cniDelegation)
 
 	t.Run("kubeletSANs", func(t *testing.T) {
-		// It asks as a kubelet does whose cloud controller manager gave it these.
+		// Request a certificate as a kubelet would after a cloud controller manager gave it these addresses.
 		o.on(t, "m2", servingRequest(t))
 		o.eventually(t, "the approver to refuse", kubectl+"-n kube-system logs deployment/kubewright-approver",
 			"m2.cloud.test")
 		if got := o.kube(t, "get csr cloud -o jsonpath={.status.conditions}"); got != "" {
-			t.Errorf("a request for names that the cluster file lacks is %s", got)
+			t.Errorf("a request for names that are not in the cluster file has the conditions %s", got)
 		}
 		file = strings.Replace(file, "{name: m2,", "{name: m2, kubeletSANs: [m2.cloud.test, 192.0.2.7],", 1)
 		apply(t, "")
@@ -76,7 +77,7 @@ func TestRuntime(t *testing.T) {
 		o.write(t, filepath.Join(o.dir, "cluster.yaml"),
 			file+"files: [{path: /etc/containerd/conf.d/x.toml, source: broken.toml, roles: [worker]}]")
 		mentions(t, o.run(t, "apply", "--yes").stderr, "containerd")
-		apply(t, "", "drop-ins no longer wanted")
+		apply(t, "", "drop-in cleanup")
 	})
 
 	t.Run("drop-ins", func(t *testing.T) {
@@ -92,11 +93,11 @@ func TestRuntime(t *testing.T) {
 		apply(t, fmt.Sprintf(`runtime: {proxy: {url: "http://%s:3128", noProxy: [%[1]s],
   credentials: {username: me, passwordFile: password}}}`, m1), "kubelet.service restarts afterwards")
 		if got := environment(t, "containerd") + environment(t, "kubelet"); strings.Contains(got, "MINE") {
-			t.Errorf("a drop-in that is gone is in effect:\n%s", got)
+			t.Errorf("a removed drop-in is still in effect:\n%s", got)
 		}
 		o.on(t, "m2", "crictl pull far.test/node/token && crictl pull "+m1+":5000/node/basic")
 		if got := o.on(t, "m1", "journalctl -o cat -u proxy | grep CONNECT | sort -u"); got != "CONNECT far.test:443" {
-			t.Errorf("the proxy was asked for:\n%s", got)
+			t.Errorf("requests to the proxy:\n%s", got)
 		}
 		if got := o.on(t, "m2", "(systemctl show containerd; journalctl) | grep hunter2 || true"); got != "" {
 			t.Errorf("the password is shown:\n%s", got)
@@ -107,7 +108,7 @@ func TestRuntime(t *testing.T) {
 	})
 
 	t.Run("another root", func(t *testing.T) {
-		// Outside of /var/lib, local machines have a file system that containers cannot start from.
+		// Outside /var/lib, local test machines have a file system from which containers cannot start.
 		before := o.containers(t, "m1") + o.containers(t, "m2")
 		o.write(t, filepath.Join(o.dir, "cluster.yaml"), file+"runtime: {root: /data/containerd}")
 		mentions(t, o.run(t, "apply", "--yes").stderr, "containers need overlay mounts")
@@ -123,7 +124,7 @@ func TestRuntime(t *testing.T) {
 				"grep -q /var/lib/images /proc/mounts")
 		}
 		if got := environment(t, "containerd"); strings.Contains(got, "PROXY") {
-			t.Errorf("a proxy that is gone is in effect:\n%s", got)
+			t.Errorf("a removed proxy is still in effect:\n%s", got)
 		}
 		mentions(t, o.must(t, "status"), " is healthy")
 	})
@@ -144,7 +145,8 @@ func (o operator) servesRegistry(t *testing.T) {
 	o.eventually(t, "the registry to listen", "/root/test/testserver connect 127.0.0.1:5000", "")
 }
 
-// logins pulls with the login of the node and with that of a Pod, directly and from a mirror. It leaves the Pod stays.
+// logins pulls images with the node's credentials and with a Pod's, directly and through a mirror. It leaves the Pod
+// named stays running.
 func (o operator) logins(t *testing.T, m1 string) {
 	pod := func(name, image, policy string, port int) {
 		o.kube(t, fmt.Sprintf(`run %s --image=%s --image-pull-policy=%s `+
@@ -160,18 +162,19 @@ func (o operator) logins(t *testing.T, m1 string) {
 			pod(fmt.Sprint(way, port), host+"/team/"+way, "Always", port)
 		}
 	}
-	// Before the node pulls: layers, too, have to come by the Pod's login.
+	// Wait before the node pulls, so that the layers are also fetched with the Pod's credentials.
 	const ready = "wait pod --all --for=condition=Ready --timeout=90s || ! " + kubectl + "events"
 	o.kube(t, ready)
 	o.kube(t, "delete pod --all")
 	for _, image := range []string{":5000/node/basic", ":5000/node/token", ":5001/node/basic", ":5001/node/token"} {
 		o.on(t, "m2", "crictl pull "+m1+image)
 	}
-	pod("stays", m1+":5000/node/basic:1", "IfNotPresent", 5000) // its own secret is not good for this image
+	// the Pod's own secret is not valid for this image
+	pod("stays", m1+":5000/node/basic:1", "IfNotPresent", 5000)
 	o.kube(t, ready)
 }
 
-// cniStatus has a node be without a subnet.
+// cniStatus checks that a node without a flannel subnet is reported as not ready.
 func (o operator) cniStatus(t *testing.T) {
 	o.on(t, "m2", "mv /run/flannel/subnet.env /root")
 	o.try(t, "m1", kubectl+"wait node/m2 --for=condition=Ready=false --timeout=1m")
@@ -180,8 +183,8 @@ func (o operator) cniStatus(t *testing.T) {
 	o.kube(t, "wait node/m2 --for=condition=Ready --timeout=1m")
 }
 
-// cniDelegation calls the plugin as a runtime would; containerd never asks for GC. It is the one in the program,
-// since the bundle may be older.
+// cniDelegation calls the CNI plugin directly, because containerd never sends GC. It uses the plugin in the kubewright
+// binary, because the bundle's may be older.
 func (o operator) cniDelegation(t *testing.T) {
 	dir := t.TempDir()
 	must(t, "cp", kubewright, dir+"/flannel")
@@ -189,7 +192,7 @@ func (o operator) cniDelegation(t *testing.T) {
 	o.on(t, "m2", "ip netns add test")
 	defer o.on(t, "m2", "ip netns delete test; ip link delete test0")
 	call := func(command, plugin string) string {
-		// bridge fails at the route, after it made the interface.
+		// The bridge plugin fails at the route, after it has created the interface.
 		return o.try(t, "m2", `echo '{"cniVersion": "1.1.0", "name": "test", "cni.dev/valid-attachments": [],
 "delegate": {"type": "`+plugin+`", "bridge": "test0", "isGateway": false},
 "ipam": {"routes": [{"dst": "192.0.2.0/24", "gw": "198.51.100.1"}]}}' | CNI_COMMAND=`+command+
@@ -202,7 +205,7 @@ func (o operator) cniDelegation(t *testing.T) {
 	mentions(t, call("GC", "missing"), "the plugin missing could not collect garbage")
 }
 
-// servingRequest is a command that asks for a serving certificate of m2 with a further name and address.
+// servingRequest returns a command that requests a serving certificate for m2 with an additional name and address.
 func servingRequest(t *testing.T) string {
 	t.Helper()
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)

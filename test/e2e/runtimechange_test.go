@@ -8,7 +8,7 @@ import (
 	"github.com/kubewright/kubewright/internal/event"
 )
 
-// socketUser is a Pod as CI runners have it.
+// socketUser is a Pod that mounts the Docker socket, as CI runners do.
 const socketUser = `apiVersion: v1
 kind: Pod
 metadata: {name: builder, namespace: default}
@@ -23,8 +23,9 @@ spec:
     volumeMounts: [{name: docker, mountPath: /var/run/docker.sock}]
 `
 
-// TestRuntimeChange moves 3 + 2 machines from Docker to containerd under load: one worker, then all others, with apply
-// killed in the middle. The load's image is in no registry. At last a worker goes back, and on to CRI-O.
+// TestRuntimeChange moves a cluster of three control plane nodes and two workers from Docker to containerd under load:
+// first one worker, then all other hosts, with apply killed midway. The workload's image is in no registry. Finally,
+// one worker moves back to Docker and then to CRI-O.
 func TestRuntimeChange(t *testing.T) {
 	f := newFixture(t, "runtimechange")
 	f.machines(t, "up", "--count", "5")
@@ -48,10 +49,11 @@ func TestRuntimeChange(t *testing.T) {
 
 	wants("docker", "containerd")
 	said := strings.Join(strings.Fields(o.must(t, "plan")), " ")
-	for _, want := range []string{"docker gives way to containerd: a node is drained", `mount "/var/run/docker.sock"`,
-		"nodes: default/builder"} {
+	for _, want := range []string{"docker will be replaced by containerd: the node is drained",
+		`mount "/var/run/docker.sock"`,
+		"use that runtime: default/builder"} {
 		if !strings.Contains(said, want) {
-			t.Errorf("the plan does not say %q:\n%s", want, said)
+			t.Errorf("the plan does not contain %q:\n%s", want, said)
 		}
 	}
 	o.must(t, "status")
@@ -66,7 +68,7 @@ func TestRuntimeChange(t *testing.T) {
 		timeline(t, v)
 		return v.Kind == event.ResourceStarted && strings.HasPrefix(v.Resource, "runtime-change")
 	}); !more {
-		t.Fatal("no host had its turn")
+		t.Fatal("no host started the runtime change")
 	}
 	if err := s.cmd.Process.Kill(); err != nil {
 		t.Fatal(err)

@@ -30,7 +30,7 @@ func (o operator) staleEtcdMember(t *testing.T) {
 		o.on(t, host, "p=$(pgrep -x etcd) && kill -STOP $p && rm -r /var/lib/etcd/member && "+
 			"cp -a /root/old /var/lib/etcd/member && kill -KILL $p")
 		wait(t, "status to name the stale data", func(context.Context) error {
-			if r := o.run(t, "status"); r.code == 0 || !strings.Contains(r.stdout, "its etcd data is stale") {
+			if r := o.run(t, "status"); r.code == 0 || !strings.Contains(r.stdout, "the etcd data is stale") {
 				return errors.New(r.stdout + r.stderr)
 			}
 			return nil
@@ -39,7 +39,7 @@ func (o operator) staleEtcdMember(t *testing.T) {
 			t.Errorf("doctor says:\n%s", said)
 		}
 		said := strings.Join(strings.Fields(o.must(t, "plan")), " ")
-		if !strings.Contains(said, evidence) || !strings.Contains(said, "/var/lib/etcd/member is set aside") {
+		if !strings.Contains(said, evidence) || !strings.Contains(said, "/var/lib/etcd/member will be set aside") {
 			t.Errorf("the plan does not announce the replacement: %s", said)
 		}
 		for _, resource := range killAt {
@@ -58,7 +58,7 @@ func (o operator) staleEtcdMember(t *testing.T) {
 			t.Errorf("the new member lacks a write, or the members are %v", o.members(t, host))
 		}
 		if aside := strings.Fields(o.on(t, host, "ls -d /var/lib/etcd/member.aside-*/wal")); len(aside) != kept {
-			t.Errorf("these logs are kept: %v; want %d", aside, kept)
+			t.Errorf("logs set aside: %v; want %d", aside, kept)
 		}
 	}
 	replace("its log lacks entries", 1)
@@ -86,7 +86,7 @@ func TestEtcdRollback(t *testing.T) {
 	data, old := filepath.Join(e.dir, "data2"), filepath.Join(e.dir, "old")
 	e.kill(2)
 	must(t, "cp", "-a", data, old)
-	start(2) // it publishes its attributes, which is a new entry
+	start(2) // the member publishes its attributes, which adds a log entry
 	e.kill(2)
 	must(t, "sh", "-c", fmt.Sprintf("rm -r %s && mv %s %[1]s", data, old))
 	e.start(t, 2)
@@ -110,6 +110,6 @@ func TestEtcdRollback(t *testing.T) {
 		t.Errorf("the log belongs to %v, %v; want %v", got, err, want)
 	}
 	if got, err := etcd.ReadLastIndex(name, strings.NewReader(string(segment))); got != atPanic || err != nil {
-		t.Errorf("the log ends at %d, %v; etcd says %d", got, err, atPanic)
+		t.Errorf("the log ends at %d, %v; etcd reported %d", got, err, atPanic)
 	}
 }

@@ -18,7 +18,7 @@ func (o operator) unmountedEtcdData(t *testing.T) {
 	_, id := o.member(t, "m3")
 	members := o.etcdctl(t, "m1", "etcd", "member list")
 
-	// systemd creates a missing source of a bind mount, unless a file is in the way.
+	// systemd creates the missing source of a bind mount unless a file blocks the path.
 	o.on(t, "m3", "mv /srv/disk /srv/detached && touch /srv/disk")
 	o.machines(t, "restart", "m3")
 	if r := o.try(t, "m3", "systemctl start kubelet"); r.ExitCode == 0 {
