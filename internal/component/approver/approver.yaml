@@ -4,7 +4,8 @@ metadata:
   name: kubewright-approver
   namespace: kube-system
 ---
-# What the approving controller of Kubernetes may do with kubelets' certificates for clients (system:controller:certificate-controller), for those that they serve with.
+# The permissions that system:controller:certificate-controller has for kubelet client certificates, applied to kubelet
+# serving certificates.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
@@ -68,7 +69,8 @@ metadata:
     k8s-app: kubewright-approver
 spec:
   replicas: ${replicas}
-  # All of them work at once: to approve what is approved changes nothing. Two on one host would want the same port, so an old one goes before a new one comes.
+  # All replicas are active, because approval is idempotent. Two Pods on one host would need the same port, so an old
+  # Pod is deleted before a new one is created.
   strategy:
     type: RollingUpdate
     rollingUpdate:
@@ -84,7 +86,7 @@ spec:
     spec:
       priorityClassName: system-cluster-critical
       serviceAccountName: kubewright-approver
-      # It works where there is no network of Pods, no kube-proxy and no name service.
+      # The approver must work without a Pod network, kube-proxy or cluster DNS.
       hostNetwork: true
       dnsPolicy: Default
       affinity:
@@ -95,7 +97,8 @@ spec:
               matchLabels:
                 k8s-app: kubewright-approver
             topologyKey: kubernetes.io/hostname
-      # Nodes that are new, cordoned or without a network are as good as any. From one that is dead for five minutes it moves, as Pods do by default.
+      # New and cordoned nodes, and nodes without a Pod network, are all suitable. As by default, the Pod is evicted
+      # from a node that has been down for five minutes.
       tolerations:
       - operator: Exists
         effect: NoSchedule

@@ -1,4 +1,5 @@
-# Those of admin.conf are in this group; until it may do everything, only super-admin.conf is of use (phases/kubeconfig of kubeadm v1.37.1).
+# The user in admin.conf belongs to this group. Until this binding exists, only super-admin.conf works
+# (phases/kubeconfig in kubeadm v1.37.1).
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding
 metadata:

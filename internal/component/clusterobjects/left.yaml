@@ -1,4 +1,5 @@
-# A machine that left the cluster without having been reset still has credentials. When it comes back, its kubelet would register the node again, and Pods would be put on it.
+# A host that was removed without a reset still has credentials. Without this policy its kubelet would register the Node
+# again when the host comes back, and Pods would be scheduled on it.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:

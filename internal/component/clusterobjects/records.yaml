@@ -1,4 +1,5 @@
-# The first three are what kubeadm v1.37.1 leaves (phases/uploadconfig, phases/kubelet, phases/bootstraptoken/clusterinfo in cmd/kubeadm/app).
+# The first three objects match kubeadm v1.37.1 (phases/uploadconfig, phases/kubelet and
+# phases/bootstraptoken/clusterinfo in cmd/kubeadm/app).
 apiVersion: v1
 kind: ConfigMap
 metadata:
@@ -15,7 +16,7 @@ metadata:
 data:
   kubelet: ${kubeletConfiguration}
 ---
-# Signatures by tokens (jws-kubeconfig-*) are added by the controller manager, and are its own.
+# The controller manager adds and owns the token signatures (jws-kubeconfig-*).
 apiVersion: v1
 kind: ConfigMap
 metadata:
@@ -24,7 +25,7 @@ metadata:
 data:
   kubeconfig: ${clusterInfo}
 ---
-# By it kubelets are given certificates to serve with.
+# The approver checks requests for kubelet serving certificates against this inventory.
 apiVersion: v1
 kind: ConfigMap
 metadata:

@@ -1,5 +1,6 @@
-# As kubeadm v1.37.1 has them (phases/bootstraptoken/node, phases/bootstraptoken/clusterinfo, phases/uploadconfig, phases/kubelet in cmd/kubeadm/app).
-# Kubelets without a certificate may ask for one, and are given it.
+# Same as kubeadm v1.37.1 (phases/bootstraptoken/node, phases/bootstraptoken/clusterinfo, phases/uploadconfig and
+# phases/kubelet in cmd/kubeadm/app).
+# Bootstrapping kubelets may request a certificate, and the request is approved automatically.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding
 metadata:
@@ -40,7 +41,7 @@ subjects:
   kind: Group
   name: system:nodes
 ---
-# API servers may ask kubelets for logs, and to run commands.
+# API servers may call the kubelet API, for logs and exec.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding
 metadata:
@@ -54,7 +55,7 @@ subjects:
   kind: User
   name: kube-apiserver-kubelet-client
 ---
-# "kubeadm join" sees whether there is a node of that name already.
+# "kubeadm join" checks whether a node with the same name already exists.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
@@ -77,7 +78,7 @@ subjects:
   kind: Group
   name: system:bootstrappers:kubeadm:default-node-token
 ---
-# Nodes, and those that shall become nodes, read how the cluster and kubelets are configured.
+# Nodes and joining hosts may read the cluster and kubelet configuration.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
@@ -134,7 +135,7 @@ subjects:
   kind: Group
   name: system:bootstrappers:kubeadm:default-node-token
 ---
-# Anybody reads which cluster this is: who has a token sees by its signature that nobody changed it on the way.
+# Anyone may read cluster-info. A client with a bootstrap token can verify its signature.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:

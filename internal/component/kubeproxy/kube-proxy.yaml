@@ -1,4 +1,5 @@
-# As kubeadm v1.37.1 has it (cmd/kubeadm/app/phases/addons/proxy), but for the digest of the configuration, which has Pods start anew when that changes.
+# Same as kubeadm v1.37.1 (cmd/kubeadm/app/phases/addons/proxy), plus a digest of the configuration, which restarts the
+# Pods when it changes.
 apiVersion: v1
 kind: ServiceAccount
 metadata:
@@ -65,7 +66,7 @@ spec:
   selector:
     matchLabels:
       k8s-app: kube-proxy
-  minReadySeconds: 12 # one that crashes is restarted after 10, and would be taken for ready each time
+  minReadySeconds: 12 # a crashing Pod restarts after 10 s and would count as ready each time
   updateStrategy:
     type: RollingUpdate
     rollingUpdate:

@@ -1,4 +1,4 @@
-# Frees the addresses and blocks of Pods and nodes that are gone.
+# Releases the addresses and blocks of deleted Pods and nodes.
 apiVersion: v1
 kind: ServiceAccount
 metadata: {name: calico-kube-controllers, namespace: kube-system}
@@ -20,7 +20,7 @@ spec:
   replicas: 1
   selector:
     matchLabels: {k8s-app: calico-kube-controllers}
-  strategy: # not Recreate, which waits for ever for a Pod on a dead node
+  strategy: # not Recreate, which waits forever for a Pod on a dead node
     type: RollingUpdate
     rollingUpdate: {maxSurge: 0, maxUnavailable: 1}
   template:
@@ -34,7 +34,7 @@ spec:
       - {key: CriticalAddonsOnly, operator: Exists}
       - {key: node-role.kubernetes.io/control-plane, operator: Exists}
       - {key: node.cloudprovider.kubernetes.io/uninitialized, operator: Exists}
-      # It is the only one, and apply waits for it.
+      # There is only one replica, and apply waits for it.
       - {key: node.kubernetes.io/unreachable, operator: Exists, effect: NoExecute, tolerationSeconds: 30}
       containers:
       - name: calico-kube-controllers

@@ -1,6 +1,6 @@
-# Names, labels and paths are those of upstream's manifests/calico-typha.yaml. Calico asks the cluster's endpoint, so
-# that it needs no kube-proxy to start. It has no mounts for eBPF, and no preStop hook that would mark the node's
-# network as unavailable: routes stay while it restarts.
+# Names, labels and paths match upstream's manifests/calico-typha.yaml. Calico uses the cluster endpoint, so it starts
+# without kube-proxy. There are no eBPF mounts. There is also no preStop hook to mark the node's network unavailable,
+# because routes stay in place during a restart.
 apiVersion: v1
 kind: ServiceAccount
 metadata: {name: calico-node, namespace: kube-system}
@@ -32,7 +32,7 @@ metadata:
 spec:
   selector:
     matchLabels: {k8s-app: calico-node}
-  minReadySeconds: 12 # one that crashes is restarted after 10, and would be taken for ready each time
+  minReadySeconds: 12 # a crashing Pod restarts after 10 s and would count as ready each time
   updateStrategy:
     type: RollingUpdate
     rollingUpdate: {maxUnavailable: 10%}
@@ -58,13 +58,13 @@ spec:
         - {name: KUBERNETES_SERVICE_HOST, value: ${endpoint}}
         - {name: KUBERNETES_SERVICE_PORT, value: ${port}}
         - {name: SLEEP, value: "false"}
-        # Hosts have these already.
+        # These binaries are already installed on hosts.
         - {name: SKIP_CNI_BINARIES, value: "bandwidth,flannel,host-local,loopback,portmap,tuning"}
         - {name: CNI_NETWORK_CONFIG, value: "{}"}
         securityContext: {privileged: true}
         volumeMounts:
         - {name: cni-bin-dir, mountPath: /host/opt/cni/bin}
-        # Kubewright writes the configuration, and calico-node the kubeconfig.
+        # Kubewright writes the CNI configuration, and calico-node writes the kubeconfig.
         - {name: unused, mountPath: /host/etc/cni/net.d}
       containers:
       - name: calico-node

@@ -1,4 +1,4 @@
-# Watches the API for all Pods of calico-node, which find it by the endpoints of this Service.
+# Typha watches the API on behalf of all calico-node Pods, which find it through the endpoints of this Service.
 apiVersion: v1
 kind: Service
 metadata:
@@ -29,7 +29,7 @@ spec:
   replicas: ${replicas}
   selector:
     matchLabels: {k8s-app: calico-typha}
-  strategy: # with all new ones there at once, nodes have to reconnect only once
+  strategy: # start all new Pods at once, so that nodes reconnect only once
     type: RollingUpdate
     rollingUpdate: {maxSurge: 100%, maxUnavailable: 1}
   template:
@@ -40,7 +40,7 @@ spec:
       serviceAccountName: calico-node
       hostNetwork: true
       nodeSelector: {kubernetes.io/os: linux}
-      tolerations: # not all: it has to leave nodes that are drained or dead
+      tolerations: # not all taints: Typha must leave drained or dead nodes
       - {key: CriticalAddonsOnly, operator: Exists}
       - {key: node-role.kubernetes.io/control-plane, operator: Exists}
       - {key: node.cloudprovider.kubernetes.io/uninitialized, operator: Exists}

@@ -1,6 +1,7 @@
-# As upstream has it (Documentation/kube-flannel.yml of flannel v0.28.4), but: no container puts anything on hosts, since Kubewright does; flannel asks the cluster's
-# endpoint, so that it needs no kube-proxy to start; it uses the interface of the node's address, not that of the default route; it is on all nodes, whatever taints they
-# have; and Pods start anew when the configuration changes.
+# Same as upstream (Documentation/kube-flannel.yml of flannel v0.28.4), with these differences. No container installs
+# files on hosts, because Kubewright does. flannel uses the cluster endpoint, so it starts without kube-proxy. It uses
+# the interface of the node's address instead of the default route's. It tolerates all taints. Pods restart when the
+# configuration changes.
 apiVersion: v1
 kind: Namespace
 metadata:
@@ -74,7 +75,7 @@ spec:
   selector:
     matchLabels:
       app: flannel
-  minReadySeconds: 12 # one that crashes is restarted after 10, and would be taken for ready each time
+  minReadySeconds: 12 # a crashing Pod restarts after 10 s and would count as ready each time
   updateStrategy:
     type: RollingUpdate
     rollingUpdate:

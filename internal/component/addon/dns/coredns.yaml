@@ -1,4 +1,4 @@
-# As kubeadm v1.37.1 has it (cmd/kubeadm/app/phases/addons/dns), but that no two Pods are on one node while another may have one.
+# Same as kubeadm v1.37.1 (cmd/kubeadm/app/phases/addons/dns), except that the Pods must spread across nodes.
 apiVersion: v1
 kind: ServiceAccount
 metadata:
@@ -80,7 +80,7 @@ metadata:
     k8s-app: kube-dns
 spec:
   maxUnavailable: 1
-  # What does not work is no loss.
+  # Pods that are not ready may always be evicted.
   unhealthyPodEvictionPolicy: AlwaysAllow
   selector:
     matchLabels:
@@ -121,7 +121,7 @@ spec:
                   operator: In
                   values: [kube-dns]
               topologyKey: kubernetes.io/hostname
-      # What is only preferred puts all Pods of a new cluster on the node that is ready first, and nothing moves them from there.
+      # With a mere preference, all Pods of a new cluster land on the first node that is ready, and stay there.
       topologySpreadConstraints:
       - maxSkew: 1
         topologyKey: kubernetes.io/hostname

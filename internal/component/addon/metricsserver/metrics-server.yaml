@@ -1,5 +1,6 @@
-# As upstream has it (manifests/base and manifests/components/high-availability of metrics-server v0.9.0), but that it asks nodes at their InternalIP alone and
-# trusts only kubelets with a certificate of the cluster's authority, and that it is asked at once whether it is ready: 20 s of waiting would only delay that.
+# Same as upstream (manifests/base and manifests/components/high-availability of metrics-server v0.9.0), except that it
+# contacts nodes only at their InternalIP, trusts only kubelet certificates signed by the cluster CA, and has no 20 s
+# delay before the first readiness probe.
 apiVersion: v1
 kind: ServiceAccount
 metadata:
@@ -107,7 +108,7 @@ metadata:
   labels:
     k8s-app: metrics-server
 spec:
-  # With one Pod, its node can be drained.
+  # Allows a drain even if there is only one Pod.
   maxUnavailable: 1
   selector:
     matchLabels:
@@ -158,7 +159,7 @@ spec:
         - ${securePort}
         - --kubelet-preferred-address-types=InternalIP
         - --kubelet-use-node-status-port
-        # The authority that signs kubelets' certificates, as each Pod is given it with its token.
+        # The CA that signs kubelet certificates, which every Pod gets with its token.
         - --kubelet-certificate-authority=/var/run/secrets/kubernetes.io/serviceaccount/ca.crt
         - --metric-resolution=15s
         resources:
@@ -176,7 +177,7 @@ spec:
             scheme: HTTPS
           periodSeconds: 2
           failureThreshold: 5
-        # Not upstream's: it serves on until kube-proxies have stopped sending API servers to it.
+        # Not in upstream: keep serving until kube-proxy has stopped sending API server traffic to this Pod.
         lifecycle: {preStop: {sleep: {seconds: 5}}}
         livenessProbe:
           httpGet:
@@ -198,7 +199,7 @@ spec:
         - name: tmp-dir
           mountPath: /tmp
       volumes:
-      # It makes its certificate there.
+      # metrics-server writes its self-signed certificate here.
       - name: tmp-dir
         emptyDir: {}
 ---
@@ -214,8 +215,8 @@ spec:
   service:
     name: metrics-server
     namespace: kube-system
-  # It makes itself a certificate whenever it starts, so there is no authority to name here, and upstream has it so, too. Who stands between API server and Pod could
-  # answer with wrong metrics; it gets no credentials that would be of use elsewhere.
+  # As in upstream, there is no CA to verify against, because metrics-server creates a self-signed certificate at every
+  # start. A man in the middle could return false metrics, but would get no credentials that work elsewhere.
   insecureSkipTLSVerify: true
   groupPriorityMinimum: 100
   versionPriority: 100
