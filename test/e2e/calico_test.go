@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// TestCalico takes a cluster in two subnets through all encapsulations, under a steady client.
+// TestCalico switches a cluster that spans two subnets through all encapsulations while a client sends requests.
 func TestCalico(t *testing.T) {
 	s := newSubnets(t, "calico")
 	network := func(encapsulation string) string {
@@ -29,10 +29,11 @@ func TestCalico(t *testing.T) {
 	}
 	goes("eth1", "vxlan.calico")
 	pod, _ := s.probe(t, "m2")
-	s.kube(t, "exec "+pod+" -- /testserver connect 198.19.251.1:22") // which answers only by NAT
+	// the router can reply only if the Pod's traffic is masqueraded
+	s.kube(t, "exec "+pod+" -- /testserver connect 198.19.251.1:22")
 	mentions(t, s.on(t, "m2", "sort -u /sys/class/net/cali*/mtu"), "1400")
 
-	// With the rule of docs/dns.md, a Pod that may not ask CoreDNS resolves names by the cache.
+	// With the rule from docs/network/dns.md, a Pod that may not query CoreDNS resolves names through the cache.
 	s.kube(t, `create -f - <<<'apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata: {name: cache}
@@ -50,7 +51,8 @@ spec:
 	s.changes(t, c, network("vxlan"))
 	goes("vxlan.calico", "vxlan.calico")
 
-	// Where the kernel has no IPIP, another tunnel takes the name. That tests BGP and the routes, but not the packets.
+	// If the kernel lacks IPIP, a VXLAN interface takes the name tunl0. That tests BGP and the routes, but not IPIP
+	// itself.
 	for i, m := range nodes {
 		s.on(t, m, "ip link show tunl0 || { "+wire("tunl0", 9, 1400, s.internal(nodes[(i+1)%3]),
 			s.internal(nodes[(i+2)%3]))+"; }")
@@ -70,13 +72,13 @@ spec:
 	s.changes(t, c, network("vxlan-cross-subnet"))
 	goes("eth1", "vxlan.calico")
 
-	for refused, why := range map[string]string{"plugin: calico": "blocks of /27", "": "cannot become flannel"} {
+	for refused, why := range map[string]string{"plugin: calico": "in /27 blocks", "": "cannot be changed to flannel"} {
 		s.wants(t, refused)
 		mentions(t, s.run(t, "plan").stdout, why)
 	}
 }
 
-// TestCalicoIsKept has a cluster with Calico go through a restore, a new key for tokens and a reset.
+// TestCalicoIsKept takes a cluster with Calico through a restore, a service account key rotation and a reset.
 func TestCalicoIsKept(t *testing.T) {
 	f := newFixture(t, "calicokept")
 	f.machines(t, "up", "--count", "2")
@@ -88,12 +90,13 @@ func TestCalicoIsKept(t *testing.T) {
 	o.probed(t, "m1", "m2")
 	o.enforces(t, "m1", "m2", true)
 
-	// After a boot, Pods have addresses of which the backup knows nothing.
+	// After a reboot, Pods have addresses that are not in the backup.
 	o.must(t, "backup", "now")
 	_, old := o.probe(t, "m2")
 	f.machines(t, "stop", "m2")
 	f.machines(t, "start", "m2")
-	o.eventually(t, "another address", kubectl+"get pods -l app=probe -o wide | grep -Fvw "+old+" | grep ' 1/1 '", " m2 ")
+	o.eventually(t, "the Pod to get a new address",
+		kubectl+"get pods -l app=probe -o wide | grep -Fvw "+old+" | grep ' 1/1 '", " m2 ")
 	o.enforces(t, "m1", "m2", true)
 	o.must(t, "restore", "newest", "--yes", "--cluster", "e2e")
 	o.must(t, "plan", "--detailed-exitcode")
@@ -101,7 +104,7 @@ func TestCalicoIsKept(t *testing.T) {
 	sandbox := strings.TrimSpace(o.on(t, "m2", "crictl pods -q --state ready --label app=probe"))
 	o.kube(t, "get ipamhandle k8s-pod-network."+sandbox)
 
-	// The CNI plugin has a token of its own.
+	// The CNI plugin has its own token, which the rotation must replace.
 	o.must(t, "certificates", "rotate", "--service-accounts", "--distrust-old")
 	o.staged(t)
 	o.kube(t, "rollout restart daemonset/probe")
@@ -115,7 +118,7 @@ func TestCalicoIsKept(t *testing.T) {
 	}
 }
 
-// TestPolicy turns network.policy on and off under a steady client, beside flannel and routers.
+// TestPolicy turns network.policy on and off with flannel and with the routed plugin, while a client sends requests.
 func TestPolicy(t *testing.T) {
 	s := newSubnets(t, "policy")
 	s.wants(t, "")
@@ -124,8 +127,8 @@ func TestPolicy(t *testing.T) {
 	c := s.serves(t)
 	s.kube(t, "run bare --image-pull-policy=Never --image="+testImage+" -- serve 8080")
 	s.enforces(t, "m2", "m3", false)
-	mentions(t, s.must(t, "status"), "nothing enforces")
-	mentions(t, s.must(t, "plan"), "nothing enforces")
+	mentions(t, s.must(t, "status"), "are not enforced")
+	mentions(t, s.must(t, "plan"), "are not enforced")
 
 	s.changes(t, c, "policy: true")
 	s.enforces(t, "m2", "m3", true)
@@ -134,9 +137,9 @@ func TestPolicy(t *testing.T) {
 
 	s.changes(t, c, "")
 	s.enforces(t, "m2", "m3", false)
-	s.eventuallyOn(t, "m2", "nothing of Calico to be left",
+	s.eventuallyOn(t, "m2", "Calico to be removed completely",
 		"(nft list ruleset; ip link; ls /opt/cni/bin /etc/cni/net.d /var/lib) | grep cali || echo clean", "clean")
-	s.eventuallyOn(t, "m2", "only Pods to have addresses",
+	s.eventuallyOn(t, "m2", "unused Pod addresses to be released",
 		"[ $(ls /var/lib/cni/networks/cbr0/10.* | wc -l) = $(ls /sys/class/net/cni0/brif | wc -l) ] && echo same", "same")
 
 	s.on(t, "m4", s.must(t, "network", "routes", "--format", "ip"))
@@ -147,7 +150,8 @@ func TestPolicy(t *testing.T) {
 	s.enforces(t, "m2", "m3", true)
 }
 
-// TestCalicoManifest changes to a release of the user's: upstream's manifest, with the same images by other names.
+// TestCalicoManifest switches to a user-supplied Calico release: the upstream manifest, with the same images under
+// other names.
 func TestCalicoManifest(t *testing.T) {
 	s := newSmall(t, "calicomanifest")
 	s.becomes(t, "network: {plugin: calico}")
@@ -160,7 +164,8 @@ func TestCalicoManifest(t *testing.T) {
 	s.becomes(t, "network: {plugin: calico, calico: {manifest: release.yaml}}")
 	mentions(t, s.kube(t, "-n kube-system get pods -o jsonpath={..spec..image}"),
 		"registry.test/calico/node", "registry.test/calico/cni", "registry.test/calico/kube-controllers")
-	mentions(t, s.kube(t, "get crd ippools.crd.projectcalico.org -o yaml"), "description: ") // ours have none
+	// the bundled CRDs have no descriptions
+	mentions(t, s.kube(t, "get crd ippools.crd.projectcalico.org -o yaml"), "description: ")
 	s.probed(t, "m1", "m2")
 	s.enforces(t, "m1", "m2", true)
 }

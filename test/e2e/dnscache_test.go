@@ -12,10 +12,10 @@ const (
 	cacheUnit    = " kubewright-dns-cache.service"
 )
 
-// libraries are the C libraries whose resolvers are tried, with their compilers.
+// libraries maps the C libraries whose resolvers are tested to their compilers.
 var libraries = map[string]string{"glibc": "gcc", "musl": "musl-gcc"}
 
-// cached has Pods look names up while the DNS cache runs, is dead, restarts, and is turned off and on.
+// checkDNSCache checks lookups from Pods while the DNS cache is running, dead, restarting, and turned off and on.
 func (o operator) cached(t *testing.T) {
 	dir := t.TempDir()
 	for library, compiler := range libraries {
@@ -24,7 +24,7 @@ func (o operator) cached(t *testing.T) {
 	o.write(t, filepath.Join(dir, "Corefile"), ".:53 {\n template ANY ANY {\n  rcode NXDOMAIN\n }\n}\n")
 	o.copyTo(t, "m2", dir, "/srv")
 	o.hostProgram(t, "client", `[/testserver, serve, "8080"]`, "")
-	// A resolver of the host, at all addresses, which would deny every name.
+	// Run a resolver on all of the host's addresses that returns NXDOMAIN for every name.
 	o.on(t, "m2", "systemd-run --unit=site-resolver /opt/kubewright/images/coredns-*/coredns -conf /srv/Corefile")
 	o.eventuallyOn(t, "m2", "the host's resolver", "ss -Hlun sport = 53", "*:53")
 	o.answersFromCache(t, "with the cache")
@@ -32,8 +32,8 @@ func (o operator) cached(t *testing.T) {
 	o.on(t, "m2", "systemctl kill --signal=KILL"+cacheUnit+"; systemctl stop"+cacheUnit)
 	o.looksUp(t, "with the cache killed")
 	if r := o.run(t, "status"); r.code == 0 || !strings.Contains(r.stdout, cacheUnit) ||
-		!strings.Contains(r.stdout, "no answer from the DNS cache") {
-		t.Errorf("with the cache killed, status exits with %d and says:\n%s", r.code, r.stdout)
+		!strings.Contains(r.stdout, "no response from the DNS cache") {
+		t.Errorf("with the cache killed, status exited with %d:\n%s", r.code, r.stdout)
 	}
 	o.on(t, "m2", "nft delete table inet kubewright_dns && ip address delete "+cacheAddress+"/32 dev lo")
 	o.must(t, "apply", "--yes")
@@ -44,39 +44,39 @@ func (o operator) cached(t *testing.T) {
 	o.eventually(t, "the Pod to be back", kubectl+"exec client -- /srv/glibc kubernetes.default 1000", " 0 failed")
 	o.answersFromCache(t, "after a boot")
 	if mask := o.on(t, "m2", "sysctl -n net.ipv4.icmp_ratemask"); mask != "6160" {
-		t.Errorf("after a boot refusals are limited: the mask is %s", mask)
+		t.Errorf("after a reboot, ICMP rejections are rate-limited: the mask is %s", mask)
 	}
 	o.cacheSwitched(t)
 }
 
-// cacheSwitched turns the cache off and on under Pods that keep their resolv.conf.
+// toggleDNSCache turns the cache off and on while Pods keep running with their old resolv.conf.
 func (o operator) cacheSwitched(t *testing.T) {
 	t.Helper()
 	turn := func(on bool, note string) {
 		o.wantsNodeServices(t, on)
 		if said := o.must(t, "plan"); !strings.Contains(strings.Join(strings.Fields(said), " "), note) {
-			t.Errorf("the plan does not say %q:\n%s", note, said)
+			t.Errorf("the plan does not contain %q:\n%s", note, said)
 		}
 		o.must(t, "apply", "--yes")
 	}
 	o.steadily(t, "while the cache restarts and is turned off", func() {
 		o.on(t, "m2", "systemctl restart"+cacheUnit)
-		turn(false, "nodes keep "+cacheAddress)
+		turn(false, "nodes keep the previous DNS cache address "+cacheAddress)
 		o.looksUp(t, "with the cache off")
 	})
 	o.kube(t, "delete pod client")
 	o.must(t, "apply", "--yes")
 	if left := o.on(t, "m2", "{ ip address; nft list tables; ss -Hltn; sysctl net.ipv4.icmp_ratemask; } | "+
 		"grep -E '"+cacheAddress+"|kubewright_dns|:1027[1-4]|= 6160' || true"); left != "" {
-		t.Errorf("no Pod has the address any more, and there is still:\n%s", left)
+		t.Errorf("no Pod uses the cache address any more, but these remain:\n%s", left)
 	}
-	o.steadily(t, "while the cache is turned on", func() { turn(true, "existing Pods change over") })
+	o.steadily(t, "while the cache is turned on", func() { turn(true, "existing Pods switch to it") })
 	o.hostProgram(t, "client", `[/testserver, serve, "8080"]`, "")
 	o.answersFromCache(t, "with the cache on again")
 	o.must(t, "status")
 }
 
-// looksUp has each resolver look up a Service, and a name of the user's Corefile.
+// checkLookups checks that each resolver can look up a Service and a name from the user's Corefile.
 func (o operator) looksUp(t *testing.T, when string) {
 	t.Helper()
 	for library := range libraries {
@@ -84,26 +84,27 @@ func (o operator) looksUp(t *testing.T, when string) {
 			r := o.try(t, "m1", kubectl+"exec client -- /srv/"+library+" "+args)
 			t.Logf("%s, %s: %s", when, library, r.Stdout)
 			if r.ExitCode != 0 {
-				t.Errorf("%s, %s fails at %s: %s", when, library, args, r.Stderr)
+				t.Errorf("%s: %s failed to look up %s: %s", when, library, args, r.Stderr)
 			}
 		}
 	}
 }
 
-// answersFromCache is looksUp where the cache has to be who answers, past conntrack.
+// checkCachedLookups is like checkLookups, and also checks that the cache answered and that the queries bypassed
+// conntrack.
 func (o operator) answersFromCache(t *testing.T, when string) {
 	t.Helper()
 	o.looksUp(t, when)
 	_, metrics := o.scrape(t, "GET", "m2", "/metrics/node-local-dns", metricsPassword)
 	if !regexp.MustCompile(`(?m)^coredns_cache_hits_total.*"success".* \d{4,}$`).MatchString(metrics) {
-		t.Errorf("%s, it has fewer than 1,000 hits", when)
+		t.Errorf("%s: the cache has fewer than 1,000 hits", when)
 	}
 	if tracked := o.on(t, "m2", "/opt/kubewright/bin/conntrack -L -d "+cacheAddress); tracked != "" {
 		t.Errorf("%s, conntrack has %.300s", when, tracked)
 	}
 }
 
-// steadily has a new Pod of each resolver look up a name during a change.
+// checkLookupsDuring starts a Pod for each resolver and checks that none of their lookups fails during a change.
 func (o operator) steadily(t *testing.T, when string, change func()) {
 	t.Helper()
 	for library := range libraries {

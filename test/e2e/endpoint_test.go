@@ -11,11 +11,11 @@ import (
 	"github.com/kubewright/kubewright/internal/converge"
 )
 
-// TestEndpoint builds a cluster whose API has a virtual IP shared by two hosts with load balancers (guide C), and has
-// happen to it what such an address is for, while a client writes by it as workers do: its holder loses its power, the
-// load balancer there ends, the control plane whose member of etcd leads loses its power. One is partitioned and comes
-// back, and the cluster changes to load balancers of its workers' own, and to a virtual IP shared by its control
-// planes. What the client saw is printed; no write that was acknowledged is missing.
+// TestEndpoint builds a cluster whose API has a virtual IP on two load balancer hosts (guide C), and tests failover
+// while a client writes through the endpoint as workers do. The VIP's holder loses power, its load balancer stops, the
+// etcd leader loses power, and a control plane node is partitioned and comes back. The cluster then switches to local
+// load balancers on the workers, and to a virtual IP on the control plane nodes. The test logs what the client
+// observed, and checks that no acknowledged write is lost.
 func TestEndpoint(t *testing.T) {
 	f := newFixture(t, "endpoint")
 	f.machines(t, "up", "--count", "6")
@@ -31,7 +31,7 @@ func TestEndpoint(t *testing.T) {
 	o.readyWith(t, 4)
 	o.planEmpty(t)
 	if got := o.must(t, "kubeconfig"); !strings.Contains(got, "https://"+address+":6443") {
-		t.Errorf("people are not led to %s:\n%s", address, got)
+		t.Errorf("the kubeconfig does not use %s:\n%s", address, got)
 	}
 	writer := o.writesTo(t, "m6", "api.e2e.internal:6443")
 	change := func(what string, do func()) {
@@ -44,60 +44,60 @@ func TestEndpoint(t *testing.T) {
 
 	first := o.holder(t, "m4", "m5")
 	second := map[string]string{"m4": "m5", "m5": "m4"}[first]
-	change(first+", which has the address, loses its power", func() {
+	change(first+", the VIP's holder, loses power", func() {
 		f.machines(t, "kill", first)
 		o.holds(t, second)
 		writer.more(t, 4)
 	})
-	change("it comes back", func() {
+	change("the former holder comes back", func() {
 		f.machines(t, "start", first)
 		o.planEmpty(t)
 	})
-	o.holds(t, second) // it does not move without need
+	o.holds(t, second) // the VIP does not move back
 	change("the load balancer of "+second+" is stopped", func() {
 		o.on(t, second, "systemctl stop kubewright-endpoint")
 		o.holds(t, first)
 		writer.more(t, 4)
 	})
-	change("apply starts it again", func() {
+	change("apply restarts the load balancer", func() {
 		o.must(t, "apply", "--yes")
 		o.planEmpty(t)
 	})
 	lead := o.leader(t, "m1", "m2", "m3")
-	change(lead+", whose member leads, loses its power", func() {
+	change(lead+", the etcd leader, loses power", func() {
 		f.machines(t, "kill", lead)
 		writer.more(t, 20)
 	})
 	f.machines(t, "start", lead)
 	o.readyWith(t, 4)
 	cut := map[string]string{"m1": "m2", "m2": "m3", "m3": "m1"}[lead]
-	change(cut+" is cut off from everybody", func() {
+	change(cut+" is partitioned", func() {
 		f.machines(t, "cut", cut)
 		writer.more(t, 20)
 	})
-	change("it is cut off no more", func() {
+	change("the partition heals", func() {
 		f.machines(t, "heal", cut)
 		o.readyWith(t, 4)
 		o.planEmpty(t)
 	})
-	change("workers get load balancers of their own", func() {
+	change("switch to local load balancers on the workers", func() {
 		cluster("", "")
 		o.must(t, "apply", "--yes")
 		o.planEmpty(t)
 		o.newService(t, "m1", "m6")
 	})
-	change("the virtual IP moves between control planes", func() {
+	change("switch to a virtual IP on the control plane nodes", func() {
 		cluster("", wanders)
 		o.must(t, "apply", "--yes")
 		o.planEmpty(t)
 		o.newService(t, "m1", "m6")
 	})
 	third := o.holder(t, "m1", "m2", "m3")
-	change(third+", which has the address, loses its power", func() {
+	change(third+", the VIP's holder, loses power", func() {
 		f.machines(t, "kill", third)
 		writer.more(t, 20)
 	})
-	change("it comes back, and all is whole", func() {
+	change("the former holder comes back, and the cluster recovers", func() {
 		f.machines(t, "start", third)
 		o.readyWith(t, 4)
 		o.must(t, "apply", "--yes")
@@ -117,7 +117,7 @@ func TestEndpoint(t *testing.T) {
 	}
 }
 
-// holder is the machine that has the address of the endpoint, by what status says.
+// holder returns the machine that holds the virtual IP according to status. It must be one of may.
 func (o operator) holder(t *testing.T, may ...string) string {
 	t.Helper()
 	var s converge.Status
@@ -126,13 +126,13 @@ func (o operator) holder(t *testing.T, may ...string) string {
 	}
 	if len(s.Endpoint.Holders) != 1 || !strings.Contains(" "+strings.Join(may, " ")+" ", " "+s.Endpoint.Holders[0]+
 		" ") {
-		t.Fatalf("%q have the address; want one of %q", s.Endpoint.Holders, may)
+		t.Fatalf("VIP holders = %q; want one of %q", s.Endpoint.Holders, may)
 	}
 	return s.Endpoint.Holders[0]
 }
 
-// holds waits until a machine has the address of the endpoint.
+// waitForVIP waits until a machine holds the virtual IP.
 func (o operator) holds(t *testing.T, machine string) {
 	t.Helper()
-	o.eventuallyOn(t, machine, machine+" to have the address", "ip -brief address", ".100/32")
+	o.eventuallyOn(t, machine, machine+" to hold the virtual IP", "ip -brief address", ".100/32")
 }

@@ -8,8 +8,8 @@ import (
 	"time"
 )
 
-// newService makes a Service and asks it from a machine, whose kube-proxy has to hear of it from the API for that.
-// What is behind it is the kubelet of a control plane.
+// newService creates a Service and connects to it from a machine, which shows that kube-proxy there still receives
+// updates from the API. The Service's backend is the kubelet of a control plane node.
 func (o operator) newService(t *testing.T, plane, from string) {
 	t.Helper()
 	name := "since-" + strconv.FormatInt(time.Now().UnixNano(), 36)
@@ -28,6 +28,6 @@ endpoints: [{addresses: [%[3]s]}]
 EOF
 `, kubectl, name, o.address(t, plane)))
 	address := strings.TrimSpace(o.on(t, plane, kubectl+"get service "+name+" --output jsonpath={.spec.clusterIP}"))
-	o.eventuallyOn(t, from, from+" to reach a Service that is new",
+	o.eventuallyOn(t, from, from+" to reach a new Service",
 		"timeout 5 bash -c '</dev/tcp/"+address+"/80' && echo reached", "reached")
 }

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// siteCorefile knows a name that nobody else does.
+// siteCorefile serves a name that no other server knows.
 const siteCorefile = `.:53 {
     health
     ready
@@ -18,8 +18,8 @@ site.test:53 {
 }
 `
 
-// TestNodeServices has a DNS cache and monitoring on a control plane with the etcd for events, a worker, and a
-// dedicated etcd host.
+// TestNodeServices tests the DNS cache and monitoring in a cluster with a control plane node that runs the events etcd,
+// a worker, and a dedicated etcd host.
 func TestNodeServices(t *testing.T) {
 	f := newFixture(t, "nodeservices")
 	f.machines(t, "up", "--count", "3")
@@ -35,7 +35,7 @@ func TestNodeServices(t *testing.T) {
 	t.Run("cache", o.cached)
 
 	o.must(t, "reset", "--all", "--yes")
-	o.on(t, "m2", "rm -rf /srv/*") // the test's own
+	o.on(t, "m2", "rm -rf /srv/*") // created by the test
 	for _, line := range difference(before, o.snapshot(t, "m2")) {
 		if line != "new: unit network-online.target loaded active active" {
 			t.Errorf("after reset: %s", line)
@@ -43,7 +43,7 @@ func TestNodeServices(t *testing.T) {
 	}
 }
 
-// wantsNodeServices writes the cluster file with both, or with neither.
+// writeNodeServices writes the cluster file with both the DNS cache and monitoring, or with neither.
 func (o operator) wantsNodeServices(t *testing.T, on bool) {
 	t.Helper()
 	file := o.fileWith(t, map[string]string{"control-plane": "m1", "worker": "m2", "etcd": "m3"}) + `
@@ -59,7 +59,8 @@ addons:
 	o.write(t, filepath.Join(o.dir, "cluster.yaml"), file)
 }
 
-// hostProgram runs a program below /srv of m2 in a Pod there, with the host's libraries. More are fields of its spec.
+// hostProgram runs a binary from /srv on m2 in a Pod on that node, using the host's libraries. more holds additional
+// fields for the Pod spec.
 func (o operator) hostProgram(t *testing.T, name, command, more string) {
 	t.Helper()
 	o.kube(t, `apply -f - <<'END'

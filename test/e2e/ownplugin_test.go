@@ -17,8 +17,8 @@ import (
 	"github.com/kubewright/kubewright/internal/plan"
 )
 
-// TestOwnPlugin leaves the network plugin and the cloud controller manager to the user. The test acts as the
-// controller, and installs Calico from its own manifest. It needs a bundle that was built with Calico, for the images.
+// TestOwnPlugin leaves the network plugin and the cloud controller manager to the user. The test acts as the controller
+// manager and installs Calico from the upstream manifest. It takes the images from a bundle built with Calico.
 func TestOwnPlugin(t *testing.T) {
 	const noPlugin, noCloud = "no node has a network plugin", "no cloud controller manager"
 	s := newSmall(t, "ownplugin")
@@ -28,7 +28,7 @@ func TestOwnPlugin(t *testing.T) {
 		said := s.must(t, "apply", "--yes")
 		t.Log(said[max(0, len(said)-1000):])
 		mentions(t, said, end, noPlugin, noCloud, `Install it now, then run "kubewright status"`,
-			"Pod CIDR 10.244.0.0/16", "MTU of nodes 1", "port 6443")
+			"Pod CIDR 10.244.0.0/16", "node MTU 1", "port 6443")
 	}
 	mentions(t, s.must(t, "apply", "--yes", "--output", "json"), noPlugin, noCloud)
 	s.problemsAre(t, noPlugin, noCloud)
@@ -43,7 +43,7 @@ func TestOwnPlugin(t *testing.T) {
 	gives("ExternalDNS", "m2.cloud.test")
 	gives("ExternalIP", "192.0.2.7")
 	s.statusSays(t, `add kubeletSANs: ["m2.cloud.test", "192.0.2.7"]`)
-	// With kube-proxy from here on: Calico's manifest needs it.
+	// Enable kube-proxy from here on, because Calico's manifest needs it.
 	s.write(t, filepath.Join(s.dir, "cluster.yaml"),
 		strings.Replace(file, "{name: m2,", `{name: m2, kubeletSANs: ["m2.cloud.test", "192.0.2.7"],`, 1))
 	s.must(t, "apply", "--yes")
@@ -51,7 +51,7 @@ func TestOwnPlugin(t *testing.T) {
 		"base64 -d | grep -aq m2.cloud.test")
 	s.problemsAre(t, noPlugin)
 
-	// Some installers copy over a plugin. Pods still need loopback afterwards.
+	// Some installers overwrite a CNI plugin. The loopback plugin must still work afterwards.
 	s.on(t, "m2", "cp -f /bin/false /opt/cni/bin/macvlan && /opt/cni/bin/loopback")
 	s.nothing(t, "after an installer replaced a plugin")
 
@@ -62,10 +62,10 @@ func TestOwnPlugin(t *testing.T) {
 		t.Errorf("no Pod resolves names: %+v", reach)
 	}
 	if said := s.must(t, "plan", "--detailed-exitcode"); strings.Contains(said, "Install it") {
-		t.Errorf("with Calico, the plan says:\n%s", said)
+		t.Errorf("the plan still asks for a plugin after Calico was installed:\n%s", said)
 	}
 
-	// Rollouts count from now on, also those whose Pods are all pending.
+	// From now on rollouts are checked, even if all their Pods are pending.
 	s.kube(t, "taint nodes --all test:NoSchedule")
 	s.kube(t, "-n kube-system delete pods -l k8s-app=metrics-server")
 	mentions(t, s.must(t, "plan"), "metrics-server", "unhealthy")
@@ -74,23 +74,23 @@ func TestOwnPlugin(t *testing.T) {
 	s.statusSays(t, `"kubernetes.default", which belongs to the API`)
 }
 
-// problemsAre fails the test unless status has exactly these problems, by their beginnings.
+// problemsAre checks that the errors in status are exactly those with the given prefixes, in order.
 func (s small) problemsAre(t *testing.T, want ...string) {
 	t.Helper()
 	got := slices.DeleteFunc(s.podNetwork(t).Findings, func(f plan.Finding) bool {
 		return f.Severity != plan.SeverityError
 	})
 	if !slices.EqualFunc(got, want, func(f plan.Finding, w string) bool { return strings.HasPrefix(f.Message, w) }) {
-		t.Errorf("the problems are %v, want %q", got, want)
+		t.Errorf("status errors = %v, want %q", got, want)
 	}
 }
 
-// statusSays fails the test, which goes on, unless status soon says something.
+// statusSays reports a test error unless the output of status contains want within two minutes. The test continues.
 func (s small) statusSays(t *testing.T, want string) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
-	if err := machines.Wait(ctx, "status to say "+want, func(context.Context) error {
+	if err := machines.Wait(ctx, "status to report "+want, func(context.Context) error {
 		if said, _ := s.command("status").CombinedOutput(); !strings.Contains(string(said), want) {
 			return errors.New(string(said))
 		}
@@ -100,7 +100,7 @@ func (s small) statusSays(t *testing.T, want string) {
 	}
 }
 
-// calicoManifest is one of upstream's.
+// calicoManifest returns an upstream Calico manifest.
 func calicoManifest(t *testing.T, name string) string {
 	t.Helper()
 	var module struct{ Dir string }
@@ -115,7 +115,7 @@ func calicoManifest(t *testing.T, name string) string {
 	return string(manifest)
 }
 
-// installsCalico imports the images that upstream's manifest names, and applies it unchanged.
+// installCalico imports the images that the upstream manifest names, and applies the manifest unchanged.
 func (s small) installsCalico(t *testing.T) {
 	t.Helper()
 	dir, manifest := t.TempDir(), calicoManifest(t, "calico-vxlan.yaml")
@@ -134,7 +134,7 @@ func (s small) installsCalico(t *testing.T) {
 	const system = kubectl + "-n kube-system "
 	if r := s.try(t, "m1", system+"rollout status daemonset/calico-node --timeout=3m && "+
 		system+"rollout status deployment/calico-kube-controllers --timeout=2m"); r.ExitCode != 0 {
-		t.Fatalf("Calico does not come up: %s%s", r.Stderr, s.try(t, "m1", system+"get pods -o wide; "+
+		t.Fatalf("Calico did not become ready: %s%s", r.Stderr, s.try(t, "m1", system+"get pods -o wide; "+
 			system+"events --types=Warning; "+system+"logs -l 'k8s-app in (calico-node,calico-kube-controllers)' "+
 			"--all-containers --prefix --ignore-errors --tail=25").Stdout)
 	}

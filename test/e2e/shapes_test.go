@@ -20,8 +20,8 @@ import (
 	"github.com/kubewright/kubewright/internal/event"
 )
 
-// TestSecondReference builds the cluster of docs/examples/standalone.yaml, without IPIP and IPVS, which machines lack.
-// What API servers reach from hosts without Node objects works: "kubectl top", and a webhook.
+// TestSecondReference builds the cluster in docs/examples/standalone.yaml, without IPIP and IPVS, which the test
+// machines lack. It checks that API servers on hosts without Node objects can reach metrics-server and a webhook.
 func TestSecondReference(t *testing.T) {
 	f := newFixture(t, "standalone")
 	f.machines(t, "up", "--count", "5")
@@ -34,15 +34,15 @@ func TestSecondReference(t *testing.T) {
 	o.staged(t)
 	o.planEmpty(t)
 	if got := o.must(t, "apply", "--yes"); !strings.Contains(got, "nothing to do") {
-		t.Errorf("a second apply says:\n%s", got)
+		t.Errorf("a second apply was not a no-op:\n%s", got)
 	}
 	if got := o.kube(t, "get nodes -o jsonpath='{.items[*].metadata.name}'"); got != "m4 m5" {
 		t.Errorf("the nodes are %q; want m4 m5", got)
 	}
 	if got := o.must(t, "status"); !strings.Contains(got, " is healthy.") {
-		t.Errorf("status says:\n%s", got)
+		t.Errorf("status is not healthy:\n%s", got)
 	}
-	o.eventually(t, "kubectl top to know all nodes", kubectl+"top nodes --no-headers | wc -l", "2")
+	o.eventually(t, "kubectl top to list all nodes", kubectl+"top nodes --no-headers | wc -l", "2")
 	o.connected(t, "m4", "m5")
 	mentions(t, o.kube(t, "get ippools -o yaml"), "cidr: 172.18.0.0/16", "vxlanMode: CrossSubnet")
 	mentions(t, o.kube(t, "get service kubernetes"), " 192.168.0.1 ")
@@ -51,9 +51,9 @@ func TestSecondReference(t *testing.T) {
 	mentions(t, o.on(t, "m4", "cat /proc/$(pgrep -o testserver)/root/etc/resolv.conf"), "nameserver "+cacheAddress)
 	o.hooked(t, "m4")
 	if got := o.must(t, "logs", "m1", "kube-apiserver"); got == "" {
-		t.Error("there are no logs of the API server of m1")
+		t.Error("no logs for the API server on m1")
 	}
-	// The virtual IP moves, and standalone kubelets come back standalone.
+	// The virtual IP fails over, and a standalone kubelet is still standalone after a reboot.
 	holder := o.holder(t, "m1", "m2", "m3")
 	f.machines(t, "kill", holder)
 	o.eventuallyOn(t, "m4", "the API at the virtual IP", "kubectl --kubeconfig=/etc/kubernetes/kubelet.conf "+
@@ -62,7 +62,7 @@ func TestSecondReference(t *testing.T) {
 	o.eventuallyOn(t, holder, "the API server of "+holder, kubectl+"--server=https://"+o.address(t, holder)+
 		":7443 get --raw /readyz", "ok")
 	o.planEmpty(t)
-	// It can be undone: control planes become nodes.
+	// Turning standalone off makes the control plane hosts nodes.
 	o.write(t, filepath.Join(o.dir, "cluster.yaml"), strings.Replace(file, "controlPlane: {standalone: true}\n", "", 1))
 	o.must(t, "apply", "--yes")
 	o.planEmpty(t)
@@ -77,7 +77,8 @@ func TestSecondReference(t *testing.T) {
 	}
 }
 
-// hooked has a webhook on the network of a node's host refuse something: API servers reach it by its Service.
+// checkWebhook checks that API servers reach a host-network admission webhook through its Service, by making it deny a
+// request.
 func (o operator) hooked(t *testing.T, on string) {
 	t.Helper()
 	const name = "hook.default.svc"
@@ -150,9 +151,9 @@ webhooks:
   matchConditions: [{name: this-one, expression: "object.metadata.name == 'refused'"}]
 `
 
-// TestEtcdClusters builds a cluster as in guide A, but small: two control planes, three hosts that carry etcd and,
-// beside it, a second one for events, and a worker. Events are in the second, and nowhere else; all else is not there.
-// The second is lost altogether, and the API goes on.
+// TestEtcdClusters builds a small version of the cluster in guide A: two control plane nodes, three hosts that run both
+// the main etcd and the events etcd, and a worker. It checks that the events etcd holds all events and nothing else,
+// and that the API keeps working when the events etcd is lost.
 func TestEtcdClusters(t *testing.T) {
 	f := newFixture(t, "etcd")
 	f.machines(t, "up", "--count", "6")
@@ -165,13 +166,13 @@ func TestEtcdClusters(t *testing.T) {
 		t.Errorf("the nodes are %q; want m1 m2 m6", got)
 	}
 	if got := o.must(t, "status"); !strings.Contains(got, " is healthy.") {
-		t.Errorf("status says:\n%s", got)
+		t.Errorf("status is not healthy:\n%s", got)
 	}
 	for _, m := range []string{"m3", "m4", "m5"} {
 		if got := o.on(t, m,
 			"find /etc/kubernetes -name 'ca.key' -o -name 'sa.*' -o -name '*.conf'; (ss -Hltn || true) | awk '$4 ~ "+
 				"/:(10250|10255)$/ && $4 !~ /^127/'"); got != "" {
-			t.Errorf("%s, which carries etcd alone, has %s", m, got)
+			t.Errorf("the dedicated etcd host %s has %s", m, got)
 		}
 	}
 	kinds := func(etcd string) string {
@@ -182,18 +183,18 @@ func TestEtcdClusters(t *testing.T) {
 		t.Errorf("the main etcd has %q", strings.Fields(got))
 	}
 	if got := kinds("etcd-events"); got != "events" {
-		t.Errorf("the one for events has %q", strings.Fields(got))
+		t.Errorf("the events etcd has %q", strings.Fields(got))
 	}
 	for _, m := range []string{"m3", "m4", "m5"} {
 		o.on(t, m, "mv /etc/kubernetes/manifests/etcd-events.yaml /root/")
 	}
-	o.eventuallyOn(t, "m3", "the etcd for events to be gone",
+	o.eventuallyOn(t, "m3", "the events etcd to stop",
 		"crictl pods -q --state ready --label component=etcd-events | wc -l", "0")
 	for i := range 30 {
 		o.kube(t, fmt.Sprintf("create configmap without-events-%d", i))
 	}
 	if got := o.run(t, "status"); !strings.Contains(got.stdout, "events") || got.code == 0 {
-		t.Errorf("without the etcd for events, status exits with %d and says:\n%s", got.code, got.stdout)
+		t.Errorf("without the events etcd, status exited with %d:\n%s", got.code, got.stdout)
 	}
 	o.must(t, "apply", "--yes")
 	o.planEmpty(t)
@@ -203,7 +204,7 @@ func TestEtcdClusters(t *testing.T) {
 	f.machines(t, "start", "m4")
 	o.planEmpty(t)
 
-	// The data of two of three members for events is lost: what the third has is gone on with.
+	// Two of the three events members lose their data, and the events etcd is recovered from the third.
 	o.event(t, "kept")
 	for _, m := range []string{"m4", "m5"} {
 		o.on(t, m, "mv /var/lib/etcd-events/member /root/ && crictl stop $(crictl ps -q --name '^etcd-events$')")
@@ -212,10 +213,10 @@ func TestEtcdClusters(t *testing.T) {
 	o.must(t, "apply", "--yes")
 	o.planEmpty(t)
 	if got := o.kube(t, "get event kept -o name"); got != "event/kept" {
-		t.Errorf("the event is %q", got)
+		t.Errorf("after the recovery, got event %q; want event/kept", got)
 	}
 
-	// Hosts of etcd become nodes as well, and their members go on.
+	// The etcd hosts also become nodes, and their members keep running.
 	before := o.runs(t, "m3", "etcd")
 	o.write(t, filepath.Join(o.dir, "cluster.yaml"), o.fileWith(t, map[string]string{"control-plane": "m1 m2",
 		"etcd, worker": "m3 m4 m5", "worker": "m6"})+"etcd: {events: {hosts: [m3, m4, m5]}}\n")
@@ -225,12 +226,12 @@ func TestEtcdClusters(t *testing.T) {
 		t.Errorf("the nodes are %q; want all six", got)
 	}
 	if now := o.runs(t, "m3", "etcd"); now != before {
-		t.Error("the member of m3 was restarted for its host to become a node")
+		t.Error("the etcd member on m3 restarted when its host became a node")
 	}
 }
 
-// TestFourthReference builds the cluster of docs/examples/routed.yaml, with one control plane and two workers. A fourth
-// machine is the router.
+// TestFourthReference builds the cluster in docs/examples/routed.yaml, with one control plane node and two workers. A
+// fourth machine is the router.
 func TestFourthReference(t *testing.T) {
 	f := newFixture(t, "routed")
 	f.machines(t, "up", "--count", "4")
@@ -246,13 +247,13 @@ func TestFourthReference(t *testing.T) {
 	}
 	o.on(t, "m4",
 		"sysctl -qw net.ipv4.ip_forward=1 net.ipv4.conf.all.send_redirects=0 net.ipv4.conf.eth0.send_redirects=0")
-	// CoreDNS is healthy only when routers know the way, and apply waits for it.
+	// CoreDNS becomes healthy only when the router has routes to the Pods, and apply waits for it.
 	s := o.start(t, "apply", "--yes", "--output", "json")
 	defer func() { _ = s.cmd.Process.Kill() }()
 	if _, more := s.until(func(v event.Event) bool {
 		return v.Step == "CoreDNS" && v.Kind == event.StepStarted
 	}); !more {
-		t.Fatalf("apply ends before:\n%s", s.stderr.String())
+		t.Fatalf("apply exited before the CoreDNS step:\n%s", s.stderr.String())
 	}
 	wait(t, "the routes", func(context.Context) error {
 		r := o.run(t, "network", "routes", "--format", "ip")
@@ -269,17 +270,17 @@ func TestFourthReference(t *testing.T) {
 	pods := o.connected(t, "m2", "m3")
 	if got := o.kube(t, "exec "+pods[0]+" -- /testserver connect "+pods[4]+":8080 && echo reached"); !strings.Contains(
 		got, "reached") {
-		t.Errorf("a Pod does not reach another: %s", got)
+		t.Errorf("one Pod cannot reach another: %s", got)
 	}
 	if got := o.on(t, "m2", "ip -brief link; ip route"); strings.Contains(got, "flannel") ||
 		strings.Contains(got, "/26 via") {
-		t.Errorf("there is an overlay, or routes of ours:\n%s", got)
+		t.Errorf("unexpected overlay interface or Pod routes:\n%s", got)
 	}
 	mentions(t, o.on(t, "m4", "ip route"), "10.244.0.0/26 via", "10.244.0.64/26 via", "10.244.0.128/26 via")
 	o.write(t, filepath.Join(o.dir, "cluster.yaml"), strings.Replace(file, "masquerade: false", "masquerade: true", 1))
 	o.must(t, "apply", "--yes")
 	o.on(t, "m2", "systemctl start nftables") // its configuration flushes all rules
-	mentions(t, o.run(t, "status").stdout, "somebody flushed its rules")
+	mentions(t, o.run(t, "status").stdout, "its nftables rules were flushed")
 	o.succeedsSoon(t, "m2", "pgrep --older 31 kube-proxy")
 	o.must(t, "apply", "--yes")
 	mentions(t, o.on(t, "m2", "nft list tables"), "kubewright_pods")

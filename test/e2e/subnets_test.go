@@ -9,15 +9,16 @@ import (
 	"time"
 )
 
-// subnets are a control plane m1 and a worker m2 in one subnet, a worker m3 in another, and the router m4, which has
-// no routes to Pods. Each subnet is a VXLAN of its own, so nothing passes between them but by the router.
+// subnets is a cluster with the control plane node m1 and the worker m2 in one subnet, and the worker m3 in another. m4
+// routes between them and has no routes to Pods. Each subnet is a separate VXLAN, so all traffic between them passes
+// through the router.
 type subnets struct{ operator }
 
 func (subnets) internal(machine string) string {
 	return map[string]string{"m1": "198.19.251.11", "m2": "198.19.251.12", "m3": "198.19.252.13"}[machine]
 }
 
-// wire is a script that makes an interface whose frames go to some addresses.
+// vxlanScript returns a script that creates a VXLAN interface whose frames are sent to the given addresses.
 func wire(name string, id, mtu int, to ...string) string {
 	script := fmt.Sprintf("set -e; ip link add %s mtu %d up type vxlan id %d dstport %d", name, mtu, id, 5000+id)
 	for _, address := range to {
@@ -50,7 +51,8 @@ func newSubnets(t *testing.T, name string) subnets {
 	return s
 }
 
-// wants writes the cluster file with a network, and a DNS cache, which status asks from Pods.
+// writeNetwork writes the cluster file with the given network section. It enables the DNS cache, which status queries
+// from Pods.
 func (s subnets) wants(t *testing.T, network string) {
 	t.Helper()
 	file := s.fileOf(t, "m1", "m2 m3")
@@ -62,7 +64,8 @@ func (s subnets) wants(t *testing.T, network string) {
 			"network: {"+network+"}\n")
 }
 
-// serves has a Pod of a Service on each worker, under a budget, and a client that asks it five times a second.
+// startServiceTraffic deploys a Service with a Pod on each worker and a PodDisruptionBudget, and starts a client that
+// sends it five requests per second.
 func (s subnets) serves(t *testing.T) *client {
 	t.Helper()
 	budget, _, _ := strings.Cut(guarded, "---")
@@ -72,12 +75,12 @@ func (s subnets) serves(t *testing.T) *client {
 	return s.asks(t, "m2")
 }
 
-// changes applies a network, and holds that the client saw no error unless the plan said that it would, and that
-// all is healthy and settled.
+// applyNetwork applies a network section. It checks that no request failed unless the plan warned of an outage, that
+// the cluster is healthy, and that the next plan is empty.
 func (s subnets) changes(t *testing.T, c *client, network string) {
 	t.Helper()
 	s.wants(t, network)
-	warned := strings.Contains(s.must(t, "plan"), "Pods do not reach other nodes for some seconds")
+	warned := strings.Contains(s.must(t, "plan"), "Pods cannot reach other nodes for a few seconds")
 	c.begin()
 	start := time.Now()
 	s.staged(t)
@@ -89,7 +92,7 @@ func (s subnets) changes(t *testing.T, c *client, network string) {
 	s.must(t, "plan", "--detailed-exitcode")
 }
 
-// probes are a Pod on each node, and a policy by which they let in only those with a label.
+// probes is the manifest of a probe Pod on each node, with a NetworkPolicy that admits only Pods labeled friend=yes.
 const probes = `apiVersion: apps/v1
 kind: DaemonSet
 metadata: {name: probe}
@@ -115,7 +118,7 @@ func (o operator) probed(t *testing.T, nodes ...string) {
 	o.kube(t, "apply -f - <<'EOF'\n"+probes+"EOF")
 }
 
-// probe is the name and address of that of a node.
+// probePod returns the name and address of the probe Pod on a node.
 func (o operator) probe(t *testing.T, node string) (name, address string) {
 	t.Helper()
 	o.kube(t, "rollout status daemonset/probe --timeout=3m")
@@ -124,7 +127,8 @@ func (o operator) probe(t *testing.T, node string) (name, address string) {
 	return name, address
 }
 
-// enforces holds that the probe of one node reaches that of another with the label, and whether it does not without.
+// checkPolicy checks that the probe Pod on one node reaches the one on another when it has the friend label. Without
+// the label, the connection must time out if enforced is true, and succeed otherwise.
 func (o operator) enforces(t *testing.T, from, to string, enforced bool) {
 	t.Helper()
 	pod, _ := o.probe(t, from)
@@ -132,8 +136,8 @@ func (o operator) enforces(t *testing.T, from, to string, enforced bool) {
 	address := "$(" + kubectl + "get pod " + target + " -o jsonpath={.status.podIP})"
 	connect := kubectl + "exec " + pod + " -- /testserver connect " + address + ":8080 2>&1 && echo reached; true"
 	o.kube(t, "label --overwrite pod "+pod+" friend=no")
-	o.eventually(t, "the policy's verdict", connect,
+	o.eventually(t, "the expected result without the friend label", connect,
 		map[bool]string{true: "8080: i/o timeout", false: "reached"}[enforced])
 	o.kube(t, "label --overwrite pod "+pod+" friend=yes")
-	o.eventually(t, "a friend to be let in", connect, "reached")
+	o.eventually(t, "the connection with the friend label to succeed", connect, "reached")
 }

@@ -17,14 +17,14 @@ var (
 	upstreamNetwork = flag.String("upstream-network", "{plugin: calico}",
 		"the value of network: in the cluster file of TestUpstreamNetwork")
 	upstreamOnly = flag.String("upstream-cases", "",
-		"have TestUpstreamNetwork run only cases that match this regular expression")
+		"run only the cases of TestUpstreamNetwork that match this regular expression")
 )
 
 const (
 	upstreamPage = "docs/development/upstream-tests.md"
 
-	// upstreamAtOnce is how many cases run at a time. They mostly wait, for Pods and for probes that must time out.
-	// Each has an SSH session, of which sshd allows ten.
+	// upstreamAtOnce is the number of cases that run in parallel. They mostly wait for Pods and for probes that must
+	// time out. Each uses an SSH session, and sshd allows ten.
 	upstreamAtOnce = 8
 )
 
@@ -69,7 +69,8 @@ func TestUpstreamNetwork(t *testing.T) {
 	}
 }
 
-// upstreamCases picks the full names of the cases from the suite's list. The page says why others are left out.
+// upstreamCases selects the full names of the cases from the suite's list. upstreamPage explains why the others are
+// omitted.
 func upstreamCases(t *testing.T, list string) (cases []string) {
 	t.Helper()
 	for _, group := range []struct {
@@ -87,12 +88,12 @@ func upstreamCases(t *testing.T, list string) (cases []string) {
 	return cases
 }
 
-// upstreamTitle is the name of a case without its labels.
+// upstreamTitle returns the name of a case without its labels.
 func upstreamTitle(c string) string {
 	return strings.TrimSpace(regexp.MustCompile(` ?\[[^]]*\]`).ReplaceAllString(c, ""))
 }
 
-// knownFailures are the reasons that the page gives for failures, by title.
+// knownFailures returns the reason that upstreamPage gives for each known failure, by title.
 func knownFailures(t *testing.T, cases []string) map[string]string {
 	t.Helper()
 	page, err := os.ReadFile("../../" + upstreamPage)
@@ -107,15 +108,15 @@ func knownFailures(t *testing.T, cases []string) map[string]string {
 	reasons := map[string]string{}
 	for _, row := range regexp.MustCompile("(?m)^\\| `([^`]+)` \\|(.*)\\|$").FindAllStringSubmatch(section, -1) {
 		if !slices.ContainsFunc(cases, func(c string) bool { return upstreamTitle(c) == row[1] }) {
-			t.Fatalf("%s lists %q, and there is no such case", upstreamPage, row[1])
+			t.Fatalf("%s lists the unknown case %q", upstreamPage, row[1])
 		}
 		reasons[row[1]] = strings.TrimSpace(row[2])
 	}
 	return reasons
 }
 
-// upstreamCluster makes a cluster with the images on its workers, and the suite on its control plane: from there no
-// case can reach the internet.
+// upstreamCluster creates a cluster with the test images on its workers. The suite runs on the control plane node, so
+// that no case can reach the internet.
 func upstreamCluster(t *testing.T, bin string) operator {
 	t.Helper()
 	images := upstreamImages(t, bin)
@@ -127,14 +128,15 @@ func upstreamCluster(t *testing.T, bin string) operator {
 	for _, m := range []string{"m2", "m3"} {
 		o.copyTo(t, m, images, "/root/images")
 		o.on(t, m, "ctr --namespace k8s.io images import /root/images/images.tar && rm -r /root/images")
-		o.eventuallyOn(t, m, "the images to be known", "crictl images", "agnhost")
+		o.eventuallyOn(t, m, "the images to be imported", "crictl images", "agnhost")
 	}
 	o.copyTo(t, "m1", bin, "/root/suite")
 	o.kube(t, "wait --for=condition=Ready nodes --all --timeout=5m")
 	return o
 }
 
-// upstreamCase runs one case in a process of its own, and says whether it passed. With a reason it may fail.
+// upstreamCase runs one case in its own process and reports whether it passed. A non-empty reason marks a known
+// failure, which does not fail the test.
 func (o operator) upstreamCase(t *testing.T, c, reason string) bool {
 	t.Helper()
 	start := time.Now()
@@ -142,7 +144,7 @@ func (o operator) upstreamCase(t *testing.T, c, reason string) bool {
 	r := o.try(t, "m1", "/root/suite/upstream -kubeconfig=/etc/kubernetes/admin.conf -provider=skeleton "+
 		"-ginkgo.no-color -ginkgo.silence-skips -ginkgo.timeout=8m -ginkgo.focus='"+focus+"' 2>&1")
 	took, title := time.Since(start).Seconds(), upstreamTitle(c)
-	// The exit code alone does not tell: it is 0 for a case that skips itself, too.
+	// The exit code is not enough, because it is also 0 for a skipped case.
 	switch {
 	case r.ExitCode == 0 && strings.Contains(r.Stdout, " 1 Passed | 0 Failed "):
 		t.Logf("%5.1fs  passed: %s", took, title)

@@ -21,8 +21,8 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/types"
 )
 
-// buildUpstream returns a directory with the binaries upstream and agnhost. Flags and environment are those of
-// internal/bundle/build/compile.go, so that the build cache has most packages from the bundle.
+// buildUpstream returns a directory with the binaries upstream and agnhost. It uses the same flags and environment as
+// internal/bundle/build/compile.go, so that most packages are already in the build cache from the bundle build.
 func buildUpstream(t *testing.T) string {
 	t.Helper()
 	var places map[string]string
@@ -46,8 +46,8 @@ func buildUpstream(t *testing.T) string {
 	return dir
 }
 
-// upstreamLayer writes a tar of what the cases run in Pods: Debian packages, which it unpacks in $1, and the agnhost
-// $2. No script of a package runs, so it does by itself what is needed of them.
+// upstreamLayer is a script that writes a tar archive of the tools that the cases run in Pods: Debian packages,
+// unpacked in $1, and the agnhost binary $2. Package scripts do not run, so it performs their necessary steps itself.
 const upstreamLayer = `
 sources=/etc/apt/sources.list.d/debian.sources
 [ -s $sources ] || sources=/etc/apt/sources.list
@@ -59,7 +59,7 @@ echo 'hosts: files dns' >etc/nsswitch.conf
 cp "$2" agnhost
 tar -c --exclude=./dev --exclude=./usr/share --exclude=./var/cache --exclude=./var/lib .`
 
-// upstreamImages returns a directory with images.tar: one image, under all names that the cases give their Pods.
+// upstreamImages returns a directory with images.tar, which holds one image under all the names that the cases use.
 func upstreamImages(t *testing.T, bin string) string {
 	t.Helper()
 	dir, start := t.TempDir(), time.Now()

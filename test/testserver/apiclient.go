@@ -18,7 +18,7 @@ import (
 
 const inDefault = "/api/v1/namespaces/default/"
 
-// oldClient is a program that never reads its token and its CA again.
+// oldClient polls the API like a program that reads its token and CA only at startup.
 func oldClient() error {
 	c, err := inCluster()
 	if err != nil {
@@ -30,7 +30,8 @@ func oldClient() error {
 	return nil
 }
 
-// asker uses the ways on which an API server is itself a client, with the token and the CA of the moment.
+// asker repeatedly sends requests that make the API server act as a client of a webhook, an aggregated API and a
+// kubelet. It rereads the token and CA for each request.
 func asker(pod string) {
 	var all sync.WaitGroup
 	for _, r := range []struct{ name, method, path, body string }{
@@ -52,7 +53,7 @@ func asker(pod string) {
 	all.Wait()
 }
 
-// repeat logs a line for each time: "NAME ok", or "NAME" and the error.
+// repeat calls do periodically and logs each result, as "NAME ok" or as NAME followed by the error.
 func repeat(name string, every time.Duration, do func() error) {
 	for range time.Tick(every) {
 		outcome := "ok"
@@ -63,7 +64,8 @@ func repeat(name string, every time.Duration, do func() error) {
 	}
 }
 
-// apiClient makes a new connection for each request: an open one would outlive the certificates that it was made by.
+// apiClient opens a new connection for each request, because an open connection would outlive the certificates that it
+// was established with.
 type apiClient struct {
 	server, token string
 	http          *http.Client
@@ -74,7 +76,7 @@ func inCluster() (apiClient, error) {
 	token, noToken := os.ReadFile(dir + "token")
 	ca, noCA := os.ReadFile(dir + "ca.crt")
 	roots := x509.NewCertPool()
-	roots.AppendCertsFromPEM(ca) // without any, each request says so
+	roots.AppendCertsFromPEM(ca) // if there are none, every request fails with a TLS error
 	server := net.JoinHostPort(os.Getenv("KUBERNETES_SERVICE_HOST"), os.Getenv("KUBERNETES_SERVICE_PORT"))
 	return newAPIClient("https://"+server, string(token), roots), errors.Join(noToken, noCA)
 }
@@ -84,12 +86,12 @@ func newAPIClient(server, token string, roots *x509.CertPool) apiClient {
 		Transport: &http.Transport{DisableKeepAlives: true, TLSClientConfig: &tls.Config{RootCAs: roots}}}}
 }
 
-// ask retries once after what an API server does while it restarts.
+// request sends a request, and retries once after the errors that an API server restart causes.
 func (c apiClient) ask(method, path, body string) error {
 	status, err := c.once(method, path, body)
 	if status == http.StatusTooManyRequests || errors.Is(err, syscall.ECONNREFUSED) ||
 		errors.Is(err, syscall.ECONNRESET) {
-		time.Sleep(time.Second) // as client-go backs off
+		time.Sleep(time.Second) // like client-go's back-off
 		_, err = c.once(method, path, body)
 	}
 	return err

@@ -9,10 +9,10 @@ import (
 	"testing"
 )
 
-// A retry must not hide what a rotation broke.
+// A retry must not hide a failure caused by a rotation.
 func TestRetries(t *testing.T) {
 	for _, c := range []struct {
-		first       int // the first answer; others are 200
+		first       int // status of the first response; later ones are 200
 		trusted, ok bool
 		connections int32
 	}{

@@ -14,10 +14,10 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/tarball"
 )
 
-// imageName is what Pods name.
+// imageName is the image name that Pods use.
 const imageName = "kubewright.dev/testserver:1"
 
-// writeImage writes the image as an archive.
+// writeImage writes the image as a tar archive.
 func writeImage(w io.Writer) error {
 	image, err := ownImage()
 	if err != nil {
@@ -30,7 +30,7 @@ func writeImage(w io.Writer) error {
 	return tarball.Write(tag, image, w)
 }
 
-// ownImage is an image whose only file is this program.
+// ownImage returns an image whose only file is this binary.
 func ownImage() (v1.Image, error) {
 	program, err := os.ReadFile("/proc/self/exe")
 	if err != nil {

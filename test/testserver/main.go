@@ -1,5 +1,5 @@
-// Command testserver is what tests and the demo run in Pods: a web server, clients, and webhooks. It writes its own
-// image, so that nothing has to be built or pulled for it.
+// Command testserver provides the workloads that tests and the demo run in Pods: a web server, clients and webhooks. It
+// can write an image of itself, so no image has to be built or pulled.
 package main
 
 import (
@@ -14,15 +14,15 @@ import (
 )
 
 const usage = `usage:
-  testserver serve PORT                    answers /hostname and /healthz
-  testserver connect HOST:PORT             ends well if somebody listens there
-  testserver deny PORT CERTIFICATE KEY     an admission webhook that refuses every request
-  testserver admit PORT CERTIFICATE KEY    one that admits every request, with a warning
-  testserver old-client                    in a Pod: asks the API with the token and CA of its start
-  testserver asker POD                     in a Pod: has the API ask a webhook, metrics-server, and for the log of POD
-  testserver registry PORT PASSWORDFILE    a registry with logins that has the image of this program
-  testserver proxy PORT TO PASSWORDFILE    an HTTP proxy with a login that leads to the local port TO
-  testserver image                         writes an image of this program, for "ctr images import"`
+  testserver serve PORT                    serve /hostname and /healthz
+  testserver connect HOST:PORT             exit with 0 if a TCP connection succeeds
+  testserver deny PORT CERTIFICATE KEY     run an admission webhook that denies every request
+  testserver admit PORT CERTIFICATE KEY    run an admission webhook that admits every request with a warning
+  testserver old-client                    in a Pod: poll the API with the token and CA read at startup
+  testserver asker POD                     in a Pod: make the API call a webhook, metrics-server and POD's kubelet
+  testserver registry PORT PASSWORDFILE    serve this binary's image from an authenticated registry
+  testserver proxy PORT TO PASSWORDFILE    run an authenticated HTTP proxy to the local port TO
+  testserver image                         write an image of this binary, for "ctr images import"`
 
 func main() {
 	log.SetFlags(0)
@@ -73,10 +73,10 @@ func hostname(w http.ResponseWriter, _ *http.Request) {
 		http.Error(w, err.Error(), http.StatusInternalServerError)
 		return
 	}
-	_, _ = fmt.Fprint(w, name) // a client that left needs no answer
+	_, _ = fmt.Fprint(w, name) // fails only if the client disconnected
 }
 
-// judge answers an AdmissionReview (admission.k8s.io/v1).
+// judge responds to an AdmissionReview (admission.k8s.io/v1).
 func judge(w http.ResponseWriter, r *http.Request, allowed bool) {
 	var review struct {
 		APIVersion string `json:"apiVersion"`

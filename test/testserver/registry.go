@@ -16,8 +16,8 @@ import (
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 )
 
-// serveRegistry serves the image of this program as USER/basic and USER/token, by the way to log in. Each user may read
-// only its own. The certificate is one that nobody trusts.
+// serveRegistry serves this binary's image as USER/basic and USER/token, named after the authentication scheme. Each
+// user may pull only their own repositories. The server's certificate is untrusted.
 func serveRegistry(port, password string) error {
 	image, err := ownImage()
 	if err != nil {
@@ -32,7 +32,8 @@ func serveRegistry(port, password string) error {
 		token := strings.TrimPrefix(r.Header.Get("Authorization"), "Basic ")
 		_, _ = fmt.Fprintf(w, `{"token": %q}`, cmp.Or(token, "anonymous"))
 	})
-	mux.HandleFunc("GET /v2/{$}", func(w http.ResponseWriter, r *http.Request) { // Docker and CRI-O learn the way here
+	// Docker and CRI-O discover the scheme here
+	mux.HandleFunc("GET /v2/{$}", func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("WWW-Authenticate", `Bearer realm="https://`+r.Host+`/token"`)
 		w.WriteHeader(http.StatusUnauthorized)
 	})
@@ -64,7 +65,7 @@ func serveRegistry(port, password string) error {
 	select {}
 }
 
-// contentOf is the "manifest" of an image, and its blobs by digest.
+// contentOf returns an image's blobs by digest, and its manifest under the key "manifest".
 func contentOf(image v1.Image) (map[string][]byte, error) {
 	m, err := image.Manifest()
 	if err != nil {
@@ -88,7 +89,7 @@ func contentOf(image v1.Image) (map[string][]byte, error) {
 	return content, err
 }
 
-// userOf is who logs in by a header; empty if nobody does, or with another password.
+// userOf returns the user name from an authorization header, or "" if the header is missing or the password is wrong.
 func userOf(header, scheme, password string) string {
 	login, err := base64.StdEncoding.DecodeString(strings.TrimPrefix(header, scheme+" "))
 	if user, given, _ := strings.Cut(string(login), ":"); err == nil && given == password {
@@ -97,7 +98,7 @@ func userOf(header, scheme, password string) string {
 	return ""
 }
 
-// serveProxy leads every CONNECT to one port of this machine, whichever host is asked for.
+// serveProxy forwards every CONNECT request to one local port, regardless of the requested host.
 func serveProxy(port, to, password string) error {
 	return http.ListenAndServe(":"+port, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		log.Print(r.Method, " ", r.Host)
@@ -117,7 +118,7 @@ func serveProxy(port, to, password string) error {
 		}
 		defer func() { _ = client.Close() }()
 		_, _ = io.WriteString(client, "HTTP/1.1 200 OK\r\n\r\n")
-		go func() { _, _ = io.Copy(client, server) }() // until both are closed
+		go func() { _, _ = io.Copy(client, server) }() // ends when both connections are closed
 		_, _ = io.Copy(server, client)
 	}))
 }

@@ -1,5 +1,5 @@
-// Command upstream is Kubernetes' e2e.test with the cases of SIG Network alone. TestUpstreamNetwork runs it on a
-// control plane. It knows nothing of Kubewright.
+// Command upstream is Kubernetes' e2e.test with only the SIG Network cases. TestUpstreamNetwork runs it on a control
+// plane node. It does not depend on Kubewright.
 package main
 
 import (
@@ -11,7 +11,7 @@ import (
 	"github.com/onsi/gomega"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/kubernetes/test/e2e/framework"
-	_ "k8s.io/kubernetes/test/e2e/framework/debug/init" // events and Pods of a case that failed
+	_ "k8s.io/kubernetes/test/e2e/framework/debug/init" // dumps events and Pods when a case fails
 	_ "k8s.io/kubernetes/test/e2e/network"
 	_ "k8s.io/kubernetes/test/e2e/network/netpol"
 	netutils "k8s.io/utils/net"
@@ -30,7 +30,8 @@ func main() {
 	}
 }
 
-// findIPFamily is all that the cases need of upstream's own setup, whose package imports many other cases.
+// findIPFamily is the only part of upstream's suite setup that the cases need. The upstream setup package would import
+// many other cases.
 func findIPFamily(ctx context.Context) {
 	client, err := framework.LoadClientset()
 	framework.ExpectNoError(err)
@@ -42,7 +43,7 @@ func findIPFamily(ctx context.Context) {
 	}
 }
 
-// noTest stands for the testing.T that Ginkgo wants.
+// noTest is a stand-in for the testing.T that Ginkgo requires.
 type noTest struct{}
 
 func (noTest) Fail() {}

@@ -1,5 +1,5 @@
-// Command hosts is kubewright without Kubernetes: it makes hosts fit to carry a cluster, and stops there. Tests use it
-// where each instruction is emulated and a cluster would take too long.
+// Command hosts is kubewright without Kubernetes: it prepares hosts and stops there. Tests use it on emulated machines,
+// where building a cluster would take too long.
 package main
 
 import (

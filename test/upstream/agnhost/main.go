@@ -1,5 +1,5 @@
-// Command agnhost has those commands of upstream's agnhost that the cases use. The NetworkPolicy cases start it for
-// each probe, and with the other commands it would initialise all of Kubernetes' API types each time.
+// Command agnhost provides the subcommands of upstream's agnhost that the cases use. The NetworkPolicy cases start it
+// for each probe, and the other subcommands would make it initialize all Kubernetes API types every time.
 package main
 
 import (
